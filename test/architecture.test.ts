@@ -5,7 +5,7 @@
 import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { PAGE, pageIsOfTheBrowser } from "./architecture/browser";
+import { PAGE, pageIsIsolated } from "./architecture/browser";
 import {
   type Manifest,
   undeclaredImports,
@@ -13,16 +13,16 @@ import {
 } from "./architecture/dependencies";
 import {
   ALLOWED_IMPORTS,
-  circlesAmong,
+  findImportCycles,
   importsGoDown,
   xstateStaysInItsFolders,
 } from "./architecture/imports";
 import { machinesArePure, timeIsInjected } from "./architecture/purity";
 import {
+  fileNamesAreSpecific,
   functionsAreShort,
   linesAreNarrow,
-  namesSayWhat,
-  typesAreHonest,
+  noTypeEscapes,
 } from "./architecture/shape";
 import {
   describeViolation,
@@ -41,15 +41,15 @@ const rules: Readonly<Record<string, Rule>> = {
   "imports go down": importsGoDown,
   "xstate stays in machines and actors": xstateStaysInItsFolders,
   "machines are pure": machinesArePure,
-  "the page is of the browser": pageIsOfTheBrowser,
+  "the page is of the browser": pageIsIsolated,
   "simulated code takes time and randomness as input": timeIsInjected,
   "functions are short": functionsAreShort,
   "lines are narrow": linesAreNarrow,
-  "types are honest": typesAreHonest,
-  "names say what is inside": namesSayWhat,
+  "types are honest": noTypeEscapes,
+  "names say what is inside": fileNamesAreSpecific,
 };
 
-const told = (violations: readonly Violation[]) => violations.map(describeViolation);
+const describeAll = (violations: readonly Violation[]) => violations.map(describeViolation);
 
 describe("architecture rules", () => {
   test("finds source files to check", () => {
@@ -58,16 +58,18 @@ describe("architecture rules", () => {
     }
   });
   for (const [name, rule] of Object.entries(rules)) {
-    test(name, () => expect(told(sources.flatMap(rule))).toEqual([]));
+    test(name, () => expect(describeAll(sources.flatMap(rule))).toEqual([]));
   }
   test("there are no import cycles", () => {
-    expect(told(circlesAmong(sources))).toEqual([]);
+    expect(describeAll(findImportCycles(sources))).toEqual([]);
   });
   test("every dependency is listed in CONTRIBUTING.md", () => {
-    expect(told(undocumentedDependencies(manifest, contributing))).toEqual([]);
+    expect(describeAll(undocumentedDependencies(manifest, contributing))).toEqual([]);
   });
   test("every package that src imports is declared", () => {
-    expect(told(sources.flatMap((source) => undeclaredImports(source, manifest)))).toEqual([]);
+    expect(describeAll(sources.flatMap((source) => undeclaredImports(source, manifest)))).toEqual(
+      [],
+    );
   });
 });
 
@@ -151,7 +153,7 @@ describe("import layering", () => {
   });
   test("import cycles are rejected; only tests may have cycles of types", () => {
     const cyclesIn = (folder: string, word: string) =>
-      circlesAmong([
+      findImportCycles([
         parseSource(`${folder}/a.ts`, `import ${word} { b } from "./b";`),
         parseSource(`${folder}/b.ts`, `import ${word} { c } from "./c";`),
         parseSource(`${folder}/c.ts`, `import ${word} { a } from "./a";`),
@@ -225,7 +227,7 @@ describe("the dashboard is browser code", () => {
   ];
   for (const [path, text, expected] of cases) {
     test(`${path}: ${text}`, () => {
-      expect(objections(pageIsOfTheBrowser, path, text)).toBe(expected);
+      expect(objections(pageIsIsolated, path, text)).toBe(expected);
     });
   }
 });
@@ -271,12 +273,12 @@ describe("code size and type safety rules", () => {
     ];
     for (const text of dishonest) {
       for (const path of ["src/a.ts", "bench/a.ts"]) {
-        expect(objections(typesAreHonest, path, text)).toBe(1);
+        expect(objections(noTypeEscapes, path, text)).toBe(1);
       }
     }
     const honest =
       "// biome-ignore lint/a/b: Justification: a wire format.\nconst any = !x && y != z;";
-    expect(objections(typesAreHonest, "src/a.ts", honest)).toBe(0);
+    expect(objections(noTypeEscapes, "src/a.ts", honest)).toBe(0);
   });
   test("names", () => {
     const bad = [
@@ -286,10 +288,10 @@ describe("code size and type safety rules", () => {
       "src/log-manager.ts",
     ];
     for (const path of [...bad, "src/LogStore.ts", "src/log_store.ts"]) {
-      expect(objections(namesSayWhat, path, "")).toBe(1);
+      expect(objections(fileNamesAreSpecific, path, "")).toBe(1);
     }
     for (const path of ["src/store/log-store.ts", "src/machines/raft/raft.machine.ts"]) {
-      expect(objections(namesSayWhat, path, "")).toBe(0);
+      expect(objections(fileNamesAreSpecific, path, "")).toBe(0);
     }
   });
 });

@@ -15,7 +15,7 @@ export function linksIn(text: string): readonly string[] {
   return [...found].map(([, link, image]) => link ?? image ?? "");
 }
 
-/** The names by which links find the headings of `text`. */
+/** Returns the anchors of the headings in `text`. */
 export function anchorsIn(text: string): ReadonlySet<string> {
   const anchors = new Set<string>();
   for (const [, heading = ""] of withoutFences(text).matchAll(/^#{1,6} (.+)$/gm)) {
@@ -29,8 +29,8 @@ export function anchorsIn(text: string): ReadonlySet<string> {
   return anchors;
 }
 
-/** Whether a link on the page at `from` leads to a file that is there, and to a heading of it. */
-export function leadsSomewhere(from: string, link: string): boolean {
+/** Whether a link on the page `from` points to an existing file and heading. */
+export function linkResolves(from: string, link: string): boolean {
   if (link.includes("://")) return true;
   const [file = "", anchor] = link.split("#");
   const path = file === "" ? from : join(dirname(from), file);

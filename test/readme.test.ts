@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { FLAGS } from "../src/program/config";
 import { testApi } from "./api/test-api";
 import { projectRoot } from "./architecture/source";
-import { anchorsIn, leadsSomewhere, linksIn, readPage } from "./markdown";
+import { anchorsIn, linkResolves, linksIn, readPage } from "./markdown";
 
 const docs = readdirSync(join(projectRoot, "docs")).filter((name) => name.endsWith(".md"));
 const pages = ["README.md", "CONTRIBUTING.md", ...docs.map((name) => `docs/${name}`)];
@@ -16,7 +16,7 @@ describe("links", () => {
   for (const path of pages) {
     test(`every link in ${path} resolves`, () => {
       const links = linksIn(readPage(path));
-      expect(links.filter((link) => !leadsSomewhere(path, link))).toEqual([]);
+      expect(links.filter((link) => !linkResolves(path, link))).toEqual([]);
     });
   }
   test("the README links to every page under docs/", () => {
@@ -28,10 +28,10 @@ describe("links", () => {
     const text = "# One `two`, three!\n```sh\n# no heading\n```\n## Same\n## Same\n[a](b.md#c)";
     expect([...anchorsIn(text)]).toEqual(["one-two-three", "same", "same-1"]);
     expect(linksIn(`${text} <img src="d.png">`)).toEqual(["b.md#c", "d.png"]);
-    expect(leadsSomewhere("docs/api.md", "../README.md#balsa")).toBe(true);
-    expect(leadsSomewhere("docs/api.md", "../README.md#none")).toBe(false);
-    expect(leadsSomewhere("docs/api.md", "#none")).toBe(false);
-    expect(leadsSomewhere("docs/api.md", "README.md")).toBe(false);
+    expect(linkResolves("docs/api.md", "../README.md#balsa")).toBe(true);
+    expect(linkResolves("docs/api.md", "../README.md#none")).toBe(false);
+    expect(linkResolves("docs/api.md", "#none")).toBe(false);
+    expect(linkResolves("docs/api.md", "README.md")).toBe(false);
   });
 });
 
@@ -64,7 +64,7 @@ test("the documented flags match the program's flags", () => {
 test("the documented routes match the OpenAPI description", async () => {
   const rows = readPage("docs/api.md").matchAll(/^\| `([A-Z]+ \/[^`]*)` \|/gm);
   const documented = [...rows].map(([, route = ""]) => route);
-  const description = await testApi().ask("GET", "/openapi/json");
+  const description = await testApi().send("GET", "/openapi/json");
   const { paths } = description.json() as { paths: Record<string, Record<string, unknown>> };
   const known = Object.entries(paths).flatMap(([path, methods]) =>
     Object.keys(methods).map((method) => `${method.toUpperCase()} ${path}`),

@@ -5,8 +5,8 @@ interface Timer {
   readonly callback: () => void;
 }
 
-/** Time that stands still until a test moves it. Each callback sees the moment it was due. */
-export class StillClock implements Clock {
+/** A clock that only a test advances. Each callback runs at the time it was due. */
+export class FakeClock implements Clock {
   private now = 0;
   private readonly timers = new Set<Timer>();
   private deferred: (() => void)[] = [];

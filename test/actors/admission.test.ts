@@ -2,13 +2,13 @@ import { describe, expect, test } from "bun:test";
 import { Admission, defaultAdmissionLimits } from "../../src/actors/requests/admission";
 import { Deadlines } from "../../src/actors/requests/deadlines";
 import { overloaded, RequestError } from "../../src/model/errors";
-import { StillClock } from "../still-clock";
+import { FakeClock } from "../still-clock";
 
 const MIB = 2 ** 20;
 
 /** An admission with a budget of 2 MiB. Each admitted request takes a slot and keeps it. */
 function admitting(free, limits = {}) {
-  const clock = new StillClock();
+  const clock = new FakeClock();
   const slots = { free };
   const admission = new Admission({
     clock,

@@ -5,7 +5,7 @@ import { encodeCommand } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
 import { indexPlus, type LogIndex, logIndex, term } from "../../src/model/types";
 import { KvProjection } from "../../src/store/kv/kv-projection";
-import { StillClock } from "../still-clock";
+import { FakeClock } from "../still-clock";
 import { setCommand } from "../store/kv/applied-log";
 
 const command = encodeCommand(setCommand("key", "value"));
@@ -19,8 +19,8 @@ const entryAt = (index: LogIndex, brokenIndex: number) => {
 
 /** An applier over an unbounded log that records its callbacks in order. */
 function applying(limits: Partial<NodeLimits> = {}, entriesPerRead = 100, brokenIndex = 0) {
-  const clock = new StillClock();
-  const told: string[] = [];
+  const clock = new FakeClock();
+  const events: string[] = [];
   const projection = new KvProjection();
   const applier = new Applier({
     clock,
@@ -34,38 +34,38 @@ function applying(limits: Partial<NodeLimits> = {}, entriesPerRead = 100, broken
       },
     },
     projection,
-    onEntryApplied: ({ index }, result) => told.push(`${index}: ${result?.kind ?? "nothing"}`),
-    onFailure: (error) => told.push(`${error.code}: ${error.message}`),
-    onApplied: () => told.push(`advanced to ${projection.appliedIndex}`),
+    onEntryApplied: ({ index }, result) => events.push(`${index}: ${result?.kind ?? "nothing"}`),
+    onFailure: (error) => events.push(`${error.code}: ${error.message}`),
+    onApplied: () => events.push(`advanced to ${projection.appliedIndex}`),
   });
-  return { applier, clock, projection, told };
+  return { applier, clock, projection, events };
 }
 
 describe("the applier", () => {
   test("resumes after a snapshot's state and reports its progress", () => {
-    const { applier, clock, projection, told } = applying({ applySliceEntries: 2 });
+    const { applier, clock, projection, events } = applying({ applySliceEntries: 2 });
     const newer = new KvProjection();
     for (let index = 1; index <= 7; index++) newer.apply(entryAt(logIndex(index), 0));
     const { stateHash } = newer;
     applier.applyThrough(logIndex(5));
     applier.adopt(newer);
-    expect(told).toEqual(["1: nothing", "2: set", "advanced to 2", "advanced to 7"]);
+    expect(events).toEqual(["1: nothing", "2: set", "advanced to 2", "advanced to 7"]);
     expect(applier.appliedIndex).toBe(logIndex(7));
     expect(projection.stateHash).toBe(stateHash);
     // The slice that was already scheduled has no work left.
     clock.advance(1);
     applier.applyThrough(logIndex(8));
-    expect(told.slice(4)).toEqual(["advanced to 7", "8: set", "advanced to 8"]);
+    expect(events.slice(4)).toEqual(["advanced to 7", "8: set", "advanced to 8"]);
   });
 
   test("applies each committed entry once, in order, and reports its progress", () => {
-    const { applier, projection, told } = applying({}, 2);
+    const { applier, projection, events } = applying({}, 2);
     applier.applyThrough(logIndex(3));
-    expect(told).toEqual(["1: nothing", "2: set", "3: set", "advanced to 3"]);
+    expect(events).toEqual(["1: nothing", "2: set", "3: set", "advanced to 3"]);
     expect(projection.get("key")?.version).toBe(2);
     applier.applyThrough(logIndex(2));
     applier.applyThrough(logIndex(4));
-    expect(told.filter((line) => line.endsWith(": set"))).toEqual(["2: set", "3: set", "4: set"]);
+    expect(events.filter((line) => line.endsWith(": set"))).toEqual(["2: set", "3: set", "4: set"]);
     expect(applier.appliedIndex).toBe(logIndex(4));
   });
 
@@ -79,20 +79,20 @@ describe("the applier", () => {
   });
 
   test("stops at an undecodable committed entry and reports a fatal error", () => {
-    const { applier, told } = applying({}, 100, 3);
+    const { applier, events } = applying({}, 100, 3);
     applier.applyThrough(logIndex(4));
     applier.applyThrough(logIndex(5));
-    expect(told.slice(0, 2)).toEqual(["1: nothing", "2: set"]);
-    expect(told.slice(2)).toEqual([expect.stringContaining("log_corrupted: committed entry 3")]);
+    expect(events.slice(0, 2)).toEqual(["1: nothing", "2: set"]);
+    expect(events.slice(2)).toEqual([expect.stringContaining("log_corrupted: committed entry 3")]);
     expect(applier.appliedIndex).toBe(logIndex(2));
   });
 
   test("starts no slice after it is stopped", () => {
-    const { applier, clock, told } = applying({ applySliceEntries: 2 });
+    const { applier, clock, events } = applying({ applySliceEntries: 2 });
     applier.applyThrough(logIndex(5));
     applier.stop();
     applier.applyThrough(logIndex(9));
     clock.settle();
-    expect(told).toEqual(["1: nothing", "2: set", "advanced to 2"]);
+    expect(events).toEqual(["1: nothing", "2: set", "advanced to 2"]);
   });
 });

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "bun:test";
 import { Batcher } from "../../src/actors/requests/batcher";
-import { StillClock } from "../still-clock";
+import { FakeClock } from "../still-clock";
 
 function batching() {
-  const clock = new StillClock();
+  const clock = new FakeClock();
   const timeouts = [];
   const onTimeout = () => timeouts.push(clock.nowMs());
   return { batcher: new Batcher({ clock, delayMsMax: 4, onTimeout }), clock, timeouts };

@@ -51,7 +51,7 @@ function viewing(members: readonly NodeId[] = [ONE, TWO, THREE]) {
     levels: { heldBackBy: () => [] },
   });
   const answerFrom = (peer: NodeId, index: number) => {
-    const id = world.asked.find(({ to }) => to === peer)?.id ?? 0;
+    const id = world.sentRequests.find(({ to }) => to === peer)?.id ?? 0;
     world.requests.onResponse(peer, id, { type: "report", report: reportOf(index) });
   };
   return { world, view, links, answerFrom };
@@ -102,12 +102,12 @@ describe("the cluster view", () => {
 describe("the cluster status", () => {
   test("contains timely reports, and null for peers that never replied", async () => {
     const { answerFrom, view, world } = viewing();
-    const asked = statusOf(view);
+    const pending = statusOf(view);
     world.clock.advance(100);
     view.lastContactMs.set(TWO, world.clock.nowMs());
     answerFrom(TWO, 7);
     world.clock.advance(1000);
-    const { leaderId, nodes, quorum, term: currentTerm } = await asked;
+    const { leaderId, nodes, quorum, term: currentTerm } = await pending;
     expect([leaderId, quorum.needed, currentTerm]).toEqual([TWO, 2, term(4)]);
     expect(
       nodes.map(({ id, commitIndex, lastContactMs }) => [id, commitIndex, lastContactMs]),
@@ -131,9 +131,9 @@ describe("the cluster status", () => {
 
   test("completes immediately when the node stops", async () => {
     const { view, world } = viewing();
-    const asked = statusOf(view);
+    const pending = statusOf(view);
     world.requests.stop();
-    expect((await asked).nodes.map(({ commitIndex }) => commitIndex)).toEqual([
+    expect((await pending).nodes.map(({ commitIndex }) => commitIndex)).toEqual([
       logIndex(9),
       null,
       null,

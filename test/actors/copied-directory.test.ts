@@ -8,13 +8,13 @@ import { SimulatedDisk } from "../../src/simulation/disk";
 import { openStore } from "../../src/store/directory/open-store";
 import { BufferingLog } from "../../src/store/log/buffering-log";
 import { helloOf } from "../codec/greeting-fixture";
-import { StillClock } from "../still-clock";
+import { FakeClock } from "../still-clock";
 import { founders, ManualClock } from "../store/store-rig";
 
 /** Node 1, with its transport handlers and recorded failures. */
 async function nodeOne() {
   const failures: unknown[] = [];
-  const told: { handlers: TransportHandlers | null } = { handlers: null };
+  const captured: { handlers: TransportHandlers | null } = { handlers: null };
   const { store, ...opened } = openStore(new SimulatedDisk().mount(new ManualClock()), {
     nodeId: nodeId(1),
     clusterId: clusterId("c"),
@@ -29,7 +29,7 @@ async function nodeOne() {
     compaction: { snapshotIntervalMs: 300_000, snapshotEntries: 100_000 },
     transport: {
       start: async (handlers) => {
-        told.handlers = handlers;
+        captured.handlers = handlers;
       },
       send: () => true,
       links: () => [],
@@ -37,7 +37,7 @@ async function nodeOne() {
       setPeers: () => {},
       stop: () => Promise.resolve(),
     },
-    clock: new StillClock(),
+    clock: new FakeClock(),
     logger: () => {},
     timing: { electionTimeoutMs: 500, heartbeatIntervalMs: 100 },
     limits: defaultLimits,
@@ -48,8 +48,8 @@ async function nodeOne() {
     onRemoved: () => expect.unreachable(),
   });
   await node.start();
-  if (told.handlers === null) throw new Error("the transport was not started");
-  return { failures, handlers: told.handlers };
+  if (captured.handlers === null) throw new Error("the transport was not started");
+  return { failures, handlers: captured.handlers };
 }
 
 const refusal = { code: "old_incarnation", detail: "another process greeted us" } as const;

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "bun:test";
 import { DEADLINE_TICK_MS, type Deadline, Deadlines } from "../../src/actors/requests/deadlines";
-import { StillClock } from "../still-clock";
+import { FakeClock } from "../still-clock";
 
 /** Creates deadlines that record their name and time when they expire. */
 function waiting() {
-  const clock = new StillClock();
+  const clock = new FakeClock();
   const deadlines = new Deadlines(clock);
   const expired: string[] = [];
   const add = (name: string, dueMs: number) =>

@@ -2,24 +2,24 @@
 import { expect, test } from "bun:test";
 import { DiskMonitor, type DiskMonitorOptions } from "../../src/actors/health/disk-monitor";
 import { defaultLimits } from "../../src/actors/limits";
-import { StillClock } from "../still-clock";
+import { FakeClock } from "../still-clock";
 
 test("logs when the disk is full, when its reserve is exhausted, and when space is freed", () => {
-  const told: string[] = [];
+  const logged: string[] = [];
   const disk = { hasRoom: true, isFull: false };
   const host = { context: { id: 1 }, step: () => {} };
   const keeper = new DiskMonitor({
-    clock: new StillClock(),
+    clock: new FakeClock(),
     limits: defaultLimits,
     log: disk,
-    logger: (level, message) => told.push(`${level}: ${message}`),
+    logger: (level, message) => logged.push(`${level}: ${message}`),
     host,
   } as unknown as DiskMonitorOptions);
   const after = (change: Partial<typeof disk>) => {
     Object.assign(disk, change);
     keeper.checkSpace();
     keeper.checkSpace();
-    return told.splice(0);
+    return logged.splice(0);
   };
   const spent = "warn: the disk of this node is full: it uses its reserve";
   const full =

@@ -85,8 +85,8 @@ describe("the outcomes of entries", () => {
     expect(outcomes.at(logIndex(1))).toBe("effective");
     outcomes.note(logIndex(4), absentAt(4));
     outcomes.resetAfter(logIndex(5));
-    const told = [4, 5, 6].map((index) => outcomes.at(logIndex(index)));
-    expect(told).toEqual([null, null, "effective"]);
+    const results = [4, 5, 6].map((index) => outcomes.at(logIndex(index)));
+    expect(results).toEqual([null, null, "effective"]);
   });
 
   test("are retained back to the oldest remembered entry without effect", () => {
@@ -94,7 +94,7 @@ describe("the outcomes of entries", () => {
     for (let count = 1; count <= OUTCOMES_KEPT + 1; count++) {
       outcomes.note(logIndex(2 * count), absentAt(2 * count));
     }
-    const told = [2, 3, 4, 5].map((index) => outcomes.at(logIndex(index)));
-    expect(told).toEqual([null, "effective", "key_not_found", "effective"]);
+    const results = [2, 3, 4, 5].map((index) => outcomes.at(logIndex(index)));
+    expect(results).toEqual([null, "effective", "key_not_found", "effective"]);
   });
 });

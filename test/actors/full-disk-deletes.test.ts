@@ -8,7 +8,7 @@ import { spanOfPrefix } from "../../src/model/txn";
 import { simulate } from "../../src/simulation";
 import { tinyStore } from "../../src/simulation/cluster";
 import { awaited, proposed } from "../simulation/awaited";
-import { StillClock } from "../still-clock";
+import { FakeClock } from "../still-clock";
 import { deleteCommand, revisionIs, setCommand, text } from "../store/kv/applied-log";
 
 const one = (key) => ({ key: keyOfText(key), end: null });
@@ -77,7 +77,7 @@ test("a completely full leader buffers a limited number of bytes", () => {
   const log = { isFull: true, hasRoom: false, lastIndex: 2, durableIndex: 1 };
   const host = { context: { id: 1, commitIndex: 2, fullDisks: new Set([1]) }, step: () => {} };
   const keeper = new DiskMonitor({
-    clock: new StillClock(),
+    clock: new FakeClock(),
     limits: defaultLimits,
     log,
     logger: () => {},

@@ -8,16 +8,16 @@ import { type Address, nodeId } from "../../src/model/types";
 import { helloOf } from "../codec/greeting-fixture";
 import { MachineDriver } from "../machines/machine-driver";
 import { hardState, logOf, votersUpTo } from "../machines/raft-fixtures";
-import { StillClock } from "../still-clock";
+import { FakeClock } from "../still-clock";
 
 /** Node 1 of three, configured to find nodes 2 and 3 at `new:2` and `new:3`. */
-function toldOfMoves() {
+function recordMoves() {
   const node = new MachineDriver({
     voters: votersUpTo(3),
     hardState: hardState(3),
     log: logOf(1, 3),
   });
-  const clock = new StillClock();
+  const clock = new FakeClock();
   let peers: readonly Peer[] = [];
   const open = new Set<number>();
   const membership = new Membership({
@@ -46,14 +46,14 @@ function toldOfMoves() {
 }
 
 test("a node uses operator-supplied addresses only until it knows a leader", () => {
-  const { dialled, membership } = toldOfMoves();
+  const { dialled, membership } = recordMoves();
   expect(dialled()).toEqual(["new:2", "new:3"]);
   membership.onRoleChanged({ leaderId: nodeId(2) });
   expect(dialled()).toEqual(["node-2:9080", "node-3:9080"]);
 });
 
 test("an operator-supplied address is kept if the member was reached there", () => {
-  const { dialled, membership, open } = toldOfMoves();
+  const { dialled, membership, open } = recordMoves();
   open.add(3);
   membership.onRoleChanged({ leaderId: nodeId(2) });
   membership.onRoleChanged({ leaderId: nodeId(2) });
@@ -61,7 +61,7 @@ test("an operator-supplied address is kept if the member was reached there", () 
 });
 
 test("an advertised address overrides an operator-supplied one", () => {
-  const { dialled, membership } = toldOfMoves();
+  const { dialled, membership } = recordMoves();
   membership.onPeerHello(helloOf(2, { peerAddress: "newer:2" }));
   expect(dialled()).toEqual(["newer:2", "new:3"]);
   membership.onRoleChanged({ leaderId: nodeId(2) });

@@ -76,25 +76,25 @@ test("a hello carries the node's identity and current log position", () => {
 
 describe("hello validation", () => {
   const { gate } = gateWith(votersUpTo(3));
-  const judged = (differences: Partial<Hello>) => gate.validateHello(greeting(differences));
+  const validate = (differences: Partial<Hello>) => gate.validateHello(greeting(differences));
 
-  test("accepts a member on its bound disk", () => expect(judged({})).toBeNull());
+  test("accepts a member on its bound disk", () => expect(validate({})).toBeNull());
 
   test("checks the protocol version first", () => {
-    expect(judged({ protocolVersion: 2, clusterId: clusterId("other") })).toEqual({
+    expect(validate({ protocolVersion: 2, clusterId: clusterId("other") })).toEqual({
       code: "protocol_version",
       detail: "node 2 uses protocol 2, node 1 uses 1",
     });
   });
 
   test("refuses another cluster and this node's own id", () => {
-    expect(judged({ clusterId: clusterId("other") })).toEqual({
+    expect(validate({ clusterId: clusterId("other") })).toEqual({
       code: "foreign_cluster",
       detail:
         "node 2 belongs to cluster other, node 1 to c0ffee: they were not founded with the same " +
         "--cluster, --cluster-token and backup",
     });
-    expect(judged({ nodeId: nodeId(1) })).toEqual({
+    expect(validate({ nodeId: nodeId(1) })).toEqual({
       code: "impostor",
       detail: "two nodes run with the id 1",
     });
@@ -127,7 +127,7 @@ describe("hello validation", () => {
   });
 
   test("refuses a member on a different disk", () => {
-    expect(judged({ diskId: replaced })).toEqual({
+    expect(validate({ diskId: replaced })).toEqual({
       code: "wiped",
       detail:
         "node 2 has another disk than the one that the cluster knows: " +
@@ -141,8 +141,8 @@ describe("disk validation", () => {
     const { gate } = gateWith(unbound);
     // Incarnations are counted per disk, so a new disk starts again at a low number.
     expect(gate.validateHello(greeting({ incarnation: incarnation(7) }))).toBeNull();
-    const anew = greeting({ diskId: replaced, incarnation: incarnation(1) });
-    expect(gate.validateHello(anew)).toBeNull();
+    const restarted = greeting({ diskId: replaced, incarnation: incarnation(1) });
+    expect(gate.validateHello(restarted)).toBeNull();
     expect(gate.validateHello(greeting({ incarnation: incarnation(6) }))).toBeNull();
   });
 
@@ -150,12 +150,12 @@ describe("disk validation", () => {
     const { gate, node } = gateWith(unbound);
     const entries = [entryAt([3, 4], votersUpTo(3))];
     node.receive(2, appendEntries({ term: 4, prev: [2, 3], entries }));
-    const stranger = greeting({ diskId: replaced });
-    expect(gate.validateDisk(stranger)).toBeNull();
-    expect(gate.validateHello(stranger)).toBeNull();
+    const otherDisk = greeting({ diskId: replaced });
+    expect(gate.validateDisk(otherDisk)).toBeNull();
+    expect(gate.validateHello(otherDisk)).toBeNull();
     node.receive(2, appendEntries({ term: 4, prev: [3, 4], commit: 3 }));
-    expect(gate.validateDisk(stranger)?.code).toBe("wiped");
-    expect(gate.validateHello(stranger)?.code).toBe("wiped");
+    expect(gate.validateDisk(otherDisk)?.code).toBe("wiped");
+    expect(gate.validateHello(otherDisk)?.code).toBe("wiped");
     expect(gate.validateDisk(greeting())).toBeNull();
   });
 });

@@ -229,12 +229,14 @@ describe("the inbox", () => {
 
 test("adopts the leader's latest time, or 0 if the message has none", () => {
   const listener = listening();
-  const tell = (timeMs: number | undefined, of = 3) => {
+  const deliver = (timeMs: number | undefined, of = 3) => {
     const message = appendEntries({ term: of, prev: [2, 3], round: 1 });
     listener.hear(raft({ ...message, ...(timeMs && { timeMs }) } as RaftMessage));
     return listener.time.timeMs;
   };
-  expect([tell(5000), tell(4000), tell(9000, 2), tell(undefined)]).toEqual([5000, 4000, 4000, 0]);
+  expect([deliver(5000), deliver(4000), deliver(9000, 2), deliver(undefined)]).toEqual([
+    5000, 4000, 4000, 0,
+  ]);
 });
 
 describe("the leader's confirmation age", () => {

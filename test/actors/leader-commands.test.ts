@@ -8,14 +8,14 @@ import { decodeCommand, encodeCommand } from "../../src/codec/commands";
 import { LEVEL_MAX } from "../../src/model/levels";
 import { initialConfiguration } from "../../src/model/types";
 import { KvProjection } from "../../src/store/kv/kv-projection";
-import { StillClock } from "../still-clock";
+import { FakeClock } from "../still-clock";
 import { AppliedLog } from "../store/kv/applied-log";
 
 const SECOND_MS = 1000;
 
 /** Node 1 as leader of three. With `isNew`, the cluster has no data. */
 function leading({ history = defaultHistory, isNew = false, limits = {} } = {}) {
-  const clock = new StillClock();
+  const clock = new FakeClock();
   const projection = new KvProjection();
   const log = new AppliedLog(projection);
   if (!isNew) log.set("a", "1");

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import { LevelWaiters } from "../../src/actors/level-waiters";
 import { Deadlines } from "../../src/actors/requests/deadlines";
-import { StillClock } from "../still-clock";
-import { told } from "./waiting-world";
+import { FakeClock } from "../still-clock";
+import { describeResult } from "./waiting-world";
 
 /** A node at level 0 that has caught up, with one request that waits a second for level 4. */
 function waiting() {
-  const clock = new StillClock();
+  const clock = new FakeClock();
   const projection = { level: 0 };
   const oldMembers = [];
   const waiters = new LevelWaiters({
@@ -17,7 +17,7 @@ function waiting() {
     levels: { heldBackBy: () => oldMembers },
   });
   const ends = [];
-  waiters.wait(4, 1000, (end) => ends.push(told(end)));
+  waiters.wait(4, 1000, (end) => ends.push(describeResult(end)));
   return { clock, ends, oldMembers, projection, waiters };
 }
 

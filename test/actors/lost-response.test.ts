@@ -6,13 +6,13 @@ import { RequestError } from "../../src/model/errors";
 import { simulate } from "../../src/simulation";
 import { trusted } from "../../src/simulation/pending-request";
 import { setCommand } from "../store/kv/applied-log";
-import { ledWithMuteDisks } from "./mute-disks";
+import { clusterWithStalledDisks } from "./mute-disks";
 
 const TIMEOUT_MS = 5000;
 
 test("a write fails with an unknown outcome as soon as the link for its response closes", () => {
   // The write reaches the leader but no quorum, so there is no response yet.
-  const { cluster, follower, leader } = ledWithMuteDisks("lost answer");
+  const { cluster, follower, leader } = clusterWithStalledDisks("lost answer");
 
   const ends: (CommandResult | RequestError | string)[] = [];
   cluster.act(() =>

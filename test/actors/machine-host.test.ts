@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { emit, setup } from "xstate";
 import { hostMachine } from "../../src/actors/machine-host";
-import { StillClock } from "../still-clock";
+import { FakeClock } from "../still-clock";
 
 type Effect = { readonly type: "greet" | "count" | "tick" | "never" };
 
@@ -37,7 +37,7 @@ const machine = setup({
 });
 
 function start(react: (effect: Effect, send: (type: "go" | "more") => void) => void = () => {}) {
-  const clock = new StillClock();
+  const clock = new FakeClock();
   const performed: string[] = [];
   const host: ReturnType<typeof hostMachine<typeof machine>> = hostMachine(machine, {
     id: "sample",
@@ -75,7 +75,7 @@ describe("the machine host", () => {
 
   test("notifies the observer after every step, before its effects", () => {
     const seen: string[] = [];
-    const clock = new StillClock();
+    const clock = new FakeClock();
     const host = hostMachine(machine, {
       id: "sample",
       input: undefined,

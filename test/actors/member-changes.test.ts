@@ -5,7 +5,7 @@ import type { ChangeRefusal } from "../../src/machines/raft/types";
 import type { MembershipResult } from "../../src/model/cluster-status";
 import { logIndex, type MembershipChange, nodeId } from "../../src/model/types";
 import { adding, moving, removing } from "../machines/member-fixtures";
-import { LEADER, OTHER, told, waitingWorld } from "./waiting-world";
+import { describeResult, LEADER, OTHER, waitingWorld } from "./waiting-world";
 
 const TIMEOUT_MS = 1000;
 
@@ -28,13 +28,13 @@ function changing() {
     loseQuorum: () => {
       hasQuorum = false;
     },
-    wish: (change: MembershipChange, account?: number) => {
+    requestChange: (change: MembershipChange, account?: number) => {
       changes.submit({
         account,
         change,
         origin: "client",
         timeoutMs: TIMEOUT_MS,
-        settle: (end) => ends.push(told(end)),
+        settle: (end) => ends.push(describeResult(end)),
       });
       world.clock.settle();
     },
@@ -46,9 +46,9 @@ const done = { index: logIndex(9), isPending: false };
 
 describe("a membership change on the leader", () => {
   test("completes when it is committed", () => {
-    const { changes, ends, offered, wish, world } = changing();
+    const { changes, ends, offered, requestChange, world } = changing();
     world.route = "here";
-    wish(adding(4));
+    requestChange(adding(4));
     changes.onAppended(offered[0] ?? 0, logIndex(9));
     changes.onCommitted(logIndex(8));
     expect(ends).toEqual([]);
@@ -57,21 +57,21 @@ describe("a membership change on the leader", () => {
   });
 
   test("is refused immediately if it is invalid or another operator's change is pending", () => {
-    const { changes, ends, offered, wish, world } = changing();
+    const { changes, ends, offered, requestChange, world } = changing();
     world.route = "here";
-    wish(adding(1));
+    requestChange(adding(1));
     changes.onDeclined(offered[0] ?? 0, refusal("id_in_use"));
-    wish(adding(4));
+    requestChange(adding(4));
     changes.onAppended(offered[1] ?? 0, logIndex(9));
-    wish(adding(5));
+    requestChange(adding(5));
     changes.onDeclined(offered[2] ?? 0, refusal("change_under_way"));
     expect(ends).toEqual(["membership_conflict, not_applied", "membership_conflict, not_applied"]);
   });
 
   test("waits for the leader's automatic changes", () => {
-    const { changes, ends, offered, wish, world } = changing();
+    const { changes, ends, offered, requestChange, world } = changing();
     world.route = "here";
-    wish(adding(4));
+    requestChange(adding(4));
     changes.onDeclined(offered[0] ?? 0, refusal("change_under_way"));
     world.clock.advance(world.limits.retryDelayMs);
     expect(offered).toHaveLength(2);
@@ -79,13 +79,13 @@ describe("a membership change on the leader", () => {
   });
 
   test("is reported as pending if force leaves no quorum, and as unknown after a step-down", () => {
-    const { changes, ends, loseQuorum, offered, wish, world } = changing();
+    const { changes, ends, loseQuorum, offered, requestChange, world } = changing();
     world.route = "here";
-    wish(removing(3));
+    requestChange(removing(3));
     changes.onAppended(offered[0] ?? 0, logIndex(9));
     changes.onSteppedDown();
     loseQuorum();
-    wish(removing(3, true));
+    requestChange(removing(3, true));
     changes.onAppended(offered[1] ?? 0, logIndex(10));
     expect(ends).toEqual(["outcome_unknown, unknown", { index: logIndex(10), isPending: true }]);
   });
@@ -93,44 +93,44 @@ describe("a membership change on the leader", () => {
 
 describe("a forwarded membership change", () => {
   test("includes its account unless the leader runs an earlier version", () => {
-    const { wish, world } = changing();
+    const { requestChange, world } = changing();
     for (const leader of [LEADER, OTHER]) {
       world.route = leader;
-      wish(adding(4), 7);
+      requestChange(adding(4), 7);
     }
-    expect(world.asked.map(({ request }) => request.account)).toEqual([7, undefined]);
+    expect(world.sentRequests.map(({ request }) => request.account)).toEqual([7, undefined]);
   });
 
   test("is not retried, and has an unknown outcome if the link closes", () => {
-    const { ends, wish, world } = changing();
+    const { ends, requestChange, world } = changing();
     world.route = LEADER;
-    wish(adding(4));
+    requestChange(adding(4));
     world.requests.onPeerLost(LEADER);
     world.clock.advance(TIMEOUT_MS);
-    expect(world.asked).toHaveLength(1);
+    expect(world.sentRequests).toHaveLength(1);
     expect(ends).toEqual(["outcome_unknown, unknown"]);
   });
 
   test("is retried if it is an address change", () => {
-    const { ends, wish, world } = changing();
+    const { ends, requestChange, world } = changing();
     world.route = LEADER;
-    wish(moving(LEADER, "elsewhere:1"));
+    requestChange(moving(LEADER, "elsewhere:1"));
     world.requests.onPeerLost(LEADER);
     world.route = OTHER;
     world.clock.advance(world.limits.retryDelayMs);
     const facts = { detail: "one at a time", outcome: "not_applied", retryable: true } as const;
     world.answer({ type: "failed", code: "membership_conflict", facts });
     world.clock.advance(world.limits.retryDelayMs);
-    expect(world.asked.map(({ to }) => to)).toEqual([LEADER, OTHER, OTHER]);
+    expect(world.sentRequests.map(({ to }) => to)).toEqual([LEADER, OTHER, OTHER]);
     world.answer({ type: "membersChanged", ...done });
     expect(ends).toEqual([done]);
   });
 
   test("keeps an unknown outcome after a lost response, even if the retry is refused", () => {
     for (const next of ["nobody", "refused"] as const) {
-      const { ends, wish, world } = changing();
+      const { ends, requestChange, world } = changing();
       world.route = LEADER;
-      wish(moving(nodeId(3), "elsewhere:1"));
+      requestChange(moving(nodeId(3), "elsewhere:1"));
       world.requests.onPeerLost(LEADER);
       if (next === "nobody") world.route = null;
       world.clock.advance(world.limits.retryDelayMs);

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { every } from "../../src/actors/module";
-import { StillClock } from "../still-clock";
+import { FakeClock } from "../still-clock";
 
 test("every runs its work between start and stop, and a second start adds no timer", () => {
-  const clock = new StillClock();
+  const clock = new FakeClock();
   let runs = 0;
   const interval = every(clock, 100, () => runs++);
   clock.advance(500);
@@ -15,7 +15,7 @@ test("every runs its work between start and stop, and a second start adds no tim
 });
 
 test("every leaves no timer when the work stops it, and one when the work restarts it", () => {
-  const clock = new StillClock();
+  const clock = new FakeClock();
   const stopped = every(clock, 100, () => stopped.stop());
   const restarted = every(clock, 100, () => {
     restarted.stop();
@@ -30,7 +30,7 @@ test("every leaves no timer when the work stops it, and one when the work restar
 });
 
 test("every computes a variable delay after each run", () => {
-  const clock = new StillClock();
+  const clock = new FakeClock();
   const startMs = clock.nowMs();
   const runsMs = [];
   const delayMs = () => 10 * (runsMs.length + 1);

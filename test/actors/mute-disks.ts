@@ -2,7 +2,10 @@ import { SimulatedCluster } from "../../src/simulation/cluster";
 import type { NodeRecipe } from "../../src/simulation/node";
 
 /** Three nodes that elect a leader and then stop syncing, so nothing can commit. */
-export function ledWithMuteDisks(seed: string, recipe: Partial<Pick<NodeRecipe, "limits">> = {}) {
+export function clusterWithStalledDisks(
+  seed: string,
+  recipe: Partial<Pick<NodeRecipe, "limits">> = {},
+) {
   const cluster = new SimulatedCluster({ seed, nodes: 3, ...recipe });
   cluster.boot();
   cluster.runUntil(() => cluster.leader() !== null, 2000);

@@ -14,7 +14,7 @@ const grant = { op: "grant", idempotencyKey: null, lease: leaseId(7), ttlMs: 60_
 const watched = { spans: [{ key, end: null }], from: null, wantsPrevious: false };
 
 /** Sends a transaction, a grant and a watch to node 2. Returns the response or error of each. */
-function askAll(sim: Simulation) {
+function requestFromAll(sim: Simulation) {
   const node = sim.node(2);
   const requests = [
     executed(node, { kind: "txn", command: { op: "txn", idempotencyKey: null, ...txn } }),
@@ -26,7 +26,7 @@ function askAll(sim: Simulation) {
 
 test("a new cluster executes requests as soon as it reaches their command level", async () => {
   const sim = simulate({ seed: "new", nodes: 3 });
-  expect(await askAll(sim)).toMatchObject([
+  expect(await requestFromAll(sim)).toMatchObject([
     { kind: "txn", changes: 1 },
     { kind: "granted", lease: 7 },
     { cancel: expect.any(Function) },
@@ -39,6 +39,6 @@ test("a cluster with an outdated member rejects such requests and names the memb
   const startedAtMs = sim.nowMs;
   const detail = "this needs a later version of Balsa on node 1";
   const refusal = { code: "not_enabled", facts: { detail, outcome: "not_applied" } };
-  expect(await askAll(sim)).toMatchObject([refusal, refusal, refusal]);
+  expect(await requestFromAll(sim)).toMatchObject([refusal, refusal, refusal]);
   expect(sim.nowMs - startedAtMs).toBeLessThan(200);
 });

@@ -7,20 +7,20 @@ import { RequestError } from "../../src/model/errors";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { trusted } from "../../src/simulation/pending-request";
 import { setCommand } from "../store/kv/applied-log";
-import { ledWithMuteDisks } from "./mute-disks";
+import { clusterWithStalledDisks } from "./mute-disks";
 
 type End = CommandResult | RequestError | "refused" | "lost";
 
 /** Three nodes with two write slots each, a 500 ms admission wait, and disks that never sync. */
 function crowded() {
   const limits = { ...defaultLimits, proposalsMax: 2, admissionWaitMsMax: 500 };
-  const { cluster, follower, leader } = ledWithMuteDisks("overload", { limits });
+  const { cluster, follower, leader } = clusterWithStalledDisks("overload", { limits });
   const ends: string[] = [];
-  const tell = (end: End) =>
+  const record = (end: End) =>
     ends.push(end instanceof RequestError ? end.code : typeof end === "string" ? end : end.kind);
   const write = (node: SimulatedNode, timeoutMs = 5000) =>
     cluster.act(() =>
-      node.ask<CommandResult | RequestError>(tell, (actor, answer) => {
+      node.ask<CommandResult | RequestError>(record, (actor, answer) => {
         actor.parts.proposals.propose(setCommand("key", "value"), trusted(timeoutMs), answer);
       }),
     );
@@ -32,7 +32,7 @@ function crowded() {
 
 test("an overloaded node queues writes and rejects those that wait too long", () => {
   const { cluster, ends, leader, write } = crowded();
-  for (let asked = 0; asked < 4; asked += 1) write(leader);
+  for (let count = 0; count < 4; count += 1) write(leader);
   cluster.run(450);
   expect(ends).toEqual([]);
   cluster.run(100);
@@ -42,8 +42,8 @@ test("an overloaded node queues writes and rejects those that wait too long", ()
 test("queued writes are admitted as soon as there is capacity, without a retry", () => {
   const { cluster, ends, follower, leader, slowDisks, write } = crowded();
   slowDisks(50);
-  for (let asked = 0; asked < 3; asked += 1) write(leader);
-  for (let asked = 0; asked < 4; asked += 1) write(follower);
+  for (let count = 0; count < 3; count += 1) write(leader);
+  for (let count = 0; count < 4; count += 1) write(follower);
   cluster.run(500);
   expect(ends).toEqual(Array(7).fill("set"));
 });
@@ -61,22 +61,22 @@ test("an overloaded leader queues forwarded writes with its own", () => {
 
 test("an overloaded node rejects a write before reading its body", () => {
   const { cluster, leader, write } = crowded();
-  const told: boolean[] = [];
+  const results: boolean[] = [];
   const look = () =>
     leader.ask<boolean>(
-      (admitsWrites) => told.push(admitsWrites === true),
+      (admitsWrites) => results.push(admitsWrites === true),
       ({ handle }, answer) => answer(handle.admitsWrites),
     );
   cluster.act(look);
   write(leader);
   write(leader);
   cluster.act(look);
-  expect(told).toEqual([true, false]);
+  expect(results).toEqual([true, false]);
 });
 
 test("an overload rejection arrives within the request's timeout", () => {
   const { cluster, ends, leader, write } = crowded();
-  for (let asked = 0; asked < 3; asked += 1) write(leader);
+  for (let count = 0; count < 3; count += 1) write(leader);
   write(leader, 100);
   cluster.run(120);
   expect(ends).toEqual(["overloaded"]);
@@ -84,7 +84,7 @@ test("an overload rejection arrives within the request's timeout", () => {
 
 test("an overloaded leader rejects a forwarded write before the follower times out", () => {
   const { cluster, ends, follower, leader, write } = crowded();
-  for (let asked = 0; asked < 2; asked += 1) write(leader);
+  for (let count = 0; count < 2; count += 1) write(leader);
   write(follower, 400);
   cluster.run(450);
   expect(ends).toEqual(["overloaded"]);
@@ -92,7 +92,7 @@ test("an overloaded leader rejects a forwarded write before the follower times o
 
 test("a stopping node rejects writes that wait for admission immediately", () => {
   const { cluster, ends, leader, write } = crowded();
-  for (let asked = 0; asked < 4; asked += 1) write(leader);
+  for (let count = 0; count < 4; count += 1) write(leader);
   cluster.run(50);
   cluster.act(
     () =>

@@ -24,23 +24,25 @@ for (const streams of [false, true]) {
 test("names an unresponsive peer and how long it has been silent", () => {
   const sim = simulate({ seed: "frozen", nodes: 3, streams: true });
   const leader = sim.leader();
-  const [asking, frozen] = sim.others(leader);
-  if (!asking || !frozen) throw new Error("three nodes");
+  const [observer, frozen] = sim.others(leader);
+  if (!observer || !frozen) throw new Error("three nodes");
   sim.run(10_000);
   sim.pause(frozen);
   sim.pause(leader);
   sim.run(1_000);
-  const told = asking.running?.actor.handle.status.notReadyReason();
-  expect(told).toContain("2 voters needed, 1 reachable");
-  expect(told).toMatch(new RegExp(`node ${frozen.id} silent for \\d+ ms: its connection is open`));
+  const reason = observer.running?.actor.handle.status.notReadyReason();
+  expect(reason).toContain("2 voters needed, 1 reachable");
+  expect(reason).toMatch(
+    new RegExp(`node ${frozen.id} silent for \\d+ ms: its connection is open`),
+  );
 });
 
 test("an unreachable node is reported without a role", async () => {
   const sim = simulate({ seed: "roles", nodes: 3 });
   const dead = sim.leader();
-  const [asked] = sim.others(dead);
+  const [via] = sim.others(dead);
   const roleOfDead = () => {
-    const status = executed(asked, { kind: "clusterStatus" }, 1000);
+    const status = executed(via, { kind: "clusterStatus" }, 1000);
     sim.run(1000);
     return status.then(({ nodes }) => nodes.find(({ id }) => id === dead.id)?.role);
   };

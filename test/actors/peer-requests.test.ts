@@ -13,7 +13,7 @@ import { VirtualClock } from "../../src/simulation/virtual-clock";
 const LEADER = nodeId(2);
 
 /** The peer requests of one process, with their ids and results. */
-function asking(life: number) {
+function createRequests(life: number) {
   const virtual = new VirtualClock(new Seeded("requests"));
   const clock = virtual.clockOf(new SimulatedProcess(() => {}), () => 0);
   const ids: number[] = [];
@@ -32,53 +32,59 @@ function asking(life: number) {
     deadlines,
     limits: defaultLimits,
   });
-  const ask = () =>
+  const sendRequest = () =>
     requests.send(LEADER, { type: "readIndex" }, { timeoutMs: 100, end: (end) => ends.push(end) });
-  return { requests, ask, ids, ends, pass: (ms: number) => virtual.step(virtual.nowMs + ms) };
+  return {
+    requests,
+    sendRequest,
+    ids,
+    ends,
+    pass: (ms: number) => virtual.step(virtual.nowMs + ms),
+  };
 }
 
 const answer = { type: "readIndex", index: logIndex(7) } as const;
 
 describe("requests to peers", () => {
   test("a response completes its request", () => {
-    const { ask, ends, ids, requests } = asking(1);
-    ask();
+    const { sendRequest, ends, ids, requests } = createRequests(1);
+    sendRequest();
     requests.onResponse(LEADER, ids[0] ?? 0, answer);
     expect(ends).toEqual([answer]);
   });
 
   test("a response meant for an earlier process is ignored", () => {
-    const before = asking(1);
-    before.ask();
-    const after = asking(2);
-    after.ask();
+    const before = createRequests(1);
+    before.sendRequest();
+    const after = createRequests(2);
+    after.sendRequest();
     after.requests.onResponse(LEADER, before.ids[0] ?? 0, answer);
     expect(after.ends).toEqual([]);
   });
 
   test("a response from a different peer is ignored", () => {
-    const { ask, ends, ids, requests } = asking(1);
-    ask();
+    const { sendRequest, ends, ids, requests } = createRequests(1);
+    sendRequest();
     requests.onResponse(nodeId(3), ids[0] ?? 0, answer);
     expect(ends).toEqual([]);
   });
 
   test("a closed link or a timeout fails the request", () => {
-    const { ask, ends, pass, requests } = asking(1);
-    ask();
+    const { sendRequest, ends, pass, requests } = createRequests(1);
+    sendRequest();
     requests.onPeerLost(LEADER);
-    ask();
+    sendRequest();
     pass(200);
     expect(ends).toEqual([null, null]);
   });
 
   test("stopping fails all pending requests and sends no more", () => {
-    const { ask, ends, ids, requests } = asking(1);
-    ask();
-    ask();
+    const { sendRequest, ends, ids, requests } = createRequests(1);
+    sendRequest();
+    sendRequest();
     requests.stop();
     expect(ends).toEqual([null, null]);
-    expect(ask()).toBe(false);
+    expect(sendRequest()).toBe(false);
     expect([ids.length, ends.length]).toEqual([2, 2]);
   });
 });

@@ -2,8 +2,10 @@ import { expect, test } from "bun:test";
 import { duration, formatCount, formatList, formatNodes } from "../../src/actors/status/phrases";
 
 test("duration rounds to a readable unit", () => {
-  const said = [0, 0.4, 612, 999, 1_000, 1_250, 9_960, 14_400, 119_000, 120_000, 7_199_000, 7.2e6];
-  expect(said.map(duration)).toEqual([
+  const formatted = [
+    0, 0.4, 612, 999, 1_000, 1_250, 9_960, 14_400, 119_000, 120_000, 7_199_000, 7.2e6,
+  ];
+  expect(formatted.map(duration)).toEqual([
     ...["0 ms", "0 ms", "612 ms", "999 ms", "1 s", "1.3 s", "10 s", "14 s", "119 s"],
     ...["2 min", "120 min", "2 h"],
   ]);
@@ -19,8 +21,8 @@ test("formatList joins items with commas and a final 'and'", () => {
 });
 
 test("formatNodes sorts node ids numerically", () => {
-  const said = [[], [2], [3, 1], new Set([10, 9, 2])].map(formatNodes);
-  expect(said).toEqual(["no node", "node 2", "nodes 1 and 3", "nodes 2, 9 and 10"]);
+  const formatted = [[], [2], [3, 1], new Set([10, 9, 2])].map(formatNodes);
+  expect(formatted).toEqual(["no node", "node 2", "nodes 1 and 3", "nodes 2, 9 and 10"]);
 });
 
 test("formatCount uses the singular only for 1", () => {

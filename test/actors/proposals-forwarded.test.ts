@@ -13,7 +13,9 @@ describe("writes on a follower", () => {
     submit();
     world.clock.settle();
     const command = new Uint8Array([1]);
-    expect(world.asked).toMatchObject([{ to: LEADER, request: { type: "propose", command } }]);
+    expect(world.sentRequests).toMatchObject([
+      { to: LEADER, request: { type: "propose", command } },
+    ]);
     world.answer({ type: "proposed", result: resultAt(8) });
     expect(ends).toEqual([resultAt(8)]);
     expect(proposals.underWay).toBe(0);
@@ -26,7 +28,7 @@ describe("writes on a follower", () => {
       submit({ origin: "peer" });
       world.clock.settle();
       expect(ends).toEqual(["no_leader, not_applied"]);
-      expect(world.asked).toEqual([]);
+      expect(world.sentRequests).toEqual([]);
     }
   });
 
@@ -39,7 +41,7 @@ describe("writes on a follower", () => {
     world.route = LEADER;
     proposals.onRoleChanged();
     world.clock.settle();
-    expect(world.asked.length).toBe(1);
+    expect(world.sentRequests.length).toBe(1);
   });
 
   test("wait while the link is closed, and are tried again every retryDelayMs", () => {
@@ -52,7 +54,7 @@ describe("writes on a follower", () => {
     expect(ends).toEqual(["timeout, not_applied"]);
     world.isLinkOpen = true;
     world.clock.advance(retryDelayMs);
-    expect(world.asked.length).toBe(1);
+    expect(world.sentRequests.length).toBe(1);
   });
 
   test("are retried on the next leader if they were rejected as not applied", () => {
@@ -64,7 +66,7 @@ describe("writes on a follower", () => {
     fail(noLeader("node 3 leads now"));
     world.clock.advance(retryDelayMs);
     expect(ends).toEqual([]);
-    expect(world.asked.map(({ to }) => to)).toEqual([LEADER, OTHER]);
+    expect(world.sentRequests.map(({ to }) => to)).toEqual([LEADER, OTHER]);
   });
 
   test("have an unknown outcome if a retry is forbidden", () => {
@@ -91,7 +93,7 @@ describe("writes on a follower", () => {
     world.requests.onPeerLost(LEADER);
     world.clock.advance(1000);
     expect(ends).toEqual(["outcome_unknown, unknown"]);
-    expect(world.asked.length).toBe(1);
+    expect(world.sentRequests.length).toBe(1);
   });
 
   test("are resent with an idempotency key, and then never reported as not applied", () => {
@@ -102,7 +104,7 @@ describe("writes on a follower", () => {
     world.clock.settle();
     world.requests.onPeerLost(LEADER);
     world.clock.advance(retryDelayMs);
-    expect(world.asked.length).toBe(4);
+    expect(world.sentRequests.length).toBe(4);
     fail(outOfSpace("full"));
     expect(ends).toEqual(["outcome_unknown, unknown"]);
     world.requests.onPeerLost(LEADER);

@@ -62,7 +62,7 @@ describe("writes on a leader", () => {
     const command = { op: "compact", idempotencyKey: null, revision: 1 };
     proposals.proposeAsLeader(command, 1000, (end) => codes.push(end.code));
     world.clock.settle();
-    expect([codes, world.asked]).toEqual([["no_leader"], []]);
+    expect([codes, world.sentRequests]).toEqual([["no_leader"], []]);
   });
 
   test("are rejected individually if they need disk space that is missing", () => {
@@ -90,7 +90,9 @@ describe("writes on a leader", () => {
     // The forwarding node retries on the next leader.
     expect(ends).toEqual(["no_leader, not_applied"]);
     world.clock.advance(defaultLimits.retryDelayMs);
-    expect(world.asked).toMatchObject([{ to: LEADER, request: { command: new Uint8Array([1]) } }]);
+    expect(world.sentRequests).toMatchObject([
+      { to: LEADER, request: { command: new Uint8Array([1]) } },
+    ]);
     world.answer({ type: "proposed", result: resultAt(3) });
     expect(ends).toEqual(["no_leader, not_applied", resultAt(3)]);
   });
@@ -140,7 +142,7 @@ describe("writes on a leader", () => {
     });
     world.clock.settle();
     expect(ends).toEqual(["no_leader, not_applied"]);
-    expect(world.asked.map(({ to }) => to)).toEqual([LEADER]);
+    expect(world.sentRequests.map(({ to }) => to)).toEqual([LEADER]);
   });
 });
 

@@ -6,10 +6,10 @@ import { raftMachine } from "../../src/machines/raft/raft.machine";
 import type { FatalError } from "../../src/model/errors";
 import { logIndex, nodeId } from "../../src/model/types";
 import { diskOf, hardState, logOf, votersUpTo } from "../machines/raft-fixtures";
-import { StillClock } from "../still-clock";
+import { FakeClock } from "../still-clock";
 
 test("a failing effect stops the node, and later effects do not run", () => {
-  const clock = new StillClock();
+  const clock = new FakeClock();
   const effects: string[] = [];
   const failures: FatalError[] = [];
   const host = new RaftHost({

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { defaultLimits, type NodeLimits } from "../../src/actors/limits";
 import { Reads } from "../../src/actors/requests/reads";
 import { type LogIndex, logIndex } from "../../src/model/types";
-import { LEADER, OTHER, told, waitingWorld } from "./waiting-world";
+import { describeResult, LEADER, OTHER, waitingWorld } from "./waiting-world";
 
 const TICK_MS = 10;
 
@@ -17,24 +17,24 @@ function reading(limits: Partial<NodeLimits> = {}) {
     projection: copy,
     host: { step: ({ read }) => rounds.push(read) },
   });
-  const ask = (timeoutMs = 5000, origin = "client") =>
-    reads.submit({ timeoutMs, origin, settle: (end) => ends.push(told(end)) });
+  const submitRead = (timeoutMs = 5000, origin = "client") =>
+    reads.submit({ timeoutMs, origin, settle: (end) => ends.push(describeResult(end)) });
   const apply = (index: number) => {
     copy.appliedIndex = logIndex(index);
     reads.onApplied();
   };
   /** Delivers the leader's response to the round in flight. */
   const confirm = (index: number) => world.answer({ type: "readIndex", index: logIndex(index) });
-  return { world, reads, rounds, ends, ask, apply, confirm };
+  return { world, reads, rounds, ends, submitRead, apply, confirm };
 }
 
 describe("reads on a leader", () => {
   test("share one round if they arrive in the same turn", () => {
-    const { apply, ask, ends, reads, rounds, world } = reading();
+    const { apply, submitRead, ends, reads, rounds, world } = reading();
     world.route = "here";
     apply(7);
-    ask();
-    ask();
+    submitRead();
+    submitRead();
     expect(rounds).toEqual([]);
     world.clock.settle();
     expect(rounds).toEqual([1]);
@@ -44,10 +44,10 @@ describe("reads on a leader", () => {
   });
 
   test("wait for the round in flight and share the next one", () => {
-    const { ask, reads, rounds, world } = reading();
+    const { submitRead, reads, rounds, world } = reading();
     world.route = "here";
     for (let turn = 0; turn < 3; turn += 1) {
-      ask();
+      submitRead();
       world.clock.settle();
     }
     expect(rounds).toEqual([1]);
@@ -59,9 +59,9 @@ describe("reads on a leader", () => {
   });
 
   test("ignore the confirmation of another round", () => {
-    const { ask, ends, reads, world } = reading();
+    const { submitRead, ends, reads, world } = reading();
     world.route = "here";
-    ask();
+    submitRead();
     world.clock.settle();
     reads.onConfirmed(2, logIndex(0));
     reads.onDeclined(2);
@@ -69,10 +69,10 @@ describe("reads on a leader", () => {
   });
 
   test("complete once the read index is applied", () => {
-    const { apply, ask, ends, reads, world } = reading();
+    const { apply, submitRead, ends, reads, world } = reading();
     world.route = "here";
     for (const [read, index] of [3, 3, 5].entries()) {
-      ask();
+      submitRead();
       world.clock.settle();
       reads.onConfirmed(read + 1, logIndex(index));
     }
@@ -87,12 +87,12 @@ describe("reads on a leader", () => {
 
 describe("reads on a follower", () => {
   test("share one read index request to the leader", () => {
-    const { apply, ask, confirm, ends, world } = reading();
+    const { apply, submitRead, confirm, ends, world } = reading();
     world.route = LEADER;
-    ask();
-    ask();
+    submitRead();
+    submitRead();
     world.clock.settle();
-    expect(world.asked.map(({ to, request }) => [to, request.type])).toEqual([
+    expect(world.sentRequests.map(({ to, request }) => [to, request.type])).toEqual([
       [LEADER, "readIndex"],
     ]);
     confirm(4);
@@ -103,33 +103,33 @@ describe("reads on a follower", () => {
 
   test("are rejected if another node forwarded them, with or without a leader", () => {
     for (const route of [null, LEADER]) {
-      const { ask, ends, world } = reading();
+      const { submitRead, ends, world } = reading();
       world.route = route;
-      ask(5000, "peer");
+      submitRead(5000, "peer");
       world.clock.settle();
       expect(ends).toEqual(["no_leader, null"]);
-      expect(world.asked).toEqual([]);
+      expect(world.sentRequests).toEqual([]);
     }
   });
 
   test("wait until a leader is known", () => {
-    const { ask, reads, world } = reading();
-    ask();
+    const { submitRead, reads, world } = reading();
+    submitRead();
     world.clock.advance(1000);
     world.route = LEADER;
     reads.onRoleChanged();
     world.clock.settle();
-    expect(world.asked.length).toBe(1);
+    expect(world.sentRequests.length).toBe(1);
   });
 
   test("time out individually, with an error that names the cause", () => {
-    const { ask, confirm, ends, world } = reading();
-    ask(100);
+    const { submitRead, confirm, ends, world } = reading();
+    submitRead(100);
     world.clock.advance(100);
     world.route = LEADER;
-    ask(100);
+    submitRead(100);
     world.clock.advance(100);
-    ask(100);
+    submitRead(100);
     world.clock.settle();
     confirm(4);
     world.clock.advance(100);
@@ -137,32 +137,32 @@ describe("reads on a follower", () => {
   });
 
   test("retry after readIndexTimeoutMs and keep their deadline", () => {
-    const { ask, ends, world } = reading();
+    const { submitRead, ends, world } = reading();
     const { readIndexTimeoutMs, retryDelayMs } = defaultLimits;
-    const patienceMs = readIndexTimeoutMs + TICK_MS + retryDelayMs;
+    const retryAfterMs = readIndexTimeoutMs + TICK_MS + retryDelayMs;
     world.route = LEADER;
-    ask(1000);
+    submitRead(1000);
     world.clock.advance(1);
-    ask(5000);
+    submitRead(5000);
     world.clock.advance(readIndexTimeoutMs - 1);
-    expect(world.asked.length).toBe(1);
-    world.clock.advance(patienceMs - readIndexTimeoutMs);
-    expect(world.asked.length).toBe(2);
-    world.clock.advance(1000 - patienceMs);
+    expect(world.sentRequests.length).toBe(1);
+    world.clock.advance(retryAfterMs - readIndexTimeoutMs);
+    expect(world.sentRequests.length).toBe(2);
+    world.clock.advance(1000 - retryAfterMs);
     expect(ends).toEqual(["timeout, null"]);
   });
 
   test("retry on a new leader without waiting for the old one", () => {
-    const { ask, apply, confirm, ends, reads, world } = reading();
+    const { submitRead, apply, confirm, ends, reads, world } = reading();
     apply(9);
     world.route = LEADER;
-    ask();
+    submitRead();
     world.clock.settle();
-    const [toOld] = world.asked;
+    const [toOld] = world.sentRequests;
     world.route = OTHER;
     reads.onRoleChanged();
     world.clock.settle();
-    expect(world.asked.map(({ to }) => to)).toEqual([LEADER, OTHER]);
+    expect(world.sentRequests.map(({ to }) => to)).toEqual([LEADER, OTHER]);
     // The old leader's response belongs to an abandoned round.
     world.requests.onResponse(LEADER, toOld?.id ?? 0, { type: "readIndex", index: logIndex(1) });
     expect(ends).toEqual([]);
@@ -171,9 +171,9 @@ describe("reads on a follower", () => {
   });
 
   test("keep waiting for the response while no other leader is known", () => {
-    const { ask, confirm, ends, reads, world } = reading();
+    const { submitRead, confirm, ends, reads, world } = reading();
     world.route = LEADER;
-    ask();
+    submitRead();
     world.clock.settle();
     world.route = null;
     reads.onRoleChanged();
@@ -183,41 +183,41 @@ describe("reads on a follower", () => {
   });
 
   test("retry soon after a closed link or a rejection by a former leader", () => {
-    const { ask, world } = reading();
+    const { submitRead, world } = reading();
     world.route = LEADER;
-    ask();
+    submitRead();
     world.clock.settle();
     world.requests.onPeerLost(LEADER);
     world.clock.advance(defaultLimits.retryDelayMs);
-    expect(world.asked.length).toBe(2);
+    expect(world.sentRequests.length).toBe(2);
     const facts = { detail: "", outcome: null, retryable: true };
     world.answer({ type: "failed", code: "no_leader", facts });
     world.clock.advance(defaultLimits.retryDelayMs);
-    expect(world.asked.length).toBe(3);
+    expect(world.sentRequests.length).toBe(3);
   });
 });
 
 describe("pending reads", () => {
   test("are limited to readsMax across all stages", () => {
-    const { ask, confirm, ends, reads, world } = reading({ readsMax: 3 });
+    const { submitRead, confirm, ends, reads, world } = reading({ readsMax: 3 });
     world.route = LEADER;
-    ask();
+    submitRead();
     world.clock.settle();
     confirm(9);
-    ask();
+    submitRead();
     world.clock.settle();
-    ask();
+    submitRead();
     // One waits to be applied, one for the leader's answer, one for the next round.
-    ask();
+    submitRead();
     expect(ends).toEqual(["overloaded, null"]);
     expect(reads.underWay).toBe(3);
   });
 
   test("free their slot on timeout, even if the read index is never applied", () => {
-    const { ask, confirm, ends, reads, world } = reading({ readsMax: 10 });
+    const { submitRead, confirm, ends, reads, world } = reading({ readsMax: 10 });
     world.route = LEADER;
     for (let round = 0; round < 1000; round += 1) {
-      ask(50);
+      submitRead(50);
       world.clock.settle();
       confirm(99);
       world.clock.advance(TICK_MS);
@@ -231,14 +231,14 @@ describe("pending reads", () => {
 
 describe("stopping the read queue", () => {
   test("fails every pending read and leaves no timer", () => {
-    const { apply, ask, confirm, ends, reads, world } = reading();
+    const { apply, submitRead, confirm, ends, reads, world } = reading();
     world.route = LEADER;
-    ask();
+    submitRead();
     world.clock.settle();
     confirm(9);
-    ask();
+    submitRead();
     world.clock.settle();
-    ask();
+    submitRead();
     reads.stop();
     expect(ends).toEqual(Array(3).fill("shutting_down, null"));
     world.requests.onPeerLost(LEADER);
@@ -247,14 +247,14 @@ describe("stopping the read queue", () => {
     apply(9);
     world.clock.settle();
     expect(world.clock.pending).toBe(0);
-    expect([ends.length, reads.underWay, world.asked.length]).toEqual([3, 0, 2]);
+    expect([ends.length, reads.underWay, world.sentRequests.length]).toEqual([3, 0, 2]);
   });
 
   test("rejects later reads", () => {
-    const { ask, ends, reads, world } = reading();
+    const { submitRead, ends, reads, world } = reading();
     reads.stop();
-    ask();
-    ask(5000, "peer");
+    submitRead();
+    submitRead(5000, "peer");
     expect(ends).toEqual(Array(2).fill("shutting_down, null"));
     world.clock.settle();
     expect(world.clock.pending).toBe(0);
@@ -265,7 +265,7 @@ describe("waiting for a committed index on a follower", () => {
   function awaiting(index: number) {
     const made = reading();
     made.world.route = LEADER;
-    made.reads.awaitApplied(logIndex(index), 5000, (end) => made.ends.push(told(end)));
+    made.reads.awaitApplied(logIndex(index), 5000, (end) => made.ends.push(describeResult(end)));
     return made;
   }
 
@@ -275,13 +275,13 @@ describe("waiting for a committed index on a follower", () => {
     expect(ends).toEqual([]);
     apply(5);
     world.clock.settle();
-    expect([ends, world.asked, reads.underWay]).toEqual([[5], [], 0]);
+    expect([ends, world.sentRequests, reads.underWay]).toEqual([[5], [], 0]);
   });
 
   test("requests a read index from a leader that sends no commit notification", () => {
     const { apply, confirm, ends, reads, world } = awaiting(5);
     world.clock.settle();
-    expect(world.asked).toMatchObject([{ request: { type: "readIndex" } }]);
+    expect(world.sentRequests).toMatchObject([{ request: { type: "readIndex" } }]);
     apply(5);
     expect(ends).toEqual([5]);
     confirm(6);

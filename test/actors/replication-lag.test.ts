@@ -3,8 +3,8 @@ import { describe, expect, test } from "bun:test";
 import { ReplicationLag } from "../../src/actors/health/replication-lag";
 import { defaultLimits } from "../../src/actors/limits";
 import { simulate } from "../../src/simulation";
-import { StillClock } from "../still-clock";
-import { inWords, one } from "./watches/watching";
+import { FakeClock } from "../still-clock";
+import { formatMessage, one } from "./watches/watching";
 
 const { lagMsMax, watchProgressMs } = defaultLimits;
 const unreadiness = (node) => node.running.actor.handle.status.notReadyReason();
@@ -21,7 +21,7 @@ function readyCluster(seed: string, options = {}) {
 function watchOn(node, from = null) {
   const messages = [];
   const request = { spans: [one("a")], from, wantsPrevious: false };
-  const sink = (message) => messages.push(inWords(message)) > 0;
+  const sink = (message) => messages.push(formatMessage(message)) > 0;
   node.running.actor.handle.watch(request, 1000, sink, () => {});
   return messages;
 }
@@ -84,7 +84,7 @@ describe("readiness", () => {
 describe("under constant writes", () => {
   /** Trails the leader by each delay for 30 s, and returns the changes of state. */
   function trail(...delaysMs: number[]) {
-    const clock = new StillClock();
+    const clock = new FakeClock();
     const projection = { appliedIndex: 0, appliedTerm: 1 };
     const lag = new ReplicationLag({
       clock,

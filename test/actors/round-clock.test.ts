@@ -13,7 +13,7 @@ function started() {
     rounds,
     pass: (ms: number) => virtual.step(virtual.nowMs + ms),
     /** The leader confirmed `commitIndex` `ageMs` ago, and this node has applied `applied`. */
-    told: (ageMs: number | null, commitIndex: number, applied: number) =>
+    receiveAge: (ageMs: number | null, commitIndex: number, applied: number) =>
       rounds.onLeaderConfirmation(ageMs, logIndex(commitIndex), logIndex(applied)),
     /** A quorum acknowledged the round, at the given commit and applied indexes. */
     confirm: (round: number, commitIndex = 0, applied = commitIndex) =>
@@ -85,56 +85,56 @@ describe("staleness on a leader", () => {
 
 describe("staleness on a follower", () => {
   test("starts at the age that the leader reports and grows until the next report", () => {
-    const { pass, staleness, told } = started();
-    told(30, 5, 5);
+    const { pass, staleness, receiveAge } = started();
+    receiveAge(30, 5, 5);
     expect(staleness(5)).toBe(30);
     pass(100);
     expect(staleness(5)).toBe(130);
-    told(20, 6, 6);
+    receiveAge(20, 6, 6);
     expect(staleness(6)).toBe(20);
   });
 
   test("is unaffected by a leader without a confirmed round", () => {
-    const { pass, staleness, told } = started();
-    told(null, 5, 5);
+    const { pass, staleness, receiveAge } = started();
+    receiveAge(null, 5, 5);
     expect(staleness(5)).toBeNull();
-    told(30, 5, 5);
+    receiveAge(30, 5, 5);
     pass(10);
-    told(null, 6, 6);
+    receiveAge(null, 6, 6);
     expect(staleness(6)).toBe(40);
   });
 
   test("uses a confirmation only once its commit index is applied", () => {
-    const { pass, staleness, told } = started();
-    told(10, 5, 5);
+    const { pass, staleness, receiveAge } = started();
+    receiveAge(10, 5, 5);
     pass(100);
-    told(10, 7, 5);
+    receiveAge(10, 7, 5);
     expect(staleness(5)).toBe(110);
     expect(staleness(6)).toBe(110);
     expect(staleness(7)).toBe(10);
   });
 
   test("keeps growing if confirmations arrive but nothing is applied", () => {
-    const { pass, staleness, told } = started();
-    told(0, 5, 5);
+    const { pass, staleness, receiveAge } = started();
+    receiveAge(0, 5, 5);
     for (let beat = 1; beat <= 500; beat++) {
       pass(100);
-      told(0, 5 + beat, 5);
+      receiveAge(0, 5 + beat, 5);
       expect(staleness(5)).toBe(100 * beat);
     }
   });
 
   test("is unknown before the first catch-up", () => {
-    const { staleness, told } = started();
-    told(10, 5, 4);
+    const { staleness, receiveAge } = started();
+    receiveAge(10, 5, 4);
     expect(staleness(4)).toBeNull();
     expect(staleness(5)).toBe(10);
   });
 
   test("uses the latest confirmation that is applied", () => {
-    const { pass, staleness, told } = started();
+    const { pass, staleness, receiveAge } = started();
     for (const commitIndex of [6, 7, 8]) {
-      told(0, commitIndex, 5);
+      receiveAge(0, commitIndex, 5);
       pass(10);
     }
     expect(staleness(7)).toBe(20);
@@ -142,16 +142,16 @@ describe("staleness on a follower", () => {
   });
 
   test("is not increased by an older confirmation", () => {
-    const { staleness, told } = started();
-    told(10, 5, 5);
-    told(500, 5, 5);
+    const { staleness, receiveAge } = started();
+    receiveAge(10, 5, 5);
+    receiveAge(500, 5, 5);
     expect(staleness(5)).toBe(10);
   });
 
   test("replaces the newest confirmation when 64 are pending", () => {
-    const { pass, staleness, told } = started();
+    const { pass, staleness, receiveAge } = started();
     for (let word = 1; word <= 100; word++) {
-      told(0, word, 0);
+      receiveAge(0, word, 0);
       pass(10);
     }
     // The 63rd confirmation is 380 ms old. Of the later ones, only the last was kept.

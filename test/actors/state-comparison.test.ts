@@ -98,9 +98,9 @@ function clusterWith(nodes: number, wrongNodes: readonly number[]) {
   cluster.boot();
   cluster.run(600);
   const write = (text: string) => {
-    const asked = cluster.leader() ?? cluster.first;
+    const target = cluster.leader() ?? cluster.first;
     cluster.act(() =>
-      asked.ask(
+      target.ask(
         () => {},
         (actor, answer) => actor.parts.proposals.propose(setTo(text), trusted(2000), answer),
       ),
@@ -112,7 +112,7 @@ function clusterWith(nodes: number, wrongNodes: readonly number[]) {
     cluster,
     lines,
     write,
-    mend: () => {
+    repair: () => {
       isOver = true;
     },
   };
@@ -125,10 +125,10 @@ const endOf = ({ end }: SimulatedNode) =>
 
 describe("a node with diverged state", () => {
   test("stops itself and recovers the state of the others", () => {
-    const { cluster, mend, write } = clusterWith(3, [2]);
+    const { cluster, repair, write } = clusterWith(3, [2]);
     cluster.run(1000);
     expect(cluster.nodes.map(endOf)).toEqual([null, "state_diverged", null]);
-    mend();
+    repair();
     const node = cluster.node(nodeId(2));
     cluster.act(() => node.boot());
     expect(node.running?.recovered).toMatchObject({ entries: [], snapshot: null });
@@ -165,8 +165,8 @@ describe("a node with diverged state", () => {
     expect(cluster.nodes.map(endOf)).toEqual([null, null]);
     for (const { id, running } of cluster.nodes) {
       expect(running?.actor.diagnostics().comparison?.groups).toEqual([[nodeId(1)], [nodeId(2)]]);
-      const told = lines.filter((line) => line.startsWith(`${id} error`));
-      expect(told).toEqual([expect.stringContaining("no majority agrees")]);
+      const errorLines = lines.filter((line) => line.startsWith(`${id} error`));
+      expect(errorLines).toEqual([expect.stringContaining("no majority agrees")]);
     }
   });
 });

@@ -1,17 +1,17 @@
 import { describe, expect, test } from "bun:test";
 import { SlowDiskDetector, type SlowDiskDetectorOptions } from "../../src/actors/health/sync-watch";
 import { defaultLimits } from "../../src/actors/limits";
-import { StillClock } from "../still-clock";
+import { FakeClock } from "../still-clock";
 
 /** A monitored disk and its log lines. */
 function watching(change: Partial<SlowDiskDetectorOptions["limits"]> = {}) {
-  const clock = new StillClock();
-  const told: string[] = [];
+  const clock = new FakeClock();
+  const logged: string[] = [];
   const limits = { ...defaultLimits, ...change };
   const watch = new SlowDiskDetector({
     clock,
     limits,
-    logger: (level, message) => told.push(`${level}: ${message}`),
+    logger: (level, message) => logged.push(`${level}: ${message}`),
   });
   /** Runs syncs far enough apart that each is sampled. */
   const sync = (count: number, ms: number) => {
@@ -22,53 +22,53 @@ function watching(change: Partial<SlowDiskDetectorOptions["limits"]> = {}) {
       clock.advance(limits.syncSampleMs);
     }
   };
-  return { clock, told, watch, sync };
+  return { clock, logged, watch, sync };
 }
 
 describe("slow disk detection", () => {
   test("logs once when the disk becomes slow, with its latency, and once when it recovers", () => {
-    const { sync, told, watch } = watching({ slowSamplesToWarn: 5, fastSamplesToClear: 20 });
+    const { sync, logged, watch } = watching({ slowSamplesToWarn: 5, fastSamplesToClear: 20 });
     sync(100, 9);
-    expect([told, watch.slowMs]).toEqual([[], null]);
+    expect([logged, watch.slowMs]).toEqual([[], null]);
     sync(4, 30);
-    expect(told).toEqual([]);
+    expect(logged).toEqual([]);
     sync(1, 21);
-    expect([told, watch.slowMs]).toEqual([
+    expect([logged, watch.slowMs]).toEqual([
       ["warn: the disk of this node is slow: syncs take 21 ms"],
       21,
     ]);
     sync(100, 25);
     sync(19, 1);
-    expect(told).toHaveLength(1);
+    expect(logged).toHaveLength(1);
     sync(1, 1);
-    expect(told.slice(1)).toEqual(["info: the disk of this node is fast again"]);
+    expect(logged.slice(1)).toEqual(["info: the disk of this node is fast again"]);
     expect(watch.slowMs).toBeNull();
   });
 
   test("ignores occasional slow syncs on a fast disk, and fast syncs on a slow one", () => {
-    const { sync, told } = watching({ slowSamplesToWarn: 5, fastSamplesToClear: 20 });
+    const { sync, logged } = watching({ slowSamplesToWarn: 5, fastSamplesToClear: 20 });
     for (let round = 0; round < 50; round += 1) {
       sync(4, 50);
       sync(1, 1);
     }
-    expect(told).toEqual([]);
+    expect(logged).toEqual([]);
     sync(5, 50);
     for (let round = 0; round < 50; round += 1) {
       sync(19, 1);
       sync(1, 50);
     }
-    expect(told).toEqual(["warn: the disk of this node is slow: syncs take 50 ms"]);
+    expect(logged).toEqual(["warn: the disk of this node is slow: syncs take 50 ms"]);
   });
 
   test("does not blame the disk for a busy event loop", () => {
-    const { clock, told, watch } = watching({ slowSamplesToWarn: 1 });
+    const { clock, logged, watch } = watching({ slowSamplesToWarn: 1 });
     for (let turn = 0; turn < 100; turn += 1) {
       const ended = watch.startSample();
       // The timer fires in this turn, and the completion arrives in the next.
       clock.defer(() => clock.defer(ended));
       clock.advance(200);
     }
-    expect(told).toEqual([]);
+    expect(logged).toEqual([]);
   });
 
   test("samples at most once per syncSampleMs", () => {
@@ -84,18 +84,18 @@ describe("slow disk detection", () => {
   });
 
   test("samples only the first of two concurrent syncs", () => {
-    const { clock, told, watch } = watching({ slowSamplesToWarn: 1, syncSampleMs: 1 });
+    const { clock, logged, watch } = watching({ slowSamplesToWarn: 1, syncSampleMs: 1 });
     const first = watch.startSample();
     clock.advance(5);
     const second = watch.startSample();
     first();
     clock.advance(100);
     second();
-    expect(told).toEqual([]);
+    expect(logged).toEqual([]);
   });
 
   test("stops reporting a slow disk when there is no recent sample", () => {
-    const { clock, sync, told, watch } = watching({
+    const { clock, sync, logged, watch } = watching({
       slowSamplesToWarn: 1,
       syncSampleTtlMs: 10_000,
     });
@@ -108,7 +108,7 @@ describe("slow disk detection", () => {
     expect(watch.slowMs).toBeNull();
     sync(1, 40);
     expect(watch.slowMs).toBe(40);
-    expect(told).toEqual(["warn: the disk of this node is slow: syncs take 30 ms"]);
+    expect(logged).toEqual(["warn: the disk of this node is slow: syncs take 30 ms"]);
   });
 
   test("cancels its timer when the node stops", () => {

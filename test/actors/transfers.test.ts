@@ -57,9 +57,9 @@ describe("a transfer to a frozen node", () => {
 
   test("has an unknown outcome if the leader crashes", () => {
     const { leader, sim, target } = settled("dead leader");
-    const [asked = target] = sim.others(leader, target);
+    const [via = target] = sim.others(leader, target);
     sim.pause(target);
-    const transfer = sim.transfer(target, { on: asked, timeoutMs: 1000 });
+    const transfer = sim.transfer(target, { on: via, timeoutMs: 1000 });
     sim.run(20);
     sim.kill(leader);
     sim.until(() => transfer.isAnswered);

@@ -5,13 +5,13 @@ import { decodePeerMessage } from "../../src/codec/messages";
 import { RequestError } from "../../src/model/errors";
 import type { PeerRequest, PeerResponse } from "../../src/model/messages";
 import { type NodeId, nodeId, startId } from "../../src/model/types";
-import { StillClock } from "../still-clock";
+import { FakeClock } from "../still-clock";
 
 export const LEADER = nodeId(2);
 export const OTHER = nodeId(3);
 
 /** A request sent to a peer. */
-interface Asked {
+interface SentRequest {
   readonly to: NodeId;
   readonly id: number;
   readonly request: PeerRequest;
@@ -19,14 +19,14 @@ interface Asked {
 
 /** The environment of a request queue: a clock, links, and a route that the test controls. */
 export function waitingWorld(limits: Partial<NodeLimits> = {}) {
-  const clock = new StillClock();
+  const clock = new FakeClock();
   const deadlines = new Deadlines(clock);
-  const asked: Asked[] = [];
+  const sentRequests: SentRequest[] = [];
   const world = {
     clock,
     deadlines,
     limits: { ...defaultLimits, ...limits },
-    asked,
+    sentRequests,
     route: null as "here" | NodeId | null,
     isLinkOpen: true,
     requests: new PeerRequests(startId(1), {
@@ -37,14 +37,14 @@ export function waitingWorld(limits: Partial<NodeLimits> = {}) {
         send(to, message) {
           const decoded = decodePeerMessage(message);
           if (!world.isLinkOpen || decoded.kind !== "request") return false;
-          asked.push({ to, id: decoded.id, request: decoded.request });
+          sentRequests.push({ to, id: decoded.id, request: decoded.request });
           return true;
         },
       },
     }),
     /** Responds to the last request. */
     answer(answer: PeerResponse): void {
-      const last = asked.at(-1);
+      const last = sentRequests.at(-1);
       if (last) world.requests.onResponse(last.to, last.id, answer);
     },
   };
@@ -60,5 +60,5 @@ export function waitingWorld(limits: Partial<NodeLimits> = {}) {
 }
 
 /** Summarizes a result or error as a short string. */
-export const told = <Result>(end: Result | RequestError): Result | string =>
+export const describeResult = <Result>(end: Result | RequestError): Result | string =>
   end instanceof RequestError ? `${end.code}, ${end.facts.outcome}` : end;

@@ -3,7 +3,7 @@ import { type Proposal, Proposals } from "../../src/actors/requests/proposals";
 import type { CommandResult } from "../../src/model/command";
 import type { RequestError } from "../../src/model/errors";
 import { logIndex, revision, term } from "../../src/model/types";
-import { told, waitingWorld } from "./waiting-world";
+import { describeResult, waitingWorld } from "./waiting-world";
 
 export const TERM = term(1);
 
@@ -52,7 +52,7 @@ export function writing(limits: Partial<NodeLimits> = {}) {
         isRepeatable: false,
         origin: "client",
         timeoutMs: 5000,
-        settle: (end) => ends.push(told(end)),
+        settle: (end) => ends.push(describeResult(end)),
         ...how,
       }),
     refuseOffers: () => {

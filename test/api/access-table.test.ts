@@ -114,20 +114,20 @@ const TABLE: Readonly<Record<string, Sample>> = {
 /** This route comes last, because it turns authentication off. */
 const DISABLE = "POST /v1/auth/disable";
 
-const { api, ask, node } = testApi({ nodes: 5 });
+const { api, send, node } = testApi({ nodes: 5 });
 const tokens = new Map<Caller, string>();
 
 beforeAll(async () => {
   const made = async (name: string, caller: object) => {
-    const answer = await ask("POST", "/v1/auth/accounts", {
+    const response = await send("POST", "/v1/auth/accounts", {
       body: JSON.stringify({ name, ...caller }),
     });
-    return (answer.json() as { token: string }).token;
+    return (response.json() as { token: string }).token;
   };
   for (const [name, caller] of Object.entries(CALLERS)) {
     tokens.set(name as Caller, await made(name, caller));
   }
-  expect((await ask("POST", "/v1/auth/enable")).status).toBe(200);
+  expect((await send("POST", "/v1/auth/enable")).status).toBe(200);
 });
 
 /** Returns the status of a response whose body may be an endless stream. */

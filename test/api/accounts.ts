@@ -9,13 +9,13 @@ export const bearer = (token: string) => ({ headers: { Authorization: `Bearer ${
 /** Starts an API with authentication on, and returns it with the administrator's token. */
 export async function guardedApi(audit?: Audit, options: TestApiOptions = {}) {
   const api = testApi({ ...options, ...(audit && { audit }) });
-  const enabled = await api.ask("POST", "/v1/auth/enable");
+  const enabled = await api.send("POST", "/v1/auth/enable");
   expect(enabled.status).toBe(200);
   const { administrator } = enabled.json() as { administrator: { token: string } };
   const admin = bearer(administrator.token);
   const add = async (account: object) => {
     const body = JSON.stringify(account);
-    const made = await api.ask("POST", "/v1/auth/accounts", { ...admin, body });
+    const made = await api.send("POST", "/v1/auth/accounts", { ...admin, body });
     expect(made.status).toBe(200);
     return bearer((made.json() as { token: string }).token);
   };
@@ -23,10 +23,10 @@ export async function guardedApi(audit?: Audit, options: TestApiOptions = {}) {
 }
 
 /** Starts the API of a follower that has not yet applied that authentication is on. */
-export async function unawareApi() {
+export async function laggingFollowerApi() {
   const node = testNode({ nodes: 3 });
   node.fallBehind();
-  const { admin, ask: askLeader } = await guardedApi(undefined, { node: node.peer(2) });
+  const { admin, send: sendToLeader } = await guardedApi(undefined, { node: node.peer(2) });
   expect(node.projection.access.isEnabled).toBe(false);
-  return { ...testApi({ node }), admin, askLeader };
+  return { ...testApi({ node }), admin, sendToLeader };
 }

@@ -7,20 +7,20 @@ import { testNode } from "./test-node";
 test("audits who changed what, without values", async () => {
   const leader = testNode({ nodes: 2 }).peer(2);
   const records: AuditRecord[] = [];
-  const { add, admin, ask } = await guardedApi((record) => records.push(record), { node: leader });
+  const { add, admin, send } = await guardedApi((record) => records.push(record), { node: leader });
   const worker = await add({ name: "worker", read: ["a/"], write: ["a/"] });
-  await ask("PUT", "/v1/kv/a/1", { ...worker, body: '"secret"' });
-  await ask("PUT", "/v1/kv/b", { ...worker, body: '"secret"' });
-  await ask("DELETE", "/v1/kv/a/1", { headers: { ...worker.headers, "If-Match": '"9"' } });
+  await send("PUT", "/v1/kv/a/1", { ...worker, body: '"secret"' });
+  await send("PUT", "/v1/kv/b", { ...worker, body: '"secret"' });
+  await send("DELETE", "/v1/kv/a/1", { headers: { ...worker.headers, "If-Match": '"9"' } });
   const body = JSON.stringify({
     then: [{ set: "a/2", value: "secret" }, { delete_prefix: "a/x" }],
   });
-  await ask("POST", "/v1/txn", { ...worker, body });
-  await ask("GET", "/v1/kv/a/2", worker);
+  await send("POST", "/v1/txn", { ...worker, body });
+  await send("GET", "/v1/kv/a/2", worker);
   const rights = JSON.stringify({ read: [], write: [], cluster: "none" });
-  await ask("PUT", "/v1/auth/accounts/worker", { ...admin, body: rights });
-  await ask("DELETE", "/v1/auth/accounts/worker", admin);
-  await ask("POST", "/v1/cluster/transfer-leadership", admin);
+  await send("PUT", "/v1/auth/accounts/worker", { ...admin, body: rights });
+  await send("DELETE", "/v1/auth/accounts/worker", admin);
+  await send("POST", "/v1/cluster/transfer-leadership", admin);
   const applied = { account: "worker", outcome: "applied" };
   const refused = { account: "worker", outcome: "not_applied" };
   expect(records).toMatchObject([
@@ -39,14 +39,14 @@ test("audits who changed what, without values", async () => {
 
 test("audits rejected account changes and the ID of a granted lease", async () => {
   const records: AuditRecord[] = [];
-  const { add, ask } = await guardedApi((record) => records.push(record));
+  const { add, send } = await guardedApi((record) => records.push(record));
   const worker = await add({ name: "worker" });
   records.length = 0;
-  await ask("POST", "/v1/auth/accounts", { ...worker, body: '{"name":"root"}' });
-  await ask("DELETE", "/v1/auth/accounts/admin", worker);
-  await ask("POST", "/v1/auth/disable", worker);
-  await ask("GET", "/v1/auth/accounts", worker);
-  const { lease } = (await ask("POST", "/v1/leases", { ...worker, body: '{"ttl":"5s"}' })).json();
+  await send("POST", "/v1/auth/accounts", { ...worker, body: '{"name":"root"}' });
+  await send("DELETE", "/v1/auth/accounts/admin", worker);
+  await send("POST", "/v1/auth/disable", worker);
+  await send("GET", "/v1/auth/accounts", worker);
+  const { lease } = (await send("POST", "/v1/leases", { ...worker, body: '{"ttl":"5s"}' })).json();
   const refused = { account: "worker", outcome: "not_applied", code: "forbidden" };
   expect(records).toMatchObject([
     { ...refused, action: "add account", of: ["root"] },

@@ -8,14 +8,14 @@ describe("GET /v1/log", () => {
   test("names the command of each entry", async () => {
     const { node } = testApi({ isOld: true });
     // The first leader records the configuration. Later ones begin with an empty entry.
-    const { ask } = testApi({ node: node.restart() });
-    await ask("PUT", "/v1/kv/name", { body: "é", headers: { "Content-Type": "text/plain" } });
-    await ask("POST", "/set", { body: '{"key":"a \\"b\\"","value":{"x":[1]}}' });
-    await ask("PUT", "/v1/kv/bin", { body: new Uint8Array([255]) });
-    await ask("DELETE", "/v1/kv/name");
-    const answer = await ask("GET", "/v1/log");
+    const { send } = testApi({ node: node.restart() });
+    await send("PUT", "/v1/kv/name", { body: "é", headers: { "Content-Type": "text/plain" } });
+    await send("POST", "/set", { body: '{"key":"a \\"b\\"","value":{"x":[1]}}' });
+    await send("PUT", "/v1/kv/bin", { body: new Uint8Array([255]) });
+    await send("DELETE", "/v1/kv/name");
+    const response = await send("GET", "/v1/log");
     const at = (index: number) => ({ index, term: node.term, took_effect: true, reason: null });
-    expect(answer.json()).toEqual({
+    expect(response.json()).toEqual({
       items: [
         { ...at(1), term: 1, command: "CONFIG", key: null, value: null },
         { ...at(2), command: "NOOP", key: null, value: null },
@@ -27,17 +27,17 @@ describe("GET /v1/log", () => {
       next_from: 7,
       commit_index: 6,
     });
-    expect(Value.Check(LogAnswer, answer.json())).toBe(true);
+    expect(Value.Check(LogAnswer, response.json())).toBe(true);
   });
 
   test("reports whether each entry took effect, and why not", async () => {
-    const { ask, node } = testApi({ nodes: 3 });
+    const { send, node } = testApi({ nodes: 3 });
     const set = (headers: Record<string, string>) =>
-      ask("PUT", "/v1/kv/a", { body: "x", headers: { "Content-Type": "text/plain", ...headers } });
+      send("PUT", "/v1/kv/a", { body: "x", headers: { "Content-Type": "text/plain", ...headers } });
     await set({});
     await set({ "If-None-Match": "*" });
-    await ask("DELETE", "/v1/kv/b");
-    const effects = async (api = ask) => {
+    await send("DELETE", "/v1/kv/b");
+    const effects = async (api = send) => {
       node.run(300);
       const path = `/v1/log?from=${node.position(1).index}`;
       const { items } = Value.Decode(LogAnswer, (await api("GET", path)).json());
@@ -48,19 +48,19 @@ describe("GET /v1/log", () => {
       { took_effect: false, reason: "precondition_failed" },
       { took_effect: false, reason: "key_not_found" },
     ]);
-    await ask("POST", "/v1/snapshot");
-    expect(await effects(testApi({ node: node.restart() }).ask)).toEqual(
+    await send("POST", "/v1/snapshot");
+    expect(await effects(testApi({ node: node.restart() }).send)).toEqual(
       Array(3).fill({ took_effect: null, reason: null }),
     );
   });
 
   test("returns 100 entries per page by default, and at most 1,000", async () => {
-    const { ask, node } = testApi();
+    const { send, node } = testApi();
     await Promise.all(Array.from({ length: 1_001 - node.startIndex }, () => node.grant()));
     const page = async (query: string) => {
       const { items, ...rest } = Value.Decode(
         LogAnswer,
-        (await ask("GET", `/v1/log?${query}`)).json(),
+        (await send("GET", `/v1/log?${query}`)).json(),
       );
       return [items[0]?.index, items.length, rest.next_from, rest.commit_index];
     };
@@ -71,19 +71,19 @@ describe("GET /v1/log", () => {
     expect(await page("from=9007199254740991")).toEqual([undefined, 0, 9007199254740991, 1_001]);
   });
   test("limits a page to about 4 MiB, but returns at least one entry", async () => {
-    const { ask, node } = testApi({ limits: { readPageBytes: 2 ** 30 } });
+    const { send, node } = testApi({ limits: { readPageBytes: 2 ** 30 } });
     const body = new Uint8Array(1024 * 1024);
-    for (let count = 0; count < 5; count++) await ask("PUT", "/v1/kv/k", { body });
-    const page = (await ask("GET", `/v1/log?from=${node.startIndex + 1}`)).json();
+    for (let count = 0; count < 5; count++) await send("PUT", "/v1/kv/k", { body });
+    const page = (await send("GET", `/v1/log?from=${node.startIndex + 1}`)).json();
     expect(page).toMatchObject({
       next_from: node.startIndex + 4,
       commit_index: node.startIndex + 5,
     });
   });
   test("responds with 410 for compacted entries", async () => {
-    const { ask, node } = testApi();
+    const { send, node } = testApi();
     await node.truncateLog();
-    expect((await ask("GET", "/v1/log?from=1")).json()).toEqual({
+    expect((await send("GET", "/v1/log?from=1")).json()).toEqual({
       type: "urn:balsa:problem:compacted",
       title: "Compacted",
       status: 410,
@@ -108,8 +108,8 @@ describe("GET /v1/log", () => {
   };
   for (const [query, detail] of Object.entries(refused)) {
     test(`?${query} is refused`, async () => {
-      const { ask } = testApi();
-      expect((await ask("GET", `/v1/log?${query}`)).json()).toEqual(invalidRequest(detail, null));
+      const { send } = testApi();
+      expect((await send("GET", `/v1/log?${query}`)).json()).toEqual(invalidRequest(detail, null));
     });
   }
 });
@@ -118,10 +118,10 @@ describe("GET /cluster/status", () => {
   test("reports every node, with nulls for one that never responded", async () => {
     const { node } = testApi({ nodes: 2 });
     node.cluster.node(2).kill();
-    const answer = await testApi({ node: node.restart() }).ask("GET", "/cluster/status");
-    expect(answer.status).toBe(200);
-    expect(Value.Check(StatusAnswer, answer.json())).toBe(true);
-    expect(answer.json()).toEqual({
+    const response = await testApi({ node: node.restart() }).send("GET", "/cluster/status");
+    expect(response.status).toBe(200);
+    expect(Value.Check(StatusAnswer, response.json())).toBe(true);
+    expect(response.json()).toEqual({
       cluster_id: "c0ffee",
       term: node.term,
       leader: null,
@@ -163,10 +163,10 @@ describe("GET /cluster/status", () => {
     });
   });
   test("names the leader if there is one", async () => {
-    const { ask, node } = testApi({ nodes: 3 });
+    const { send, node } = testApi({ nodes: 3 });
     const leader = { id: 2, address: "node-2:8080" };
-    expect((await ask("GET", "/cluster/status")).json()).toMatchObject({ leader });
+    expect((await send("GET", "/cluster/status")).json()).toMatchObject({ leader });
     node.isolate();
-    expect((await ask("GET", "/cluster/status")).json()).toMatchObject({ leader: null });
+    expect((await send("GET", "/cluster/status")).json()).toMatchObject({ leader: null });
   });
 });

@@ -9,21 +9,21 @@ describe("conditional headers", () => {
   ] as const;
   for (const [method, path, requestInit] of writes) {
     test(`${method} with If-Match uses a command that the first release supports`, async () => {
-      const { ask } = testApi({ isOld: true });
-      await ask("PUT", "/v1/kv/other", { body: "" });
-      await ask("PUT", "/v1/kv/k", { body: "old" });
-      const miss = await ask(method, path, { ...requestInit, headers: { "If-Match": '"1"' } });
+      const { send } = testApi({ isOld: true });
+      await send("PUT", "/v1/kv/other", { body: "" });
+      await send("PUT", "/v1/kv/k", { body: "old" });
+      const miss = await send(method, path, { ...requestInit, headers: { "If-Match": '"1"' } });
       expect(miss.json()).toEqual(preconditionFailed(2));
-      const hit = await ask(method, path, { ...requestInit, headers: { "If-Match": '"2"' } });
+      const hit = await send(method, path, { ...requestInit, headers: { "If-Match": '"2"' } });
       expect(hit.status).toBe(200);
     });
     test(`${method} with If-None-Match uses a command of the first release`, async () => {
-      const { ask, node } = testApi({ isOld: true });
+      const { send, node } = testApi({ isOld: true });
       const headers = { "If-None-Match": "*" };
-      expect((await ask(method, path, { ...requestInit, headers })).status).toBe(200);
-      await ask("PUT", "/v1/kv/k", { body: "there" });
+      expect((await send(method, path, { ...requestInit, headers })).status).toBe(200);
+      await send("PUT", "/v1/kv/k", { body: "there" });
       const { modRevision = 0 } = node.items.get("k") ?? {};
-      const miss = await ask(method, path, { ...requestInit, headers });
+      const miss = await send(method, path, { ...requestInit, headers });
       expect(miss.json()).toEqual(preconditionFailed(modRevision));
     });
   }
@@ -41,9 +41,9 @@ describe("conditional headers", () => {
   });
 
   test("an absent key is reported as revision 0", async () => {
-    const { ask } = testApi();
-    const answer = await ask("DELETE", "/v1/kv/k", { headers: { "If-Match": '"7"' } });
-    expect(answer.json()).toEqual(preconditionFailed(0));
+    const { send } = testApi();
+    const response = await send("DELETE", "/v1/kv/k", { headers: { "If-Match": '"7"' } });
+    expect(response.json()).toEqual(preconditionFailed(0));
   });
 
   const held: readonly (readonly [header: string, tags: string, isHeld: boolean])[] = [
@@ -60,41 +60,46 @@ describe("conditional headers", () => {
     for (const [method, path, requestInit] of writes) {
       const title = `${method} with ${header}: ${tags} ${isHeld ? "changes" : "leaves"} revision 2`;
       test(title, async () => {
-        const { ask, node } = testApi();
-        await ask("PUT", "/v1/kv/other", { body: "" });
-        await ask("PUT", "/v1/kv/k", { body: "old" });
+        const { send, node } = testApi();
+        await send("PUT", "/v1/kv/other", { body: "" });
+        await send("PUT", "/v1/kv/k", { body: "old" });
         const headers = { [header]: tags, "Idempotency-Key": "once" };
-        const answer = await ask(method, path, { ...requestInit, headers });
+        const response = await send(method, path, { ...requestInit, headers });
         if (isHeld) {
           const deleted = method === "DELETE" ? { deleted: true } : {};
-          expect(answer.json()).toEqual({ key: "k", ...deleted, revision: 3, ...node.position(3) });
+          expect(response.json()).toEqual({
+            key: "k",
+            ...deleted,
+            revision: 3,
+            ...node.position(3),
+          });
           expect(node.items.get("k")?.modRevision).toBe(method === "DELETE" ? undefined : 3);
         } else {
-          expect(answer.json()).toEqual(preconditionFailed(2));
+          expect(response.json()).toEqual(preconditionFailed(2));
           expect(node.items.get("k")?.modRevision).toBe(2);
         }
-        expect((await ask(method, path, { ...requestInit, headers })).text).toBe(answer.text);
+        expect((await send(method, path, { ...requestInit, headers })).text).toBe(response.text);
       });
     }
   }
   test("a revision listed twice in If-Match creates only one version", async () => {
-    const { ask, node } = testApi();
-    await ask("PUT", "/v1/kv/k", { body: "old" });
-    await ask("PUT", "/v1/kv/k", { body: "new", headers: { "If-Match": '"1", "7", "1"' } });
+    const { send, node } = testApi();
+    await send("PUT", "/v1/kv/k", { body: "old" });
+    await send("PUT", "/v1/kv/k", { body: "new", headers: { "If-Match": '"1", "7", "1"' } });
     expect(node.items.get("k")).toMatchObject({ modRevision: 2, version: 2 });
   });
   test("for an absent key, If-Match: * fails and tags in If-None-Match succeed", async () => {
-    const { ask } = testApi();
-    const any = await ask("PUT", "/v1/kv/k", { body: "x", headers: { "If-Match": "*" } });
+    const { send } = testApi();
+    const any = await send("PUT", "/v1/kv/k", { body: "x", headers: { "If-Match": "*" } });
     expect(any.json()).toEqual(preconditionFailed(0));
     const none = { headers: { "If-None-Match": '"7"' } };
-    expect((await ask("DELETE", "/v1/kv/k", none)).json()).toMatchObject({ deleted: false });
-    expect((await ask("PUT", "/v1/kv/k", { body: "x", ...none })).status).toBe(200);
+    expect((await send("DELETE", "/v1/kv/k", none)).json()).toMatchObject({ deleted: false });
+    expect((await send("PUT", "/v1/kv/k", { body: "x", ...none })).status).toBe(200);
   });
   test("a list of tags requires that all members support it", async () => {
-    const { ask } = testApi({ nodes: 3, isOld: true });
-    const answer = await ask("DELETE", "/v1/kv/k", { headers: { "If-Match": "*" } });
-    expect(answer.json()).toMatchObject({
+    const { send } = testApi({ nodes: 3, isOld: true });
+    const response = await send("DELETE", "/v1/kv/k", { headers: { "If-Match": "*" } });
+    expect(response.json()).toMatchObject({
       status: 503,
       code: "not_enabled",
       detail: "this needs a later version of Balsa on node 2",
@@ -128,9 +133,9 @@ describe("conditional headers", () => {
   ];
   for (const [headers, detail] of refused) {
     test(`${JSON.stringify(headers)} is refused`, async () => {
-      const { ask, node } = testApi();
-      const answer = await ask("PUT", "/v1/kv/k", { body: "x", headers });
-      expect(answer.json()).toEqual(invalidRequest(detail));
+      const { send, node } = testApi();
+      const response = await send("PUT", "/v1/kv/k", { body: "x", headers });
+      expect(response.json()).toEqual(invalidRequest(detail));
       expect(node.entries).toEqual([]);
     });
   }

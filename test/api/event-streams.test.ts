@@ -78,17 +78,17 @@ describe("a stream of transitions", () => {
   });
 
   test("rejects an invalid Last-Event-ID", async () => {
-    const { ask } = streaming();
+    const { send } = streaming();
     const headers = { accept: EVENT_STREAM, "last-event-id": "x" };
-    const answer = await ask("GET", TRANSITIONS, { headers });
-    expect(answer.json()).toMatchObject({
+    const response = await send("GET", TRANSITIONS, { headers });
+    expect(response.json()).toMatchObject({
       status: 400,
       detail: "Last-Event-ID must be the sequence number of a transition",
     });
   });
 
   test("counts toward the stream limit, and frees its slot when closed", async () => {
-    const { ask, open } = streaming();
+    const { send, open } = streaming();
     const streams = await Promise.all(
       Array.from({ length: WATCHERS_MAX }, (_, at) =>
         open(at % 2 === 0 ? TRANSITIONS : "/v1/inspect/live"),
@@ -96,15 +96,15 @@ describe("a stream of transitions", () => {
     );
     const headers = { accept: EVENT_STREAM };
     for (const path of [TRANSITIONS, "/v1/inspect/live"]) {
-      const answer = await ask("GET", path, { headers });
-      expect(answer.json()).toMatchObject({ status: 429, code: "overloaded", outcome: null });
-      expect(answer.headers.get("retry-after")).toBe("1");
+      const response = await send("GET", path, { headers });
+      expect(response.json()).toMatchObject({ status: 429, code: "overloaded", outcome: null });
+      expect(response.headers.get("retry-after")).toBe("1");
     }
     await streams[0]?.cancel();
     await streams[1]?.cancel();
     await open("/v1/inspect/live");
     await open(TRANSITIONS);
-    expect((await ask("GET", TRANSITIONS, { headers })).status).toBe(429);
+    expect((await send("GET", TRANSITIONS, { headers })).status).toBe(429);
   });
 });
 

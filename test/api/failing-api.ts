@@ -27,10 +27,10 @@ node.overrides.metrics = () => {
 };
 
 const { address } = listenApi(api, { host: "127.0.0.1", port: 0 });
-const ask = (path: string, init?: RequestInit) =>
-  fetch(`http://${address}${path}`, init).then((answer) => answer.bytes());
-await ask("/v1/kv/k", { method: "PUT", body: "v" });
-await ask("/v1/kv/k");
-await ask("/metrics");
-await ask("/v1/backup");
+const send = (path: string, init?: RequestInit) =>
+  fetch(`http://${address}${path}`, init).then((response) => response.bytes());
+await send("/v1/kv/k", { method: "PUT", body: "v" });
+await send("/v1/kv/k");
+await send("/metrics");
+await send("/v1/backup");
 process.exit(0);

@@ -3,15 +3,15 @@ import { testApi } from "./test-api";
 
 describe("health probes", () => {
   test("a healthy node is alive and ready", async () => {
-    const { ask } = testApi();
-    expect((await ask("GET", "/livez")).text).toBe('{"alive":true}\n');
-    expect((await ask("GET", "/readyz")).text).toBe('{"ready":true}\n');
+    const { send } = testApi();
+    expect((await send("GET", "/livez")).text).toBe('{"alive":true}\n');
+    expect((await send("GET", "/readyz")).text).toBe('{"ready":true}\n');
   });
   test("a node without a leader is alive but not ready", async () => {
-    const { ask, node } = testApi({ nodes: 3 });
+    const { send, node } = testApi({ nodes: 3 });
     node.isolate();
-    expect((await ask("GET", "/livez")).status).toBe(200);
-    expect((await ask("GET", "/readyz")).json()).toEqual({
+    expect((await send("GET", "/livez")).status).toBe(200);
+    expect((await send("GET", "/readyz")).json()).toEqual({
       type: "urn:balsa:problem:no_leader",
       title: "No leader",
       status: 503,
@@ -22,9 +22,9 @@ describe("health probes", () => {
     });
   });
   test("a stopping node serves only /livez", async () => {
-    const { ask, node } = testApi();
+    const { send, node } = testApi();
     node.stop();
-    expect((await ask("GET", "/livez")).status).toBe(200);
+    expect((await send("GET", "/livez")).status).toBe(200);
     const refusal = {
       type: "urn:balsa:problem:shutting_down",
       title: "Shutting down",
@@ -34,9 +34,9 @@ describe("health probes", () => {
       retryable: true,
     };
     for (const path of ["/readyz", "/get/k", "/get/livez", "/nope/livez", "/cluster/status"]) {
-      expect((await ask("GET", path)).json()).toEqual({ ...refusal, outcome: null });
+      expect((await send("GET", path)).json()).toEqual({ ...refusal, outcome: null });
     }
-    const set = await ask("POST", "/set", { body: '{"key":"k","value":1}' });
+    const set = await send("POST", "/set", { body: '{"key":"k","value":1}' });
     expect(set.json()).toEqual({ ...refusal, outcome: "not_applied" });
     expect(node.entries).toEqual([]);
   });
@@ -44,7 +44,7 @@ describe("health probes", () => {
 
 describe("metrics", () => {
   test("include node and request metrics in the Prometheus text format", async () => {
-    const { ask, node } = testApi({ msPerReading: 1 });
+    const { send, node } = testApi({ msPerReading: 1 });
     node.overrides.metrics = () => [
       {
         name: "balsa_term",
@@ -62,15 +62,15 @@ describe("metrics", () => {
         ],
       },
     ];
-    await ask("PUT", "/v1/kv/k", { body: "x" });
-    await ask("GET", "/get/k");
-    await ask("GET", "/get/other");
-    await ask("GET", "/get/%ff");
-    await ask("GET", "/nope/1");
-    await ask("PATCH", "/nope/2");
-    const answer = await ask("GET", "/metrics");
-    expect(answer.headers.get("content-type")).toBe("text/plain; version=0.0.4; charset=utf-8");
-    const lines = answer.text.split("\n");
+    await send("PUT", "/v1/kv/k", { body: "x" });
+    await send("GET", "/get/k");
+    await send("GET", "/get/other");
+    await send("GET", "/get/%ff");
+    await send("GET", "/nope/1");
+    await send("PATCH", "/nope/2");
+    const response = await send("GET", "/metrics");
+    expect(response.headers.get("content-type")).toBe("text/plain; version=0.0.4; charset=utf-8");
+    const lines = response.text.split("\n");
     expect(lines.slice(0, 7)).toEqual([
       "# HELP balsa_term Current term.\\nRaft's clock.",
       "# TYPE balsa_term gauge",
@@ -101,6 +101,6 @@ describe("metrics", () => {
     ]) {
       expect(lines).toContain(line);
     }
-    expect(answer.text).toEndWith("\n");
+    expect(response.text).toEndWith("\n");
   });
 });

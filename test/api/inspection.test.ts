@@ -37,8 +37,8 @@ const started = {
 
 describe("/v1/inspect", () => {
   test("lists every running state machine", async () => {
-    const { ask } = testApi();
-    const json = (await ask("GET", "/v1/inspect")).json();
+    const { send } = testApi();
+    const json = (await send("GET", "/v1/inspect")).json();
     expect(faultsIn(InspectAnswer, json)).toEqual([]);
     expect(json).toEqual({
       node: 1,
@@ -62,17 +62,17 @@ describe("/v1/inspect", () => {
 
 describe("/v1/inspect/transitions", () => {
   test("returns a page of transitions", async () => {
-    const { ask } = testApi();
-    const json = (await ask("GET", "/v1/inspect/transitions")).json();
+    const { send } = testApi();
+    const json = (await send("GET", "/v1/inspect/transitions")).json();
     expect(faultsIn(TransitionsAnswer, json)).toEqual([]);
     expect(json).toEqual({ items: [started], next_from: 2, first_seq: 1, last_seq: 1 });
   });
 
   test("starts at a sequence number, and filters by machine or kind", async () => {
-    const { ask, observatory } = testApi();
+    const { send, observatory } = testApi();
     observatory.end("stopped", "that is all");
     const seqs = async (query: string) => {
-      const json = (await ask("GET", `/v1/inspect/transitions?${query}`)).json();
+      const json = (await send("GET", `/v1/inspect/transitions?${query}`)).json();
       const { items, next_from } = Value.Decode(TransitionsAnswer, json);
       return [items.map(({ seq }) => seq), next_from];
     };
@@ -86,14 +86,14 @@ describe("/v1/inspect/transitions", () => {
   });
 
   test("responds with 410 for dropped transitions, in pages and streams", async () => {
-    const { ask, observatory } = testApi();
+    const { send, observatory } = testApi();
     const link = createActor(acceptanceMachine, { input: defaultAcceptanceTimings }).getSnapshot();
     for (let peer = 1; peer <= TRANSITIONS_MAX; peer++) {
       observatory.watch.acceptance(nodeId(peer), link, "the start");
     }
     for (const headers of [{}, { accept: "text/event-stream" }]) {
-      const answer = await ask("GET", "/v1/inspect/transitions?from=1", { headers });
-      expect(answer.json()).toMatchObject({
+      const response = await send("GET", "/v1/inspect/transitions?from=1", { headers });
+      expect(response.json()).toMatchObject({
         status: 410,
         code: "compacted",
         detail: "the transitions of this node are kept from number 2 on",
@@ -102,7 +102,7 @@ describe("/v1/inspect/transitions", () => {
     }
     const { items } = Value.Decode(
       TransitionsAnswer,
-      (await ask("GET", "/v1/inspect/transitions?from=2&limit=1")).json(),
+      (await send("GET", "/v1/inspect/transitions?from=2&limit=1")).json(),
     );
     expect(items[0]?.seq).toBe(2);
   });
@@ -117,24 +117,24 @@ describe("/v1/inspect/transitions", () => {
   };
   for (const [query, detail] of Object.entries(refused)) {
     test(`?${query} is refused`, async () => {
-      const { ask } = testApi();
-      const answer = await ask("GET", `/v1/inspect/transitions?${query}`);
-      expect(answer.json()).toEqual(invalidRequest(detail, null));
+      const { send } = testApi();
+      const response = await send("GET", `/v1/inspect/transitions?${query}`);
+      expect(response.json()).toEqual(invalidRequest(detail, null));
     });
   }
 });
 
 describe("/v1/inspect/live", () => {
   test("reports the node's progress, with rates from the second sample on", async () => {
-    const { ask, clock } = testApi({ msPerReading: 1 });
-    const first = (await ask("GET", "/v1/inspect/live")).json();
+    const { send, clock } = testApi({ msPerReading: 1 });
+    const first = (await send("GET", "/v1/inspect/live")).json();
     expect(faultsIn(LiveAnswer, first)).toEqual([]);
     expect(first).toMatchObject({ leader_id: 2, interval_ms: null, entries_per_second: null });
-    await ask("POST", "/set", { body: '{"key":"a","value":1}' });
-    await ask("GET", "/get/a");
-    await ask("GET", "/get/b");
+    await send("POST", "/set", { body: '{"key":"a","value":1}' });
+    await send("GET", "/get/a");
+    await send("GET", "/get/b");
     clock.advance(1000);
-    const second = (await ask("GET", "/v1/inspect/live")).json();
+    const second = (await send("GET", "/v1/inspect/live")).json();
     expect(faultsIn(LiveAnswer, second)).toEqual([]);
     expect(second).toMatchObject({
       interval_ms: 1000,
@@ -149,8 +149,8 @@ describe("/v1/inspect/live", () => {
 
 describe("/v1/inspect/chart", () => {
   test("returns a machine's definition and its Mermaid diagram", async () => {
-    const { ask } = testApi();
-    const json = (await ask("GET", "/v1/inspect/chart")).json();
+    const { send } = testApi();
+    const json = (await send("GET", "/v1/inspect/chart")).json();
     expect(faultsIn(ChartAnswer, json)).toEqual([]);
     const { chart, mermaid, states, transitions } = Value.Decode(ChartAnswer, json);
     expect(chart).toBe("raft");
@@ -166,22 +166,22 @@ describe("/v1/inspect/chart", () => {
   });
 
   test("finds a chart by the name of a machine, a kind or the chart", async () => {
-    const { ask } = testApi();
+    const { send } = testApi();
     const chartOf = async (name: string) =>
-      Value.Decode(ChartAnswer, (await ask("GET", `/v1/inspect/chart?machine=${name}`)).json())
+      Value.Decode(ChartAnswer, (await send("GET", `/v1/inspect/chart?machine=${name}`)).json())
         .chart;
     expect(await chartOf("replicator/2")).toBe("replicator");
     expect(await chartOf("link/3")).toBe("connection");
     expect(await chartOf("compaction")).toBe("compaction");
-    const answer = await ask("GET", "/v1/inspect/chart?machine=toString");
-    expect(answer.json()).toMatchObject({ status: 404, code: "not_found", outcome: null });
+    const response = await send("GET", "/v1/inspect/chart?machine=toString");
+    expect(response.json()).toMatchObject({ status: 404, code: "not_found", outcome: null });
   });
 });
 
 describe("/v1/why", () => {
   test("returns a one-sentence summary with supporting facts", async () => {
-    const { ask } = testApi();
-    const json = (await ask("GET", "/v1/why")).json();
+    const { send } = testApi();
+    const json = (await send("GET", "/v1/why")).json();
     expect(faultsIn(WhyAnswer, json)).toEqual([]);
     expect(json).toMatchObject({
       ok: true,

@@ -24,24 +24,24 @@ const KEYS: Readonly<Record<string, string>> = {
 describe("a key", () => {
   for (const [name, key] of Object.entries(KEYS)) {
     test(`${name} is the same in a path, a body and a response`, async () => {
-      const { ask, node } = testApi();
+      const { send, node } = testApi();
       const path = `/v1/kv/${encodeURIComponent(key)}`;
-      expect(await ask("PUT", path, { body: "1", headers: json }).then(jsonOf)).toMatchObject({
+      expect(await send("PUT", path, { body: "1", headers: json }).then(jsonOf)).toMatchObject({
         key,
       });
       expect([...node.items.keys()]).toEqual([keyOfText(key)]);
       const body = JSON.stringify({ key, value: 2 });
-      expect(await ask("POST", "/set", { body }).then(jsonOf)).toMatchObject({ key, revision: 2 });
+      expect(await send("POST", "/set", { body }).then(jsonOf)).toMatchObject({ key, revision: 2 });
       for (const get of [path, path.replace("/v1/kv", "/get")]) {
-        expect(await ask("GET", get).then(jsonOf)).toMatchObject({ key, value: 2, version: 2 });
+        expect(await send("GET", get).then(jsonOf)).toMatchObject({ key, value: 2, version: 2 });
       }
-      expect(await ask("GET", "/v1/kv").then(jsonOf)).toMatchObject({ items: [{ key }] });
-      expect(await ask("DELETE", path).then(jsonOf)).toMatchObject({ key, deleted: true });
+      expect(await send("GET", "/v1/kv").then(jsonOf)).toMatchObject({ items: [{ key }] });
+      expect(await send("DELETE", path).then(jsonOf)).toMatchObject({ key, deleted: true });
     });
   }
 
   const json = { "Content-Type": "application/json" };
-  const jsonOf = (answer: { json(): unknown }) => answer.json();
+  const jsonOf = (response: { json(): unknown }) => response.json();
 
   const TOO_LONG = `the key has 1025 bytes; at most 1024 are allowed`;
   const refusedPaths: readonly (readonly [segment: string, detail: string])[] = [
@@ -57,13 +57,13 @@ describe("a key", () => {
   ];
   for (const [segment, detail] of refusedPaths) {
     test(`${segment.slice(0, 12) || "that is empty"} is refused in every path`, async () => {
-      const { ask, node } = testApi();
+      const { send, node } = testApi();
       const read = invalidRequest(detail, null);
-      expect(await ask("GET", `/get/${segment}`).then(jsonOf)).toEqual(read);
-      expect(await ask("GET", `/v1/kv/${segment}`).then(jsonOf)).toEqual(read);
+      expect(await send("GET", `/get/${segment}`).then(jsonOf)).toEqual(read);
+      expect(await send("GET", `/v1/kv/${segment}`).then(jsonOf)).toEqual(read);
       const write = invalidRequest(detail);
-      expect(await ask("PUT", `/v1/kv/${segment}`, { body: "x" }).then(jsonOf)).toEqual(write);
-      expect(await ask("DELETE", `/v1/kv/${segment}`).then(jsonOf)).toEqual(write);
+      expect(await send("PUT", `/v1/kv/${segment}`, { body: "x" }).then(jsonOf)).toEqual(write);
+      expect(await send("DELETE", `/v1/kv/${segment}`).then(jsonOf)).toEqual(write);
       expect(node.entries).toEqual([]);
       expect(node.reads).toEqual([]);
     });
@@ -78,19 +78,19 @@ describe("a key", () => {
   ];
   for (const [key, detail] of refusedBodies) {
     test(`${key.slice(0, 12)} is refused in a body`, async () => {
-      const { ask, node } = testApi();
-      const answer = await ask("POST", "/set", { body: `{"key":${key},"value":1}` });
-      expect(answer.json()).toEqual(invalidRequest(detail));
+      const { send, node } = testApi();
+      const response = await send("POST", "/set", { body: `{"key":${key},"value":1}` });
+      expect(response.json()).toEqual(invalidRequest(detail));
       expect(node.entries).toEqual([]);
     });
   }
 
   test("is not confused with a dot segment, which URL normalization removes", async () => {
-    const { ask, node } = testApi();
-    await ask("POST", "/set", { body: '{"key":"..","value":1}' });
+    const { send, node } = testApi();
+    await send("POST", "/set", { body: '{"key":"..","value":1}' });
     expect([...node.items.keys()]).toEqual([".."]);
-    expect((await ask("GET", "/v1/kv/%2e%2e")).json()).toMatchObject({ code: "not_found" });
+    expect((await send("GET", "/v1/kv/%2e%2e")).json()).toMatchObject({ code: "not_found" });
     // The URL normalizes to the dashboard's path, whose response cannot be mistaken for a value.
-    expect((await ask("GET", "/get/%2e%2e")).headers.get("content-type")).toStartWith("text/html");
+    expect((await send("GET", "/get/%2e%2e")).headers.get("content-type")).toStartWith("text/html");
   });
 });

@@ -56,10 +56,10 @@ describe("a backup releases its copy of the state", () => {
       return { ...backup, pieces: endless() };
     });
     const going = new AbortController();
-    const answer = fetch(`${url}/v1/backup`, { signal: going.signal }).catch((error) => error);
+    const response = fetch(`${url}/v1/backup`, { signal: going.signal }).catch((error) => error);
     await requested.promise;
     going.abort(goAway);
-    expect(await answer).toBe(goAway);
+    expect(await response).toBe(goAway);
     // Once a second connection gets its response, the server has seen the first one close.
     expect((await fetch(`${url}/livez`, { keepalive: false })).status).toBe(200);
     begun.resolve();
@@ -74,8 +74,8 @@ describe("a backup releases its copy of the state", () => {
       throw new Error("a fault of ours");
     }
     replacePieces(node, failing());
-    const answer = await fetch(`${url}/v1/backup`);
-    await expect(answer.bytes()).rejects.toThrow();
+    const response = await fetch(`${url}/v1/backup`);
+    await expect(response.bytes()).rejects.toThrow();
     while (node.pinnedCopies > 0) await Bun.sleep(1);
     expect(node.pinnedCopies).toBe(0);
   });
@@ -104,7 +104,7 @@ describe("the HTTP server", () => {
   });
 
   test("writes nothing for a truncated body", async () => {
-    const { server, node, ask, internalErrors } = serve();
+    const { server, node, send, internalErrors } = serve();
     const whole = post(`Content-Length: ${BODY.length}`, BODY);
     for (let length = whole.indexOf("{"); length < whole.length; length++) {
       await sendAndClose(server.address, whole.slice(0, length));
@@ -117,7 +117,7 @@ describe("the HTTP server", () => {
     expect(internalErrors).toEqual([]);
     expect(await sendAndClose(server.address, whole)).toStartWith("HTTP/1.1 200");
     expect(node.entries).toHaveLength(1);
-    expect((await ask("GET", "/livez")).status).toBe(200);
+    expect((await send("GET", "/livez")).status).toBe(200);
   });
 
   test("drops a write whose client disconnects while it waits for admission", async () => {
@@ -186,10 +186,10 @@ describe("the HTTP server", () => {
   test("routes requests with a short host name or none", async () => {
     const { server } = serve("127.0.0.1", null, { apiAddresses: ["kv:80"] });
     for (const path of ["/cluster/status", "/v1/cluster/members", "/v1/kv", "/get/a/b"]) {
-      const answers = ["HTTP/1.1\r\nHost: localhost", "HTTP/1.1\r\nHost: kv", "HTTP/1.0"].map(
+      const responses = ["HTTP/1.1\r\nHost: localhost", "HTTP/1.1\r\nHost: kv", "HTTP/1.0"].map(
         (rest) => sendAndClose(server.address, `GET ${path} ${rest}\r\n\r\n`),
       );
-      const [status, ...others] = (await Promise.all(answers)).map((text) => text.slice(0, 12));
+      const [status, ...others] = (await Promise.all(responses)).map((text) => text.slice(0, 12));
       expect(others).toEqual([status, status]);
     }
   });
@@ -208,18 +208,18 @@ describe("the HTTP server", () => {
 
   test("lets an in-flight request finish during shutdown", async () => {
     const { url, server, node } = serve();
-    const { promise: requested, resolve: onAsked } = Promise.withResolvers<void>();
+    const { promise: requested, resolve: onRequest } = Promise.withResolvers<void>();
     const { promise: released, resolve: release } = Promise.withResolvers<void>();
     node.on("txn", async (_, proceed) => {
-      onAsked();
+      onRequest();
       await released;
       return proceed();
     });
-    const answer = fetch(`${url}/set`, { method: "POST", body: BODY });
+    const response = fetch(`${url}/set`, { method: "POST", body: BODY });
     await requested;
     const stopped = server.stop(60_000);
     release();
-    expect((await answer).status).toBe(200);
+    expect((await response).status).toBe(200);
     await stopped;
     expect(fetch(`${url}/livez`)).rejects.toThrow();
   });

@@ -24,18 +24,18 @@ describe("a node error during a membership change", () => {
   ] as const;
   for (const [fault, status] of failures) {
     test(`${fault.code} results in ${status} on every route`, async () => {
-      const { ask, node } = testApi({ nodes: 3 });
+      const { send, node } = testApi({ nodes: 3 });
       node.intercept = ({ kind }, proceed) =>
         ["changeMembers", "transferLeadership"].includes(kind) ? Promise.reject(fault) : proceed();
       const { detail, outcome, retryable } = fault.facts;
       const expected = { status, code: fault.code, detail, outcome, retryable };
-      for (const answer of [
-        await ask("POST", MEMBERS, { body: '{"id":4,"peer_address":"127.0.0.1:9084"}' }),
-        await ask("PUT", `${MEMBERS}/2`, { body: '{"learner":false}' }),
-        await ask("DELETE", `${MEMBERS}/2`),
-        await ask("POST", TRANSFER),
+      for (const response of [
+        await send("POST", MEMBERS, { body: '{"id":4,"peer_address":"127.0.0.1:9084"}' }),
+        await send("PUT", `${MEMBERS}/2`, { body: '{"learner":false}' }),
+        await send("DELETE", `${MEMBERS}/2`),
+        await send("POST", TRANSFER),
       ]) {
-        expect(answer.json()).toMatchObject(expected);
+        expect(response.json()).toMatchObject(expected);
       }
     });
   }
@@ -65,22 +65,22 @@ describe("an invalid membership request is rejected", () => {
   ];
   for (const id of ["0", "1e0", "0x1", "+1", "%2B1", "%201", "01", "1.0", "9007199254740992"]) {
     test(`the id ${id} in a path`, async () => {
-      const { ask } = testApi();
+      const { send } = testApi();
       for (const method of ["GET", "DELETE"]) {
         const outcome = method === "GET" ? null : "not_applied";
-        const answer = await ask(method, `${MEMBERS}/${id}`);
-        expect(answer.json()).toEqual(invalidRequest(ID, outcome));
+        const response = await send(method, `${MEMBERS}/${id}`);
+        expect(response.json()).toEqual(invalidRequest(ID, outcome));
       }
     });
   }
   for (const [address, what] of addresses) {
     test(`the address ${JSON.stringify(address)}`, async () => {
-      const { ask, node } = testApi();
-      const added = await ask("POST", MEMBERS, {
+      const { send, node } = testApi();
+      const added = await send("POST", MEMBERS, {
         body: JSON.stringify({ id: 4, peer_address: address }),
       });
       expect(added.json()).toEqual(invalidRequest(nowhere(address, what)));
-      const moved = await ask("PUT", `${MEMBERS}/2`, {
+      const moved = await send("PUT", `${MEMBERS}/2`, {
         body: JSON.stringify({ peer_address: address }),
       });
       expect(moved.json()).toEqual(invalidRequest(nowhere(address, what)));
@@ -121,20 +121,20 @@ describe("an invalid membership request is rejected", () => {
   ];
   for (const [method, path, body, part] of cases) {
     test(`${method} ${path} ${body ?? ""}`, async () => {
-      const { ask, node, internalErrors } = testApi();
-      const answer = await ask(method, path, body === undefined ? {} : { body });
+      const { send, node, internalErrors } = testApi();
+      const response = await send(method, path, body === undefined ? {} : { body });
       const outcome = method === "GET" ? null : "not_applied";
-      expect(answer.json()).toEqual(invalidRequest(expect.stringContaining(part), outcome));
+      expect(response.json()).toEqual(invalidRequest(expect.stringContaining(part), outcome));
       expect(internalErrors).toEqual([]);
       expect(node.seen("changeMembers")).toEqual([]);
     });
   }
 
   test("a wrong method gets the list of allowed methods", async () => {
-    const { ask } = testApi();
+    const { send } = testApi();
     const allowed = async (method: string, path: string) => {
-      const answer = await ask(method, path);
-      return [answer.status, answer.headers.get("allow")];
+      const response = await send(method, path);
+      return [response.status, response.headers.get("allow")];
     };
     expect(await allowed("DELETE", MEMBERS)).toEqual([405, "GET, HEAD, POST, OPTIONS"]);
     expect(await allowed("POST", `${MEMBERS}/2`)).toEqual([405, "GET, HEAD, PUT, DELETE, OPTIONS"]);

@@ -2,13 +2,13 @@
 import { describe, expect, test } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
 import { MembersAnswer } from "../../src/api/schemas";
-import { type Ask, invalidRequest, testApi } from "./test-api";
+import { invalidRequest, type Send, testApi } from "./test-api";
 
 const MEMBERS = "/v1/cluster/members";
 const TRANSFER = "/v1/cluster/transfer-leadership";
 const newcomer = { id: 4, peer_address: "node-4:9080" };
-const addNewcomer = (ask: Ask, query = "") =>
-  ask("POST", `${MEMBERS}${query}`, { body: JSON.stringify(newcomer) });
+const addNewcomer = (send: Send, query = "") =>
+  send("POST", `${MEMBERS}${query}`, { body: JSON.stringify(newcomer) });
 const second = {
   id: 2,
   peer_address: "node-2:9080",
@@ -40,13 +40,13 @@ function clusterApi(isWhole = false) {
 
 describe("reading the membership", () => {
   test("returns the members, founders, removed IDs and log index", async () => {
-    const { ask, node } = clusterApi();
-    await ask("DELETE", `${MEMBERS}/3`);
+    const { send, node } = clusterApi();
+    await send("DELETE", `${MEMBERS}/3`);
     node.run(200);
-    const answer = await ask("GET", MEMBERS);
-    expect(answer.status).toBe(200);
-    expect(Value.Check(MembersAnswer, answer.json())).toBe(true);
-    expect(answer.json()).toEqual({
+    const response = await send("GET", MEMBERS);
+    expect(response.status).toBe(200);
+    expect(Value.Check(MembersAnswer, response.json())).toBe(true);
+    expect(response.json()).toEqual({
       cluster_id: "c0ffee",
       leader_id: 2,
       index: node.position(1).index,
@@ -58,55 +58,58 @@ describe("reading the membership", () => {
   });
 
   test("works without a leader", async () => {
-    const { ask, node } = clusterApi();
+    const { send, node } = clusterApi();
     node.isolate();
-    expect((await ask("GET", MEMBERS)).json()).toMatchObject({ leader_id: null });
+    expect((await send("GET", MEMBERS)).json()).toMatchObject({ leader_id: null });
   });
 
   test("returns one member, or 404 if it is unknown or removed", async () => {
-    const { ask } = clusterApi();
-    expect((await ask("GET", `${MEMBERS}/2`)).json()).toEqual(second);
-    await ask("DELETE", `${MEMBERS}/3`);
+    const { send } = clusterApi();
+    expect((await send("GET", `${MEMBERS}/2`)).json()).toEqual(second);
+    await send("DELETE", `${MEMBERS}/3`);
     for (const [id, detail] of [
       [3, "node 3 was removed"],
       [9, "node 9 is not a member"],
     ]) {
-      const answer = await ask("GET", `${MEMBERS}/${id}`);
-      expect(answer.status).toBe(404);
-      expect(answer.json()).toMatchObject({ code: "not_found", detail, outcome: null });
+      const response = await send("GET", `${MEMBERS}/${id}`);
+      expect(response.status).toBe(404);
+      expect(response.json()).toMatchObject({ code: "not_found", detail, outcome: null });
     }
   });
 });
 
 describe("adding a node", () => {
   test("responds with 202, the member's state and a Location", async () => {
-    const { ask, node } = clusterApi();
-    const answer = await addNewcomer(ask);
-    expect(answer.status).toBe(202);
-    expect(answer.json()).toEqual(joining);
-    expect(answer.headers.get("location")).toBe(`${MEMBERS}/4`);
-    expect((await ask("GET", `${MEMBERS}/4`)).json()).toEqual(joining);
+    const { send, node } = clusterApi();
+    const response = await addNewcomer(send);
+    expect(response.status).toBe(202);
+    expect(response.json()).toEqual(joining);
+    expect(response.headers.get("location")).toBe(`${MEMBERS}/4`);
+    expect((await send("GET", `${MEMBERS}/4`)).json()).toEqual(joining);
     expect(node.seen("awaitMember")).toEqual([]);
   });
 
   test("can keep it a learner, and normalizes its address", async () => {
-    const { ask, node } = clusterApi();
+    const { send, node } = clusterApi();
     const body = '{"id":4,"peer_address":"KV4.example:9084"}';
-    const answer = await ask("POST", `${MEMBERS}?learner=true&timeout=2s`, { body });
-    expect(answer.json()).toMatchObject({ peer_address: "kv4.example:9084", stays_learner: true });
+    const response = await send("POST", `${MEMBERS}?learner=true&timeout=2s`, { body });
+    expect(response.json()).toMatchObject({
+      peer_address: "kv4.example:9084",
+      stays_learner: true,
+    });
     expect(node.seen("changeMembers")[0]?.change).toMatchObject({ kind: "add", stays: true });
     expect(node.seen("changeMembers")[0]?.timeoutMs).toBeLessThanOrEqual(2_000);
   });
 
   test("responds with 200 once the new member is a voter, else 202 with its state", async () => {
-    const { ask, startNewcomer } = clusterApi(true);
+    const { send, startNewcomer } = clusterApi(true);
     startNewcomer();
-    const settled = await addNewcomer(ask, "?wait=true");
+    const settled = await addNewcomer(send, "?wait=true");
     expect(settled.status).toBe(200);
     expect(settled.json()).toMatchObject({ id: 4, state: "voter", voter: true });
 
     const late = clusterApi();
-    const waited = await addNewcomer(late.ask, "?wait=true&timeout=100ms");
+    const waited = await addNewcomer(late.send, "?wait=true&timeout=100ms");
     expect(waited.status).toBe(202);
     expect(waited.json()).toEqual(joining);
     expect(waited.headers.get("location")).toBe(`${MEMBERS}/4`);
@@ -114,38 +117,38 @@ describe("adding a node", () => {
   });
 
   test("returns the new member even if this node has not applied the change", async () => {
-    const { ask, node } = clusterApi();
+    const { send, node } = clusterApi();
     const stale = await node.execute({ kind: "members" });
     node.on("members", async () => stale);
-    expect((await addNewcomer(ask)).json()).toEqual(joining);
+    expect((await addNewcomer(send)).json()).toEqual(joining);
   });
 });
 
 describe("changing a member", () => {
-  const put = (ask: Ask, id: number, body: object) =>
-    ask("PUT", `${MEMBERS}/${id}`, { body: JSON.stringify(body) });
+  const put = (send: Send, id: number, body: object) =>
+    send("PUT", `${MEMBERS}/${id}`, { body: JSON.stringify(body) });
 
   test("moves it to another address", async () => {
-    const { ask } = clusterApi();
-    const answer = await put(ask, 3, { peer_address: "127.0.0.1:7" });
-    expect([answer.status, answer.json()]).toEqual([
+    const { send } = clusterApi();
+    const response = await put(send, 3, { peer_address: "127.0.0.1:7" });
+    expect([response.status, response.json()]).toEqual([
       200,
       expect.objectContaining({ id: 3, state: "voter", peer_address: "127.0.0.1:7" }),
     ]);
-    expect((await ask("GET", `${MEMBERS}/3`)).json()).toMatchObject({
+    expect((await send("GET", `${MEMBERS}/3`)).json()).toMatchObject({
       peer_address: "127.0.0.1:7",
     });
   });
 
   test("promotes a learner immediately, and rejects one that lags", async () => {
-    const { ask, node, startNewcomer } = clusterApi(true);
+    const { send, node, startNewcomer } = clusterApi(true);
     startNewcomer();
-    await addNewcomer(ask, "?learner=true&wait=true");
+    await addNewcomer(send, "?learner=true&wait=true");
     node.run(3000);
-    expect((await put(ask, 4, { learner: false })).json()).toMatchObject({ state: "voter" });
+    expect((await put(send, 4, { learner: false })).json()).toMatchObject({ state: "voter" });
     const body = '{"id":5,"peer_address":"127.0.0.1:9085"}';
-    await ask("POST", MEMBERS, { body });
-    const refused = await put(ask, 5, { learner: false });
+    await send("POST", MEMBERS, { body });
+    const refused = await put(send, 5, { learner: false });
     expect([refused.status, refused.json()]).toMatchObject([
       409,
       { code: "membership_conflict", detail: expect.stringContaining("node 5 ") },
@@ -153,14 +156,14 @@ describe("changing a member", () => {
   });
 
   test("returns the new state even if this node has not applied the change", async () => {
-    const { ask, node, startNewcomer } = clusterApi(true);
+    const { send, node, startNewcomer } = clusterApi(true);
     startNewcomer();
-    await addNewcomer(ask, "?learner=true&wait=true");
+    await addNewcomer(send, "?learner=true&wait=true");
     node.run(3000);
     const stale = await node.execute({ kind: "members" });
     node.on("members", async () => stale);
-    expect((await put(ask, 4, { learner: false })).json()).toMatchObject({ state: "voter" });
-    expect((await put(ask, 3, { peer_address: "127.0.0.1:7" })).json()).toEqual({
+    expect((await put(send, 4, { learner: false })).json()).toMatchObject({ state: "voter" });
+    expect((await put(send, 3, { peer_address: "127.0.0.1:7" })).json()).toEqual({
       ...second,
       id: 3,
       address: "node-3:8080",
@@ -169,8 +172,8 @@ describe("changing a member", () => {
   });
 
   test("never demotes a voter", async () => {
-    const { ask, node } = clusterApi();
-    const demoted = await put(ask, 2, { learner: true });
+    const { send, node } = clusterApi();
+    const demoted = await put(send, 2, { learner: true });
     expect([demoted.status, demoted.json()]).toMatchObject([
       409,
       {
@@ -181,25 +184,25 @@ describe("changing a member", () => {
         outcome: "not_applied",
       },
     ]);
-    await addNewcomer(ask);
-    expect((await put(ask, 4, { learner: true })).json()).toMatchObject({
+    await addNewcomer(send);
+    expect((await put(send, 4, { learner: true })).json()).toMatchObject({
       detail: expect.stringContaining("node 4 was added to be promoted once it keeps up"),
     });
-    await ask("POST", `${MEMBERS}?learner=true`, {
+    await send("POST", `${MEMBERS}?learner=true`, {
       body: '{"id":5,"peer_address":"127.0.0.1:9085"}',
     });
-    expect((await put(ask, 5, { learner: true })).status).toBe(200);
+    expect((await put(send, 5, { learner: true })).status).toBe(200);
     expect(node.seen("changeMembers")).toHaveLength(2);
   });
 
   test("accepts only one change at a time, and only for a member", async () => {
-    const { ask } = clusterApi();
+    const { send } = clusterApi();
     const detail = "one change at a time: the body has either peer_address or learner";
     for (const body of [{}, { peer_address: "127.0.0.1:7", learner: false }]) {
-      expect((await put(ask, 2, body)).json()).toEqual(invalidRequest(detail));
+      expect((await put(send, 2, body)).json()).toEqual(invalidRequest(detail));
     }
-    expect((await put(ask, 9, { learner: false })).status).toBe(404);
-    expect((await put(ask, 2, { peer_address: "node-1:9080" })).json()).toMatchObject({
+    expect((await put(send, 9, { learner: false })).status).toBe(404);
+    expect((await put(send, 2, { peer_address: "node-1:9080" })).json()).toMatchObject({
       status: 409,
       detail: "node-1:9080 is the peer address of node 1",
     });
@@ -208,24 +211,24 @@ describe("changing a member", () => {
 
 describe("removing a member", () => {
   test("responds with 200 and the index of the log entry", async () => {
-    const { ask, node } = clusterApi();
-    const answer = await ask("DELETE", `${MEMBERS}/3`);
-    expect([answer.status, answer.json()]).toEqual([
+    const { send, node } = clusterApi();
+    const response = await send("DELETE", `${MEMBERS}/3`);
+    expect([response.status, response.json()]).toEqual([
       200,
       { id: 3, removed: true, index: node.position(1).index },
     ]);
-    const again = await ask("DELETE", `${MEMBERS}/3`);
+    const again = await send("DELETE", `${MEMBERS}/3`);
     expect([again.status, again.json()]).toMatchObject([404, { outcome: "not_applied" }]);
   });
 
   test("responds with 409 if the quorum would be lost, and 202 if forced", async () => {
-    const { ask, node } = clusterApi();
-    const refused = await ask("DELETE", `${MEMBERS}/1`);
+    const { send, node } = clusterApi();
+    const refused = await send("DELETE", `${MEMBERS}/1`);
     expect([refused.status, refused.json()]).toMatchObject([
       409,
       { detail: expect.stringContaining("2 voters: 2 needed, 1 reachable") },
     ]);
-    const forced = await ask("DELETE", `${MEMBERS}/1?force=true`);
+    const forced = await send("DELETE", `${MEMBERS}/1?force=true`);
     expect([forced.status, forced.json()]).toEqual([
       202,
       { id: 1, removed: true, index: node.position(1).index, committed: false },
@@ -241,15 +244,15 @@ describe("leadership transfer", () => {
     ['{"to":2}', 2],
   ] as const) {
     test(`with ${body === undefined ? "no body" : `the body '${body}'`}`, async () => {
-      const { ask } = clusterApi();
-      const answer = await ask("POST", TRANSFER, body === undefined ? {} : { body });
-      expect([answer.status, answer.json()]).toEqual([200, { leader_id: leader }]);
+      const { send } = clusterApi();
+      const response = await send("POST", TRANSFER, body === undefined ? {} : { body });
+      expect([response.status, response.json()]).toEqual([200, { leader_id: leader }]);
     });
   }
   test("responds with 404 for a non-member and 409 for a learner", async () => {
-    const { ask } = clusterApi();
-    expect((await ask("POST", TRANSFER, { body: '{"to":9}' })).status).toBe(404);
-    await addNewcomer(ask);
-    expect((await ask("POST", TRANSFER, { body: '{"to":4}' })).status).toBe(409);
+    const { send } = clusterApi();
+    expect((await send("POST", TRANSFER, { body: '{"to":9}' })).status).toBe(404);
+    await addNewcomer(send);
+    expect((await send("POST", TRANSFER, { body: '{"to":4}' })).status).toBe(409);
   });
 });

@@ -41,8 +41,8 @@ function schemasIn(part: unknown, role = ""): readonly Schema[] {
   return [...own, ...inner];
 }
 
-const { api, ask } = testApi();
-const document = (await ask("GET", "/openapi/json")).json() as Document;
+const { api, send } = testApi();
+const document = (await send("GET", "/openapi/json")).json() as Document;
 const operations = Object.entries(document.paths).flatMap(([path, methods]) =>
   Object.entries(methods).map(([method, operation]) => ({ path, method, operation })),
 );
@@ -153,13 +153,13 @@ describe("the OpenAPI document", () => {
         expect([...Value.Errors(schema, example)]).toEqual([]);
       }
     }
-    const { ask } = testApi();
+    const { send } = testApi();
     for (const body of ['{"key":"from","value":10}', '{"key":"to","value":0}']) {
-      await ask("POST", "/set", { body });
+      await send("POST", "/set", { body });
     }
     const body = JSON.stringify(TxnDescription.examples?.[0]);
     const { index, term } = TxnAnswer.examples?.[0] ?? {};
-    const answered = (await ask("POST", "/v1/txn", { body })).json() as object;
+    const answered = (await send("POST", "/v1/txn", { body })).json() as object;
     expect({ ...answered, index, term }).toEqual(TxnAnswer.examples?.[0]);
   });
 
@@ -245,7 +245,7 @@ describe("the OpenAPI page", () => {
   const outside = /(?:https?:)?\/\/[a-z]/i;
 
   test("contacts only this node, and enforces that with its policy", async () => {
-    const page = await ask("GET", "/openapi");
+    const page = await send("GET", "/openapi");
     expect(page.headers.get("content-type")).toBe("text/html; charset=utf-8");
     const referenced = [...page.text.matchAll(/(?:src|href)="([^"]*)"/g)].map(
       ([, url = ""]) => url,
@@ -253,7 +253,7 @@ describe("the OpenAPI page", () => {
     expect(referenced.length).toBeGreaterThan(3);
     for (const url of referenced) expect(url).toMatch(/^(\/openapi\/|data:,$)/);
     expect(page.text).not.toMatch(outside);
-    expect((await ask("GET", "/openapi/page.js")).text).not.toMatch(outside);
+    expect((await send("GET", "/openapi/page.js")).text).not.toMatch(outside);
     const policy = page.headers.get("content-security-policy") ?? "";
     expect(policy).toStartWith("default-src 'none'; script-src 'self';");
     const sources = policy
@@ -262,19 +262,19 @@ describe("the OpenAPI page", () => {
     expect(new Set(sources)).toEqual(new Set(["'none'", "'self'", "'unsafe-inline'", "data:"]));
   });
   test("refers only to files that exist", async () => {
-    const page = await ask("GET", "/openapi");
+    const page = await send("GET", "/openapi");
     const paths = [...page.text.matchAll(/"(\/openapi\/[^"]*)"/g)].map(([, path = ""]) => path);
     expect(paths).toEqual(["/openapi/page.css", "/openapi/bundle.js", "/openapi/page.js"]);
     for (const path of paths) {
-      const answer = await ask("GET", path);
-      expect(answer.status).toBe(200);
+      const response = await send("GET", path);
+      expect(response.status).toBe(200);
       const type = path.endsWith(".css") ? "text/css" : "text/javascript; charset=utf-8";
-      expect(answer.headers.get("content-type")).toBe(type);
+      expect(response.headers.get("content-type")).toBe(type);
     }
-    expect((await ask("GET", "/openapi/bundle.js")).text).toContain("SwaggerUIBundle");
+    expect((await send("GET", "/openapi/bundle.js")).text).toContain("SwaggerUIBundle");
   });
   test("has a style sheet that loads no external resources", async () => {
-    const { text } = await ask("GET", "/openapi/page.css");
+    const { text } = await send("GET", "/openapi/page.css");
     for (const [, url = ""] of text.matchAll(/url\(\s*["']?([^"')]*)/g))
       expect(url).toStartWith("data:");
     expect(text).not.toContain("@import");

@@ -18,8 +18,8 @@ describe("Host", () => {
   ];
   for (const host of own) {
     test(`${host} is served`, async () => {
-      const { ask } = testApi();
-      expect((await ask("GET", "/v1/kv", { headers: { Host: host } })).status).toBe(200);
+      const { send } = testApi();
+      expect((await send("GET", "/v1/kv", { headers: { Host: host } })).status).toBe(200);
     });
   }
   const foreign = [
@@ -37,30 +37,30 @@ describe("Host", () => {
   ];
   for (const host of foreign) {
     test(`${host || "an empty one"} is refused`, async () => {
-      const { ask, node } = testApi();
+      const { send, node } = testApi();
       const headers = { Host: host };
       const detail =
         `the Host ${host} is not an IP address, localhost or the name of a member, ` +
         "nor in --allowed-hosts";
       // It is also rejected after a valid host has been cached.
-      await ask("GET", "/v1/kv", { headers: { Host: "127.0.0.1:8081" } });
-      expect((await ask("GET", "/get/k", { headers })).json()).toEqual(forbidden(detail, null));
-      const write = await ask("PUT", "/v1/kv/k", { body: "x", headers });
+      await send("GET", "/v1/kv", { headers: { Host: "127.0.0.1:8081" } });
+      expect((await send("GET", "/get/k", { headers })).json()).toEqual(forbidden(detail, null));
+      const write = await send("PUT", "/v1/kv/k", { body: "x", headers });
       expect(write.json()).toEqual(forbidden(detail, "not_applied"));
       expect(node.entries).toEqual([]);
       // Probes and scrapers may use any host name.
       for (const path of ["/livez", "/readyz", "/metrics?"]) {
-        expect((await ask("GET", path, { headers })).status).toBe(200);
+        expect((await send("GET", path, { headers })).status).toBe(200);
       }
     });
   }
   test("is rejected once the member with that name is removed", async () => {
-    const { ask, node } = testApi({ nodes: 3 });
+    const { send, node } = testApi({ nodes: 3 });
     const headers = { Host: "node-3:8080" };
-    expect((await ask("GET", "/v1/kv", { headers })).status).toBe(200);
-    await ask("DELETE", "/v1/cluster/members/3");
+    expect((await send("GET", "/v1/kv", { headers })).status).toBe(200);
+    await send("DELETE", "/v1/cluster/members/3");
     node.run(500);
-    expect((await ask("GET", "/v1/kv", { headers })).status).toBe(403);
+    expect((await send("GET", "/v1/kv", { headers })).status).toBe(403);
   });
 
   const allowed: readonly (readonly [list: readonly string[], host: string, status: number])[] = [
@@ -75,8 +75,8 @@ describe("Host", () => {
   ];
   for (const [hosts, host, status] of allowed) {
     test(`${host} gets ${status} where ${hosts} are allowed`, async () => {
-      const { ask } = testApi({ allowed: { hosts, origins: [] } });
-      expect((await ask("GET", "/v1/kv", { headers: { Host: host } })).status).toBe(status);
+      const { send } = testApi({ allowed: { hosts, origins: [] } });
+      expect((await send("GET", "/v1/kv", { headers: { Host: host } })).status).toBe(status);
     });
   }
 });
@@ -95,13 +95,13 @@ describe("Origin", () => {
   ];
   for (const [origin, host] of own) {
     test(`${origin} may read responses from ${host}`, async () => {
-      const { ask } = testApi();
+      const { send } = testApi();
       const headers = { Origin: origin, Host: host };
       for (const path of ["/livez", "/get/none", "/get/%ff"]) {
-        const answer = await ask("GET", path, { headers });
-        expect(answer.headers.get("access-control-allow-origin")).toBe(origin);
-        expect(answer.headers.get("vary")).toBe("Origin");
-        expect(answer.headers.get("access-control-expose-headers")).toContain("X-Balsa-Leader");
+        const response = await send("GET", path, { headers });
+        expect(response.headers.get("access-control-allow-origin")).toBe(origin);
+        expect(response.headers.get("vary")).toBe("Origin");
+        expect(response.headers.get("access-control-expose-headers")).toContain("X-Balsa-Leader");
       }
     });
   }
@@ -112,17 +112,17 @@ describe("Origin", () => {
   ];
   for (const origin of foreign) {
     test(`${origin || "an empty one"} is refused`, async () => {
-      const { ask, node } = testApi();
+      const { send, node } = testApi();
       const headers = { Origin: origin, Host: "127.0.0.1:8081" };
       const hint = "allow it with --allow-origin";
       const detail = `the Origin ${origin} is not a member of this cluster; ${hint}`;
-      const read = await ask("GET", "/get/k", { headers });
+      const read = await send("GET", "/get/k", { headers });
       expect(read.json()).toEqual(forbidden(detail, null));
       expect(read.headers.get("access-control-allow-origin")).toBeNull();
       const body = '{"key":"k","value":1}';
-      const write = await ask("POST", "/set", { body, headers });
+      const write = await send("POST", "/set", { body, headers });
       expect(write.json()).toEqual(forbidden(detail, "not_applied"));
-      expect((await ask("OPTIONS", "/set", { headers })).status).toBe(403);
+      expect((await send("OPTIONS", "/set", { headers })).status).toBe(403);
       expect(node.entries).toEqual([]);
     });
   }
@@ -135,25 +135,25 @@ describe("Origin", () => {
   ];
   for (const [origins, origin, status] of allowed) {
     test(`${origin} gets ${status} where ${origins} is allowed`, async () => {
-      const { ask } = testApi({ allowed: { hosts: [], origins } });
-      const answer = await ask("PUT", "/v1/kv/k", { body: "x", headers: { Origin: origin } });
-      expect(answer.status).toBe(status);
-      const readable = answer.headers.get("access-control-allow-origin");
+      const { send } = testApi({ allowed: { hosts: [], origins } });
+      const response = await send("PUT", "/v1/kv/k", { body: "x", headers: { Origin: origin } });
+      expect(response.status).toBe(status);
+      const readable = response.headers.get("access-control-allow-origin");
       expect(readable).toBe(status === 200 ? origin : null);
     });
   }
 
   test("of a member passes the preflight of a conditional PUT", async () => {
-    const { ask } = testApi();
-    const answer = await ask("OPTIONS", "/v1/kv/k", {
+    const { send } = testApi();
+    const response = await send("OPTIONS", "/v1/kv/k", {
       headers: {
         Origin: "http://node-1:8080",
         "Access-Control-Request-Method": "PUT",
         "Access-Control-Request-Headers": "if-match,idempotency-key",
       },
     });
-    expect(answer.status).toBe(204);
-    const corsHeader = (name: string) => answer.headers.get(`access-control-${name}`);
+    expect(response.status).toBe(204);
+    const corsHeader = (name: string) => response.headers.get(`access-control-${name}`);
     expect(corsHeader("allow-origin")).toBe("http://node-1:8080");
     expect(corsHeader("allow-methods")).toBe("GET, HEAD, PUT, DELETE, OPTIONS");
     expect(corsHeader("allow-headers")).toContain(
@@ -162,9 +162,9 @@ describe("Origin", () => {
     expect(corsHeader("max-age")).toBe("600");
   });
   test("is appended to an existing Vary header", async () => {
-    const { ask } = testApi();
-    await ask("PUT", "/v1/kv/k", { body: "x" });
-    const answer = await ask("GET", "/v1/kv/k", { headers: { Origin: "http://node-1:8080" } });
-    expect(answer.headers.get("vary")).toBe("Accept, Origin");
+    const { send } = testApi();
+    await send("PUT", "/v1/kv/k", { body: "x" });
+    const response = await send("GET", "/v1/kv/k", { headers: { Origin: "http://node-1:8080" } });
+    expect(response.headers.get("vary")).toBe("Accept, Origin");
   });
 });

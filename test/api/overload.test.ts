@@ -31,18 +31,18 @@ const writes = [
 describe("a node without capacity for writes", () => {
   for (const [method, path, requestInit] of writes) {
     test(`rejects ${method} ${path} when the wait times out`, async () => {
-      const { ask, internalErrors, node, waitedMs } = fullApi();
-      const answer = await ask(method, path, requestInit);
+      const { send, internalErrors, node, waitedMs } = fullApi();
+      const response = await send(method, path, requestInit);
       expect(waitedMs()).toBeGreaterThanOrEqual(500);
-      expect(answer.json()).toEqual(problem);
-      expect(answer.headers.get("retry-after")).toBe("1");
-      expect(answer.headers.get("cache-control")).toBe("no-store");
+      expect(response.json()).toEqual(problem);
+      expect(response.headers.get("retry-after")).toBe("1");
+      expect(response.headers.get("cache-control")).toBe("no-store");
       expect([node.requests, internalErrors]).toEqual([[], []]);
     });
 
     test(`accepts ${method} ${path} once there is capacity`, async () => {
-      const { ask, node, waitedMs } = fullApi(100);
-      expect((await ask(method, path, requestInit)).status).toBe(200);
+      const { send, node, waitedMs } = fullApi(100);
+      expect((await send(method, path, requestInit)).status).toBe(200);
       expect(waitedMs()).toBeGreaterThanOrEqual(100);
       expect(node.seen("txn")).toHaveLength(1);
     });
@@ -56,28 +56,28 @@ describe("a node without capacity for writes", () => {
     ]) {
       const body = "{ no JSON, and never looked at";
       const request = new Request(`http://localhost${path}`, { method: method ?? "", body });
-      const answer = api.handle(request);
-      expect((await answer).status).toBe(429);
+      const response = api.handle(request);
+      expect((await response).status).toBe(429);
       expect(request.bodyUsed).toBe(false);
     }
   });
 
   test("subtracts the admission wait from the write's timeout", async () => {
-    const { ask, elapse, node } = fullApi(100);
-    const answer = ask("POST", "/set?timeout=400ms", { body: '{"key":"k","value":1}' });
+    const { send, elapse, node } = fullApi(100);
+    const response = send("POST", "/set?timeout=400ms", { body: '{"key":"k","value":1}' });
     elapse(300);
-    expect((await answer).status).toBe(200);
+    expect((await response).status).toBe(200);
     expect(node.seen("txn").map(({ timeoutMs }) => timeoutMs)).toEqual([100]);
   });
 
   test("waits no longer than the timeout of the write", async () => {
-    const { ask, waitedMs } = fullApi();
-    expect((await ask("DELETE", "/v1/kv/k?timeout=200ms")).status).toBe(429);
+    const { send, waitedMs } = fullApi();
+    expect((await send("DELETE", "/v1/kv/k?timeout=200ms")).status).toBe(429);
     expect(waitedMs()).toBeLessThan(300);
   });
 
   test("makes a large write wait for memory before reading its body", async () => {
-    const { api, ask, node } = testApi({ limits: { largeBytesMax: 1 } });
+    const { api, send, node } = testApi({ limits: { largeBytesMax: 1 } });
     const body = "x".repeat(100_000);
     const headers = { "content-length": `${body.length}`, "content-type": "text/plain" };
     const put = (content: BodyInit) =>
@@ -93,8 +93,8 @@ describe("a node without capacity for writes", () => {
     expect([second.bodyUsed, node.entries]).toEqual([false, []]);
     new Blob([body]).stream().pipeTo(upload.writable);
     expect((await first).status).toBe(200);
-    expect((await ask("PUT", "/v1/kv/k?timeout=never", { body, headers })).status).toBe(400);
-    expect((await ask("POST", "/set", { body, headers })).status).toBe(400);
+    expect((await send("PUT", "/v1/kv/k?timeout=never", { body, headers })).status).toBe(400);
+    expect((await send("POST", "/set", { body, headers })).status).toBe(400);
     expect((await api.handle(put(body))).status).toBe(200);
   });
 
@@ -111,9 +111,9 @@ describe("a node without capacity for writes", () => {
       { highWaterMark: 0 },
     );
     const url = "http://localhost/set?timeout=400ms";
-    const answer = await api.handle(new Request(url, { method: "POST", body: arriving }));
-    expect(answer.status).toBe(504);
-    expect(await answer.json()).toMatchObject({ code: "timeout", outcome: "not_applied" });
+    const response = await api.handle(new Request(url, { method: "POST", body: arriving }));
+    expect(response.status).toBe(504);
+    expect(await response.json()).toMatchObject({ code: "timeout", outcome: "not_applied" });
     expect(node.entries).toEqual([]);
   });
 
@@ -122,57 +122,57 @@ describe("a node without capacity for writes", () => {
     const client = new AbortController();
     const { signal } = client;
     const request = new Request("http://localhost/v1/kv/k", { method: "DELETE", signal });
-    const answer = api.handle(request);
+    const response = api.handle(request);
     client.abort();
-    expect((await answer).status).toBe(400);
+    expect((await response).status).toBe(400);
     expect(node.requests).toEqual([]);
   });
 
   test("refuses malformed writes at once instead of letting them wait", async () => {
-    const { ask, node, waitedMs } = fullApi();
+    const { send, node, waitedMs } = fullApi();
     const body = { body: '{"key":"k","value":1}' };
-    expect((await ask("DELETE", "/v1/kv/k?timeout=never")).status).toBe(400);
-    expect((await ask("POST", "/set?timeout=never", body)).status).toBe(400);
-    expect((await ask("PUT", "/v1/kv/", body)).status).toBe(400);
-    expect((await ask("PUT", "/v1/keys/k", body)).status).toBe(404);
-    expect((await ask("DELETE", "/v1/kv/k?force=true")).status).toBe(400);
-    expect((await ask("POST", "/set?ttl=1s", body)).status).toBe(400);
+    expect((await send("DELETE", "/v1/kv/k?timeout=never")).status).toBe(400);
+    expect((await send("POST", "/set?timeout=never", body)).status).toBe(400);
+    expect((await send("PUT", "/v1/kv/", body)).status).toBe(400);
+    expect((await send("PUT", "/v1/keys/k", body)).status).toBe(404);
+    expect((await send("DELETE", "/v1/kv/k?force=true")).status).toBe(400);
+    expect((await send("POST", "/set?ttl=1s", body)).status).toBe(400);
     expect([waitedMs(), node.requests]).toEqual([0, []]);
   });
 
   test("still serves all other requests", async () => {
-    const { ask, waitedMs } = fullApi();
+    const { send, waitedMs } = fullApi();
     for (const path of ["/get/k", "/v1/kv/k", "/set"]) {
-      expect((await ask("GET", path)).status).toBe(path === "/set" ? 405 : 404);
+      expect((await send("GET", path)).status).toBe(path === "/set" ? 405 : 404);
     }
-    expect((await ask("HEAD", "/v1/kv/k")).status).toBe(404);
-    expect((await ask("GET", "/cluster/status")).status).toBe(200);
+    expect((await send("HEAD", "/v1/kv/k")).status).toBe(404);
+    expect((await send("GET", "/cluster/status")).status).toBe(200);
     expect(waitedMs()).toBeLessThan(100);
-    expect((await ask("POST", "/v1/snapshot")).status).toBe(200);
+    expect((await send("POST", "/v1/snapshot")).status).toBe(200);
   });
 
   test("rejects a foreign origin as forbidden rather than overloaded", async () => {
-    const { ask, waitedMs } = fullApi();
+    const { send, waitedMs } = fullApi();
     const headers = { origin: "http://foreign.example" };
-    expect((await ask("POST", "/set", { body: "{}", headers })).status).toBe(403);
+    expect((await send("POST", "/set", { body: "{}", headers })).status).toBe(403);
     expect(waitedMs()).toBeLessThan(100);
   });
 
   test("adds CORS headers to the rejection for its own pages", async () => {
-    const { ask } = fullApi();
+    const { send } = fullApi();
     const headers = { origin: "http://localhost" };
-    const answer = await ask("POST", "/set", { body: "{}", headers });
-    expect(answer.status).toBe(429);
-    expect(answer.headers.get("access-control-allow-origin")).toBe("http://localhost");
+    const response = await send("POST", "/set", { body: "{}", headers });
+    expect(response.status).toBe(429);
+    expect(response.headers.get("access-control-allow-origin")).toBe("http://localhost");
   });
 
   test("counts rejections by route, and accepts writes again once there is capacity", async () => {
-    const { ask, node } = fullApi(3000);
-    await ask("POST", "/set", { body: "{}" });
-    await ask("DELETE", "/v1/kv/k");
+    const { send, node } = fullApi(3000);
+    await send("POST", "/set", { body: "{}" });
+    await send("DELETE", "/v1/kv/k");
     node.run(3000);
-    expect((await ask("POST", "/set", { body: '{"key":"k","value":1}' })).status).toBe(200);
-    const { text } = await ask("GET", "/metrics");
+    expect((await send("POST", "/set", { body: '{"key":"k","value":1}' })).status).toBe(200);
+    const { text } = await send("GET", "/metrics");
     const counted = (labels: string) => `balsa_http_requests_total{${labels}} 1\n`;
     expect(text).toContain(counted('method="POST",route="/set",status="429"'));
     expect(text).toContain(counted('method="POST",route="/set",status="200"'));

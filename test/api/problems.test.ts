@@ -20,9 +20,9 @@ const problem = (status: number, code: string, title: string) => ({
 });
 
 test("logs a rejected request, but not a successful one", async () => {
-  const { ask, refused } = testApi();
-  await ask("GET", "/get/missing");
-  await ask("POST", "/set", { body: "{" });
+  const { send, refused } = testApi();
+  await send("GET", "/get/missing");
+  await send("POST", "/set", { body: "{" });
   expect(refused).toEqual(["invalid_request"]);
 });
 
@@ -94,14 +94,14 @@ describe("a node error", () => {
   ];
   for (const [error, body] of failures) {
     test(`${error.code}, ${error.facts.outcome}: a read has no outcome`, async () => {
-      const { ask, node, internalErrors } = testApi();
+      const { send, node, internalErrors } = testApi();
       node.failWith(error);
-      const set = await ask("POST", "/set", { body: '{"key":"k","value":1}' });
+      const set = await send("POST", "/set", { body: '{"key":"k","value":1}' });
       expect(set.json()).toEqual(body);
-      expect((await ask("PUT", "/v1/kv/k", { body: "x" })).json()).toEqual(body);
-      expect((await ask("DELETE", "/v1/kv/k")).json()).toEqual(body);
+      expect((await send("PUT", "/v1/kv/k", { body: "x" })).json()).toEqual(body);
+      expect((await send("DELETE", "/v1/kv/k")).json()).toEqual(body);
       for (const path of ["/get/k", "/v1/kv/k", "/v1/kv"]) {
-        expect((await ask("GET", path)).json()).toEqual({ ...body, outcome: null });
+        expect((await send("GET", path)).json()).toEqual({ ...body, outcome: null });
       }
       expect(set.headers.get("retry-after")).toBe(error.code === "overloaded" ? "1" : null);
       expect(internalErrors).toEqual([]);
@@ -109,7 +109,7 @@ describe("a node error", () => {
   }
 
   test("that is unexpected is logged and hidden from the client", async () => {
-    const { ask, node, internalErrors } = testApi();
+    const { send, node, internalErrors } = testApi();
     const fault = new TypeError("secret: /srv/data");
     node.failWith(fault);
     const body = {
@@ -118,8 +118,8 @@ describe("a node error", () => {
       retryable: false,
       outcome: "unknown",
     };
-    expect((await ask("PUT", "/v1/kv/k", { body: "x" })).json()).toEqual(body);
-    expect((await ask("GET", "/get/k")).json()).toEqual({ ...body, outcome: null });
+    expect((await send("PUT", "/v1/kv/k", { body: "x" })).json()).toEqual(body);
+    expect((await send("GET", "/get/k")).json()).toEqual({ ...body, outcome: null });
     expect(internalErrors).toEqual([fault, fault]);
   });
 });
@@ -150,16 +150,16 @@ describe("an unknown path gets 404", () => {
   ];
   for (const path of paths) {
     test(path, async () => {
-      const { ask } = testApi();
+      const { send } = testApi();
       const body = {
         ...problem(404, "not_found", "Not found"),
         detail: `there is nothing at ${path}; GET /openapi lists all routes`,
         retryable: false,
         outcome: null,
       };
-      expect((await ask("GET", path)).json()).toEqual(body);
-      expect((await ask("POST", path, { body: "x" })).json()).toEqual(body);
-      expect((await ask("OPTIONS", path)).status).toBe(404);
+      expect((await send("GET", path)).json()).toEqual(body);
+      expect((await send("POST", path, { body: "x" })).json()).toEqual(body);
+      expect((await send("OPTIONS", path)).status).toBe(404);
     });
   }
 });
@@ -177,13 +177,13 @@ describe("an unsupported method", () => {
   ];
   for (const [method, path, allow] of cases) {
     test(`${method} ${path}`, async () => {
-      const { ask, node } = testApi();
-      const answer = await ask(method, path);
-      expect(answer.status).toBe(405);
-      expect(answer.headers.get("allow")).toBe(allow);
+      const { send, node } = testApi();
+      const response = await send(method, path);
+      expect(response.status).toBe(405);
+      expect(response.headers.get("allow")).toBe(allow);
       expect(node.entries).toEqual([]);
       if (method === "HEAD") return;
-      expect(answer.json()).toEqual({
+      expect(response.json()).toEqual({
         ...problem(405, "method_not_allowed", "Method not allowed"),
         detail: `${path} takes ${allow}, not ${method}`,
         retryable: false,
@@ -192,9 +192,9 @@ describe("an unsupported method", () => {
     });
   }
   test("OPTIONS lists the supported methods", async () => {
-    const { ask } = testApi();
-    const answer = await ask("OPTIONS", "/set");
-    expect([answer.status, answer.headers.get("allow"), answer.text]).toEqual([
+    const { send } = testApi();
+    const response = await send("OPTIONS", "/set");
+    expect([response.status, response.headers.get("allow"), response.text]).toEqual([
       204,
       "POST, OPTIONS",
       "",
@@ -214,9 +214,9 @@ describe("every route rejects an unknown query parameter", () => {
   ];
   for (const path of [...routes, "/metrics", "/openapi", "/openapi/json", "/openapi/page.js"]) {
     test(path, async () => {
-      const { ask } = testApi();
-      const answer = await ask("GET", `${path}?verbose=1`);
-      expect(answer.json()).toMatchObject({
+      const { send } = testApi();
+      const response = await send("GET", `${path}?verbose=1`);
+      expect(response.json()).toMatchObject({
         status: 400,
         detail: "query verbose: unexpected property",
       });
@@ -225,9 +225,9 @@ describe("every route rejects an unknown query parameter", () => {
 });
 
 test("truncates a long error detail at a character boundary", async () => {
-  const { ask } = testApi();
+  const { send } = testApi();
   const body = `{"key":"k","value":1,"${"🌲".repeat(5_000)}":1}`;
-  const { detail } = (await ask("POST", "/set", { body })).json() as { detail: string };
+  const { detail } = (await send("POST", "/set", { body })).json() as { detail: string };
   expect(detail).toHaveLength(2_001);
   expect(detail).toEndWith("…");
   expect(detail.isWellFormed()).toBe(true);
@@ -235,11 +235,11 @@ test("truncates a long error detail at a character boundary", async () => {
 
 describe("response headers", () => {
   test("name the cluster, node, leader, term and revision", async () => {
-    const { ask, node } = testApi({ nodes: 3 });
-    await ask("PUT", "/v1/kv/k", { body: "x" });
+    const { send, node } = testApi({ nodes: 3 });
+    await send("PUT", "/v1/kv/k", { body: "x" });
     node.run(200);
     for (const path of ["/get/k", "/nope", "/get/%ff", "/livez", "/metrics", "/openapi"]) {
-      const { headers } = await ask("GET", path);
+      const { headers } = await send("GET", path);
       const names = ["cluster", "node", "leader", "term", "revision"].map((name) =>
         headers.get(`x-balsa-${name}`),
       );
@@ -247,30 +247,30 @@ describe("response headers", () => {
     }
   });
   test("a request for another cluster is refused, a write before it is proposed", async () => {
-    const { ask, node } = testApi();
+    const { send, node } = testApi();
     const headers = { "x-balsa-cluster": "decaf" };
     const detail = "this node belongs to cluster c0ffee, not to decaf";
-    expect((await ask("PUT", "/v1/kv/k", { body: "x", headers })).json()).toEqual(
+    expect((await send("PUT", "/v1/kv/k", { body: "x", headers })).json()).toEqual(
       invalidRequest(detail),
     );
-    expect((await ask("GET", "/v1/kv/k", { headers })).json()).toEqual(
+    expect((await send("GET", "/v1/kv/k", { headers })).json()).toEqual(
       invalidRequest(detail, null),
     );
     expect(node.entries).toEqual([]);
     const own = { "x-balsa-cluster": "c0ffee" };
-    expect((await ask("PUT", "/v1/kv/k", { body: "x", headers: own })).status).toBe(200);
+    expect((await send("PUT", "/v1/kv/k", { body: "x", headers: own })).status).toBe(200);
   });
   test("omit unknown values", async () => {
-    const { ask, node } = testApi({ nodes: 3 });
-    await ask("GET", "/livez");
+    const { send, node } = testApi({ nodes: 3 });
+    await send("GET", "/livez");
     node.isolate();
-    const { headers } = await ask("GET", "/livez");
+    const { headers } = await send("GET", "/livez");
     expect(headers.get("x-balsa-leader")).toBeNull();
     node.reconnect();
-    expect((await ask("GET", "/livez")).headers.get("x-balsa-leader")).toBe("2");
+    expect((await send("GET", "/livez")).headers.get("x-balsa-leader")).toBe("2");
     const blank = node.cluster.addNode();
     blank.boot();
-    const first = await testApi({ node: node.peer(blank.id) }).ask("GET", "/livez");
+    const first = await testApi({ node: node.peer(blank.id) }).send("GET", "/livez");
     expect(first.headers.get("x-balsa-term")).toBeNull();
   });
 });

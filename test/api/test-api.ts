@@ -26,7 +26,7 @@ export interface TestResponse {
   /** The body, parsed. */
   readonly json: () => unknown;
 }
-export type Ask = (method: string, path: string, init?: TestRequest) => Promise<TestResponse>;
+export type Send = (method: string, path: string, init?: TestRequest) => Promise<TestResponse>;
 
 export interface TestApiOptions extends TestNodeOptions {
   /** A node that is already running. By default a new cluster is started. */
@@ -84,7 +84,7 @@ export function testApi(options: TestApiOptions = {}) {
     onRefused: ({ code }) => refused.push(code),
     observatory,
   });
-  const ask: Ask = async (method, path, init = {}) => {
+  const send: Send = async (method, path, init = {}) => {
     const request = new Request(`http://localhost${path}`, { method, ...init });
     const response = await api.handle(request);
     const { status, headers } = response;
@@ -94,7 +94,7 @@ export function testApi(options: TestApiOptions = {}) {
     expectWhole(answer, method, node.simulated.id);
     return answer;
   };
-  return { ...made, api, ask, refused };
+  return { ...made, api, send, refused };
 }
 
 /** Checks that a response names its node, and that an error is a valid problem document. */
@@ -122,8 +122,8 @@ export const invalidRequest = (detail: unknown, outcome: string | null = "not_ap
 });
 
 /** Sends a transaction, and checks the response against its schema. */
-export async function transact(ask: Ask, body: object, headers: Record<string, string> = {}) {
-  const answer = await ask("POST", "/v1/txn", { body: JSON.stringify(body), headers });
+export async function transact(send: Send, body: object, headers: Record<string, string> = {}) {
+  const answer = await send("POST", "/v1/txn", { body: JSON.stringify(body), headers });
   if (answer.status === 200) {
     expect([...Value.Errors(TxnAnswer, answer.json())].map(({ path }) => path)).toEqual([]);
   }

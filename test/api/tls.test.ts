@@ -87,10 +87,10 @@ describe("a node that requests client certificates", () => {
   const secured = () => serve(HOST, securityOf({ cert, key, ca }, false));
 
   test("authenticates clients by common name, also for keys with slashes", async () => {
-    const { ask, url } = secured();
+    const { send, url } = secured();
     const account = { name: "app", certificate: true, read: ["app/"], write: ["app/"] };
-    await ask("POST", "/v1/auth/accounts", { body: JSON.stringify(account) });
-    await ask("POST", "/v1/auth/enable");
+    await send("POST", "/v1/auth/accounts", { body: JSON.stringify(account) });
+    await send("POST", "/v1/auth/enable");
     const tls = credentialsOf({ name: "app" });
     const set = async (key: string) =>
       (await fetch(`${url}/v1/kv/${key}`, { method: "PUT", body: "1", tls })).status;

@@ -104,49 +104,49 @@ describe("a transaction is refused before it reaches the node", () => {
   ];
   for (const [why, body, detail] of cases) {
     test(why, async () => {
-      const { ask, node } = testApi();
-      expect((await transact(ask, body)).json()).toEqual(invalidRequest(detail));
+      const { send, node } = testApi();
+      expect((await transact(send, body)).json()).toEqual(invalidRequest(detail));
       expect(node.entries).toEqual([]);
     });
   }
 
   test("for a condition in a header", async () => {
-    const { ask } = testApi();
-    const answer = await transact(ask, {}, { "If-Match": '"7"' });
+    const { send } = testApi();
+    const response = await transact(send, {}, { "If-Match": '"7"' });
     const detail = "put the conditions of a transaction in the body, not in a header";
-    expect(answer.json()).toEqual(invalidRequest(detail));
+    expect(response.json()).toEqual(invalidRequest(detail));
   });
 
   test("for a value above 1 MiB, or more than 1.5 MiB in total", async () => {
-    const { ask, node } = testApi();
+    const { send, node } = testApi();
     const value = (bytes: number) => "x".repeat(bytes);
-    const large = await transact(ask, { then: [{ set: "a", value: value(2 ** 20 + 1) }] });
+    const large = await transact(send, { then: [{ set: "a", value: value(2 ** 20 + 1) }] });
     expect(large.json()).toMatchObject({ status: 413, code: "too_large", limit: 2 ** 20 });
     const half = (key: string, bytes = 2 ** 19 * 1.5) => ({ set: key, value: value(bytes - 1) });
-    const all = await transact(ask, { then: [half("a"), half("b"), { get: "c" }] });
+    const all = await transact(send, { then: [half("a"), half("b"), { get: "c" }] });
     const facts = { limit: 1.5 * 2 ** 20, actual: 1.5 * 2 ** 20 + 1 };
     expect(all.json()).toMatchObject({ status: 413, code: "too_large", ...facts });
     expect(node.entries).toEqual([]);
-    expect((await transact(ask, { then: [half("a"), half("b")] })).status).toBe(200);
+    expect((await transact(send, { then: [half("a"), half("b")] })).status).toBe(200);
   });
 });
 
 test("a transaction that covers too many keys is refused as too large", async () => {
-  const { ask, node } = testApi();
+  const { send, node } = testApi();
   const decision = { revision: revision(0), term: term(3), index: logIndex(1) };
   const result = { kind: "refused", reason: "tooManyKeys", ...decision } as const;
   node.on("txn", async () => result);
   const refused = { status: 413, code: "too_large", outcome: "not_applied", retryable: false };
-  const answer = await transact(ask, { then: [{ delete_prefix: "" }] });
-  expect(answer.json()).toMatchObject(refused);
+  const response = await transact(send, { then: [{ delete_prefix: "" }] });
+  expect(response.json()).toMatchObject(refused);
 });
 
 test("results above 4 MiB fail a read, and are omitted after a write", async () => {
-  const { ask } = testApi();
+  const { send } = testApi();
   const body = "x".repeat(2 ** 20);
-  for (const key of ["a", "b", "c", "d"]) await ask("PUT", `/v1/kv/${key}`, { body });
-  const refused = await transact(ask, { then: [{ list: "" }] });
+  for (const key of ["a", "b", "c", "d"]) await send("PUT", `/v1/kv/${key}`, { body });
+  const refused = await transact(send, { then: [{ list: "" }] });
   expect(refused.json()).toMatchObject({ code: "too_large", outcome: "not_applied" });
-  const written = await transact(ask, { then: [{ list: "" }, { delete: "a" }] });
+  const written = await transact(send, { then: [{ list: "" }, { delete: "a" }] });
   expect(written.json()).toMatchObject({ succeeded: true, results: null, revision: 5 });
 });

@@ -14,15 +14,15 @@ async function filled() {
     ["tmp/1", "true"],
     ["tmp/2", "true"],
   ]) {
-    await world.ask("POST", "/set", { body: `{"key":"${key}","value":${value}}` });
+    await world.send("POST", "/set", { body: `{"key":"${key}","value":${value}}` });
   }
   return world;
 }
 
 describe("a transaction", () => {
   test("changes and reads many keys at one revision", async () => {
-    const { ask, node } = await filled();
-    const answer = await transact(ask, {
+    const { send, node } = await filled();
+    const response = await transact(send, {
       if: [
         { key: "a", mod_revision: 1 },
         { key: "c", exists: false },
@@ -39,19 +39,19 @@ describe("a transaction", () => {
       else: [{ get: "a" }],
     });
     const b = '{"key":"b","value":{"x":[1.0]},"create_revision":2,"mod_revision":3,"version":2}';
-    expect(answer.text).toBe(
+    expect(response.text).toBe(
       '{"succeeded":true,"results":[{"key":"a","version":2},{"key":"c","version":1},' +
         `{"deleted":2},{"deleted":0},{"item":${b}},{"item":null},{"items":[` +
         '{"key":"a","create_revision":1,"mod_revision":6,"version":2},' +
         '{"key":"b","create_revision":2,"mod_revision":3,"version":2}],"more":true}],' +
         `"revision":6,"term":${node.term},"index":${node.position(6).index}}\n`,
     );
-    expect(answer.headers.get("x-balsa-revision")).toBe("6");
+    expect(response.headers.get("x-balsa-revision")).toBe("6");
   });
 
   test("runs the else branch without an error if a condition fails", async () => {
-    const { ask, node } = await filled();
-    const answer = await transact(ask, {
+    const { send, node } = await filled();
+    const response = await transact(send, {
       if: [
         { key: "a", value: 1 },
         { key: "b", value: 1 },
@@ -59,28 +59,28 @@ describe("a transaction", () => {
       then: [{ set: "a", value: 2 }],
       else: [{ set: "failed", value: { in: ["order", 1] } }],
     });
-    expect(answer.json()).toMatchObject({ succeeded: false, results: [{ key: "failed" }] });
+    expect(response.json()).toMatchObject({ succeeded: false, results: [{ key: "failed" }] });
     expect([...node.items.keys()]).toEqual(["a", "b", "failed", "tmp/1", "tmp/2"]);
     expect(node.items.get("failed")?.value).toEqual({ kind: "json", json: '{"in":["order",1]}' });
   });
 
   test("without writes creates no log entry", async () => {
-    const { ask, node } = await filled();
-    const answer = await transact(ask, { then: [{ get: "a" }, { list: "tmp/" }] });
-    expect(answer.json()).toMatchObject({ succeeded: true, revision: 5 });
-    expect((await transact(ask, {})).json()).toMatchObject({ succeeded: true, results: [] });
+    const { send, node } = await filled();
+    const response = await transact(send, { then: [{ get: "a" }, { list: "tmp/" }] });
+    expect(response.json()).toMatchObject({ succeeded: true, revision: 5 });
+    expect((await transact(send, {})).json()).toMatchObject({ succeeded: true, results: [] });
     expect(node.entries).toHaveLength(5);
   });
 
   test("may nest transactions that evaluate their own conditions", async () => {
-    const { ask } = await filled();
+    const { send } = await filled();
     const claim = (key: string) => ({
       if: [{ key, exists: false }],
       then: [{ set: key, value: "mine" }],
       else: [{ get: key }],
     });
-    const answer = await transact(ask, { then: [claim("a"), claim("free")] });
-    expect(answer.json()).toMatchObject({
+    const response = await transact(send, { then: [claim("a"), claim("free")] });
+    expect(response.json()).toMatchObject({
       succeeded: true,
       results: [
         { succeeded: false, results: [{ item: { key: "a", value: 1 } }] },
@@ -90,29 +90,29 @@ describe("a transaction", () => {
   });
 
   test("is applied once per idempotency key, and a retry gets the same result", async () => {
-    const { ask, node } = await filled();
+    const { send, node } = await filled();
     const body = { then: [{ get: "a" }, { set: "a", value: 2 }] };
     const once = { "Idempotency-Key": "once" };
-    const first = await transact(ask, body, once);
-    await ask("PUT", "/v1/kv/a", { body: "later" });
-    expect((await transact(ask, body, once)).text).toBe(first.text);
+    const first = await transact(send, body, once);
+    await send("PUT", "/v1/kv/a", { body: "later" });
+    expect((await transact(send, body, once)).text).toBe(first.text);
     expect(node.items.get("a")?.version).toBe(3);
-    const other = await transact(ask, { then: [{ set: "a", value: 3 }] }, once);
+    const other = await transact(send, { then: [{ set: "a", value: 3 }] }, once);
     expect(other.json()).toMatchObject({ status: 422, code: "idempotency_mismatch" });
-    await ask("POST", "/v1/compact", { body: '{"revision":7}' });
-    const late = (await transact(ask, body, once)).json();
+    await send("POST", "/v1/compact", { body: '{"revision":7}' });
+    const late = (await transact(send, body, once)).json();
     expect(late).toMatchObject({ succeeded: true, results: null, revision: 6 });
   });
 
   test("accepts and returns binary keys and values as base64", async () => {
-    const { ask, node } = testApi();
+    const { send, node } = testApi();
     const key = Buffer.from([0xff, 0]).toString("base64");
     const binary = { key_encoding: "base64" };
     const set = { set: key, ...binary, value: "/w==", encoding: "base64" };
-    const answer = await transact(ask, { if: [{ key, ...binary, exists: false }], then: [set] });
-    expect(answer.json()).toMatchObject({ results: [{ key, ...binary, version: 1 }] });
+    const response = await transact(send, { if: [{ key, ...binary, exists: false }], then: [set] });
+    expect(response.json()).toMatchObject({ results: [{ key, ...binary, version: 1 }] });
     expect([...node.items.keys()]).toEqual([keyOfBytes(new Uint8Array([0xff, 0]))]);
-    const read = await transact(ask, {
+    const read = await transact(send, {
       if: [{ key, ...binary, value: "/w==", encoding: "base64" }],
       then: [
         { get: key, ...binary },
@@ -121,7 +121,7 @@ describe("a transaction", () => {
     });
     const item = { key, ...binary, value: "/w==", encoding: "base64" };
     expect(read.json()).toMatchObject({ results: [{ item }, { items: [item], more: false }] });
-    const history = await ask(
+    const history = await send(
       "GET",
       `/v1/history?key=${encodeURIComponent(key)}&key_encoding=base64`,
     );
@@ -154,8 +154,10 @@ describe("a condition", () => {
   ];
   for (const [condition, holds] of cases) {
     test(`${JSON.stringify(condition)} ${holds ? "holds" : "fails"}`, async () => {
-      const { ask } = await filled();
-      expect((await transact(ask, { if: [condition] })).json()).toMatchObject({ succeeded: holds });
+      const { send } = await filled();
+      expect((await transact(send, { if: [condition] })).json()).toMatchObject({
+        succeeded: holds,
+      });
     });
   }
 });

@@ -24,9 +24,11 @@ describe("a URL", () => {
     for (const target of targets) {
       for (const version of ["1.1\r\nHost: localhost", "1.0"]) {
         const request = Buffer.from(`GET ${target}${latin1} HTTP/${version}\r\n\r\n`, "latin1");
-        const answer = await sendAndClose(server.address, request);
-        expect(answer).toStartWith("HTTP/1.1 400");
-        expect(answer).toContain("the URL has bytes that are not UTF-8, or U+FFFD; percent-encode");
+        const response = await sendAndClose(server.address, request);
+        expect(response).toStartWith("HTTP/1.1 400");
+        expect(response).toContain(
+          "the URL has bytes that are not UTF-8, or U+FFFD; percent-encode",
+        );
       }
     }
     const put = Buffer.from(`PUT /v1/kv/${latin1} HTTP/1.1\r\nHost: localhost\r\n\r\n`, "latin1");

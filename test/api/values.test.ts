@@ -11,8 +11,8 @@ async function stored(
   body: string | Uint8Array<ArrayBuffer>,
   headers: Record<string, string>,
 ): Promise<Value | undefined> {
-  const { ask, node } = testApi();
-  expect((await ask("PUT", "/v1/kv/k", { body, headers })).status).toBe(200);
+  const { send, node } = testApi();
+  expect((await send("PUT", "/v1/kv/k", { body, headers })).status).toBe(200);
   return node.items.get("k")?.value;
 }
 
@@ -23,17 +23,17 @@ describe("a value", () => {
   ];
   for (const value of jsonValues) {
     test(`${value} is stored and returned verbatim`, async () => {
-      const { ask, node } = testApi();
+      const { send, node } = testApi();
       for (const body of [
         `{"value": ${value}, "key": "k"}`,
         `{ "\\u006bey" : "k", "value":\n${value.replaceAll(",", " ,\t")}\r}`,
       ]) {
-        await ask("POST", "/set", { body });
+        await send("POST", "/set", { body });
         expect(node.items.get("k")?.value).toEqual({ kind: "json", json: value });
-        expect((await ask("GET", "/get/k")).text).toStartWith(`{"key":"k","value":${value},"cre`);
+        expect((await send("GET", "/get/k")).text).toStartWith(`{"key":"k","value":${value},"cre`);
       }
       const accept = { Accept: "application/octet-stream" };
-      expect((await ask("GET", "/v1/kv/k", { headers: accept })).text).toBe(value);
+      expect((await send("GET", "/v1/kv/k", { headers: accept })).text).toBe(value);
       expect(await stored(value, json)).toEqual({ kind: "json", json: value });
     });
   }
@@ -47,8 +47,8 @@ describe("a value", () => {
       kind: "text",
       text: "café 🌲",
     });
-    const { ask, node } = testApi();
-    await ask("POST", "/set", { body: '{"key":"k","value":""}' });
+    const { send, node } = testApi();
+    await send("POST", "/set", { body: '{"key":"k","value":""}' });
     expect(node.items.get("k")?.value).toEqual({ kind: "text", text: "" });
   });
   test("is stored as text, JSON or bytes according to its content type", async () => {
@@ -88,35 +88,35 @@ describe("a value", () => {
   });
 
   test("cannot be partially replaced with Content-Range", async () => {
-    const { ask, node } = testApi();
+    const { send, node } = testApi();
     const headers = { "Content-Range": "bytes 0-0/9" };
     const detail = "partial writes are not supported; send the whole value without Content-Range";
-    const answer = await ask("PUT", "/v1/kv/k", { body: "x", headers });
-    expect(answer.json()).toEqual(invalidRequest(detail));
+    const response = await send("PUT", "/v1/kv/k", { body: "x", headers });
+    expect(response.json()).toEqual(invalidRequest(detail));
     expect(node.entries).toEqual([]);
   });
 
   test("of bytes is returned as base64 or raw", async () => {
-    const { ask } = testApi();
+    const { send } = testApi();
     const bytes = new Uint8Array([0, 255, 16]);
-    await ask("PUT", "/v1/kv/k", { body: bytes });
+    await send("PUT", "/v1/kv/k", { body: bytes });
     const facts = { create_revision: 1, mod_revision: 1, version: 1 };
     const shown = { key: "k", value: "AP8Q", encoding: "base64", ...facts };
-    expect((await ask("GET", "/get/k")).json()).toEqual(shown);
-    expect((await ask("GET", "/v1/kv/k")).json()).toEqual(shown);
-    const raw = await ask("GET", "/v1/kv/k", { headers: { Accept: "application/octet-stream" } });
+    expect((await send("GET", "/get/k")).json()).toEqual(shown);
+    expect((await send("GET", "/v1/kv/k")).json()).toEqual(shown);
+    const raw = await send("GET", "/v1/kv/k", { headers: { Accept: "application/octet-stream" } });
     expect(raw.bytes).toEqual(bytes);
     expect(raw.headers.get("content-type")).toBe("application/octet-stream");
     expect(raw.headers.get("etag")).toBe('"1"');
   });
   test("is returned raw as unquoted text or compact JSON if Accept includes bytes", async () => {
-    const { ask } = testApi();
+    const { send } = testApi();
     const accept = { Accept: "text/html, Application/Octet-Stream;q=0.9" };
-    await ask("PUT", "/v1/kv/t", { body: "é", headers: text });
-    expect((await ask("GET", "/v1/kv/t", { headers: accept })).text).toBe("é");
-    await ask("PUT", "/v1/kv/j", { body: "[ 1 ]", headers: json });
-    expect((await ask("GET", "/v1/kv/j", { headers: accept })).text).toBe("[1]");
-    const any = await ask("GET", "/v1/kv/j", { headers: { Accept: "*/*" } });
+    await send("PUT", "/v1/kv/t", { body: "é", headers: text });
+    expect((await send("GET", "/v1/kv/t", { headers: accept })).text).toBe("é");
+    await send("PUT", "/v1/kv/j", { body: "[ 1 ]", headers: json });
+    expect((await send("GET", "/v1/kv/j", { headers: accept })).text).toBe("[1]");
+    const any = await send("GET", "/v1/kv/j", { headers: { Accept: "*/*" } });
     expect(any.json()).toMatchObject({ value: [1] });
   });
 });
@@ -133,23 +133,23 @@ describe("a body with a Content-Encoding is rejected", () => {
   ];
   for (const [method, path] of bodies) {
     test(`${method} ${path}`, async () => {
-      const { ask, node } = testApi();
+      const { send, node } = testApi();
       const body = Bun.gzipSync('{"key":"k","value":1}');
-      const answer = await ask(method, path, { body, headers: { "Content-Encoding": "gzip" } });
-      expect(answer.json()).toMatchObject({
+      const response = await send(method, path, { body, headers: { "Content-Encoding": "gzip" } });
+      expect(response.json()).toMatchObject({
         status: 415,
         code: "unsupported_encoding",
         detail: expect.stringContaining("Content-Encoding gzip; send it uncompressed"),
         outcome: "not_applied",
       });
-      expect(answer.headers.get("accept-encoding")).toBe("identity");
+      expect(response.headers.get("accept-encoding")).toBe("identity");
       expect(node.entries).toEqual([]);
     });
   }
   test("unless the encoding is identity", async () => {
-    const { ask } = testApi();
+    const { send } = testApi();
     const headers = { "Content-Encoding": "Identity" };
-    expect((await ask("PUT", "/v1/kv/k", { body: "x", headers })).status).toBe(200);
+    expect((await send("PUT", "/v1/kv/k", { body: "x", headers })).status).toBe(200);
   });
 });
 
@@ -167,9 +167,9 @@ describe("a value is returned raw unless the client prefers JSON", () => {
   ];
   for (const accept of [...raw, ...asJson]) {
     test(`Accept: ${accept}`, async () => {
-      const { ask } = testApi();
-      await ask("PUT", "/v1/kv/k", { body: "v", headers: text });
-      const { headers } = await ask("GET", "/v1/kv/k", { headers: { Accept: accept } });
+      const { send } = testApi();
+      await send("PUT", "/v1/kv/k", { body: "v", headers: text });
+      const { headers } = await send("GET", "/v1/kv/k", { headers: { Accept: accept } });
       expect(headers.get("content-type")).toBe(raw.includes(accept) ? bytes : "application/json");
     });
   }
@@ -189,25 +189,25 @@ describe("a value's size", () => {
   });
 
   test("is measured on the text's UTF-8", async () => {
-    const { ask, node } = testApi();
+    const { send, node } = testApi();
     const set = (value: string) =>
-      ask("POST", "/set", { body: JSON.stringify({ key: "k", value }) });
+      send("POST", "/set", { body: JSON.stringify({ key: "k", value }) });
     expect((await set("é".repeat(MIB / 2))).status).toBe(200);
     expect((await set(`${"é".repeat(MIB / 2)}a`)).json()).toEqual(tooLarge(MIB + 1));
     // Escapes make the body six times as long as the text.
     const escaped = `{"key":"k","value":"${"\\u0041".repeat(MIB)}"}`;
-    expect((await ask("POST", "/set", { body: escaped })).status).toBe(200);
+    expect((await send("POST", "/set", { body: escaped })).status).toBe(200);
     expect(node.entries).toHaveLength(2);
   });
   test("is measured on the bytes", async () => {
-    const { ask } = testApi();
-    const put = (size: number) => ask("PUT", "/v1/kv/k", { body: new Uint8Array(size) });
+    const { send } = testApi();
+    const put = (size: number) => send("PUT", "/v1/kv/k", { body: new Uint8Array(size) });
     expect((await put(MIB)).status).toBe(200);
     expect((await put(MIB + 1)).json()).toEqual(tooLarge(MIB + 1));
   });
   test("is measured on the compact JSON", async () => {
-    const { ask } = testApi();
-    const put = (body: string) => ask("PUT", "/v1/kv/k", { body, headers: json });
+    const { send } = testApi();
+    const put = (body: string) => send("PUT", "/v1/kv/k", { body, headers: json });
     const numbers = `[${"1,  ".repeat(MIB / 2 - 1)}1]`;
     expect((await put(numbers)).json()).toEqual(tooLarge(MIB + 1));
     expect((await put(numbers.replace("1,  ", ""))).status).toBe(200);
@@ -233,25 +233,25 @@ describe("a body that cannot be stored verbatim", () => {
   ];
   for (const [what, given, detail] of refused) {
     test(`${what} is refused as JSON`, async () => {
-      const { ask, node } = testApi();
+      const { send, node } = testApi();
       const body = typeof given === "string" ? given : new Uint8Array(given);
-      const answer = await ask("PUT", "/v1/kv/k", { body, headers: json });
-      expect(answer.json()).toEqual(invalidRequest(expect.stringContaining(detail)));
+      const response = await send("PUT", "/v1/kv/k", { body, headers: json });
+      expect(response.json()).toEqual(invalidRequest(expect.stringContaining(detail)));
       const whole = new Uint8Array(
         await new Blob(['{"key":"k","value":', body, "}"]).arrayBuffer(),
       );
-      expect((await ask("POST", "/set", { body: whole })).status).toBe(400);
+      expect((await send("POST", "/set", { body: whole })).status).toBe(400);
       expect(node.entries).toEqual([]);
     });
   }
   test("text that is not UTF-8 is refused as text", async () => {
-    const { ask } = testApi();
+    const { send } = testApi();
     const put = (headers: Record<string, string>) =>
-      ask("PUT", "/v1/kv/k", { body: new Uint8Array([0x61, 0xff]), headers });
+      send("PUT", "/v1/kv/k", { body: new Uint8Array([0x61, 0xff]), headers });
     const detail = "the text is not well-formed UTF-8; send bytes as application/octet-stream";
     expect((await put(text)).json()).toEqual(invalidRequest(detail));
     const latin = "text must be UTF-8 or UTF-16, not iso-8859-1; send other encodings as bytes";
-    const answer = await put({ "Content-Type": "text/plain; charset=iso-8859-1" });
-    expect(answer.json()).toEqual(invalidRequest(latin));
+    const response = await put({ "Content-Type": "text/plain; charset=iso-8859-1" });
+    expect(response.json()).toEqual(invalidRequest(latin));
   });
 });

@@ -20,7 +20,7 @@ function watched() {
   const made = testApi();
   const watches = [];
   made.node.overrides.watch = (request, _timeoutMs, sink, done) => {
-    const watch = { request, tell: sink, resumed: 0, isOver: false };
+    const watch = { request, emit: sink, resumed: 0, isOver: false };
     watches.push(watch);
     done({ resume: () => watch.resumed++, cancel: () => (watch.isOver = true) });
   };
@@ -38,8 +38,8 @@ function watched() {
 }
 
 test("watches all given keys and prefixes, resuming after Last-Event-ID", async () => {
-  const { ask, open } = watched();
-  for (let count = 0; count < 7; count++) await ask("PUT", "/v1/kv/k", { body: "" });
+  const { send, open } = watched();
+  for (let count = 0; count < 7; count++) await send("PUT", "/v1/kv/k", { body: "" });
   const many = await open("key=a,b&key=[c]&prefix=d%2F&prefix=&from=3&previous=true");
   const keys = ["a,b", "[c]"].map((key) => ({ key: keyOfText(key), end: null }));
   const spans = [...keys, ...["d/", ""].map((prefix) => spanOfPrefix(keyOfText(prefix)))];
@@ -59,8 +59,8 @@ test("watches all given keys and prefixes, resuming after Last-Event-ID", async 
     ["key=a&key_encoding=base64", {}],
     ["key=a", { "last-event-id": "x" }],
   ]) {
-    const answer = await ask("GET", `/v1/watch?${query}`, { headers });
-    expect(answer.json()).toMatchObject({ status: 400, outcome: null });
+    const response = await send("GET", `/v1/watch?${query}`, { headers });
+    expect(response.json()).toMatchObject({ status: 400, outcome: null });
   }
 });
 
@@ -70,9 +70,9 @@ test("sends a revision as one event, with an ID only once it is complete", async
   const [a, b] = ["a", "b"].map(keyOfText);
   const deleted = { key: b, item: null, previous: item(b, "old", 2) };
   const set = { key: a, item: item(a, "new", 3), previous: null };
-  watch.tell({ kind: "changes", revision: 3, changes: [set], more: true });
-  watch.tell({ kind: "changes", revision: 3, changes: [deleted], more: false });
-  watch.tell({ kind: "progress", revision: 4 });
+  watch.emit({ kind: "changes", revision: 3, changes: [set], more: true });
+  watch.emit({ kind: "changes", revision: 3, changes: [deleted], more: false });
+  watch.emit({ kind: "progress", revision: 4 });
   const [first, second, progress] = [await read(), await read(), await read()];
   expect(first).toStartWith('event: change\ndata: {"revision":3,"events":[{"type":"set"');
   expect(second).toStartWith("id: 3\nevent: change\n");
@@ -89,35 +89,35 @@ test("pauses the watch while the client does not read, and then resumes", async 
   const { open } = watched();
   const { read, watch } = await open("key=a");
   const long = item(keyOfText("a"), "x".repeat(40_000), 1);
-  const tell = (revision) =>
-    watch.tell({
+  const emit = (revision) =>
+    watch.emit({
       kind: "changes",
       revision,
       changes: [{ key: long.key, item: long }],
       more: false,
     });
-  expect([tell(1), tell(2)]).toEqual([true, false]);
+  expect([emit(1), emit(2)]).toEqual([true, false]);
   const before = watch.resumed;
   await read();
   expect(watch.resumed).toBeGreaterThan(before);
 });
 
 test("sends the reason for closing, and always frees its stream slot", async () => {
-  const { api, ask, node, open, watches } = watched();
+  const { api, send, node, open, watches } = watched();
   const { read, watch } = await open("key=a");
-  watch.tell({ kind: "end", reason: "compacted", compactedRevision: 9 });
+  watch.emit({ kind: "end", reason: "compacted", compactedRevision: 9 });
   const end = await read();
   expect(end).toStartWith('event: end\ndata: {"code":"compacted",');
   expect(end).toEndWith('"compacted_revision":9}\n\n');
   expect(await read()).toBeNull();
   const streams = await Promise.all(Array.from({ length: 1024 }, () => open("key=a")));
-  const refused = await ask("GET", "/v1/watch?key=a");
+  const refused = await send("GET", "/v1/watch?key=a");
   expect(refused.json()).toMatchObject({ status: 429, code: "overloaded" });
   await streams[0].cancel();
   expect(watches[1].isOver).toBe(true);
   const { watch: begin } = node.overrides;
   node.overrides.watch = (_request, _timeoutMs, _sink, done) => done(invalidRequest("no"));
-  expect((await ask("GET", "/v1/watch?key=a")).status).toBe(400);
+  expect((await send("GET", "/v1/watch?key=a")).status).toBe(400);
   node.overrides.watch = begin;
   expect((await open("key=a")).response.status).toBe(200);
 

@@ -4,20 +4,20 @@ import { invalidRequest, testApi } from "./test-api";
 describe("a write returns its revision, term and index", () => {
   const line = (body: object) => `${JSON.stringify(body)}\n`;
   test("a set", async () => {
-    const { ask, node } = testApi();
-    const first = await ask("POST", "/set", { body: '{"key":"k","value":"v"}' });
+    const { send, node } = testApi();
+    const first = await send("POST", "/set", { body: '{"key":"k","value":"v"}' });
     expect(first.text).toBe(line({ key: "k", revision: 1, ...node.position(1) }));
     expect(first.headers.get("x-balsa-revision")).toBe("1");
-    const second = await ask("PUT", "/v1/kv/k", { body: "w" });
+    const second = await send("PUT", "/v1/kv/k", { body: "w" });
     expect(second.text).toBe(line({ key: "k", revision: 2, ...node.position(2) }));
   });
   test("a delete of an existing or absent key", async () => {
-    const { ask, node } = testApi();
-    await ask("PUT", "/v1/kv/k", { body: "v" });
-    expect((await ask("DELETE", "/v1/kv/k")).text).toBe(
+    const { send, node } = testApi();
+    await send("PUT", "/v1/kv/k", { body: "v" });
+    expect((await send("DELETE", "/v1/kv/k")).text).toBe(
       line({ key: "k", deleted: true, revision: 2, ...node.position(2) }),
     );
-    expect((await ask("DELETE", "/v1/kv/k")).text).toBe(
+    expect((await send("DELETE", "/v1/kv/k")).text).toBe(
       line({ key: "k", deleted: false, revision: 2, ...node.position(3) }),
     );
   });
@@ -33,8 +33,8 @@ describe("no hot route accesses request.body", () => {
   ] as const;
   for (const [method, path, body] of cases) {
     test(`${method} ${path}`, async () => {
-      const { api, ask } = testApi();
-      await ask("PUT", "/v1/kv/k", { body: "w" });
+      const { api, send } = testApi();
+      await send("PUT", "/v1/kv/k", { body: "w" });
       const headers = { "Content-Type": "text/plain" };
       const sent = body === undefined ? {} : { body };
       const request = new Request(`http://localhost${path}`, { method, headers, ...sent });
@@ -57,10 +57,10 @@ describe("POST /set rejects an invalid body and names the error", () => {
   ] as const;
   for (const [body, detail] of cases) {
     test(body, async () => {
-      const { ask, node } = testApi();
-      const answer = await ask("POST", "/set", { body });
-      expect(answer.status).toBe(400);
-      expect(answer.json()).toMatchObject({ code: "invalid_request", detail });
+      const { send, node } = testApi();
+      const response = await send("POST", "/set", { body });
+      expect(response.status).toBe(400);
+      expect(response.json()).toMatchObject({ code: "invalid_request", detail });
       expect(node.entries).toEqual([]);
     });
   }
@@ -76,15 +76,15 @@ describe("POST /set parses JSON regardless of the content type", () => {
   ];
   for (const type of types) {
     test(type, async () => {
-      const { ask } = testApi();
-      expect((await ask("POST", "/set", { body, headers: { "Content-Type": type } })).status).toBe(
+      const { send } = testApi();
+      expect((await send("POST", "/set", { body, headers: { "Content-Type": type } })).status).toBe(
         200,
       );
     });
   }
   test("no content type", async () => {
-    const { ask } = testApi();
-    expect((await ask("POST", "/set", { body: new TextEncoder().encode(body) })).status).toBe(200);
+    const { send } = testApi();
+    expect((await send("POST", "/set", { body: new TextEncoder().encode(body) })).status).toBe(200);
   });
 
   const refused: readonly (readonly [body: string, detail: string])[] = [
@@ -101,8 +101,8 @@ describe("POST /set parses JSON regardless of the content type", () => {
   ];
   for (const [given, detail] of refused) {
     test(`but not ${given}`, async () => {
-      const { ask, node } = testApi();
-      expect((await ask("POST", "/set", { body: given })).json()).toEqual(invalidRequest(detail));
+      const { send, node } = testApi();
+      expect((await send("POST", "/set", { body: given })).json()).toEqual(invalidRequest(detail));
       expect(node.entries).toEqual([]);
     });
   }
@@ -111,18 +111,18 @@ describe("POST /set parses JSON regardless of the content type", () => {
 describe("an idempotency key", () => {
   const retry = { headers: { "Idempotency-Key": "a b-1" } };
   test("is passed to the node, and a retry gets the first result", async () => {
-    const { ask, node } = testApi();
-    const first = await ask("PUT", "/v1/kv/k", { body: "v", ...retry });
+    const { send, node } = testApi();
+    const first = await send("PUT", "/v1/kv/k", { body: "v", ...retry });
     expect(node.seen("txn")[0]?.command.idempotencyKey).toBe("a b-1");
-    await ask("PUT", "/v1/kv/k", { body: "w" });
-    const again = await ask("PUT", "/v1/kv/k", { body: "v", ...retry });
+    await send("PUT", "/v1/kv/k", { body: "w" });
+    const again = await send("PUT", "/v1/kv/k", { body: "v", ...retry });
     expect(again.text).toBe(first.text);
     expect(node.items.get("k")?.version).toBe(2);
   });
   test("that was used for a different request is rejected", async () => {
-    const { ask } = testApi();
-    await ask("PUT", "/v1/kv/k", { body: "v", ...retry });
-    expect((await ask("DELETE", "/v1/kv/k", retry)).json()).toEqual({
+    const { send } = testApi();
+    await send("PUT", "/v1/kv/k", { body: "v", ...retry });
+    expect((await send("DELETE", "/v1/kv/k", retry)).json()).toEqual({
       type: "urn:balsa:problem:idempotency_mismatch",
       title: "Idempotency key used for another request",
       status: 422,
@@ -133,9 +133,9 @@ describe("an idempotency key", () => {
     });
   });
   test("has 1 to 128 bytes", async () => {
-    const { ask } = testApi();
+    const { send } = testApi();
     const put = (key: string) =>
-      ask("PUT", "/v1/kv/k", { body: "v", headers: { "Idempotency-Key": key } });
+      send("PUT", "/v1/kv/k", { body: "v", headers: { "Idempotency-Key": key } });
     expect((await put("x".repeat(128))).status).toBe(200);
     const detail = "Idempotency-Key must have 1 to 128 printable ASCII characters";
     for (const key of ["", "x".repeat(129), "é", "a\tb"]) {
@@ -148,27 +148,29 @@ describe("a timeout", () => {
   const given = { "1ms": 1, "2s": 2_000, "60s": 60_000, "1m": 60_000, "60000ms": 60_000 };
   for (const [timeout, timeoutMs] of Object.entries(given)) {
     test(`of ${timeout} reaches the node`, async () => {
-      const { ask, node } = testApi();
-      await ask("PUT", `/v1/kv/k?timeout=${timeout}`, { body: "x" });
-      await ask("POST", `/set?timeout=${timeout}`, { body: '{"key":"k","value":1}' });
-      await ask("DELETE", `/v1/kv/k?timeout=${timeout}`);
-      expect(node.seen("txn").map((asked) => asked.timeoutMs)).toEqual(Array(3).fill(timeoutMs));
-      await ask("GET", `/get/k?timeout=${timeout}`);
-      await ask("GET", `/v1/kv?timeout=${timeout}`);
-      expect(node.reads.map((asked) => asked.timeoutMs)).toEqual(Array(2).fill(timeoutMs));
+      const { send, node } = testApi();
+      await send("PUT", `/v1/kv/k?timeout=${timeout}`, { body: "x" });
+      await send("POST", `/set?timeout=${timeout}`, { body: '{"key":"k","value":1}' });
+      await send("DELETE", `/v1/kv/k?timeout=${timeout}`);
+      expect(node.seen("txn").map((request) => request.timeoutMs)).toEqual(
+        Array(3).fill(timeoutMs),
+      );
+      await send("GET", `/get/k?timeout=${timeout}`);
+      await send("GET", `/v1/kv?timeout=${timeout}`);
+      expect(node.reads.map((request) => request.timeoutMs)).toEqual(Array(2).fill(timeoutMs));
     });
   }
   test("defaults to 5 s", async () => {
-    const { ask, node } = testApi();
-    await ask("DELETE", "/v1/kv/k");
+    const { send, node } = testApi();
+    await send("DELETE", "/v1/kv/k");
     expect(node.seen("txn")[0]?.timeoutMs).toBe(5_000);
   });
   for (const timeout of ["0ms", "60001ms", "61s", "2", "-1s", "1,5s", "1h", "", "s", "01s"]) {
     test(`of ${timeout} is refused`, async () => {
-      const { ask, node } = testApi();
+      const { send, node } = testApi();
       const detail = "timeout must be from 1ms to 60s, such as 500ms or 2s";
-      const answer = await ask("DELETE", `/v1/kv/k?timeout=${timeout}`);
-      expect(answer.json()).toEqual(invalidRequest(detail));
+      const response = await send("DELETE", `/v1/kv/k?timeout=${timeout}`);
+      expect(response.json()).toEqual(invalidRequest(detail));
       expect(node.entries).toEqual([]);
     });
   }

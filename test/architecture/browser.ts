@@ -1,7 +1,7 @@
 /**
- * The dashboard's page runs only in a browser: nothing of it is imported
- * by the node, and it reaches the nodes only through the client's public interface. Within it,
- * `view` is pure, `live` listens and asks, `panels` draw.
+ * The dashboard page runs only in a browser. The node imports nothing from it, and it reaches nodes
+ * only through the client's public API. Within it, `view` is pure, `live` fetches data, and
+ * `panels` render.
  */
 import { type ImportArrow, importsOf } from "./imports";
 import { isReference } from "./purity";
@@ -9,7 +9,7 @@ import { type Rule, type Source, type Violation, violationAt, walk } from "./sou
 
 export const PAGE = "src/dashboard/";
 
-/** What may be bundled into the page. */
+/** Imports that may be bundled into the page. */
 const PACKAGES = new Set([
   "preact",
   "preact/hooks",
@@ -17,7 +17,7 @@ const PACKAGES = new Set([
   "uplot",
   "elkjs/lib/elk-api",
 ]);
-/** Each folder of the page, and the ones it may look into besides itself. */
+/** The other page folders that each page folder may import. */
 const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   view: [],
   live: ["view"],
@@ -46,13 +46,13 @@ const BROWSER_NAMES = new Set([
 
 const isType = ({ node }: ImportArrow) => node.importKind === "type" || node.exportKind === "type";
 
-/** `view` of `…/page/view/ring`; `page` for what lies in the page's own folder. */
+/** Returns `view` for `…/page/view/ring`, and `page` for a file directly in `page`. */
 function folderOf(path: string): string {
   const [first = "", ...rest] = path.slice(PAGE.length).split("/");
   return rest.length > 0 ? first : "page";
 }
 
-/** Why a file of the page may not import this; null where it may. */
+/** Returns why the page may not use this import, or null if it is allowed. */
 function whyForbidden(source: Source, arrow: ImportArrow): string | null {
   const folder = folderOf(source.path);
   const { specifier, target } = arrow;
@@ -86,8 +86,8 @@ function namesAmiss(source: Source): readonly Violation[] {
   });
 }
 
-/** A page is of the browser, whole; and what is not the page leaves it alone. */
-export const pageIsOfTheBrowser: Rule = (source) => {
+/** The page imports only browser code, and no other code imports the page. */
+export const pageIsIsolated: Rule = (source) => {
   if (!source.path.startsWith("src/")) return [];
   const arrows = importsOf(source);
   if (!source.path.startsWith(PAGE)) {

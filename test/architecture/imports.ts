@@ -51,7 +51,7 @@ export const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   base: [],
 };
 
-/** These know nothing of Balsa's data, so they do not import `model`. */
+/** These are independent of Balsa's data, so they do not import `model`. */
 const GENERAL_PURPOSE = ["grpc", "base"];
 /** The files outside any folder of `src`. They belong to `program`. */
 const PROGRAM_FILES = ["src/main", "src/balsa", "package.json"];
@@ -68,7 +68,7 @@ function folderOf(path: string): string | null {
 /** An import, export-from or dynamic import. */
 export interface ImportArrow {
   readonly node: SyntaxNode;
-  /** As written. */
+  /** The specifier as it appears in the source. */
   readonly specifier: string;
   /** Repository path without extension for a relative import, else null. */
   readonly target: string | null;
@@ -79,7 +79,7 @@ const literalOf = (value: unknown) =>
     ? value.value
     : null;
 
-/** The module a node imports from, or null where it is no import. */
+/** Returns the imported module, or null if the syntax node is not an import. */
 function specifierOf(node: SyntaxNode): string | null {
   switch (node.type) {
     case "ImportDeclaration":
@@ -140,8 +140,8 @@ export const xstateStaysInItsFolders: Rule = (source) => {
     .map(({ node }) => violationAt(source, node, "xstate is for machines and actors only"));
 };
 
-/** Files that import each other in a circle, one violation for each circle's first file. */
-export function circlesAmong(sources: readonly Source[]) {
+/** Finds import cycles and reports the first file of each. */
+export function findImportCycles(sources: readonly Source[]) {
   const pathOf = new Map(sources.map(({ path }) => [withoutEnding(path), path]));
   const arrows = new Map(
     sources.map((source) => [withoutEnding(source.path), cycleTargets(source)]),

@@ -1,4 +1,4 @@
-/** The core takes time and chance as input, and does nothing by itself. */
+/** Rules that keep the core deterministic and free of side effects. */
 import { importsOf } from "./imports";
 import { type Rule, type SyntaxNode, violationAt, walk } from "./source";
 
@@ -17,10 +17,10 @@ const BANNED_NAMES = new Set([
   "setInterval",
   "setTimeout",
 ]);
-/** Everything else would be a hidden input. */
+/** Any other would be a hidden input. */
 const ALLOWED_PACKAGES = /^xstate(\/|$)/;
 
-/** A name that stands for itself, not a field of something else. */
+/** Whether an identifier is a variable reference rather than a property name. */
 export function isReference(node: SyntaxNode, parent: SyntaxNode | null): boolean {
   if (node.type !== "Identifier" || parent === null) return false;
   const isField = parent.property === node || parent.key === node;
@@ -32,7 +32,7 @@ const isMathRandom = ({ type, object, property }: SyntaxNode) =>
   (object as SyntaxNode).name === "Math" &&
   ((property as SyntaxNode).name ?? (property as SyntaxNode).value) === "random";
 
-/** What is impure about a node, or null. */
+/** Returns why a syntax node is impure, or null. */
 function impurity(node: SyntaxNode, parent: SyntaxNode | null): string | null {
   if (isReference(node, parent) && BANNED_NAMES.has(String(node.name))) return String(node.name);
   if (isMathRandom(node)) return "Math.random";
@@ -41,7 +41,7 @@ function impurity(node: SyntaxNode, parent: SyntaxNode | null): string | null {
   return null;
 }
 
-/** Nothing under `machines` knows a clock, a socket, a file, chance or a promise. */
+/** Code in `machines` uses no clocks, sockets, files, randomness or promises. */
 export const machinesArePure: Rule = (source) => {
   if (!source.path.startsWith("src/machines/")) return [];
   const outside = importsOf(source)

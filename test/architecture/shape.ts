@@ -1,4 +1,4 @@
-/** Few, clear, small pieces: limits on files, functions, lines and names; no way round types. */
+/** Rules for line width, function length, file names and type safety. */
 import { childrenOf, type Rule, type Source, type SyntaxNode, violationAt, walk } from "./source";
 
 export const FUNCTION_LINES_MAX = 60;
@@ -17,7 +17,7 @@ const FUNCTIONS = new Set([
   "ClassPrivateMethod",
 ]);
 
-/** A line fits beside another. */
+/** Limits the line width. */
 export const linesAreNarrow: Rule = ({ path, lines }) =>
   lines.flatMap((text, at) => {
     const columns = [...text].length;
@@ -26,7 +26,7 @@ export const linesAreNarrow: Rule = ({ path, lines }) =>
       : [{ path, line: at + 1, message: `${columns} columns: wrap it at ${LINE_COLUMNS_MAX}` }];
   });
 
-/** The lines of the functions within `node` but for the line each one starts on. */
+/** Counts the lines of the functions nested in `node`, excluding their first lines. */
 function linesOfNested(node: SyntaxNode): readonly number[] {
   return childrenOf(node).flatMap((child) => {
     if (!FUNCTIONS.has(child.type)) return linesOfNested(child);
@@ -35,7 +35,7 @@ function linesOfNested(node: SyntaxNode): readonly number[] {
   });
 }
 
-/** A function fits on one screen; what is nested in it counts for itself. */
+/** Limits the function length. Nested functions are counted separately. */
 export const functionsAreShort: Rule = (source) => {
   if (!isStrict(source)) return [];
   return [...walk(source.program)].flatMap(({ node }) => {
@@ -48,7 +48,7 @@ export const functionsAreShort: Rule = (source) => {
   });
 };
 
-/** What a node does to get round the types, or null. */
+/** Returns how a syntax node bypasses the type checker, or null. */
 function wayRound(node: SyntaxNode): string | null {
   if (node.type === "TSAnyKeyword") return "`any`: say what it is, or `unknown`";
   if (node.type === "TSNonNullExpression") return "`!`: handle the missing case, or assert it";
@@ -57,14 +57,14 @@ function wayRound(node: SyntaxNode): string | null {
 }
 
 function suppression(text: string): string | null {
-  if (/@ts-(ignore|expect-error|nocheck)/.test(text)) return "a silenced type error: mend it";
+  if (/@ts-(ignore|expect-error|nocheck)/.test(text)) return "a silenced type error: fix it";
   const justified = text.includes("Justification:");
   if (text.includes("biome-ignore") && !justified) return 'a suppression without "Justification:"';
   return null;
 }
 
-/** The types are believed, so nothing may lie to them. */
-export const typesAreHonest: Rule = (source) => {
+/** Forbids constructs that bypass the type checker. */
+export const noTypeEscapes: Rule = (source) => {
   if (!isStrict(source)) return [];
   const inCode = [...walk(source.program)].flatMap(({ node }) => {
     const message = wayRound(node);
@@ -80,8 +80,8 @@ export const typesAreHonest: Rule = (source) => {
 const KEBAB_CASE = /^[a-z0-9]+(-[a-z0-9]+)*(\.[a-z0-9]+(-[a-z0-9]+)*)*$/;
 const SHAPELESS = /(^|[-./])(utils?|helpers?|managers?|misc|common)([-./]|$)/;
 
-/** A file is named after its one concept. */
-export const namesSayWhat: Rule = ({ path }: Source) => {
+/** Requires a file name that identifies one concept. */
+export const fileNamesAreSpecific: Rule = ({ path }: Source) => {
   const violation = (message: string) => [{ path, line: 1, message }];
   if (SHAPELESS.test(path)) return violation("is a drawer, not a concept: name what is in it");
   if (!path.split("/").every((part) => KEBAB_CASE.test(part))) return violation("use kebab-case");

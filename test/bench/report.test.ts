@@ -11,7 +11,7 @@ import {
   resultsInMarkdown,
   withResults,
 } from "../../bench/report";
-import { leadsSomewhere, linksIn, readPage } from "../markdown";
+import { linkResolves, linksIn, readPage } from "../markdown";
 import { facts, measured, resultsOf } from "./sample-results";
 
 const scenarios = await findScenarios();
@@ -37,30 +37,30 @@ describe("bench/README.md", () => {
   test("has no broken links", () => {
     const links = linksIn(text);
     expect(links.length).toBeGreaterThan(5);
-    expect(links.filter((link) => !leadsSomewhere(PAGE, link))).toEqual([]);
+    expect(links.filter((link) => !linkResolves(PAGE, link))).toEqual([]);
   });
 });
 
 describe("a report", () => {
   test("contains the measurements and the target checks", () => {
-    const told = report(results, scenarios);
-    expect(told).toContain("\nSets\n");
-    expect(told).not.toContain("Failover\n");
-    expect(told).toMatch(/\n\| target .*\n\| --/);
-    expect(told).not.toContain("not measured");
+    const text = report(results, scenarios);
+    expect(text).toContain("\nSets\n");
+    expect(text).not.toContain("Failover\n");
+    expect(text).toMatch(/\n\| target .*\n\| --/);
+    expect(text).not.toContain("not measured");
   });
   test("includes plots and machine details in Markdown", () => {
-    const told = resultsInMarkdown(results, scenarios);
-    expect(told).toContain("![Sets](results/set-bars-ratePerSecond.svg)");
-    expect(told).toContain("<sub>Measured 2030-01-02 at revision abc1234, 3 rounds; 2 cores");
-    expect(told).not.toContain("are not reliable");
+    const text = resultsInMarkdown(results, scenarios);
+    expect(text).toContain("![Sets](results/set-bars-ratePerSecond.svg)");
+    expect(text).toContain("<sub>Measured 2030-01-02 at revision abc1234, 3 rounds; 2 cores");
+    expect(text).not.toContain("are not reliable");
   });
   test("flags results from a quick run", () => {
     const quick = { ...facts, isQuick: true };
     expect(factsInWords(quick)).toContain("quick run: not reliable");
     const { set } = results;
-    const told = resultsInMarkdown({ set: { measurements: [], ...set, facts: quick } }, scenarios);
-    expect(told).toContain("are not reliable");
+    const text = resultsInMarkdown({ set: { measurements: [], ...set, facts: quick } }, scenarios);
+    expect(text).toContain("are not reliable");
   });
   test("replaces the previous report in a page", () => {
     const before = "a\n<!-- results -->\nold\n<!-- end of results -->\nb";

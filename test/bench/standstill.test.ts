@@ -4,30 +4,30 @@ import { STANDSTILL_MS, undisturbed, type Watched, watched } from "../../bench/s
 
 /** Creates work that counts its runs, and a watcher that reports these pauses. */
 function rig(pausesMs: readonly number[], work: (run: number) => Promise<number>) {
-  const said: string[] = [];
+  const logged: string[] = [];
   let runs = 0;
   const watch = async <Result>(task: () => Promise<Result>): Promise<Watched<Result>> => {
     const longestPauseMs = pausesMs[runs++] ?? 0;
     const [outcome] = await Promise.allSettled([task()]);
     return { outcome, longestPauseMs };
   };
-  const result = undisturbed(() => work(runs), { say: (line) => said.push(line), watch });
-  return { result, said };
+  const result = undisturbed(() => work(runs), { say: (line) => logged.push(line), watch });
+  return { result, logged };
 }
 
 test("a measurement without a stall is not repeated", async () => {
-  const { result, said } = rig([STANDSTILL_MS - 1], async (run) => run);
+  const { result, logged } = rig([STANDSTILL_MS - 1], async (run) => run);
   expect(await result).toBe(1);
-  expect(said).toEqual([]);
+  expect(logged).toEqual([]);
 });
 
 test("a stalled measurement is repeated, whether or not it failed", async () => {
-  const { result, said } = rig([STANDSTILL_MS, 90_000.4], async (run) => {
+  const { result, logged } = rig([STANDSTILL_MS, 90_000.4], async (run) => {
     if (run === 2) throw new Error("an election");
     return run;
   });
   expect(await result).toBe(3);
-  expect(said).toEqual([
+  expect(logged).toEqual([
     `the machine stalled for ${STANDSTILL_MS} ms; retrying`,
     "the machine stalled for 90000 ms; retrying",
   ]);

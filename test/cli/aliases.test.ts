@@ -5,7 +5,7 @@ import { TestCli } from "./command-line";
 
 async function withKeys(...keys) {
   const cli = new TestCli();
-  const run = (line, told) => cli.run(line.split(" "), told);
+  const run = (line, options) => cli.run(line.split(" "), options);
   for (const key of keys) expect((await run(`put -- ${key} v`)).code).toBe(0);
   return run;
 }
@@ -74,9 +74,9 @@ test("--prefix takes its value before or after it, in every command", async () =
   expect((await run("delete --prefix b/")).out).toStartWith("deleted 1 key at revision");
   expect((await run("keys")).out).toBe("-c\n");
   const stop = new AbortController();
-  const told = { signal: stop.signal, onWrite: () => stop.abort() };
+  const options = { signal: stop.signal, onWrite: () => stop.abort() };
   await run("put d/1 v");
-  expect((await run("watch d/ --prefix --initial", told)).out).toContain("d/1");
+  expect((await run("watch d/ --prefix --initial", options)).out).toContain("d/1");
 });
 
 test("watch combines keys with named prefixes", () => {

@@ -6,9 +6,9 @@ import { TestCli } from "./command-line";
 const A = "http://127.0.0.1:8081";
 
 test("prompts for a password on a terminal, or reads it from standard input", async () => {
-  for (const told of [{ typed: "geheim ü" }, { input: "geheim ü\r\n" }]) {
+  for (const options of [{ typed: "geheim ü" }, { input: "geheim ü\r\n" }]) {
     const cli = new TestCli();
-    const { code, err, out } = await cli.run(["auth", "add", "ann", "--password"], told);
+    const { code, err, out } = await cli.run(["auth", "add", "ann", "--password"], options);
     expect([code, err, out]).toEqual([0, "", "ann is added\n"]);
     const proof = cli.node.projection.access.named("ann")?.proof;
     const hash = proof?.kind === "password" ? proof.hash : "";
@@ -28,16 +28,16 @@ test("passwd changes a password", async () => {
 
 test("rejects a password that is not valid UTF-8", async () => {
   const cli = new TestCli();
-  const told = { input: new Uint8Array([0x63, 0x61, 0x66, 0xe9]) };
-  const { code, err } = await cli.run(["auth", "add", "ann", "--password"], told);
+  const options = { input: new Uint8Array([0x63, 0x61, 0x66, 0xe9]) };
+  const { code, err } = await cli.run(["auth", "add", "ann", "--password"], options);
   expect([code, err]).toEqual([2, "balsa: the password is not well-formed UTF-8"]);
   expect(cli.node.projection.access.named("ann")).toBeUndefined();
 });
 
 test("reports an invalid token without blaming a node", async () => {
   const cli = new TestCli();
-  const told = { environment: { BALSA_TOKEN: "a\ufffd" } };
-  const { code, err } = await cli.run(["set", "a", "1"], told);
+  const options = { environment: { BALSA_TOKEN: "a\ufffd" } };
+  const { code, err } = await cli.run(["set", "a", "1"], options);
   expect(code).toBe(2);
   expect(err).toStartWith("balsa: the token has several lines or characters");
   expect(cli.network.requests).toEqual([]);

@@ -30,8 +30,8 @@ describe("backup", () => {
     const cli = new TestCli();
     replacePieces(cli.node, pieces);
     const file = join(folder, "a.backup");
-    const told = `${file}: ${formatSize(whole.length)} at revision 0\n`;
-    expect((await cli.run(["backup", file])).out).toBe(told);
+    const expected = `${file}: ${formatSize(whole.length)} at revision 0\n`;
+    expect((await cli.run(["backup", file])).out).toBe(expected);
     expect(new Uint8Array(readFileSync(file))).toEqual(whole);
     writeFileSync(file, "mine");
     chmodSync(file, 0o644);
@@ -66,9 +66,9 @@ describe("backup", () => {
 
   test("two concurrent backups to one file each leave a complete file", async () => {
     const file = join(folder, "twice.backup");
-    const typists = [new TestCli(), new TestCli()];
+    const clis = [new TestCli(), new TestCli()];
     const ends = await Promise.all(
-      typists.map((cli) => {
+      clis.map((cli) => {
         replacePieces(cli.node, pieces);
         return cli.run(["backup", file, "--force"]);
       }),

@@ -29,11 +29,11 @@ const CLUSTER = "1=10.0.0.1:9080,2=kv2.example.com:9080,3=[2001:db8::1:0:3]:9080
 describe("balsa certs", () => {
   test("creates a CA and certificates for nodes and clients", async () => {
     const { certificate, certs, out } = station();
-    const { code, err, out: said } = await certs(CLUSTER, "1=kv1.example.com", "--client", "app");
+    const { code, err, out: output } = await certs(CLUSTER, "1=kv1.example.com", "--client", "app");
     expect([code, err]).toEqual([0, ""]);
     const names = ["ca", "node-1", "node-2", "node-3", "app"];
     const files = names.flatMap((name) => [`${out}/${name}.crt`, `${out}/${name}.key`]);
-    expect(said.split("\n").slice(0, 10)).toEqual(files);
+    expect(output.split("\n").slice(0, 10)).toEqual(files);
     for (const file of files)
       expect(statSync(file).mode & 0o077).toBe(/key$/.test(file) ? 0 : 0o44);
     const [authority, one, two, three, app] = names.map(certificate);

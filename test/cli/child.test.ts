@@ -14,7 +14,7 @@ async function runScript(script, starter = []) {
     process.exit(code);`;
   const command = [...starter, process.execPath, "-e", program, script];
   const child = Bun.spawn(command, { stdin: "ignore", stdout: "pipe", stderr: "ignore" });
-  return { said: await new Response(child.stdout).text(), code: await child.exited };
+  return { output: await new Response(child.stdout).text(), code: await child.exited };
 }
 
 test("forwards SIGHUP to the command, except under nohup", async () => {
@@ -23,13 +23,13 @@ test("forwards SIGHUP to the command, except under nohup", async () => {
     runScript(script),
     runScript(script, ["sh", "-c", 'trap "" HUP; exec "$@"', "sh"]),
   ]);
-  expect(plain).toEqual({ said: "over\n", code: 129 });
-  expect(ignoring).toEqual({ said: "alive\nover\n", code: 7 });
+  expect(plain).toEqual({ output: "over\n", code: 129 });
+  expect(ignoring).toEqual({ output: "alive\nover\n", code: 7 });
 });
 
 test("a signal terminates a script's children before runChild returns", async () => {
   const script = `
     (trap "sleep 0.1; echo tidied; exit" TERM; kill -TERM $PPID; sleep 3) &
     wait`;
-  expect(await runScript(script)).toEqual({ said: "tidied\nover\n", code: 143 });
+  expect(await runScript(script)).toEqual({ output: "tidied\nover\n", code: 143 });
 });

@@ -4,7 +4,7 @@ import { compacted } from "../../src/model/errors";
 import { TestCli } from "./command-line";
 
 /** Reports a fixed status, so that the table has every kind of cell and does not change. */
-function typistWithStatus() {
+function cliWithStatus() {
   const cli = new TestCli();
   const common = { voter: true, snapshotIndex: null, installing: null };
   const own = { id: 1, apiAddress: "127.0.0.1:8081", peerAddress: "127.0.0.1:9081", healthy: true };
@@ -34,13 +34,13 @@ describe("status", () => {
   ].join("\n");
 
   test("prints a summary and a table within 80 columns", async () => {
-    const { code, out } = await typistWithStatus().run(["status"], { columns: 80 });
+    const { code, out } = await cliWithStatus().run(["status"], { columns: 80 });
     expect(code).toBe(0);
     expect(out).toBe(table);
   });
 
   test("prints the same text with and without colour", async () => {
-    const { out } = await typistWithStatus().run(["status"], { columns: 80, hasColour: true });
+    const { out } = await cliWithStatus().run(["status"], { columns: 80, hasColour: true });
     expect(out).not.toBe(table);
     expect(Bun.stripANSI(out)).toBe(table);
   });
@@ -64,7 +64,7 @@ describe("status", () => {
   });
 
   test("--watch keeps polling through errors until it is interrupted", async () => {
-    const cli = typistWithStatus();
+    const cli = cliWithStatus();
     const aborter = new AbortController();
     const pausesMs: number[] = [];
     const endpoints = [1, 2, 3].map((at) => `http://127.0.0.1:808${at}`);
@@ -75,8 +75,8 @@ describe("status", () => {
       }
       if (pausesMs.length === 3) aborter.abort();
     };
-    const told = { columns: 80, signal: aborter.signal, onPause };
-    const { code, out } = await cli.run(["status", "--watch", "250ms"], told);
+    const run = { columns: 80, signal: aborter.signal, onPause };
+    const { code, out } = await cli.run(["status", "--watch", "250ms"], run);
     expect(code).toBe(0);
     expect(pausesMs).toEqual([250, 250, 250]);
     const screens = out.split("\u001b[H").map((screen) => Bun.stripANSI(screen));
@@ -88,7 +88,7 @@ describe("status", () => {
   });
 
   test("--watch writes no cursor codes to a pipe, and one JSON document per line", async () => {
-    const cli = typistWithStatus();
+    const cli = cliWithStatus();
     const watch = async (...args: string[]) => {
       const aborter = new AbortController();
       let pauses = 0;
@@ -186,26 +186,24 @@ describe("members", () => {
     const cli = new TestCli({ nodes: 3 });
     const { node } = cli;
     node.cluster.addNode().boot();
-    const told = async (...args: string[]) => {
+    const run = async (...args: string[]) => {
       node.run(3000);
       return (await cli.run(["members", ...args])).out;
     };
-    expect(await told("add", "4", "node-4:9080", "--learner", "--wait")).toBe(
+    expect(await run("add", "4", "node-4:9080", "--learner", "--wait")).toBe(
       "node 4 at node-4:9080: learner\n",
     );
-    expect(await told("add", "5", "node-5:9080")).toBe(
-      "node 5 at node-5:9080: not connected yet\n",
-    );
-    expect(await told("promote", "4")).toBe("node 4 at node-4:9080: voter\n");
-    expect(await told("move", "4", "node-4:9099")).toBe("node 4 at node-4:9099: voter\n");
-    expect(await told("remove", "5")).toBe("node 5 is removed\n");
-    expect(await told("remove", "4", "--force")).toBe("node 4 is removed\n");
-    expect(await told("list")).toEndWith("\nRemoved permanently: 4\n");
+    expect(await run("add", "5", "node-5:9080")).toBe("node 5 at node-5:9080: not connected yet\n");
+    expect(await run("promote", "4")).toBe("node 4 at node-4:9080: voter\n");
+    expect(await run("move", "4", "node-4:9099")).toBe("node 4 at node-4:9099: voter\n");
+    expect(await run("remove", "5")).toBe("node 5 is removed\n");
+    expect(await run("remove", "4", "--force")).toBe("node 4 is removed\n");
+    expect(await run("list")).toEndWith("\nRemoved permanently: 4\n");
     expect((await cli.run(["members", "promote", "9"])).code).toBe(3);
     node.cluster.node(3).kill();
     node.run(3000);
     expect((await cli.json(["members", "remove", "1"])).err.code).toBe("membership_conflict");
-    expect(await told("remove", "1", "--force")).toBe(
+    expect(await run("remove", "1", "--force")).toBe(
       "node 1 is removed; it takes effect once a quorum of the remaining nodes responds\n",
     );
   });

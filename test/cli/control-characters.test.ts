@@ -19,8 +19,8 @@ test("no command prints control characters of keys, values or arguments raw", as
   ];
   for (const args of lines.flatMap((line) => [line, [...line, "--json"]])) {
     const stop = new AbortController();
-    const told = { columns: 400, input, signal: stop.signal, onWrite: () => stop.abort() };
-    const { err, out } = await cli.run(args, told);
+    const options = { columns: 400, input, signal: stop.signal, onWrite: () => stop.abort() };
+    const { err, out } = await cli.run(args, options);
     expect(out + err).not.toBe("");
     expect(out + err).not.toMatch(RAW);
   }

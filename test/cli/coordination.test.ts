@@ -71,8 +71,12 @@ test("elect without a command reports an outage and the leader after it", async 
   const cli = new TestCli();
   const { network } = cli;
   const leader = { key: "job/1", token: 7, value: "ada" };
-  const told = `event: leader\ndata: ${JSON.stringify({ name: "job", leader })}\n\n`;
-  network.script("http://127.0.0.1:8081", streaming(1, [told]), streaming(1, [told], "is silent"));
+  const event = `event: leader\ndata: ${JSON.stringify({ name: "job", leader })}\n\n`;
+  network.script(
+    "http://127.0.0.1:8081",
+    streaming(1, [event]),
+    streaming(1, [event], "is silent"),
+  );
   for (const port of [8082, 8083]) network.script(`http://127.0.0.1:${port}`, "refused");
   const enough = new AbortController();
   let lines = 0;

@@ -38,8 +38,8 @@ describe("txn", () => {
     try {
       const file = join(folder, "txn.json");
       writeFileSync(file, '{"then":[{"set":"k","value":{"a":1.0}}]}');
-      const told = await cli.json(["txn", file, "--idempotency-key", "once"]);
-      expect(told).toMatchObject({ code: 0, out: { succeeded: true, revision: 1 } });
+      const result = await cli.json(["txn", file, "--idempotency-key", "once"]);
+      expect(result).toMatchObject({ code: 0, out: { succeeded: true, revision: 1 } });
       expect(cli.node.items.get("k")?.value).toEqual({ kind: "json", json: '{"a":1.0}' });
       expect(cli.network.keysSent).toEqual(["once"]);
       const missing = await cli.run(["txn", join(folder, "none.json")]);

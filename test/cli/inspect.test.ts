@@ -129,8 +129,8 @@ describe("inspect", () => {
     cli.network.script(A, nodeWith(1, [transition(1, 5, 1_000)], first, second));
     const { code, err, out } = await cli.run(["inspect", "--endpoints", A], {
       signal: aborter.signal,
-      onWrite: (said) => {
-        if (said.includes("leader.serving")) aborter.abort();
+      onWrite: (text) => {
+        if (text.includes("leader.serving")) aborter.abort();
       },
     });
     expect(code).toBe(0);
@@ -145,13 +145,13 @@ describe("inspect", () => {
       `event: gap\ndata: ${JSON.stringify({ from, first_seq })}\n\n`;
     const cli = new TestCli();
     const aborter = new AbortController();
-    const story = [gap(8, 20), gap(100, 1), transitionEvent(transition(1, 1, 9_000))];
+    const events = [gap(8, 20), gap(100, 1), transitionEvent(transition(1, 1, 9_000))];
     const past = [transition(1, 5, 1_000)];
-    cli.network.script(A, nodeWith(1, past, streaming(1, story, "is silent")));
+    cli.network.script(A, nodeWith(1, past, streaming(1, events, "is silent")));
     const { err } = await cli.run(["inspect", "--endpoints", A], {
       signal: aborter.signal,
-      onWrite: (said) => {
-        if (said.startsWith(formatTimeOfDay(9_000))) aborter.abort();
+      onWrite: (text) => {
+        if (text.startsWith(formatTimeOfDay(9_000))) aborter.abort();
       },
     });
     expect(err.split("\n")).toEqual([

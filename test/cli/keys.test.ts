@@ -83,15 +83,15 @@ describe("get and set", () => {
 
   test("rejects JSON that would change, and strips a byte order mark", async () => {
     const cli = new TestCli();
-    const changed: readonly (readonly [json: string, said: string])[] = [
+    const changed: readonly (readonly [json: string, expected: string])[] = [
       ["12345678901234567890", "cannot read the number 12345678901234567890 exactly"],
       ["1e400", "cannot read the number 1e400 exactly"],
       ['{"a":1,"a":2}', "two members of the same name"],
     ];
-    for (const [json, said] of changed) {
+    for (const [json, expected] of changed) {
       const { code, err } = await cli.run(["set", "j", json, "--as", "json"]);
       expect(code).toBe(2);
-      expect(err).toContain(said);
+      expect(err).toContain(expected);
     }
     await cli.run(["set", "j", "-", "--as", "json"], { input: '\ufeff{"a":1}' });
     expect((await cli.run(["get", "j"])).out).toBe('{"a":1}');

@@ -7,7 +7,7 @@ import { TestCli } from "./command-line";
 const [A, B, C] = [1, 2, 3].map((at) => `http://127.0.0.1:808${at}`) as [string, string, string];
 
 describe("endpoints", () => {
-  const askedBy = async (args: readonly string[], environment: Record<string, string> = {}) => {
+  const requestsFor = async (args: readonly string[], environment: Record<string, string> = {}) => {
     const cli = new TestCli();
     for (const endpoint of [A, B, C]) cli.network.script(endpoint, "refused");
     await cli.run(["get", "name", ...args], { environment });
@@ -15,13 +15,13 @@ describe("endpoints", () => {
   };
 
   test("come from the defaults, the environment or the command line", async () => {
-    expect(await askedBy([])).toBe(A);
-    expect(await askedBy([], { BALSA_ENDPOINTS: "kv.example:80,other:1" })).toBe(
+    expect(await requestsFor([])).toBe(A);
+    expect(await requestsFor([], { BALSA_ENDPOINTS: "kv.example:80,other:1" })).toBe(
       "http://kv.example",
     );
-    expect(await askedBy([], { BALSA_ENDPOINTS: "" })).toBe(A);
+    expect(await requestsFor([], { BALSA_ENDPOINTS: "" })).toBe(A);
     const environment = { BALSA_ENDPOINTS: "kv.example:80" };
-    expect(await askedBy(["--endpoints", "http://host:7"], environment)).toBe("http://host:7");
+    expect(await requestsFor(["--endpoints", "http://host:7"], environment)).toBe("http://host:7");
   });
 
   test("the defaults are used with a warning if settings have no effect", async () => {
@@ -82,7 +82,7 @@ describe("exit codes", () => {
   });
 
   test("2 for invalid usage, without sending a request", async () => {
-    const wrong: readonly (readonly [args: readonly string[], said: string])[] = [
+    const wrong: readonly (readonly [args: readonly string[], expected: string])[] = [
       [[], "Usage: balsa"],
       [["nope"], "unknown command 'nope'"],
       [["get"], "missing required argument 'key'"],
@@ -101,11 +101,11 @@ describe("exit codes", () => {
       [["get", "a", "--endpoints", "a:1,,b:2"], 'balsa: --endpoints a:1,,b:2: "" is not host:port'],
       [["completion", "tcsh"], "balsa: shell tcsh: it is none of zsh, bash, fish"],
     ];
-    for (const [args, said] of wrong) {
+    for (const [args, expected] of wrong) {
       const cli = new TestCli();
       const { code, err, out } = await cli.run(args);
       expect({ args, code, out }).toEqual({ args, code: 2, out: "" });
-      expect(err).toContain(said);
+      expect(err).toContain(expected);
       expect(cli.network.requests).toEqual([]);
     }
     const environment = { BALSA_ENDPOINTS: "a b" };

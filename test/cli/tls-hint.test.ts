@@ -11,12 +11,12 @@ afterAll(() => rmSync(folder, { recursive: true }));
 test("distinguishes a TLS endpoint from one that resets connections", async () => {
   const cli = new TestCli();
   cli.network.script("http://a:1", "request lost");
-  const ask = async (speaksTls: boolean) =>
+  const request = async (speaksTls: boolean) =>
     (await cli.run(["--endpoints", "a:1", "get", "k"], { speaksTls })).err.split("\n");
   const lost = "balsa: no answer from http://a:1: the connection broke";
-  expect(await ask(false)).toEqual([lost]);
+  expect(await request(false)).toEqual([lost]);
   const hint = "balsa: http://a:1 uses TLS: pass its CA certificate with --ca or BALSA_CA";
-  expect(await ask(true)).toEqual([lost, hint]);
+  expect(await request(true)).toEqual([lost, hint]);
 });
 
 test("suggests --cert and --key when a node requires a client certificate", async () => {
@@ -40,7 +40,7 @@ test("rejects invalid or mismatched certificate files by name", async () => {
   const own = { ca: file("ca", ca), cert: file("cert", cert), key: file("key", key) };
   const junk = file("junk", "junk");
   const others = file("others", credentialsOf({ name: "app" }).key);
-  const say = async (given: Partial<typeof own>) => {
+  const runWith = async (given: Partial<typeof own>) => {
     const files = Object.entries({ ...own, ...given }).flatMap(([name, path]) => [
       `--${name}`,
       path,
@@ -48,12 +48,12 @@ test("rejects invalid or mismatched certificate files by name", async () => {
     const { code, err } = await new TestCli().run([...files, "get", "k"]);
     return `${code} ${err}`;
   };
-  expect(await say({ ca: junk })).toBe(`2 balsa: ${junk} holds no certificate in PEM`);
+  expect(await runWith({ ca: junk })).toBe(`2 balsa: ${junk} holds no certificate in PEM`);
   const swapped = `${own.key} holds a private key and no certificate: are two files swapped?`;
-  expect(await say({ cert: own.key })).toBe(`2 balsa: ${swapped}`);
+  expect(await runWith({ cert: own.key })).toBe(`2 balsa: ${swapped}`);
   const missing = join(folder, "missing");
-  expect(await say({ ca: missing })).toBe(`2 balsa: ${missing} does not exist`);
-  expect(await say({ key: junk })).toStartWith(`2 balsa: ${junk} holds no private key`);
-  expect(await say({ key: others })).toBe("2 balsa: the key is not that of the certificate");
-  expect(await say({})).toStartWith("3 ");
+  expect(await runWith({ ca: missing })).toBe(`2 balsa: ${missing} does not exist`);
+  expect(await runWith({ key: junk })).toStartWith(`2 balsa: ${junk} holds no private key`);
+  expect(await runWith({ key: others })).toBe("2 balsa: the key is not that of the certificate");
+  expect(await runWith({})).toStartWith("3 ");
 });

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { streaming } from "../client/scripted-stream";
 import { TestCli } from "./command-line";
 
-const told = (data) => `event: change\ndata: ${JSON.stringify(data)}\n\n`;
+const sseEvent = (data) => `event: change\ndata: ${JSON.stringify(data)}\n\n`;
 const facts = { create_revision: 1, mod_revision: 7, version: 1 };
 const events = [
   { type: "set", key: "name", value: "balsa", ...facts },
@@ -15,15 +15,15 @@ async function follow(args) {
   const cli = new TestCli();
   const enough = new AbortController();
   cli.network.script("http://127.0.0.1:8081", "refused", streaming(1, [], "ends"), "refused");
-  const stream = streaming(2, [told({ revision: 7, events })], "is silent");
+  const stream = streaming(2, [sseEvent({ revision: 7, events })], "is silent");
   cli.network.script("http://127.0.0.1:8082", stream);
   const onWrite = () => enough.abort();
-  const said = await cli.run(args, { signal: enough.signal, onWrite });
-  return { ...said, asked: cli.network.requests.at(-1) };
+  const result = await cli.run(args, { signal: enough.signal, onWrite });
+  return { ...result, lastRequest: cli.network.requests.at(-1) };
 }
 
 test("watch prints one line per change until Ctrl-C", async () => {
-  const { asked, code, out } = await follow([
+  const { lastRequest, code, out } = await follow([
     "watch",
     "name",
     "old",
@@ -32,7 +32,7 @@ test("watch prints one line per change until Ctrl-C", async () => {
     "--from",
     "3",
   ]);
-  expect(asked).toContain("/v1/watch?key=name&key=old&prefix=a%2F&from=3&");
+  expect(lastRequest).toContain("/v1/watch?key=name&key=old&prefix=a%2F&from=3&");
   expect(code).toBe(0);
   expect(out).toBe('7  name  "balsa"\n7  base64:/w==  <2 bytes>\n7  old  (deleted)\n');
 });
@@ -46,7 +46,7 @@ test("watch reports the start and end of an outage once", async () => {
   const cli = new TestCli();
   const { network } = cli;
   const enough = new AbortController();
-  const stream = streaming(2, [told({ revision: 7, events })], "is silent");
+  const stream = streaming(2, [sseEvent({ revision: 7, events })], "is silent");
   network.script("http://127.0.0.1:8081", streaming(1, [], "ends"), "refused");
   network.script("http://127.0.0.1:8082", ...Array(20).fill("refused"), stream);
   network.script("http://127.0.0.1:8083", "refused");
@@ -69,8 +69,8 @@ test("watch --initial prints the current keys first", async () => {
   const cli = new TestCli();
   await cli.run(["set", "jobs/1", "new"]);
   const enough = new AbortController();
-  const told = { signal: enough.signal, onWrite: () => enough.abort() };
-  const { code, out } = await cli.run(["watch", "--prefix", "jobs/", "--initial"], told);
+  const sseEvent = { signal: enough.signal, onWrite: () => enough.abort() };
+  const { code, out } = await cli.run(["watch", "--prefix", "jobs/", "--initial"], sseEvent);
   expect([code, out]).toEqual([0, '1  jobs/1  "new"\n']);
   const args = ["watch", "a", "--initial", "--from", "1"];
   expect(await cli.run(args)).toMatchObject({

@@ -6,13 +6,13 @@ import { A, B, C, clientOf, noLeader, respondWith } from "./three-endpoints";
 
 describe("failover", () => {
   test("moves to the next endpoint and stays with the one that responds", async () => {
-    const { askedOf, client, network } = clientOf(A, B, C);
+    const { contactedNodes, client, network } = clientOf(A, B, C);
     network.script(A, "refused");
     network.script(B, noLeader);
     await network.settle(client.set("name", 1));
-    expect(askedOf()).toEqual([A, B, C]);
+    expect(contactedNodes()).toEqual([A, B, C]);
     await network.settle(client.get("name"));
-    expect(askedOf()).toEqual([A, B, C, C]);
+    expect(contactedNodes()).toEqual([A, B, C, C]);
   });
 
   test("retries every retryable error", async () => {
@@ -50,7 +50,7 @@ describe("failover", () => {
       [507, "out_of_space"],
     ] as const;
     for (const [status, code] of codes) {
-      const { askedOf, client, network } = clientOf(A, B);
+      const { contactedNodes, client, network } = clientOf(A, B);
       network.script(A, respondWith(status, code));
       const refused = network.settle(client.set("name", 1));
       await expect(refused).rejects.toMatchObject({
@@ -58,7 +58,7 @@ describe("failover", () => {
         message: `it is ${code}`,
         facts: { status, outcome: "not_applied", retryable: false, endpoint: A },
       });
-      expect(askedOf()).toEqual([A]);
+      expect(contactedNodes()).toEqual([A]);
     }
   });
 
@@ -126,14 +126,14 @@ describe("timeouts", () => {
     network.script(A, "frozen");
     network.script(B, "frozen");
     await network.settle(client.get("name", { timeoutMs: 1_000 }).catch(() => {}));
-    const told = network.requests.map((line) => line.replace(/ GET .*(timeout=\w+).*/, " $1"));
+    const timeouts = network.requests.map((line) => line.replace(/ GET .*(timeout=\w+).*/, " $1"));
     // The first attempt gets 500 ms and the second 300 ms. Too little remains for a third.
-    expect(told).toEqual([`${A} timeout=400ms`, `${B} timeout=200ms`]);
+    expect(timeouts).toEqual([`${A} timeout=400ms`, `${B} timeout=200ms`]);
     expect(network.now).toBe(800);
   });
 
   test("extends the deadline after a process suspension and reads pending responses", async () => {
-    const { askedOf, client, network } = clientOf(A, B);
+    const { contactedNodes, client, network } = clientOf(A, B);
     const stopping = (ms: number) => network.passes(1_000).then(() => network.stop(ms));
     network.script(A, async (request) => {
       await network.passes(2_050);
@@ -141,17 +141,17 @@ describe("timeouts", () => {
     });
     void stopping(60_000);
     expect(await network.settle(client.get("name"))).toBeNull();
-    expect(askedOf()).toEqual([A]);
+    expect(contactedNodes()).toEqual([A]);
     network.script(A, "frozen");
     void stopping(60_000);
     expect(await network.settle(client.get("name"))).toBeNull();
-    expect(askedOf()).toEqual([A, A, B]);
+    expect(contactedNodes()).toEqual([A, A, B]);
     // The idempotency key may have expired, so a retry could apply the write twice.
     network.script(B, "frozen");
     void stopping(300_000);
     const facts = { outcome: "unknown" };
     await expect(network.settle(client.set("name", 1))).rejects.toMatchObject({ facts });
-    expect(askedOf()).toEqual([A, A, B, B]);
+    expect(contactedNodes()).toEqual([A, A, B, B]);
   });
 
   test("sends the node a shorter timeout, so that its response arrives in time", async () => {
@@ -159,8 +159,8 @@ describe("timeouts", () => {
     for (const timeoutMs of [1, 100, 300, 1_500]) {
       await network.settle(client.get("name", { timeoutMs }).catch(() => {}));
     }
-    const told = network.requests.map((line) => /timeout=(\w+)/.exec(line)?.[1]);
-    expect(told).toEqual(["1ms", "50ms", "200ms", "1350ms"]);
+    const timeouts = network.requests.map((line) => /timeout=(\w+)/.exec(line)?.[1]);
+    expect(timeouts).toEqual(["1ms", "50ms", "200ms", "1350ms"]);
   });
 
   test("waits for Retry-After when a node is overloaded", async () => {

@@ -5,8 +5,8 @@ import { realMs } from "../patience";
 import { problem } from "./fake-network";
 import { answerText, type RawServer, rawServer } from "./raw-server";
 
-type Ask = (client: Client) => Promise<unknown>;
-const writes: Readonly<Record<string, Ask>> = {
+type ClientCall = (client: Client) => Promise<unknown>;
+const writes: Readonly<Record<string, ClientCall>> = {
   "set of JSON": (client) => client.set("a", 1),
   "set of bytes": (client) => client.set("a", new Uint8Array([1])),
   delete: (client) => client.delete("a"),
@@ -85,16 +85,16 @@ describe("a write has an unknown outcome if the node dies after receiving it", (
 
 test("fails immediately if the server does not use HTTP", async () => {
   const gzip = "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-encoding: gzip\r\n";
-  const answers: readonly (readonly [answer: string, said: string])[] = [
+  const answers: readonly (readonly [answer: string, args: string])[] = [
     ["-ERR unknown command\r\n", "a response that is not HTTP"],
     [`${gzip}content-length: 5\r\n\r\nhello`, "a body that cannot be decompressed"],
   ];
-  for (const [answer, said] of answers) {
+  for (const [answer, args] of answers) {
     await using server = await rawServer((socket) => socket.end(answer));
     const client = createClient({ endpoints: [server.endpoint] });
     await expect(client.set("a", 1)).rejects.toMatchObject({
       code: "unexpected_answer",
-      message: expect.stringContaining(said),
+      message: expect.stringContaining(args),
       facts: { outcome: "unknown", status: null },
     });
     expect(server.requests.length).toBe(1);
@@ -114,15 +114,15 @@ describe("a call times out wherever the response stalls", () => {
     test(name, async () => {
       await using server = await rawServer((socket) => socket.write(beginning));
       const client = createClient({ endpoints: [server.endpoint], timeoutMs: realMs(400) });
-      const asks: readonly Ask[] = [
-        (asked) => asked.get("a"),
-        (asked) => asked.set("a", 1),
-        (asked) => asked.snapshot(),
-        (asked) => asked.backup(),
+      const calls: readonly ClientCall[] = [
+        (client) => client.get("a"),
+        (client) => client.set("a", 1),
+        (client) => client.snapshot(),
+        (client) => client.backup(),
       ];
-      const ends = await Promise.allSettled(asks.map((ask) => ask(client)));
+      const ends = await Promise.allSettled(calls.map((call) => call(client)));
       const stalled = { status: "rejected", reason: { code: "no_answer" } };
-      expect(ends).toMatchObject(asks.map(() => stalled));
+      expect(ends).toMatchObject(calls.map(() => stalled));
     });
   }
 

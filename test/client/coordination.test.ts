@@ -41,7 +41,9 @@ describe("a lock waiter", () => {
     const client = createClient({ endpoints: [A], surroundings });
     const isLost = await network.settle(client.lock("job", (_, { aborted }) => aborted));
     expect(isLost).toBe(false);
-    expect(network.requests.filter((asked) => asked.includes("POST /v1/leases?"))).toHaveLength(1);
+    expect(network.requests.filter((request) => request.includes("POST /v1/leases?"))).toHaveLength(
+      1,
+    );
   });
 
   test("fails over promptly when a node hangs", async () => {
@@ -118,7 +120,7 @@ test("lock succeeds if the lease expires only after the work has finished", asyn
 });
 
 describe("a lock", () => {
-  const { api, ask, node } = testApi();
+  const { api, send, node } = testApi();
   const server = Bun.serve({ port: 0, hostname: "127.0.0.1", fetch: api.fetch });
   afterAll(() => server.stop(true));
   const client = createClient({ endpoints: [server.url.origin] });
@@ -156,7 +158,7 @@ describe("a lock", () => {
   // The client sends only what is left of its wait, which on a slow machine may be nothing.
   test("is refused by the node when the wait has elapsed", async () => {
     await client.lock("a", async (token) => {
-      const response = await ask("POST", "/v1/locks/a?wait=20ms");
+      const response = await send("POST", "/v1/locks/a?wait=20ms");
       expect(response.json()).toMatchObject({ code: "lock_held", token });
       expect(node.items.size).toBe(1);
     });

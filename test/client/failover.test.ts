@@ -42,10 +42,10 @@ describe.each(Object.keys(FAILURES))("when a node %s", (failure) => {
       (client) => first(client.leaders("job")),
     ];
     for (const call of calls) {
-      const { askedOf, client, network } = clientOf(A, B);
+      const { contactedNodes, client, network } = clientOf(A, B);
       breakA(network);
       await network.settle(call(client));
-      expect(askedOf()).toEqual([A, B]);
+      expect(contactedNodes()).toEqual([A, B]);
     }
   });
 
@@ -76,12 +76,12 @@ describe.each(Object.keys(FAILURES))("when a node %s", (failure) => {
   });
 
   test("the call after one that cannot be repeated starts at another node", async () => {
-    const { askedOf, client, network } = clientOf(A, B);
+    const { contactedNodes, client, network } = clientOf(A, B);
     network.backendOptions = { nodes: 3 };
     network.script(A, () => Response.json({ ready: true }), FAILURES[failure](network));
     await network.settle(client.transferLeadership().catch(() => {}));
     await network.settle(client.status());
-    expect(askedOf().filter((endpoint) => endpoint === A)).toHaveLength(2);
+    expect(contactedNodes().filter((endpoint) => endpoint === A)).toHaveLength(2);
   });
 });
 
@@ -96,29 +96,29 @@ test("when no node is ready, a long call goes to one that responds", async () =>
 });
 
 test("a read that fails permanently everywhere tries each node once", async () => {
-  const { askedOf, client, network } = clientOf(A, B);
+  const { contactedNodes, client, network } = clientOf(A, B);
   for (const endpoint of [A, B]) network.script(endpoint, respondWith(500, "internal"));
   await expect(network.settle(client.get("k"))).rejects.toMatchObject({ code: "internal" });
-  expect(askedOf()).toEqual([A, B]);
+  expect(contactedNodes()).toEqual([A, B]);
 });
 
 test("a caller with its own deadline fails over from a hanging node", async () => {
-  const { askedOf, client, network } = clientOf(A, B);
+  const { contactedNodes, client, network } = clientOf(A, B);
   network.script(A, "frozen");
   const deadline = new AbortController();
   network.surroundings.after(1_000, () => deadline.abort());
   const aborted = network.settle(client.get("k", { signal: deadline.signal }));
   await expect(aborted).rejects.toMatchObject({ code: "aborted" });
   await network.settle(client.get("k"));
-  expect(askedOf()).toEqual([A, B]);
+  expect(contactedNodes()).toEqual([A, B]);
 });
 
 test("the call after a broken backup starts at another node", async () => {
-  const { askedOf, client, network } = clientOf(A, B);
+  const { contactedNodes, client, network } = clientOf(A, B);
   const headers = { "content-type": "application/octet-stream", "x-balsa-revision": "1" };
   network.script(A, () => new Response("the start of a file", { headers }));
   const { stream } = await client.backup();
   await expect(new Response(stream).bytes()).rejects.toThrow("broke off");
   await client.status();
-  expect(askedOf()).toEqual([A, B]);
+  expect(contactedNodes()).toEqual([A, B]);
 });

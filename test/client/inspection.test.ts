@@ -11,19 +11,19 @@ async function hear(network: FakeNetwork, count: number, options: FollowOptions 
   const { surroundings } = network;
   const client = createClient({ endpoints: [A, B], surroundings, timeoutMs: 3_000 });
   const aborter = new AbortController();
-  const heard: Followed[] = [];
+  const received: Followed[] = [];
   const listen = async () => {
     const { signal } = aborter;
     for await (const followed of client.inspection.follow({ ...options, signal })) {
-      heard.push(followed);
-      if (heard.length === count) aborter.abort();
+      received.push(followed);
+      if (received.length === count) aborter.abort();
     }
   };
   await network.settle(listen());
-  return heard.map(inWords);
+  return received.map(formatMessage);
 }
 
-function inWords(followed: Followed): string {
+function formatMessage(followed: Followed): string {
   switch (followed.kind) {
     case "opened":
       return `opened ${followed.node}`;
@@ -119,10 +119,10 @@ describe("inspection.follow", () => {
     });
     const { surroundings } = network;
     const client = createClient({ endpoints: [A], surroundings });
-    for (const heard of [1, 2]) {
-      const story = client.inspection.follow();
-      for (let at = 0; at < heard; at++) await story.next();
-      await story.return();
+    for (const received of [1, 2]) {
+      const events = client.inspection.follow();
+      for (let at = 0; at < received; at++) await events.next();
+      await events.return();
       expect(requests.at(-1)?.signal.aborted).toBe(true);
     }
   });

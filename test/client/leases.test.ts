@@ -5,8 +5,8 @@ import { FakeNetwork, fakeResponse, problem } from "./fake-network";
 
 const [A, B] = ["http://a:1", "http://b:2"];
 
-const renewalsIn = ({ requests: asked }) =>
-  asked.filter((request) => / (PUT \/v1\/leases\/|POST \/v1\/leases\/renew)/.test(request));
+const renewalsIn = ({ requests }) =>
+  requests.filter((request) => / (PUT \/v1\/leases\/|POST \/v1\/leases\/renew)/.test(request));
 
 describe("a lease", () => {
   const begin = async (ttlMs = 9_000) => {
@@ -65,7 +65,7 @@ describe("a lease", () => {
       }
       network.requests.length = 0;
       await passes(10_000);
-      expect(renewalsIn(network).filter((asked) => asked.includes("PUT"))).toHaveLength(3);
+      expect(renewalsIn(network).filter((request) => request.includes("PUT"))).toHaveLength(3);
       expect(lease.signal.aborted).toBe(false);
     }
   });

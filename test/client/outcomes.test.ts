@@ -71,22 +71,22 @@ describe("exactly once", () => {
 
 describe("cluster changes are applied at most once", () => {
   test("retries only if the change was certainly not applied", async () => {
-    const { askedOf, client, network } = clientOf(A, B, C);
+    const { contactedNodes, client, network } = clientOf(A, B, C);
     network.script(A, "refused");
     network.script(B, "up", noLeader);
     await network.settle(client.members.add(9, "127.0.0.1:9099"));
     // A probe precedes each try.
-    expect(askedOf()).toEqual([A, B, B, C, C]);
+    expect(contactedNodes()).toEqual([A, B, B, C, C]);
   });
 
   test("reports a lost response instead of retrying", async () => {
-    const { askedOf, client, network } = clientOf(A, B);
+    const { contactedNodes, client, network } = clientOf(A, B);
     network.script(A, "up", "answer lost");
     await expect(network.settle(client.members.remove(1))).rejects.toMatchObject({
       code: "no_answer",
       facts: { outcome: "unknown", retryable: false },
     });
-    expect(askedOf()).toEqual([A, A]);
+    expect(contactedNodes()).toEqual([A, A]);
   });
 });
 

@@ -28,7 +28,7 @@ test("the example in docs/client.md runs as documented", async () => {
   const run = new AsyncFunction("createClient", "isClientError", "console", plain);
   const here = () => kit.createClient({ endpoints: [server.url.origin] });
   await here().set("img/logo", new Uint8Array([1]));
-  await run(here, kit.isClientError, { log: (...said: unknown[]) => logged.push(said) });
+  await run(here, kit.isClientError, { log: (...args: unknown[]) => logged.push(args) });
   expect(logged).toEqual([["img/logo", new Uint8Array([1])]]);
   expect(await here().get("visits")).toMatchObject({ value: 2, version: 2 });
 });

@@ -30,7 +30,7 @@ function run(name: string, { wanted = "undefined", ...given }: Record<string, un
   const plain = new Bun.Transpiler({ loader: "ts", target: "bun" }).transformSync(
     `async function recipe() {${code}}`,
   );
-  const names = { client, console: { log: (...said: unknown[]) => logged.push(said) }, ...given };
+  const names = { client, console: { log: (...args: unknown[]) => logged.push(args) }, ...given };
   const recipe = new AsyncFunction(...Object.keys(names), `${plain}\nreturn recipe();`);
   const ended: Promise<{ defined: never }> = recipe(...Object.values(names));
   return { ended, logged };

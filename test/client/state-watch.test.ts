@@ -11,9 +11,9 @@ test("the initial state of an empty store excludes keys set during the read", as
   };
   network.script(A, answerThenWrite, "up");
   const watch = client.watch({ key: ["a", "b"], initial: true });
-  const told = [(await watch.next()).value, (await watch.next()).value];
+  const events = [(await watch.next()).value, (await watch.next()).value];
   await watch.return();
-  expect(told).toMatchObject([
+  expect(events).toMatchObject([
     { revision: 0, events: [] },
     { revision: 1, events: [{ key: "a" }, { key: "b" }] },
   ]);

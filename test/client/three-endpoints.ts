@@ -9,11 +9,11 @@ export function clientOf(...endpoints: string[]) {
   const network = new FakeNetwork();
   const { surroundings } = network;
   const client = createClient({ endpoints, surroundings, timeoutMs: 10_000, tryTimeoutMs: 2_000 });
-  const askedOf = () => network.requests.map((line) => line.split(" ")[0]);
+  const contactedNodes = () => network.requests.map((line) => line.split(" ")[0]);
   return {
     network,
     client,
-    askedOf,
+    contactedNodes,
     get node() {
       return network.backend.node;
     },

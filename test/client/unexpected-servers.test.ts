@@ -5,8 +5,8 @@ import { testApi } from "../api/test-api";
 import { type Behaviour, FakeNetwork, fakeResponse } from "./fake-network";
 import { A, B, C, clientOf, noLeader } from "./three-endpoints";
 
-type Ask = (client: Client) => Promise<unknown>;
-const reads: Readonly<Record<string, Ask>> = {
+type ClientCall = (client: Client) => Promise<unknown>;
+const reads: Readonly<Record<string, ClientCall>> = {
   get: (client) => client.get("name"),
   getStale: (client) => client.getStale("name"),
   page: (client) => client.page(),
@@ -23,7 +23,7 @@ const reads: Readonly<Record<string, Ask>> = {
   why: (client) => client.inspection.why(),
   backup: (client) => client.backup(),
 };
-const writes: Readonly<Record<string, Ask>> = {
+const writes: Readonly<Record<string, ClientCall>> = {
   set: (client) => client.set("name", 1),
   "set of bytes": (client) => client.set("name", new Uint8Array([1])),
   delete: (client) => client.delete("name"),
@@ -38,7 +38,11 @@ const calls = Object.entries({ ...reads, ...writes });
 const json = { "content-type": "application/json" };
 const html = { "content-type": "text/html" };
 const page = "<html><head><title>Log in\u001b[31m\n to Corp</title></head></html>";
-const strangers: readonly (readonly [name: string, answer: Behaviour, described: string])[] = [
+const unexpectedServers: readonly (readonly [
+  name: string,
+  answer: Behaviour,
+  described: string,
+])[] = [
   [
     "a log-in page",
     () => fakeResponse(200, page, { ...html, server: "nginx" }),
@@ -83,20 +87,20 @@ const strangers: readonly (readonly [name: string, answer: Behaviour, described:
 ];
 
 describe("a response from a server other than Balsa", () => {
-  for (const [name, answer, described] of strangers) {
+  for (const [name, answer, described] of unexpectedServers) {
     test(name, async () => {
-      for (const [asked, ask] of calls) {
+      for (const [method, call] of calls) {
         const { client, network } = clientOf(A);
         network.script(A, answer);
-        const error = await network.settle(ask(client).catch((thrown: unknown) => thrown));
+        const error = await network.settle(call(client).catch((thrown: unknown) => thrown));
         expect(String(error)).toContain(`${A} did not respond like a Balsa node: `);
         expect(String(error)).toContain(described);
-        expect({ asked, error }).toMatchObject({
-          asked,
+        expect({ method, error }).toMatchObject({
+          method,
           error: {
             code: "unexpected_answer",
             // That server may have forwarded the write.
-            facts: { outcome: asked in writes ? "unknown" : null, endpoint: A },
+            facts: { outcome: method in writes ? "unknown" : null, endpoint: A },
           },
         });
         // A retry would get the same page.
@@ -107,18 +111,18 @@ describe("a response from a server other than Balsa", () => {
 
   test("causes a failover to another endpoint", async () => {
     const repeatable = ["set", "set of bytes", "delete", "snapshot"];
-    for (const [asked, ask] of calls) {
-      if (asked in writes && !repeatable.includes(asked)) continue;
-      const { askedOf, client, network } = clientOf(A, B);
+    for (const [method, call] of calls) {
+      if (method in writes && !repeatable.includes(method)) continue;
+      const { contactedNodes, client, network } = clientOf(A, B);
       network.script(A, () => fakeResponse(200, page, html));
-      await network.settle(ask(client));
+      await network.settle(call(client));
       // A snapshot probes the node first.
-      expect(askedOf()).toEqual(asked === "snapshot" ? [A, B, B] : [A, B]);
+      expect(contactedNodes()).toEqual(method === "snapshot" ? [A, B, B] : [A, B]);
     }
   });
 
   test("suggests --allow-origin when CORS blocks a web page", async () => {
-    for (const [asked, ask] of calls) {
+    for (const [method, call] of calls) {
       const network = new FakeNetwork();
       const modes: (string | undefined)[] = [];
       const surroundings: Surroundings = {
@@ -132,15 +136,15 @@ describe("a response from a server other than Balsa", () => {
         },
       };
       const client = createClient({ endpoints: [A], surroundings });
-      const error = await network.settle(ask(client).catch((thrown: unknown) => thrown));
-      expect({ asked, error }).toMatchObject({
-        asked,
+      const error = await network.settle(call(client).catch((thrown: unknown) => thrown));
+      expect({ method, error }).toMatchObject({
+        method,
         error: {
           code: "forbidden_origin",
           message:
             `${A} answers, but not to web pages of http://app.example: ` +
             "start its node with --allow-origin http://app.example",
-          facts: { outcome: asked in writes ? "unknown" : null },
+          facts: { outcome: method in writes ? "unknown" : null },
         },
       });
       expect(modes).toEqual([undefined, "no-cors", "cors"]);
@@ -192,10 +196,10 @@ const nodeOf =
 describe("older nodes that send no cluster id", () => {
   test("every call accepts their responses", async () => {
     const old = nodeOf("any", ({ headers }) => headers.delete("x-balsa-cluster"), 3);
-    for (const [, ask] of calls) {
+    for (const [, call] of calls) {
       const { client, network } = clientOf(A);
       network.script(A, old().behaviour);
-      await ask(client);
+      await call(client);
       expect(client.clusterId).toBeNull();
     }
   });
@@ -204,7 +208,7 @@ describe("older nodes that send no cluster id", () => {
 describe("a second cluster behind the endpoints", () => {
   test("every call reports it, and writes are not applied there", async () => {
     const message = `${B} belongs to cluster second, but ${A} to cluster first`;
-    for (const [asked, ask] of calls) {
+    for (const [method, call] of calls) {
       const { client, network } = clientOf(A, B);
       const second = nodeOf("second")();
       network.script(A, nodeOf("first")().behaviour, "refused");
@@ -213,13 +217,13 @@ describe("a second cluster behind the endpoints", () => {
       expect(client.clusterId).toBe("first");
       // The error repeats on the second call.
       for (const _ of [1, 2]) {
-        const error = await network.settle(ask(client).catch((thrown: unknown) => thrown));
-        expect({ asked, error }).toMatchObject({
-          asked,
+        const error = await network.settle(call(client).catch((thrown: unknown) => thrown));
+        expect({ method, error }).toMatchObject({
+          method,
           error: {
             code: "wrong_cluster",
             message,
-            facts: { outcome: asked in writes ? "not_applied" : null, endpoint: B },
+            facts: { outcome: method in writes ? "not_applied" : null, endpoint: B },
           },
         });
       }
@@ -288,10 +292,10 @@ describe("a second cluster behind the endpoints", () => {
 test("rejects a response for a different key", async () => {
   const item = { key: "other", value: 1, create_revision: 1, mod_revision: 1, version: 1 };
   const answer = { ...item, revision: 1, term: 1, index: 1, deleted: true };
-  for (const ask of [reads.get, reads.getStale, writes.set, writes.delete]) {
+  for (const call of [reads.get, reads.getStale, writes.set, writes.delete]) {
     const { client, network } = clientOf(A);
     network.script(A, () => fakeResponse(200, answer, json));
-    const error = await network.settle(ask?.(client).catch((thrown: unknown) => thrown));
+    const error = await network.settle(call?.(client).catch((thrown: unknown) => thrown));
     expect(error).toMatchObject({ code: "unexpected_answer" });
   }
 });

@@ -10,26 +10,26 @@ const set = (key, value, revision) => ({
   type: "set",
   ...{ key, value, create_revision: 1, mod_revision: revision, version: 1 },
 });
-const told = (event, data) => `event: ${event}\ndata: ${JSON.stringify(data)}\n\n`;
-const change = (revision, events, more = {}) => told("change", { revision, events, ...more });
-const progress = (revision) => told("progress", { revision });
+const sseEvent = (event, data) => `event: ${event}\ndata: ${JSON.stringify(data)}\n\n`;
+const change = (revision, events, more = {}) => sseEvent("change", { revision, events, ...more });
+const progress = (revision) => sseEvent("progress", { revision });
 
 /** Collects the first `count` revisions as text. */
 async function hear(network, count, options = {}) {
   const { surroundings } = network;
   const client = createClient({ endpoints: [A, B], surroundings, timeoutMs: 3_000 });
-  const heard = [];
+  const received = [];
   const listen = async () => {
     for await (const { events, revision } of client.watch({ key: "k", ...options })) {
-      heard.push([revision, ...events.map(({ value }) => value)].join(" "));
-      if (heard.length === count) return;
+      received.push([revision, ...events.map(({ value }) => value)].join(" "));
+      if (received.length === count) return;
     }
   };
   await network.settle(listen());
-  return heard;
+  return received;
 }
-const queriesOf = ({ requests: asked }) =>
-  asked.map((request) => /watch\?(.*)&timeout=\d+ms$/.exec(request)?.[1]);
+const queriesOf = ({ requests }) =>
+  requests.map((request) => /watch\?(.*)&timeout=\d+ms$/.exec(request)?.[1]);
 
 describe("a watch", () => {
   test("resumes on another node after the last revision or progress notification", async () => {
@@ -53,8 +53,8 @@ describe("a watch", () => {
     const parts = [change(5, [set("a", 1, 5)], { more: true }), change(5, [set("b", 2, 5)])];
     network.script(A, streaming(1, parts.slice(0, 1), "breaks"));
     network.script(B, streaming(2, parts, "is silent"));
-    const asked = { key: ["a", "b"], prefix: "c/", from: 5, previous: true };
-    expect(await hear(network, 1, asked)).toEqual(["5 1 2"]);
+    const options = { key: ["a", "b"], prefix: "c/", from: 5, previous: true };
+    expect(await hear(network, 1, options)).toEqual(["5 1 2"]);
     const query = "key=a&key=b&prefix=c%2F&previous=true&from=5";
     expect(queriesOf(network)).toEqual([query, query]);
   });
@@ -115,7 +115,7 @@ describe("a watch", () => {
   test("throws compacted with the oldest available revision", async () => {
     const end = { code: "compacted", says: "gone", compacted_revision: 9 };
     const network = new FakeNetwork();
-    network.script(A, streaming(1, [told("end", end)]));
+    network.script(A, streaming(1, [sseEvent("end", end)]));
     const facts = { compactedRevision: 9 };
     await expect(hear(network, 1)).rejects.toMatchObject({ code: "compacted", facts });
     network.script(B, () =>
@@ -129,7 +129,7 @@ describe("a watch", () => {
     const { backend, surroundings } = network;
     const end = { code: "compacted", says: "gone", compacted_revision: 9 };
     const streams = [
-      streaming(1, [change(5, [set("a/1", "z", 5)]), told("end", end)]),
+      streaming(1, [change(5, [set("a/1", "z", 5)]), sseEvent("end", end)]),
       streaming(1, [], "is silent"),
     ];
     const answer = (request) =>
@@ -155,12 +155,12 @@ describe("a watch", () => {
     const all = client.watch({ prefix: "", initial: true });
     expect((await network.settle(all.next())).value.events).toHaveLength(4);
     await all.return();
-    const asked = network.requests.length;
+    const sent = network.requests.length;
     for (const key of [[], "", "\ud800", Array(129).fill("k")]) {
       const refused = client.watch({ key, initial: true }).next();
       await expect(refused).rejects.toMatchObject({ code: "invalid_request" });
     }
-    expect(network.requests).toHaveLength(asked);
+    expect(network.requests).toHaveLength(sent);
   });
 
   test("fails to start if no node responds, but survives a later outage", async () => {

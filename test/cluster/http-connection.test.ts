@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
 import { EVENT_MS_MAX } from "../patience";
-import { HttpConnection, NoAnswerError, NotSentError } from "./harness/http-connection";
+import { HttpConnection, NoResponseError, NotSentError } from "./harness/http-connection";
 import { freePort } from "./harness/ports";
 
 let served = 0;
@@ -34,9 +34,9 @@ const timeoutMs = EVENT_MS_MAX;
 test("reuses one connection for sequential requests, including large ones", async () => {
   const connection = new HttpConnection(port);
   for (const body of ["a", "é".repeat(1_000_000)]) {
-    const answer = await connection.request("POST", "/echo", { body, timeoutMs });
-    expect(answer.status).toBe(200);
-    expect(JSON.parse(answer.body)).toEqual({ method: "POST", body });
+    const response = await connection.request("POST", "/echo", { body, timeoutMs });
+    expect(response.status).toBe(200);
+    expect(JSON.parse(response.body)).toEqual({ method: "POST", body });
   }
   connection.close();
 });
@@ -44,9 +44,9 @@ test("reuses one connection for sequential requests, including large ones", asyn
 test("reads a chunked response completely", async () => {
   const connection = new HttpConnection(port);
   for (let time = 0; time < 2; time++) {
-    const answer = await connection.request("GET", "/chunks", { timeoutMs });
-    expect(answer.headers["transfer-encoding"]).toBe("chunked");
-    expect(answer.body).toBe(`one, two, ${"é".repeat(100_000)}`);
+    const response = await connection.request("GET", "/chunks", { timeoutMs });
+    expect(response.headers["transfer-encoding"]).toBe("chunked");
+    expect(response.body).toBe(`one, two, ${"é".repeat(100_000)}`);
   }
   connection.close();
 });
@@ -59,7 +59,7 @@ test("reports a refused connection as not sent", async () => {
 test("reports a timeout as an unknown outcome and reconnects", async () => {
   const connection = new HttpConnection(port);
   const late = connection.request("GET", "/never", { timeoutMs: 30 });
-  expect(late).rejects.toBeInstanceOf(NoAnswerError);
+  expect(late).rejects.toBeInstanceOf(NoResponseError);
   await late.catch(() => null);
   expect((await connection.request("GET", "/echo", { timeoutMs })).status).toBe(200);
   connection.close();
@@ -79,7 +79,7 @@ test("a connection that is cut after sending is not silently retried", async () 
   served = 0;
   const connection = new HttpConnection(cutter.port);
   const lost = connection.request("POST", "/set", { body: "{}", timeoutMs });
-  expect(lost).rejects.toBeInstanceOf(NoAnswerError);
+  expect(lost).rejects.toBeInstanceOf(NoResponseError);
   await lost.catch(() => null);
   expect(served).toBe(1);
   cutter.stop(true);

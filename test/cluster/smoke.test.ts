@@ -1,23 +1,23 @@
-/** The whole path once, on real processes: the rest is behind `npm run test:cluster`. */
+/** One end-to-end test on real processes. `npm run test:cluster` runs the others. */
 import { expect, test } from "bun:test";
 import { EVENT_MS_MAX } from "../patience";
 import { withCluster } from "./harness/cluster";
 import { eventually } from "./harness/deadline";
 
-/** Longer than by default: a machine that has other work is no reason for an election. */
+/** Longer than the default, so that other load on the machine causes no election. */
 const flags = ["--election-timeout", "2s"];
 
 test("a write is readable on another node and survives a leader kill and restart", () =>
   withCluster({ flags }, async (cluster) => {
     const leader = await cluster.leader();
     const [one, other] = cluster.others(leader);
-    if (!one || !other) throw new Error("three nodes were asked for");
+    if (!one || !other) throw new Error("expected three nodes");
     const read = async (node = one) => {
-      const reply = await cluster.ask(node, (client) => client.get("name"));
+      const reply = await cluster.withClient(node, (client) => client.get("name"));
       return reply.ok ? reply.body.value : reply.detail;
     };
 
-    const written = await cluster.ask(one, (client) => client.set("name", "balsa"));
+    const written = await cluster.withClient(one, (client) => client.set("name", "balsa"));
     expect(written.ok).toBe(true);
     expect(await read(other)).toBe("balsa");
 

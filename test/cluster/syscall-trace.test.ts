@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { answeredAt, durableAt, parseTrace } from "./harness/syscall-trace";
+import { durableAt, parseTrace, respondedAt } from "./harness/syscall-trace";
 
 const trace = parseTrace(
   [
@@ -23,6 +23,6 @@ test("a sync that starts before a write completes does not cover it", () => {
 });
 
 test("a response is found by its content", () => {
-  expect(answeredAt(trace, "needle-1")).toBeCloseTo(100.0006, 6);
-  expect(answeredAt(trace, "needle-2")).toBeNull();
+  expect(respondedAt(trace, "needle-1")).toBeCloseTo(100.0006, 6);
+  expect(respondedAt(trace, "needle-2")).toBeNull();
 });

@@ -65,7 +65,7 @@ export const peerOf = (
 });
 
 /** A node's entry in the cluster status. */
-export const toldOf = (id: number, change: Partial<NodeStatus> = {}): NodeStatus => ({
+export const nodeStatus = (id: number, change: Partial<NodeStatus> = {}): NodeStatus => ({
   id,
   address: `127.0.0.1:808${id}`,
   peer_address: `127.0.0.1:908${id}`,

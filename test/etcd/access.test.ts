@@ -70,7 +70,7 @@ async function guarded(users: Readonly<Record<string, Partial<Rights>>>, isUnawa
     return { ...contextOf(), metadata: new Map([["token", token]]) };
   };
   /** Returns the error of a rejected call, or `passes`. */
-  const ask = async (path: MethodPath, context: CallContext): Promise<string> => {
+  const send = async (path: MethodPath, context: CallContext): Promise<string> => {
     const { kind, request } = METHODS[path];
     const sample = complete(request, REQUESTS[path] ?? {});
     async function* stream() {
@@ -80,8 +80,8 @@ async function guarded(users: Readonly<Record<string, Partial<Rights>>>, isUnawa
     try {
       if (kind === "unary") await begin(sample, context);
       else {
-        const answers = begin(stream(), context) as AsyncIterable<CallResponse>;
-        for await (const { cancel_reason: reason, created, watch_id } of answers) {
+        const responses = begin(stream(), context) as AsyncIterable<CallResponse>;
+        for await (const { cancel_reason: reason, created, watch_id } of responses) {
           // Go's client reports why a watch is rejected only if it is never created.
           return reason && created && watch_id === -1 ? reason : "passes";
         }
@@ -92,19 +92,19 @@ async function guarded(users: Readonly<Record<string, Partial<Rights>>>, isUnawa
       return /permission|user name|auth token/.test(error.message) ? error.message : "passes";
     }
   };
-  return { ...etcd, ask, signIn };
+  return { ...etcd, send, signIn };
 }
 
 test("every method except Auth and Health requires an account and has a rule", async () => {
-  const { ask, calls, signIn } = await guarded({ known: {} });
+  const { send, calls, signIn } = await guarded({ known: {} });
   const known = await signIn("known");
   const all = Object.keys(calls) as MethodPath[];
   const paths = all.filter((path) => !/^.(etcdserverpb.Auth|grpc.health)/.test(path));
   const found: Record<string, string> = {};
   const due: Record<string, string> = {};
   for (const path of paths) {
-    const answers = [await ask(path, contextOf()), await ask(path, known)];
-    found[path] = answers.map((answer) => answer.replace(/^.*etcdserver: /, "")).join(", ");
+    const responses = [await send(path, contextOf()), await send(path, known)];
+    found[path] = responses.map((response) => response.replace(/^.*etcdserver: /, "")).join(", ");
     due[path] = `user name is empty, ${OPEN.includes(path) ? "passes" : "permission denied"}`;
   }
   expect(found).toEqual(due);
@@ -128,9 +128,9 @@ test("cancels an idle watch when its account is removed", async () => {
     await new Promise(() => {});
   }
   const watch = calls["/etcdserverpb.Watch/Watch"]?.(requests(), context);
-  const answers = watch?.[Symbol.asyncIterator]();
-  expect((await answers?.next())?.value).toMatchObject({ created: true });
-  const next = answers?.next();
+  const responses = watch?.[Symbol.asyncIterator]();
+  expect((await responses?.next())?.value).toMatchObject({ created: true });
+  const next = responses?.next();
   await Bun.sleep(1);
   await node.removeAccount("ann");
   const cancel_reason = "etcdserver: permission denied";
@@ -162,10 +162,10 @@ test("a node that has not applied the accounts yet signs users in and accepts wr
   const users = { ann: { read: ["app/"], write: ["app/"] } };
   const { call } = await guarded(users, true);
   expect((await call(AUTHENTICATE, { name: "ann", password: "secret" })).token).toBeString();
-  const { ask, node, signIn } = await guarded(users, true);
+  const { send, node, signIn } = await guarded(users, true);
   const ann = await signIn("ann");
   expect(node.projection.access.isEnabled).toBe(false);
-  expect(await ask("/etcdserverpb.KV/Put", ann)).toBe("passes");
+  expect(await send("/etcdserverpb.KV/Put", ann)).toBe("passes");
   expect(node.peer(2).items.size).toBe(1);
 });
 
@@ -197,7 +197,7 @@ test("closes an idle keepalive stream when its account is removed", async () => 
 });
 
 test("hides the store size from an account that can write keys that it cannot read", async () => {
-  const { ask, signIn } = await guarded({ blind: { write: ["app/"] } });
+  const { send, signIn } = await guarded({ blind: { write: ["app/"] } });
   const denied = "etcdserver: permission denied";
-  expect(await ask("/etcdserverpb.Maintenance/Status", await signIn("blind"))).toBe(denied);
+  expect(await send("/etcdserverpb.Maintenance/Status", await signIn("blind"))).toBe(denied);
 });

@@ -28,13 +28,13 @@ function serve(options = {}) {
   const fetchAt = (path: string, init?: RequestInit) =>
     fetch(`http://${port.address}${path}`, init);
   const post = (path: string, body: string) => fetchAt(path, { method: "POST", body });
-  const ask = async (path: string, body: string) => (await post(path, body)).json();
-  return { ...world, address: port.address, ask, errors, fetchAt, post };
+  const send = async (path: string, body: string) => (await post(path, body)).json();
+  return { ...world, address: port.address, send, errors, fetchAt, post };
 }
 
 test("encodes keys and values as base64 and numbers as strings, and omits zeros", async () => {
-  const { ask } = serve();
-  await ask("/v3/kv/put", `{"key":"${base64("k")}","value":"${base64("\xff")}"}`);
+  const { send } = serve();
+  await send("/v3/kv/put", `{"key":"${base64("k")}","value":"${base64("\xff")}"}`);
   const header = { cluster_id: "12648430", member_id: "1", revision: "2", raft_term: "1" };
   const item = {
     key: "aw==",
@@ -43,24 +43,24 @@ test("encodes keys and values as base64 and numbers as strings, and omits zeros"
     version: "1",
     value: "/w==",
   };
-  expect(await ask("/v3beta/kv/range", '{"key":"aw==","serializable":true}')).toEqual({
+  expect(await send("/v3beta/kv/range", '{"key":"aw==","serializable":true}')).toEqual({
     header,
     kvs: [item],
     count: "1",
   });
-  expect(await ask("/v3/kv/txn", '{"compare":[{"key":"aw==","target":"MOD"}]}')).toEqual({
+  expect(await send("/v3/kv/txn", '{"compare":[{"key":"aw==","target":"MOD"}]}')).toEqual({
     header,
   });
 });
 
 test("rejects an unencoded key if base64 decoding would drop bits", async () => {
-  const { ask, post } = serve();
+  const { send, post } = serve();
   for (const key of ["name5", "name6", "fop", "a b", "YQ=a"]) {
     expect((await post("/v3/kv/put", `{"key":"${key}","value":"aw=="}`)).status).toBe(400);
   }
   for (const key of ["_-8=", "/+8", "_-8", ""]) {
-    await ask("/v3/kv/put", `{"key":"aw","value":"${key}"}`);
-    const { kvs } = await ask("/v3/kv/range", '{"key":"aw"}');
+    await send("/v3/kv/put", `{"key":"aw","value":"${key}"}`);
+    const { kvs } = await send("/v3/kv/range", '{"key":"aw"}');
     expect(kvs[0].value).toBe(key === "" ? undefined : "/+8=");
   }
 });
@@ -174,11 +174,11 @@ test("each watch response is one chunk and one line", async () => {
 });
 
 test("a keepalive gets one response, with no TTL if the lease is gone", async () => {
-  const { ask } = serve();
-  const { ID } = await ask("/v3/lease/grant", '{"TTL":"30"}');
-  const kept = await ask("/v3/lease/keepalive", `{"ID":"${ID}"}`);
+  const { send } = serve();
+  const { ID } = await send("/v3/lease/grant", '{"TTL":"30"}');
+  const kept = await send("/v3/lease/keepalive", `{"ID":"${ID}"}`);
   expect(kept.result).toMatchObject({ ID, TTL: "30" });
-  const { result } = await ask("/v3/lease/keepalive", '{"ID":"999"}');
+  const { result } = await send("/v3/lease/keepalive", '{"ID":"999"}');
   expect("TTL" in result).toBeFalse();
 });
 

@@ -156,9 +156,9 @@ describe("a delete", () => {
         range_end: bytes(range_end),
         prev_kv: true,
       });
-    const answer = await remove("a", "c");
-    expect([answer.header?.revision, answer.deleted]).toEqual([6, 2]);
-    expect(kvTexts(answer.prev_kvs)).toEqual(["a=4 c2 m5 v2", "b=3 c3 m3 v1"]);
+    const response = await remove("a", "c");
+    expect([response.header?.revision, response.deleted]).toEqual([6, 2]);
+    expect(kvTexts(response.prev_kvs)).toEqual(["a=4 c2 m5 v2", "b=3 c3 m3 v1"]);
     expect(await remove("a", "c")).toMatchObject({ deleted: 0, header: { revision: 6 } });
     await put("a", "new");
     expect(kvTexts((await range("a")).kvs)).toEqual(["a=new c7 m7 v1"]);

@@ -56,9 +56,9 @@ test("a keepalive for a missing lease returns no TTL", async () => {
     for (const one of [ID, 999n]) yield complete("LeaseKeepAliveRequest", { ID: one });
   }
   const renew = calls["/etcdserverpb.Lease/LeaseKeepAlive"];
-  const answers: Draft<"LeaseKeepAliveResponse">[] = [];
-  for await (const answer of renew?.(requests(), contextOf()) ?? []) answers.push(answer);
-  expect(answers.map(({ ID: id, TTL }) => [id, TTL])).toEqual([
+  const responses: Draft<"LeaseKeepAliveResponse">[] = [];
+  for await (const response of renew?.(requests(), contextOf()) ?? []) responses.push(response);
+  expect(responses.map(({ ID: id, TTL }) => [id, TTL])).toEqual([
     [ID, 30],
     [999n, 0],
   ]);
@@ -76,8 +76,8 @@ test("a node without a leader aborts a stream that requires one", async () => {
     await new Promise(() => {});
   }
   jest.useFakeTimers();
-  const answers = calls["/etcdserverpb.Lease/LeaseKeepAlive"]?.(requests(), context);
-  await answers?.[Symbol.asyncIterator]().next();
+  const responses = calls["/etcdserverpb.Lease/LeaseKeepAlive"]?.(requests(), context);
+  await responses?.[Symbol.asyncIterator]().next();
   jest.advanceTimersByTime(10_000);
   node.isolate();
   jest.advanceTimersByTime(2_000);
@@ -104,8 +104,8 @@ test("keepalives on one stream run concurrently and respond in order", async () 
     await all.promise;
     return proceed();
   });
-  const answers: unknown[] = [];
+  const responses: unknown[] = [];
   const keepAlive = calls["/etcdserverpb.Lease/LeaseKeepAlive"];
-  for await (const { TTL } of keepAlive?.(requests(), contextOf()) ?? []) answers.push(TTL);
-  expect(answers).toEqual([30, 40, 50]);
+  for await (const { TTL } of keepAlive?.(requests(), contextOf()) ?? []) responses.push(TTL);
+  expect(responses).toEqual([30, 40, 50]);
 });

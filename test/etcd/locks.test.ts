@@ -94,10 +94,10 @@ test("an observer receives each leader and its value until it disconnects", asyn
   }
   const context: CallContext = contextOf(client.signal);
   const observed = calls["/v3electionpb.Election/Observe"]?.(requests(), context);
-  const answers = observed?.[Symbol.asyncIterator]();
+  const responses = observed?.[Symbol.asyncIterator]();
   const next = async () => {
-    const answer: Draft<"LeaderResponse"> = (await answers?.next())?.value;
-    return `${textOf(answer.kv?.value)} ${answer.header?.revision}`;
+    const response: Draft<"LeaderResponse"> = (await responses?.next())?.value;
+    return `${textOf(response.kv?.value)} ${response.header?.revision}`;
   };
   const first = next();
   const { leader } = await call(CAMPAIGN, { name, lease: await grant(), value: bytes("ada") });
@@ -107,7 +107,7 @@ test("an observer receives each leader and its value until it disconnects", asyn
   await call(RESIGN, { leader });
   await call(CAMPAIGN, { name, lease: await grant(), value: bytes("bob") });
   expect(await next()).toBe("bob 5");
-  const end = answers?.next();
+  const end = responses?.next();
   client.abort();
   expect((await end)?.done).toBeTrue();
   await until(() => node.watchCount === 0);
@@ -119,10 +119,10 @@ test("an observer that disconnects before its call starts leaks no watch", async
     yield complete("LeaderRequest", { name });
   }
   const context = contextOf(AbortSignal.abort());
-  const answers: unknown[] = [];
+  const responses: unknown[] = [];
   const observed = calls["/v3electionpb.Election/Observe"]?.(requests(), context);
-  for await (const answer of observed ?? []) answers.push(answer);
-  expect([answers.length, node.watchCount]).toEqual([0, 0]);
+  for await (const response of observed ?? []) responses.push(response);
+  expect([responses.length, node.watchCount]).toEqual([0, 0]);
 });
 
 test("data under a lock's name is not a leader, and Unlock does not delete it", async () => {

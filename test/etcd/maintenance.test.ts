@@ -12,9 +12,9 @@ test("gRPC health Check and Watch report SERVING", async () => {
     yield complete("HealthCheckRequest", {});
   }
   const watch = calls["/grpc.health.v1.Health/Watch"]?.(requests(), contextOf(client.signal));
-  const answers = watch?.[Symbol.asyncIterator]();
-  expect((await answers?.next())?.value).toEqual({ status: "SERVING" });
-  const end = answers?.next();
+  const responses = watch?.[Symbol.asyncIterator]();
+  expect((await responses?.next())?.value).toEqual({ status: "SERVING" });
+  const end = responses?.next();
   client.abort();
   expect((await end)?.done).toBeTrue();
 });

@@ -24,9 +24,9 @@ test("a watch stream stops reading requests while its client reads no responses"
   async function* requests() {
     for (; taken < total; taken++) yield refused;
   }
-  const answers = testEtcd().calls["/etcdserverpb.Watch/Watch"]?.(requests(), contextOf());
+  const responses = testEtcd().calls["/etcdserverpb.Watch/Watch"]?.(requests(), contextOf());
   let answered = 0;
-  for await (const _ of answers ?? []) {
+  for await (const _ of responses ?? []) {
     if (answered++ > 0) continue;
     await settle();
     expect(taken).toBe(UNREAD_RESPONSES_MAX);

@@ -39,11 +39,11 @@ export function testEtcd(options: TestApiOptions = {}) {
     path: M,
     request: RequestOf<M>,
   ): Promise<ResponseOf<M>> => {
-    const answer = calls[path] as (
+    const response = calls[path] as (
       request: unknown,
       context: CallContext,
     ) => Promise<ResponseOf<M>>;
-    return answer(complete(METHODS[path].request, request), contextOf());
+    return response(complete(METHODS[path].request, request), contextOf());
   };
   /** Returns the error of a failing call, such as `3 etcdserver: key is not provided`. */
   const refusal = async <M extends UnaryPath>(path: M, request: RequestOf<M>): Promise<string> => {

@@ -16,9 +16,9 @@ const remove = (key: string, end = ""): Draft<"RequestOp"> => ({
 describe("a transaction", () => {
   test("creates one revision, and reads its own writes", async () => {
     const { txn } = testEtcd();
-    const answer = await txn({ success: [range("q"), put("q", "1"), range("q"), remove("x")] });
-    expect([answer.succeeded, answer.header?.revision]).toEqual([true, 2]);
-    const [before, written, after, removed] = answer.responses ?? [];
+    const response = await txn({ success: [range("q"), put("q", "1"), range("q"), remove("x")] });
+    expect([response.succeeded, response.header?.revision]).toEqual([true, 2]);
+    const [before, written, after, removed] = response.responses ?? [];
     expect(before?.response_range).toMatchObject({ header: { revision: 1 }, count: 0 });
     expect(written?.response_put?.header).toEqual({ revision: 2 });
     expect(kvTexts(after?.response_range?.kvs)).toEqual(["q=1 c2 m2 v1"]);

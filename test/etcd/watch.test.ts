@@ -24,8 +24,8 @@ function streamOn({ calls }: ReturnType<typeof testEtcd>) {
   async function* read() {
     for await (const request of requests.readable) yield complete("WatchRequest", request);
   }
-  const answers = calls["/etcdserverpb.Watch/Watch"]?.(read(), contextOf(controller.signal));
-  const iterator = answers?.[Symbol.asyncIterator]();
+  const responses = calls["/etcdserverpb.Watch/Watch"]?.(read(), contextOf(controller.signal));
+  const iterator = responses?.[Symbol.asyncIterator]();
   const next = async (): Promise<WatchResponse> => (await iterator?.next())?.value ?? {};
   return {
     next,
@@ -81,8 +81,8 @@ describe("a watch", () => {
       await stream.create({ key: bytes("a"), start_revision });
     const created: WatchResponse[] = [];
     while (created.length < 3) {
-      const answer = await stream.next();
-      if (answer.created) created.push(answer);
+      const response = await stream.next();
+      if (response.created) created.push(response);
     }
     expect(created.map(({ header }) => header?.revision)).toEqual([1, 2, 4]);
   });
@@ -243,10 +243,10 @@ test("a fragmented revision is sent once, even if the watch restarts in the midd
   const received: string[] = [];
   for (const part of [first, second, null, first, second, last]) {
     if (part === null) watched.restart();
-    const answer = part ? watched.toResponse(part) : null;
-    if (answer === null) continue;
-    const keys = answer.events?.map(({ kv }) => textOf(kv?.key)).join("");
-    received.push(`${keys}${answer.fragment ? "…" : ""}`);
+    const response = part ? watched.toResponse(part) : null;
+    if (response === null) continue;
+    const keys = response.events?.map(({ kv }) => textOf(kv?.key)).join("");
+    received.push(`${keys}${response.fragment ? "…" : ""}`);
   }
   expect(received).toEqual(["ab…", "cd…", "e"]);
 });

@@ -24,7 +24,7 @@ const requests = [
   request("/", "cache-control: no-cache"),
   request("/index.html", "custom-key: custom-value"),
 ];
-const answer = (status: number, second: number, ...more: readonly string[]) => [
+const response = (status: number, second: number, ...more: readonly string[]) => [
   `:status: ${status}`,
   "cache-control: private",
   `date: Mon, 21 Oct 2013 20:13:${second} GMT`,
@@ -57,7 +57,11 @@ const EXAMPLES = {
       88c16196d07abe941054d444a8200595040b8166e084a62d1bffc05a839bd9ab|
       77ad94e7821dd7f2e6c7b335dfdfcd5b3960d5af27087f3672c1ab270fb5291f|
       9587316065c003ed4ee5b1063d5007`,
-    fields: [answer(302, 21), answer(307, 21), answer(200, 22, "content-encoding: gzip", cookie)],
+    fields: [
+      response(302, 21),
+      response(307, 21),
+      response(200, 22, "content-encoding: gzip", cookie),
+    ],
   },
 };
 

@@ -33,7 +33,7 @@ describe("a founding member with an empty log", () => {
   };
 
   /** The candidate has no disk bindings. */
-  const asksBoth = (message: OutgoingRaftMessage): RaftEffect[] =>
+  const requestsBothVotes = (message: OutgoingRaftMessage): RaftEffect[] =>
     [2, 3].map((to) => ({ type: "send", to: nodeId(to), message }));
 
   test("denies its vote to a candidate whose log is behind a connected peer's", () => {
@@ -73,14 +73,14 @@ describe("a founding member with an empty log", () => {
     const node = blank();
     expect(preCampaign(node)).toEqual({
       state: "preCandidate",
-      effects: asksBoth(preVote(1, [0, 0])),
+      effects: requestsBothVotes(preVote(1, [0, 0])),
     });
     const undisturbed = { state: "preCandidate", effects: [] };
     expect(node.receive(3, preVoteReply(1, true))).toEqual(undisturbed);
     expect(node.context).toMatchObject({ currentTerm: 0, votedFor: null });
     expect(node.lose(2)).toEqual({
       state: "candidate",
-      effects: [persists(1, 1), ...asksBoth(requestVote(1, [0, 0]))],
+      effects: [persists(1, 1), ...requestsBothVotes(requestVote(1, [0, 0]))],
     });
   });
 

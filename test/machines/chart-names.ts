@@ -5,17 +5,17 @@ import { actionsIn, statesOf } from "./chart";
 const listed = (value: unknown): unknown[] => (Array.isArray(value) ? value : [value ?? []].flat());
 
 /** Returns the operands of a composed guard, or none for a plain guard. */
-const askedBy = (guard: unknown): readonly unknown[] => {
+const nestedGuards = (guard: unknown): readonly unknown[] => {
   const { guards } = (guard ?? {}) as { readonly guards?: readonly unknown[] };
   return (guards ?? []).flatMap((inner) =>
-    typeof inner === "string" ? [inner] : [inner, ...askedBy(inner)],
+    typeof inner === "string" ? [inner] : [inner, ...nestedGuards(inner)],
   );
 };
 
 export function unknownGuardsWithin(machine: AnyStateMachine): readonly string[] {
   const { guards } = machine.implementations;
   return Object.entries(guards).flatMap(([name, guard]) =>
-    askedBy(guard)
+    nestedGuards(guard)
       .filter((inner) => typeof inner === "string" && !Object.hasOwn(guards, inner))
       .map((inner) => `${name}: unknown guard ${inner}`),
   );
@@ -48,7 +48,7 @@ export function unusedNames(machine: AnyStateMachine): readonly string[] {
     }
   }
   for (const name of used.guard) {
-    for (const inner of askedBy(guards[name as string])) used.guard.add(inner);
+    for (const inner of nestedGuards(guards[name as string])) used.guard.add(inner);
   }
   const unused = (kind: keyof typeof used, known: object) =>
     Object.keys(known)

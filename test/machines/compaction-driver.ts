@@ -37,10 +37,10 @@ const finished = (outcome: CompactionOutcome) => `finished ${outcome}` as const;
 
 export function start(input: Partial<CompactionInput> = {}) {
   const machine = runMachine(compactionMachine, { ...settings, ...input });
-  let asked: Begun | null = null;
+  let requested: Begun | null = null;
   const named = (effects: readonly CompactionEffect[]) =>
     effects.map((effect) => {
-      if (effect.type === "beginSnapshot") asked = effect;
+      if (effect.type === "beginSnapshot") requested = effect;
       return effect.type === "finished" ? finished(effect.outcome) : effect.type;
     });
   const send = (event: CompactionEvent) => named(machine.send(event));
@@ -50,9 +50,9 @@ export function start(input: Partial<CompactionInput> = {}) {
     },
     send,
     /** The last `beginSnapshot` effect. */
-    get asked() {
-      if (!asked) throw new Error("no snapshot was asked for");
-      return asked;
+    get requested() {
+      if (!requested) throw new Error("no snapshot was asked for");
+      return requested;
     },
     /** `lastIndex` is the end of the log. By default, all entries are applied. */
     apply: (appliedIndex: number, logBytes = 0, lastIndex = appliedIndex) =>
@@ -86,7 +86,7 @@ export function finish(compaction: Compaction, index: number, about: TakenAbout 
 }
 
 /** States in which a snapshot is in progress but not published. */
-export const onTheWay: readonly (readonly [string, () => Compaction])[] = [
+export const inProgress: readonly (readonly [string, () => Compaction])[] = [
   ["snapshotting", () => begun()],
   ["publishing, syncing", () => after(begun(), (one) => one.written())],
   [

@@ -161,14 +161,14 @@ describe("snapshot scheduling", () => {
     expect(writingBytes(1_000)).toBe(750);
     const compaction = start();
     compaction.apply(1, 1_000);
-    expect(compaction.asked.logBytesMax).toBe(1_750);
+    expect(compaction.requested.logBytesMax).toBe(1_750);
     compaction.apply(2, 1_700);
     finish(compaction, 1, { bytes: 400 });
     expect(compaction.apply(3, 2_100, 5)).toEqual(["rollLog"]);
     // Bytes logged between the segment roll and the capture count too.
     expect(compaction.apply(5, 2_600, 8)).toEqual(["beginSnapshot", "writeSnapshot"]);
-    expect(compaction.asked.logBytesMax).toBe(2_100 + 825);
-    expect(compaction.asked.last).toEqual(taken(1, { bytes: 400 }));
+    expect(compaction.requested.logBytesMax).toBe(2_100 + 825);
+    expect(compaction.requested.last).toEqual(taken(1, { bytes: 400 }));
   });
 
   test.each([1, 0.5, 0.1])(
@@ -197,7 +197,7 @@ describe("snapshot scheduling", () => {
         const last = kept.at(-1);
         if (compaction.state === "idle" || !last) continue;
         // Writing finishes as late as allowed, and the sync uses the rest of the budget.
-        if (logged < last.at + ((compaction.asked.logBytesMax - last.at) * 4) / 3) continue;
+        if (logged < last.at + ((compaction.requested.logBytesMax - last.at) * 4) / 3) continue;
         finish(compaction, index, last);
         if (kept.length > 2) kept.shift();
       }

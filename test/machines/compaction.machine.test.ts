@@ -11,7 +11,7 @@ import {
   begins,
   begun,
   finish,
-  onTheWay,
+  inProgress,
   settings,
   start,
   taken,
@@ -80,7 +80,7 @@ describe("a snapshot request", () => {
   });
 
   test("joins the snapshot in progress", () => {
-    for (const [, begin] of onTheWay) expect(begin().request()).toEqual([]);
+    for (const [, begin] of inProgress) expect(begin().request()).toEqual([]);
     const compaction = begun();
     compaction.request();
     compaction.written();
@@ -92,7 +92,7 @@ describe("a snapshot request", () => {
 });
 
 describe("installing the leader's snapshot", () => {
-  test.each(onTheWay)("aborts the local snapshot: %s", (_, begin) => {
+  test.each(inProgress)("aborts the local snapshot: %s", (_, begin) => {
     const compaction = begin();
     expect(compaction.install(500, { bytes: 40 })).toEqual([
       "abandonSnapshot",
@@ -127,7 +127,7 @@ describe("installing the leader's snapshot", () => {
 });
 
 describe("snapshots on a full disk", () => {
-  test.each(onTheWay)(
+  test.each(inProgress)(
     "%s: it is abandoned, and not tried again before an interval is over",
     (_, begin) => {
       const compaction = begin();
@@ -149,8 +149,8 @@ describe("snapshots on a full disk", () => {
   });
 
   test("stop waiting only on a client request or an installed snapshot", () => {
-    const asked = after(begun(), (one) => one.lackRoom());
-    expect(asked.request()).toEqual([...begins]);
+    const requested = after(begun(), (one) => one.lackRoom());
+    expect(requested.request()).toEqual([...begins]);
     const installed = after(begun(), (one) => one.lackRoom());
     expect(installed.install(500)).toEqual([]);
     expect(installed.state).toBe("idle");

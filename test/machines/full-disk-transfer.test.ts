@@ -25,7 +25,7 @@ import {
 
 const filled = (node: number) => ({ type: "disk.filled" as const, node: nodeId(node) });
 const freed = (node: number) => ({ type: "disk.freed" as const, node: nodeId(node) });
-const asked = (to: number | null) => ({
+const transferRequest = (to: number | null) => ({
   type: "transfer.requested" as const,
   to: hardState(0, to).votedFor,
 });
@@ -220,7 +220,7 @@ describe("a failed full-disk transfer", () => {
 describe("a full disk", () => {
   test("starts no transfer during another transfer or the leader's removal", () => {
     const node = leader();
-    node.hear(asked(3));
+    node.hear(transferRequest(3));
     expect(node.hear(filled(1))).toEqual({ state: "leader.transferring", effects: [] });
     expect(node.context.leadership?.transferTo).toBe(nodeId(3));
     expect([...node.context.fullDisks]).toEqual([nodeId(1)]);
@@ -257,10 +257,10 @@ describe("a full disk", () => {
   test("makes a voter the last choice for a transfer, unless it is requested", () => {
     const node = leader();
     node.hear(filled(2));
-    expect(handedTo(node.hear(asked(null)).effects)).toEqual([3]);
+    expect(handedTo(node.hear(transferRequest(null)).effects)).toEqual([3]);
     const other = leader();
     other.hear(filled(2));
-    expect(handedTo(other.hear(asked(2)).effects)).toEqual([2]);
+    expect(handedTo(other.hear(transferRequest(2)).effects)).toEqual([2]);
   });
 });
 

@@ -31,7 +31,7 @@ import {
   type SnapshotInfo,
   term,
 } from "../../src/model/types";
-import { StillClock } from "../still-clock";
+import { FakeClock } from "../still-clock";
 import {
   type At,
   diskOf,
@@ -84,7 +84,7 @@ export class MachineDriver {
   readonly id: number;
   /** The result of starting the machine. */
   readonly began: Step;
-  readonly #clock = new StillClock();
+  readonly #clock = new FakeClock();
   readonly #actor: Actor<typeof raftMachine>;
   #effects: RaftEffect[] = [];
   #failure: unknown = null;
@@ -233,9 +233,9 @@ const supporters = (node: MachineDriver): readonly number[] => {
 
 /** Makes a follower a candidate by granting it a majority of pre-votes. */
 export function campaign(node: MachineDriver): Step {
-  const asked = node.context.currentTerm + 1;
+  const nextTerm = node.context.currentTerm + 1;
   let step = preCampaign(node);
-  for (const peer of supporters(node)) step = node.receive(peer, preVoteReply(asked, true));
+  for (const peer of supporters(node)) step = node.receive(peer, preVoteReply(nextTerm, true));
   return step;
 }
 

@@ -8,7 +8,6 @@ import {
   adding,
   addressOf,
   appended,
-  ask,
   declined,
   draft,
   leaderOf,
@@ -17,6 +16,7 @@ import {
   promoting,
   refusalOf,
   removing,
+  requestChange,
   three,
   withLearner,
 } from "./member-fixtures";
@@ -45,11 +45,11 @@ describe("membership change validation", () => {
     const leader = leaderOf(three);
     const refusal = refusalOf(leader, removing(3), [1, 3]);
     expect(refusal).toEqual(declined("quorum_lost", "2 voters: 2 needed, 1 reachable"));
-    expect(ask(leader, removing(3, true), [1, 3]).effects).toContainEqual(appended(2));
+    expect(requestChange(leader, removing(3, true), [1, 3]).effects).toContainEqual(appended(2));
   });
 
   test("removes an unreachable voter if a majority remains", () => {
-    expect(ask(leaderOf(three), removing(3), [1, 2]).effects).toContainEqual(appended(2));
+    expect(requestChange(leaderOf(three), removing(3), [1, 2]).effects).toContainEqual(appended(2));
   });
 
   test("never removes the last voter, even with force", () => {
@@ -74,13 +74,13 @@ describe("tombstones", () => {
 
   test("are kept for members that may have voted or acknowledged entries", () => {
     const node = leaderOf(withLearner);
-    ask(node, removing(4));
+    requestChange(node, removing(4));
     expect(last(node)?.removed).toEqual([{ id: nodeId(4), diskId: diskOf(4) }]);
   });
 
   test("are not kept for a learner that never connected", () => {
     const node = leaderOf({ ...three, learners: [learner(4, { bound: false })] });
-    ask(node, removing(4));
+    requestChange(node, removing(4));
     expect(last(node)).toEqual(three);
   });
 
@@ -90,7 +90,7 @@ describe("tombstones", () => {
       diskId: null,
     }));
     const node = leaderOf({ ...withLearner, removed });
-    ask(node, removing(4));
+    requestChange(node, removing(4));
     const kept = last(node)?.removed.map(({ id }) => id as number);
     expect(kept).toHaveLength(REMOVED_MAX);
     expect([kept?.[0], kept?.at(-1)]).toEqual([101, 4]);

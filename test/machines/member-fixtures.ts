@@ -44,7 +44,11 @@ export const moving = (id: number, peerAddress: string): MembershipChange => ({
 });
 
 /** Requests a change with the given members reachable. */
-export const ask = (node: MachineDriver, change: MembershipChange, reachable = [1, 2, 3, 4, 5]) =>
+export const requestChange = (
+  node: MachineDriver,
+  change: MembershipChange,
+  reachable = [1, 2, 3, 4, 5],
+) =>
   node.hear({
     type: "member.changeRequested",
     request: 7,
@@ -55,7 +59,7 @@ export const appended = (index: number) =>
   ({ type: "changeAppended", request: 7, index: logIndex(index) }) as const;
 
 export function refusalOf(node: MachineDriver, change: MembershipChange, reachable?: number[]) {
-  const { effects } = ask(node, change, reachable);
+  const { effects } = requestChange(node, change, reachable);
   const [effect] = effects;
   if (effects.length !== 1 || effect?.type !== "declineChange") throw new Error("it was made");
   return effect.refusal;

@@ -19,7 +19,7 @@ function streaming(): ReplicatorDriver {
 }
 
 /** A heartbeat at the log's base, and the first chunk. */
-const beginsAnew: Sent[] = [
+const restartedTransfer: Sent[] = [
   [4, null],
   ["chunk", 0, 10],
 ];
@@ -29,7 +29,7 @@ describe("a snapshot transfer after the peer loses data", () => {
     const driver = streaming();
     driver.receive(snapshot, 40);
     expect(driver.receive(snapshot, 0)).toEqual({ state: "snapshot.setBack", sent: [] });
-    expect(driver.beat()).toEqual({ state: "snapshot.probing", sent: beginsAnew });
+    expect(driver.beat()).toEqual({ state: "snapshot.probing", sent: restartedTransfer });
     expect(driver.receive(snapshot, 10).sent).toHaveLength(3);
   });
 
@@ -41,7 +41,7 @@ describe("a snapshot transfer after the peer loses data", () => {
       for (const received of [0, 0, 10, 0]) {
         expect(driver.receive(snapshot, received).sent).toEqual([]);
       }
-      expect(driver.beat().sent).toEqual(beginsAnew);
+      expect(driver.beat().sent).toEqual(restartedTransfer);
       expect(driver.receive(snapshot, 10).sent).toHaveLength(3);
     }
   });
@@ -54,7 +54,7 @@ describe("a snapshot transfer after the peer loses data", () => {
     expect(driver.receive(snapshot, 0)).toEqual({ state: "snapshot.setBack", sent: [] });
     const newer = snapshotAt([8, 1], { byteLength: 20 });
     driver.snapshot = newer;
-    expect(driver.beat().sent).toEqual(beginsAnew);
+    expect(driver.beat().sent).toEqual(restartedTransfer);
     // A delayed reply about the damaged snapshot.
     expect(driver.receive(snapshot, 0).sent).toEqual([]);
     expect(driver.receive(newer, 10).sent).toEqual([["chunk", 10, 10]]);

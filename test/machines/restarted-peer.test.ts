@@ -16,7 +16,7 @@ import { raftInput } from "../../src/actors/raft-input";
 import type { LostEntries } from "../../src/machines/raft/types";
 import { clusterId, diskId, incarnation, logIndex, nodeId, term } from "../../src/model/types";
 import type { OpenedStore } from "../../src/store/directory/open-store";
-import { roomy, SEGMENT } from "../store/log/damaged-log";
+import { largeSegments, SEGMENT } from "../store/log/damaged-log";
 import { founders, StoreRig } from "../store/store-rig";
 import { elect, MachineDriver, timing } from "./machine-driver";
 import {
@@ -149,7 +149,7 @@ describe("a peer that restarts with a truncated log", () => {
 describe("recovery from a truncated log on disk", () => {
   /** Eight entries with the durable mark at the last. Only six survive the restart. */
   function cutShort() {
-    const rig = new StoreRig(roomy);
+    const rig = new StoreRig(largeSegments);
     const opened = rig.open();
     rig.vote(opened, 2);
     for (let batch = 0; batch < 4; batch++) rig.append(opened, 2);

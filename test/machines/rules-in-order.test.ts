@@ -28,14 +28,14 @@ describe("the actions of one transition", () => {
   });
 
   test("stay in order if one is replaced by an action of another kind", () => {
-    const heard: (number | null)[] = [];
+    const observed: (number | null)[] = [];
     const actions: NonNullable<Provided["actions"]> = {
       refuseSnapshot: ({ context }) => {
-        heard.push(context.leaderId);
+        observed.push(context.leaderId);
       },
     };
     const { effects } = driverOf(raftMachine.provide({ actions })).receive(2, stale);
-    expect(heard).toEqual([2]);
+    expect(observed).toEqual([2]);
     expect(effects).toMatchObject([{ type: "send", to: 2 }]);
   });
 

@@ -1,9 +1,9 @@
 import { type ActorOptions, type AnyStateMachine, createActor, type EmittedFrom } from "xstate";
-import { StillClock } from "../still-clock";
+import { FakeClock } from "../still-clock";
 
 /** Runs a machine manually. Each event and each wait returns the resulting effects. */
 export function runMachine<Machine extends AnyStateMachine>(machine: Machine, input: unknown) {
-  const clock = new StillClock();
+  const clock = new FakeClock();
   const actor = createActor(machine, { id: machine.id, clock, input } as ActorOptions<Machine>);
   const effects: EmittedFrom<Machine>[] = [];
   actor.on("*", (effect) => effects.push(effect));

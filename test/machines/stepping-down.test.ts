@@ -60,7 +60,7 @@ const byMessage = (message: RaftMessage, after: Step = following): Way => ({
   },
 });
 const follows = (state: string, ...effects: readonly RaftEffect[]): Step => ({ state, effects });
-const ask = requestVote(10, [6, 4], { transfer: true });
+const voteRequest = requestVote(10, [6, 4], { transfer: true });
 
 const ways: readonly Way[] = [
   byMessage(preVoteReply(9, false)),
@@ -76,7 +76,10 @@ const ways: readonly Way[] = [
     appendEntries({ term: 9, prev: [3, 3] }),
     follows("follower.leased", sends(2, accepted({ term: 9, match: 3 }))),
   ),
-  byMessage(timeoutNow(9), follows("candidate", persists(10, 1), sends(2, ask), sends(3, ask))),
+  byMessage(
+    timeoutNow(9),
+    follows("candidate", persists(10, 1), sends(2, voteRequest), sends(3, voteRequest)),
+  ),
   {
     name: "a quorum that is silent",
     take: (node) => {

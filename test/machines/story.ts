@@ -93,17 +93,17 @@ export class Story {
       while (machine?.state === "follower.leased") machine.timeOut();
     }
     this.#lines.push(`${name}: its election timer fires`);
-    this.#tell(this.#member(name), preCampaign);
+    this.#step(this.#member(name), preCampaign);
   }
 
   beat(name: string): void {
     this.#lines.push(`${name}: a heartbeat is due`);
-    this.#tell(this.#member(name), (machine) => machine.elapse(timing.heartbeatIntervalMs));
+    this.#step(this.#member(name), (machine) => machine.elapse(timing.heartbeatIntervalMs));
   }
 
   propose(name: string, text: string): void {
     this.#lines.push(`${name}: a client proposes "${text}"`);
-    this.#tell(this.#member(name), (machine) =>
+    this.#step(this.#member(name), (machine) =>
       machine.hear({ type: "client.proposed", commands: [command(text)] }),
     );
   }
@@ -130,7 +130,7 @@ export class Story {
       this.#lines.push(isGone ? `${line}  ✗ lost` : line);
       if (isGone) continue;
       const sender = this.#idOf(from);
-      this.#tell(member, (machine) => machine.receive(sender, message));
+      this.#step(member, (machine) => machine.receive(sender, message));
     }
   }
 
@@ -165,7 +165,7 @@ export class Story {
   }
 
   /** Runs one step, executes its effects, and reports the completed writes. */
-  #tell(member: Member, take: (machine: MachineDriver) => Step): void {
+  #step(member: Member, take: (machine: MachineDriver) => Step): void {
     const { machine } = member;
     if (machine === null) throw new Error(`${member.name} is down`);
     const { effects } = take(machine);
@@ -173,10 +173,10 @@ export class Story {
     for (const effect of effects) {
       if (effect.type === "persistHardState") {
         const { term, votedFor } = effect.hardState;
-        this.#tell(member, (one) => one.persisted(term, votedFor));
+        this.#step(member, (one) => one.persisted(term, votedFor));
       }
       if (effect.type === "appendDrafts" || effect.type === "appendEntries") {
-        this.#tell(member, (one) => one.written(member.log.length, effect.generation));
+        this.#step(member, (one) => one.written(member.log.length, effect.generation));
       }
     }
   }

@@ -19,8 +19,8 @@ for (const place of places) {
   test(`a failed assertion in a socket callback terminates the process: ${place}`, async () => {
     const program = join(import.meta.dir, "failing-process.ts");
     const child = Bun.spawn([process.execPath, program, place], { stderr: "pipe" });
-    const told = await new Response(child.stderr).text();
-    expect(told).toStartWith(`balsa: assertion_failed: reached ${place}, at `);
+    const stderr = await new Response(child.stderr).text();
+    expect(stderr).toStartWith(`balsa: assertion_failed: reached ${place}, at `);
     expect(await child.exited).toBe(1);
   });
 }

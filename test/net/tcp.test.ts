@@ -33,7 +33,7 @@ afterEach(async () => {
 });
 
 /** Resolves when `condition` holds. It is checked after each recorded event. */
-class Diary {
+class EventLog {
   readonly lines: string[] = [];
   private readonly waiting = new Set<() => void>();
 
@@ -51,18 +51,18 @@ class Diary {
     this.waiting.delete(check);
   }
 
-  heard(line: string): Promise<void> {
+  waitFor(line: string): Promise<void> {
     return this.until((lines) => lines.includes(line));
   }
 }
 
 interface Node {
   readonly links: PeerLinks;
-  readonly diary: Diary;
+  readonly events: EventLog;
   readonly received: Uint8Array[];
 }
 
-async function startNode(hello: Hello, judge: (hello: Hello) => Refusal | null = () => null) {
+async function startNode(hello: Hello, checkHello: (hello: Hello) => Refusal | null = () => null) {
   const links = new PeerLinks({
     listen: "127.0.0.1:0",
     network: bunTcp,
@@ -70,18 +70,18 @@ async function startNode(hello: Hello, judge: (hello: Hello) => Refusal | null =
     seed: hello.nodeId,
     limits,
   });
-  const node: Node = { links, diary: new Diary(), received: [] };
+  const node: Node = { links, events: new EventLog(), received: [] };
   await links.start({
     hello: () => hello,
-    validateHello: judge,
-    onHandshake: ({ nodeId }) => node.diary.note(`met ${nodeId}`),
-    onLost: (peer, reason) => node.diary.note(`lost ${peer}: ${reason}`),
-    onRefused: (peer, { detail }) => node.diary.note(`refused by ${peer}: ${detail}`),
+    validateHello: checkHello,
+    onHandshake: ({ nodeId }) => node.events.note(`met ${nodeId}`),
+    onLost: (peer, reason) => node.events.note(`lost ${peer}: ${reason}`),
+    onRefused: (peer, { detail }) => node.events.note(`refused by ${peer}: ${detail}`),
     onMessage: (_, message) => {
       node.received.push(message);
-      node.diary.note("message");
+      node.events.note("message");
     },
-    onFault: (_, reason) => node.diary.note(`fault: ${reason}`),
+    onFault: (_, reason) => node.events.note(`fault: ${reason}`),
   });
   closers.push(() => links.stop());
   return node;
@@ -97,7 +97,7 @@ async function pair() {
   dial(two, 1, one);
   const metTwice = (lines: readonly string[]) =>
     lines.filter((line) => line.startsWith("met")).length === 2;
-  await Promise.all([one.diary.until(metTwice), two.diary.until(metTwice)]);
+  await Promise.all([one.events.until(metTwice), two.events.until(metTwice)]);
   return { one, two };
 }
 
@@ -111,8 +111,8 @@ describe("two transports over TCP", () => {
       expect(one.links.send(nodeId(2), bytesOf(`one ${i}`))).toBe(true);
       expect(two.links.send(nodeId(1), bytesOf(`two ${i}`))).toBe(true);
     }
-    await one.diary.until(() => one.received.length === count);
-    await two.diary.until(() => two.received.length === count);
+    await one.events.until(() => one.received.length === count);
+    await two.events.until(() => two.received.length === count);
     const texts = (node: Node) => node.received.map((bytes) => Buffer.from(bytes).toString());
     expect(texts(two)).toEqual(Array.from({ length: count }, (_, i) => `one ${i}`));
     expect(texts(one)).toEqual(Array.from({ length: count }, (_, i) => `two ${i}`));
@@ -124,7 +124,7 @@ describe("two transports over TCP", () => {
     expect(one.links.send(nodeId(2), large)).toBe(true);
     expect(one.links.send(nodeId(2), large)).toBe(true);
     expect(one.links.send(nodeId(2), bytesOf("after"))).toBe(true);
-    await two.diary.until(() => two.received.length === 3);
+    await two.events.until(() => two.received.length === 3);
     expect(two.received.map((bytes) => bytes.length)).toEqual([large.length, large.length, 5]);
     expect(Bun.hash(two.received[1] ?? "")).toBe(Bun.hash(large));
   });
@@ -135,15 +135,15 @@ describe("two transports over TCP", () => {
     one.links.send(nodeId(2), large);
     one.links.send(nodeId(2), bytesOf("last"));
     await one.links.stop();
-    await two.diary.until(() => two.received.length === 2);
+    await two.events.until(() => two.received.length === 2);
     expect(two.received.map((bytes) => bytes.length)).toEqual([large.length, 4]);
-    await two.diary.heard("lost 1: closed by the peer");
+    await two.events.waitFor("lost 1: closed by the peer");
   });
 
   test("reconnect after one of them restarts", async () => {
     const { one, two } = await pair();
     await two.links.stop();
-    await one.diary.heard("lost 2: closed by the peer");
+    await one.events.waitFor("lost 2: closed by the peer");
     expect(one.links.send(nodeId(2), bytesOf("x"))).toBe(false);
     const address = two.links.address ?? "";
     const again = new PeerLinks({
@@ -153,24 +153,24 @@ describe("two transports over TCP", () => {
       seed: 3,
       limits,
     });
-    const diary = new Diary();
+    const events = new EventLog();
     await again.start({
       hello: () => helloOf(2),
       validateHello: () => null,
-      onHandshake: ({ nodeId }) => diary.note(`met ${nodeId}`),
+      onHandshake: ({ nodeId }) => events.note(`met ${nodeId}`),
       onLost() {},
       onRefused() {},
-      onMessage: (_, message) => diary.note(Buffer.from(message).toString()),
+      onMessage: (_, message) => events.note(Buffer.from(message).toString()),
     });
     closers.push(() => again.stop());
-    await diary.heard("met 1");
-    await one.diary.until(() => one.links.links()[0]?.state === "open");
+    await events.waitFor("met 1");
+    await one.events.until(() => one.links.links()[0]?.state === "open");
     expect(one.links.send(nodeId(2), bytesOf("welcome back"))).toBe(true);
-    await diary.heard("welcome back");
+    await events.waitFor("welcome back");
   });
 
   test("reject a different cluster and report the reason on both sides", async () => {
-    const judge = (mine: Hello) => (hello: Hello) =>
+    const checkHello = (mine: Hello) => (hello: Hello) =>
       hello.clusterId === mine.clusterId
         ? null
         : ({
@@ -179,11 +179,11 @@ describe("two transports over TCP", () => {
           } as const);
     const ours = helloOf(1);
     const theirs = helloOf(2, { clusterId: clusterId("feed") });
-    const one = await startNode(ours, judge(ours));
-    const two = await startNode(theirs, judge(theirs));
+    const one = await startNode(ours, checkHello(ours));
+    const two = await startNode(theirs, checkHello(theirs));
     dial(one, 2, two);
-    await one.diary.heard("refused by 2: cluster c0ffee, not feed");
-    await two.diary.heard("fault: refused: cluster c0ffee, not feed");
+    await one.events.waitFor("refused by 2: cluster c0ffee, not feed");
+    await two.events.waitFor("fault: refused: cluster c0ffee, not feed");
     expect(one.links.links()).toMatchObject([
       {
         state: "backoff",
@@ -220,7 +220,7 @@ describe("the peer port", () => {
     expect(dialling.exitCode).toBe(0);
     const other = await startNode(helloOf(2));
     dial(other, 1, node);
-    await other.diary.heard("met 1");
+    await other.events.waitFor("met 1");
   });
 
   test("closes only the connection that sends garbage", async () => {
@@ -231,13 +231,13 @@ describe("the peer port", () => {
       const reason = await rawStream(two.links.address ?? "", (stream) => stream.write(garbage));
       expect(reason).toMatch(/connection reset|closed by the peer/);
     }
-    expect(two.diary.lines.filter((line) => line.startsWith("fault"))).toEqual([
+    expect(two.events.lines.filter((line) => line.startsWith("fault"))).toEqual([
       "fault: malformed frame: no magic",
       "fault: malformed frame: no magic",
     ]);
     one.links.send(nodeId(2), bytesOf("still here"));
-    await two.diary.heard("message");
-    expect(one.diary.lines).toEqual(["met 2", "met 2"]);
+    await two.events.waitFor("message");
+    expect(one.events.lines).toEqual(["met 2", "met 2"]);
   });
 });
 

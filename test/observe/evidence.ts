@@ -4,14 +4,14 @@ import type { Progress } from "../../src/machines/raft/progress";
 import type { RaftContext } from "../../src/machines/raft/types";
 import { logIndex, type NodeId, nodeId } from "../../src/model/types";
 import type { Evidence } from "../../src/observe/why/evidence";
-import { stillContext, stillSituation } from "./static-diagnostics";
+import { followerContext, healthyDiagnostics } from "./static-diagnostics";
 
 /** Evidence for a healthy follower, with overrides. */
 export const evidence = (
   diagnostics: Partial<Diagnostics>,
   change: Partial<Evidence> = {},
 ): Evidence => ({
-  diagnostics: stillSituation(diagnostics),
+  diagnostics: healthyDiagnostics(diagnostics),
   state: "follower.leased",
   inStateMs: 3_000,
   lastElection: null,
@@ -38,6 +38,6 @@ export function leading(matches: readonly [number, number], change: Partial<Raft
     ownDisk: null,
     catchUp: new Map(),
   };
-  const context: RaftContext = { ...stillContext, leaderId: nodeId(1), leadership, ...change };
+  const context: RaftContext = { ...followerContext, leaderId: nodeId(1), leadership, ...change };
   return { context, leaderId: nodeId(1), role: "Leader" } as const;
 }

@@ -4,11 +4,11 @@ import { incarnation, logIndex, nodeId, term } from "../../src/model/types";
 import { explain } from "../../src/observe/why/why";
 import { diskOf } from "../machines/raft-fixtures";
 import { evidence, leading } from "./evidence";
-import { stillSituation } from "./static-diagnostics";
+import { healthyDiagnostics } from "./static-diagnostics";
 import { WatchedCluster } from "./watched-cluster";
 
 describe("a leader whose own disk is full", () => {
-  const disk = { ...stillSituation().disk, hasRoom: false };
+  const disk = { ...healthyDiagnostics().disk, hasRoom: false };
   const met = {
     incarnation: incarnation(1),
     diskId: diskOf(2),
@@ -50,7 +50,7 @@ describe("a leader whose own disk is full", () => {
 });
 
 test("a follower with a full disk does not reject writes itself", () => {
-  const { disk } = stillSituation();
+  const { disk } = healthyDiagnostics();
   const { facts, writes } = explain(evidence({ disk: { ...disk, hasRoom: false, isFull: true } }));
   expect(writes.code).toBe("flowing");
   expect(facts.find(({ about }) => about === "disk")?.says).toBe(

@@ -11,7 +11,7 @@ import { BEHIND_ENTRIES_MIN } from "../../src/observe/why/followers";
 import { CLOCK_ANOMALY_REPORT_MS, explain } from "../../src/observe/why/why";
 import { logOf, votersUpTo } from "../machines/raft-fixtures";
 import { evidence, leading } from "./evidence";
-import { stillContext, stillSituation } from "./static-diagnostics";
+import { followerContext, healthyDiagnostics } from "./static-diagnostics";
 
 const standstill = (ms: Partial<Record<TrackedIndex, number>>) => ({
   stalledForMs: (what: TrackedIndex) => ms[what] ?? 0,
@@ -35,7 +35,7 @@ const knowing = (
 };
 
 describe("why: writes", () => {
-  const disk = stillSituation().disk;
+  const disk = healthyDiagnostics().disk;
   const cases: Readonly<Record<string, readonly [Evidence, string]>> = {
     shutting_down: [
       evidence({ isStopping: true }),
@@ -95,7 +95,7 @@ describe("why: writes", () => {
   }
 
   test("wait for a leader that cannot be reached", () => {
-    const [leader, ...rest] = stillSituation().peers;
+    const [leader, ...rest] = healthyDiagnostics().peers;
     const gone = { state: "backoff", reason: "connection refused", isHeard: false };
     const link = leader?.link && { ...leader.link, ...gone };
     const peers = [{ ...leader, healthy: false, silenceMs: 14_000, link }, ...rest];
@@ -107,16 +107,18 @@ describe("why: writes", () => {
 });
 
 describe("why: no leader", () => {
-  const nobody = (change: Partial<RaftContext>, state = "follower.awaiting") =>
-    explain(evidence({ leaderId: null, context: { ...stillContext, ...change } }, { state }))
+  const leaderless = (change: Partial<RaftContext>, state = "follower.awaiting") =>
+    explain(evidence({ leaderId: null, context: { ...followerContext, ...change } }, { state }))
       .summary;
 
   test("reports that an election is about to start", () => {
-    expect(nobody({})).toBe("no leader: this node hears none, and will soon ask for an election");
+    expect(leaderless({})).toBe(
+      "no leader: this node hears none, and will soon ask for an election",
+    );
   });
   test("reports that a node which lost acknowledged entries does not vote", () => {
     const forgotten = { upTo: logIndex(9), inTerm: term(3) };
-    expect(nobody({ forgotten })).toBe(
+    expect(leaderless({ forgotten })).toBe(
       "no leader: this node hears none, and does not vote: its log ends before index 9, up to " +
         "which it may have acknowledged entries",
     );
@@ -125,13 +127,13 @@ describe("why: no leader", () => {
     const [, ...others] = votersUpTo(3).voters;
     const configuration = { ...votersUpTo(3), voters: others };
     const configurations = [{ index: logIndex(0), configuration }];
-    expect(nobody({ configurations })).toBe(
+    expect(leaderless({ configurations })).toBe(
       "no leader: this node hears none, and has no vote in this cluster yet",
     );
   });
   test("names the voters that have not granted their vote", () => {
     const election = { granted: new Set([nodeId(1)]), transfer: false };
-    expect(nobody({ election }, "preCandidate")).toBe(
+    expect(leaderless({ election }, "preCandidate")).toBe(
       "no leader: this node asks the voters whether they would elect it: 1 of 2 votes needed; no " +
         "vote from nodes 2 and 3, which may still follow a leader or have a newer log",
     );
@@ -172,7 +174,7 @@ describe("why: followers", () => {
 describe("why: a link that works in only one direction", () => {
   const deaf = "this node reaches it, but it has no connection to this node";
   const peersWith = (change: Partial<PeerReachability>) =>
-    stillSituation().peers.map((peer) => {
+    healthyDiagnostics().peers.map((peer) => {
       if (peer.id !== 2 || peer.link === null) return peer;
       return { ...peer, ...change, link: { ...peer.link, isHeard: false } };
     });
@@ -183,7 +185,7 @@ describe("why: a link that works in only one direction", () => {
     expect(followers[0]).toMatchObject({ code: "silent", says: `node 2 silent for 9 s: ${deaf}` });
   });
   test("a follower reports that it receives from the leader but cannot send to it", () => {
-    const peers = stillSituation().peers.map((peer) => {
+    const peers = healthyDiagnostics().peers.map((peer) => {
       const link = peer.link && {
         ...peer.link,
         state: "backoff" as const,
@@ -208,7 +210,7 @@ describe("why: a link that works in only one direction", () => {
 
 describe("why: the clock", () => {
   test("ranks a past pause below current problems", () => {
-    const peers = stillSituation().peers.map((peer) => ({ ...peer, healthy: peer.id !== 3 }));
+    const peers = healthyDiagnostics().peers.map((peer) => ({ ...peer, healthy: peer.id !== 3 }));
     const trouble = { kind: "paused", byMs: 14_000, atMs: 50_000 } as const;
     const { facts, summary } = explain(evidence({ peers }, { clockAnomaly: trouble }));
     expect(facts.filter(({ ok }) => !ok).map(({ about }) => about)).toContain("clock");
@@ -239,7 +241,7 @@ test("why lists problems first, in order of severity", () => {
   const found = evidence({
     leaderId: null,
     unreadiness: "no leader is known",
-    disk: { ...stillSituation().disk, hasRoom: false },
+    disk: { ...healthyDiagnostics().disk, hasRoom: false },
   });
   const { facts, ok } = explain(found);
   expect(ok).toBe(false);
@@ -250,7 +252,7 @@ test("why lists problems first, in order of severity", () => {
 });
 
 test("why describes a slow disk with the same sentence as the log", () => {
-  const { disk } = stillSituation();
+  const { disk } = healthyDiagnostics();
   const factOf = (slowSyncMs: number | null) =>
     explain(evidence({ disk: { ...disk, slowSyncMs } })).facts.find(
       ({ about }) => about === "disk",
@@ -264,7 +266,7 @@ test("why describes a slow disk with the same sentence as the log", () => {
 
 test("why reports a certificate that expires within two weeks or cannot be reloaded", () => {
   const DAY_MS = 24 * 3_600_000;
-  const { wallMs } = stillSituation();
+  const { wallMs } = healthyDiagnostics();
   const whyWith = (days: number, flaw: string | null = null) => {
     const term = { use: "api", expiryMs: wallMs + days * DAY_MS, flaw } as const;
     return explain(evidence({}, { certificates: [term] }));

@@ -10,7 +10,7 @@ import {
 import type { Transition } from "../../src/observe/transitions";
 import { SimulatedDisk } from "../../src/simulation/disk";
 import { encodePreamble } from "../../src/store/directory/data-files";
-import { StillClock } from "../still-clock";
+import { FakeClock } from "../still-clock";
 
 const at = (seq: number, change: Partial<Transition> = {}): Transition => ({
   seq,
@@ -30,9 +30,9 @@ const range = (first: number, last: number) =>
   Array.from({ length: last - first + 1 }, (_, place) => at(first + place));
 
 /** A disk on which successive journals are opened. */
-function diary(segmentBytesMax = 1_000) {
+function setup(segmentBytesMax = 1_000) {
   const disk = new SimulatedDisk();
-  const clock = new StillClock();
+  const clock = new FakeClock();
   const lines: string[] = [];
   const start = () =>
     new Journal({
@@ -53,18 +53,18 @@ function diary(segmentBytesMax = 1_000) {
 
 describe("the journal", () => {
   test("restores every field of a transition", () => {
-    const { start, write } = diary();
-    const told = [
+    const { start, write } = setup();
+    const transitions = [
       at(1),
       at(2, { from: null, index: null }),
       at(3, { to: null, reason: "ende, ü" }),
     ];
-    write(told);
-    expect(start().takeLoaded()).toEqual(told);
+    write(transitions);
+    expect(start().takeLoaded()).toEqual(transitions);
   });
 
   test("writes at the end of the event loop iteration and on close", () => {
-    const { disk, seqs, start } = diary();
+    const { disk, seqs, start } = setup();
     const journal = start();
     journal.add(at(1));
     expect(disk.list()).toEqual([]);
@@ -75,7 +75,7 @@ describe("the journal", () => {
   });
 
   test("appends to the segment of the previous run", () => {
-    const { disk, seqs, start, write } = diary();
+    const { disk, seqs, start, write } = setup();
     write(range(1, 3));
     write(range(4, 5));
     expect(seqs(start())).toEqual([1, 2, 3, 4, 5]);
@@ -83,7 +83,7 @@ describe("the journal", () => {
   });
 
   test("keeps the current segment and the complete previous one", () => {
-    const { disk, seqs, start, write } = diary();
+    const { disk, seqs, start, write } = setup();
     write(range(1, 100));
     const found = seqs(start());
     const fits = Math.floor((1_000 - SEGMENT_HEAD.length) / encodeTransition(at(1)).length);
@@ -95,7 +95,7 @@ describe("the journal", () => {
   });
 
   test("silently drops damaged records and starts a new segment", () => {
-    const { disk, lines, seqs, start, write } = diary(100_000);
+    const { disk, lines, seqs, start, write } = setup(100_000);
     write(range(1, 10));
     const length = encodeTransition(at(1)).length;
     disk.flipBit("journal-1", SEGMENT_HEAD.length + 4 * length + 20);
@@ -107,7 +107,7 @@ describe("the journal", () => {
   });
 
   test("drops a torn last record", () => {
-    const { disk, seqs, start, write } = diary();
+    const { disk, seqs, start, write } = setup();
     write(range(1, 3));
     disk.cut("journal-1", disk.usedBytes - 1);
     expect(seqs(start())).toEqual([1, 2]);
@@ -116,7 +116,7 @@ describe("the journal", () => {
   });
 
   test("neither reads nor modifies a segment of a newer version", () => {
-    const { clock, disk, lines, seqs, start, write } = diary();
+    const { clock, disk, lines, seqs, start, write } = setup();
     const later = disk.mount(clock).open("journal-1", { create: true });
     later.write(0, encodePreamble({ magic: "BALSATRN", version: 2 }));
     expect(seqs(write(range(1, 1)))).toEqual([]);
@@ -126,7 +126,7 @@ describe("the journal", () => {
   });
 
   test("truncates a long reason", () => {
-    const { start, write } = diary(100_000);
+    const { start, write } = setup(100_000);
     write([at(1, { reason: "x".repeat(REASON_LENGTH_MAX + 1) })]);
     expect(start().takeLoaded()[0]?.reason).toHaveLength(REASON_LENGTH_MAX);
   });
@@ -134,7 +134,7 @@ describe("the journal", () => {
   const off = "warn: the transition journal is disabled until the next restart";
 
   test("disables itself with one warning if the disk is full", () => {
-    const { clock, disk, lines, start } = diary();
+    const { clock, disk, lines, start } = setup();
     disk.capacityBytes = 300;
     const journal = start();
     for (const transition of range(1, 20)) {
@@ -146,7 +146,7 @@ describe("the journal", () => {
   });
 
   test("disables itself after an I/O error, at startup or later", () => {
-    const { clock, disk, lines, start, write } = diary();
+    const { clock, disk, lines, start, write } = setup();
     write(range(1, 3));
     disk.readOnly = true;
     const journal = start();

@@ -31,48 +31,48 @@ async function watched() {
     onMessage: () => {},
   });
   links.setPeers([{ id: nodeId(2), address: addressOf(2) }]);
-  let told = 1;
+  let reported = 1;
   /** Returns the transitions recorded since the last call. */
-  const news = () => {
-    const { items } = recent.read({ from: told + 1, machine: null }, 100);
-    told = recent.lastSeq;
+  const newTransitions = () => {
+    const { items } = recent.read({ from: reported + 1, machine: null }, 100);
+    reported = recent.lastSeq;
     return items.map(({ event, from, machine, reason, to }) =>
       [machine, from, event, to, reason].join(" | "),
     );
   };
-  return { ...shared, links, news, recorder, peer: new Node(shared, 2, [1]) };
+  return { ...shared, links, newTransitions, recorder, peer: new Node(shared, 2, [1]) };
 }
 
 test("records an unreachable peer once, and again when it connects", async () => {
-  const { clock, news, peer } = await watched();
+  const { clock, newTransitions, peer } = await watched();
   clock.advance(0);
-  expect(news()).toEqual([
+  expect(newTransitions()).toEqual([
     "link/2 |  | started | connecting | connects to node 2",
     "link/2 | connecting | stream.closed | backoff | no connection to node 2: connection refused",
   ]);
   clock.advance(600_000);
-  expect(news()).toEqual([]);
+  expect(newTransitions()).toEqual([]);
   await peer.start();
   clock.advance(2_000);
   const greeted = "connected to node 2";
-  expect(news().sort()).toEqual([
+  expect(newTransitions().sort()).toEqual([
     "acceptance/2 |  | greeting.accepted | open | node 2 has connected to this node",
     `link/2 | backoff | greeting.accepted | open | ${greeted}`,
   ]);
 });
 
 test("records the loss of an open link, but not its pings", async () => {
-  const { clock, network, news, peer } = await watched();
+  const { clock, network, newTransitions, peer } = await watched();
   await peer.start();
   clock.advance(2_000);
-  news();
+  newTransitions();
   clock.advance(600_000);
-  expect(news()).toEqual([]);
+  expect(newTransitions()).toEqual([]);
   network.swallowsDials = true;
   void peer.links.stop();
   clock.advance(5_000);
   const none = "no connection to node 2: no connection within 2 s";
-  expect(news().sort()).toEqual([
+  expect(newTransitions().sort()).toEqual([
     expect.stringMatching(
       /^acceptance\/2 \| open \| stream.closed \| closed \| the connection from node 2 ended after/,
     ),
@@ -82,25 +82,25 @@ test("records the loss of an open link, but not its pings", async () => {
 });
 
 test("records a refused link once, with the side that refused", async () => {
-  const { clock, news, peer } = await watched();
+  const { clock, newTransitions, peer } = await watched();
   const refusal: Refusal = { code: "foreign_cluster", detail: "not of this cluster" };
-  peer.judge = () => refusal;
+  peer.checkHello = () => refusal;
   await peer.start();
   clock.advance(600_000);
-  const ours = news().filter((line) => line.startsWith("link/2"));
+  const ours = newTransitions().filter((line) => line.startsWith("link/2"));
   const says = "node 2 refuses this node: not of this cluster";
   expect(ours.at(-1)).toBe(`link/2 | handshaking | greeting.refused | refused | ${says}`);
   expect(ours).toHaveLength(3);
 });
 
 test("stops tracking a link that is no longer dialled", async () => {
-  const { clock, links, news, peer, recorder } = await watched();
+  const { clock, links, newTransitions, peer, recorder } = await watched();
   await peer.start();
   clock.advance(2_000);
-  news();
+  newTransitions();
   links.setPeers([]);
   clock.advance(2_000);
-  expect(news()).toContain(
+  expect(newTransitions()).toContain(
     "link/2 | open | stop.requested | stopping | this node closes its connection to node 2",
   );
   expect(recorder.describe().map(({ machine }) => machine)).not.toContain("link/2");

@@ -21,7 +21,7 @@ test("counts sent and received messages by peer and kind", async () => {
     stop: async () => {},
   };
   const counts = new MessageCounts();
-  const heard: Uint8Array[] = [];
+  const received: Uint8Array[] = [];
   const counted = counts.wrapTransport(transport);
   await counted.start({
     hello: () => helloOf(1),
@@ -29,7 +29,7 @@ test("counts sent and received messages by peer and kind", async () => {
     onHandshake: () => {},
     onLost: () => {},
     onRefused: () => {},
-    onMessage: (_, message) => heard.push(message),
+    onMessage: (_, message) => received.push(message),
   });
   for (const message of messages) {
     counted.send(nodeId(2), message);
@@ -45,5 +45,5 @@ test("counts sent and received messages by peer and kind", async () => {
   expect(counts.sentTo(nodeId(2))).toMatchObject({ ...expected, bytes });
   expect(counts.receivedFrom(nodeId(3))).toEqual(counts.sentTo(nodeId(2)));
   expect(counts.receivedFrom(nodeId(2))).toMatchObject({ AppendEntries: 0, bytes: 0 });
-  expect(heard).toEqual(messages);
+  expect(received).toEqual(messages);
 });

@@ -4,13 +4,13 @@ import { charts } from "../../src/machines/chart/charts";
 import { defineChart } from "../../src/machines/chart/definition";
 import type { ExitEvent } from "../../src/observe/recorder";
 import { SimulatedDisk } from "../../src/simulation/disk";
-import { StillClock } from "../still-clock";
+import { FakeClock } from "../still-clock";
 import { stubObservatory } from "./static-diagnostics";
 import { WatchedCluster } from "./watched-cluster";
 
 describe("the startup transition", () => {
   const startAfter = (event: ExitEvent | null) => {
-    const clock = new StillClock();
+    const clock = new FakeClock();
     const disk = new SimulatedDisk();
     const life = () => {
       const options = { clock, files: disk.mount(clock) };
@@ -20,7 +20,7 @@ describe("the startup transition", () => {
     if (event !== null) before.end(event, "for a reason");
     clock.settle();
     const page = life().transitions({ machine: null, from: null }, 100);
-    return page.items.map(({ event: told, reason, seq }) => `${seq} ${told}: ${reason}`);
+    return page.items.map(({ event: recorded, reason, seq }) => `${seq} ${recorded}: ${reason}`);
   };
 
   test("reports that the previous run crashed", () => {
@@ -52,13 +52,13 @@ describe("a node that lost acknowledged entries", () => {
     sim.boot(away);
     sim.until(() => sim.isAgreed);
     sim.run(200);
-    const told = cluster.transitions(away, "recovery");
-    expect(told.slice(-2).map(({ from, to }) => [from, to])).toEqual([
+    const recorded = cluster.transitions(away, "recovery");
+    expect(recorded.slice(-2).map(({ from, to }) => [from, to])).toEqual([
       [null, "quarantined"],
       ["quarantined", "recovered"],
     ]);
-    expect(told.at(-2)?.reason).toContain("it does not vote until it has them again");
-    expect(told.at(-1)?.reason).toBe(
+    expect(recorded.at(-2)?.reason).toContain("it does not vote until it has them again");
+    expect(recorded.at(-1)?.reason).toBe(
       "the log again has every entry that this node may have acknowledged",
     );
   });
@@ -85,9 +85,9 @@ test("recorded events have the same names as in the statecharts", () => {
   for (const chart of ["raft", "replicator", "compaction"]) {
     const { transitions } = defineChart(charts[chart] ?? expect.unreachable());
     const triggers = new Set(transitions.map(({ event }) => event));
-    const told = sim.nodes.flatMap((node) => cluster.transitions(node, chart));
-    const events = new Set(told.map(({ event }) => event));
-    expect(told.length).toBeGreaterThan(10);
+    const recorded = sim.nodes.flatMap((node) => cluster.transitions(node, chart));
+    const events = new Set(recorded.map(({ event }) => event));
+    expect(recorded.length).toBeGreaterThan(10);
     expect([...events].filter((event) => !triggers.has(event) && !ours.has(event))).toEqual([]);
   }
 });

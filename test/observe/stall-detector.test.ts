@@ -1,19 +1,19 @@
 import { expect, test } from "bun:test";
 import { logIndex } from "../../src/model/types";
 import { STALL_SAMPLE_MS, StallDetector } from "../../src/observe/stall-detector";
-import { StillClock } from "../still-clock";
-import { stillSituation } from "./static-diagnostics";
+import { FakeClock } from "../still-clock";
+import { healthyDiagnostics } from "./static-diagnostics";
 
 /** A stall detector on a node whose disk and clocks the test controls. */
 function beating() {
-  const clock = new StillClock();
+  const clock = new FakeClock();
   const node = { durable: 5, wallOffsetMs: 0, jumpMs: 0 };
-  const { disk } = stillSituation();
+  const { disk } = healthyDiagnostics();
   const pulse = new StallDetector({
     clock,
     diagnostics: () => {
       const nowMs = clock.nowMs() + node.jumpMs;
-      return stillSituation({
+      return healthyDiagnostics({
         nowMs,
         wallMs: nowMs + node.wallOffsetMs,
         disk: { ...disk, durableIndex: logIndex(node.durable) },

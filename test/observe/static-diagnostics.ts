@@ -15,12 +15,12 @@ import {
 import { Observatory, type ObservatoryOptions } from "../../src/observe/observatory";
 import type { Recovered } from "../../src/store/ports";
 import { diskOf, hardState, logOf, votersUpTo } from "../machines/raft-fixtures";
-import { StillClock } from "../still-clock";
+import { FakeClock } from "../still-clock";
 
 const timing = { electionTimeoutMs: 500, heartbeatIntervalMs: 100 };
 
 /** Node 1 of three in term 3, with five entries, of which all are committed. */
-export const stillContext: RaftContext = initialContext({
+export const followerContext: RaftContext = initialContext({
   input: {
     id: nodeId(1),
     diskId: diskOf(1),
@@ -38,14 +38,14 @@ export const stillContext: RaftContext = initialContext({
 });
 
 /** A healthy follower. `change` overrides the defaults. */
-export const stillSituation = (change: Partial<Diagnostics> = {}): Diagnostics => ({
+export const healthyDiagnostics = (change: Partial<Diagnostics> = {}): Diagnostics => ({
   id: nodeId(1),
   nowMs: 60_000,
   wallMs: 1_700_000_060_000,
   uptimeMs: 60_000,
   role: "Follower",
   leaderId: nodeId(2),
-  context: stillContext,
+  context: followerContext,
   timing,
   quorum: { voters: 3, needed: 2, reachable: 3 },
   peers: [2, 3].map((id) => ({
@@ -100,7 +100,7 @@ const recovered: Recovered = {
 
 /** An observatory with its own clock that has recorded only the startup. */
 export function stubObservatory(options: Partial<ObservatoryOptions> = {}) {
-  const clock = new StillClock();
+  const clock = new FakeClock();
   const lines: string[] = [];
   const observatory = new Observatory({
     identity: {
@@ -117,7 +117,7 @@ export function stubObservatory(options: Partial<ObservatoryOptions> = {}) {
     files: null,
     clock,
     logger: (level, message) => lines.push(`${level}: ${message}`),
-    diagnostics: () => stillSituation({ nowMs: clock.nowMs() }),
+    diagnostics: () => healthyDiagnostics({ nowMs: clock.nowMs() }),
     ...options,
   });
   return { clock, lines, observatory };

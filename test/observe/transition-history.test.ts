@@ -66,26 +66,26 @@ test("records a leadership transfer, a partitioned leader and membership changes
   sim.run(2000);
   sim.removeMember(third, { on: fourth }).wait();
   sim.run(1000);
-  const told = (node: number) =>
+  const transitions = (node: number) =>
     cluster.transitions(node, "raft").map(({ from, reason, to }) => [from, to, reason]);
-  expect(told(first.id)).toContainEqual([
+  expect(transitions(first.id)).toContainEqual([
     "leader.serving",
     "leader.transferring",
     `transfers leadership to node ${second.id}`,
   ]);
-  expect(told(second.id)).toContainEqual([
+  expect(transitions(second.id)).toContainEqual([
     "follower.leased",
     "candidate",
     `node ${first.id} transfers leadership to this node`,
   ]);
-  expect(told(second.id)).toContainEqual([
+  expect(transitions(second.id)).toContainEqual([
     "leader.serving",
     "follower.awaiting",
     `heard from 1 of 3 voters (node ${second.id}) within 150 ms, 2 needed`,
   ]);
   const removal = ["accepts no requests until its own removal is committed"];
-  expect(told(third.id)).toContainEqual(["leader.serving", "leader.leaving", ...removal]);
-  expect(told(third.id)).toContainEqual([
+  expect(transitions(third.id)).toContainEqual(["leader.serving", "leader.leaving", ...removal]);
+  expect(transitions(third.id)).toContainEqual([
     "leader.leaving",
     "follower.awaiting",
     "the removal of this node is committed",

@@ -16,7 +16,7 @@ export class WatchedCluster {
   /** The observatory of each node's current run. */
   readonly #observatories = new Map<NodeId, Observatory>();
   readonly #story: Transition[] = [];
-  readonly #heard = new Map<NodeId, number>();
+  readonly #lastSeq = new Map<NodeId, number>();
 
   constructor(options: SimulationOptions) {
     this.sim = simulate({
@@ -60,15 +60,15 @@ export class WatchedCluster {
 
   /** Returns the transitions of all nodes in chronological order, one line each. */
   story(machine: string): readonly string[] {
-    return this.#story.filter((told) => told.machine === machine).map(lineOf);
+    return this.#story.filter((transition) => transition.machine === machine).map(lineOf);
   }
 
   #listen(): void {
     for (const { id } of this.sim.nodes) {
-      const heard = this.#heard.get(id) ?? 0;
-      const news = this.transitions(id).filter(({ seq }) => seq > heard);
-      this.#story.push(...news);
-      this.#heard.set(id, heard + news.length);
+      const lastSeq = this.#lastSeq.get(id) ?? 0;
+      const fresh = this.transitions(id).filter(({ seq }) => seq > lastSeq);
+      this.#story.push(...fresh);
+      this.#lastSeq.set(id, lastSeq + fresh.length);
     }
   }
 }

@@ -9,7 +9,7 @@ import {
   transitionJson,
 } from "../../src/observe/transitions";
 import { WATCHER_HEARTBEAT_MS, type WatcherMessage, Watchers } from "../../src/observe/watchers";
-import { StillClock } from "../still-clock";
+import { FakeClock } from "../still-clock";
 
 const at = (seq: number, machine = "raft"): Transition => ({
   seq,
@@ -24,8 +24,8 @@ const at = (seq: number, machine = "raft"): Transition => ({
   monotonicMs: 0,
   wallMs: 0,
 });
-const idsOf = (said: readonly WatcherMessage[]) =>
-  said.map((one) => (one.kind === "event" ? (one.id ?? one.event) : one.kind));
+const idsOf = (received: readonly WatcherMessage[]) =>
+  received.map((one) => (one.kind === "event" ? (one.id ?? one.event) : one.kind));
 
 function placed(wanted: Partial<TransitionFilter> = {}, seqs = 5, max = 100) {
   const ring = new RecentTransitions(max);
@@ -81,9 +81,9 @@ describe("a transition cursor", () => {
     ]);
   });
   test("resumes after the last received transition, or emits a gap event", () => {
-    const resumed = (heard: number) => {
+    const resumed = (lastId: number) => {
       const { place, take } = placed({}, 5, 3);
-      place.resumeAfter(heard);
+      place.resumeAfter(lastId);
       return take();
     };
     expect([resumed(2), resumed(4), resumed(5)]).toEqual([[3, 4, 5], [5], []]);
@@ -101,18 +101,18 @@ describe("a transition cursor", () => {
 
 describe("watchers", () => {
   function watching() {
-    const clock = new StillClock();
+    const clock = new FakeClock();
     const watchers = new Watchers(clock);
-    const news: WatcherMessage[] = [];
+    const messages: WatcherMessage[] = [];
     let calls = 0;
-    const place = { isLost: false, take: () => news.splice(0) };
+    const place = { isLost: false, take: () => messages.splice(0) };
     const subscription = watchers.add(
       () => place,
       () => {
         calls += 1;
       },
     );
-    return { clock, watchers, news, subscription, callsNow: () => calls };
+    return { clock, watchers, messages, subscription, callsNow: () => calls };
   }
 
   test("are notified once, at the end of the event loop iteration", () => {
@@ -124,12 +124,12 @@ describe("watchers", () => {
     expect(callsNow()).toBe(1);
   });
   test("receive heartbeats while idle", () => {
-    const { clock, news, subscription } = watching();
+    const { clock, messages, subscription } = watching();
     clock.advance(WATCHER_HEARTBEAT_MS);
     expect(subscription.take()).toEqual([{ kind: "beat" }]);
     expect(subscription.take()).toEqual([]);
     clock.advance(WATCHER_HEARTBEAT_MS);
-    news.push({ kind: "event", event: "x", data: "{}" });
+    messages.push({ kind: "event", event: "x", data: "{}" });
     expect(subscription.take()).toHaveLength(1);
     expect(subscription.take()).toEqual([]);
   });
@@ -140,8 +140,8 @@ describe("watchers", () => {
     expect(clock.pending).toBe(0);
   });
   test("receive pending messages before the end of the stream", () => {
-    const { callsNow, news, subscription, watchers } = watching();
-    news.push({ kind: "event", event: "x", data: "{}" });
+    const { callsNow, messages, subscription, watchers } = watching();
+    messages.push({ kind: "event", event: "x", data: "{}" });
     watchers.end();
     expect(callsNow()).toBe(1);
     expect(idsOf(subscription.take())).toEqual(["x", "end"]);

@@ -86,15 +86,17 @@ describe("the directory lock", () => {
 
   test("does not report other flock errors as contention", () => {
     const { EACCES, EIO, ENOLCK, ENOTSUP } = constants.errno;
-    const told = [ENOLCK, ENOTSUP, EACCES, EIO, 4711].map((errno) => notLockable("/a/lock", errno));
-    expect(told.map(({ message }) => /\((.*)\): (\w+ \w+)/.exec(message)?.slice(1))).toEqual([
+    const errors = [ENOLCK, ENOTSUP, EACCES, EIO, 4711].map((errno) =>
+      notLockable("/a/lock", errno),
+    );
+    expect(errors.map(({ message }) => /\((.*)\): (\w+ \w+)/.exec(message)?.slice(1))).toEqual([
       ["ENOLCK", "start the"],
       ["ENOTSUP", "its file"],
       ["EACCES", "let the"],
       ["EIO", "check the"],
       ["error 4711", "name another"],
     ]);
-    expect(new Set(told.map(({ code }) => code))).toEqual(new Set(["data_unreadable"]));
+    expect(new Set(errors.map(({ code }) => code))).toEqual(new Set(["data_unreadable"]));
   });
 });
 

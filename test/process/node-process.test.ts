@@ -54,12 +54,12 @@ test("nodes with unwritable logs keep serving when one of them dies", () =>
   }));
 
 /** Opens connections that send only `said`, and counts how many the node has closed. */
-async function leakConnections(port: number, said: string): Promise<() => number> {
+async function leakConnections(port: number, payload: string): Promise<() => number> {
   let closed = 0;
   const socket = {
     data() {},
     error() {},
-    open: (one: Bun.Socket) => void one.write(said),
+    open: (one: Bun.Socket) => void one.write(payload),
     close: () => void closed++,
   };
   const dial = () => Bun.connect({ hostname: "127.0.0.1", port, socket });
@@ -75,14 +75,14 @@ test.skipIf(!isLinux)(
     const flags = ["--etcd", `127.0.0.1:${etcdPort}`];
     return withCluster({ size: 1, flags, wrapper }, async (cluster) => {
       const node = cluster.node(1);
-      const leaks: readonly (readonly [port: number, said: string])[] = [
+      const leaks: readonly (readonly [port: number, payload: string])[] = [
         [node.apiPort, ""],
         [node.apiPort, "POST /set HTTP/1.1\r\n"],
         [etcdPort, ""],
         [etcdPort, "GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n"],
       ];
-      for (const [port, said] of leaks) {
-        const closed = await leakConnections(port, said);
+      for (const [port, payload] of leaks) {
+        const closed = await leakConnections(port, payload);
         await eventually("connections to be closed", EVENT_MS_MAX, () => closed() > 0 || null);
         await cluster.writable();
       }
@@ -136,7 +136,7 @@ test("a node reports at startup how its previous run ended", async () => {
     node.start(faulty("sync"));
     await cluster.writable();
     node.signal("SIGUSR2");
-    await cluster.ask(node, (client) => client.set("name", "balsa"));
+    await cluster.withClient(node, (client) => client.set("name", "balsa"));
     expect(await node.exitCode(EVENT_MS_MAX)).toBe(1);
     expect(node.log()).toMatch(/\nbalsa: fsync_failed: .*; next: check the disk.*\n$/);
 

@@ -70,8 +70,8 @@ describe("the peer listen address", () => {
   test("comes from --peer, then --cluster, the first start or the founders", () => {
     const given = new Map([[nodeId(2), "h:4"]]);
     const none = new Map();
-    const told = configOf("--peer", "0.0.0.0:7");
-    expect(listenAddress(told, identityOf("h:3"), given)).toBe("0.0.0.0:7");
+    const explicit = configOf("--peer", "0.0.0.0:7");
+    expect(listenAddress(explicit, identityOf("h:3"), given)).toBe("0.0.0.0:7");
     expect(listenAddress(configOf(), identityOf("h:3"), given)).toBe("h:4");
     expect(listenAddress(configOf(), identityOf("h:3"), none)).toBe("h:3");
     expect(listenAddress(configOf(), identityOf(null), none)).toBe("h:2");

@@ -143,10 +143,10 @@ describe("recovery", () => {
   test("may be repeated", () => {
     const survivor = Survivor.withEntries(3);
     survivor.recover();
-    const { configuration, index, summary: story } = survivor.recover();
+    const { configuration, index, summary: summaryLines } = survivor.recover();
     expect(configuration).toEqual({ voters: [alone], learners: [], removed: tombstones });
     expect(index).toBe(logIndex(5));
-    expect(story.join()).toContain("removes nobody for good");
+    expect(summaryLines.join()).toContain("removes nobody for good");
   });
 
   test("a crash at any operation leaves the old or the new membership, and the log", () => {
@@ -174,9 +174,12 @@ describe("recovery", () => {
 
 describe("the recovery plan", () => {
   test("describes the end of the log, the removed nodes and the risks", () => {
-    const { warnings: doubts, summary: story } = planRecovery(Survivor.withEntries(5).open(), null);
+    const { warnings: doubts, summary: summaryLines } = planRecovery(
+      Survivor.withEntries(5).open(),
+      null,
+    );
     expect(doubts).toEqual([]);
-    expect(story).toEqual([
+    expect(summaryLines).toEqual([
       "node 1 of cluster c: its log ends with entry 5 of term 1, known to be committed up to " +
         "entry 0",
       "entry 6 of term 5 makes node 1 at 127.0.0.1:9081 the only voter, and removes nodes 2 and " +
@@ -233,9 +236,9 @@ describe("the recovery plan", () => {
     ]);
     expect(configuration.removed).toEqual(tombstones);
 
-    const stranger = Survivor.withEntries(1);
-    stranger.configure(initialConfiguration(others));
-    const opened = stranger.open();
+    const otherNode = Survivor.withEntries(1);
+    otherNode.configure(initialConfiguration(others));
+    const opened = otherNode.open();
     expect(() => planRecovery(opened, null)).toThrow("give it with --peer host:port");
     expect(planRecovery(opened, "h:1").warnings).toEqual([
       "its own log does not list node 1: it holds little or nothing of the cluster",

@@ -172,7 +172,7 @@ test("the nodes form a cluster, and each can lead with all keys and cached resul
     cluster.start();
     for (const node of cluster.nodes) {
       await lead(cluster, node);
-      await cluster.ask(node, async (client) => {
+      await cluster.withClient(node, async (client) => {
         expect(await itemsOf(client)).toEqual([...expected.items]);
         await expectAnswersAgain(client);
         await expectWholeLog(client);
@@ -184,7 +184,7 @@ test("the nodes form a cluster, and each can lead with all keys and cached resul
         removed: [],
       });
     }
-    const next = await cluster.ask(cluster.inTurn(), (client) => client.set("next", 1));
+    const next = await cluster.withClient(cluster.inTurn(), (client) => client.set("next", 1));
     expect(next).toMatchObject({ body: { revision: expected.revision + 1 } });
   }));
 

@@ -24,8 +24,8 @@ function skippingClock() {
 }
 
 test("refuses a lock whose lease would exceed the longest TTL", async () => {
-  const { ask, node } = testApi();
-  const lock = (ttlMs) => ask("POST", "/v1/locks/job", { body: `{"ttl":"${ttlMs}ms"}` });
+  const { send, node } = testApi();
+  const lock = (ttlMs) => send("POST", "/v1/locks/job", { body: `{"ttl":"${ttlMs}ms"}` });
   const refused = await lock(LEASE_TTL_MS_MAX + 1);
   expect([refused.status, refused.json().code]).toEqual([400, "invalid_request"]);
   expect(node.seen("grant")).toEqual([]);

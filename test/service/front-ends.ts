@@ -23,13 +23,13 @@ const etcdWord = (message) => (message === undefined ? "ok" : (ETCD_ERRORS[messa
 const wordOf = (code, outcome) => (outcome === "unknown" ? "unknown" : code);
 
 /** Each function returns "ok", "unknown" for an unknown outcome, or the code of the refusal. */
-export function frontEndsOf({ ask, service }: ReturnType<typeof testApi>) {
+export function frontEndsOf({ send, service }: ReturnType<typeof testApi>) {
   const calls = etcdCalls(service);
   const gateway = new Gateway(service, calls);
   const authorization = (token) => (token ? { authorization: `Bearer ${token}` } : {});
   return {
     async REST([method, path, body, headers], { idempotencyKey, token }: Sender) {
-      const answer = await ask(method, path, {
+      const response = await send(method, path, {
         body: typeof body === "object" ? JSON.stringify(body) : body,
         headers: {
           ...headers,
@@ -37,7 +37,7 @@ export function frontEndsOf({ ask, service }: ReturnType<typeof testApi>) {
           ...(idempotencyKey && { "idempotency-key": idempotencyKey }),
         },
       });
-      return answer.status === 200 ? "ok" : wordOf(answer.json().code, answer.json().outcome);
+      return response.status === 200 ? "ok" : wordOf(response.json().code, response.json().outcome);
     },
 
     async gRPC([path, message], { token }: Sender) {
@@ -72,7 +72,7 @@ export function frontEndsOf({ ask, service }: ReturnType<typeof testApi>) {
     async metrics(token: string): Promise<readonly string[][]> {
       const headers = authorization(token);
       const ofEtcd = await gateway.handle(new Request("http://localhost/metrics", { headers }));
-      const texts = [(await ask("GET", "/metrics", { headers })).text, await ofEtcd.text()];
+      const texts = [(await send("GET", "/metrics", { headers })).text, await ofEtcd.text()];
       return texts.map((text) => text.split("\n"));
     },
   };

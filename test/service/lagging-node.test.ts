@@ -92,14 +92,14 @@ test("a lagging node forwards cluster changes while authentication is off", () =
 test.each([
   ["a change of members", (node) => node.changeMembers(LEARNER)],
   ["a transfer", (node) => node.transferLeadership(null)],
-])("rejects %s after a revocation that is appended but not committed yet", (_, ask) => {
+])("rejects %s after a revocation that is appended but not committed yet", (_, request) => {
   const { leader, settled, sim } = withLaggard({ isEnabled: true });
   const { handle } = leader.running.actor;
   const access = { isEnabled: true, lastId: 1, accounts: [{ ...administrator, cluster: "none" }] };
   const revocation = { op: "access", idempotencyKey: null, basis: handle.access.index, access };
   void proposed(leader, revocation, 1);
   sim.until(() => handle.parts.proposals.isChangingAccess);
-  expect(settled(ask(requestsOn(leader, { account: 1 })))).toMatchObject(FORBIDDEN);
+  expect(settled(request(requestsOn(leader, { account: 1 })))).toMatchObject(FORBIDDEN);
   expect(sim.leader().id).toBe(leader.id);
   expect(learnersAt(leader)).toEqual([]);
 });

@@ -227,8 +227,8 @@ describe("a lock", () => {
     expect(await codeOf(acquire({ value: text(`${most}x`) }))).toBe("too_large");
     expect(node.items.size).toBe(0);
     const holder = await acquire({ value: text(most) });
-    const said = { token: holder.token, value: text(`${most}x`) };
-    expect(await codeOf(locks.proclaim("job", said))).toBe("too_large");
+    const proclamation = { token: holder.token, value: text(`${most}x`) };
+    expect(await codeOf(locks.proclaim("job", proclamation))).toBe("too_large");
     const waiting = Array.from({ length: 5 }, () => acquire({ waitMs: 5000, value: text(most) }));
     await until(() => node.items.size === 6);
     await locks.release("job", holder.token);
@@ -247,18 +247,18 @@ describe("a lock", () => {
 
 test("an election reports every leader and its value", async () => {
   const { acquire, locks } = service();
-  const told = [];
+  const events = [];
   const watch = await locks.observe("job", (message) => {
-    if (message.kind === "leader") told.push(message.leader?.value.text ?? null);
+    if (message.kind === "leader") events.push(message.leader?.value.text ?? null);
     return true;
   });
-  await until(() => told.length === 1);
+  await until(() => events.length === 1);
   const ada = await acquire({ value: text("ada") });
   const bob = acquire({ value: text("bob"), waitMs: 5000 });
   await locks.proclaim("job", { token: ada.token, value: text("ada 2") });
   await locks.release("job", ada.token);
   await locks.release("job", (await bob).token);
-  expect(told).toEqual([null, "ada", "ada 2", "bob", null]);
+  expect(events).toEqual([null, "ada", "ada 2", "bob", null]);
   expect(await codeOf(locks.proclaim("job", { ...ada, value: NO_VALUE }))).toBe("not_found");
   watch.cancel();
 });

@@ -215,15 +215,15 @@ describe("over HTTP", () => {
   });
 
   test("a password can be changed, and the rights stay", async () => {
-    const { add, admin, ask } = await guardedApi();
+    const { add, admin, send } = await guardedApi();
     await add({ ...ANN, read: [""] });
     const statusWith = async (password) => {
       const headers = { authorization: `Basic ${encodeLogin({ name: "ann", password })}` };
-      return (await ask("GET", "/v1/kv", { headers })).status;
+      return (await send("GET", "/v1/kv", { headers })).status;
     };
     const change = async (name, password) => {
       const body = JSON.stringify({ password });
-      return (await ask("PUT", `/v1/auth/accounts/${name}/password`, { ...admin, body })).status;
+      return (await send("PUT", `/v1/auth/accounts/${name}/password`, { ...admin, body })).status;
     };
     expect([await statusWith(ANN.password), await statusWith("new")]).toEqual([200, 401]);
     expect(await change("ann", "new")).toBe(200);
@@ -233,9 +233,9 @@ describe("over HTTP", () => {
   });
 
   test("a 401 has a challenge, which offers Basic except to browsers", async () => {
-    const { ask } = await guardedApi();
+    const { send } = await guardedApi();
     const challengeTo = async (headers) =>
-      (await ask("GET", "/v1/kv", { headers })).headers.get("www-authenticate");
+      (await send("GET", "/v1/kv", { headers })).headers.get("www-authenticate");
     expect(await challengeTo({ "user-agent": "Wget/1.21" })).toBe(
       'Basic realm="balsa", charset="UTF-8", Bearer realm="balsa"',
     );

@@ -17,8 +17,10 @@ export function serviceOn(handle, { credentials = {}, timeoutMs = 1000, ...optio
   });
   const call = (request, more = {}) => service.call(credentials, request, { timeoutMs, ...more });
   const locks = {
-    acquire: (wish = {}, { idempotencyKey = null, signal = new AbortController().signal } = {}) =>
-      call({ ...LOCK, idempotencyKey, ...wish }, { connection: { signal } }),
+    acquire: (
+      request = {},
+      { idempotencyKey = null, signal = new AbortController().signal } = {},
+    ) => call({ ...LOCK, idempotencyKey, ...request }, { connection: { signal } }),
     release: (name, token) => call({ kind: "unlock", name, token }),
     releaseKey: (key) => call({ kind: "unlockKey", key }),
     proclaim: (name, { token, value }) => call({ kind: "proclaim", name, token, value }),

@@ -4,7 +4,7 @@
  */
 import { SimulatedDisk } from "../../src/simulation/disk";
 
-export class MortalRig {
+export class CrashRig {
   disk = new SimulatedDisk();
   /** Whether the last process crashed at the operation that `dieAt` selected. */
   hasDied = false;

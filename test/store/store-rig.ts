@@ -19,7 +19,7 @@ import {
   type StoreOptions,
 } from "../../src/store/directory/open-store";
 import type { StoreLimits } from "../../src/store/limits";
-import { MortalRig } from "./mortal-rig";
+import { CrashRig } from "./mortal-rig";
 
 /** Small enough that a few appends cause rolls, growth and eviction. */
 export const tinyLimits: Partial<StoreLimits> = {
@@ -79,7 +79,7 @@ export function makeEntries(first: number, count: number, bytes = 40): LogEntry[
   });
 }
 
-export class StoreRig extends MortalRig {
+export class StoreRig extends CrashRig {
   clock = new ManualClock();
   fatal: FatalError[] = [];
   /**

@@ -7,14 +7,14 @@ import { Deadlines } from "../../../src/actors/requests/deadlines";
 import { timedOut } from "../../../src/model/errors";
 import { keyOfText } from "../../../src/model/key";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { StillClock } from "../../still-clock";
+import { FakeClock } from "../../still-clock";
 import { AppliedLog } from "../../store/kv/applied-log";
 
 const TTL_MS = 2000;
 
 /** A leader with expired leases that have the given numbers of keys. */
 function expiring(keysOfEach, limits = {}) {
-  const clock = new StillClock();
+  const clock = new FakeClock();
   const projection = new KvProjection();
   const log = new AppliedLog(projection);
   log.command({ op: "raiseLevel", idempotencyKey: null, level: 4 });
@@ -117,7 +117,7 @@ describe("expired leases are revoked", () => {
 
 describe("renewals", () => {
   function renewing() {
-    const clock = new StillClock();
+    const clock = new FakeClock();
     const sent = [];
     const renewals = new Renewals({
       clock,

@@ -12,14 +12,14 @@ function leasing(seed) {
   sim.leader();
   sim.until(() => sim.nodes.every(({ running }) => running.projection.level >= 2));
   /** Sends a request to a node and returns the response, which must arrive within a second. */
-  const ask = (node, begin) => {
+  const runOn = (node, begin) => {
     const ends = [];
     begin(node.running.actor.parts, (end) => ends.push(end));
     sim.until(() => ends.length > 0, 1000);
     return ends[0];
   };
   const submit = (command, node = sim.leader()) =>
-    ask(node, (parts, settle) => parts.proposals.propose(command, trusted(1000), settle));
+    runOn(node, (parts, settle) => parts.proposals.propose(command, trusted(1000), settle));
   return {
     sim,
     /** Grants a lease with the given TTL and attaches a key. */
@@ -32,7 +32,7 @@ function leasing(seed) {
       return lease;
     },
     renew: (lease, node = sim.leader()) =>
-      ask(node, (parts, settle) => parts.renewals.renew([lease], { timeoutMs: 1000 }, settle))[0],
+      runOn(node, (parts, settle) => parts.renewals.renew([lease], { timeoutMs: 1000 }, settle))[0],
     /** Returns the milliseconds until the key is deleted. */
     lifeOf(key) {
       const startMs = sim.nowMs;

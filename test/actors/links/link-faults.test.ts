@@ -3,16 +3,16 @@ import { MalformedError } from "../../../src/codec/byte-reader";
 import { frameHeaderBytes } from "../../../src/codec/frames";
 import { encodeHello } from "../../../src/codec/greetings";
 import { helloOf } from "../../codec/greeting-fixture";
-import { addressOf, bytesOf, frame, pair, say, stranger } from "./world";
+import { addressOf, bytesOf, frame, pair, rawPeer, writeAll } from "./world";
 
 describe("connections before the handshake", () => {
   test("are closed on malformed data, without affecting other links", async () => {
     const { clock, network, one, two } = await pair();
-    const { stream, heard } = stranger(network, 2);
+    const { stream, received } = rawPeer(network, 2);
     clock.settle();
-    say(clock, stream, bytesOf("GET / HTTP/1.1\r\nHost: example\r\n\r\n"));
-    expect(heard).toEqual({ bytes: 0, closed: "connection reset" });
-    expect(two.diary).toEqual(["fault: malformed frame: no magic"]);
+    writeAll(clock, stream, bytesOf("GET / HTTP/1.1\r\nHost: example\r\n\r\n"));
+    expect(received).toEqual({ bytes: 0, closed: "connection reset" });
+    expect(two.eventLog).toEqual(["fault: malformed frame: no magic"]);
     one.send(2, "still here");
     clock.settle();
     expect(two.received).toEqual(["1: still here"]);
@@ -20,12 +20,12 @@ describe("connections before the handshake", () => {
 
   test("are closed if they send nothing", async () => {
     const { clock, network, two } = await pair();
-    const { heard } = stranger(network, 2);
+    const { received } = rawPeer(network, 2);
     clock.advance(4_999);
-    expect(heard.closed).toBe("");
+    expect(received.closed).toBe("");
     clock.advance(1);
-    expect(heard.closed).toBe("connection reset");
-    expect(two.diary).toEqual(["fault: no greeting within 5 s"]);
+    expect(received.closed).toBe("connection reset");
+    expect(two.eventLog).toEqual(["fault: no greeting within 5 s"]);
   });
 
   for (const [name, bytes, fault] of [
@@ -40,27 +40,27 @@ describe("connections before the handshake", () => {
   ] as const) {
     test(`are closed if they start with ${name}`, async () => {
       const { clock, network, two } = await pair();
-      const { stream, heard } = stranger(network, 2);
+      const { stream, received } = rawPeer(network, 2);
       clock.settle();
-      say(clock, stream, bytes);
-      expect(heard.closed).toBe("connection reset");
-      expect(two.diary.join()).toContain(fault);
+      writeAll(clock, stream, bytes);
+      expect(received.closed).toBe("connection reset");
+      expect(two.eventLog.join()).toContain(fault);
       expect(two.received).toEqual([]);
     });
   }
 
   test("are limited in number", async () => {
     const { clock, network, two } = await pair({ acceptedLinksMax: 3 });
-    const strangers = [1, 2, 3].map(() => stranger(network, 2));
+    const rawPeers = [1, 2, 3].map(() => rawPeer(network, 2));
     clock.settle();
-    expect(strangers.map(({ heard }) => heard.closed)).toEqual(["", "", "connection reset"]);
-    expect(two.diary).toEqual(["fault: more than 3 connections at a time"]);
+    expect(rawPeers.map(({ received }) => received.closed)).toEqual(["", "", "connection reset"]);
+    expect(two.eventLog).toEqual(["fault: more than 3 connections at a time"]);
     // Closing one connection frees a slot.
-    strangers[0]?.stream.terminate();
+    rawPeers[0]?.stream.terminate();
     clock.settle();
-    const next = stranger(network, 2);
+    const next = rawPeer(network, 2);
     clock.settle();
-    expect(next.heard.closed).toBe("");
+    expect(next.received.closed).toBe("");
   });
 });
 
@@ -68,46 +68,46 @@ describe("an established inbound link", () => {
   /** A raw stream from node 3 to node 2 that has completed the handshake. */
   async function greeted() {
     const meeting = await pair();
-    const raw = stranger(meeting.network, 2);
+    const raw = rawPeer(meeting.network, 2);
     meeting.clock.settle();
-    say(meeting.clock, raw.stream, frame("hello", encodeHello(helloOf(3))));
-    expect(raw.heard.bytes).toBeGreaterThan(frameHeaderBytes);
-    expect(meeting.two.diary).toEqual(["met 3.1"]);
+    writeAll(meeting.clock, raw.stream, frame("hello", encodeHello(helloOf(3))));
+    expect(raw.received.bytes).toBeGreaterThan(frameHeaderBytes);
+    expect(meeting.two.eventLog).toEqual(["met 3.1"]);
     return { ...meeting, ...raw };
   }
 
   test("is closed on a frame with a flipped bit", async () => {
-    const { clock, stream, heard, two } = await greeted();
+    const { clock, stream, received, two } = await greeted();
     const damaged = frame("message", bytesOf("hello"));
     damaged.set([0x00], frameHeaderBytes + 1);
-    say(clock, stream, damaged);
-    expect(heard.closed).toBe("connection reset");
+    writeAll(clock, stream, damaged);
+    expect(received.closed).toBe("connection reset");
     expect(two.received).toEqual([]);
-    expect(two.diary).toContain("fault: malformed frame: wrong checksum");
+    expect(two.eventLog).toContain("fault: malformed frame: wrong checksum");
   });
 
   test("is closed on a second hello", async () => {
     const { clock, network, one } = await pair();
     const line = network.lines.find((candidate) => candidate.dialler.remote === addressOf(2));
-    say(clock, line?.acceptor, frame("helloAccepted", encodeHello(helloOf(2))));
+    writeAll(clock, line?.acceptor, frame("helloAccepted", encodeHello(helloOf(2))));
     const reason = "malformed link: a helloAccepted frame behind the greeting";
-    expect(one.diary).toContain(`lost 2: ${reason}`);
+    expect(one.eventLog).toContain(`lost 2: ${reason}`);
   });
 
   test("is closed on an unexpected frame type", async () => {
     const { clock, stream, two } = await greeted();
-    say(clock, stream, frame("refused", bytesOf("x")));
-    expect(two.diary).toContain("fault: malformed link: a refused frame on an open link");
+    writeAll(clock, stream, frame("refused", bytesOf("x")));
+    expect(two.eventLog).toContain("fault: malformed link: a refused frame on an open link");
   });
 
   test("is closed when the host rejects a message as malformed", async () => {
-    const { clock, stream, heard, two } = await greeted();
+    const { clock, stream, received, two } = await greeted();
     two.onMessage = () => {
       throw new MalformedError("peer message", "not an array");
     };
-    say(clock, stream, frame("message", bytesOf("x")));
-    expect(heard.closed).toBe("connection reset");
-    expect(two.diary).toContain("fault: malformed peer message: not an array");
+    writeAll(clock, stream, frame("message", bytesOf("x")));
+    expect(received.closed).toBe("connection reset");
+    expect(two.eventLog).toContain("fault: malformed peer message: not an array");
   });
 
   test("propagates other exceptions from the host", async () => {
@@ -115,6 +115,8 @@ describe("an established inbound link", () => {
     two.onMessage = () => {
       throw new Error("a broken assumption");
     };
-    expect(() => say(clock, stream, frame("message", bytesOf("x")))).toThrow("a broken assumption");
+    expect(() => writeAll(clock, stream, frame("message", bytesOf("x")))).toThrow(
+      "a broken assumption",
+    );
   });
 });

@@ -20,32 +20,32 @@ describe("handshakes", () => {
     const one = new Node(shared, 1, [2]);
     const two = new Node(shared, 2, [1]);
     two.hello = helloOf(2, { clusterId: clusterId("feed") });
-    one.judge = foreign(one.hello);
-    two.judge = foreign(two.hello);
+    one.checkHello = foreign(one.hello);
+    two.checkHello = foreign(two.hello);
     await one.start();
     await two.start();
     shared.clock.advance(100);
-    expect(one.diary).toContain("refused by 2: foreign_cluster");
-    expect(two.diary).toContain("refused by 1: foreign_cluster");
-    expect(one.diary).toContain("fault: refused: foreign cluster feed, this is c0ffee");
+    expect(one.eventLog).toContain("refused by 2: foreign_cluster");
+    expect(two.eventLog).toContain("refused by 1: foreign_cluster");
+    expect(one.eventLog).toContain("fault: refused: foreign cluster feed, this is c0ffee");
     expect(one.link(2)).toMatchObject({
       state: "backoff",
       reason: "foreign cluster c0ffee, this is feed",
       refusal: { code: "foreign_cluster" },
     });
-    expect([...one.diary, ...two.diary].filter((line) => line.startsWith("met"))).toEqual([]);
+    expect([...one.eventLog, ...two.eventLog].filter((line) => line.startsWith("met"))).toEqual([]);
   });
 
   test("a refused handshake is retried after a long delay", async () => {
     const shared = world();
     const one = new Node(shared, 1, [2]);
     const two = new Node(shared, 2, []);
-    two.judge = () => ({ code: "removed", detail: "not yet" });
+    two.checkHello = () => ({ code: "removed", detail: "not yet" });
     await one.start();
     await two.start();
     shared.clock.advance(2_000);
-    expect(one.diary).toEqual(["refused by 2: removed"]);
-    two.judge = () => null;
+    expect(one.eventLog).toEqual(["refused by 2: removed"]);
+    two.checkHello = () => null;
     shared.clock.advance(5_000);
     expect(one.link(2)).toMatchObject({ state: "open", reason: null, refusal: null });
   });
@@ -53,12 +53,12 @@ describe("handshakes", () => {
   test("the connecting side also validates the hello and reports its own refusal", async () => {
     const shared = world();
     const one = new Node(shared, 1, [2]);
-    one.judge = () => ({ code: "wiped", detail: "node 2 has lost its disk" });
+    one.checkHello = () => ({ code: "wiped", detail: "node 2 has lost its disk" });
     const two = new Node(shared, 2, []);
     await one.start();
     await two.start();
     shared.clock.advance(100);
-    expect(one.diary).toEqual(["fault: refused: node 2 has lost its disk"]);
+    expect(one.eventLog).toEqual(["fault: refused: node 2 has lost its disk"]);
     expect(one.link(2)).toMatchObject({ state: "backoff", refusal: { code: "wiped" } });
   });
 
@@ -81,8 +81,8 @@ describe("handshakes", () => {
     again.hello = helloOf(1, { incarnation: incarnation(2) });
     await again.start();
     clock.settle();
-    expect(two.diary).toContain("met 1.2");
-    expect(one.diary).toEqual(["lost 2: connection reset"]);
+    expect(two.eventLog).toContain("met 1.2");
+    expect(one.eventLog).toEqual(["lost 2: connection reset"]);
     // Reported once, although the old link closes afterwards.
     expect(two.unheard).toEqual([1]);
     again.send(2, "new");
@@ -133,6 +133,6 @@ describe("handshakes", () => {
     one.hello = helloOf(1, { incarnation: incarnation(5) });
     for (const line of network.lines) line.breakOff("connection reset");
     clock.advance(500);
-    expect(two.diary).toContain("met 1.5");
+    expect(two.eventLog).toContain("met 1.5");
   });
 });

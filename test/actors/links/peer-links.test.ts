@@ -13,8 +13,8 @@ describe("two nodes", () => {
     expect(one.link(2)).toMatchObject({ state: "connecting", reason: null, apiAddress: null });
     await two.start();
     shared.clock.advance(200);
-    expect(one.diary).toEqual(["met 2.1", "met 2.1"]);
-    expect(two.diary).toEqual(["met 1.1", "met 1.1"]);
+    expect(one.eventLog).toEqual(["met 2.1", "met 2.1"]);
+    expect(two.eventLog).toEqual(["met 1.1", "met 1.1"]);
     expect(one.links.links()).toEqual([
       {
         peer: nodeId(2),
@@ -107,7 +107,7 @@ describe("link failures", () => {
     const { clock, network, one, two } = await pair();
     for (const line of network.lines) line.breakOff("connection reset");
     clock.settle();
-    expect(one.diary).toEqual(["lost 2: connection reset"]);
+    expect(one.eventLog).toEqual(["lost 2: connection reset"]);
     expect(one.link(2)).toMatchObject({ state: "backoff", reason: "connection reset" });
     expect(one.send(2, "lost")).toBe(false);
     clock.advance(100);
@@ -122,8 +122,8 @@ describe("link failures", () => {
     const line = network.lines.find((candidate) => candidate.dialler.remote === addressOf(2));
     line?.breakOff("connection reset");
     clock.settle();
-    expect([one.diary, one.unheard]).toEqual([["lost 2: connection reset"], []]);
-    expect([two.diary, two.unheard]).toEqual([[], [1]]);
+    expect([one.eventLog, one.unheard]).toEqual([["lost 2: connection reset"], []]);
+    expect([two.eventLog, two.unheard]).toEqual([[], [1]]);
   });
 
   test("a partial frame is never delivered", async () => {
@@ -157,7 +157,7 @@ describe("link failures", () => {
       expect(wait).toBeWithin(ceiling / 2, ceiling + 2);
     });
     expect(one.link(2)).toMatchObject({ state: "backoff", reason: "connection refused" });
-    expect(one.diary).toEqual([]);
+    expect(one.eventLog).toEqual([]);
   });
 
   test("an inbound connection from the peer triggers an immediate reconnect", async () => {
@@ -189,13 +189,13 @@ describe("link failures", () => {
     for (const line of network.lines) line.mute = true;
     network.swallowsDials = true;
     clock.advance(8_000);
-    expect(one.diary).toContain("lost 2: silent for 3 s");
-    expect(two.diary).toContain("fault: silent for 3 s");
+    expect(one.eventLog).toContain("lost 2: silent for 3 s");
+    expect(two.eventLog).toContain("fault: silent for 3 s");
   });
 
   test("an idle link stays open", async () => {
     const { clock, one, two } = await pair();
     clock.advance(600_000);
-    expect([...one.diary, ...two.diary]).toEqual([]);
+    expect([...one.eventLog, ...two.eventLog]).toEqual([]);
   });
 });

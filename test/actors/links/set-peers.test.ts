@@ -52,7 +52,7 @@ describe("a transport", () => {
     one.dials(2, 3);
     clock.settle();
     expect(network.dials.slice(before)).toEqual([addressOf(3)]);
-    expect([one.diary, two.diary]).toEqual([["met 3.1"], []]);
+    expect([one.eventLog, two.eventLog]).toEqual([["met 3.1"], []]);
     expect([one.send(2, "old"), one.send(3, "new")]).toEqual([true, true]);
     clock.settle();
     expect([two.received, three.received]).toEqual([["1: old"], ["1: new"]]);
@@ -64,7 +64,7 @@ describe("a transport", () => {
     one.dials(2);
     clock.advance(10_000);
     expect(network.dials.length).toBe(before);
-    expect([...one.diary, ...two.diary]).toEqual([]);
+    expect([...one.eventLog, ...two.eventLog]).toEqual([]);
     expect(() => one.dials(2, 2)).toThrow("a peer is dialled at one address");
   });
 
@@ -76,7 +76,7 @@ describe("a transport", () => {
     clock.settle();
     await done;
     expect(network.dials.length).toBe(before);
-    expect(one.diary).toEqual(["lost 2: this node is stopping"]);
+    expect(one.eventLog).toEqual(["lost 2: this node is stopping"]);
   });
 });
 
@@ -85,12 +85,12 @@ describe("a peer removed with setPeers", () => {
     const { clock, one, two } = await pair();
     expect(one.send(2, "farewell")).toBe(true);
     one.dials();
-    expect(one.diary).toEqual(["lost 2: dialled no more"]);
+    expect(one.eventLog).toEqual(["lost 2: dialled no more"]);
     expect(one.send(2, "too late")).toBe(false);
     expect(one.links.links()).toEqual([]);
     clock.advance(60_000);
     expect(two.received).toEqual(["1: farewell"]);
-    expect(one.diary).toEqual(["lost 2: dialled no more"]);
+    expect(one.eventLog).toEqual(["lost 2: dialled no more"]);
     expect(two.unheard).toEqual([1]);
   });
 
@@ -102,12 +102,12 @@ describe("a peer removed with setPeers", () => {
     expect(two.send(1, "still here")).toBe(true);
     clock.settle();
     expect(one.received).toEqual(["2: still here"]);
-    expect([one.unheard, two.diary]).toEqual([[], []]);
+    expect([one.unheard, two.eventLog]).toEqual([[], []]);
     // The peer can also reconnect, which does not cause an outbound connection.
     one.links.disconnect(one.hello.nodeId, "nobody");
     one.links.disconnect(two.hello.nodeId, "a test");
     clock.advance(1_000);
-    expect(one.diary.slice(1)).toEqual(["fault: a test", "met 2.1"]);
+    expect(one.eventLog.slice(1)).toEqual(["fault: a test", "met 2.1"]);
     expect(one.links.links()).toEqual([]);
   });
 
@@ -116,7 +116,7 @@ describe("a peer removed with setPeers", () => {
     const one = new Node(shared, 1, [2, 3]);
     const refusal: Refusal = { code: "foreign_cluster", detail: "who are you" };
     const three = new Node(shared, 3, []);
-    three.judge = () => refusal;
+    three.checkHello = () => refusal;
     await three.start();
     await one.start();
     shared.clock.advance(10);
@@ -130,7 +130,7 @@ describe("a peer removed with setPeers", () => {
     await two.start();
     shared.clock.advance(10_000);
     expect(shared.network.dials.slice(before)).toEqual([addressOf(1)]);
-    expect(one.diary).toEqual(["refused by 3: foreign_cluster", "met 2.1"]);
+    expect(one.eventLog).toEqual(["refused by 3: foreign_cluster", "met 2.1"]);
   });
 
   test("is dropped during a connection attempt or a handshake", async () => {
@@ -148,7 +148,7 @@ describe("a peer removed with setPeers", () => {
     expect(one.link(2)?.state).toBe("handshaking");
     one.dials();
     shared.clock.advance(60_000);
-    expect([one.diary, one.links.links()]).toEqual([[], []]);
+    expect([one.eventLog, one.links.links()]).toEqual([[], []]);
     expect(shared.clock.pending).toBe(0);
   });
 
@@ -161,7 +161,7 @@ describe("a peer removed with setPeers", () => {
     one.onMet = () => one.dials();
     one.dials(2);
     shared.clock.advance(60_000);
-    expect(one.diary).toEqual(["met 2.1", "lost 2: dialled no more"]);
+    expect(one.eventLog).toEqual(["met 2.1", "lost 2: dialled no more"]);
     expect(one.send(2, "too late")).toBe(false);
   });
 });
@@ -179,20 +179,20 @@ describe("a peer at another address", () => {
       await one.start();
       clock.advance(10);
       expect(one.link(2)?.state).toBe(state);
-      one.diary.length = 0;
+      one.eventLog.length = 0;
       network.swallowsDials = false;
       const two = await movedTwo(shared);
       const before = network.dials.length;
       one.dialsAt(2, elsewhere);
       clock.settle();
       const lost = state === "open" ? [`lost 2: dialled at ${elsewhere} from now on`] : [];
-      expect(one.diary).toEqual([...lost, "met 2.1"]);
+      expect(one.eventLog).toEqual([...lost, "met 2.1"]);
       expect(one.link(2)).toMatchObject({ state: "open", address: elsewhere });
       expect(one.send(2, "there you are")).toBe(true);
       clock.advance(60_000);
       expect(two.received).toEqual(["1: there you are"]);
       expect(old.received).toEqual([]);
-      expect(one.diary).toHaveLength(lost.length + 1);
+      expect(one.eventLog).toHaveLength(lost.length + 1);
       // The old address gets no further connections.
       expect(network.dials.slice(before)).toEqual([elsewhere]);
     });
@@ -229,11 +229,15 @@ describe("a peer added again while its old link is closing", () => {
     one.dials(2);
     clock.advance(2_000);
     const [link] = network.lines;
-    expect(one.diary).toEqual(["lost 2: dialled no more", "met 2.1"]);
+    expect(one.eventLog).toEqual(["lost 2: dialled no more", "met 2.1"]);
     expect(one.link(2)?.state).toBe("open");
     link?.breakOff("connection reset");
     clock.settle();
-    expect(one.diary).toEqual(["lost 2: dialled no more", "met 2.1", "lost 2: connection reset"]);
+    expect(one.eventLog).toEqual([
+      "lost 2: dialled no more",
+      "met 2.1",
+      "lost 2: connection reset",
+    ]);
   });
 
   test("can be added from within onLost", async () => {
@@ -269,23 +273,23 @@ describe("a node that is no longer accepted", () => {
     shared.network.behaviour = { capacity: 3, pieceMax: 2 };
     const one = new Node(shared, 1, [2]);
     const two = new Node(shared, 2, []);
-    two.judge = () => removed;
+    two.checkHello = () => removed;
     await two.start();
     await one.start();
     shared.clock.advance(100);
-    expect(one.diary).toEqual(["refused by 2: removed"]);
+    expect(one.eventLog).toEqual(["refused by 2: removed"]);
     expect(one.link(2)).toMatchObject({ reason: removed.detail, refusal: removed });
   });
 
   test("is refused on its next handshake after a disconnect", async () => {
     const { clock, one, two } = await pair();
-    two.judge = () => removed;
+    two.checkHello = () => removed;
     one.dials(2);
     two.dials();
     two.links.disconnect(one.hello.nodeId, removed.detail);
     clock.advance(200);
     expect(two.unheard).toEqual([1]);
-    expect(one.diary).toEqual(["lost 2: connection reset", "refused by 2: removed"]);
+    expect(one.eventLog).toEqual(["lost 2: connection reset", "refused by 2: removed"]);
     expect(one.send(2, "but")).toBe(false);
   });
 });

@@ -8,7 +8,7 @@ import type { Hello, Refusal } from "../../../src/model/messages";
 import { nodeId } from "../../../src/model/types";
 import { helloOf } from "../../codec/greeting-fixture";
 import { seededRandom } from "../../seeded-random";
-import { StillClock } from "../../still-clock";
+import { FakeClock } from "../../still-clock";
 import { MemoryNetwork } from "./memory-network";
 
 const { below } = seededRandom("peer links");
@@ -19,19 +19,19 @@ const textOf = (bytes: Uint8Array) => Buffer.from(bytes).toString();
 /** One node's transport, with a record of all handler calls. */
 export class Node {
   readonly links: PeerLinks;
-  readonly diary: string[] = [];
+  readonly eventLog: string[] = [];
   readonly received: string[] = [];
   /** Peers whose link to us was lost or replaced. */
   readonly unheard: number[] = [];
   hello: Hello;
-  judge: (hello: Hello) => Refusal | null = () => null;
+  checkHello: (hello: Hello) => Refusal | null = () => null;
   /** Optional hooks for when a peer connects or disconnects. */
   onMet: () => void = () => {};
   onLost: () => void = () => {};
   onMessage: (text: string) => void = (text) => this.received.push(text);
 
   constructor(
-    world: { readonly network: MemoryNetwork; readonly clock: StillClock },
+    world: { readonly network: MemoryNetwork; readonly clock: FakeClock },
     id: number,
     private readonly peers: readonly number[],
     limits: Partial<LinkLimits> = {},
@@ -48,19 +48,19 @@ export class Node {
   async start(): Promise<void> {
     const handlers: TransportHandlers = {
       hello: () => this.hello,
-      validateHello: (hello) => this.judge(hello),
+      validateHello: (hello) => this.checkHello(hello),
       onHandshake: (hello) => {
-        this.diary.push(`met ${hello.nodeId}.${hello.incarnation}`);
+        this.eventLog.push(`met ${hello.nodeId}.${hello.incarnation}`);
         this.onMet();
       },
       onLost: (peer, reason) => {
-        this.diary.push(`lost ${peer}: ${reason}`);
+        this.eventLog.push(`lost ${peer}: ${reason}`);
         this.onLost();
       },
       onInboundClosed: (peer) => this.unheard.push(peer),
-      onRefused: (peer, { code }) => this.diary.push(`refused by ${peer}: ${code}`),
+      onRefused: (peer, { code }) => this.eventLog.push(`refused by ${peer}: ${code}`),
       onMessage: (from, message) => this.onMessage(`${from.nodeId}: ${textOf(message)}`),
-      onFault: (_, reason) => this.diary.push(`fault: ${reason}`),
+      onFault: (_, reason) => this.eventLog.push(`fault: ${reason}`),
     };
     await this.links.start(handlers);
     this.dials(...this.peers);
@@ -86,7 +86,7 @@ export class Node {
 }
 
 export function world() {
-  const clock = new StillClock();
+  const clock = new FakeClock();
   return { clock, network: new MemoryNetwork(clock, below(2 ** 31)) };
 }
 
@@ -99,30 +99,34 @@ export async function pair(limits: Partial<LinkLimits> = {}) {
   await two.start();
   shared.clock.advance(200);
   expect([one.link(2)?.state, two.link(1)?.state]).toEqual(["open", "open"]);
-  one.diary.length = 0;
-  two.diary.length = 0;
+  one.eventLog.length = 0;
+  two.eventLog.length = 0;
   return { ...shared, one, two };
 }
 
 /** Opens a raw stream to node `id` and records what it receives. */
-export function stranger(network: MemoryNetwork, id: number) {
-  const heard = { bytes: 0, closed: "" };
+export function rawPeer(network: MemoryNetwork, id: number) {
+  const received = { bytes: 0, closed: "" };
   const handlers: StreamHandlers = {
     onOpen() {},
     onData: (bytes) => {
-      heard.bytes += bytes.length;
+      received.bytes += bytes.length;
     },
     onDrain() {},
     onClose: (reason) => {
-      heard.closed = reason;
+      received.closed = reason;
     },
   };
   const stream: ByteStream = network.dial(addressOf(id), handlers);
-  return { stream, heard };
+  return { stream, received };
 }
 
 /** Writes all of `bytes`, in pieces if necessary, and delivers them. */
-export function say(clock: StillClock, stream: ByteStream | undefined, bytes: Uint8Array): void {
+export function writeAll(
+  clock: FakeClock,
+  stream: ByteStream | undefined,
+  bytes: Uint8Array,
+): void {
   for (let at = 0; stream && at < bytes.length; clock.settle()) {
     const taken = stream.write(bytes.subarray(at));
     at += taken;

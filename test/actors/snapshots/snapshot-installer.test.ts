@@ -4,7 +4,7 @@ import { SnapshotInstaller } from "../../../src/actors/snapshots/snapshot-instal
 import { logIndex, type SnapshotInfo, term } from "../../../src/model/types";
 import type { LogStore } from "../../../src/store/ports";
 import type { SnapshotStore } from "../../../src/store/snapshots/snapshot-files";
-import { StillClock } from "../../still-clock";
+import { FakeClock } from "../../still-clock";
 import { about, foldOf } from "../../store/snapshots/snapshot-rig";
 
 const SLICES = 5;
@@ -16,7 +16,7 @@ const snapshot: SnapshotInfo = {
 };
 
 test("a snapshot is loaded in slices, with pauses for other work", () => {
-  const clock = new StillClock();
+  const clock = new FakeClock();
   const slicesAtMs: number[] = [];
   const steps: string[] = [];
   const receiving = {

@@ -7,7 +7,7 @@ import { dueIndexAfter, entriesBetween } from "../../../src/machines/snapshots/c
 import { logIndex, type SnapshotInfo, term } from "../../../src/model/types";
 import type { LogStore } from "../../../src/store/ports";
 import type { SnapshotStore, SnapshotWriting } from "../../../src/store/snapshots/snapshot-files";
-import { StillClock } from "../../still-clock";
+import { FakeClock } from "../../still-clock";
 import { about, foldOf } from "../../store/snapshots/snapshot-rig";
 
 const infoOf = (lastIndex: number): SnapshotInfo => ({
@@ -19,9 +19,9 @@ const infoOf = (lastIndex: number): SnapshotInfo => ({
 
 /** A store whose snapshots have three slices each. It records every operation in order. */
 function compacting({ entries = 10, isDurable = true, snapshotEntries = 1000 } = {}) {
-  const clock = new StillClock();
+  const clock = new FakeClock();
   const projection = foldOf(entries);
-  const told: string[] = [];
+  const events: string[] = [];
   let published: readonly SnapshotInfo[] = [];
   let begun = 0;
   const write = (): SnapshotWriting => {
@@ -31,16 +31,16 @@ function compacting({ entries = 10, isDurable = true, snapshotEntries = 1000 } =
     return {
       byteLength: 100,
       writeSlice: () => {
-        told.push(`${name}: slice ${++slices}`);
+        events.push(`${name}: slice ${++slices}`);
         return slices === 3;
       },
       sync: (done) => clock.setTimeout(() => done(isDurable), 1),
       publish: () => {
-        told.push(`${name}: published`);
+        events.push(`${name}: published`);
         published = [infoOf(appliedIndex), ...published];
         return infoOf(appliedIndex);
       },
-      abandon: () => told.push(`${name}: abandoned`),
+      abandon: () => events.push(`${name}: abandoned`),
     };
   };
   const snapshots = { write, isNeeded: () => false } as unknown as SnapshotStore;
@@ -63,20 +63,20 @@ function compacting({ entries = 10, isDurable = true, snapshotEntries = 1000 } =
     recoveredLogBytes: 0,
     watch: null,
     configurationAt: () => about.configuration,
-    onPublished: ({ lastIndex }, baseIndex) => told.push(`log: ${baseIndex} of ${lastIndex}`),
+    onPublished: ({ lastIndex }, baseIndex) => events.push(`log: ${baseIndex} of ${lastIndex}`),
   });
   compaction.start();
   compaction.onApplied();
-  return { clock, compaction, log, projection, told };
+  return { clock, compaction, log, projection, events };
 }
 
 describe("the snapshotter", () => {
   test("writes a snapshot in slices, publishes it and allows log truncation", () => {
-    const { clock, compaction, told } = compacting();
-    compaction.request((end) => told.push(`asker: ${"lastIndex" in end ? end.lastIndex : end}`));
-    expect(told).toEqual([]);
+    const { clock, compaction, events } = compacting();
+    compaction.request((end) => events.push(`asker: ${"lastIndex" in end ? end.lastIndex : end}`));
+    expect(events).toEqual([]);
     clock.advance(25);
-    expect(told).toEqual([
+    expect(events).toEqual([
       "snapshot 1: slice 1",
       "snapshot 1: slice 2",
       "snapshot 1: slice 3",
@@ -87,28 +87,28 @@ describe("the snapshotter", () => {
   });
 
   test("takes a snapshot after its interval, although too few entries were applied", () => {
-    const { clock, told } = compacting();
+    const { clock, events } = compacting();
     clock.advance(59_000);
-    expect(told).toEqual([]);
+    expect(events).toEqual([]);
     clock.advance(1_100);
-    expect(told.at(-1)).toBe("log: 0 of 10");
+    expect(events.at(-1)).toBe("log: 0 of 10");
   });
 
   test("aborts a snapshot and reports an error if its sync finds the disk full", () => {
-    const { clock, compaction, told } = compacting({ isDurable: false });
-    compaction.request((end) => told.push(`asker: ${"code" in end && end.code}`));
+    const { clock, compaction, events } = compacting({ isDurable: false });
+    compaction.request((end) => events.push(`asker: ${"code" in end && end.code}`));
     clock.advance(25);
-    expect(told.slice(3)).toEqual(["snapshot 1: abandoned", "asker: out_of_space"]);
+    expect(events.slice(3)).toEqual(["snapshot 1: abandoned", "asker: out_of_space"]);
   });
 
   test("fails all pending requests when the node stops", () => {
-    const { clock, compaction, told } = compacting();
-    for (const asker of [1, 2]) {
-      compaction.request((end) => told.push(`asker ${asker}: ${"code" in end && end.code}`));
+    const { clock, compaction, events } = compacting();
+    for (const caller of [1, 2]) {
+      compaction.request((end) => events.push(`asker ${caller}: ${"code" in end && end.code}`));
     }
     compaction.stop();
     clock.advance(25);
-    expect(told).toEqual([
+    expect(events).toEqual([
       "snapshot 1: abandoned",
       "asker 1: shutting_down",
       "asker 2: shutting_down",
@@ -116,7 +116,7 @@ describe("the snapshotter", () => {
   });
 
   test("starts a new snapshot after an aborted one, without running its leftover slices", () => {
-    const { clock, compaction, projection, told } = compacting();
+    const { clock, compaction, projection, events } = compacting();
     compaction.request(() => {});
     // The leader's snapshot arrives before the first slice, and a client requests another.
     projection.adopt(foldOf(20));
@@ -125,7 +125,7 @@ describe("the snapshotter", () => {
     compaction.onApplied();
     compaction.request(() => {});
     clock.advance(25);
-    expect(told).toEqual([
+    expect(events).toEqual([
       "snapshot 1: abandoned",
       "snapshot 2: slice 1",
       "snapshot 2: slice 2",
@@ -136,27 +136,30 @@ describe("the snapshotter", () => {
   });
 
   test("uses a snapshot's key and result counts to schedule the next", () => {
-    const { clock, compaction, projection, told } = compacting({ entries: 40, snapshotEntries: 2 });
+    const { clock, compaction, projection, events } = compacting({
+      entries: 40,
+      snapshotEntries: 2,
+    });
     const parts = projection.size + projection.answerCount;
     clock.advance(25);
-    const taken = told.length;
-    expect(told.at(-1)).toBe("log: 0 of 40");
+    const taken = events.length;
+    expect(events.at(-1)).toBe("log: 0 of 40");
     const spacing = entriesBetween(2, parts);
     expect(spacing).toBeGreaterThan(2);
     const dueIndex = dueIndexAfter(logIndex(40), spacing, { rank: 0, of: 1 });
     for (let entries = 41; entries <= dueIndex; entries++) {
-      expect(told.length).toBe(taken);
+      expect(events.length).toBe(taken);
       foldOf(entries, projection);
       compaction.onApplied();
       clock.advance(25);
     }
-    expect(told.at(-1)).toBe(`log: 40 of ${dueIndex}`);
+    expect(events.at(-1)).toBe(`log: 40 of ${dueIndex}`);
   });
 
   test("starts the next snapshot from the current log position", () => {
-    const { clock, compaction, log, projection, told } = compacting();
+    const { clock, compaction, log, projection, events } = compacting();
     compaction.request(() => {});
-    log.roll = () => told.push(`log: turned at ${log.lastIndex}`);
+    log.roll = () => events.push(`log: turned at ${log.lastIndex}`);
     log.bytesWritten += defaultLimits.snapshotLogBytesMax;
     projection.adopt(foldOf(12));
     log.lastIndex = logIndex(12);
@@ -164,26 +167,26 @@ describe("the snapshotter", () => {
     // Appended, and not applied yet, when the next one is due.
     log.lastIndex = logIndex(14);
     clock.advance(25);
-    expect(told.slice(-2)).toEqual(["log: 0 of 10", "log: turned at 14"]);
+    expect(events.slice(-2)).toEqual(["log: 0 of 10", "log: turned at 14"]);
     projection.adopt(foldOf(13));
     compaction.onApplied();
     clock.advance(25);
-    expect(told.at(-1)).toBe("log: turned at 14");
+    expect(events.at(-1)).toBe("log: turned at 14");
     projection.adopt(foldOf(14));
     compaction.onApplied();
     clock.advance(25);
-    expect(told.at(-1)).toBe("log: 10 of 14");
+    expect(events.at(-1)).toBe("log: 10 of 14");
   });
 
   test("ends a turn at its time limit, however fast the log grows", () => {
-    const { clock, compaction, log, told } = compacting();
+    const { clock, compaction, log, events } = compacting();
     const sliceMs = TURN_MS_MAX / 2 + 1;
-    clock.nowMs = () => told.length * sliceMs;
-    clock.defer = () => told.push("the next turn");
+    clock.nowMs = () => events.length * sliceMs;
+    clock.defer = () => events.push("the next turn");
     compaction.request(() => {});
     log.bytesWritten += defaultLimits.snapshotLogBytesMax;
     clock.advance(1);
-    expect(told).toEqual(["snapshot 1: slice 1", "snapshot 1: slice 2", "the next turn"]);
+    expect(events).toEqual(["snapshot 1: slice 1", "snapshot 1: slice 2", "the next turn"]);
   });
 
   test("measures the recovered log after the newest snapshot", () => {

@@ -21,19 +21,19 @@ describe("watch work per event loop turn", () => {
   test("limits the changes sent to a lagging watch", () => {
     const { clock, log, watch } = watching({ watchWorkPerTurn: 10, watchMessageChanges: 5 });
     fill(log, 100);
-    const { heard, told } = watch([one("a")], { from: 1 });
+    const { drain, messages } = watch([one("a")], { from: 1 });
     clock.turn();
-    expect(told.length).toBeWithin(1, 16);
-    expect(heard()).toHaveLength(101);
+    expect(messages.length).toBeWithin(1, 16);
+    expect(drain()).toHaveLength(101);
   });
 
   test("limits the bytes read for large values", () => {
     const { clock, log, watch } = watching({ watchWorkPerTurn: 50, watchMessageChanges: 2 });
     fill(log, 30, "x".repeat(10 * 1024));
-    const { heard, told } = watch([one("a")], { from: 1 });
+    const { drain, messages } = watch([one("a")], { from: 1 });
     clock.turn();
-    expect(told.length).toBeWithin(1, 10);
-    expect(heard()).toHaveLength(31);
+    expect(messages.length).toBeWithin(1, 10);
+    expect(drain()).toHaveLength(31);
   });
 
   test("serves lagging watches in round-robin order", () => {
@@ -42,34 +42,35 @@ describe("watch work per event loop turn", () => {
     const far = [1, 1, 1].map((from) => watch([one("a")], { from }));
     const near = watch([one("a")], { from: 196 });
     for (let turn = 0; turn < 6; turn++) clock.turn();
-    expect(near.told).toHaveLength(6);
-    for (const { told } of far) expect(told.length).toBeLessThan(100);
+    expect(near.messages).toHaveLength(6);
+    for (const { messages } of far) expect(messages.length).toBeLessThan(100);
   });
 
   test("limits the watches started, without affecting later turns", () => {
     const { clock, log, watch } = watching({ watchWorkPerTurn: 10 });
     const watchers = Array.from({ length: 30 }, () => watch([one("a")]));
     clock.turn();
-    expect(watchers.filter(({ told }) => told.length > 0)).toHaveLength(10);
+    expect(watchers.filter(({ messages }) => messages.length > 0)).toHaveLength(10);
     for (const { cancel } of watchers.slice(8)) cancel();
-    for (const { heard } of watchers) heard();
+    for (const { drain } of watchers) drain();
     for (const revision of [1, 2]) {
       log.set("a", "x");
-      for (const { told } of watchers.slice(0, 8)) expect(told).toMatchObject([{ revision }]);
-      for (const { heard } of watchers) heard();
+      for (const { messages } of watchers.slice(0, 8))
+        expect(messages).toMatchObject([{ revision }]);
+      for (const { drain } of watchers) drain();
     }
   });
 
   test("limits the messages to current watches, and sends the rest soon after", () => {
     const { clock, log, watch } = watching({ watchWorkPerTurn: 10 });
     const watchers = Array.from({ length: 30 }, () => watch([one("a")]));
-    for (const { heard } of watchers) heard();
+    for (const { drain } of watchers) drain();
     for (const revision of [1, 2]) {
       log.set("a", "x");
-      expect(watchers.filter(({ told }) => told.length > 0)).toHaveLength(10);
+      expect(watchers.filter(({ messages }) => messages.length > 0)).toHaveLength(10);
       clock.turn();
-      expect(watchers.every(({ told }) => told.length > 0)).toBe(false);
-      for (const { heard } of watchers) expect(heard()).toEqual([`${revision} a=x`]);
+      expect(watchers.every(({ messages }) => messages.length > 0)).toBe(false);
+      for (const { drain } of watchers) expect(drain()).toEqual([`${revision} a=x`]);
     }
   });
 });
@@ -77,21 +78,21 @@ describe("watch work per event loop turn", () => {
 test("an oversized change is sent whole, and other changes in size-limited messages", () => {
   const { log, watch } = watching({ watchMessageBytes: 10, watchMessageChanges: 2 });
   const watcher = watch([below("")]);
-  watcher.heard();
+  watcher.drain();
   log.set("a", "x".repeat(100));
-  expect(watcher.heard()).toEqual([`1 a=${"x".repeat(100)}`]);
+  expect(watcher.drain()).toEqual([`1 a=${"x".repeat(100)}`]);
   log.command(putAll(["a", "b", "c"]));
-  expect(watcher.heard()).toEqual(["2 a= b= +", "2 c="]);
+  expect(watcher.drain()).toEqual(["2 a= b= +", "2 c="]);
 });
 
 test("each watcher gets only its changes of a large revision, and one final part", () => {
   const { log, watch } = watching({ watchMessageBytes: 1, watchMessageChanges: 3 });
   const spans = [[below("a")], [below("x")], [one("a"), one("b")], [one("b"), one("d")]];
   const watchers = spans.map((own) => watch(own));
-  for (const { heard } of watchers) heard();
+  for (const { drain } of watchers) drain();
   log.command(putAll(["a", "b", "c", "d"]));
   log.command(putAll(["a1", "a2", "b1", "b2", "b3", "b4", "b5", "b6", "b7"]));
-  expect(watchers.map(({ heard }) => heard())).toEqual([
+  expect(watchers.map(({ drain }) => drain())).toEqual([
     ["1 a=", "2 a1= +", "2 a2= +", "2"],
     [],
     ["1 a= +", "1 b="],
@@ -103,23 +104,23 @@ describe("a closed watch", () => {
   test("can be cancelled again without affecting other watches", () => {
     const { log, watch, watches } = watching();
     const [first, second] = [watch([one("a")]), watch([one("a")])];
-    second.heard();
+    second.drain();
     first.cancel();
     first.cancel();
     expect(watches.count).toBe(1);
     log.set("a", "1");
-    expect(second.heard()).toEqual(["1 a=1"]);
+    expect(second.drain()).toEqual(["1 a=1"]);
   });
 
   test("receives nothing more, even if it closes while a change is being dispatched", () => {
     const { clock, log, projection, watches } = watching();
-    const told = [];
+    const messages = [];
     const started = [];
     const request = { spans: [one("a")], from: null, wantsPrevious: false };
     const begin = (name) =>
       watches.add(request, projection.revision + 1, (message) => {
         if (message.kind === "progress") return true;
-        told.push(name);
+        messages.push(name);
         for (const watch of started) watch.cancel();
         return false;
       });
@@ -129,7 +130,7 @@ describe("a closed watch", () => {
     for (const watch of started) watch.resume();
     log.set("a", "2");
     clock.settle();
-    expect(told).toEqual(["first"]);
+    expect(messages).toEqual(["first"]);
   });
 });
 
@@ -137,12 +138,12 @@ test("a client counts as too slow only after reading nothing for watchStallMs", 
   const { clock, log, watch } = watching({ watchStallMs: 12_000, watchProgressMs: 5000 });
   clock.advance(100_000);
   const slow = watch([one("a")], { room: 2 });
-  slow.heard();
+  slow.drain();
   log.set("a", "1");
   clock.advance(10_000);
-  expect(slow.heard()).toEqual(["1 a=1"]);
+  expect(slow.drain()).toEqual(["1 a=1"]);
   clock.advance(5000);
-  expect(slow.heard()).toEqual(["too_slow"]);
+  expect(slow.drain()).toEqual(["too_slow"]);
 });
 
 test("the watch index finds exactly the watchers of a key as watches are added and removed", () => {

@@ -5,7 +5,7 @@ import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
 import { randomFrom, seededRandom } from "../../seeded-random";
 import { text } from "../../store/kv/applied-log";
 import { snapshotOf, sourceOf } from "../../store/snapshots/snapshot-rig";
-import { below, inWords, one, watching } from "./watching";
+import { below, formatMessage, one, watching } from "./watching";
 
 const compactTo = (revision) => ({ op: "compact", idempotencyKey: null, revision });
 const put = (key, value) => ({
@@ -30,18 +30,18 @@ describe("a watch", () => {
     const key = watch([one("a")]);
     const prefix = watch([below("a")], { wantsPrevious: true });
     const range = watch([{ key: keyOfText("b"), end: keyOfText("d") }, one("c")]);
-    for (const each of [key, prefix, range]) expect(each.heard()).toEqual(["progress 0"]);
+    for (const each of [key, prefix, range]) expect(each.drain()).toEqual(["progress 0"]);
     log.set("a", "1");
     log.set("x", "1");
     log.command(txn(put("a", "2"), put("ab", "2"), put("c", "2")));
     log.delete("a");
-    expect(key.heard()).toEqual(["1 a=1", "3 a=2", "4 a=null"]);
-    expect(prefix.heard()).toEqual(["1 a=1", "3 a=2<1 ab=2", "4 a=null<2"]);
-    expect(range.heard()).toEqual(["3 c=2"]);
+    expect(key.drain()).toEqual(["1 a=1", "3 a=2", "4 a=null"]);
+    expect(prefix.drain()).toEqual(["1 a=1", "3 a=2<1 ab=2", "4 a=null<2"]);
+    expect(range.drain()).toEqual(["3 c=2"]);
     key.cancel();
     log.set("a", "3");
-    expect(key.heard()).toEqual([]);
-    expect(prefix.heard()).toEqual(["5 a=3"]);
+    expect(key.drain()).toEqual([]);
+    expect(prefix.drain()).toEqual(["5 a=3"]);
   });
 
   test("can start at a past or future revision", () => {
@@ -50,34 +50,34 @@ describe("a watch", () => {
     log.set("a", "2");
     const past = watch([one("a")], { from: 2 });
     const future = watch([one("a")], { from: 5 });
-    expect(past.heard()).toEqual(["2 a=2", "progress 2"]);
-    expect(future.heard()).toEqual([]);
+    expect(past.drain()).toEqual(["2 a=2", "progress 2"]);
+    expect(future.drain()).toEqual([]);
     for (const value of ["3", "4", "5"]) log.set("a", value);
-    expect(past.heard()).toEqual(["3 a=3", "4 a=4", "5 a=5"]);
-    expect(future.heard()).toEqual(["5 a=5"]);
+    expect(past.drain()).toEqual(["3 a=3", "4 a=4", "5 a=5"]);
+    expect(future.drain()).toEqual(["5 a=5"]);
   });
 
   test("resumes after backpressure, or closes if it stalls too long", () => {
     const { clock, log, watch } = watching({ watchStallMs: 12_000 });
     const slow = watch([one("a")], { room: 1 });
-    expect(slow.heard()).toEqual(["progress 0"]);
+    expect(slow.drain()).toEqual(["progress 0"]);
     for (const value of ["1", "2", "3"]) log.set("a", value);
-    expect(slow.heard()).toEqual([]);
+    expect(slow.drain()).toEqual([]);
     slow.take(2);
-    expect(slow.heard()).toEqual(["1 a=1", "2 a=2"]);
+    expect(slow.drain()).toEqual(["1 a=1", "2 a=2"]);
     log.command(compactTo(3));
     slow.take(1);
-    expect(slow.heard()).toEqual(["3 a=3"]);
+    expect(slow.drain()).toEqual(["3 a=3"]);
     log.set("a", "4");
     log.set("a", "5");
     log.command(compactTo(5));
     slow.take(1);
-    expect(slow.heard()).toEqual(["compacted 5"]);
+    expect(slow.drain()).toEqual(["compacted 5"]);
     const stuck = watch([one("a")], { room: 1 });
     clock.advance(11_000);
-    expect(stuck.heard()).toEqual(["progress 5"]);
+    expect(stuck.drain()).toEqual(["progress 5"]);
     clock.advance(5_000);
-    expect(stuck.heard()).toEqual(["too_slow"]);
+    expect(stuck.drain()).toEqual(["too_slow"]);
   });
 
   test("receives periodic progress notifications while there is a leader", () => {
@@ -88,13 +88,13 @@ describe("a watch", () => {
     log.set("b", "1");
     log.command(compactTo(1));
     clock.advance(5_000);
-    expect(quiet.heard()).toEqual(["progress 0", "progress 0", "progress 1"]);
+    expect(quiet.drain()).toEqual(["progress 0", "progress 0", "progress 1"]);
     role.hasLeader = false;
     clock.advance(5_000);
-    expect(quiet.heard()).toEqual([]);
+    expect(quiet.drain()).toEqual([]);
     watches.stop();
-    expect(quiet.heard()).toEqual(["shutting_down"]);
-    expect(future.heard()).toEqual(["shutting_down"]);
+    expect(quiet.drain()).toEqual(["shutting_down"]);
+    expect(future.drain()).toEqual(["shutting_down"]);
     expect(clock.pending).toBe(0);
   });
 
@@ -102,12 +102,12 @@ describe("a watch", () => {
     const { log, watch } = watching({ watchMessageChanges: 3, watchMessageBytes: 8 });
     const all = watch([below("")]);
     const few = watch([below("a")]);
-    all.heard();
-    few.heard();
+    all.drain();
+    few.drain();
     const keys = ["a1", "a2", "a3", "b1", "b2", "b3", "b4"];
     log.command(txn(...keys.map((key) => put(key, "x"))));
-    expect(all.heard()).toEqual(["1 a1=x a2=x +", "1 a3=x b1=x +", "1 b2=x b3=x +", "1 b4=x"]);
-    expect(few.heard()).toEqual(["1 a1=x a2=x +", "1 a3=x +", "1"]);
+    expect(all.drain()).toEqual(["1 a1=x a2=x +", "1 a3=x b1=x +", "1 b2=x b3=x +", "1 b4=x"]);
+    expect(few.drain()).toEqual(["1 a1=x a2=x +", "1 a3=x +", "1"]);
   });
 
   test("is rejected above watchesMax", () => {
@@ -122,13 +122,13 @@ describe("a watch", () => {
 test("shares one message with other watches of the same changes", () => {
   const { log, watch } = watching();
   const watchers = [watch([one("a")]), watch([below("")]), watch([one("a")], { from: 1 })];
-  for (const { heard } of watchers) heard();
+  for (const { drain } of watchers) drain();
   log.set("a", "1");
-  const [first, ...others] = watchers.map(({ told }) => told[0]);
+  const [first, ...others] = watchers.map(({ messages }) => messages[0]);
   for (const other of others) expect(other).toBe(first);
 });
 
-/** A model of the state, which notes what each revision changes in the form of `inWords`. */
+/** A model of the state, which notes what each revision changes in the form of `formatMessage`. */
 function modelled(log) {
   const state = new Map();
   const revisions = [];
@@ -193,17 +193,17 @@ test("delivers each change once and in order under backpressure and compaction",
     }
     for (const { take } of watchers) take(Number.POSITIVE_INFINITY);
     clock.advance(5_000);
-    for (const { from, spans, told } of watchers) {
-      const last = told.at(-1);
-      const heard = told.filter(({ kind }) => kind === "changes");
+    for (const { from, spans, messages } of watchers) {
+      const last = messages.at(-1);
+      const batches = messages.filter(({ kind }) => kind === "changes");
       const isOver = last.kind === "end";
       if (isOver) expect(last.reason).toBe("compacted");
       // For a closed watch, only complete revisions are guaranteed.
-      const until = isOver ? (heard.findLast(({ more }) => !more)?.revision ?? 0) : last.revision;
+      const until = isOver ? (batches.findLast(({ more }) => !more)?.revision ?? 0) : last.revision;
       const whole = new Map();
-      for (const message of heard) {
+      for (const message of batches) {
         if (message.revision > until) continue;
-        const words = inWords(message)
+        const words = formatMessage(message)
           .split(" ")
           .slice(1)
           .filter((word) => word !== "+");
@@ -215,7 +215,7 @@ test("delivers each change once and in order under backpressure and compaction",
         return isDue ? [[at + 1, words.map(({ word }) => word)]] : [];
       });
       expect([...whole]).toEqual(expected);
-      const order = told.flatMap(({ revision }) => revision ?? []);
+      const order = messages.flatMap(({ revision }) => revision ?? []);
       expect(order).toEqual(order.toSorted((one, other) => one - other));
     }
   }

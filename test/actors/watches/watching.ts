@@ -6,7 +6,7 @@ import { type KeySpan, spanOfPrefix } from "../../../src/model/txn";
 import { type LogEntry, revision } from "../../../src/model/types";
 import type { WatchMessage } from "../../../src/model/watch";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { StillClock } from "../../still-clock";
+import { FakeClock } from "../../still-clock";
 import { AppliedLog } from "../../store/kv/applied-log";
 
 export const one = (key: string): KeySpan => ({ key: keyOfText(key), end: null });
@@ -16,7 +16,7 @@ const textOf = (item: { readonly value: unknown } | null) =>
   (item?.value as { readonly text: string } | undefined)?.text ?? null;
 
 /** Formats a message as `7 a=1 b=null`: the revision and its changes, with `+` if more follow. */
-export function inWords(message: WatchMessage): string {
+export function formatMessage(message: WatchMessage): string {
   if (message.kind === "progress") return `progress ${message.revision}`;
   if (message.kind === "end") {
     const from = message.reason === "compacted" ? ` ${message.compactedRevision}` : "";
@@ -29,7 +29,7 @@ export function inWords(message: WatchMessage): string {
 }
 
 export function watching(limits: Partial<NodeLimits> = {}) {
-  const clock = new StillClock();
+  const clock = new FakeClock();
   const projection = new KvProjection();
   const role = { hasLeader: true, isLagging: false };
   const watches = new Watches({
@@ -50,15 +50,15 @@ export function watching(limits: Partial<NodeLimits> = {}) {
     spans: readonly KeySpan[],
     { from = projection.revision + 1, room = Number.POSITIVE_INFINITY, wantsPrevious = false } = {},
   ) => {
-    const told: WatchMessage[] = [];
+    const messages: WatchMessage[] = [];
     const sink = { room };
     const started = watches.add({ spans, from: null, wantsPrevious }, revision(from), (message) => {
-      told.push(message);
+      messages.push(message);
       return --sink.room > 0;
     });
     if (started instanceof Error) throw started;
     return {
-      told,
+      messages,
       cancel: started.cancel,
       /** Lets the sink accept this many more messages. */
       take: (count: number) => {
@@ -66,9 +66,9 @@ export function watching(limits: Partial<NodeLimits> = {}) {
         started.resume();
       },
       /** Returns the messages received since the last call. */
-      heard: () => {
+      drain: () => {
         clock.settle();
-        return told.splice(0).map(inWords);
+        return messages.splice(0).map(formatMessage);
       },
     };
   };

@@ -1,12 +1,12 @@
 import { beforeAll, expect, test } from "bun:test";
 import { testApi } from "../test-api";
 
-const { ask } = testApi();
+const { send } = testApi();
 const PAGE_TYPE = "text/html; charset=utf-8";
 
 /** Returns the files that the HTML document refers to. */
 async function filesOf() {
-  const { text } = await ask("GET", "/");
+  const { text } = await send("GET", "/");
   const find = (pattern: RegExp) => pattern.exec(text)?.[1] ?? "";
   return {
     script: find(/<script type="module" src="([^"]+)">/),
@@ -23,7 +23,7 @@ beforeAll(async () => {
 });
 
 test("the dashboard's HTML refers only to files on this node", async () => {
-  const page = await ask("GET", "/");
+  const page = await send("GET", "/");
   expect(page.status).toBe(200);
   expect(page.headers.get("content-type")).toBe(PAGE_TYPE);
   const named = [...page.text.matchAll(/(?:src|href|data-[a-z]+-worker)="([^"]*)"/g)];
@@ -36,8 +36,8 @@ test("the dashboard's HTML refers only to files on this node", async () => {
 
 test("the content security policy allows only members and script files", async () => {
   const apiAddresses = ["10.0.0.2:8082", "kv.example:8082", "[::1]:8083", 'x"><script>:1'];
-  const { ask } = testApi({ apiAddresses });
-  const { headers, text } = await ask("GET", "/");
+  const { send } = testApi({ apiAddresses });
+  const { headers, text } = await send("GET", "/");
   expect(headers.get("content-security-policy")).toBe(
     "default-src 'none'; script-src 'self'; worker-src 'self'; style-src 'self'; " +
       "img-src 'self'; connect-src 'self' 10.0.0.2:8082 kv.example:8082 node-1:8080; " +
@@ -56,7 +56,7 @@ test("each asset has its content type, a hashed name and an immutable cache head
     icon: "image/svg+xml",
   } as const;
   for (const [what, path] of Object.entries(files)) {
-    const { headers, status, bytes } = await ask("GET", path);
+    const { headers, status, bytes } = await send("GET", path);
     expect(status).toBe(200);
     expect(bytes.length).toBeGreaterThan(100);
     expect(headers.get("content-type")).toBe(types[what as keyof typeof types]);
@@ -67,20 +67,20 @@ test("each asset has its content type, a hashed name and an immutable cache head
 
 test("responds with 304 if the browser's copy is current", async () => {
   for (const path of ["/", files.script]) {
-    const first = await ask("GET", path);
+    const first = await send("GET", path);
     const tag = first.headers.get("etag") ?? "";
-    const again = await ask("GET", path, { headers: { "if-none-match": `"other", ${tag}` } });
+    const again = await send("GET", path, { headers: { "if-none-match": `"other", ${tag}` } });
     expect(again.status).toBe(304);
     expect(again.bytes.length).toBe(0);
-    const changed = await ask("GET", path, { headers: { "if-none-match": '"other"' } });
+    const changed = await send("GET", path, { headers: { "if-none-match": '"other"' } });
     expect(changed.status).toBe(200);
   }
-  expect((await ask("GET", "/")).headers.get("cache-control")).toBe("no-cache");
+  expect((await send("GET", "/")).headers.get("cache-control")).toBe("no-cache");
 });
 
 test("sends a gzipped asset with its own ETag if the client accepts gzip", async () => {
-  const plain = await ask("GET", files.script);
-  const packed = await ask("GET", files.script, { headers: { "accept-encoding": "br, gzip" } });
+  const plain = await send("GET", files.script);
+  const packed = await send("GET", files.script, { headers: { "accept-encoding": "br, gzip" } });
   expect(packed.headers.get("content-encoding")).toBe("gzip");
   expect(packed.headers.get("vary")).toBe("Accept-Encoding");
   expect(packed.headers.get("etag")).not.toBe(plain.headers.get("etag"));
@@ -89,8 +89,8 @@ test("sends a gzipped asset with its own ETag if the client accepts gzip", async
 
 test("HEAD returns the headers of GET without a body", async () => {
   for (const path of ["/", files.style]) {
-    const got = await ask("GET", path);
-    const head = await ask("HEAD", path);
+    const got = await send("GET", path);
+    const head = await send("HEAD", path);
     expect(head.status).toBe(200);
     expect(head.bytes.length).toBe(0);
     for (const name of ["content-type", "etag", "cache-control"]) {
@@ -101,20 +101,20 @@ test("HEAD returns the headers of GET without a body", async () => {
 
 test("responds with 404 for unknown assets, including those of another version", async () => {
   for (const name of ["page-0000000000000000.js", "..%2Fdocument.ts", "page.tsx"]) {
-    expect((await ask("GET", `/dashboard/${name}`)).status).toBe(404);
+    expect((await send("GET", `/dashboard/${name}`)).status).toBe(404);
   }
-  expect((await ask("POST", "/")).status).toBe(405);
-  expect((await ask("GET", "/?theme=dark")).status).toBe(400);
+  expect((await send("POST", "/")).status).toBe(405);
+  expect((await send("GET", "/?theme=dark")).status).toBe(400);
 });
 
 /** URLs that appear only as namespaces or in messages, and are never requested. */
 const NAMED_ONLY = ["www.w3.org", "www.eclipse.org", "github.com"];
 
 test("the dashboard's files refer to no external host", async () => {
-  const style = (await ask("GET", files.style)).text;
+  const style = (await send("GET", files.style)).text;
   expect(style).not.toMatch(/@import|url\(/);
   for (const path of [files.script, files.worker, files.streams]) {
-    const { text } = await ask("GET", path);
+    const { text } = await send("GET", path);
     const hosts = [...text.matchAll(/(?:https?|wss?):\/\/([a-z0-9-]+(?:\.[a-z0-9-]+)+)/gi)];
     expect(
       hosts.map(([, host]) => host).filter((host) => !NAMED_ONLY.includes(host ?? "")),

@@ -99,8 +99,8 @@ for (const how of [plain, secured]) {
 }
 
 test("an idle gateway stream outlives Bun's idle timeout", async () => {
-  const answer = await fetch(`http://${addressOf(plain)[0]}/quiet`);
-  expect(await answer.text()).toBe("before and after");
+  const response = await fetch(`http://${addressOf(plain)[0]}/quiet`);
+  expect(await response.text()).toBe("before and after");
 });
 
 test.skipIf(!hasH2load)("serves every h2load call", async () => {

@@ -71,8 +71,8 @@ async function watches(kubernetes: Kubernetes, killLeader: () => Promise<void>):
   await eventually("half of them", EVENT_MS_MAX, () => waiting.length < WRITTEN / 2 || null);
   await killLeader();
   await Promise.all([...writers, watching]);
-  const heard = events.map(({ object }) => object.metadata.name);
-  expect(heard.toSorted()).toEqual(names);
+  const received = events.map(({ object }) => object.metadata.name);
+  expect(received.toSorted()).toEqual(names);
   const versions = events.map(({ object }) => Number(object.metadata.resourceVersion));
   expect(versions).toEqual(versions.toSorted((one, other) => one - other));
 }

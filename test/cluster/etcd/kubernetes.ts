@@ -84,8 +84,8 @@ export class Kubernetes {
       ...this.#flags,
     ]);
     await eventually("kube-apiserver to be ready", READY_MS_MAX, async () => {
-      const answer = await this.fetch("/readyz");
-      return answer.ok ? true : Promise.reject(await answer.text());
+      const response = await this.fetch("/readyz");
+      return response.ok ? true : Promise.reject(await response.text());
     });
   }
 
@@ -112,10 +112,10 @@ export class Kubernetes {
 
   /** Yields the changes after `resourceVersion` until the caller stops iterating. */
   async *watch(path: string, resourceVersion: string): AsyncGenerator<WatchEvent> {
-    const answer = await this.fetch(`${path}?watch=1&resourceVersion=${resourceVersion}`);
+    const response = await this.fetch(`${path}?watch=1&resourceVersion=${resourceVersion}`);
     const decoder = new TextDecoder();
     let text = "";
-    for await (const part of answer.body ?? []) {
+    for await (const part of response.body ?? []) {
       const lines = (text + decoder.decode(part, { stream: true })).split("\n");
       text = lines.pop() ?? "";
       for (const line of lines) yield JSON.parse(line) as WatchEvent;

@@ -59,14 +59,14 @@ beforeAll(async () => {
   balsa.start();
   await etcd.start();
   await eventually("leases to be enabled", EVENT_MS_MAX, async () =>
-    (await ask(balsaPort, ["lease/grant", { TTL: 2 }])).ID === undefined ? null : true,
+    (await send(balsaPort, ["lease/grant", { TTL: 2 }])).ID === undefined ? null : true,
   );
 });
 afterAll(async () => {
   await Promise.all([balsa.dispose(), etcd.stop()]);
 });
 
-async function ask(port: number, [path, body]: Request) {
+async function send(port: number, [path, body]: Request) {
   const url = `http://127.0.0.1:${port}/v3/${path}`;
   const response = await fetch(url, { method: "POST", body: JSON.stringify(body) });
   const { header, message, ...answer } = await response.json();
@@ -76,16 +76,16 @@ async function ask(port: number, [path, body]: Request) {
 }
 
 async function answersOf(port: number) {
-  const answers = [];
+  const responses = [];
   for (const line of REQUESTS) {
     const waiting = [];
     for (const request of line) {
-      waiting.push(ask(port, request));
+      waiting.push(send(port, request));
       await Bun.sleep(line.length > 1 ? 200 : 0);
     }
-    answers.push(...(await Promise.all(waiting)));
+    responses.push(...(await Promise.all(waiting)));
   }
-  return answers;
+  return responses;
 }
 
 test.skipIf(!isPossible)("locks and elections behave as on etcd", async () => {

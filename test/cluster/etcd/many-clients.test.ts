@@ -41,7 +41,7 @@ test("10,000 watches get their events and close with their clients", async () =>
   const streams = clients.map((client) =>
     keys.map((key) => client.call("Watch/Watch", watch(key), { ends: false })),
   );
-  const heard = (events: number) =>
+  const received = (events: number) =>
     clients.every((client, at) =>
       (streams[at] ?? []).every((stream) => {
         const messages = client.messages(stream, "WatchResponse");
@@ -50,11 +50,11 @@ test("10,000 watches get their events and close with their clients", async () =>
         );
       }),
     ) || null;
-  await eventually("all watches to begin", EVENT_MS_MAX, () => heard(0));
+  await eventually("all watches to begin", EVENT_MS_MAX, () => received(0));
   const writer = await connect();
   for (const key of keys) writer.call("KV/Put", put(key), { ends: true });
   await ends(writer, keys.length);
-  await eventually("all watches to hear of a change", EVENT_MS_MAX, () => heard(1));
+  await eventually("all watches to hear of a change", EVENT_MS_MAX, () => received(1));
   for (const client of clients) client.vanish();
   // A node that leaked them would eventually reject new ones or use more memory.
   const before = mebibytes();

@@ -79,20 +79,20 @@ export interface Store {
   killLeader(): Promise<void>;
 }
 
-export async function onBalsa(story: (store: Store) => Promise<void>): Promise<void> {
+export async function onBalsa(scenario: (store: Store) => Promise<void>): Promise<void> {
   const ports = [freePort(), freePort(), freePort()];
   const flagsOf = (id: number) => ["--etcd", `127.0.0.1:${ports[id - 1]}`];
   await withCluster({ flagsOf }, (cluster) => {
     const killLeader = async () => (await cluster.leader()).kill();
-    return story({ name: "Balsa", ports, killLeader });
+    return scenario({ name: "Balsa", ports, killLeader });
   });
 }
 
-export async function onEtcd(story: (store: Store) => Promise<void>): Promise<void> {
+export async function onEtcd(scenario: (store: Store) => Promise<void>): Promise<void> {
   const etcd = new Etcd(3);
   try {
     await etcd.start();
-    await story({ name: "etcd", ports: etcd.ports, killLeader: () => etcd.killLeader() });
+    await scenario({ name: "etcd", ports: etcd.ports, killLeader: () => etcd.killLeader() });
   } finally {
     await etcd.stop();
   }

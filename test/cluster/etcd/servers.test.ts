@@ -23,11 +23,11 @@ async function put(key: string, value: string): Promise<void> {
   expect(ok).toBeTrue();
 }
 
-/** Runs a server while `story` runs, and prints the server's log on failure. */
-async function beside(log: string, command: readonly string[], story: () => Promise<void>) {
+/** Runs a server while `scenario` runs, and prints the server's log on failure. */
+async function beside(log: string, command: readonly string[], scenario: () => Promise<void>) {
   const child = Bun.spawn([...command], { stdio: ["ignore", Bun.file(log), Bun.file(`${log}2`)] });
   try {
-    await story();
+    await scenario();
   } catch (error) {
     console.error(
       `── ${command[0]}\n${await Bun.file(log).text()}${await Bun.file(`${log}2`).text()}`,
@@ -65,8 +65,8 @@ async function route({ folder }: Cluster): Promise<void> {
   ];
   const serves = (path: string) =>
     eventually(`a route for ${path}`, EVENT_MS_MAX, async () => {
-      const answer = await fetch(`http://127.0.0.1:${port}${path}`).catch(() => null);
-      return answer?.ok ? true : null;
+      const response = await fetch(`http://127.0.0.1:${port}${path}`).catch(() => null);
+      return response?.ok ? true : null;
     });
   const add = async (name: string, path: string) => {
     await put(`traefik/http/routers/${name}/service`, "api@internal");
@@ -97,23 +97,23 @@ async function keepSecrets(cluster: Cluster): Promise<void> {
     ["vault", "server", "-config", file],
     async () => {
       let token = "";
-      const ask = async (method: string, path: string, body?: object) => {
+      const send = async (method: string, path: string, body?: object) => {
         const headers = { "x-vault-token": token };
         const init = { method, headers, ...(body && { body: JSON.stringify(body) }) };
-        const answer = await fetch(`${url}/v1/${path}`, init);
-        return answer.ok ? JSON.parse((await answer.text()) || "{}") : null;
+        const response = await fetch(`${url}/v1/${path}`, init);
+        return response.ok ? JSON.parse((await response.text()) || "{}") : null;
       };
       const made = await eventually("Vault to start", EVENT_MS_MAX, () =>
-        ask("PUT", "sys/init", { secret_shares: 1, secret_threshold: 1 }).catch(() => null),
+        send("PUT", "sys/init", { secret_shares: 1, secret_threshold: 1 }).catch(() => null),
       );
       token = made.root_token;
-      await ask("PUT", "sys/unseal", { key: made.keys[0] });
-      await eventually("Vault to be active", EVENT_MS_MAX, () => ask("GET", "sys/health"));
-      expect(await ask("POST", "sys/mounts/kv", { type: "kv" })).not.toBeNull();
+      await send("PUT", "sys/unseal", { key: made.keys[0] });
+      await eventually("Vault to be active", EVENT_MS_MAX, () => send("GET", "sys/health"));
+      expect(await send("POST", "sys/mounts/kv", { type: "kv" })).not.toBeNull();
       await (await cluster.leader()).kill();
-      await eventually("a secret to be kept", EVENT_MS_MAX, () => ask("PUT", "kv/a", { b: "c" }));
-      expect((await ask("GET", "kv/a")).data).toEqual({ b: "c" });
-      expect((await ask("GET", "sys/leader")).is_self).toBeTrue();
+      await eventually("a secret to be kept", EVENT_MS_MAX, () => send("PUT", "kv/a", { b: "c" }));
+      expect((await send("GET", "kv/a")).data).toEqual({ b: "c" });
+      expect((await send("GET", "sys/leader")).is_self).toBeTrue();
     },
   );
 }

@@ -3,7 +3,7 @@ import { test } from "bun:test";
 import { withCluster } from "../harness/cluster";
 import { pause } from "../harness/deadline";
 import { underLoad } from "../harness/load";
-import { expectSound } from "../harness/verdict";
+import { expectLinearizable } from "../harness/verdict";
 
 const ROUNDS = 4;
 const LOAD_BEFORE_KILL_MS = 700;
@@ -22,7 +22,7 @@ test("acknowledged writes survive killing all three nodes at once", () =>
       }
     });
     await cluster.caughtUp();
-    expectSound(history);
+    expectLinearizable(history);
   }));
 
 test("no acknowledged write is lost if the leader dies last and restarts last", () =>
@@ -42,5 +42,5 @@ test("no acknowledged write is lost if the leader dies last and restarts last", 
       }
     });
     await cluster.caughtUp();
-    expectSound(history);
+    expectLinearizable(history);
   }));

@@ -39,10 +39,10 @@ async function writeUntil(cluster: Cluster, writes: Write[], isOver: () => boole
 
 /** Writes a backup to `path` and returns its revision. */
 async function backUp(node: NodeProcess, path: string): Promise<number> {
-  const answer = await fetch(`http://127.0.0.1:${node.apiPort}/v1/backup`);
-  expect(answer.status).toBe(200);
-  writeFileSync(path, new Uint8Array(await answer.arrayBuffer()));
-  return Number(answer.headers.get("x-balsa-revision"));
+  const response = await fetch(`http://127.0.0.1:${node.apiPort}/v1/backup`);
+  expect(response.status).toBe(200);
+  writeFileSync(path, new Uint8Array(await response.arrayBuffer()));
+  return Number(response.headers.get("x-balsa-revision"));
 }
 
 /** Returns the expected keys at `revision`. */
@@ -66,7 +66,7 @@ function expectState(items: readonly KeyBody[], expected: ReadonlyMap<string, Wr
 
 /** Provides a cluster under load, a backup of it, and all acknowledged writes. */
 async function withBackup(
-  story: (old: {
+  scenario: (old: {
     readonly cluster: Cluster;
     readonly path: string;
     readonly revision: number;
@@ -90,7 +90,7 @@ async function withBackup(
     writes.sort((a, b) => a.revision - b.revision);
     expect(writes.filter((write) => write.revision <= revision).length).toBeGreaterThan(KEYS);
     expect(writes.at(-1)?.revision).toBeGreaterThan(revision);
-    await story({ cluster, path, revision, writes });
+    await scenario({ cluster, path, revision, writes });
   });
 }
 
@@ -99,7 +99,7 @@ test("a restore creates a new cluster with the same keys and higher revisions", 
     const oldId = (await cluster.status(cluster.node(1))).cluster_id;
     const lastWrite = writes.at(-1);
     if (!lastWrite) throw new Error("nothing was written");
-    const position = await cluster.ask(cluster.node(1), async (client) => {
+    const position = await cluster.withClient(cluster.node(1), async (client) => {
       const page = await client.log("");
       return page.ok ? page.body.commit_index : 0;
     });
@@ -113,7 +113,7 @@ test("a restore creates a new cluster with the same keys and higher revisions", 
 
       const stale = { ifMatch: lastWrite.revision };
       for (const node of restored.nodes) {
-        await restored.ask(node, async (client) => {
+        await restored.withClient(node, async (client) => {
           expect(await client.log(`from=${position}`)).toMatchObject({ status: 410 });
           expect(await client.log(`from=${position + 1}`)).toMatchObject({ status: 410 });
           const reply = await client.set(lastWrite.key, "lost", stale);
@@ -137,7 +137,7 @@ test("a founder is rejected until it is started with the backup", () =>
   withBackup(async ({ path, revision, writes }) => {
     const restored = new Cluster({ flags: ["--restore", path] });
     const [one, two, three] = restored.nodes;
-    if (!one || !two || !three) throw new Error("three nodes were asked for");
+    if (!one || !two || !three) throw new Error("expected three nodes");
     const blank = new NodeProcess({ ...three.options, flags: [] });
     try {
       blank.start();
@@ -148,7 +148,9 @@ test("a founder is rejected until it is started with the backup", () =>
       await eventually("the refusal in both logs", 10_000, () =>
         refused.test(blank.log()) && refused.test(one.log() + two.log()) ? true : null,
       );
-      const mine = await restored.ask(blank, (client) => client.set("k", 1, { timeoutMs: 500 }));
+      const mine = await restored.withClient(blank, (client) =>
+        client.set("k", 1, { timeoutMs: 500 }),
+      );
       expect(mine.ok).toBe(false);
       await blank.kill();
 
@@ -157,7 +159,7 @@ test("a founder is rejected until it is started with the backup", () =>
       again.start();
       try {
         await restored.catchesUp(again);
-        const read = await restored.ask(again, (client) => client.list("prefix=key-"));
+        const read = await restored.withClient(again, (client) => client.list("prefix=key-"));
         expectState(read.ok ? read.body.items : [], stateAt(writes, revision));
       } finally {
         await again.kill();

@@ -84,12 +84,12 @@ class Bank {
   async #read(keys: readonly string[]): Promise<readonly Account[]> {
     const parts = this.#begin(keys.map((key) => [key, { kind: "get" }]));
     const then = keys.map((get) => ({ get }));
-    const answer = await this.random.pick(this.clients).txn({ then }, { timeoutMs: TIMEOUT_MS });
-    return (answer.results ?? []).flatMap(({ item }, place) => {
+    const response = await this.random.pick(this.clients).txn({ then }, { timeoutMs: TIMEOUT_MS });
+    return (response.results ?? []).flatMap(({ item }, place) => {
       if (!item) return [];
       const { key, mod_revision: modRevision, value } = item;
       const seen = { kind: "value", value: `${value}`, modRevision } as const;
-      parts[place]?.succeed({ ...seen, revision: answer.revision }, performance.now());
+      parts[place]?.succeed({ ...seen, revision: response.revision }, performance.now());
       return [{ key, modRevision, balance: balanceOf(value) }];
     });
   }
@@ -109,21 +109,21 @@ class Bank {
       }),
     );
     const unchanged = accounts.map(({ key, modRevision }) => ({ key, mod_revision: modRevision }));
-    const answer = await this.random
+    const response = await this.random
       .pick(this.clients)
       .txn({ if: unchanged, then }, { timeoutMs: TIMEOUT_MS });
     for (const part of parts) {
-      if (answer.succeeded)
-        part.succeed({ kind: "set", revision: answer.revision }, performance.now());
+      if (response.succeeded)
+        part.succeed({ kind: "set", revision: response.revision }, performance.now());
       else part.fail(performance.now());
     }
-    return answer.succeeded;
+    return response.succeeded;
   }
 
   #begin(calls: readonly (readonly [key: string, call: Call])[]): readonly PendingOperation[] {
     const id = this.history.operations.length;
-    const asked = { client: `call ${id}`, invokedAt: performance.now(), txn: { id, branch: 0 } };
-    return calls.map(([key, call]) => this.history.begin({ ...asked, key, call }));
+    const request = { client: `call ${id}`, invokedAt: performance.now(), txn: { id, branch: 0 } };
+    return calls.map(([key, call]) => this.history.begin({ ...request, key, call }));
   }
 }
 
@@ -158,10 +158,10 @@ test(`bank transfers preserve the total while ${KILLS} leaders are killed`, () =
     });
     await work;
     const { audits, history, transfers } = bank;
-    const verdict = checkLinearizability(history.operations);
-    console.log(`${transfers} transfers, ${audits} audits; ${verdict.kind}`);
-    if (verdict.kind === "violation") throw new Error(verdict.explanation);
-    expect(verdict.kind).toBe("linearizable");
+    const result = checkLinearizability(history.operations);
+    console.log(`${transfers} transfers, ${audits} audits; ${result.kind}`);
+    if (result.kind === "violation") throw new Error(result.explanation);
+    expect(result.kind).toBe("linearizable");
     expect(transfers).toBeGreaterThan(KILLS * CLIENTS);
     expect(audits).toBeGreaterThan(KILLS);
   }));

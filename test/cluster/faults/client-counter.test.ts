@@ -10,12 +10,12 @@ const CLIENTS = 4;
 const TIMEOUT_MS = 60_000;
 
 /** Increments until `isOver` is set, and returns the number of increments. */
-async function count(cluster: Cluster, at: number, story: { isOver: boolean }): Promise<number> {
+async function count(cluster: Cluster, at: number, state: { isOver: boolean }): Promise<number> {
   const endpoints = cluster.nodes.map(({ apiPort }) => `127.0.0.1:${apiPort}`);
   const inTurn = [...endpoints.slice(at % 3), ...endpoints.slice(0, at % 3)];
   const client = createClient({ endpoints: inTurn, timeoutMs: TIMEOUT_MS });
   let done = 0;
-  while (!story.isOver) {
+  while (!state.isOver) {
     await increment(client, "counter");
     done++;
   }
@@ -24,8 +24,8 @@ async function count(cluster: Cluster, at: number, story: { isOver: boolean }): 
 
 test(`a counter is exact after ${KILLS} leaders were killed`, () =>
   withCluster({}, async (cluster) => {
-    const story = { isOver: false };
-    const counting = Array.from({ length: CLIENTS }, (_, at) => count(cluster, at, story));
+    const state = { isOver: false };
+    const counting = Array.from({ length: CLIENTS }, (_, at) => count(cluster, at, state));
     const counted = Promise.all(counting);
     try {
       for (let kill = 0; kill < KILLS; kill++) {
@@ -36,7 +36,7 @@ test(`a counter is exact after ${KILLS} leaders were killed`, () =>
         await cluster.catchesUp(leader);
       }
     } finally {
-      story.isOver = true;
+      state.isOver = true;
     }
     const total = (await counted).reduce((sum, done) => sum + done, 0);
     console.log(`${total} increments by ${CLIENTS} clients through ${KILLS} kills`);

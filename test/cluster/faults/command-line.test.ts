@@ -13,7 +13,7 @@ const STARTED_MS_MAX = 10_000;
 const run = (cluster: Cluster, ...args: string[]) => balsa(cluster.nodes, args);
 
 /** Returns the first output of a process. */
-async function firstWords(child: ReturnType<typeof spawnBalsa>): Promise<string> {
+async function firstOutput(child: ReturnType<typeof spawnBalsa>): Promise<string> {
   const reader = child.stdout.getReader();
   const { value } = await reader.read();
   reader.releaseLock();
@@ -34,14 +34,14 @@ test("the CLI pipes binary values and reads them after a leader kill", () =>
     const { nodes, quorum } = JSON.parse((await run(cluster, "status", "--json")).out);
     expect(quorum.voters).toBe(3);
     expect(nodes.length).toBe(3);
-    const story = await run(cluster, "inspect", "raft", "--once", "--tail", "100");
-    expect(story.out).toMatch(/leader\.serving in term \d+: won term \d+ with 2 of 3 votes/);
+    const inspected = await run(cluster, "inspect", "raft", "--once", "--tail", "100");
+    expect(inspected.out).toMatch(/leader\.serving in term \d+: won term \d+ with 2 of 3 votes/);
   }));
 
 test("without a quorum, the CLI exits 1 if nothing happened and 4 if unknown", () =>
   withCluster({}, async (cluster) => {
     const [survivor, ...others] = cluster.nodes;
-    if (survivor === undefined) throw new Error("three nodes were asked for");
+    if (survivor === undefined) throw new Error("expected three nodes");
     await run(cluster, "set", "name", "before");
     await cluster.caughtUp();
     for (const node of others) await node.kill();
@@ -75,7 +75,7 @@ test("a closed pipe and Ctrl-C are not reported as failures", () =>
     expect(await new Response(piped.stderr).text()).toBe("");
     for (const args of [["status", "--watch", "100ms"], ["inspect"]]) {
       const child = spawnBalsa(cluster.nodes, args);
-      expect(await firstWords(child)).not.toBe("");
+      expect(await firstOutput(child)).not.toBe("");
       child.kill("SIGINT");
       expect(await child.exited).toBe(0);
       expect(await new Response(child.stderr).text()).toBe("");

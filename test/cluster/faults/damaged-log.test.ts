@@ -15,14 +15,16 @@ const textOf = (at: number) => `value-${at}-`.padEnd(VALUE_BYTES, "x");
 
 async function writeValues(cluster: Cluster, from = 0): Promise<void> {
   for (let at = from; at < from + VALUES; at++) {
-    const reply = await cluster.ask(cluster.inTurn(), (client) => client.set(`${at}`, textOf(at)));
+    const reply = await cluster.withClient(cluster.inTurn(), (client) =>
+      client.set(`${at}`, textOf(at)),
+    );
     expect(reply.ok).toBe(true);
   }
 }
 
 async function expectValues(cluster: Cluster, node: NodeProcess, count: number): Promise<void> {
   for (let at = 0; at < count; at++) {
-    const reply = await cluster.ask(node, (client) => client.get(`${at}`));
+    const reply = await cluster.withClient(node, (client) => client.get(`${at}`));
     expect(reply.ok && reply.body.value).toBe(textOf(at));
   }
 }
@@ -72,7 +74,7 @@ test("a follower with a corrupt log refuses to start, and the others continue", 
 test("a corrupt acknowledged last write is not trimmed as a torn tail", () =>
   withCluster({ size: 1 }, async (cluster) => {
     const node = cluster.inTurn();
-    const reply = await cluster.ask(node, (client) => client.set("0", textOf(0)));
+    const reply = await cluster.withClient(node, (client) => client.set("0", textOf(0)));
     node.signal("SIGKILL");
     expect(reply.ok).toBe(true);
     await node.kill();
@@ -86,7 +88,7 @@ test("a follower that lost its log tail elects no node that lacks those entries"
   withCluster({}, async (cluster) => {
     const leader = await cluster.leader();
     const [cut, absent] = cluster.others(leader);
-    if (!cut || !absent) throw new Error("three nodes were asked for");
+    if (!cut || !absent) throw new Error("expected three nodes");
     // Only the leader and the node whose log will be truncated acknowledge these writes.
     await absent.kill();
     await writeValues(cluster);

@@ -33,7 +33,7 @@ async function fill(cluster: Cluster): Promise<void> {
   await write();
   for (let round = 0; round < SNAPSHOTS; round++) {
     const snapshots = cluster.running.map((node) =>
-      cluster.ask(node, (client) => client.snapshot()),
+      cluster.withClient(node, (client) => client.snapshot()),
     );
     // The log moves to a new segment. The older snapshot needs the previous segment.
     await write();
@@ -62,16 +62,16 @@ for (const [where, part] of [
 
       node.start();
       await cluster.writable();
-      const said = linesSince(node, before);
-      expect(said).toMatch(new RegExp(` warn .*${newest}.*damaged`));
-      expect(said).toContain(` snapshot=${Number(older.match(/snapshot-(\d+)/)?.[1])} `);
+      const logged = linesSince(node, before);
+      expect(logged).toMatch(new RegExp(` warn .*${newest}.*damaged`));
+      expect(logged).toContain(` snapshot=${Number(older.match(/snapshot-(\d+)/)?.[1])} `);
       const now = await itemsOf(cluster, node);
       expect(now.filter(({ key }) => key !== "probe")).toEqual(
         held.filter(({ key }) => key !== "probe"),
       );
 
       // The node works normally: it takes the next snapshot and loads it after a restart.
-      expect((await cluster.ask(node, (client) => client.snapshot())).ok).toBe(true);
+      expect((await cluster.withClient(node, (client) => client.snapshot())).ok).toBe(true);
       const settled = await itemsOf(cluster, node);
       await node.kill();
       node.start();

@@ -4,7 +4,7 @@ import { EVENT_MS_MAX } from "../../patience";
 import { withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";
 import { underLoad } from "../harness/load";
-import { expectSound } from "../harness/verdict";
+import { expectLinearizable } from "../harness/verdict";
 
 const FROZEN_MS = 5_000;
 const READ_TIMEOUT_MS = 10_000;
@@ -14,20 +14,20 @@ test("pausing the leader for 5 s causes no stale read or lost write", () =>
     const frozen = await cluster.leader();
     const others = cluster.others(frozen);
     const history = await underLoad(cluster, async () => {
-      await cluster.ask(frozen, (client) => client.set("witness", "before"));
+      await cluster.withClient(frozen, (client) => client.set("witness", "before"));
       frozen.signal("SIGSTOP");
       await cluster.writable(others);
-      const written = await cluster.ask(cluster.inTurn(others), (client) =>
+      const written = await cluster.withClient(cluster.inTurn(others), (client) =>
         client.set("witness", "after"),
       );
       expect(written.ok).toBe(true);
       // Send a read to the paused node, and retry on errors. Its first result must not be older
       // than the write that the new leader acknowledged.
       const read = eventually("a read by the frozen node", EVENT_MS_MAX, async () => {
-        const answer = await cluster.ask(frozen, (client) =>
+        const response = await cluster.withClient(frozen, (client) =>
           client.get("witness", { timeoutMs: READ_TIMEOUT_MS }),
         );
-        return answer.ok ? answer.body : null;
+        return response.ok ? response.body : null;
       });
       await pause(FROZEN_MS);
       frozen.signal("SIGCONT");
@@ -38,5 +38,5 @@ test("pausing the leader for 5 s causes no stale read or lost write", () =>
       });
     });
     await cluster.caughtUp();
-    expectSound(history);
+    expectLinearizable(history);
   }));

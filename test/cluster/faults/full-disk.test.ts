@@ -23,7 +23,9 @@ async function fill(cluster: Cluster) {
   let slowestMs = 0;
   for (let taken = 0; taken < SETS_MAX; taken++) {
     const startMs = performance.now();
-    const reply = await cluster.ask(cluster.inTurn(), (client) => client.set(`k${taken}`, VALUE));
+    const reply = await cluster.withClient(cluster.inTurn(), (client) =>
+      client.set(`k${taken}`, VALUE),
+    );
     if (!reply.ok) return { taken, refusal: reply, slowestMs };
     slowestMs = Math.max(slowestMs, performance.now() - startMs);
   }
@@ -54,7 +56,7 @@ test.skipIf(!mayMount)("a leader with a full disk hands over and rejects no set"
     expect(successor.id).not.toBe(full.id);
     expect(await cluster.self(full)).toMatchObject({ role: "Follower", healthy: true });
 
-    const deleted = await cluster.ask(full, (client) => client.delete("k1"));
+    const deleted = await cluster.withClient(full, (client) => client.delete("k1"));
     expect(deleted.ok && deleted.body.deleted).toBe(true);
     expect(resizeDisk(full, LARGE_DISK)).toBe(true);
     await cluster.caughtUp(HEAL_MS_MAX);
@@ -72,17 +74,19 @@ test.skipIf(!mayMount)(
       expect(cluster.running).toHaveLength(3);
 
       for (const node of cluster.nodes) {
-        const kept = await cluster.ask(node, (client) => client.get("k0"));
+        const kept = await cluster.withClient(node, (client) => client.get("k0"));
         expect(kept.ok && kept.body.value).toBe(VALUE);
       }
-      const deleted = await cluster.ask(cluster.inTurn(), (client) => client.delete("k1"));
+      const deleted = await cluster.withClient(cluster.inTurn(), (client) => client.delete("k1"));
       expect(deleted.ok && deleted.body.deleted).toBe(true);
 
       for (const node of cluster.nodes) {
         expect(resizeDisk(node, LARGE_DISK)).toBe(true);
       }
       await eventually("sets to be taken again", HEAL_MS_MAX, async () => {
-        const reply = await cluster.ask(cluster.inTurn(), (client) => client.set("after", VALUE));
+        const reply = await cluster.withClient(cluster.inTurn(), (client) =>
+          client.set("after", VALUE),
+        );
         return reply.ok ? true : null;
       });
       await cluster.caughtUp();

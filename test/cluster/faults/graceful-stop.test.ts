@@ -2,30 +2,30 @@
 import { expect, test } from "bun:test";
 import { timeoutsOf, withCluster } from "../harness/cluster";
 import { pause } from "../harness/deadline";
-import type { Mishap } from "../harness/history";
+import type { FailedOperation } from "../harness/history";
 import { underLoad } from "../harness/load";
-import { expectSound } from "../harness/verdict";
+import { expectLinearizable } from "../harness/verdict";
 
 const ROUNDS = 3;
 const STOP_MS_MAX = 5_000;
 /** Long enough that a slow machine causes no election timeout. */
 const flags = ["--election-timeout", "3s"];
 /** A request that fails within this time did not simply time out. */
-const PATIENCE_MS = 500;
+const TIMEOUT_MARGIN_MS = 500;
 const LOAD_BETWEEN_MS = 500;
 
 /** In HTTP, a request can race with the closing of an idle connection or the listener. */
 const CROSSING_MS_MAX = 100;
 
 /** Whether an error is due to the shutdown. It is harmless, because the client fails over. */
-function isFarewell({ kind, code, tookMs }: Mishap): boolean {
+function isShutdownError({ kind, code, tookMs }: FailedOperation): boolean {
   if (kind === "failed") return code === "shutting_down" || code === "no_answer";
   return code === "no_answer" && tookMs < CROSSING_MS_MAX;
 }
 
 /** Whether a request failed quickly for a reason other than the shutdown. */
-const isUnexcused = (mishap: Mishap, leaving: number) =>
-  mishap.tookMs <= PATIENCE_MS && (mishap.node !== leaving || !isFarewell(mishap));
+const isUnexpected = (failure: FailedOperation, leaving: number) =>
+  failure.tookMs <= TIMEOUT_MARGIN_MS && (failure.node !== leaving || !isShutdownError(failure));
 
 test("SIGTERM of the leader under load hands leadership over", () =>
   withCluster({ flags }, async (cluster) => {
@@ -42,8 +42,8 @@ test("SIGTERM of the leader under load hands leadership over", () =>
         await pause(LOAD_BETWEEN_MS);
       });
       expect(timeoutsOf(cluster.nodes)).toBe(timeouts);
-      expect(history.mishaps.filter((mishap) => isUnexcused(mishap, leader.id))).toEqual([]);
-      expectSound(history);
+      expect(history.failures.filter((failure) => isUnexpected(failure, leader.id))).toEqual([]);
+      expectLinearizable(history);
       leader.start();
       await cluster.catchesUp(leader);
     }
@@ -60,7 +60,7 @@ test("SIGTERM on all nodes under load exits 0 within 5 s and loses nothing", () 
       cluster.start();
       await cluster.writable();
     });
-    expectSound(history);
+    expectLinearizable(history);
   }));
 
 test("a second signal during the stop changes nothing", () =>

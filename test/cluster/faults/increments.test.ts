@@ -37,7 +37,7 @@ test(`${CLIENTS} clients on three nodes increment one key: none is lost`, () =>
     const { random } = seededRandom("increments");
     await Promise.all(Array.from({ length: CLIENTS }, () => incrementOften(cluster, random)));
     for (const node of cluster.nodes) {
-      const read = await cluster.ask(node, (client) => client.get("counter"));
+      const read = await cluster.withClient(node, (client) => client.get("counter"));
       expect(read.ok && read.body.value).toBe(CLIENTS * INCREMENTS_EACH);
       expect(read.ok && read.body.version).toBe(CLIENTS * INCREMENTS_EACH);
     }

@@ -1,6 +1,6 @@
 /** A node that joins a cluster with authentication on enforces it as soon as it serves requests. */
 import { expect, test } from "bun:test";
-import { askAs, enableAccounts } from "../harness/accounts";
+import { enableAccounts, requestAs } from "../harness/accounts";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { peerAddressOf } from "../harness/members";
@@ -10,12 +10,12 @@ const JOIN_MS_MAX = 30_000;
 test("a node joins with any account's token and enforces authentication", () =>
   withCluster({ size: 1 }, async (cluster) => {
     const founder = cluster.node(1);
-    await cluster.ask(founder, (client) => client.set("before", "kept"));
+    await cluster.withClient(founder, (client) => client.set("before", "kept"));
     const { add, token: admin } = await enableAccounts(founder);
     const known = await add({ name: "newcomer" });
     const node = cluster.newcomer(4);
     const body = JSON.stringify({ id: 4, peer_address: peerAddressOf(node) });
-    const added = await askAs(founder, admin, "/v1/cluster/members", { method: "POST", body });
+    const added = await requestAs(founder, admin, "/v1/cluster/members", { method: "POST", body });
     expect(added.status).toBe(202);
 
     node.start();
@@ -28,11 +28,11 @@ test("a node joins with any account's token and enforces authentication", () =>
     const statuses = new Set<number>();
     await eventually("the newcomer to serve", JOIN_MS_MAX, async () => {
       const [open, own] = await Promise.all(
-        ["", admin].map((token) => askAs(node, token, "/get/before").catch(() => null)),
+        ["", admin].map((token) => requestAs(node, token, "/get/before").catch(() => null)),
       );
       if (open) statuses.add(open.status);
       return own?.status === 200 ? true : null;
     });
     expect([...statuses].filter((status) => status < 400)).toEqual([]);
-    expect((await askAs(node, known, "/get/before")).status).toBe(403);
+    expect((await requestAs(node, known, "/get/before")).status).toBe(403);
   }));

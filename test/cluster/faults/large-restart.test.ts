@@ -27,8 +27,8 @@ for (const [how, end] of [
       const startMs = performance.now();
       node.start();
       await eventually("readiness", 60_000, async () => {
-        const ready = await cluster.ask(node, (client) => client.isReady());
-        const read = await cluster.ask(node, (client) => client.get("bulk/0000000"));
+        const ready = await cluster.withClient(node, (client) => client.isReady());
+        const read = await cluster.withClient(node, (client) => client.get("bulk/0000000"));
         return ready.ok && read.ok ? true : null;
       });
       const tookMs = performance.now() - startMs;

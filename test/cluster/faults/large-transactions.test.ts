@@ -23,8 +23,8 @@ async function longestSilenceMs(cluster: Cluster, isOver: () => boolean): Promis
   while (!isOver()) {
     for (const follower of cluster.others(leader)) {
       const status = await createClient({ endpoints: [`127.0.0.1:${follower.apiPort}`] }).status();
-      const heard = status.nodes.find(({ id }) => id === leader.id)?.last_contact_ms;
-      silenceMs = Math.max(silenceMs, heard ?? Number.POSITIVE_INFINITY);
+      const lastContactMs = status.nodes.find(({ id }) => id === leader.id)?.last_contact_ms;
+      silenceMs = Math.max(silenceMs, lastContactMs ?? Number.POSITIVE_INFINITY);
     }
     await pause(20);
   }
@@ -49,8 +49,8 @@ test(
           value: VALUE,
         }));
         try {
-          const answer = await clients[at % clients.length]?.txn({ then });
-          expect(answer?.results).toHaveLength(OPERATIONS);
+          const response = await clients[at % clients.length]?.txn({ then });
+          expect(response?.results).toHaveLength(OPERATIONS);
         } catch (error) {
           // On a slow machine, some requests may be rejected or time out.
           if (!isClientError(error)) throw error;

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { withCluster } from "../harness/cluster";
 import { underLoad } from "../harness/load";
-import { expectSound } from "../harness/verdict";
+import { expectLinearizable } from "../harness/verdict";
 
 const ROUNDS = 20;
 const RECOVERY_MS_MAX = 3_000;
@@ -27,5 +27,5 @@ test(`the leader is killed in ${ROUNDS} rounds: writable within 3 s, nothing los
     expect(Math.max(...recoveriesMs)).toBeLessThan(RECOVERY_MS_MAX);
     expect(median(recoveriesMs)).toBeLessThan(RECOVERY_MEDIAN_MS_MAX);
     await cluster.caughtUp();
-    expectSound(history);
+    expectLinearizable(history);
   }));

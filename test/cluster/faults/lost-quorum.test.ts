@@ -20,7 +20,7 @@ async function timed<T>(task: Promise<T>): Promise<{ answer: T; tookMs: number }
 /** Expects a write that cannot commit to fail in time and to report its outcome. */
 async function expectRefusedWrite(cluster: Cluster, last: NodeProcess, key: string) {
   const { answer, tookMs } = await timed(
-    cluster.ask(last, (client) => client.set(key, "lonely", { timeoutMs: TIMEOUT_MS })),
+    cluster.withClient(last, (client) => client.set(key, "lonely", { timeoutMs: TIMEOUT_MS })),
   );
   if (answer.ok) throw new Error("a write was acknowledged without a quorum");
   expect(tookMs).toBeLessThan(ANSWER_MS_MAX);
@@ -30,12 +30,12 @@ async function expectRefusedWrite(cluster: Cluster, last: NodeProcess, key: stri
 }
 
 /** Checks the reads and the status of a node without a quorum. */
-async function expectHonestSolitude(cluster: Cluster, last: NodeProcess) {
+async function expectIsolatedNode(cluster: Cluster, last: NodeProcess) {
   const options = { timeoutMs: TIMEOUT_MS };
-  const fresh = await timed(cluster.ask(last, (client) => client.get("before", options)));
+  const fresh = await timed(cluster.withClient(last, (client) => client.get("before", options)));
   expect(fresh.answer.ok).toBe(false);
   expect(fresh.tookMs).toBeLessThan(ANSWER_MS_MAX);
-  const stale = await cluster.ask(last, (client) => client.get("before", { stale: true }));
+  const stale = await cluster.withClient(last, (client) => client.get("before", { stale: true }));
   if (!stale.ok) throw new Error(`a stale read was refused: ${stale.detail}`);
   expect(stale.body.value).toBe("kept");
   expect(stale.headers["x-balsa-staleness-ms"]).toMatch(/^(\d+|unknown)$/);
@@ -52,7 +52,7 @@ for (const survivor of ["leader", "follower"] as const) {
       const leader = await cluster.leader();
       const last = survivor === "leader" ? leader : cluster.others(leader)[0];
       if (!last) throw new Error("a cluster of one");
-      await cluster.ask(last, (client) => client.set("before", "kept"));
+      await cluster.withClient(last, (client) => client.set("before", "kept"));
       await cluster.caughtUp();
       const dead = cluster.others(last);
       await Promise.all(dead.map((node) => node.kill()));
@@ -62,12 +62,12 @@ for (const survivor of ["leader", "follower"] as const) {
         (await cluster.status(last)).leader === null ? true : null,
       );
       expect(await expectRefusedWrite(cluster, last, "second")).toBe("not_applied");
-      await expectHonestSolitude(cluster, last);
+      await expectIsolatedNode(cluster, last);
 
       dead[0]?.start();
       await cluster.writable([last]);
       const value = async (key: string) => {
-        const reply = await cluster.ask(last, (client) => client.get(key));
+        const reply = await cluster.withClient(last, (client) => client.get(key));
         return reply.ok ? reply.body.value : reply.code;
       };
       expect(await value("before")).toBe("kept");

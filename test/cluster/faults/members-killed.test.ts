@@ -5,15 +5,15 @@ import { seededRandom } from "../../seeded-random";
 import { sameContents } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";
-import { type DiskCall, hasStrace, killingAt, lastDeeds } from "../harness/failpoints";
+import { type DiskCall, hasStrace, killingAt, lastDiskOperations } from "../harness/failpoints";
 import { foundedWith } from "../harness/founding-data";
 import {
   becomes,
   change,
-  expectFarewell,
+  expectRemovedExit,
   grow,
   membersBy,
-  operate,
+  membershipRequest,
   peerAddressOf,
 } from "../harness/members";
 import type { NodeProcess } from "../harness/node-process";
@@ -79,14 +79,14 @@ test.skipIf(!hasStrace)("a joining node survives a kill at each step of its firs
         await eventually(`the end at ${call} ${nth}`, KILLED_MS_MAX, () =>
           node.isRunning ? null : true,
         );
-        const { last } = lastDeeds(tracePath);
+        const { last } = lastDiskOperations(tracePath);
         const hasIdentity = existsSync(node.dataPath("identity.balsa"));
         seen.add(`${last}, ${hasIdentity ? "with" : "without"} an identity`);
         node.start();
         await becomes(cluster, { node, via }, "learner");
         await cluster.catchesUp(node);
         await change(cluster, via, "DELETE", `members/${id}`);
-        await expectFarewell(node);
+        await expectRemovedExit(node);
       }
     }
     console.log([...seen].sort().join("\n"));
@@ -103,16 +103,19 @@ const DELAY_MS_MAX = 25;
 test(`membership outcomes stay correct through ${ROUNDS} leader kills`, () =>
   withCluster({}, async (cluster) => {
     const { below } = seededRandom("changes");
-    const told = { applied: 0, not_applied: 0, unknown: 0 };
+    const outcomes = { applied: 0, not_applied: 0, unknown: 0 };
     for (let round = 0; round < ROUNDS; round++) {
       const leader = await cluster.leader();
       const via = round % 3 === 0 ? leader : cluster.inTurn(cluster.others(leader));
       const id = 10 + round;
       const body = { id, peer_address: `127.0.0.1:${freePort()}` };
-      const asked = operate(cluster, via, "POST", "members", { body, timeoutMs: 10_000 });
+      const request = membershipRequest(cluster, via, "POST", "members", {
+        body,
+        timeoutMs: 10_000,
+      });
       await pause(below(DELAY_MS_MAX));
       await leader.kill();
-      const reply = await asked;
+      const reply = await request;
       await cluster.writable();
       leader.start();
       await cluster.catchesUp(leader);
@@ -124,13 +127,15 @@ test(`membership outcomes stay correct through ${ROUNDS} leader kills`, () =>
         else if (reply.outcome === "not_applied") expect(isMember).toBe(false);
         else expect(reply.outcome).toBe("unknown");
       }
-      told[reply.ok ? "applied" : reply.outcome === "not_applied" ? "not_applied" : "unknown"]++;
+      outcomes[
+        reply.ok ? "applied" : reply.outcome === "not_applied" ? "not_applied" : "unknown"
+      ]++;
       const { members } = await membersBy(cluster, via);
       if (members.some((member) => member.id === id)) {
         await change(cluster, via, "DELETE", `members/${id}`);
       }
     }
-    console.log(`told: ${JSON.stringify(told)}`);
+    console.log(`outcomes: ${JSON.stringify(outcomes)}`);
     await cluster.writable();
   }));
 
@@ -140,17 +145,17 @@ test("a leader killed while removing itself ends up removed or still a member", 
     const leader = await cluster.leader();
     const [via] = cluster.others(leader);
     if (!via) throw new Error("four nodes");
-    const asked = operate(cluster, via, "DELETE", `members/${leader.id}`);
+    const request = membershipRequest(cluster, via, "DELETE", `members/${leader.id}`);
     await pause(1);
     await leader.kill();
-    const reply = await asked;
+    const reply = await request;
     await cluster.writable(cluster.others(leader));
     const { removed } = await membersBy(cluster, via);
     if (reply.ok) expect(removed).toEqual([leader.id]);
     if (removed.length === 0) await change(cluster, via, "DELETE", `members/${leader.id}`);
     cluster.dismiss(leader);
     leader.start();
-    await expectFarewell(leader);
+    await expectRemovedExit(leader);
     await cluster.writable();
   }));
 
@@ -168,7 +173,7 @@ test("a node removed while down is notified, even after log compaction", () =>
     for (let round = 0; round < 2; round++) {
       await cluster.writable();
       for (const node of cluster.nodes) {
-        const taken = await cluster.ask(node, (client) => client.snapshot());
+        const taken = await cluster.withClient(node, (client) => client.snapshot());
         if (!taken.ok) throw new Error(`node ${node.id}: ${taken.code} ${taken.detail}`);
       }
     }
@@ -179,7 +184,7 @@ test("a node removed while down is notified, even after log compaction", () =>
     }
     const { term } = await cluster.status(await cluster.leader());
     gone.start();
-    await expectFarewell(gone);
+    await expectRemovedExit(gone);
     expect((await cluster.status(await cluster.leader())).term).toBe(term);
     await cluster.writable();
   }));

@@ -4,15 +4,20 @@ import { sameContents } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { underLoad } from "../harness/load";
-import { expectFarewell, operate, type RemovedBody, votersBy } from "../harness/members";
+import {
+  expectRemovedExit,
+  membershipRequest,
+  type RemovedBody,
+  votersBy,
+} from "../harness/members";
 import type { NodeProcess } from "../harness/node-process";
-import { expectSound } from "../harness/verdict";
+import { expectLinearizable } from "../harness/verdict";
 
 const TIMEOUT_MS = 1_000;
 const NOTICED_MS_MAX = 10_000;
 
 /** Waits until `node` reports that there is no leader. */
-const noticesSilence = (cluster: Cluster, node: NodeProcess) =>
+const waitForNoLeader = (cluster: Cluster, node: NodeProcess) =>
   eventually(`node ${node.id} to know no leader`, NOTICED_MS_MAX, async () =>
     (await cluster.status(node)).leader === null ? true : null,
   );
@@ -34,8 +39,8 @@ test("five nodes tolerate two kills, return 503 after three, and recover", () =>
         await third.kill();
         const left = cluster.running;
         for (const node of left) {
-          await noticesSilence(cluster, node);
-          const reply = await cluster.ask(node, (client) =>
+          await waitForNoLeader(cluster, node);
+          const reply = await cluster.withClient(node, (client) =>
             client.set("alone", node.id, { timeoutMs: TIMEOUT_MS }),
           );
           expect(reply).toMatchObject({ status: 503, code: "no_leader", outcome: "not_applied" });
@@ -49,15 +54,15 @@ test("five nodes tolerate two kills, return 503 after three, and recover", () =>
       },
       { clients: 16 },
     );
-    const alone = await cluster.ask(cluster.inTurn(), (client) => client.get("alone"));
+    const alone = await cluster.withClient(cluster.inTurn(), (client) => client.get("alone"));
     expect(alone).toMatchObject({ ok: true, status: 404 });
     await cluster.caughtUp();
     await sameContents(cluster);
-    expectSound(history);
+    expectLinearizable(history);
   }));
 
 const remove = (cluster: Cluster, node: NodeProcess, via: NodeProcess, force = "") =>
-  operate<RemovedBody>(cluster, via, "DELETE", `members/${node.id}${force}`);
+  membershipRequest<RemovedBody>(cluster, via, "DELETE", `members/${node.id}${force}`);
 
 for (const who of ["a follower", "the leader"] as const) {
   test(`with one of three dead, removing ${who} requires force`, () =>
@@ -66,7 +71,7 @@ for (const who of ["a follower", "the leader"] as const) {
       const [follower, dead] = cluster.others(leader);
       if (!follower || !dead) throw new Error("three nodes");
       const [goes, stays] = who === "the leader" ? [leader, follower] : [follower, leader];
-      await cluster.ask(stays, (client) => client.set("before", "kept"));
+      await cluster.withClient(stays, (client) => client.set("before", "kept"));
       await dead.kill();
       await eventually("the dead one to be missed", NOTICED_MS_MAX, async () => {
         const { quorum } = await cluster.status(leader);
@@ -88,17 +93,17 @@ for (const who of ["a follower", "the leader"] as const) {
 
       const forced = await remove(cluster, goes, stays, "?force=true");
       expect(forced).toMatchObject({ ok: true, status: 202, body: { committed: false } });
-      await noticesSilence(cluster, stays);
+      await waitForNoLeader(cluster, stays);
       dead.start();
       cluster.dismiss(goes);
       await cluster.writable([stays, dead]);
       await eventually("the two to agree", NOTICED_MS_MAX, async () =>
         Bun.deepEquals(await votersBy(cluster, dead), [stays.id, dead.id].sort()) ? true : null,
       );
-      await expectFarewell(goes);
+      await expectRemovedExit(goes);
       await cluster.writable([stays]);
       await cluster.writable([dead]);
-      const kept = await cluster.ask(dead, (client) => client.get("before"));
+      const kept = await cluster.withClient(dead, (client) => client.get("before"));
       expect(kept).toMatchObject({ ok: true, body: { value: "kept" } });
       await cluster.caughtUp();
       await sameContents(cluster);
@@ -116,6 +121,6 @@ test("a dead node of three is removed without force, leaving a quorum of two", (
     await cluster.writable([follower]);
     // When the node returns, it is notified of its removal.
     dead.start();
-    await expectFarewell(dead);
+    await expectRemovedExit(dead);
     await cluster.writable([follower]);
   }));

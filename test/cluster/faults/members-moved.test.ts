@@ -6,10 +6,10 @@ import { sameContents } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";
 import { underLoad } from "../harness/load";
-import { change, membersBy, operate, peerAddressOf } from "../harness/members";
+import { change, membersBy, membershipRequest, peerAddressOf } from "../harness/members";
 import type { NodeProcess } from "../harness/node-process";
 import { freePort } from "../harness/ports";
-import { expectSound } from "../harness/verdict";
+import { expectLinearizable } from "../harness/verdict";
 
 const FOUND_MS_MAX = 15_000;
 /** Long enough for a leader to revert the operator's change, if it were going to. */
@@ -71,10 +71,10 @@ test("all nodes move one by one under load without losing writes", () =>
       },
       { clients: 16, persistent: true },
     );
-    expect(history.mishaps).toEqual([]);
+    expect(history.failures).toEqual([]);
     await cluster.caughtUp();
     await sameContents(cluster);
-    expectSound(history);
+    expectLinearizable(history);
   }));
 
 test("all nodes move at once with a new --cluster, which they remember", () =>
@@ -144,7 +144,7 @@ for (const who of ["a follower", "the leader"] as const) {
       if (!node || !via) throw new Error("three nodes");
       const relay = await relayTo(node.options.peerPort);
       try {
-        const moved = await operate(cluster, via, "PUT", `members/${node.id}`, {
+        const moved = await membershipRequest(cluster, via, "PUT", `members/${node.id}`, {
           body: { peer_address: relay.address },
         });
         expect(moved).toMatchObject({ ok: true, body: { peer_address: relay.address } });

@@ -6,10 +6,10 @@ import { eventually, pause } from "../harness/deadline";
 import {
   becomes,
   change,
-  expectFarewell,
+  expectRemovedExit,
   grow,
   membersBy,
-  operate,
+  membershipRequest,
   peerAddressOf,
   shrink,
 } from "../harness/members";
@@ -17,16 +17,16 @@ import type { NodeProcess } from "../harness/node-process";
 import { freePort } from "../harness/ports";
 import { refusal } from "../harness/refused-start";
 
-type Asked = readonly [method: string, path: string, body?: object];
+type ClientRequest = readonly [method: string, path: string, body?: object];
 
 /** Sends the requests to each of `nodes` and expects the same errors from all. */
 async function expectRefusals(
   cluster: Cluster,
-  [method, path, body]: Asked,
+  [method, path, body]: ClientRequest,
   expected: { status: number; code: string; detail: string },
 ) {
   for (const via of cluster.nodes) {
-    const reply = await operate(cluster, via, method, path, body && { body });
+    const reply = await membershipRequest(cluster, via, method, path, body && { body });
     expect(reply).toMatchObject({ ok: false, outcome: "not_applied", ...expected });
   }
 }
@@ -44,12 +44,12 @@ test("rejects unknown, duplicate, removed and malformed IDs and addresses", () =
     await shrink(cluster, cluster.node(4));
     const { members } = await membersBy(cluster, one);
 
-    const add = (id: unknown, peer_address: string): Asked => [
+    const add = (id: unknown, peer_address: string): ClientRequest => [
       "POST",
       "members",
       { id, peer_address },
     ];
-    const cases: readonly (readonly [Asked, ReturnType<typeof conflict>])[] = [
+    const cases: readonly (readonly [ClientRequest, ReturnType<typeof conflict>])[] = [
       [["DELETE", "members/99"], unknown("node 99 is not a member")],
       [["PUT", "members/99", { learner: false }], unknown("node 99 is not a member")],
       [["PUT", "members/99", { peer_address: address() }], unknown("node 99 is not a member")],
@@ -71,10 +71,10 @@ test("rejects unknown, duplicate, removed and malformed IDs and addresses", () =
         ),
       ],
     ];
-    for (const [asked, expected] of cases) await expectRefusals(cluster, asked, expected);
+    for (const [request, expected] of cases) await expectRefusals(cluster, request, expected);
 
-    const blamed = async ([method, path, body]: Asked, part: string) => {
-      const reply = await operate(cluster, two, method, path, body && { body });
+    const blamed = async ([method, path, body]: ClientRequest, part: string) => {
+      const reply = await membershipRequest(cluster, two, method, path, body && { body });
       expect(reply).toMatchObject({ status: 400, code: "invalid_request" });
       expect(!reply.ok && reply.detail).toContain(part);
     };
@@ -116,7 +116,9 @@ test("a lagging learner is not promoted, and an absent one can be removed", () =
     node.start();
     await becomes(cluster, { node, via }, "learner");
     await eventually("its promotion", 20_000, async () => {
-      const reply = await operate(cluster, via, "PUT", "members/4", { body: { learner: false } });
+      const reply = await membershipRequest(cluster, via, "PUT", "members/4", {
+        body: { learner: false },
+      });
       return reply.ok ? true : null;
     });
     await becomes(cluster, { node, via }, "voter");
@@ -136,22 +138,22 @@ test("a concurrent membership change is rejected and names the pending one", () 
     const followers = cluster.others(leader);
     for (const node of followers) node.signal("SIGSTOP");
     const add = (id: number) => ({ body: { id, peer_address: address() }, timeoutMs: 5_000 });
-    const first = operate(cluster, leader, "POST", "members", add(4));
+    const first = membershipRequest(cluster, leader, "POST", "members", add(4));
     await pause(50);
-    const second = await operate(cluster, leader, "POST", "members", add(5));
+    const second = await membershipRequest(cluster, leader, "POST", "members", add(5));
     expect(second).toMatchObject({ status: 409, outcome: "not_applied", isRetryable: true });
     expect(!second.ok && second.detail).toMatch(
       /^another change, entry \d+, is not committed yet: one at a time$/,
     );
     for (const node of followers) node.signal("SIGCONT");
-    const told = await first;
+    const firstReply = await first;
     await cluster.writable();
     await cluster.caughtUp();
     const { members } = await membersBy(cluster, leader);
     const ids = members.map(({ id }) => id);
     expect(ids).not.toContain(5);
-    if (told.ok) expect(ids).toContain(4);
-    else expect(told.outcome).toBe("unknown");
+    if (firstReply.ok) expect(ids).toContain(4);
+    else expect(firstReply.outcome).toBe("unknown");
   }));
 
 test("rejects a change that would leave no voter", () =>
@@ -161,8 +163,13 @@ test("rejects a change that would leave no voter", () =>
       ["DELETE", "members/1?force=true"],
       conflict("node 1 is the last voter there is"),
     );
-    const nobody = await operate(cluster, cluster.node(1), "POST", "transfer-leadership");
-    expect(nobody).toMatchObject({ status: 409, outcome: "not_applied" });
+    const noTarget = await membershipRequest(
+      cluster,
+      cluster.node(1),
+      "POST",
+      "transfer-leadership",
+    );
+    expect(noTarget).toMatchObject({ status: 409, outcome: "not_applied" });
     await cluster.writable();
   }));
 
@@ -198,6 +205,6 @@ test("a node cannot join itself, or start with an empty disk or a removed ID", (
     await change(cluster, via, "DELETE", "members/1");
     cluster.dismiss(founder);
     wiped(founder).start();
-    await expectFarewell(founder);
+    await expectRemovedExit(founder);
     await cluster.writable([via]);
   }));

@@ -6,7 +6,7 @@ import { pause } from "../harness/deadline";
 import { underLoad } from "../harness/load";
 import { grow, membersBy, shrink, votersBy } from "../harness/members";
 import { isFullSize, sized } from "../harness/size";
-import { expectSound } from "../harness/verdict";
+import { expectLinearizable } from "../harness/verdict";
 
 const ROUNDS = sized(1, 4);
 /** In the full suite, the machine has other load. */
@@ -36,7 +36,7 @@ test(`replacing all three nodes ${ROUNDS} times fails no request`, () =>
       },
       { clients: 24, persistent: true },
     );
-    expect(history.mishaps).toEqual([]);
+    expect(history.failures).toEqual([]);
     expect(history.slowestMs()).toBeLessThan(RETRY_MS_MAX);
     const ids = [lastId - 2, lastId - 1, lastId];
     for (const node of cluster.nodes) {
@@ -47,5 +47,5 @@ test(`replacing all three nodes ${ROUNDS} times fails no request`, () =>
     expect(founders.map(({ isRunning }) => isRunning)).toEqual([false, false, false]);
     await cluster.caughtUp();
     await sameContents(cluster);
-    expectSound(history);
+    expectLinearizable(history);
   }));

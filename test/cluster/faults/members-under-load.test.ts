@@ -8,7 +8,7 @@ import { underLoad } from "../harness/load";
 import { grow, shrink, votersBy } from "../harness/members";
 import type { NodeProcess } from "../harness/node-process";
 import { isFullSize, sized } from "../harness/size";
-import { expectSound } from "../harness/verdict";
+import { expectLinearizable } from "../harness/verdict";
 
 const ROUNDS = sized(1, 5);
 const SLOWEST_MS_MAX = 2_000;
@@ -17,7 +17,7 @@ const flags = isFullSize ? [] : ["--election-timeout", "1500ms"];
 const LOAD_BETWEEN_MS = 500;
 
 /** Reports the slowest request and the term change of each step. */
-class Story {
+class StepReporter {
   constructor(
     private readonly cluster: Cluster,
     private readonly history: LoadHistory,
@@ -51,27 +51,27 @@ test(`resizing 3 → 5 → 3 ${ROUNDS} times loses no write and stalls no client
     const history = await underLoad(
       cluster,
       async (seen) => {
-        const story = new Story(cluster, seen);
+        const reporter = new StepReporter(cluster, seen);
         await pause(LOAD_BETWEEN_MS);
         for (let round = 0; round < ROUNDS; round++) {
           for (const id of [4, 5].map((first) => first + 2 * round)) {
-            await story.step(`node ${id} comes`, 0, () =>
+            await reporter.step(`node ${id} comes`, 0, () =>
               grow(cluster, cluster.newcomer(id, joining)),
             );
           }
           const follower = await aFollower(cluster);
-          await story.step(`node ${follower.id}, a follower, goes`, 0, () =>
+          await reporter.step(`node ${follower.id}, a follower, goes`, 0, () =>
             shrink(cluster, follower),
           );
           const leader = await cluster.leader();
-          await story.step(`node ${leader.id}, the leader, goes`, 1, () =>
+          await reporter.step(`node ${leader.id}, the leader, goes`, 1, () =>
             shrink(cluster, leader, cluster.inTurn()),
           );
         }
       },
       { clients: 24, persistent: true },
     );
-    expect(history.mishaps).toEqual([]);
+    expect(history.failures).toEqual([]);
     expect(history.slowestMs()).toBeLessThan(SLOWEST_MS_MAX);
     for (const node of cluster.nodes) {
       const ids = cluster.nodes.map(({ id }) => id);
@@ -79,7 +79,7 @@ test(`resizing 3 → 5 → 3 ${ROUNDS} times loses no write and stalls no client
     }
     await cluster.caughtUp();
     await sameContents(cluster);
-    expectSound(history);
+    expectLinearizable(history);
   }));
 
 test("a node can remove itself and responds before it exits", () =>
@@ -111,8 +111,8 @@ test("a leader removed under load hands over without an election timeout", () =>
         },
         { clients: 48, thinkTimeMs: 1, persistent: true },
       );
-      expect(history.mishaps).toEqual([]);
+      expect(history.failures).toEqual([]);
       expect(timeoutsOf(nodes)).toBe(timeouts);
-      expectSound(history);
+      expectLinearizable(history);
     },
   ));

@@ -47,11 +47,11 @@ class Past {
 
   async expectSameOn(nodes: readonly NodeProcess[]): Promise<void> {
     for (const node of nodes) {
-      for (const [revision, answer] of this.#answers) {
+      for (const [revision, response] of this.#answers) {
         expect([node.id, revision, await readAt(clientOf([node]), revision)]).toEqual([
           node.id,
           revision,
-          answer,
+          response,
         ]);
       }
     }

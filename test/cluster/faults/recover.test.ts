@@ -13,7 +13,7 @@ function recover(dataDirectory: string, ...flags: string[]) {
   const { exitCode, stderr, stdout } = Bun.spawnSync([process.execPath, ...command], {
     cwd: projectRoot,
   });
-  return { exitCode, told: stdout.toString(), complaint: stderr.toString() };
+  return { exitCode, output: stdout.toString(), errorOutput: stderr.toString() };
 }
 
 /** The nodes that the status of `node` lists. */
@@ -27,21 +27,21 @@ test("recovering one survivor of three keeps its data and rejects the lost nodes
     if (!survivor) throw new Error("a cluster of one");
     const lost = [leader, ...rest];
     const { dataDirectory } = survivor.options;
-    await cluster.ask(survivor, (client) => client.set("before", "kept"));
+    await cluster.withClient(survivor, (client) => client.set("before", "kept"));
     await cluster.caughtUp();
 
     const running = recover(dataDirectory, "--yes");
     expect(running).toMatchObject({
       exitCode: 2,
-      complaint: expect.stringContaining("data_locked"),
+      errorOutput: expect.stringContaining("data_locked"),
     });
     await Promise.all(lost.map((node) => node.kill()));
     await survivor.stop();
 
-    const asked = recover(dataDirectory);
-    expect(asked.exitCode).toBe(2);
-    expect(asked.told).toContain(`makes node ${survivor.id} at 127.0.0.1:`);
-    expect(asked.told).toContain("nothing was changed; with --yes it is done");
+    const request = recover(dataDirectory);
+    expect(request.exitCode).toBe(2);
+    expect(request.output).toContain(`makes node ${survivor.id} at 127.0.0.1:`);
+    expect(request.output).toContain("nothing was changed; with --yes it is done");
     survivor.start();
     await eventually("the survivor to answer", EXIT_MS_MAX, () => cluster.status(survivor));
     expect(await listed(cluster, survivor)).toEqual([1, 2, 3]);
@@ -51,7 +51,7 @@ test("recovering one survivor of three keeps its data and rejects the lost nodes
     survivor.start();
     await cluster.writable([survivor]);
     expect(await listed(cluster, survivor)).toEqual([survivor.id]);
-    const read = await cluster.ask(survivor, (client) => client.get("before"));
+    const read = await cluster.withClient(survivor, (client) => client.get("before"));
     expect(read).toMatchObject({ ok: true, body: { value: "kept" } });
 
     for (const node of lost) {
@@ -63,7 +63,7 @@ test("recovering one survivor of three keeps its data and rejects the lost nodes
   }));
 
 test("recover rejects a directory without node data and does not create it", () => {
-  const { complaint, exitCode } = recover("/nowhere/at/all", "--yes");
+  const { errorOutput, exitCode } = recover("/nowhere/at/all", "--yes");
   expect(exitCode).toBe(2);
-  expect(complaint).toContain("balsa: data_unreadable: /nowhere/at/all holds no node");
+  expect(errorOutput).toContain("balsa: data_unreadable: /nowhere/at/all holds no node");
 });

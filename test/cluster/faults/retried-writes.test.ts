@@ -45,6 +45,6 @@ test(`each write is sent ${TIMES} times while leaders are killed, and is applied
       isOver = true;
     }
     const total = (await writing).reduce((sum, writes) => sum + writes, 0);
-    const read = await cluster.ask(cluster.inTurn(), (client) => client.get("counted"));
+    const read = await cluster.withClient(cluster.inTurn(), (client) => client.get("counted"));
     expect(read.ok && read.body.version).toBe(total);
   }));

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { EVENT_MS_MAX } from "../../patience";
-import { askAs, enableAccounts } from "../harness/accounts";
+import { enableAccounts, requestAs } from "../harness/accounts";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 
@@ -17,23 +17,25 @@ test(
     withCluster({}, async (cluster) => {
       const leader = await cluster.leader();
       const [frozen, other] = cluster.others(leader);
-      if (!frozen || !other) throw new Error("three nodes were asked for");
+      if (!frozen || !other) throw new Error("expected three nodes");
       const { add, token: admin } = await enableAccounts(leader);
       const worker = await add({ name: "worker", read: ["app/"], write: ["app/"] });
       const set = (node: typeof leader, value: string) =>
-        askAs(node, worker, "/v1/kv/app/a", { method: "PUT", body: value });
+        requestAs(node, worker, "/v1/kv/app/a", { method: "PUT", body: value });
       // Every node denies the request immediately, regardless of its applied index.
       for (const node of cluster.nodes) expect((await set(node, "1")).status).toBe(200);
 
       const streams = await Promise.all(
-        cluster.nodes.map((node) => askAs(node, worker, "/v1/watch?prefix=app/")),
+        cluster.nodes.map((node) => requestAs(node, worker, "/v1/watch?prefix=app/")),
       );
       frozen.signal("SIGSTOP");
-      const removed = await askAs(leader, admin, "/v1/auth/accounts/worker", { method: "DELETE" });
+      const removed = await requestAs(leader, admin, "/v1/auth/accounts/worker", {
+        method: "DELETE",
+      });
       expect(removed.status).toBe(200);
       const removedMs = performance.now();
       // These requests wait in the paused node's sockets and are handled first when it resumes.
-      const late = [set(frozen, "late"), askAs(frozen, worker, "/v1/kv/app/a")];
+      const late = [set(frozen, "late"), requestAs(frozen, worker, "/v1/kv/app/a")];
       for (const node of [leader, other]) expect((await set(node, "2")).status).toBe(401);
       for (const [at, node] of cluster.nodes.entries()) {
         if (node === frozen) continue;
@@ -41,18 +43,18 @@ test(
         expect(performance.now() - removedMs).toBeLessThan(STREAM_MS_MAX);
       }
       frozen.signal("SIGCONT");
-      for (const answer of await Promise.all(late)) {
-        expect(answer.status).toBeGreaterThanOrEqual(400);
-        expect(await answer.text()).not.toContain('"value"');
+      for (const response of await Promise.all(late)) {
+        expect(response.status).toBeGreaterThanOrEqual(400);
+        expect(await response.text()).not.toContain('"value"');
       }
-      const held = await askAs(leader, admin, "/v1/kv/app/a");
+      const held = await requestAs(leader, admin, "/v1/kv/app/a");
       expect(await held.json()).toMatchObject({ version: 3 });
 
       // The revocation also holds on the next leader and on a restarted node.
       await leader.kill();
       await eventually("another leader", 10_000, async () => {
-        const answer = await askAs(other, admin, "/v1/kv/app/a").catch(() => null);
-        return answer?.status === 200 ? true : null;
+        const response = await requestAs(other, admin, "/v1/kv/app/a").catch(() => null);
+        return response?.status === 200 ? true : null;
       });
       for (const node of [frozen, other]) expect((await set(node, "3")).status).toBe(401);
       await leader.start();
@@ -71,15 +73,15 @@ test(
     withCluster({}, async (cluster) => {
       const leader = await cluster.leader();
       const [node] = cluster.others(leader);
-      if (!node) throw new Error("three nodes were asked for");
+      if (!node) throw new Error("expected three nodes");
       await enableAccounts(leader);
-      expect((await askAs(leader, "", "/v1/kv/a")).status).toBe(401);
+      expect((await requestAs(leader, "", "/v1/kv/a")).status).toBe(401);
       await node.stop();
       const auditLog = join(cluster.folder, "audit.log");
       const flags = ["--disable-accounts", "yes", "--audit-log", auditLog];
       cluster.restarted(node, { flags });
       await eventually("everybody to be let in", EVENT_MS_MAX, async () =>
-        (await askAs(leader, "", "/v1/kv/a")).status === 404 ? true : null,
+        (await requestAs(leader, "", "/v1/kv/a")).status === 404 ? true : null,
       );
       const record = { account: null, action: "disable accounts", of: [], outcome: "applied" };
       await eventually("the line of the audit log", EVENT_MS_MAX, async () =>

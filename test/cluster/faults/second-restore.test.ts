@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { Cluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { foundedWith } from "../harness/founding-data";
-import { operate, peerAddressOf } from "../harness/members";
+import { membershipRequest, peerAddressOf } from "../harness/members";
 
 const WAIT_MS = 30_000;
 
@@ -68,7 +68,7 @@ test("each restore has its own cluster id, revisions, fencing tokens and lease i
 
     const newcomer = cluster.newcomer(4);
     newcomer.start();
-    const added = await operate(cluster, node, "POST", "members?wait=true", {
+    const added = await membershipRequest(cluster, node, "POST", "members?wait=true", {
       body: { id: 4, peer_address: peerAddressOf(newcomer) },
       timeoutMs: WAIT_MS,
     });

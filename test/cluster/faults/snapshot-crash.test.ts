@@ -7,7 +7,13 @@ import { EVENT_MS_MAX } from "../../patience";
 import { ApiClient } from "../harness/api-client";
 import { withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";
-import { type DiskCall, deedsIn, hasStrace, killingAt, lastDeeds } from "../harness/failpoints";
+import {
+  type DiskCall,
+  diskOperations,
+  hasStrace,
+  killingAt,
+  lastDiskOperations,
+} from "../harness/failpoints";
 import type { NodeProcess } from "../harness/node-process";
 
 const CLIENTS = 6;
@@ -72,8 +78,8 @@ async function dieAt(
 }
 
 /** Returns the number of the matching call that fell within `stage`, or null if none did. */
-function nthInStage(deeds: readonly string[], call: DiskCall, stage: string): number | null {
-  const calls = deeds.filter((deed) => deed.startsWith(call));
+function nthInStage(operations: readonly string[], call: DiskCall, stage: string): number | null {
+  const calls = operations.filter((deed) => deed.startsWith(call));
   const within = calls.flatMap((deed, at) => (deed === stage ? at + 1 : []));
   return within[Math.floor(within.length / 2)] ?? null;
 }
@@ -87,14 +93,14 @@ test.skipIf(!hasStrace)("a kill at any snapshot step loses and repeats nothing",
       await node.kill();
       const tracePath = `${cluster.folder}/${call}-${nth}.strace`;
       await dieAt(node, counters, { call, nth, tracePath });
-      const { before, last } = lastDeeds(tracePath);
+      const { before, last } = lastDiskOperations(tracePath);
       seen.add(last).add(`${last}, after ${before}`);
       node.start();
       await cluster.writable();
-      await cluster.ask(node, async (client) => {
+      await cluster.withClient(node, async (client) => {
         for (const counter of counters) await counter.check(client);
       });
-      return deedsIn(tracePath);
+      return diskOperations(tracePath);
     };
     for (const [stage, call, firstNth] of STAGES) {
       let nth = firstNth;

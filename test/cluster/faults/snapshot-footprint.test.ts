@@ -35,7 +35,7 @@ const memory = (cluster: Cluster) =>
 const allCut = (cluster: Cluster, entries: number) =>
   eventually("every log to be cut", 10_000, async () => {
     const pages = await Promise.all(
-      cluster.nodes.map((node) => cluster.ask(node, (client) => client.log(""))),
+      cluster.nodes.map((node) => cluster.withClient(node, (client) => client.log(""))),
     );
     const isCut = pages.every((page) => page.ok && (page.body.items[0]?.index ?? 0) > entries);
     return isCut ? true : null;

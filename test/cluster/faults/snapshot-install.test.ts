@@ -3,13 +3,13 @@ import { expect, test } from "bun:test";
 import { sameContents, writeBulk } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
-import { type DiskCall, hasStrace, killingAt, lastDeeds } from "../harness/failpoints";
+import { type DiskCall, hasStrace, killingAt, lastDiskOperations } from "../harness/failpoints";
 import { foundedWith } from "../harness/founding-data";
 import { installsOf, leaveBehind } from "../harness/left-behind";
 import { underLoad } from "../harness/load";
 import type { NodeProcess } from "../harness/node-process";
 import { sized } from "../harness/size";
-import { expectSound } from "../harness/verdict";
+import { expectLinearizable } from "../harness/verdict";
 
 const RETURN_MS_MAX = 60_000;
 const KILLED_MS_MAX = 20_000;
@@ -38,7 +38,7 @@ test("a lagging node catches up under load with one snapshot", () =>
     expect(installsOf(follower)).toBe(1);
     await cluster.caughtUp();
     await sameContents(cluster);
-    expectSound(history);
+    expectLinearizable(history);
   }));
 
 test("a node converges after repeated kills during a long snapshot install", () =>
@@ -92,7 +92,7 @@ test.skipIf(!hasStrace)("a node converges after a kill at each install step", ()
       await eventually(`the end at ${call} ${nth}`, KILLED_MS_MAX, () =>
         follower.isRunning ? null : true,
       );
-      const { before, last } = lastDeeds(tracePath);
+      const { before, last } = lastDiskOperations(tracePath);
       seen.add(last).add(`${last}, after ${before}`);
       follower.start();
       await cluster.catchesUp(follower);
@@ -113,6 +113,6 @@ test.skipIf(!hasStrace)("a node converges after a kill at each install step", ()
     expect(installsOf(follower)).toBeGreaterThan(0);
     await cluster.caughtUp();
     await sameContents(cluster);
-    expectSound(history);
+    expectLinearizable(history);
   }),
 );

@@ -65,7 +65,7 @@ async function snapshotsFor(cluster: Cluster, ms: number): Promise<number> {
   const endMs = performance.now() + ms;
   let taken = 0;
   while (performance.now() < endMs) {
-    const reply = await cluster.ask(cluster.inTurn(), (client) => client.snapshot());
+    const reply = await cluster.withClient(cluster.inTurn(), (client) => client.snapshot());
     if (!reply.ok) throw new Error(`${reply.code} ${reply.detail}`);
     taken++;
   }

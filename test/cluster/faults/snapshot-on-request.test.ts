@@ -14,7 +14,7 @@ const STOP_MS_MAX = 5_000;
 const ROUND = { writes: 500, keys: 500, valueBytes: 3_000 };
 
 const take = async (cluster: Cluster, node: NodeProcess) => {
-  const reply = await cluster.ask(node, (client) => client.snapshot());
+  const reply = await cluster.withClient(node, (client) => client.snapshot());
   if (!reply.ok) throw new Error(`node ${node.id}: ${reply.code} ${reply.detail}`);
   return reply.body;
 };
@@ -52,7 +52,7 @@ test("concurrent snapshot requests each include the caller's earlier writes", ()
     const ends = await Promise.all(
       Array.from({ length: 20 }, async (_, at) => {
         await pause(at * 3);
-        const written = await cluster.ask(node, (client) => client.set("asked", at));
+        const written = await cluster.withClient(node, (client) => client.set("asked", at));
         const taken = await take(cluster, node);
         return { written: written.ok ? written.body.index : Number.POSITIVE_INFINITY, taken };
       }),
@@ -68,7 +68,7 @@ test("a node stays ready after log compaction and returns 410 for old entries", 
     }
     await cluster.caughtUp();
     for (const node of cluster.nodes) {
-      await cluster.ask(node, async (client) => {
+      await cluster.withClient(node, async (client) => {
         const page = await client.log("");
         const first = page.ok ? Number(page.body.items[0]?.index) : 0;
         expect(first).toBe((await metric(node, "balsa_log_base_index")) + 1);
@@ -98,8 +98,8 @@ test("a node without a quorum snapshots its applied state, if it has any", () =>
       if (!first) throw new Error("a cluster of none");
       first.start();
       const reply = await eventually("an answer", 10_000, async () => {
-        const answer = await blank.ask(first, (client) => client.snapshot());
-        return !answer.ok && answer.status === null ? null : answer;
+        const response = await blank.withClient(first, (client) => client.snapshot());
+        return !response.ok && response.status === null ? null : response;
       });
       expect(reply).toMatchObject({ ok: false, status: 503, code: "no_leader" });
       expect(first.isRunning).toBe(true);
@@ -111,12 +111,12 @@ test("a node without a quorum snapshots its applied state, if it has any", () =>
 test("SIGTERM during a snapshot exits 0 within 5 s and uses no partial file", () =>
   withCluster({ size: 1, ...foundedWith({ keys: 100_000, valueBytes: 100 }) }, async (cluster) => {
     const node = cluster.node(1);
-    const asked = cluster.ask(node, (client) => client.snapshot());
+    const request = cluster.withClient(node, (client) => client.snapshot());
     await eventually("a file that grows", 10_000, () => (temporaryFiles(node)[0] ? true : null));
     const startMs = performance.now();
     expect(await node.stop()).toBe(0);
     expect(performance.now() - startMs).toBeLessThan(STOP_MS_MAX);
-    await asked;
+    await request;
     node.start();
     await cluster.writable();
     expect(temporaryFiles(node)).toEqual([]);
@@ -137,19 +137,19 @@ test.skipIf(!mayMount)("a snapshot on a full disk returns 507 and leaves no file
     // Snapshots can use the reserve, but it only suffices for the first one.
     const ends = [];
     for (let round = 0; round < 4; round++) {
-      ends.push(await cluster.ask(node, (client) => client.snapshot()));
+      ends.push(await cluster.withClient(node, (client) => client.snapshot()));
       await writeBulk(cluster, { ...value, nodes: cluster.others(node) });
     }
     expect(ends.at(-1)).toMatchObject({ status: 507, code: "out_of_space" });
     expect(temporaryFiles(node).filter((name) => name.startsWith("snapshot"))).toEqual([]);
     expect(node.isRunning).toBe(true);
     await cluster.writable(cluster.others(node));
-    const stale = await cluster.ask(node, (client) => client.get("probe", { stale: true }));
+    const stale = await cluster.withClient(node, (client) => client.get("probe", { stale: true }));
     expect(stale.ok).toBe(true);
 
     expect(resizeDisk(node, "size=256m")).toBe(true);
     await cluster.catchesUp(node, 30_000);
-    expect((await cluster.ask(node, (client) => client.snapshot())).ok).toBe(true);
+    expect((await cluster.withClient(node, (client) => client.snapshot())).ok).toBe(true);
     await cluster.caughtUp();
     await sameContents(cluster);
   }),

@@ -6,10 +6,10 @@ import { freePort } from "../harness/ports";
 import { refusal } from "../harness/refused-start";
 
 /** Options of a node that belongs to no running cluster. */
-async function withNode(story: (options: NodeOptions) => Promise<void>): Promise<void> {
+async function withNode(scenario: (options: NodeOptions) => Promise<void>): Promise<void> {
   const cluster = new Cluster({ size: 1 });
   try {
-    await story(cluster.node(1).options);
+    await scenario(cluster.node(1).options);
   } finally {
     await cluster.dispose();
   }

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { EVENT_MS_MAX } from "../../patience";
 import { withCluster } from "../harness/cluster";
 import { underLoad } from "../harness/load";
-import { expectSound } from "../harness/verdict";
+import { expectLinearizable } from "../harness/verdict";
 import { faulty } from "../harness/wrappers";
 
 const STOPPED_BY_A_FAULT = 1;
@@ -23,8 +23,8 @@ for (const { fault, reason } of faults) {
         leader.start();
         await cluster.catchesUp(leader);
       });
-      const [said = ""] = /^balsa: .*$/m.exec(leader.log()) ?? [];
-      expect(said).toContain(reason);
-      expectSound(history);
+      const [errorLine = ""] = /^balsa: .*$/m.exec(leader.log()) ?? [];
+      expect(errorLine).toContain(reason);
+      expectLinearizable(history);
     }));
 }

@@ -11,7 +11,7 @@ const BYTES_MAX = 100_000;
 const LINGER_MS = 50;
 
 /** Sends bytes to a port and disconnects shortly after. The server may disconnect first. */
-async function throwAt(port: number, bytes: Uint8Array): Promise<void> {
+async function sendBytes(port: number, bytes: Uint8Array): Promise<void> {
   const socket = await Bun.connect({ hostname: "127.0.0.1", port, socket: { data() {} } });
   socket.write(bytes);
   await pause(LINGER_MS);
@@ -19,9 +19,9 @@ async function throwAt(port: number, bytes: Uint8Array): Promise<void> {
 }
 
 /** Checks that the term is unchanged, because foreign traffic must not cause an election. */
-async function undisturbed(cluster: Cluster, story: (leader: NodeProcess) => Promise<void>) {
+async function undisturbed(cluster: Cluster, scenario: (leader: NodeProcess) => Promise<void>) {
   const before = await cluster.status(await cluster.leader());
-  await story(await cluster.leader());
+  await scenario(await cluster.leader());
   expect(await cluster.writable()).toBeLessThan(1_000);
   expect(cluster.running).toHaveLength(cluster.nodes.length);
   expect((await cluster.status(await cluster.leader())).term).toBe(before.term);
@@ -32,13 +32,13 @@ test("garbage on the peer port closes that connection and nothing else", () =>
     const { below } = seededRandom("strangers");
     await undisturbed(cluster, async (leader) => {
       const { peerPort } = leader.options;
-      await throwAt(peerPort, new Uint8Array(0));
-      await throwAt(peerPort, Buffer.from("GET / HTTP/1.1\r\nhost: x\r\n\r\n"));
-      await throwAt(peerPort, new Uint8Array(BYTES_MAX).fill(0xff));
+      await sendBytes(peerPort, new Uint8Array(0));
+      await sendBytes(peerPort, Buffer.from("GET / HTTP/1.1\r\nhost: x\r\n\r\n"));
+      await sendBytes(peerPort, new Uint8Array(BYTES_MAX).fill(0xff));
       await Promise.all(
         Array.from({ length: ROUNDS }, () => {
           const bytes = Uint8Array.from({ length: below(BYTES_MAX) }, () => below(256));
-          return throwAt(peerPort, bytes);
+          return sendBytes(peerPort, bytes);
         }),
       );
     });
@@ -62,7 +62,7 @@ test("a node of another cluster is rejected, and both sides log the reason", () 
         await eventually("the refusal in both logs", 5_000, () =>
           refused.test(foreigner.log()) && refused.test(leader.log()) ? true : null,
         );
-        const reply = await cluster.ask(foreigner, (client) =>
+        const reply = await cluster.withClient(foreigner, (client) =>
           client.set("k", 1, { timeoutMs: 500 }),
         );
         expect(reply.ok).toBe(false);
@@ -81,9 +81,9 @@ test("a truncated request body changes nothing", () =>
       `POST /set HTTP/1.1\r\nhost: 127.0.0.1:${node.apiPort}\r\n` +
       `content-type: application/json\r\ncontent-length: ${whole.length}\r\n\r\n`;
     for (let length = 0; length < whole.length; length++) {
-      await throwAt(node.apiPort, Buffer.from(head + whole.slice(0, length)));
+      await sendBytes(node.apiPort, Buffer.from(head + whole.slice(0, length)));
     }
-    const read = await cluster.ask(node, (client) => client.get("cut"));
+    const read = await cluster.withClient(node, (client) => client.get("cut"));
     expect(read.ok && read.body).toEqual({});
     await cluster.writable();
   }));

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
-import { answeredAt, durableAt, readTrace, STRACE } from "../harness/syscall-trace";
+import { durableAt, readTrace, respondedAt, STRACE } from "../harness/syscall-trace";
 
 const WRITES = 30;
 const QUORUM = 2;
@@ -17,7 +17,9 @@ test.skipIf(!hasStrace)("each acknowledgement follows an fdatasync of its entry 
     const leader = await cluster.leader();
     for (let at = 0; at < WRITES; at++) {
       // Use the same text as key and value, so that it appears in both the response and the log.
-      const reply = await cluster.ask(leader, (client) => client.set(needleOf(at), needleOf(at)));
+      const reply = await cluster.withClient(leader, (client) =>
+        client.set(needleOf(at), needleOf(at)),
+      );
       expect(reply.ok).toBe(true);
     }
     await cluster.caughtUp();
@@ -26,9 +28,9 @@ test.skipIf(!hasStrace)("each acknowledgement follows an fdatasync of its entry 
       const texts = cluster.nodes.map(({ id }) => readTrace(tracePath(cluster.folder, id)));
       return texts.every((calls) => durableAt(calls, needleOf(WRITES - 1))) ? texts : null;
     });
-    const answers = traces[cluster.nodes.indexOf(leader)] ?? [];
+    const responses = traces[cluster.nodes.indexOf(leader)] ?? [];
     for (let at = 0; at < WRITES; at++) {
-      const answered = answeredAt(answers, needleOf(at));
+      const answered = respondedAt(responses, needleOf(at));
       if (answered === null) throw new Error(`no answer for ${needleOf(at)} in the trace`);
       const durable = traces.flatMap((calls) => durableAt(calls, needleOf(at)) ?? []);
       expect(durable.filter((time) => time <= answered).length).toBeGreaterThanOrEqual(QUORUM);

@@ -43,11 +43,11 @@ const clientOf = (cluster: Cluster, options: Partial<ClientOptions> = {}, first 
   });
 };
 
-/** Runs `story` while clients write and read their own keys. Throws if a call fails. */
+/** Runs `scenario` while clients write and read their own keys. Throws if a call fails. */
 async function whileCalling(
   cluster: Cluster,
   options: Partial<ClientOptions>,
-  story: () => Promise<void>,
+  scenario: () => Promise<void>,
 ): Promise<void> {
   const state = { isOver: false, calls: 0 };
   const work = async (at: number) => {
@@ -62,7 +62,7 @@ async function whileCalling(
   const end = () => {
     state.isOver = true;
   };
-  await Promise.race([story().finally(end), working]).finally(end);
+  await Promise.race([scenario().finally(end), working]).finally(end);
   await working;
   console.log(`${state.calls} calls were answered`);
 }

@@ -1,4 +1,4 @@
-/** Transactions, reads of the past and compaction, on real processes. */
+/** Tests transactions, historical reads and compaction on real processes. */
 import { expect, test } from "bun:test";
 import { createClient, isClientError } from "../../../src/client";
 import { type Cluster, withCluster } from "../harness/cluster";
@@ -81,7 +81,7 @@ test("a transaction that fails at its last operation changes nothing", () =>
       })
       .catch((thrown) => thrown);
     expect(isClientError(refused, "lease_not_found")).toBe(true);
-    // A revision that was not used by half a transaction is the next one's.
+    // A failed transaction consumes no revision.
     expect((await client.set("after", 1)).revision).toBe(first.revision + 1);
     await cluster.caughtUp();
     for (const node of cluster.nodes) {

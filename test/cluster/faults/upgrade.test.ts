@@ -1,4 +1,4 @@
-/** A cluster of an earlier version is upgraded one node at a time while clients are at work. */
+/** Tests a rolling upgrade from an earlier version under load. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import {
@@ -28,9 +28,9 @@ if (!canRun)
 
 const WORKERS = 12;
 const KEYS_EACH = 6;
-/** Snapshots come often, so that each version opens those of the other. */
+/** Take frequent snapshots, so that each version opens the other's. */
 const flags = ["--snapshot-entries", "500", "--election-timeout", "1500ms"];
-/** How long clients work on before the next node is stopped. */
+/** How long the clients run before the next node is stopped. */
 const LOAD_BETWEEN_MS = 1_500;
 
 let version = "";
@@ -52,7 +52,7 @@ interface Known {
   readonly mod_revision: number;
 }
 
-/** One client with keys of its own, so that it knows what every answer must be. */
+/** A client with its own keys, so that it can verify every response. */
 class Worker {
   readonly #known = new Map<string, Known>();
   #writes = 0;
@@ -65,8 +65,8 @@ class Worker {
     readonly random: SeededRandom,
   ) {}
 
-  async live(story: { readonly isOver: boolean }): Promise<void> {
-    while (!story.isOver) {
+  async live(scenario: { readonly isOver: boolean }): Promise<void> {
+    while (!scenario.isOver) {
       await this.#act(`${this.name}/${this.random.below(KEYS_EACH)}`);
       this.calls++;
       await pause(this.random.below(20));
@@ -90,7 +90,7 @@ class Worker {
     this.#remember(key, value, revision);
   }
 
-  /** A conditional write, and the same once more under its idempotency key. */
+  /** Sends a conditional write twice with the same idempotency key. */
   async #setTwice(key: string): Promise<void> {
     const value = `${++this.#writes}`;
     const ifRevision = this.#known.get(key)?.mod_revision ?? 0;
@@ -139,8 +139,8 @@ const clientOf = (cluster: Cluster, first = 0): Client => {
   return createClient({ endpoints: [...endpoints.slice(first), ...endpoints.slice(0, first)] });
 };
 
-/** Runs `story` while clients work. Errors: a call failed, or answered something wrong. */
-async function whileServing(cluster: Cluster, story: () => Promise<void>): Promise<void> {
+/** Runs `scenario` under load. Throws if a call fails or returns a wrong result. */
+async function whileServing(cluster: Cluster, scenario: () => Promise<void>): Promise<void> {
   const random = seededRandom("upgrade");
   const workers = Array.from(
     { length: WORKERS },
@@ -151,8 +151,8 @@ async function whileServing(cluster: Cluster, story: () => Promise<void>): Promi
   const end = () => {
     state.isOver = true;
   };
-  // A failed call ends the story at once.
-  await Promise.race([story().finally(end), working]).finally(end);
+  // A failed call aborts the scenario immediately.
+  await Promise.race([scenario().finally(end), working]).finally(end);
   await working;
   const sum = (of: (worker: Worker) => number) => workers.reduce((all, one) => all + of(one), 0);
   console.log(`${sum(({ calls }) => calls)} times clients acted`);
@@ -160,20 +160,20 @@ async function whileServing(cluster: Cluster, story: () => Promise<void>): Promi
   expect(counter?.value).toBe(sum(({ increments }) => increments));
 }
 
-/** Stops a node as an operator does, and starts it again as another version, or the present one. */
+/** Stops a node gracefully and restarts it with the given version, or the current one. */
 async function restartAs(cluster: Cluster, id: number, other?: string): Promise<void> {
   const node = cluster.node(id);
   expect(await node.stop()).toBe(0);
   await cluster.catchesUp(cluster.restarted(node, { version: other }));
 }
 
-/** Has a node lead, and leaves the clients some time with it. */
+/** Transfers leadership to a node and lets the clients run for a while. */
 async function leadFor(cluster: Cluster, id: number): Promise<void> {
   await lead(cluster, cluster.node(id));
   await pause(LOAD_BETWEEN_MS);
 }
 
-/** What `balsa status` says through each of these nodes. */
+/** Checks the output of `balsa status` on each of these nodes. */
 async function expectStatus(cluster: Cluster, ids: readonly number[], text: string) {
   for (const id of ids) {
     const { err, out } = await balsa([cluster.node(id)], ["status"]);
@@ -183,7 +183,7 @@ async function expectStatus(cluster: Cluster, ids: readonly number[], text: stri
 
 const TXN = { if: [{ key: "counter", exists: true }], then: [{ set: "txn", value: 1 }] };
 
-/** A node of a cluster that is not upgraded yet refuses a transaction. */
+/** Expects a transaction to be rejected, because the cluster is not upgraded yet. */
 async function expectNoTxn({ apiPort }: NodeProcess, code: ClientErrorCode): Promise<void> {
   const client = createClient({ endpoints: [`127.0.0.1:${apiPort}`], timeoutMs: 1_000 });
   const refusal = client.txn(TXN);
@@ -219,7 +219,7 @@ test.skipIf(!canRun)("every node is upgraded, the leader too, without a failed c
     await node.stop();
     const older = cluster.restarted(node, { version });
     expect(await older.exitCode(EVENT_MS_MAX)).not.toBe(0);
-    // Which of the two depends on whether there is a snapshot of the new version already.
+    // The message depends on whether the new version has already written a snapshot.
     expect(older.logTail()).toMatch(/a newer version may have written it|the version that wrote/);
     await cluster.catchesUp(cluster.restarted(older, { version: undefined }));
   }),
@@ -233,7 +233,7 @@ test.skipIf(!canRun)("a node can roll back with its data during an upgrade", () 
       await restartAs(cluster, 1);
       await leadFor(cluster, 3);
       for (const id of [1, 2]) {
-        await cluster.ask(cluster.node(id), (client) => client.snapshot());
+        await cluster.withClient(cluster.node(id), (client) => client.snapshot());
         await restartAs(cluster, id, version);
       }
       await leadFor(cluster, 2);
@@ -267,10 +267,10 @@ test.skipIf(!canRun)("nodes of both versions install each other's snapshots", ()
 const LEASE_TTL_MS = 10_000;
 
 /**
- * Runs `story` while a lease is held and three clients take turns at a lock, in which each
+ * Runs `scenario` while a lease is held and three clients take turns at a lock, in which each
  * increments a key with a transaction. A watch must emit every increment once, in order.
  */
-async function whileCoordinating(cluster: Cluster, story: () => Promise<void>): Promise<void> {
+async function whileCoordinating(cluster: Cluster, scenario: () => Promise<void>): Promise<void> {
   const client = clientOf(cluster);
   const lease = await client.lease({ ttlMs: LEASE_TTL_MS });
   const { revision } = await client.set("leased", true, { lease: lease.id });
@@ -302,7 +302,7 @@ async function whileCoordinating(cluster: Cluster, story: () => Promise<void>): 
     const end = () => {
       isOver = true;
     };
-    await Promise.all([story().finally(end), ...[0, 1, 2].map(takeTurns)]).finally(end);
+    await Promise.all([scenario().finally(end), ...[0, 1, 2].map(takeTurns)]).finally(end);
     await client.delete("turns");
   };
 

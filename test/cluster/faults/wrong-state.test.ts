@@ -1,4 +1,4 @@
-/** A follower that goes wrong stops by itself, and comes back right. */
+/** A follower whose state diverges stops, and recovers on restart. */
 import { expect, test } from "bun:test";
 import { EVENT_MS_MAX } from "../../patience";
 import { withCluster } from "../harness/cluster";
@@ -6,7 +6,7 @@ import { eventually } from "../harness/deadline";
 import { faulty } from "../harness/wrappers";
 
 const STOPPED_BY_A_FAULT = 1;
-/** The promise: noticed within a minute. */
+/** Divergence must be detected within a minute. */
 const NOTICED_MS_MAX = 60_000;
 const faults = [
   { fault: "memory", reason: "memory_corrupted" },
@@ -22,9 +22,9 @@ for (const { fault, reason } of faults) {
         const [follower] = cluster.others(leader);
         if (!follower) throw new Error("there are three nodes");
         const set = (value: string) =>
-          cluster.ask(leader, (client) => client.set("spoiled", value, { timeoutMs: 1000 }));
+          cluster.withClient(leader, (client) => client.set("spoiled", value, { timeoutMs: 1000 }));
         const seen = () =>
-          cluster.ask(follower, (client) => client.get("spoiled", { stale: true }));
+          cluster.withClient(follower, (client) => client.get("spoiled", { stale: true }));
         expect(await set("before")).toMatchObject({ ok: true });
         await cluster.caughtUp();
         follower.signal("SIGUSR2");

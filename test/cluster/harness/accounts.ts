@@ -1,7 +1,7 @@
 /** Account requests to real nodes. They bypass the client, whose retries would hide errors. */
 import type { NodeProcess } from "./node-process";
 
-export const askAs = (
+export const requestAs = (
   node: NodeProcess,
   token: string,
   path: string,
@@ -14,12 +14,12 @@ export const askAs = (
 
 /** Enables authentication and returns an administrator's token. */
 export async function enableAccounts(node: NodeProcess) {
-  const response = await askAs(node, "", "/v1/auth/enable", { method: "POST" });
+  const response = await requestAs(node, "", "/v1/auth/enable", { method: "POST" });
   const { administrator } = (await response.json()) as { administrator: { token: string } };
   const { token } = administrator;
   const add = async (account: object): Promise<string> => {
     const body = JSON.stringify(account);
-    const made = await askAs(node, token, "/v1/auth/accounts", { method: "POST", body });
+    const made = await requestAs(node, token, "/v1/auth/accounts", { method: "POST", body });
     return ((await made.json()) as { token: string }).token;
   };
   return { token, add };

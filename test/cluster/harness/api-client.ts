@@ -1,5 +1,5 @@
 /** A raw HTTP client for the API that reports the outcome of every request. */
-import { type HttpAnswer, HttpConnection, NotSentError } from "./http-connection";
+import { HttpConnection, type HttpResponse, NotSentError } from "./http-connection";
 
 export interface KeyBody {
   readonly key: string;
@@ -60,7 +60,7 @@ export type Reply<Body> =
       readonly ok: true;
       readonly status: number;
       readonly body: Body;
-      readonly headers: HttpAnswer["headers"];
+      readonly headers: HttpResponse["headers"];
     }
   | {
       readonly ok: false;
@@ -84,11 +84,11 @@ export interface WriteOptions {
 const TIMEOUT_MS = 5_000;
 const SNAPSHOT_TIMEOUT_MS = 60_000;
 /** How long to wait beyond the server's own timeout. */
-const PATIENCE_MS = 2_000;
+const TIMEOUT_MARGIN_MS = 2_000;
 
-function replyOf<Body>(answer: HttpAnswer): Reply<Body> {
-  const body = JSON.parse(answer.body);
-  const { headers, status } = answer;
+function replyOf<Body>(response: HttpResponse): Reply<Body> {
+  const body = JSON.parse(response.body);
+  const { headers, status } = response;
   if (status === 200 || status === 202) return { ok: true, status, body, headers };
   const { code, detail, outcome, retryable, current_revision: currentRevision = null } = body;
   return { ok: false, status, code, detail, outcome, isRetryable: retryable, currentRevision };
@@ -185,7 +185,7 @@ export class ApiClient {
       readonly timeoutMs: number;
     },
   ): Promise<Reply<Body>> {
-    const timeoutMs = options.timeoutMs + PATIENCE_MS;
+    const timeoutMs = options.timeoutMs + TIMEOUT_MARGIN_MS;
     try {
       return replyOf(await this.connection.request(method, path, { ...options, timeoutMs }));
     } catch (error) {

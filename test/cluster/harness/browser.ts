@@ -6,15 +6,15 @@ export const browserPath = Bun.which("chromium") ?? Bun.which("chromium-browser"
 export const NO_BROWSER =
   "Chromium is missing: the page is not looked at (apt-get install chromium)";
 
-export interface Look {
+export interface OpenPage {
   readonly page: Page;
   /** Errors from the browser's console. */
-  readonly complaints: string[];
+  readonly consoleErrors: string[];
   /** Hosts that the page sent requests to. */
   readonly hosts: Set<string>;
 }
 
-export interface LookOptions {
+export interface PageOptions {
   readonly width?: number;
   readonly height?: number;
   readonly colorScheme?: "light" | "dark";
@@ -25,19 +25,19 @@ export interface LookOptions {
 /** Chromium cannot use its sandbox when it runs as root, as it does in a container. */
 const FLAGS = ["--no-sandbox"];
 
-/** Runs `story` with a browser and then closes it. Throws if none is installed. */
-export async function withBrowser(story: (browser: Browser) => Promise<void>): Promise<void> {
+/** Runs `scenario` with a browser and then closes it. Throws if none is installed. */
+export async function withBrowser(scenario: (browser: Browser) => Promise<void>): Promise<void> {
   if (browserPath === null) throw new Error(NO_BROWSER);
   const browser = await chromium.launch({ executablePath: browserPath, args: FLAGS });
   try {
-    await story(browser);
+    await scenario(browser);
   } finally {
     await browser.close();
   }
 }
 
 /** Returns the page's accessibility violations from `axe`, one per line. */
-export async function barriersOf(page: Page): Promise<readonly string[]> {
+export async function accessibilityViolations(page: Page): Promise<readonly string[]> {
   const axe = await Bun.file(Bun.fileURLToPath(import.meta.resolve("axe-core/axe.min.js"))).text();
   // Inject through the debugger, which bypasses the page's content security policy.
   await page.evaluate(axe);
@@ -47,24 +47,24 @@ export async function barriersOf(page: Page): Promise<readonly string[]> {
 }
 
 /** Opens a page and records its requests and errors from the start. */
-export async function lookAt(
+export async function openPage(
   browser: Browser,
   url: string,
-  { colorScheme = "light", height = 900, scale = 1, width = 1360 }: LookOptions = {},
-): Promise<Look> {
+  { colorScheme = "light", height = 900, scale = 1, width = 1360 }: PageOptions = {},
+): Promise<OpenPage> {
   const page = await browser.newPage({
     viewport: { width, height },
     colorScheme,
     deviceScaleFactor: scale,
   });
-  const complaints: string[] = [];
+  const consoleErrors: string[] = [];
   const hosts = new Set<string>();
   page.on("console", (message) => {
     if (message.type() !== "error" && message.type() !== "warning") return;
-    complaints.push(`${message.text()} (${message.location().url})`);
+    consoleErrors.push(`${message.text()} (${message.location().url})`);
   });
-  page.on("pageerror", (error) => complaints.push(String(error.stack ?? error)));
+  page.on("pageerror", (error) => consoleErrors.push(String(error.stack ?? error)));
   page.on("request", (request) => hosts.add(new URL(request.url()).host));
   await page.goto(url);
-  return { page, complaints, hosts };
+  return { page, consoleErrors, hosts };
 }

@@ -22,7 +22,7 @@ const LIST_LIMIT = 1_000;
 export const bulkKey = (at: number) => `bulk/${String(at).padStart(7, "0")}`;
 
 /** Retries until the put succeeds, which is safe because it is idempotent. */
-async function putSurely(client: ApiClient, key: string, bytes: Uint8Array): Promise<void> {
+async function putWithRetry(client: ApiClient, key: string, bytes: Uint8Array): Promise<void> {
   await eventually(`a write of ${key}`, EVENT_MS_MAX, async () => {
     const reply = await client.put(key, bytes);
     if (!reply.ok) throw new Error(`node at ${client.port}: ${reply.code} ${reply.detail}`);
@@ -38,7 +38,7 @@ export async function writeBulk(cluster: Cluster, options: BulkOptions): Promise
     const client = new ApiClient(cluster.inTurn(nodes).apiPort);
     while (begun < writes) {
       const value = crypto.getRandomValues(new Uint8Array(valueBytes));
-      await putSurely(client, bulkKey(begun++ % keys), value);
+      await putWithRetry(client, bulkKey(begun++ % keys), value);
     }
     client.close();
   };
@@ -47,7 +47,7 @@ export async function writeBulk(cluster: Cluster, options: BulkOptions): Promise
 
 /** Passes each page of a node's local state to `take`. Call it only while no writes run. */
 async function readAll(cluster: Cluster, node: NodeProcess, take: (page: ListBody) => void) {
-  await cluster.ask(node, async (client) => {
+  await cluster.withClient(node, async (client) => {
     for (let cursor: string | null = ""; cursor !== null; ) {
       const from = cursor === "" ? "" : `&cursor=${encodeURIComponent(cursor)}`;
       const reply = await client.list(`consistency=stale&limit=${LIST_LIMIT}${from}`);

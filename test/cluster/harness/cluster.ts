@@ -121,7 +121,7 @@ export class Cluster {
   }
 
   /** Runs `task` with a client of `node`. */
-  async ask<T>(node: NodeProcess, task: (client: ApiClient) => Promise<T>): Promise<T> {
+  async withClient<T>(node: NodeProcess, task: (client: ApiClient) => Promise<T>): Promise<T> {
     const client = new ApiClient(node.apiPort);
     try {
       return await task(client);
@@ -132,7 +132,7 @@ export class Cluster {
 
   /** Returns a node's `GET /cluster/status`. Throws unless the status is 200. */
   async status(node: NodeProcess): Promise<StatusBody> {
-    const reply = await this.ask(node, (client) => client.status(PROBE_TIMEOUT_MS));
+    const reply = await this.withClient(node, (client) => client.status(PROBE_TIMEOUT_MS));
     if (!reply.ok) throw new Error(`node ${node.id}: ${reply.code} ${reply.detail}`);
     return reply.body;
   }
@@ -163,7 +163,7 @@ export class Cluster {
     const startMs = performance.now();
     await eventually(`a write on node ${nodes.map(({ id }) => id)}`, timeoutMs, async () => {
       const node = this.inTurn(nodes);
-      const reply = await this.ask(node, (client) =>
+      const reply = await this.withClient(node, (client) =>
         client.set("probe", this.turns, { timeoutMs: PROBE_TIMEOUT_MS }),
       );
       if (!reply.ok) throw new Error(`node ${node.id}: ${reply.code} ${reply.detail}`);
@@ -209,16 +209,16 @@ export class Cluster {
 export const timeoutsOf = (nodes: readonly NodeProcess[]): number =>
   nodes.flatMap((node) => node.log().match(/heard no leader for/g) ?? []).length;
 
-/** Runs `story` on a writable cluster; on failure the nodes' logs are shown. */
+/** Runs `scenario` on a writable cluster; on failure the nodes' logs are shown. */
 export async function withCluster(
   options: ClusterOptions,
-  story: (cluster: Cluster) => Promise<void>,
+  scenario: (cluster: Cluster) => Promise<void>,
 ): Promise<void> {
   const cluster = new Cluster(options);
   try {
     cluster.start();
     await cluster.writable(cluster.nodes, options.readyMs);
-    await story(cluster);
+    await scenario(cluster);
   } catch (error) {
     cluster.showLogs();
     throw error;

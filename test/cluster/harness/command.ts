@@ -2,7 +2,7 @@
 import { projectRoot } from "../../architecture/source";
 import type { NodeProcess } from "./node-process";
 
-export interface CommandEnd {
+export interface CommandOutput {
   readonly code: number;
   readonly out: string;
   readonly bytes: Uint8Array;
@@ -34,7 +34,7 @@ export async function balsa(
   nodes: readonly NodeProcess[],
   args: readonly string[],
   stdin?: Uint8Array,
-): Promise<CommandEnd> {
+): Promise<CommandOutput> {
   const child = spawnBalsa(nodes, args, stdin);
   const [bytes, err, code] = await Promise.all([
     new Response(child.stdout).bytes(),

@@ -17,8 +17,8 @@ export async function eventually<T>(
   let lastError: unknown = null;
   for (;;) {
     try {
-      const answer = await probe();
-      if (answer !== null) return answer;
+      const response = await probe();
+      if (response !== null) return response;
       lastError = null;
     } catch (error) {
       lastError = error;

@@ -30,7 +30,7 @@ function subjectOf(text: string): string {
 }
 
 /** Returns a killed node's disk operations, such as `fsync directory`. The last did not run. */
-export function deedsIn(tracePath: string): readonly string[] {
+export function diskOperations(tracePath: string): readonly string[] {
   const text = existsSync(tracePath) ? readFileSync(tracePath, "utf8") : "";
   return text.split("\n").flatMap((line) => {
     const [, call, rest] = CALL.exec(line) ?? [];
@@ -39,7 +39,10 @@ export function deedsIn(tracePath: string): readonly string[] {
 }
 
 /** Returns the operation at which a node was killed, and the preceding one. */
-export function lastDeeds(tracePath: string): { readonly last: string; readonly before: string } {
-  const deeds = deedsIn(tracePath);
-  return { last: deeds.at(-1) ?? "nothing", before: deeds.at(-2) ?? "nothing" };
+export function lastDiskOperations(tracePath: string): {
+  readonly last: string;
+  readonly before: string;
+} {
+  const operations = diskOperations(tracePath);
+  return { last: operations.at(-1) ?? "nothing", before: operations.at(-2) ?? "nothing" };
 }

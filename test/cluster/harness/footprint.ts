@@ -29,10 +29,10 @@ export interface DirectorySize {
   readonly files: readonly string[];
 }
 
-/** Returns the peak size of any node's data directory while `story` runs. */
+/** Returns the peak size of any node's data directory while `scenario` runs. */
 export async function largestDirectory(
   cluster: Cluster,
-  story: () => Promise<void>,
+  scenario: () => Promise<void>,
 ): Promise<DirectorySize> {
   let largest: DirectorySize = { bytes: 0, files: [] };
   let isOver = false;
@@ -49,7 +49,7 @@ export async function largestDirectory(
   };
   const watching = watch();
   try {
-    await story();
+    await scenario();
   } finally {
     isOver = true;
     await watching;

@@ -5,14 +5,14 @@ import { type Answer, type Call, HistoryRecorder } from "../../../src/simulation
 import type { KeyBody, Reply, WriteBody } from "./api-client";
 
 /** The result of an operation. Values are unique, so each read identifies the write it saw. */
-export type Fate =
+export type OperationResult =
   | { readonly kind: "answered"; readonly answer: Answer }
   /** The operation definitely had no effect. */
   | { readonly kind: "failed"; readonly code: string }
   | { readonly kind: "unknown"; readonly code: string };
 
 /** A request, its client and its target node. */
-export interface Asked {
+export interface ClientRequest {
   readonly client: string;
   readonly node: number;
   readonly key: string;
@@ -20,7 +20,7 @@ export interface Asked {
 }
 
 /** An operation without a result, and how long the client waited for it. */
-export interface Mishap {
+export interface FailedOperation {
   readonly node: number;
   readonly kind: "failed" | "unknown";
   readonly code: string;
@@ -30,28 +30,28 @@ export interface Mishap {
 type Refusal = Extract<Reply<unknown>, { ok: false }>;
 
 /** An error that does not rule out an effect counts as an unknown outcome. */
-const fateOfRefusal = ({ outcome, code }: Refusal): Fate => ({
+const toErrorResult = ({ outcome, code }: Refusal): OperationResult => ({
   kind: outcome === "not_applied" ? "failed" : "unknown",
   code,
 });
 
 /** Converts the reply to a write into its result. */
-export function fateOfSet(reply: Reply<WriteBody>): Fate {
+export function toSetResult(reply: Reply<WriteBody>): OperationResult {
   if (reply.ok) return answered({ kind: "set", revision: reply.body.revision });
-  if (reply.code !== "precondition_failed") return fateOfRefusal(reply);
+  if (reply.code !== "precondition_failed") return toErrorResult(reply);
   const modRevision = reply.currentRevision;
   return answered({ kind: "preconditionFailed", modRevision, revision: null });
 }
 
 /** Converts the reply to a read into its result. A failed read never has an effect. */
-export function fateOfGet(reply: Reply<Partial<KeyBody>>): Fate {
+export function toGetResult(reply: Reply<Partial<KeyBody>>): OperationResult {
   if (!reply.ok) return { kind: "failed", code: reply.code };
   const { value, mod_revision: modRevision = null } = reply.body;
   if (typeof value !== "string") return answered({ kind: "absent" });
   return answered({ kind: "value", value, modRevision });
 }
 
-const answered = (answer: Answer): Fate => ({ kind: "answered", answer });
+const answered = (answer: Answer): OperationResult => ({ kind: "answered", answer });
 
 /** Builds a compare-and-swap on the key's revision. Revision 0 means that the key is absent. */
 export const compareAndSet = (value: string, modRevision: number): Call => ({
@@ -64,7 +64,7 @@ export const compareAndSet = (value: string, modRevision: number): Call => ({
 });
 
 export class LoadHistory {
-  readonly mishaps: Mishap[] = [];
+  readonly failures: FailedOperation[] = [];
   private readonly recorder = new HistoryRecorder();
 
   get operations() {
@@ -72,15 +72,18 @@ export class LoadHistory {
   }
 
   /** Runs an operation and records its start time, end time and result. */
-  async record({ node, ...asked }: Asked, operate: () => Promise<Fate>): Promise<Fate> {
+  async record(
+    { node, ...request }: ClientRequest,
+    run: () => Promise<OperationResult>,
+  ): Promise<OperationResult> {
     const invokedAt = performance.now();
-    const pending = this.recorder.begin({ ...asked, invokedAt });
-    const fate = await operate();
+    const pending = this.recorder.begin({ ...request, invokedAt });
+    const result = await run();
     const now = performance.now();
-    if (fate.kind === "answered") pending.succeed(fate.answer, now);
-    else this.mishaps.push({ node, ...fate, tookMs: now - invokedAt });
-    if (fate.kind === "failed") pending.fail(now);
-    return fate;
+    if (result.kind === "answered") pending.succeed(result.answer, now);
+    else this.failures.push({ node, ...result, tookMs: now - invokedAt });
+    if (result.kind === "failed") pending.fail(now);
+    return result;
   }
 
   /** How many sets were acknowledged. */
@@ -100,8 +103,8 @@ export class LoadHistory {
 
   /** Returns a one-line summary for the test output. */
   summary(): string {
-    const count = (kind: Mishap["kind"]) =>
-      `${this.mishaps.filter((mishap) => mishap.kind === kind).length} ${kind}`;
+    const count = (kind: FailedOperation["kind"]) =>
+      `${this.failures.filter((failure) => failure.kind === kind).length} ${kind}`;
     const counts = [`${this.written} written`, count("failed"), count("unknown")];
     return `${this.operations.length} operations: ${counts.join(", ")}`;
   }

@@ -4,7 +4,7 @@
  */
 
 /** A complete response. */
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
@@ -15,19 +15,19 @@ export class NotSentError extends Error {
   override readonly name = "NotSentError";
 }
 /** The request was sent but got no response, so it may have taken effect. */
-export class NoAnswerError extends Error {
-  override readonly name = "NoAnswerError";
+export class NoResponseError extends Error {
+  override readonly name = "NoResponseError";
 }
 
 interface Waiting {
-  resolve(answer: HttpAnswer): void;
+  resolve(response: HttpResponse): void;
   reject(error: Error): void;
 }
 
 const HEAD_END = "\r\n\r\n";
 
 /** Parses the first response in `bytes`. Returns null while it is incomplete. */
-function parseAnswer(bytes: Buffer): HttpAnswer | null {
+function parseResponse(bytes: Buffer): HttpResponse | null {
   const headEnd = bytes.indexOf(HEAD_END);
   if (headEnd < 0) return null;
   const [statusLine = "", ...lines] = bytes.toString("latin1", 0, headEnd).split("\r\n");
@@ -73,15 +73,15 @@ export class HttpConnection {
   constructor(readonly port: number) {}
 
   /** Sends raw bytes and waits for one response. Only one request may be in flight. */
-  async exchange(request: Uint8Array, timeoutMs: number): Promise<HttpAnswer> {
+  async exchange(request: Uint8Array, timeoutMs: number): Promise<HttpResponse> {
     const socket = this.socket ?? (await this.connect());
     this.received = Buffer.alloc(0);
-    return new Promise<HttpAnswer>((resolve, reject) => {
+    return new Promise<HttpResponse>((resolve, reject) => {
       const timer = setTimeout(() => this.fail(`no answer in ${timeoutMs} ms`), timeoutMs);
       this.waiting = {
-        resolve: (answer) => {
+        resolve: (response) => {
           clearTimeout(timer);
-          resolve(answer);
+          resolve(response);
         },
         reject: (error) => {
           clearTimeout(timer);
@@ -102,7 +102,7 @@ export class HttpConnection {
       readonly headers?: Readonly<Record<string, string>>;
       readonly timeoutMs: number;
     },
-  ): Promise<HttpAnswer> {
+  ): Promise<HttpResponse> {
     const body = Buffer.from(options.body ?? "");
     const headers = Object.entries({
       host: `127.0.0.1:${this.port}`,
@@ -145,12 +145,12 @@ export class HttpConnection {
   private onData(socket: Bun.Socket, chunk: Uint8Array): void {
     if (socket !== this.socket) return;
     this.received = Buffer.concat([this.received, chunk]);
-    const answer = parseAnswer(this.received);
-    if (!answer) return;
+    const response = parseResponse(this.received);
+    if (!response) return;
     const { waiting } = this;
     this.waiting = null;
-    if (answer.headers.connection === "close") this.fail("the server closes after its answer");
-    waiting?.resolve(answer);
+    if (response.headers.connection === "close") this.fail("the server closes after its answer");
+    waiting?.resolve(response);
   }
 
   /** Ignores events from a socket that has been replaced. */
@@ -163,6 +163,6 @@ export class HttpConnection {
     this.waiting = null;
     this.socket = null;
     socket?.terminate();
-    waiting?.reject(new NoAnswerError(reason));
+    waiting?.reject(new NoResponseError(reason));
   }
 }

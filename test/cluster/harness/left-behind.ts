@@ -20,7 +20,7 @@ export async function leaveBehind(cluster: Cluster, node: NodeProcess): Promise<
     await cluster.writable(cluster.others(node));
     for (const other of cluster.others(node)) {
       await cluster.catchesUp(other);
-      const taken = await cluster.ask(other, (client) => client.snapshot());
+      const taken = await cluster.withClient(other, (client) => client.snapshot());
       if (!taken.ok) throw new Error(`node ${other.id}: ${taken.code} ${taken.detail}`);
     }
   }

@@ -4,7 +4,13 @@ import { type SeededRandom, seededRandom } from "../../seeded-random";
 import { ApiClient, type WriteOptions } from "./api-client";
 import type { Cluster } from "./cluster";
 import { pause } from "./deadline";
-import { compareAndSet, type Fate, fateOfGet, fateOfSet, LoadHistory } from "./history";
+import {
+  compareAndSet,
+  LoadHistory,
+  type OperationResult,
+  toGetResult,
+  toSetResult,
+} from "./history";
 import type { NodeProcess } from "./node-process";
 
 export interface LoadOptions {
@@ -26,7 +32,7 @@ const RETRIES_MAX = 20;
 const RETRY_PAUSE_MS = 50;
 
 /** One client, which fails over when its node does not respond. */
-class Visitor {
+class LoadClient {
   private client: ApiClient | null = null;
   private turn: number;
 
@@ -40,14 +46,14 @@ class Visitor {
 
   async live(): Promise<void> {
     while (!this.load.stopping) {
-      const fate = await this.operate(this.load.nextKey(this.random));
-      if (fate.kind !== "answered") await this.moveOn();
+      const result = await this.membershipRequest(this.load.nextKey(this.random));
+      if (result.kind !== "answered") await this.moveOn();
       await pause(this.load.options.thinkTimeMs * 2 * this.random.random());
     }
     this.client?.close();
   }
 
-  private operate(key: string): Promise<Fate> {
+  private membershipRequest(key: string): Promise<OperationResult> {
     const chance = this.random.random();
     if (chance < 0.4) return this.get(key);
     if (chance < 0.6) return this.set(key, { isRetried: this.isPersistent });
@@ -55,17 +61,26 @@ class Visitor {
     return this.readThenCompareAndSet(key);
   }
 
-  private note(key: string, call: Call, act: () => Promise<Fate>): Promise<Fate> {
-    const asked = { client: `client ${this.id}`, node: this.node.id, key, call };
-    return this.load.history.record(asked, act);
+  private note(
+    key: string,
+    call: Call,
+    act: () => Promise<OperationResult>,
+  ): Promise<OperationResult> {
+    const request = { client: `client ${this.id}`, node: this.node.id, key, call };
+    return this.load.history.record(request, act);
   }
 
-  private get(key: string): Promise<Fate> {
-    const ask = async () => fateOfGet(await this.connected().get(key, this.patience));
-    return this.note(key, { kind: "get" }, () => (this.isPersistent ? this.retry(ask) : ask()));
+  private get(key: string): Promise<OperationResult> {
+    const attempt = async () => toGetResult(await this.connected().get(key, this.requestOptions));
+    return this.note(key, { kind: "get" }, () =>
+      this.isPersistent ? this.retry(attempt) : attempt(),
+    );
   }
 
-  private set(key: string, { isRetried }: { readonly isRetried: boolean }): Promise<Fate> {
+  private set(
+    key: string,
+    { isRetried }: { readonly isRetried: boolean },
+  ): Promise<OperationResult> {
     const value = this.load.nextValue();
     return this.note(key, { kind: "set", value, condition: null }, () =>
       this.send(key, value, { isRetried }),
@@ -77,18 +92,18 @@ class Visitor {
     key: string,
     value: string,
     { isRetried, ...condition }: WriteOptions & { readonly isRetried: boolean },
-  ): Promise<Fate> {
-    const options = { ...this.patience, ...condition };
-    const ask = async (more: WriteOptions) =>
-      fateOfSet(await this.connected().set(key, value, { ...options, ...more }));
-    return isRetried ? this.retry(() => ask({ idempotencyKey: value })) : ask({});
+  ): Promise<OperationResult> {
+    const options = { ...this.requestOptions, ...condition };
+    const attempt = async (more: WriteOptions) =>
+      toSetResult(await this.connected().set(key, value, { ...options, ...more }));
+    return isRetried ? this.retry(() => attempt({ idempotencyKey: value })) : attempt({});
   }
 
   /** Retries on the next node until the outcome is known. */
-  private async retry(ask: () => Promise<Fate>): Promise<Fate> {
+  private async retry(attempt: () => Promise<OperationResult>): Promise<OperationResult> {
     for (let tries = 0; tries < RETRIES_MAX; tries++) {
-      const fate = await ask();
-      if (fate.kind === "answered") return fate;
+      const result = await attempt();
+      if (result.kind === "answered") return result;
       await this.moveOn();
       await pause(RETRY_PAUSE_MS);
     }
@@ -97,7 +112,7 @@ class Visitor {
   }
 
   /** Reads a key and then writes it on the condition that it is unchanged. */
-  private async readThenCompareAndSet(key: string): Promise<Fate> {
+  private async readThenCompareAndSet(key: string): Promise<OperationResult> {
     const read = await this.get(key);
     if (read.kind !== "answered") return read;
     const seen = read.answer.kind === "value" ? (read.answer.modRevision ?? 0) : 0;
@@ -112,7 +127,7 @@ class Visitor {
     return this.load.options.persistent;
   }
 
-  private get patience() {
+  private get requestOptions() {
     return { timeoutMs: this.load.options.requestTimeoutMs };
   }
 
@@ -147,7 +162,7 @@ class Load {
   private readonly name = `load-${++loads}`;
   private operations = 0;
   private values = 0;
-  private readonly visitors: readonly Promise<void>[];
+  private readonly clientRuns: readonly Promise<void>[];
 
   constructor(
     readonly cluster: Cluster,
@@ -155,8 +170,8 @@ class Load {
   ) {
     this.options = { ...DEFAULTS, ...options };
     const random = seededRandom("load");
-    this.visitors = Array.from({ length: this.options.clients }, (_, id) =>
-      new Visitor(this, id, random).live(),
+    this.clientRuns = Array.from({ length: this.options.clients }, (_, id) =>
+      new LoadClient(this, id, random).live(),
     );
   }
 
@@ -172,7 +187,7 @@ class Load {
   /** Stops the clients and waits for the operations in flight. */
   async stop(): Promise<void> {
     this.stopping = true;
-    await Promise.all(this.visitors);
+    await Promise.all(this.clientRuns);
   }
 
   /** Reads every key once more, to reveal lost writes. */
@@ -180,32 +195,32 @@ class Load {
     const keys = new Set(this.history.operations.map(({ key }) => key));
     for (const key of keys) {
       const node = this.cluster.inTurn();
-      const asked = {
+      const request = {
         client: "the last reader",
         node: node.id,
         key,
         call: { kind: "get" },
       } as const;
-      await this.cluster.ask(node, (client) =>
-        this.history.record(asked, async () => {
+      await this.cluster.withClient(node, (client) =>
+        this.history.record(request, async () => {
           const reply = await client.get(key);
           if (!reply.ok) throw new Error(`cannot read ${key} at the end: ${reply.detail}`);
-          return fateOfGet(reply);
+          return toGetResult(reply);
         }),
       );
     }
   }
 }
 
-/** Runs `story` under load and returns the history, including a final read of every key. */
+/** Runs `scenario` under load and returns the history, including a final read of every key. */
 export async function underLoad(
   cluster: Cluster,
-  story: (history: LoadHistory) => Promise<void>,
+  scenario: (history: LoadHistory) => Promise<void>,
   options: LoadOptions = {},
 ): Promise<LoadHistory> {
   const load = new Load(cluster, options);
   try {
-    await story(load.history);
+    await scenario(load.history);
   } finally {
     await load.stop();
   }

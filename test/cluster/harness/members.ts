@@ -28,16 +28,16 @@ export interface RemovedBody {
 export const peerAddressOf = ({ options }: NodeProcess) => `127.0.0.1:${options.peerPort}`;
 
 /** Sends a membership request to `via`. */
-export const operate = <Body>(
+export const membershipRequest = <Body>(
   cluster: Cluster,
   via: NodeProcess,
   ...[method, path, options]: [string, string, { body?: object; timeoutMs?: number }?]
 ): Promise<Reply<Body>> =>
-  cluster.ask(via, (client) => client.members<Body>(method, path, options));
+  cluster.withClient(via, (client) => client.members<Body>(method, path, options));
 
 /** Returns the members as reported by `via`. */
 export async function membersBy(cluster: Cluster, via: NodeProcess): Promise<MembersBody> {
-  const reply = await operate<MembersBody>(cluster, via, "GET", "members");
+  const reply = await membershipRequest<MembersBody>(cluster, via, "GET", "members");
   if (!reply.ok) throw new Error(`node ${via.id}: ${reply.code} ${reply.detail}`);
   return reply.body;
 }
@@ -52,12 +52,12 @@ export const votersBy = async (cluster: Cluster, via: NodeProcess): Promise<read
 export async function change<Body>(
   cluster: Cluster,
   via: NodeProcess,
-  ...asked: [string, string, { body?: object; timeoutMs?: number }?]
+  ...request: [string, string, { body?: object; timeoutMs?: number }?]
 ): Promise<Body> {
-  const reply = await eventually(`${asked[0]} ${asked[1]}`, EVENT_MS_MAX, async () => {
-    const answer = await operate<Body>(cluster, via, ...asked);
-    const mayAskAgain = !answer.ok && answer.status === 409 && answer.isRetryable;
-    return mayAskAgain ? null : answer;
+  const reply = await eventually(`${request[0]} ${request[1]}`, EVENT_MS_MAX, async () => {
+    const response = await membershipRequest<Body>(cluster, via, ...request);
+    const canRetry = !response.ok && response.status === 409 && response.isRetryable;
+    return canRetry ? null : response;
   });
   if (reply.ok) return reply.body;
   throw new Error(`node ${via.id}: ${reply.code} ${reply.detail}`);
@@ -95,13 +95,13 @@ export async function grow(cluster: Cluster, node: NodeProcess, via = cluster.in
 /** Removes `node` and waits for it to exit. */
 export async function shrink(cluster: Cluster, node: NodeProcess, via = cluster.inTurn()) {
   await change<RemovedBody>(cluster, via, "DELETE", `members/${node.id}`);
-  await expectFarewell(node);
+  await expectRemovedExit(node);
   cluster.dismiss(node);
 }
 
 /** Expects a removed node to exit with code 0 and log the reason. */
-export async function expectFarewell(node: NodeProcess): Promise<void> {
+export async function expectRemovedExit(node: NodeProcess): Promise<void> {
   expect(await node.exitCode(EVENT_MS_MAX)).toBe(0);
-  const said = `balsa: node ${node.id} was removed from the cluster`;
-  expect(node.log().split(said)).toHaveLength(2);
+  const expected = `balsa: node ${node.id} was removed from the cluster`;
+  expect(node.log().split(expected)).toHaveLength(2);
 }

@@ -16,13 +16,13 @@ export async function refusal(options: NodeOptions): Promise<string> {
   node.start();
   try {
     expect(await node.exitCode(EVENT_MS_MAX)).toBe(COULD_NOT_START);
-    const complaints = node
+    const consoleErrors = node
       .log()
       .trimEnd()
       .split("\n")
       .filter((line) => !INFORMATION.test(line));
-    expect(complaints).toHaveLength(1);
-    return complaints[0] ?? "";
+    expect(consoleErrors).toHaveLength(1);
+    return consoleErrors[0] ?? "";
   } finally {
     await node.kill();
   }

@@ -24,7 +24,7 @@ if (!mayMount) console.warn("skipped: mounting a small disk needs root; run thes
 export const resizeDisk = ({ options }: NodeProcess, size: string): boolean =>
   mount("-o", `remount,${size}`, "balsa-test", options.dataDirectory);
 
-/** Gives the nodes of `ids` a disk of `size` each while `story` runs. */
+/** Gives the nodes of `ids` a disk of `size` each while `scenario` runs. */
 export async function withSmallDisks(
   {
     ids,
@@ -35,7 +35,7 @@ export async function withSmallDisks(
     readonly size: string;
     readonly flags?: readonly string[];
   },
-  story: (cluster: Cluster) => Promise<void>,
+  scenario: (cluster: Cluster) => Promise<void>,
 ): Promise<void> {
   const root = mkdtempSync(join(tmpdir(), "balsa-disks-"));
   const disks = ids.map((id) => join(root, `${id}`));
@@ -46,7 +46,7 @@ export async function withSmallDisks(
     }
     const dataDirectory = (id: number, folder: string) =>
       join(ids.includes(id) ? root : folder, `${id}`);
-    await withCluster({ dataDirectory, flags }, story);
+    await withCluster({ dataDirectory, flags }, scenario);
   } finally {
     for (const disk of disks) Bun.spawnSync(["umount", disk], { stderr: "ignore" });
     rmSync(root, { recursive: true, force: true });

@@ -65,7 +65,7 @@ export function durableAt(calls: readonly Syscall[], needle: string): number | n
 }
 
 /** Returns when the node sent a successful HTTP response that contains `needle`. */
-export function answeredAt(calls: readonly Syscall[], needle: string): number | null {
+export function respondedAt(calls: readonly Syscall[], needle: string): number | null {
   const isAnswer = ({ text }: Syscall) => text.includes("HTTP/1.1 200") && text.includes(needle);
   return calls.find((call) => !isFileWrite(call) && isAnswer(call))?.startS ?? null;
 }

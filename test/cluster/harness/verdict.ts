@@ -7,12 +7,12 @@ import type { LoadHistory } from "./history";
 const WRITES_MIN = 30;
 
 /** Fails if the history is not linearizable or the check is inconclusive. */
-export function expectSound(history: LoadHistory): void {
+export function expectLinearizable(history: LoadHistory): void {
   const startMs = performance.now();
-  const verdict = checkLinearizability(history.operations);
+  const result = checkLinearizability(history.operations);
   const tookMs = Math.round(performance.now() - startMs);
-  console.log(`${history.summary()}; ${verdict.kind} in ${verdict.steps} steps, ${tookMs} ms`);
-  if (verdict.kind === "violation") throw new Error(verdict.explanation);
-  expect(verdict.kind).toBe("linearizable");
+  console.log(`${history.summary()}; ${result.kind} in ${result.steps} steps, ${tookMs} ms`);
+  if (result.kind === "violation") throw new Error(result.explanation);
+  expect(result.kind).toBe("linearizable");
   expect(history.written).toBeGreaterThan(WRITES_MIN);
 }

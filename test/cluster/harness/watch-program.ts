@@ -11,12 +11,12 @@ const [prefix = "", last = "", watchers = "", ...endpoints] = process.argv.slice
 async function follow(at: number): Promise<string> {
   const first = at % endpoints.length;
   const client = createClient({ endpoints: [...endpoints.slice(first), ...endpoints] });
-  const heard: number[] = [];
+  const revisions: number[] = [];
   for await (const { events, revision } of client.watch({ prefix, progress: true })) {
-    if (events.length === 0 && heard.length === 0) console.log("begun");
+    if (events.length === 0 && revisions.length === 0) console.log("begun");
     for (const change of events) {
-      heard.push(revision);
-      if (change.type === "set" && change.value === last) return heard.join();
+      revisions.push(revision);
+      if (change.type === "set" && change.value === last) return revisions.join();
     }
   }
   throw new Error("a watch has ended");

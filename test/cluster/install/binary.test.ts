@@ -1,4 +1,4 @@
-/** The program in one file, where there is nothing else but the C library. */
+/** Runs the single-file binary in an environment that has only the C library. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import {
   chmodSync,
@@ -18,9 +18,9 @@ import { cleanEnvironment } from "../harness/node-process";
 import { freePort } from "../harness/ports";
 
 const USER = 12_345;
-/** Several times as long as a node that is short of open files leaves a connection alone. */
+/** Several times the idle timeout of a node that is low on file descriptors. */
 const IDLE_MS = 500;
-/** A namespace of processes and mounts takes root; the node itself runs as `USER`. */
+/** PID and mount namespaces require root. The node itself runs as `USER`. */
 const canIsolate = process.getuid?.() === 0 && Bun.which("unshare") !== null;
 if (!canIsolate) console.warn("the test of the binary needs root and unshare: skipped");
 
@@ -43,7 +43,7 @@ beforeAll(() => {
   chownSync(join(root, "data"), USER, USER);
 });
 
-/** Whether a connection on which a request was answered is still open a moment later. */
+/** Returns whether a connection is still open shortly after a response. */
 async function keepsIdleConnection(api: string): Promise<boolean> {
   const ended = Promise.withResolvers<false>();
   const [hostname = "", port] = api.split(":");
@@ -77,16 +77,19 @@ test.skipIf(!canIsolate)(
       env: cleanEnvironment(),
       stdio: ["ignore", "ignore", "inherit"],
     });
-    const ask = (path: string, init?: RequestInit) => fetch(`http://${api}${path}`, init);
+    const send = (path: string, init?: RequestInit) => fetch(`http://${api}${path}`, init);
     await eventually("a node that is ready", EVENT_MS_MAX, async () =>
-      (await ask("/readyz")).ok ? true : null,
+      (await send("/readyz")).ok ? true : null,
     );
     expect(await keepsIdleConnection(api)).toBe(true);
-    expect((await ask("/set", { method: "POST", body: '{"key":"k","value":1}' })).status).toBe(200);
-    const page = await (await ask("/")).text();
+    expect((await send("/set", { method: "POST", body: '{"key":"k","value":1}' })).status).toBe(
+      200,
+    );
+    const page = await (await send("/")).text();
     const files = [...page.matchAll(/"(\/dashboard\/[^"]+)"/g)].map(([, path = ""]) => path);
     expect(files.length).toBeGreaterThan(3);
-    for (const path of [...files, "/openapi/bundle.js"]) expect((await ask(path)).status).toBe(200);
+    for (const path of [...files, "/openapi/bundle.js"])
+      expect((await send(path)).status).toBe(200);
     const [pid = ""] = Bun.spawnSync(["pgrep", "-P", `${outer.pid}`])
       .stdout.toString()
       .split("\n");

@@ -1,6 +1,6 @@
 /**
- * The package as others get it: installed into an empty folder, for Node and without Bun. npm takes
- * what the package depends on from its cache, or from the registry.
+ * Installs the package into an empty folder and runs it with Node, without Bun on the PATH. npm
+ * fetches the dependencies from its cache or from the registry.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
@@ -14,7 +14,7 @@ import { freeDevPort } from "../harness/ports";
 const folder = mkdtempSync(join(tmpdir(), "balsa-install-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-/** Node and the system's own programs; Bun is on the PATH of most who run this test. */
+/** Contains only Node and the system's programs, because the developer's PATH usually has Bun. */
 const PATH = `${dirname(Bun.which("node") ?? "")}:/usr/bin:/bin`;
 const environment = {
   ...Object.fromEntries(
@@ -23,7 +23,7 @@ const environment = {
   PATH,
 };
 
-/** Runs a program to its end. **Errors**: an exit code other than 0. */
+/** Runs a program to completion. Throws if it exits with a nonzero code. */
 async function run(cwd: string, ...command: readonly string[]): Promise<string> {
   const child = Bun.spawn([...command], { cwd, env: environment, stdout: "pipe", stderr: "pipe" });
   const [out, err] = await Promise.all([
@@ -110,11 +110,11 @@ for (const [name, find] of sources) {
       try {
         await eventually("the dashboard", EVENT_MS_MAX, () => /dashboard http/.exec(output));
         await runPrograms(app, endpoints);
-        const ask = (...args: readonly string[]) =>
+        const send = (...args: readonly string[]) =>
           run(app, balsa, "--endpoints", endpoints.join(), ...args);
-        const { leader } = JSON.parse(await ask("status", "--json"));
+        const { leader } = JSON.parse(await send("status", "--json"));
         await run(app, balsa, "dev", "kill", `${leader.id}`);
-        expect(await ask("set", "after", "the leader", "--timeout", "30s")).toStartWith("set");
+        expect(await send("set", "after", "the leader", "--timeout", "30s")).toStartWith("set");
         await run(app, balsa, "dev", "start", `${leader.id}`);
       } finally {
         dev.kill("SIGTERM");

@@ -7,18 +7,26 @@ import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { EVENT_MS_MAX, realMs, TEST_MS_MAX } from "../../patience";
 import {
-  barriersOf,
+  accessibilityViolations,
   browserPath,
-  type Look,
-  lookAt,
   NO_BROWSER,
+  type OpenPage,
+  openPage,
   withBrowser,
 } from "../harness/browser";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
-import { operate } from "../harness/members";
+import { membershipRequest } from "../harness/members";
 import type { NodeProcess } from "../harness/node-process";
-import { expectEveryPanelFilled, rolesOf, sees, setsKey, show, urlOf, writeSome } from "./visit";
+import {
+  expectEveryPanelFilled,
+  rolesOf,
+  setsKey,
+  show,
+  urlOf,
+  waitForElement,
+  writeSome,
+} from "./visit";
 
 /** The page must show the new leader this soon after the kill, given an idle core. */
 const failoverMsMax = () => realMs(3_000);
@@ -34,21 +42,21 @@ const card = (page: Page, node: NodeProcess) => page.locator(`.node[data-node="$
  * nodes and cause an election. If the node that serves the page has become the leader, it transfers
  * leadership, because the test observes the leader from another node.
  */
-function reignBeside(home: NodeProcess, cluster: Cluster, { page }: Look) {
+function leaderOtherThan(home: NodeProcess, cluster: Cluster, { page }: OpenPage) {
   return eventually("another node than the page's to lead", EVENT_MS_MAX, async () => {
     const leader = await cluster.leader();
     // Read the role and the term in one request, so that they match.
     const { role, term } = await cluster.self(leader);
     if (role !== "Leader") return null;
-    if (leader === home) await operate(cluster, home, "POST", "transfer-leadership");
+    if (leader === home) await membershipRequest(cluster, home, "POST", "transfer-leadership");
     const lit = page.locator(`.node[data-node="${leader.id}"][data-lit="true"]`);
     return leader !== home && (await lit.count()) === 1 ? { leader, term } : null;
   });
 }
 
 /** Filters out the browser's connection errors for killed nodes. */
-const withoutDeadLines = (complaints: readonly string[], dead: readonly NodeProcess[]) =>
-  complaints.filter(
+const withoutConnectionErrors = (consoleErrors: readonly string[], dead: readonly NodeProcess[]) =>
+  consoleErrors.filter(
     (line) => !(/net::ERR_/.test(line) && dead.some((node) => line.includes(`:${node.apiPort}/`))),
   );
 
@@ -59,40 +67,44 @@ test.if(browserPath !== null)(
       withBrowser(async (browser) => {
         await writeSome(cluster, 60);
         const { one: home, other } = await rolesOf(cluster);
-        const look = await lookAt(browser, urlOf(home));
-        const { complaints, hosts, page } = look;
-        await expectEveryPanelFilled(look);
+        const tab = await openPage(browser, urlOf(home));
+        const { consoleErrors, hosts, page } = tab;
+        await expectEveryPanelFilled(tab);
         const typed = { key: "from/the page", value: "written by hand" };
         await setsKey(page, typed, cluster, other);
-        await sees(page, '.outcome[data-ok="true"]');
+        await waitForElement(page, '.outcome[data-ok="true"]');
         await show(page, "Cluster");
-        expect(complaints).toEqual([]);
+        expect(consoleErrors).toEqual([]);
 
-        const { leader, term: termBefore } = await reignBeside(home, cluster, look);
+        const { leader, term: termBefore } = await leaderOtherThan(home, cluster, tab);
         await leader.kill();
         const killedMs = performance.now();
-        await sees(page, `.node[data-node="${leader.id}"][data-presence="lost"]`, deathMsMax());
+        await waitForElement(
+          page,
+          `.node[data-node="${leader.id}"][data-presence="lost"]`,
+          deathMsMax(),
+        );
         const lit = `.node[data-lit="true"]:not([data-node="${leader.id}"])`;
-        await sees(page, lit, failoverMsMax() - (performance.now() - killedMs));
-        await sees(page, '.story li[data-machine="raft"] >> text=candidate → leader');
+        await waitForElement(page, lit, failoverMsMax() - (performance.now() - killedMs));
+        await waitForElement(page, '.story li[data-machine="raft"] >> text=candidate → leader');
         expect(await page.locator(`${lit} .node-facts b`).first().textContent()).not.toBe(
           `${termBefore}`,
         );
-        expect(withoutDeadLines(complaints, [leader])).toEqual([]);
+        expect(withoutConnectionErrors(consoleErrors, [leader])).toEqual([]);
 
         leader.start();
-        await sees(page, `.node[data-node="${leader.id}"][data-presence="live"]`);
+        await waitForElement(page, `.node[data-node="${leader.id}"][data-presence="live"]`);
         await home.kill();
-        await sees(page, '.notice[data-notice="elsewhere"]', deathMsMax());
+        await waitForElement(page, '.notice[data-notice="elsewhere"]', deathMsMax());
         expect(await page.locator(".notice").first().textContent()).toContain(`Node ${home.id}`);
         await cluster.writable();
         await eventually("a report of another node", EVENT_MS_MAX, async () => {
-          const teller = (await page.locator(".told-by").textContent()) ?? "";
-          return teller.includes(`node ${home.id}.`) ? null : true;
+          const source = (await page.locator(".told-by").textContent()) ?? "";
+          return source.includes(`node ${home.id}.`) ? null : true;
         });
         const late = { key: "after/the death", value: "still here" };
         await setsKey(page, late, cluster, other);
-        expect(withoutDeadLines(complaints, [leader, home])).toEqual([]);
+        expect(withoutConnectionErrors(consoleErrors, [leader, home])).toEqual([]);
 
         home.start();
         await eventually("the page to return to its node", EVENT_MS_MAX, async () =>
@@ -111,14 +123,14 @@ test.if(browserPath !== null)(
     withCluster({}, (cluster) =>
       withBrowser(async (browser) => {
         const { one: home, other } = await rolesOf(cluster);
-        const { complaints, page } = await lookAt(browser, urlOf(home));
+        const { consoleErrors, page } = await openPage(browser, urlOf(home));
         const lost = `.node[data-node="${other.id}"][data-presence="lost"]`;
-        await sees(page, `.node[data-node="${other.id}"][data-presence="live"]`);
+        await waitForElement(page, `.node[data-node="${other.id}"][data-presence="live"]`);
         other.signal("SIGSTOP");
-        await sees(page, lost, deathMsMax());
+        await waitForElement(page, lost, deathMsMax());
         other.signal("SIGCONT");
-        await sees(page, `.node[data-node="${other.id}"][data-presence="live"]`);
-        expect(complaints).toEqual([]);
+        await waitForElement(page, `.node[data-node="${other.id}"][data-presence="live"]`);
+        expect(consoleErrors).toEqual([]);
       }),
     ),
   TEST_MS_MAX,
@@ -132,19 +144,19 @@ test.if(browserPath !== null)(
         await writeSome(cluster, 10);
         const { one: home } = await rolesOf(cluster);
         const url = `http://localhost:${home.apiPort}/`;
-        const look = await lookAt(browser, url, { width: 390, height: 844 });
-        await expectEveryPanelFilled(look);
-        expect(new URL(look.page.url()).host).toBe(new URL(urlOf(home)).host);
+        const tab = await openPage(browser, url, { width: 390, height: 844 });
+        await expectEveryPanelFilled(tab);
+        expect(new URL(tab.page.url()).host).toBe(new URL(urlOf(home)).host);
         for (const view of ["Keys", "Statecharts", "Cluster"] as const) {
-          await show(look.page, view);
-          await sees(look.page, ".panel");
-          expect(await look.page.evaluate("document.documentElement.scrollWidth")).toBe(390);
-          expect(await barriersOf(look.page)).toEqual([]);
+          await show(tab.page, view);
+          await waitForElement(tab.page, ".panel");
+          expect(await tab.page.evaluate("document.documentElement.scrollWidth")).toBe(390);
+          expect(await accessibilityViolations(tab.page)).toEqual([]);
         }
-        expect(look.complaints).toEqual([]);
-        const dark = await lookAt(browser, urlOf(home), { colorScheme: "dark" });
+        expect(tab.consoleErrors).toEqual([]);
+        const dark = await openPage(browser, urlOf(home), { colorScheme: "dark" });
         await expectEveryPanelFilled(dark);
-        expect(await barriersOf(dark.page)).toEqual([]);
+        expect(await accessibilityViolations(dark.page)).toEqual([]);
       }),
     ),
   TEST_MS_MAX,
@@ -157,25 +169,25 @@ test.if(browserPath !== null)(
       withBrowser(async (browser) => {
         await writeSome(cluster, 5);
         const { one: home } = await rolesOf(cluster);
-        const look = await lookAt(browser, urlOf(home));
-        const { complaints, page } = look;
-        await sees(page, '.node[data-lit="true"]');
+        const tab = await openPage(browser, urlOf(home));
+        const { consoleErrors, page } = tab;
+        await waitForElement(page, '.node[data-lit="true"]');
 
         await card(page, home).click();
         await page.getByRole("button", { name: "Take snapshot" }).click();
         await page.getByRole("dialog").getByRole("button", { name: "Take snapshot" }).click();
-        await sees(page, `.outcome >> text=Node ${home.id} has a snapshot`);
+        await waitForElement(page, `.outcome >> text=Node ${home.id} has a snapshot`);
 
-        const { leader } = await reignBeside(home, cluster, look);
+        const { leader } = await leaderOtherThan(home, cluster, tab);
         await page.getByRole("button", { name: "Transfer leadership" }).click();
         await page.getByRole("dialog").getByRole("button", { name: "Cancel" }).click();
         expect((await cluster.leader()).id).toBe(leader.id);
         await page.getByRole("button", { name: "Transfer leadership" }).click();
         await page.getByRole("dialog").getByLabel("To").selectOption(`${home.id}`);
         await page.getByRole("dialog").getByRole("button", { name: "Transfer" }).click();
-        await sees(page, `.node[data-node="${home.id}"][data-lit="true"]`);
+        await waitForElement(page, `.node[data-node="${home.id}"][data-lit="true"]`);
         expect((await cluster.leader()).id).toBe(home.id);
-        expect(complaints).toEqual([]);
+        expect(consoleErrors).toEqual([]);
       }),
     ),
   TEST_MS_MAX,
@@ -197,7 +209,7 @@ test.if(shotsDirectory !== undefined && browserPath !== null)(
           motd: "Release on Thursday at 14:00",
         };
         for (const [key, value] of Object.entries(settings)) {
-          await cluster.ask(home, (client) => client.set(key, value));
+          await cluster.withClient(home, (client) => client.set(key, value));
         }
         await leader.kill();
         await cluster.writable();
@@ -216,21 +228,21 @@ test.if(shotsDirectory !== undefined && browserPath !== null)(
           },
         ] as const;
         for (const { name, view, ...options } of shots) {
-          const look = await lookAt(browser, urlOf(home), options);
+          const tab = await openPage(browser, urlOf(home), options);
           await writeSome(cluster, 400);
-          await expectEveryPanelFilled(look);
-          await show(look.page, view);
+          await expectEveryPanelFilled(tab);
+          await show(tab.page, view);
           if (view === "Keys") {
             for (const row of ["config/", "config/prod/", "config/prod/search"]) {
-              await look.page.getByTitle(row, { exact: true }).click();
+              await tab.page.getByTitle(row, { exact: true }).click();
             }
-          } else await look.page.locator(".choice span", { hasText: "30 s" }).click();
-          await look.page.evaluate("scrollTo(0, 0)");
+          } else await tab.page.locator(".choice span", { hasText: "30 s" }).click();
+          await tab.page.evaluate("scrollTo(0, 0)");
           // Wait until every node has reported that the load is over.
-          await look.page.waitForTimeout(1_000);
+          await tab.page.waitForTimeout(1_000);
           const path = join(shotsDirectory ?? "", `dashboard-${name}.png`);
-          await look.page.screenshot({ path });
-          await look.page.close();
+          await tab.page.screenshot({ path });
+          await tab.page.close();
         }
       }),
     ),

@@ -2,10 +2,10 @@
 import { expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
 import { EVENT_MS_MAX, TEST_MS_MAX } from "../../patience";
-import { barriersOf, browserPath, lookAt, withBrowser } from "../harness/browser";
+import { accessibilityViolations, browserPath, openPage, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
-import { rolesOf, sees, seesAll, setsKey, urlOf } from "./visit";
+import { rolesOf, setsKey, urlOf, waitForElement, waitForElements } from "./visit";
 
 test.if(browserPath !== null)(
   "five tabs of one browser are live, and each sets a key",
@@ -17,7 +17,7 @@ test.if(browserPath !== null)(
         const context = await browser.newContext();
         const tabs = await Promise.all(Array.from({ length: 5 }, () => context.newPage()));
         for (const page of tabs) await page.goto(urlOf(home));
-        for (const page of tabs) await seesAll(page, '.node[data-presence="live"]', 3);
+        for (const page of tabs) await waitForElements(page, '.node[data-presence="live"]', 3);
         for (const [at, page] of tabs.entries()) {
           await setsKey(page, { key: `tab/${at}`, value: "still live" }, cluster, other);
         }
@@ -34,15 +34,15 @@ test.if(browserPath !== null)(
         const { one: home } = await rolesOf(cluster);
         const keys = Array.from({ length: 40 }, (_, at) => `config/prod/${at}`);
         for (const key of [...keys, "motd"]) {
-          await cluster.ask(home, (client) => client.set(key, `value of ${key}`));
+          await cluster.withClient(home, (client) => client.set(key, `value of ${key}`));
         }
-        const { complaints, page } = await lookAt(browser, `${urlOf(home)}#keys`);
-        await sees(page, ".key-line >> text=value of motd");
+        const { consoleErrors, page } = await openPage(browser, `${urlOf(home)}#keys`);
+        await waitForElement(page, ".key-line >> text=value of motd");
         await page.getByTitle("config/", { exact: true }).click();
         await page.getByTitle("config/prod/", { exact: true }).click();
-        await seesAll(page, 'a[title^="config/prod/"]', keys.length);
+        await waitForElements(page, 'a[title^="config/prod/"]', keys.length);
         await page.getByLabel("Search").fill("PROD/7");
-        await seesAll(page, ".key-line", 1);
+        await waitForElements(page, ".key-line", 1);
         await page.getByTitle("config/prod/7", { exact: true }).click();
         const value = page.getByLabel("Value", { exact: true });
         await eventually("the value", EVENT_MS_MAX, async () =>
@@ -59,8 +59,8 @@ test.if(browserPath !== null)(
           (await value.inputValue()) === "not saved yet" ? true : null,
         );
         await page.getByRole("button", { name: "Set", exact: true }).click();
-        await sees(page, '.outcome[data-ok="true"]');
-        expect(complaints).toEqual([]);
+        await waitForElement(page, '.outcome[data-ok="true"]');
+        expect(consoleErrors).toEqual([]);
       }),
     ),
   TEST_MS_MAX,
@@ -77,23 +77,23 @@ test.if(browserPath !== null)(
           // Unlike a set, a transaction waits until the new cluster keeps history.
           await client.txn({ then: [{ set: "motd", value }] });
         }
-        const { complaints, page } = await lookAt(browser, `${urlOf(home)}#keys/motd`);
-        await seesAll(page, ".key-history li", 2);
-        await cluster.ask(home, (client) => client.delete("motd"));
-        await sees(page, ".key-history >> text=deleted");
-        await sees(page, "text=This key has been deleted since you opened it.");
+        const { consoleErrors, page } = await openPage(browser, `${urlOf(home)}#keys/motd`);
+        await waitForElements(page, ".key-history li", 2);
+        await cluster.withClient(home, (client) => client.delete("motd"));
+        await waitForElement(page, ".key-history >> text=deleted");
+        await waitForElement(page, "text=This key has been deleted since you opened it.");
         await page.getByRole("button", { name: "Keep mine" }).click();
         await page
           .getByRole("button", { name: /^Edit the value/ })
           .last()
           .click();
         expect(await page.getByLabel("Value", { exact: true }).inputValue()).toBe("first");
-        expect(await barriersOf(page)).toEqual([]);
+        expect(await accessibilityViolations(page)).toEqual([]);
         await page.getByRole("button", { name: "Set", exact: true }).click();
-        await seesAll(page, ".key-history li", 4);
-        const read = await cluster.ask(home, (client) => client.get("motd"));
+        await waitForElements(page, ".key-history li", 4);
+        const read = await cluster.withClient(home, (client) => client.get("motd"));
         expect(read.ok && read.body.value).toBe("first");
-        expect(complaints).toEqual([]);
+        expect(consoleErrors).toEqual([]);
       }),
     ),
   TEST_MS_MAX,

@@ -23,15 +23,15 @@ async function servePage() {
   const entrypoints = [join(projectRoot, "src/client/index.ts")];
   const built = await Bun.build({ entrypoints, target: "browser" });
   const client = await built.outputs[0]?.text();
-  const answer = (type: string, body = "") =>
+  const response = (type: string, body = "") =>
     new Response(body, { headers: { "content-type": type } });
   return Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
     routes: {
-      "/": () => answer("text/html", '<script type="module" src="program.js"></script>'),
-      "/program.js": () => answer("text/javascript", PROGRAM),
-      "/client.js": () => answer("text/javascript", client),
+      "/": () => response("text/html", '<script type="module" src="program.js"></script>'),
+      "/program.js": () => response("text/javascript", PROGRAM),
+      "/client.js": () => response("text/javascript", client),
     },
   });
 }

@@ -3,12 +3,12 @@ import { expect, test } from "bun:test";
 import type { Page } from "playwright-core";
 import { createClient } from "../../../src/client";
 import { EVENT_MS_MAX, TEST_MS_MAX } from "../../patience";
-import { askAs, enableAccounts } from "../harness/accounts";
-import { barriersOf, browserPath, lookAt, withBrowser } from "../harness/browser";
+import { enableAccounts, requestAs } from "../harness/accounts";
+import { accessibilityViolations, browserPath, openPage, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import type { NodeProcess } from "../harness/node-process";
-import { rolesOf, sees, seesAll, show, urlOf } from "./visit";
+import { rolesOf, show, urlOf, waitForElement, waitForElements } from "./visit";
 
 const clientOf = (node: NodeProcess) => createClient({ endpoints: [`127.0.0.1:${node.apiPort}`] });
 
@@ -19,7 +19,7 @@ function testWithNode(title: string, run: (node: NodeProcess, page: Page) => Pro
       withCluster({ size: 1 }, (cluster) =>
         withBrowser(async (browser) => {
           const node = await cluster.leader();
-          await run(node, (await lookAt(browser, urlOf(node), { width: 375 })).page);
+          await run(node, (await openPage(browser, urlOf(node), { width: 375 })).page);
         }),
       ),
     TEST_MS_MAX,
@@ -55,13 +55,13 @@ testWithNode(
     const { lease } = await client.leases.grant(600_000);
     await client.set("sessions/a", "one", { lease });
     await openKey(page, node, "sessions/a");
-    await sees(page, `text=Expires with lease ${lease}`);
+    await waitForElement(page, `text=Expires with lease ${lease}`);
     await edit(page, "one", "two");
     await edit(page, "two", "three");
     expect(await client.get("sessions/a")).toMatchObject({ value: "three", lease });
-    await sees(page, "text=Set 3 times");
+    await waitForElement(page, "text=Set 3 times");
     await client.leases.revoke(lease);
-    await sees(page, "text=if you set it again, it never expires");
+    await waitForElement(page, "text=if you set it again, it never expires");
   },
 );
 
@@ -82,24 +82,24 @@ testWithNode(
     const long = "x".repeat(500);
     for (const name of [long, ...Array.from({ length: 24 }, (_, at) => `y/${at}`)]) {
       const init = { method: "POST", body: JSON.stringify({ ttl: "10m", value: long }) };
-      await askAs(node, "", `/v1/locks/${encodeURIComponent(name)}`, init);
+      await requestAs(node, "", `/v1/locks/${encodeURIComponent(name)}`, init);
     }
     await show(page, "Coordination");
-    await seesAll(page, ".panel-locks tbody tr", 20);
-    await sees(page, ".panel-locks >> text=the first 20 of 25");
-    await sees(page, ".panel-leases >> text=the first 100 of 145");
+    await waitForElements(page, ".panel-locks tbody tr", 20);
+    await waitForElement(page, ".panel-locks >> text=the first 20 of 25");
+    await waitForElement(page, ".panel-leases >> text=the first 100 of 145");
     await client.set(long, long);
-    await sees(page, ".panel-changes tbody tr");
+    await waitForElement(page, ".panel-changes tbody tr");
     expect(await overflowOf(page)).toBe(0);
-    expect(await barriersOf(page)).toEqual([]);
+    expect(await accessibilityViolations(page)).toEqual([]);
     await page.getByLabel("Lock name").fill("y/9");
-    await seesAll(page, ".panel-locks tbody tr", 1);
+    await waitForElements(page, ".panel-locks tbody tr", 1);
     await page.getByLabel("Lease or key").fill("y/9");
-    await seesAll(page, ".panel-leases tbody tr", 1);
+    await waitForElements(page, ".panel-leases tbody tr", 1);
     await openKey(page, node, long);
     await page.getByRole("button", { name: "Delete" }).click();
     await page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
-    await sees(page, '.outcome[data-ok="true"]');
+    await waitForElement(page, '.outcome[data-ok="true"]');
     expect(await overflowOf(page)).toBe(0);
   },
 );
@@ -110,39 +110,39 @@ testWithNode(
     for (const key of ["app/mail", "docs/read-only", "other/a"])
       await clientOf(node).set(key, "text");
     const body = JSON.stringify({ ttl: "10m", value: "host-1" });
-    await askAs(node, "", "/v1/locks/app%2Fjob", { method: "POST", body });
+    await requestAs(node, "", "/v1/locks/app%2Fjob", { method: "POST", body });
     const { add, token } = await enableAccounts(node);
     const set = (key: string) =>
-      askAs(node, token, "/set", { method: "POST", body: JSON.stringify({ key, value: 1 }) });
+      requestAs(node, token, "/set", { method: "POST", body: JSON.stringify({ key, value: 1 }) });
     await signIn(page, await add({ name: "dev", read: ["app/", "docs/"], write: ["app/"] }));
-    await sees(page, "text=not allowed to read log entries");
+    await waitForElement(page, "text=not allowed to read log entries");
     await show(page, "Keys");
-    await sees(page, 'a[title="app/mail"]');
-    await sees(page, "text=not allowed to read keys outside app/, docs/");
+    await waitForElement(page, 'a[title="app/mail"]');
+    await waitForElement(page, "text=not allowed to read keys outside app/, docs/");
     await openKey(page, node, "docs/read-only");
-    await sees(page, "text=not allowed to change this key");
+    await waitForElement(page, "text=not allowed to change this key");
     await openKey(page, node, "other/a");
-    await sees(page, "text=not allowed to read it");
+    await waitForElement(page, "text=not allowed to read it");
     await openKey(page, node, "app/mail");
     await edit(page, "text", "edited");
     await show(page, "Coordination");
-    await sees(page, ".panel-locks >> text=host-1");
-    await sees(page, "text=not allowed to list leases");
+    await waitForElement(page, ".panel-locks >> text=host-1");
+    await waitForElement(page, "text=not allowed to list leases");
     await set("docs/new");
-    await sees(page, ".panel-changes >> text=docs/new");
+    await waitForElement(page, ".panel-changes >> text=docs/new");
 
     // Nodes deny live streams to an account that can write keys that it cannot read.
     await page.getByRole("button", { name: "Sign out" }).click();
     await signIn(page, await add({ name: "logger", read: ["docs/"], write: ["logs/"] }));
     await show(page, "Cluster");
-    await sees(page, "text=not allowed to see the diagnosis");
-    await sees(page, '.node[data-role="leader"]');
+    await waitForElement(page, "text=not allowed to see the diagnosis");
+    await waitForElement(page, '.node[data-role="leader"]');
     await openKey(page, node, "app/mail");
-    await sees(page, "text=not allowed to read it");
+    await waitForElement(page, "text=not allowed to read it");
     expect(await page.getByLabel("Value", { exact: true }).inputValue()).toBe("");
-    await sees(page, 'a[title="docs/new"]');
+    await waitForElement(page, 'a[title="docs/new"]');
     await set("docs/newer");
-    await sees(page, 'a[title="docs/newer"]');
+    await waitForElement(page, 'a[title="docs/newer"]');
   },
 );
 
@@ -155,9 +155,9 @@ test.if(browserPath !== null)(
         await leader.kill();
         await clientOf(one).set("elected", true, { timeoutMs: EVENT_MS_MAX });
         await leader.start();
-        const { page } = await lookAt(browser, urlOf(one));
-        await seesAll(page, '.node[data-presence="live"]', 3);
-        await sees(page, '.band[data-role="lost"]');
+        const { page } = await openPage(browser, urlOf(one));
+        await waitForElements(page, '.node[data-presence="live"]', 3);
+        await waitForElement(page, '.band[data-role="lost"]');
         const leaders = page.locator('.band[data-role="leader"] rect');
         await leaders.nth(1).waitFor({ state: "attached" });
         const bands = await leaders.evaluateAll((all) =>
@@ -178,10 +178,13 @@ test.if(browserPath !== null)(
 );
 
 testWithNode("a key that a URL path cannot name is shown, but not changed", async (node, page) => {
-  await askAs(node, "", "/set", { method: "POST", body: JSON.stringify({ key: "..", value: 1 }) });
+  await requestAs(node, "", "/set", {
+    method: "POST",
+    body: JSON.stringify({ key: "..", value: 1 }),
+  });
   await openKey(page, node, "..");
-  await sees(page, "text=Set once");
-  await sees(page, "text=A browser cannot change this key");
+  await waitForElement(page, "text=Set once");
+  await waitForElement(page, "text=A browser cannot change this key");
   expect(await page.getByRole("button", { name: "Delete" }).isDisabled()).toBe(true);
 });
 
@@ -190,8 +193,8 @@ test.if(browserPath !== null)(
   () =>
     withCluster({ size: 5 }, (cluster) =>
       withBrowser(async (browser) => {
-        const { page } = await lookAt(browser, urlOf(await cluster.leader()), { width: 360 });
-        await seesAll(page, ".node", 5);
+        const { page } = await openPage(browser, urlOf(await cluster.leader()), { width: 360 });
+        await waitForElements(page, ".node", 5);
         const cards = await page.locator(".node").all();
         const boxes = (await Promise.all(cards.map((card) => card.boundingBox()))).flatMap(
           (box) => box ?? [],

@@ -2,9 +2,9 @@
 import { expect, test } from "bun:test";
 import { TEST_MS_MAX } from "../../patience";
 import { enableAccounts } from "../harness/accounts";
-import { browserPath, lookAt, withBrowser } from "../harness/browser";
+import { browserPath, openPage, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";
-import { expectEveryPanelFilled, rolesOf, sees, urlOf, writeSome } from "./visit";
+import { expectEveryPanelFilled, rolesOf, urlOf, waitForElement, writeSome } from "./visit";
 
 test.if(browserPath !== null)(
   "the dashboard requires a token and shows nothing after signing out",
@@ -14,9 +14,9 @@ test.if(browserPath !== null)(
         await writeSome(cluster, 10);
         const { one: home } = await rolesOf(cluster);
         const { token } = await enableAccounts(home);
-        const look = await lookAt(browser, urlOf(home));
-        const { page } = look;
-        await sees(page, ".sign-in");
+        const tab = await openPage(browser, urlOf(home));
+        const { page } = tab;
+        await waitForElement(page, ".sign-in");
         // A headless browser shows no dialog, so check for the challenge that would open one.
         const challenges = new Set();
         page.on("response", (response) => {
@@ -25,14 +25,14 @@ test.if(browserPath !== null)(
         expect(await page.locator(".node").count()).toBe(0);
         await page.getByLabel("Token, or name:password").fill("balsa_wrong");
         await page.getByRole("button", { name: "Sign in" }).click();
-        await sees(page, "[role=alert]");
+        await waitForElement(page, "[role=alert]");
         await page.getByLabel("Token, or name:password").fill(token);
         await page.getByRole("button", { name: "Sign in" }).click();
-        await expectEveryPanelFilled(look);
+        await expectEveryPanelFilled(tab);
         expect(await page.content()).not.toContain(token);
         expect(page.url()).not.toContain(token);
         await page.getByRole("button", { name: "Sign out" }).click();
-        await sees(page, ".sign-in");
+        await waitForElement(page, ".sign-in");
         expect([...challenges]).toEqual(['Bearer realm="balsa"']);
       }),
     ),

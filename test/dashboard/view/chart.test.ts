@@ -11,9 +11,9 @@ import {
 import { testApi } from "../../api/test-api";
 import { moved } from "../samples";
 
-const { ask } = testApi();
+const { send } = testApi();
 const chartOf = async (machine: string) =>
-  (await ask("GET", `/v1/inspect/chart?machine=${machine}`)).json() as ChartAnswer;
+  (await send("GET", `/v1/inspect/chart?machine=${machine}`)).json() as ChartAnswer;
 const raft = await chartOf("raft");
 const arrows = buildArrows(raft);
 

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import { findLeader, nodeView, roleOf, roleTitle } from "../../../src/dashboard/view/node-view";
-import { liveOf, toldOf } from "../samples";
+import { liveOf, nodeStatus } from "../samples";
 
 const fresh = (state: string, term = 3) =>
   ({ live: liveOf(1, { state, term }), isFresh: true, hasReceivedFrame: true }) as const;
 
 test("prefers a node's own recent frame to the cluster status", () => {
-  expect(nodeView(toldOf(1), fresh("leader.serving"))).toMatchObject({
+  expect(nodeView(nodeStatus(1), fresh("leader.serving"))).toMatchObject({
     presence: "live",
     role: "leader",
     state: "leader.serving",
@@ -17,23 +17,23 @@ test("prefers a node's own recent frame to the cluster status", () => {
 
 test("uses the cluster status for a node that the page has never reached", () => {
   const silent = { live: null, isFresh: false, hasReceivedFrame: false };
-  expect(nodeView(toldOf(2, { role: "Leader" }), silent)).toMatchObject({
+  expect(nodeView(nodeStatus(2, { role: "Leader" }), silent)).toMatchObject({
     presence: "indirect",
     role: "leader",
     state: null,
     term: 2,
     log: { appliedIndex: 4, commitIndex: 5, lastIndex: 6 },
   });
-  expect(nodeView(toldOf(2, { healthy: false, role: null }), silent)).toMatchObject({
+  expect(nodeView(nodeStatus(2, { healthy: false, role: null }), silent)).toMatchObject({
     presence: "lost",
     role: "unknown",
   });
-  expect(nodeView(toldOf(2, { commit_index: null }), silent).log).toBeNull();
+  expect(nodeView(nodeStatus(2, { commit_index: null }), silent).log).toBeNull();
 });
 
 test("marks a node as lost when its stream ends, even if the status says it is healthy", () => {
   const lost = { ...fresh("leader.serving"), isFresh: false };
-  expect(nodeView(toldOf(1, { healthy: true }), lost)).toMatchObject({
+  expect(nodeView(nodeStatus(1, { healthy: true }), lost)).toMatchObject({
     presence: "lost",
     isHealthy: true,
     term: 3,
@@ -41,11 +41,11 @@ test("marks a node as lost when its stream ends, even if the status says it is h
 });
 
 test("picks the reachable leader with the highest term", () => {
-  const old = nodeView(toldOf(1), fresh("leader.serving", 3));
-  const young = nodeView(toldOf(2), fresh("leader.transferring", 4));
-  const gone = nodeView(toldOf(3), { ...fresh("leader.serving", 5), isFresh: false });
+  const old = nodeView(nodeStatus(1), fresh("leader.serving", 3));
+  const young = nodeView(nodeStatus(2), fresh("leader.transferring", 4));
+  const gone = nodeView(nodeStatus(3), { ...fresh("leader.serving", 5), isFresh: false });
   expect(findLeader([old, young, gone])?.id).toBe(2);
-  expect(findLeader([gone, nodeView(toldOf(2), fresh("candidate"))])).toBeNull();
+  expect(findLeader([gone, nodeView(nodeStatus(2), fresh("candidate"))])).toBeNull();
 });
 
 test("maps state paths to the roles of the Raft paper", () => {

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type { WhyAnswer } from "../../../src/client";
 import { type NodeView, nodeView } from "../../../src/dashboard/view/node-view";
 import { headline, sentence, withoutAges } from "../../../src/dashboard/view/sentences";
-import { liveOf, toldOf } from "../samples";
+import { liveOf, nodeStatus } from "../samples";
 
 test("capitalizes a sentence and replaces 'this node' with the node's ID", () => {
   expect(sentence("this node leads term 2; nodes 1 and 3 follow this node", 2)).toBe(
@@ -45,10 +45,14 @@ test("the headline distinguishes a degraded cluster from one that is down", () =
 });
 
 test("the headline reports an election before the next diagnosis does", () => {
-  const told = { ...why("all is well: node 2 is the leader of term 1", true, 2), ok: true };
+  const healthy = { ...why("all is well: node 2 is the leader of term 1", true, 2), ok: true };
   const nodeIn = (id: number, state: string, term: number, isFresh = true) =>
-    nodeView(toldOf(id), { live: liveOf(id, { state, term }), isFresh, hasReceivedFrame: true });
-  const saysOf = (...nodes: readonly NodeView[]) => headline(told, true, nodes).says;
+    nodeView(nodeStatus(id), {
+      live: liveOf(id, { state, term }),
+      isFresh,
+      hasReceivedFrame: true,
+    });
+  const saysOf = (...nodes: readonly NodeView[]) => headline(healthy, true, nodes).says;
   const dead = nodeIn(2, "leader.serving", 1, false);
   const follower = nodeIn(1, "follower.leased", 1);
   expect(saysOf(dead, follower)).toStartWith("Node 2, the leader, does not answer.");

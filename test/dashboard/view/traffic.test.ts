@@ -26,8 +26,11 @@ test("counts from zero for a new peer and after a restart", () => {
     kind: "votes",
     perSecond: 2,
   });
-  const anew = flowsBetween(look(0, { AppendEntries: 900 }), look(1_000, { AppendEntries: 3 }));
-  expect(anew[0]?.perSecond).toBe(3);
+  const afterRestart = flowsBetween(
+    look(0, { AppendEntries: 900 }),
+    look(1_000, { AppendEntries: 3 }),
+  );
+  expect(afterRestart[0]?.perSecond).toBe(3);
 });
 
 test("computes no rates from two frames with the same timestamp", () => {

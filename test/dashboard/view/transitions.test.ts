@@ -29,8 +29,8 @@ test("orders simultaneous transitions by node ID", () => {
 
 test("keeps only the newest merged transitions", () => {
   const many = Array.from({ length: MERGED_MAX + 2 }, (_, at) => moved(1, at));
-  const told = mergeTransitions([many]);
-  expect([told.length, told[0]?.seq]).toEqual([MERGED_MAX, 2]);
+  const merged = mergeTransitions([many]);
+  expect([merged.length, merged[0]?.seq]).toEqual([MERGED_MAX, 2]);
 });
 
 test("filters transitions by machine name or kind", () => {

@@ -89,8 +89,11 @@ const answerAsFollower = (message: RaftMessage): Step => {
     case "AppendEntries":
       return { state: "follower.leased", effects: [sends(2, accepted({ term: 7, match: 2 }))] };
     case "TimeoutNow": {
-      const ask = requestVote(8, [2, 1], { transfer: true });
-      return { state: "candidate", effects: [persists(8, 1), sends(2, ask), sends(3, ask)] };
+      const voteRequest = requestVote(8, [2, 1], { transfer: true });
+      return {
+        state: "candidate",
+        effects: [persists(8, 1), sends(2, voteRequest), sends(3, voteRequest)],
+      };
     }
     default:
       return { state: "follower.awaiting", effects: [] };

@@ -134,8 +134,8 @@ describe("§5.2 a candidate", () => {
   });
 
   test("§6 does not elect itself if it is not in the configuration", () => {
-    const stranger = new MachineDriver({ ...grown, id: 2, voters: votersUpTo(1) });
-    expect(stranger.began).toEqual({ state: "follower.awaiting", effects: [] });
+    const nonMember = new MachineDriver({ ...grown, id: 2, voters: votersUpTo(1) });
+    expect(nonMember.began).toEqual({ state: "follower.awaiting", effects: [] });
     const replaced = new MachineDriver({ ...grown, diskId: diskOf(7), voters: votersUpTo(1) });
     expect(replaced.began).toEqual({ state: "follower.awaiting", effects: [] });
   });

@@ -111,8 +111,8 @@ describe("§7 figure 13, steps 2 to 4: receiving chunks", () => {
 describe("a chunk from an untrusted sender", () => {
   test("is ignored", () => {
     const node = follower([1]);
-    const stranger = { disk: diskId("another disk") };
-    expect(node.receive(2, chunk(0), stranger)).toEqual({
+    const otherDisk = { disk: diskId("another disk") };
+    expect(node.receive(2, chunk(0), otherDisk)).toEqual({
       state: "follower.awaiting",
       effects: [],
     });

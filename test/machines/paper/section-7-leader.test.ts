@@ -214,8 +214,8 @@ describe('§7 "the leader must occasionally send snapshots to followers that lag
   test("a chunk reply counts as contact and confirms reads", () => {
     const node = sendingLeader();
     node.lose(3);
-    const ask = { type: "client.readRequested" as const, read: 1 };
-    expect(node.hear(ask).effects).toContainEqual(opensRound(1));
+    const readRequest = { type: "client.readRequested" as const, read: 1 };
+    expect(node.hear(readRequest).effects).toContainEqual(opensRound(1));
     expect(node.receive(2, received(10, 1)).effects).toEqual([
       confirmsRound(1),
       confirmsRead(1, 6),

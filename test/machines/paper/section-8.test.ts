@@ -45,7 +45,7 @@ function leader(voters = 3): MachineDriver {
   return node;
 }
 
-const asks = (peer: number, round: number, commit = 4) =>
+const roundRequests = (peer: number, round: number, commit = 4) =>
   sends(peer, appendEntriesRange({ term: 4, prev: [4, 4], commit, round }));
 
 describe("§8 the first entry of a term", () => {
@@ -61,7 +61,7 @@ describe('Thesis §6.4 "the leader saves its commitIndex as readIndex"', () => {
     const node = leader();
     expect(node.hear(readRequested(7))).toEqual({
       state: "leader.serving",
-      effects: [opensRound(1), asks(2, 1), asks(3, 1)],
+      effects: [opensRound(1), roundRequests(2, 1), roundRequests(3, 1)],
     });
     expect(node.receive(3, accepted({ term: 4, match: 4, round: 1 }))).toEqual({
       state: "leader.serving",
@@ -131,7 +131,11 @@ describe('Thesis §6.4 "the leader saves its commitIndex as readIndex"', () => {
   test("each read needs replies to its own round", () => {
     const node = leader();
     node.hear(readRequested(7));
-    expect(node.hear(readRequested(8)).effects).toEqual([opensRound(2), asks(2, 2), asks(3, 2)]);
+    expect(node.hear(readRequested(8)).effects).toEqual([
+      opensRound(2),
+      roundRequests(2, 2),
+      roundRequests(3, 2),
+    ]);
     expect(node.receive(2, accepted({ term: 4, match: 4, round: 1 })).effects).toEqual([
       confirmsRound(1),
       confirmsRead(7, 4),

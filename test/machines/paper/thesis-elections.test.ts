@@ -76,13 +76,13 @@ describe('Thesis §9.6 a candidate "only increments its term" once it knows it c
   test("an outdated pre-vote is denied with the current term, which the sender adopts", () => {
     const voter = new MachineDriver({ ...grown, hardState: hardState(7) });
     expect(voter.receive(2, preVote(7, last)).effects).toEqual([sends(2, preVoteReply(7, false))]);
-    const asker = new MachineDriver(grown);
-    preCampaign(asker);
-    expect(asker.receive(2, preVoteReply(7, false))).toEqual({
+    const candidate = new MachineDriver(grown);
+    preCampaign(candidate);
+    expect(candidate.receive(2, preVoteReply(7, false))).toEqual({
       state: "follower.awaiting",
       effects: [persists(7)],
     });
-    expect(preCampaign(asker).effects).toEqual([
+    expect(preCampaign(candidate).effects).toEqual([
       sends(2, preVote(8, last)),
       sends(3, preVote(8, last)),
     ]);

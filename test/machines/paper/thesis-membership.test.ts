@@ -5,7 +5,6 @@ import { campaign, elect, MachineDriver, timing } from "../machine-driver";
 import {
   adding,
   appended,
-  ask,
   check,
   declined,
   draft,
@@ -14,6 +13,7 @@ import {
   promoting,
   refusalOf,
   removing,
+  requestChange,
   three,
   withLearner,
 } from "../member-fixtures";
@@ -41,7 +41,7 @@ describe("Thesis §4.1 a change takes effect as soon as it is appended", () => {
   test("a new node joins as a learner that receives the log and does not vote", () => {
     const node = leaderOf(three);
     const wanted = { ...three, learners: [learner(4, { bound: false })] };
-    const { effects } = ask(node, adding(4));
+    const { effects } = requestChange(node, adding(4));
     expect(effects).toContainEqual(appendsDrafts([2, 1], [draft(wanted)]));
     expect(effects).toContainEqual(appended(2));
     expect(node.replicated).toContain(4);
@@ -52,7 +52,7 @@ describe("Thesis §4.1 a change takes effect as soon as it is appended", () => {
 
   test("a removed voter receives no entries and no longer counts", () => {
     const node = leaderOf(votersUpTo(4));
-    ask(node, removing(4));
+    requestChange(node, removing(4));
     expect(node.replicated).toEqual([2, 3]);
     node.written(2);
     // Two of three are a majority; before, it took three of four.
@@ -80,11 +80,11 @@ describe("Thesis §4.1, Ongaro 2015: a membership change is refused", () => {
 
   test("while another change is uncommitted", () => {
     const node = leaderOf(three);
-    ask(node, adding(4));
+    requestChange(node, adding(4));
     expect(refusalOf(node, adding(5))).toEqual(declined("change_under_way", "entry 2"));
     node.written(2);
     node.receive(2, accepted({ term: 1, match: 2 }));
-    expect(ask(node, adding(5)).effects).toContainEqual(appended(3));
+    expect(requestChange(node, adding(5)).effects).toContainEqual(appended(3));
   });
 
   test("on a non-leader and during a leadership transfer", () => {
@@ -121,7 +121,7 @@ describe("Thesis §4.2.1 a learner is promoted once it keeps up", () => {
     expect(refusalOf(node, promoting(4))).toEqual(declined("lags", "holds 0 of 1"));
     for (let checks = 0; checks < 3; checks++) check(node, { 2: 1, 4: 1 });
     expect(node.context.log.lastIndex as number).toBe(1);
-    expect(ask(node, promoting(4)).effects).toContainEqual(
+    expect(requestChange(node, promoting(4)).effects).toContainEqual(
       appendsDrafts([2, 1], [draft(votersUpTo(4))]),
     );
   });
@@ -147,7 +147,7 @@ describe("Thesis §4.2.2 a leader that is removed", () => {
   test("replicates its own removal without counting itself, then steps down (figure 4.6)", () => {
     const node = leaderOf(three);
     node.meet(2);
-    ask(node, removing(1), [1, 2, 3]);
+    requestChange(node, removing(1), [1, 2, 3]);
     node.written(2);
     // Of two voters both are needed.
     expect(node.receive(2, accepted({ term: 1, match: 2 })).state).toBe("leader.leaving");
@@ -162,7 +162,7 @@ describe("Thesis §4.2.2 a leader that is removed", () => {
     node.meet(2);
     const commands = [new Uint8Array(3)];
     node.hear({ type: "client.proposed", commands });
-    ask(node, removing(1), [1, 2, 3]);
+    requestChange(node, removing(1), [1, 2, 3]);
     expect(node.hear({ type: "client.proposed", commands })).toEqual({
       state: "leader.leaving",
       effects: [declinesProposals(commands)],
@@ -200,15 +200,15 @@ describe("Thesis §4.1 nodes outside the local configuration", () => {
     const node = new MachineDriver({ id: 4, voters: withLearner });
     expect(node.elapse(20 * timing.electionTimeoutMs).effects).toEqual([]);
     const voter = new MachineDriver({ voters: withLearner });
-    const asked = campaign(voter).effects.flatMap((e) => (e.type === "send" ? [e.to] : []));
-    expect(asked.map(Number)).toEqual([2, 3]);
+    const recipients = campaign(voter).effects.flatMap((e) => (e.type === "send" ? [e.to] : []));
+    expect(recipients.map(Number)).toEqual([2, 3]);
   });
 });
 
 test("removing a member discards its recorded replies", () => {
   const node = leaderOf(votersUpTo(4));
   expect(node.context.leadership?.matchIndex.has(nodeId(4))).toBe(true);
-  ask(node, removing(4));
+  requestChange(node, removing(4));
   const { leadership } = node.context;
   expect([leadership?.matchIndex.has(nodeId(4)), leadership?.heard.has(nodeId(4))]).toEqual([
     false,

@@ -142,11 +142,16 @@ describe("Thesis §3.10 the leader's side", () => {
   test("campaigns for the next term itself if the transfer times out after TimeoutNow", () => {
     const node = leader();
     node.hear(transferTo(2));
-    const ask = requestVote(5, [5, 4], { transfer: true });
+    const voteRequest = requestVote(5, [5, 4], { transfer: true });
     node.receive(3, accepted({ term: 4, match: 5 }));
     const { effects, state } = node.elapse(timing.electionTimeoutMs);
     expect(state).toBe("candidate");
-    expect(effects.slice(-4)).toEqual([stepsDown, persists(5, 1), sends(2, ask), sends(3, ask)]);
+    expect(effects.slice(-4)).toEqual([
+      stepsDown,
+      persists(5, 1),
+      sends(2, voteRequest),
+      sends(3, voteRequest),
+    ]);
     node.persisted(5, 1);
     expect(node.receive(3, requestVoteReply(5, true)).state).toBe("leader.serving");
     expect(node.receive(2, requestVote(5, [5, 4], { transfer: true }))).toEqual({
@@ -182,7 +187,7 @@ describe("Thesis §3.10 the leader's side", () => {
 });
 
 describe("Thesis §3.10 the target's side", () => {
-  const ask = requestVote(4, [3, 3], { transfer: true });
+  const voteRequest = requestVote(4, [3, 3], { transfer: true });
   const grown = { hardState: hardState(3), log: logOf(1, 2, 3) };
 
   test('§3.10 TimeoutNow "has the same effect as the target\'s election timer firing"', () => {
@@ -190,7 +195,7 @@ describe("Thesis §3.10 the target's side", () => {
     node.receive(2, appendEntries({ term: 3, prev: [3, 3] }));
     expect(node.receive(2, timeoutNow(3))).toEqual({
       state: "candidate",
-      effects: [persists(4, 1), sends(2, ask), sends(3, ask)],
+      effects: [persists(4, 1), sends(2, voteRequest), sends(3, voteRequest)],
     });
     node.persisted(4, 1);
     expect(node.receive(2, requestVoteReply(4, true)).state).toBe("leader.serving");

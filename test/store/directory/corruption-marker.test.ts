@@ -57,7 +57,7 @@ describe("a state marked as corrupt", () => {
 
   test("is kept for disaster recovery, which warns and uses it only if forced", async () => {
     const { rig } = distrusted();
-    const told: string[] = [];
+    const events: string[] = [];
     const run = (isForced: boolean) => {
       const command = {
         dataDirectory: "",
@@ -69,7 +69,7 @@ describe("a state marked as corrupt", () => {
       const files = rig.disk.mount(rig.clock);
       const done = recover(files, command, {
         wallMs: 1,
-        print: (line) => told.push(line),
+        print: (line) => events.push(line),
         onFatal: (error) => {
           throw error;
         },
@@ -78,7 +78,7 @@ describe("a state marked as corrupt", () => {
       return done;
     };
     expect(await run(false)).toBe(false);
-    expect(told.join("\n")).toContain(`warning: ${reason}`);
+    expect(events.join("\n")).toContain(`warning: ${reason}`);
     expect(readCorruptionMarker(rig.disk.mount(rig.clock))).not.toBeNull();
     expect(await run(true)).toBe(true);
     const { recovered } = rig.open();

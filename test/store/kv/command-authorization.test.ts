@@ -14,7 +14,7 @@ import { AppliedLog, deleteCommand, keyIsAbsent, setCommand, text } from "./appl
 
 const ADMIN = accountId(1);
 const WRITER = accountId(2);
-const STRANGER = accountId(3);
+const OUTSIDER = accountId(3);
 const prefixes = (...texts: readonly string[]) => texts.map(keyOfText);
 const account = (id: number, rights: Partial<Rights>): Account => ({
   ...{ id: accountId(id), name: `account-${id}`, cluster: "none", read: [], write: [], ...rights },
@@ -22,9 +22,9 @@ const account = (id: number, rights: Partial<Rights>): Account => ({
 });
 const admin = account(ADMIN, { cluster: "administer", read: prefixes(""), write: prefixes("") });
 const writer = account(WRITER, { read: prefixes("a/"), write: prefixes("a/") });
-const stranger = account(STRANGER, { read: prefixes("b/"), write: prefixes("b/") });
+const outsider = account(OUTSIDER, { read: prefixes("b/"), write: prefixes("b/") });
 
-function guarded(accounts: readonly Account[] = [admin, writer, stranger]) {
+function guarded(accounts: readonly Account[] = [admin, writer, outsider]) {
   const kv = new KvProjection();
   const log = new AppliedLog(kv);
   log.command({ op: "raiseLevel", idempotencyKey: null, level: HISTORY_LEVEL });
@@ -51,10 +51,10 @@ const restored = (kv: KvProjection): KvProjection => {
 test("rejects a command applied after its right was removed, even if a node accepted it", () => {
   const { kv, log, setAccounts } = guarded();
   expect(log.command(setCommand("a/1", "1"), WRITER).kind).toBe("set");
-  setAccounts([admin, stranger]);
+  setAccounts([admin, outsider]);
   expect(log.command(setCommand("a/1", "2"), WRITER)).toMatchObject(forbidden);
   // A new account with the same name has a different ID.
-  setAccounts([admin, stranger, { ...writer, id: accountId(4) }]);
+  setAccounts([admin, outsider, { ...writer, id: accountId(4) }]);
   expect(log.command(setCommand("a/1", "3"), WRITER)).toMatchObject(forbidden);
   expect(kv.get(keyOfText("a/1"))?.value).toEqual(text("1"));
 });
@@ -118,20 +118,20 @@ test("rejects revoking a lease with another account's key, and attaching to its 
   expect(log.command(grant, WRITER).kind).toBe("granted");
   const revoke = { op: "revoke", idempotencyKey: null, leases: [LEASE], isExpiry: false } as const;
   expect(log.command(attach("a/1"), WRITER)).toMatchObject({ changes: 1 });
-  expect(log.command(attach("b/1"), STRANGER)).toMatchObject(forbidden);
-  expect(log.command(revoke, STRANGER)).toMatchObject(forbidden);
+  expect(log.command(attach("b/1"), OUTSIDER)).toMatchObject(forbidden);
+  expect(log.command(revoke, OUTSIDER)).toMatchObject(forbidden);
   expect(log.command(revoke, WRITER)).toMatchObject({ kind: "revoked", changes: 1 });
 });
 
 test("authorizes lease use identically after loading a snapshot", () => {
   const owner = account(4, { read: prefixes("a/", "b/"), write: prefixes("a/", "b/") });
-  const { kv, log } = guarded([admin, writer, stranger, owner]);
+  const { kv, log } = guarded([admin, writer, outsider, owner]);
   log.command(grant, owner.id);
   for (const key of ["b/1", "a/1"]) log.command(attach(key), owner.id);
   const other = restored(kv);
   const copy = new AppliedLog(other);
   copy.lastIndex = log.lastIndex;
-  for (const id of [WRITER, STRANGER]) {
+  for (const id of [WRITER, OUTSIDER]) {
     const answer = log.command(attach("a/2"), id);
     expect(copy.command(attach("a/2"), id)).toEqual(answer);
   }

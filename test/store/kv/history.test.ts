@@ -176,8 +176,8 @@ describe("a state with history", () => {
     log.set("a", "newer");
     log.command(compactTo(kv.revision));
     log.set("hot", "newer");
-    const told = [first, ...items].map(({ key, value }) => [key, value.text]);
-    expect(told).toEqual([
+    const pairs = [first, ...items].map(({ key, value }) => [key, value.text]);
+    expect(pairs).toEqual([
       ["a", "old"],
       ["hot", "old"],
     ]);

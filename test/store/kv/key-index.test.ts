@@ -20,9 +20,9 @@ const KEYS_OF_ONE_HASH = Array.from({ length: 2 ** TWINS.length }, (_, number) =
 function indexOver(seed?: number) {
   const keys: (string | null)[] = [null];
   const free: number[] = [];
-  const asked: string[] = [];
+  const lookups: string[] = [];
   const index = new KeyIndex((id, key) => {
-    asked.push(key);
+    lookups.push(key);
     return keys[id] === key;
   }, seed);
   const add = (key: string): number => {
@@ -37,7 +37,7 @@ function indexOver(seed?: number) {
     index.delete(key, id);
     free.push(id);
   };
-  return { add, asked, index, remove };
+  return { add, lookups, index, remove };
 }
 
 test("KeyIndex matches a Map under random adds and deletes", () => {
@@ -63,22 +63,22 @@ test("KeyIndex matches a Map under random adds and deletes", () => {
 });
 
 test("KeyIndex keeps all keys when it grows", () => {
-  const { add, asked, index } = indexOver();
+  const { add, lookups, index } = indexOver();
   for (let key = 0; key < 50_000; key++) add(`${key}`);
-  asked.length = 0;
+  lookups.length = 0;
   for (let key = 0; key < 50_000; key++) expect(index.get(`${key}`)).toBe(key + 1);
   expect(index.get("50000")).toBe(NO_KEY);
   // Keys are compared only on a hash collision, which is rare.
-  expect(asked.length).toBeLessThan(50_010);
+  expect(lookups.length).toBeLessThan(50_010);
 });
 
 test("KeyIndex distinguishes two keys with the same hash", () => {
   const [one, other] = ["key-33498", "key-81222"];
   for (const goes of [0, 1]) {
-    const { add, asked, index, remove } = indexOver(SEED);
+    const { add, lookups, index, remove } = indexOver(SEED);
     const ids = [add(one), add(other)];
     expect([index.get(one), index.get(other)]).toEqual(ids);
-    expect(asked).toEqual([one, other, other]);
+    expect(lookups).toEqual([one, other, other]);
     const [gone = "", stays = ""] = goes === 0 ? [one, other] : [other, one];
     remove(gone, ids[goes] ?? 0);
     expect(index.get(gone)).toBe(NO_KEY);
@@ -110,15 +110,15 @@ test("KeyIndex matches a Map when many keys collide", () => {
 });
 
 test("KeyIndex collisions depend on the seed", () => {
-  const askedOf = (seed?: number): number => {
-    const { add, asked, index } = indexOver(seed);
+  const countLookups = (seed?: number): number => {
+    const { add, lookups, index } = indexOver(seed);
     for (const key of KEYS_OF_ONE_HASH) add(key);
     for (const key of KEYS_OF_ONE_HASH) index.get(key);
-    return asked.length;
+    return lookups.length;
   };
   const count = KEYS_OF_ONE_HASH.length;
-  expect(askedOf(SEED)).toBe((count * (count + 1)) / 2);
-  expect(askedOf()).toBeLessThan(count + 5);
+  expect(countLookups(SEED)).toBe((count * (count + 1)) / 2);
+  expect(countLookups()).toBeLessThan(count + 5);
 });
 
 test("KeyIndex fails an assertion instead of looping when a missing key is deleted", () => {

@@ -74,11 +74,11 @@ describe("a scrub", () => {
       return [newest, state.versions.before(newest)];
     });
     expect(slots).not.toContain(NO_SLOT);
-    const told = () =>
+    const reported = () =>
       ["a", "b"].map((key) =>
         kv.history(keyOfText(key), { before: null, limit: 9, bytesMax: 999 }).changes(),
       );
-    const before = told();
+    const before = reported();
     let damaged = 0;
     for (const slot of slots) {
       const { bytes, end, start } = state.versions.extentOf(slot);
@@ -89,7 +89,7 @@ describe("a scrub", () => {
           const found = scrubbed(kv);
           // A few bits are ignored, such as the lowest bit of a string's length.
           if (found !== "damaged")
-            expect([slot, at - start, bit, told()]).toEqual([slot, at - start, bit, before]);
+            expect([slot, at - start, bit, reported()]).toEqual([slot, at - start, bit, before]);
           else damaged++;
           bytes[at] = whole;
           // A corrupt read affects the result until the current scrub ends.

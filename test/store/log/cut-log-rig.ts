@@ -17,7 +17,7 @@ import {
 import type { SnapshotEnd } from "../../../src/store/log/replayed-log";
 import { SegmentedLog } from "../../../src/store/log/segmented-log";
 import type { FileSystem } from "../../../src/store/ports";
-import { MortalRig } from "../mortal-rig";
+import { CrashRig } from "../mortal-rig";
 import { ManualClock, tinyLimits } from "../store-rig";
 
 /** An entry in the model. If a snapshot covers it, only its term is known. */
@@ -35,7 +35,7 @@ interface Change {
   readonly generation: number;
 }
 
-export class CutLogRig extends MortalRig {
+export class CutLogRig extends CrashRig {
   clock = new ManualClock();
   fatal: FatalError[] = [];
   /** At most two durable snapshots, oldest first. */

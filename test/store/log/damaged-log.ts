@@ -8,14 +8,18 @@ import { makeEntries, StoreRig } from "../store-rig";
 export const SEGMENT = "log-00000001-0000000000000001.balsa";
 /** A power failure that loses nothing. Tests corrupt the files themselves. */
 export const loseNothing = () => 0.3;
-export const roomy = { segmentBytesMax: 100_000, preallocateBytes: 4096, reserveBytes: 1024 };
+export const largeSegments = {
+  segmentBytesMax: 100_000,
+  preallocateBytes: 4096,
+  reserveBytes: 1024,
+};
 
 /**
  * Three durable batches of two entries, then one that was never synced; the process is dead.
  * Batches begin at bytes 48, 262, 476 and 690: a header of 48 bytes, then records of 83.
  */
 export function fourBatches(prepare: (rig: StoreRig, opened: OpenedStore) => void = () => {}) {
-  const rig = new StoreRig(roomy);
+  const rig = new StoreRig(largeSegments);
   rig.isDamaged = true;
   const opened = rig.open({ onDurable: () => {} });
   for (const first of [1, 3, 5]) {

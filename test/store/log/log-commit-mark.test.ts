@@ -4,7 +4,7 @@ import { type LogEntry, logIndex, nodeId, term } from "../../../src/model/types"
 import { FIRST_BATCH_OFFSET } from "../../../src/store/log/segment-format";
 import { randomFrom, type SeededRandom } from "../../seeded-random";
 import { makeEntries, StoreRig } from "../store-rig";
-import { loseNothing, roomy, SEGMENT } from "./damaged-log";
+import { largeSegments, loseNothing, SEGMENT } from "./damaged-log";
 
 const recordsOf = (entries: readonly LogEntry[]) => entries.map(({ record }) => record.slice());
 
@@ -20,7 +20,7 @@ const SECOND_RECORD = FIRST_RECORD + 83;
  * committed, in place of the last three.
  */
 function replaced({ isDurable }: { readonly isDurable: boolean }) {
-  const rig = new StoreRig(roomy);
+  const rig = new StoreRig(largeSegments);
   rig.isDamaged = true;
   const { store } = rig.open({ onDurable: () => {} });
   const old = makeEntries(1, 5);
@@ -63,7 +63,7 @@ describe("a truncating batch whose header alone survived", () => {
   });
 
   test("still commits the entries before it", () => {
-    const rig = new StoreRig(roomy);
+    const rig = new StoreRig(largeSegments);
     rig.isDamaged = true;
     const { store } = rig.open({ onDurable: () => {} });
     store.append(makeEntries(1, 5), { generation: 0, commitIndex: logIndex(2) });
@@ -91,7 +91,7 @@ describe("a batch that lost its second entry", () => {
 });
 
 test("a commit index is not stored while the term is not durable", () => {
-  const rig = new StoreRig(roomy);
+  const rig = new StoreRig(largeSegments);
   rig.isDamaged = true;
   const { store } = rig.open({ onDurable: () => {} });
   store.append(makeEntries(1, 2), { generation: 0, commitIndex: logIndex(1) });
@@ -104,7 +104,7 @@ test("a commit index is not stored while the term is not durable", () => {
 });
 
 test("a commit index is stored by the next append once the term is durable", () => {
-  const rig = new StoreRig(roomy);
+  const rig = new StoreRig(largeSegments);
   rig.isDamaged = true;
   const { store } = rig.open({ onDurable: () => {} });
   store.persistHardState({ term: term(5), votedFor: nodeId(2) }, () => {});
@@ -167,7 +167,7 @@ test(`only committed entries are recovered as committed in ${SEEDS} random histo
     const committed = Array.from({ length: LENGTH }, (_, at) =>
       makeEntries(at + 1, 1, random.below(900)),
     ).flat();
-    const rig = new StoreRig({ ...roomy, segmentBytesMax: 2048 * (1 + random.below(4)) });
+    const rig = new StoreRig({ ...largeSegments, segmentBytesMax: 2048 * (1 + random.below(4)) });
     rig.isDamaged = true;
     try {
       for (let life = 0; life < LIVES; life++) {

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { logIndex } from "../../../src/model/types";
 import { FIRST_BATCH_OFFSET } from "../../../src/store/log/segment-format";
 import { StoreRig } from "../store-rig";
-import { fourBatches, loseNothing, roomy, SEGMENT } from "./damaged-log";
+import { fourBatches, largeSegments, loseNothing, SEGMENT } from "./damaged-log";
 
 /** The end offsets of the log's four batches. */
 const LOG_BYTES = 872;
@@ -11,7 +11,7 @@ const LOG_BYTES = 872;
 describe("a log that ends below its durable mark", () => {
   /** A clean close syncs the mark, which records entry 8 as durable. */
   function closed() {
-    const rig = new StoreRig(roomy);
+    const rig = new StoreRig(largeSegments);
     const opened = rig.open();
     for (let batch = 0; batch < 4; batch++) rig.append(opened, 2);
     rig.close(opened);
@@ -75,7 +75,7 @@ describe("a log that ends below its durable mark", () => {
   });
 
   test("is detected after a kill even if only the log was synced", () => {
-    const rig = new StoreRig(roomy);
+    const rig = new StoreRig(largeSegments);
     rig.isDamaged = true;
     const opened = rig.open();
     rig.append(opened, 2);
@@ -88,7 +88,7 @@ describe("a log that ends below its durable mark", () => {
   test("is detected again after a power failure during recovery", () => {
     /** The only mark is in the page cache when the process dies. */
     const cutShort = () => {
-      const rig = new StoreRig(roomy);
+      const rig = new StoreRig(largeSegments);
       rig.isDamaged = true;
       rig.append(rig.open(), 2);
       rig.clock.run();
@@ -116,7 +116,7 @@ describe("a log that ends below its durable mark", () => {
   });
 
   test("is detected without rewriteDurableMark once enough bytes were appended", () => {
-    const rig = new StoreRig({ ...roomy, markEveryBytes: 300 });
+    const rig = new StoreRig({ ...largeSegments, markEveryBytes: 300 });
     rig.isDamaged = true;
     const opened = rig.open();
     for (let batch = 0; batch < 3; batch++) {
@@ -130,7 +130,7 @@ describe("a log that ends below its durable mark", () => {
   });
 
   test("is detected after the log has rolled to a new segment", () => {
-    const rig = new StoreRig({ ...roomy, segmentBytesMax: 500 });
+    const rig = new StoreRig({ ...largeSegments, segmentBytesMax: 500 });
     rig.isDamaged = true;
     const opened = rig.open();
     for (let batch = 0; batch < 3; batch++) rig.append(opened, 2);
@@ -143,7 +143,7 @@ describe("a log that ends below its durable mark", () => {
   });
 
   test("is detected if a lost truncation brings replaced entries back", () => {
-    const rig = new StoreRig({ ...roomy, segmentBytesMax: 500 });
+    const rig = new StoreRig({ ...largeSegments, segmentBytesMax: 500 });
     rig.isDamaged = true;
     const opened = rig.open();
     rig.append(opened, 4);
@@ -199,7 +199,7 @@ describe("a log that ends below its durable mark", () => {
   });
 
   test("clearForgotten writes nothing if no entries were lost", () => {
-    const rig = new StoreRig(roomy);
+    const rig = new StoreRig(largeSegments);
     const { store } = rig.open();
     const { syncs } = store;
     store.clearForgotten();
@@ -208,7 +208,7 @@ describe("a log that ends below its durable mark", () => {
   });
 
   test("is not reported after a regular truncation", () => {
-    const rig = new StoreRig(roomy);
+    const rig = new StoreRig(largeSegments);
     const opened = rig.open();
     rig.append(opened, 5);
     rig.clock.run();

@@ -4,7 +4,7 @@ import { FatalError } from "../../../src/model/errors";
 import { logIndex } from "../../../src/model/types";
 import { FIRST_BATCH_OFFSET } from "../../../src/store/log/segment-format";
 import { makeEntries, StoreRig } from "../store-rig";
-import { fourBatches, loseNothing, refusal, roomy, SEGMENT } from "./damaged-log";
+import { fourBatches, largeSegments, loseNothing, refusal, SEGMENT } from "./damaged-log";
 
 /** What `open` returns, or the code of the fault that stops the node. */
 function ended<Result>(open: () => Result): Result | string {
@@ -31,7 +31,7 @@ describe("recovery", () => {
   });
 
   test("syncs data that a killed process had only written", () => {
-    const rig = new StoreRig(roomy);
+    const rig = new StoreRig(largeSegments);
     const opened = rig.open();
     rig.append(opened, 3);
     rig.disk.kill();
@@ -41,7 +41,7 @@ describe("recovery", () => {
   });
 
   test("rewrites data after a failed sync whose pages are marked clean", () => {
-    const rig = new StoreRig(roomy);
+    const rig = new StoreRig(largeSegments);
     const opened = rig.open();
     rig.append(opened, 1);
     rig.clock.run();
@@ -57,7 +57,7 @@ describe("recovery", () => {
   });
 
   test("removes temporary files that a crash left behind", () => {
-    const rig = new StoreRig(roomy);
+    const rig = new StoreRig(largeSegments);
     rig.close(rig.open());
     rig.disk.mount(rig.clock).open("identity.balsa.tmp", { create: true });
     rig.open();
@@ -103,7 +103,7 @@ describe("a torn tail above the durable mark", () => {
     rig.disk.kill();
     const opened = rig.open();
     // The batch does not fit, so a new segment starts, which proves this one durable.
-    rig.append(opened, 1, { bytes: roomy.segmentBytesMax });
+    rig.append(opened, 1, { bytes: largeSegments.segmentBytesMax });
     rig.clock.run();
     rig.disk.crash(() => 0);
     expect(rig.open().store.lastIndex).toBe(logIndex(7));
@@ -182,7 +182,7 @@ describe("corruption at or below the durable mark", () => {
 
   test("never silently loses the newest batch after a kill right after its sync", () => {
     for (let byte = FIRST_BATCH_OFFSET; byte < FIRST_BATCH_OFFSET + 214; byte++) {
-      const rig = new StoreRig(roomy);
+      const rig = new StoreRig(largeSegments);
       rig.isDamaged = true;
       const opened = rig.open({ onDurable: () => rig.disk.kill() });
       rig.append(opened, 2);
@@ -196,7 +196,7 @@ describe("corruption at or below the durable mark", () => {
   });
 
   test("also stops the next start after a power failure", () => {
-    const rig = new StoreRig(roomy);
+    const rig = new StoreRig(largeSegments);
     rig.isDamaged = true;
     const opened = rig.open({ onDurable: () => rig.disk.kill() });
     rig.append(opened, 2);
@@ -208,7 +208,7 @@ describe("corruption at or below the durable mark", () => {
   });
 
   test("ignores old marks once a later start has repaired the log", () => {
-    const rig = new StoreRig(roomy);
+    const rig = new StoreRig(largeSegments);
     const first = rig.open();
     for (let batch = 0; batch < 4; batch++) rig.append(first, 1);
     rig.close(first);
@@ -223,7 +223,7 @@ describe("corruption at or below the durable mark", () => {
   });
 
   test("stops the node if only the hard state has the mark", () => {
-    const rig = new StoreRig(roomy);
+    const rig = new StoreRig(largeSegments);
     const opened = rig.open();
     for (let batch = 0; batch < 4; batch++) rig.append(opened, 2);
     rig.close(opened);

@@ -17,18 +17,18 @@ const isLog = (name: string) => name.startsWith("log-");
 describe("a data sync", () => {
   test("reports its start and end before it reports durable entries", () => {
     const rig = new StoreRig();
-    const told: string[] = [];
+    const events: string[] = [];
     const opened = rig.open({
       onSyncing: () => {
-        told.push("began");
-        return () => told.push(`ended, durable to ${opened.store.durableIndex}`);
+        events.push("began");
+        return () => events.push(`ended, durable to ${opened.store.durableIndex}`);
       },
     });
     rig.append(opened, 1);
     rig.append(opened, 2);
-    expect(told).toEqual(["began"]);
+    expect(events).toEqual(["began"]);
     rig.clock.run();
-    expect(told).toEqual(["began", "ended, durable to 0", "began", "ended, durable to 1"]);
+    expect(events).toEqual(["began", "ended, durable to 0", "began", "ended, durable to 1"]);
     expect(Number(opened.store.durableIndex)).toBe(3);
   });
 

@@ -27,7 +27,7 @@ import type { SnapshotWriting } from "../../../src/store/snapshots/snapshot-file
 import { encodeSnapshot, type SnapshotOrigin } from "../../../src/store/snapshots/snapshot-format";
 import { deleteCommand, setCommand, text } from "../kv/applied-log";
 import { pageOf } from "../kv/pages";
-import { MortalRig } from "../mortal-rig";
+import { CrashRig } from "../mortal-rig";
 import { founders, ManualClock, tinyLimits } from "../store-rig";
 
 /** So small that a few items fill a block. */
@@ -87,7 +87,7 @@ export function foldOf(count: number, kv = new KvProjection()): KvProjection {
   return kv;
 }
 
-export class SnapshotRig extends MortalRig {
+export class SnapshotRig extends CrashRig {
   clock = new ManualClock();
   fatal: FatalError[] = [];
   durableIndex = 0;
