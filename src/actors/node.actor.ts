@@ -135,7 +135,8 @@ export class NodeActor {
     const isOtherTransfer = after.transferTo !== before.transferTo;
     if (after.state !== before.state || isNewLeader || isOtherTransfer) {
       const { term } = after;
-      this.#options.logger("info", this.#describeRole(after, before), { term, cause });
+      const message = this.#describeRole(after, before);
+      this.#options.logger("info", message, message.includes(cause) ? { term } : { term, cause });
     }
     if (after.leaderId !== null && after.state !== "leader") this.#onSuccessor();
   }

@@ -1,6 +1,5 @@
 /** Records the most recent election and its cause, as observed by this node. */
 import type { Clock } from "../actors/clock";
-import { leaderMessage } from "../actors/status/phrases";
 import type { RaftContext } from "../machines/raft/types";
 import type { NodeId, Term } from "../model/types";
 import type { Transition } from "./transitions";
@@ -50,8 +49,8 @@ export class Elections {
     if (leaderId === null || this.last?.term === currentTerm) return;
     const leads =
       leaderId === id
-        ? `this node ${transition?.reason ?? `leads in term ${currentTerm}`}`
-        : leaderMessage(leaderId, id, currentTerm);
+        ? `this node ${transition?.reason ?? `was elected in term ${currentTerm}`}`
+        : `node ${leaderId} was elected in term ${currentTerm}`;
     this.last = {
       term: currentTerm,
       leaderId,

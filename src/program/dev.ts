@@ -134,7 +134,7 @@ class Runner {
       void this.#supervise(node, child);
     }
     if (nodes.length === 0) return "all nodes run already";
-    return nodes.map((node) => `node ${parseNodeId(node)} is started`).join("\n");
+    return nodes.map((node) => `started node ${parseNodeId(node)}`).join("\n");
   }
 
   /** Sends SIGKILL to a node or to the `leader`. Throws if it is not running. */
@@ -144,7 +144,7 @@ class Runner {
     if (child === undefined) throw new Error(`node ${parseNodeId(node)} does not run`);
     this.#hasKilledNode = true;
     child.kill("SIGKILL");
-    return `node ${parseNodeId(node)} is killed`;
+    return `killed node ${parseNodeId(node)}`;
   }
 
   /** Forwards the first stop signal to all nodes. */

@@ -78,9 +78,9 @@ test("dev kill and dev start reach the runner, even when no node is left", async
   await says(/\[n1\] pid=(\d+)/);
   await expect(controlDev(data, "start", "1")).rejects.toThrow("node 1 runs already");
   await expect(controlDev(data, "kill", "2")).rejects.toThrow("there is no node 2");
-  expect(await controlDev(data, "kill", "1")).toBe("node 1 is killed");
+  expect(await controlDev(data, "kill", "1")).toBe("killed node 1");
   await says(/\[n1\] was killed by SIGKILL; all are gone/);
-  expect(await controlDev(data, "start", "all")).toBe("node 1 is started");
+  expect(await controlDev(data, "start", "all")).toBe("started node 1");
   await says(/\[n1\] pid=(\d+)\n.*\[n1\] pid=(\d+)/s);
   runner.kill("SIGTERM");
   expect(await runner.exited).toBe(0);

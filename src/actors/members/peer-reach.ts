@@ -94,6 +94,12 @@ export function unreachableMessage(
   return `node ${id} ${since}: ${explainSilence(link)}`;
 }
 
+const UNOPENED_LINK_REASONS = {
+  connecting: "this node is still connecting to it",
+  handshaking: "it accepted the connection but has not completed the handshake",
+  backoff: "this node is waiting to reconnect",
+};
+
 function explainSilence(link: LinkStatus | null): string {
   if (link === null) return "this node has no connection to it";
   if (link.state === "open" && !link.isHeard) {
@@ -105,7 +111,7 @@ function explainSilence(link: LinkStatus | null): string {
       "does not hear"
     );
   }
-  const reason = link.reason ?? `its connection is ${link.state}`;
+  const reason = link.reason ?? UNOPENED_LINK_REASONS[link.state];
   return isUnresponsive(link.reason)
     ? `${reason}: its machine answers, but its process does not`
     : reason;

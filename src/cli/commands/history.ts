@@ -47,7 +47,9 @@ async function readInputFile(file: string): Promise<Uint8Array> {
 }
 
 function formatTxnResult({ results, revision, succeeded }: TxnAnswer): string {
-  const decided = succeeded ? "ran then" : "ran else, because a condition failed";
+  const decided = succeeded
+    ? 'ran the "then" branch'
+    : 'ran the "else" branch, because a condition failed';
   const lines = results?.map(toJson).map(escapeControls) ?? [
     "the results are too large, or no longer kept",
   ];

@@ -41,20 +41,24 @@ function addGet(program: CommandUnknownOpts, run: Run): void {
         if (keysOnly || limit) throw new UsageError("--keys-only and --limit need --prefix");
         const { client, signal, terminal } = context;
         const readOptions = { signal, ...(revision !== undefined && { revision }) };
-        if (stale !== true) return printItem(context, key, await client.get(key, readOptions));
+        if (stale !== true) {
+          return printItem(context, key, await client.get(key, readOptions), revision);
+        }
         const { item, staleness_ms } = await client.getStale(key, readOptions);
         terminal.printError(
-          staleness_ms === "unknown" ? "of unknown age" : `at most ${staleness_ms} ms old`,
+          staleness_ms === "unknown"
+            ? "stale read: the age of this node's data is unknown"
+            : `stale read: this node's data is at most ${staleness_ms} ms out of date`,
         );
-        return printItem(context, key, item);
+        return printItem(context, key, item, revision);
       }),
     );
   withExamples(get, ["balsa get name", "balsa get img/logo > logo.png", "balsa get name --json"]);
 }
 
-async function printItem(context: Context, key: string, found: KeyValue | null) {
+async function printItem(context: Context, key: string, found: KeyValue | null, revision?: number) {
   const { isJson, terminal } = context;
-  if (found === null) return reportNotFound(context, key);
+  if (found === null) return reportNotFound(context, key, revision);
   if (isJson) await terminal.write(`${toJson(found)}\n`);
   // Only a terminal gets a trailing newline. A file or pipe gets the exact value.
   else if (terminal.isInteractive) await terminal.write(`${printableValue(found.value)}\n`);
@@ -62,10 +66,11 @@ async function printItem(context: Context, key: string, found: KeyValue | null) 
   return EXIT.ok;
 }
 
-function reportNotFound({ isJson, terminal }: Context, key: string): ExitCode {
+function reportNotFound({ isJson, terminal }: Context, key: string, revision?: number): ExitCode {
   const detail = `there is no key ${JSON.stringify(key)}`;
   const code = "key_not_found";
-  terminal.printError(isJson ? JSON.stringify({ code, detail }) : `balsa: ${detail}`);
+  const suffix = revision === undefined ? "" : ` at revision ${revision}`;
+  terminal.printError(isJson ? JSON.stringify({ code, detail }) : `balsa: ${detail}${suffix}`);
   return EXIT.notFound;
 }
 
