@@ -26,11 +26,13 @@ describe("txn", () => {
     const first = await cli.run(["txn"], { input: body });
     expect(first).toMatchObject({
       code: 0,
-      out: 'ran then; revision 1\n{"key":"k","version":1}\n',
+      out: 'ran the "then" branch; revision 1\n{"key":"k","version":1}\n',
     });
     const second = await cli.run(["txn", "-"], { input: body });
     expect(second.code).toBe(0);
-    expect(second.out).toStartWith("ran else, because a condition failed; revision 1\n{");
+    expect(second.out).toStartWith(
+      'ran the "else" branch, because a condition failed; revision 1\n{',
+    );
   });
   test("reads a file and sends its JSON unchanged", async () => {
     const cli = new TestCli();

@@ -119,12 +119,12 @@ describe("get and set", () => {
     cli.node.alter("range", { stalenessMs: 7 });
     expect(await cli.run(["get", "name", "--stale"])).toMatchObject({
       out: "balsa",
-      err: "at most 7 ms old",
+      err: "stale read: this node's data is at most 7 ms out of date",
     });
     cli.node.alter("range", { stalenessMs: null });
     expect(await cli.run(["get", "none", "--stale"])).toMatchObject({
       code: 3,
-      err: 'of unknown age\nbalsa: there is no key "none"',
+      err: `stale read: the age of this node's data is unknown\nbalsa: there is no key "none"`,
     });
   });
 

@@ -35,7 +35,7 @@ test("records the transitions from startup through a failover", () => {
       "from node 2 for 150 ms",
   });
   expect(last(3)?.says).toBe(
-    "node 1 is the leader of term 2, because this node heard nothing from node 2 for 150 ms",
+    "node 1 was elected in term 2, because this node heard nothing from node 2 for 150 ms",
   );
   const lastAfterRestart = () => {
     sim.boot(first);
@@ -44,7 +44,7 @@ test("records the transitions from startup through a failover", () => {
     sim.kill(first);
     return says;
   };
-  const leads = "node 1 is the leader of term 2";
+  const leads = "node 1 was elected in term 2";
   expect(lastAfterRestart()).toBe(`${leads}; this node did not take part in the election`);
   expect(lastAfterRestart()).toBe(`${leads}; its election began before this node started`);
 });
@@ -111,7 +111,7 @@ test("does not blame an election on a much earlier gap in heartbeats", () => {
   sim.transfer(successor).wait();
   sim.run(500);
   expect(cluster.why(one).lastElection?.says).toMatch(
-    /^node (\d) is the leader of term \d, because this node voted for node \1 in term \d, to which/,
+    /^node (\d) was elected in term \d, because this node voted for node \1 in term \d, to which/,
   );
 });
 
