@@ -76,7 +76,7 @@ export class EtcdCall<Path extends MethodPath> {
     };
     try {
       const call: unknown = etcd[this.#path];
-      assert(call !== undefined, `${this.#path} is implemented`);
+      assert(call !== undefined, `${this.#path} must be implemented`);
       if (kind === "unary") {
         const { done, value } = await this.#requests.next();
         if (!done) respond(await (call as Unary<object, object>)(value, context));

@@ -80,7 +80,7 @@ export class SimulatedCluster {
   #violation: InvariantViolation | null = null;
 
   constructor({ seed, nodes, streams = false, ...recipe }: ClusterOptions) {
-    assert(nodes >= NODES_MIN, "a cluster has a node");
+    assert(nodes >= NODES_MIN, "a cluster needs at least one node");
     assert(nodes <= NODES_MAX, "a cluster has at most seven nodes");
     const random = new Seeded(`${seed}`);
     const ids = Array.from({ length: nodes }, (_, offset) => nodeId(offset + 1));
@@ -155,7 +155,7 @@ export class SimulatedCluster {
 
   node(id: NodeId): SimulatedNode {
     const node = this.nodes[id - 1];
-    assert(node !== undefined, `node ${id} is of this cluster`);
+    assert(node !== undefined, `node ${id} must belong to this cluster`);
     return node;
   }
 
@@ -213,7 +213,7 @@ export class SimulatedCluster {
   #recordApplied({ witness }: SimulatedNode, index: LogIndex): void {
     if (index !== this.#appliedChains.length + 1) return;
     const chain = witness.chainAt(index);
-    assert(chain !== undefined, "what is applied stands in the log");
+    assert(chain !== undefined, "an applied entry must be in the log");
     this.#appliedChains.push(chain);
   }
 

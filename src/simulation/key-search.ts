@@ -126,14 +126,14 @@ class KeySearch {
       else this.#tryNext(frame, candidate);
     }
     if (this.#answeredLeft === 0) return { kind: "found", steps };
-    assert(this.#deadEnd !== null, "a search that fails has met a dead end");
+    assert(this.#deadEnd !== null, "a failed search must have recorded a dead end");
     return { kind: "impossible", steps, ...this.#deadEnd };
   }
 
   #tryNext(frame: Frame, from: Candidate): void {
     if ("used" in from) {
       const operation = from.operations[from.used];
-      assert(operation !== undefined, "a candidate has an operation left");
+      assert(operation !== undefined, "a candidate must have a remaining operation");
       const state = this.#hasRevisionGap(frame.state) ? stepKey(frame.state, operation) : null;
       if (state !== null) this.#place({ operation, from }, state, frame.reach);
       return;

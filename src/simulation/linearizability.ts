@@ -105,9 +105,9 @@ function explain(key: string, result: Extract<SearchResult, { kind: "impossible"
   const shown = placed.slice(-SHOWN_BEFORE);
   return [
     `key ${JSON.stringify(key)} is not linearizable`,
-    `the longest order that fits has ${placed.length} operations; its last ${shown.length}:`,
+    `the longest valid order has ${placed.length} operations; the last ${shown.length}:`,
     ...shown.map((operation) => `  ${describeOperation(operation)}`),
-    `after them the key ${describeState(state)}; one of these had to come next, and none can:`,
+    `the key then ${describeState(state)}; one of these must come next, but none is valid:`,
     ...stuck.flatMap(describeStuck),
   ].join("\n");
 }

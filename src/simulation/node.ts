@@ -311,7 +311,7 @@ function readAllEntries({ store }: OpenedStore): readonly LogEntry[] {
   const { baseIndex, lastIndex } = store;
   if (lastIndex === baseIndex) return [];
   const entries = store.read(indexPlus(baseIndex, 1), lastIndex, Number.POSITIVE_INFINITY);
-  assert(entries.length === lastIndex - baseIndex, "a log reads back whole");
+  assert(entries.length === lastIndex - baseIndex, "the whole log must be readable");
   return entries;
 }
 

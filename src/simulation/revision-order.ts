@@ -107,8 +107,7 @@ function lowestValidRevision(
   if (last === undefined || hasDeleteAtUnknownRevision || isDelete(last)) return at;
   const nextDelete = revision === null ? mutations.slice(later).find(isDelete) : undefined;
   return (
-    nextDelete?.revision ??
-    explain(`the key was there at revision ${at}`, last.operation, operation)
+    nextDelete?.revision ?? explain(`the key existed at revision ${at}`, last.operation, operation)
   );
 }
 
@@ -141,7 +140,7 @@ function findDuplicateRevision(completed: readonly Operation[]): string | null {
     if (revision === null) continue;
     const other = writers.get(revision);
     if (other !== undefined && (other.txn === undefined || other.txn.id !== operation.txn?.id)) {
-      return explain(`two mutations took revision ${revision}`, other, operation);
+      return explain(`two writes have revision ${revision}`, other, operation);
     }
     writers.set(revision, operation);
   }

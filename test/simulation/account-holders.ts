@@ -189,7 +189,7 @@ export class AccountHolders {
     }
     cluster.run(1);
     if (cluster.runUntil(() => waiting.size === 0, SERVED_MS_MAX)) return;
-    this.#violate(`not answered: ${[...waiting].join(", ")}`);
+    this.#violate(`no response to: ${[...waiting].join(", ")}`);
   }
 
   async #change(host: ClientHost, node: SimulatedNode, { holder, retries, rights }: RightsWish) {
@@ -372,7 +372,7 @@ export class AccountHolders {
   /** The account had the right at some time since it sent the request. */
   #demand({ floor, id, name }: Visit, demand: Demand): void {
     if (this.#run.order.model.rights.allows(id, demand, floor, LATEST)) return;
-    this.#violate(`${name} is served without the right that it needs from ${floor} on`);
+    this.#violate(`${name} is served although it lacks the permission since ${floor}`);
   }
 
   /** The log cannot check a renewal, because it does not say whose it is. */

@@ -25,7 +25,7 @@ export function demandAnswer(
     if (isAnswered() || life.isOver) return;
     const isAwake = !life.isPaused;
     if (wasAwake && isAwake) {
-      cluster.violate(ANSWERED, `node ${node.id} owes an answer since ${timeoutMs} ms`);
+      cluster.violate(ANSWERED, `node ${node.id} has not responded within ${timeoutMs} ms`);
     }
     clock.schedule(LATE_MS_MAX, () => look(isAwake));
   };

@@ -35,7 +35,7 @@ export class Bank {
   audits = 0;
   readonly #run: Run;
   readonly #random: Seeded;
-  #wishes = 0;
+  #requestCount = 0;
   #isClosed = false;
 
   constructor(run: Run) {
@@ -68,15 +68,18 @@ export class Bank {
       const result = projection.read(read);
       const results =
         result.kind === "txn" ? (projection.resultOf(read, result) as TxnResult).results : null;
-      const [giver, taker] = (results ?? []).flatMap((one) =>
+      const [source, destination] = (results ?? []).flatMap((one) =>
         one.op === "range" ? one.items : [],
       );
-      if (!giver || !taker) throw new Error("two accounts are read at once");
-      const amount = this.#random.whole(0, balanceOf(giver));
+      if (!source || !destination) throw new Error("the read must return both accounts");
+      const amount = this.#random.whole(0, balanceOf(source));
       const isUnchanged = ({ key, modRevision }: KeyValue) =>
         ({ key, end: null, target: "mod", relation: "equal", operand: modRevision }) as const;
-      const puts = [putOf(from, balanceOf(giver) - amount), putOf(to, balanceOf(taker) + amount)];
-      const compares = [isUnchanged(giver), isUnchanged(taker)];
+      const puts = [
+        putOf(from, balanceOf(source) - amount),
+        putOf(to, balanceOf(destination) + amount),
+      ];
+      const compares = [isUnchanged(source), isUnchanged(destination)];
       this.#insist(this.#txn({ compares, success: puts, failure: [] }), ({ changes }) => {
         if (changes > 0) this.transfers++;
         again();
@@ -113,7 +116,7 @@ export class Bank {
   }
 
   #txn(txn: Omit<TxnCommand, "op" | "idempotencyKey">): TxnCommand {
-    return { op: "txn", idempotencyKey: `wish-${++this.#wishes}`, ...txn };
+    return { op: "txn", idempotencyKey: `wish-${++this.#requestCount}`, ...txn };
   }
 
   /** Retries on successive nodes until the command has a result. It is applied only once. */
@@ -131,7 +134,7 @@ export class Bank {
       (end) => {
         if (typeof end === "string" || end instanceof RequestError) again();
         else if (end.kind === "txn") onDecided(end);
-        else throw new Error(`a transfer ends as ${end.kind}`);
+        else throw new Error(`a transfer has the unexpected result ${end.kind}`);
       },
       (actor, answer) => actor.parts.proposals.propose(command, trusted(TIMEOUT_MS), answer),
     );
@@ -177,6 +180,7 @@ const putOf = (key: Key, balance: number): Operation => ({
 });
 
 function balanceOf({ value }: KeyValue): number {
-  if (value.kind !== "json") throw new Error("an account holds a number");
+  if (value.kind !== "an account balance must be a number")
+    throw new Error("an account holds a number");
   return Number(value.json);
 }

@@ -61,7 +61,7 @@ describe("the list checker", () => {
 
   test("rejects a missing, duplicate or misplaced item, or a wrong more flag", () => {
     const [first, ...rest] = page.items;
-    if (first === undefined) throw new Error("there are items");
+    if (first === undefined) throw new Error("the page has no items");
     for (const items of [rest, [first, ...page.items], [...rest, first]]) {
       const told = { ...page, items };
       expect(() => order.onListed(range, told, index, floor)).toThrow("a list at 4");

@@ -31,7 +31,7 @@ export function demandPromotions(run: Run, core: Core): void {
     );
   if (run.cluster.runUntil(() => waiting().length === 0, PROMOTED_MS_MAX)) return;
   const ids = waiting().map(({ id }) => id);
-  run.cluster.violate("L promotions", `still learners, though they keep up: ${ids}`);
+  run.cluster.violate("L promotions", `up-to-date learners were not promoted: ${ids}`);
 }
 
 /** Checks that the log records the new address of every moved node. */
@@ -43,8 +43,8 @@ export function demandAddresses(run: Run, core: Core): void {
         core.some((node) => node.id === id) && network.addressOf(id) !== peerAddress,
     );
   if (run.cluster.runUntil(() => lost().length === 0, MOVED_MS_MAX)) return;
-  const told = lost().map(({ id, peerAddress }) => `${id} at ${peerAddress}`);
-  run.cluster.violate("L addresses", `looked for where they are not: ${told}`);
+  const addresses = lost().map(({ id, peerAddress }) => `${id} at ${peerAddress}`);
+  run.cluster.violate("L addresses", `looked for where they are not: ${addresses}`);
 }
 
 /** Checks that removed nodes that reach the core stop instead of campaigning forever. */
@@ -52,7 +52,7 @@ export function demandDepartures(run: Run, core: Core): void {
   const left = () => leaversOf(run, core).filter(({ isPaused }) => !isPaused);
   if (run.cluster.runUntil(() => left().length === 0, GONE_MS_MAX)) return;
   const ids = left().map(({ id }) => id);
-  run.cluster.violate("L departures", `removed, and still there: ${ids}`);
+  run.cluster.violate("L departures", `removed nodes are still running: ${ids}`);
 }
 
 /** Checks that membership changes work, by resubmitting a member's address. */
@@ -65,8 +65,8 @@ export function demandChange({ cluster, configuration }: Run, core: Core): void 
   const isDone = () => !(end instanceof Error) && typeof end !== "string";
   const ask = () =>
     node.ask<MembershipResult | RequestError>(
-      (told) => {
-        end = told;
+      (addresses) => {
+        end = addresses;
         if (!isDone()) cluster.clock.schedule(ATTEMPT_MS, ask);
       },
       (actor, answer) =>
@@ -78,5 +78,5 @@ export function demandChange({ cluster, configuration }: Run, core: Core): void 
     );
   cluster.act(ask);
   if (cluster.runUntil(isDone, CHANGED_MS_MAX)) return;
-  cluster.violate("L changes", `no operator can change anything: ${end}`);
+  cluster.violate("L changes", `no membership change succeeds: ${end}`);
 }

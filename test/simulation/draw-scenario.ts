@@ -254,7 +254,7 @@ function drawActions(random: Seeded, setup: Setup, { durationMs, pauseMs }: Pace
 function pickCommand(random: Seeded, commands: readonly ActionKind[]): ActionKind {
   const [first, second, third, ...rest] = commands;
   if (first === undefined || second === undefined || third === undefined)
-    throw new Error("there are commands to draw");
+    throw new Error("the list of commands is empty");
   if (rest.length > 0 && random.chance(0.15)) return random.pick(rest);
   if (random.chance(0.2)) return third;
   return random.chance(0.6) ? first : second;

@@ -17,7 +17,7 @@ const empty = ({ disk }: SimulatedNode) => {
   disk.capacityBytes = Number.POSITIVE_INFINITY;
 };
 const contextOf = ({ running }: SimulatedNode) => {
-  if (!running) throw new Error("the node runs");
+  if (!running) throw new Error("the node is not running");
   return running.actor.raft.context;
 };
 

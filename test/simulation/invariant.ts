@@ -36,6 +36,6 @@ export interface Invariant {
 /** Returns the Raft context of a running node. */
 export function contextOf(node: SimulatedNode) {
   const { running } = node;
-  if (running === null) throw new Error(`node ${node.id} does not run`);
+  if (running === null) throw new Error(`node ${node.id} is not running`);
   return running.actor.raft.context;
 }

@@ -124,7 +124,7 @@ export class KvModel {
 
   /** Applies an entry. Throws if its time goes backwards. */
   apply(entry: LogEntry): void {
-    if (entry.timeMs < this.#timeMs) throw new Error(`the time of entry ${entry.index} goes back`);
+    if (entry.timeMs < this.#timeMs) throw new Error(`the time decreases at entry ${entry.index}`);
     this.#timeMs = entry.timeMs;
     this.#answers.letGo(entry.timeMs);
     const command = entry.kind === "command" ? modelCommandIn(entry) : null;
@@ -177,7 +177,9 @@ export class KvModel {
 
   #decide(command: Command | WriteCall, entry: LogEntry, owner: string | null): string {
     if (this.#level === 0 && (command.op === "txn" || command.op === "compact")) {
-      throw new Error(`entry ${entry.index} holds a ${command.op}, which not all members know`);
+      throw new Error(
+        `entry ${entry.index} holds ${command.op}, which some members do not support`,
+      );
     }
     switch (command.op) {
       case "set":

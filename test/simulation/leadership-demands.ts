@@ -31,7 +31,7 @@ const contextOf = ({ running }: SimulatedNode) => running?.actor.raft.context ??
 export function demandStepDown({ cluster }: Run, core: Core): void {
   for (const node of cluster.nodes) {
     if (core.includes(node) || node.isPaused || !contextOf(node)?.leadership) continue;
-    cluster.violate("L check-quorum", `node ${node.id} leads on, and reaches nobody`);
+    cluster.violate("L check-quorum", `node ${node.id} stays leader while isolated`);
   }
 }
 
@@ -46,7 +46,7 @@ export function demandBindings({ cluster }: Run, core: Core): void {
     return core.every(({ id }) => bound.some((member) => member.id === id));
   };
   if (cluster.runUntil(areBound, SOON_MS)) return;
-  cluster.violate("L bindings", "a disk of the core is never bound");
+  cluster.violate("L bindings", "a core node is never bound to its disk");
 }
 
 /** Checks that every node reports a staleness below the election timeout. */
@@ -56,7 +56,7 @@ export function demandFreshness({ cluster, scenario }: Run, core: Core): void {
     (running?.actor.parts.rounds.stalenessMs(running.actor.appliedIndex) ??
       Number.POSITIVE_INFINITY) <= electionTimeoutMs;
   if (cluster.runUntil(() => core.every(isFresh), SOON_MS)) return;
-  cluster.violate("L freshness", "a copy of the core does not know how old it is");
+  cluster.violate("L freshness", "a core node reports unknown staleness");
 }
 
 /**
@@ -86,7 +86,7 @@ export function demandTransfer(run: Run, core: Core, write: WriteOn): void {
     if (hasMoved && isAnswered) return;
     cluster.run(SOON_MS);
   }
-  cluster.violate("L transfer", `the leader was asked ${TRANSFERS_MAX} times to hand over`);
+  cluster.violate("L transfer", `leadership transfer failed ${TRANSFERS_MAX} times`);
 }
 
 const askToHandOver = ({ life, running }: SimulatedNode): void =>
@@ -111,5 +111,5 @@ export function demandStableTerms(run: Run, core: Core): boolean {
   const before = highest();
   cluster.run(scenario.setup.timing.electionTimeoutMs * STILL_TIMEOUTS);
   if (highest() - before <= TERMS_MAX && cluster.leader() !== null) return true;
-  return cluster.violate("L stable terms", `terms run from ${before} to ${highest()}`);
+  return cluster.violate("L stable terms", `the term rose from ${before} to ${highest()}`);
 }

@@ -101,7 +101,10 @@ export class LeaseHolders {
     const { leases, present } = order.model;
     const restMs = Math.max(0, leases.lastEndMs - present.timeMs) + LATE_MS_MAX;
     if (cluster.runUntil(() => leases.size === 0, restMs)) return;
-    cluster.violate(NOT_ENDED, `${leases.size} are there ${restMs} ms after their last renewal`);
+    cluster.violate(
+      NOT_ENDED,
+      `${leases.size} leases remain ${restMs} ms after their last renewal`,
+    );
   }
 
   /** Grants a lease through etcd's API, and renews it on a stream as etcd's clients do. */
@@ -193,7 +196,7 @@ export class LeaseHolders {
   #check(lease: LeaseId): void {
     const earlyMs = this.#remainingMs.get(lease)?.() ?? 0;
     if (earlyMs <= ROUNDING_MS || !this.#expired.has(lease)) return;
-    this.#run.cluster.violate(LEASES, `${lease} ends ${earlyMs} ms early`);
+    this.#run.cluster.violate(LEASES, `${lease} expires ${earlyMs} ms early`);
   }
 
   #demandGone(id: string | bigint): void {

@@ -129,7 +129,7 @@ const faults: Readonly<Record<string, Fault>> = {
     const modRevision = mutationRevision(stale);
     return replaced(history, read.id, { kind: "value", value: writtenBy(stale), modRevision });
   },
-  "a read of a write that was refused": (history, random) => {
+  "a read of a rejected write": (history, random) => {
     const refusals = history.filter(
       ({ call, outcome }) =>
         call.kind === "set" &&
@@ -143,7 +143,7 @@ const faults: Readonly<Record<string, Fault>> = {
     const answer: Answer = { kind: "value", value: writtenBy(refusal), modRevision: null };
     return replaced(history, random.pick(reads).id, answer);
   },
-  "a creation of a key that was there": (history, random) => {
+  "a create of an existing key": (history, random) => {
     const places = history.filter(({ key, call, outcome, invokedAt, returnedAt }) => {
       if (call.kind !== "set" || call.condition?.kind !== "keyIsAbsent") return false;
       if (outcome.kind !== "ok" || outcome.answer.kind === "set") return false;
@@ -160,7 +160,7 @@ const faults: Readonly<Record<string, Fault>> = {
     if (places.length === 0) return null;
     return replaced(history, random.pick(places).id, { kind: "set", revision: null });
   },
-  "a mutation whose revision went back": (history, random) => {
+  "a write with a decreasing revision": (history, random) => {
     const mutations = history.filter((one) => mutationRevision(one) !== null);
     if (mutations.length < 2) return null;
     const earlier = random.pick(mutations);

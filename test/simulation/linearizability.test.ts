@@ -54,55 +54,55 @@ const judge = (...lines: readonly Line[]) => checkLinearizability(history(lines)
 
 describe("accepts a linearizable history", () => {
   const good: Readonly<Record<string, readonly Line[]>> = {
-    "nothing at all": [],
-    "one after the other": [
+    "an empty history": [],
+    "sequential operations": [
       [0, 1, set("a"), done(1)],
       [2, 3, get, value("a", 1)],
       [4, 5, del, deleted(2)],
       [6, 7, get, absent],
     ],
-    "a read beside a write sees the old or the new": [
+    "a read concurrent with a write returns the old or the new value": [
       [0, 1, set("a"), done(1)],
       [2, 9, set("b"), done(2)],
       [3, 4, get, value("a", 1)],
       [5, 6, get, value("b", 2)],
     ],
-    "a question at the very time of an answer is beside it": [
+    "a request sent at the instant of a response is concurrent with it": [
       [0, 1, set("a"), done(1)],
       [1, 2, get, absent],
     ],
-    "an unknown write shows later": [
+    "a write with an unknown outcome becomes visible later": [
       [0, 1, set("a"), done(1)],
       [2, NEVER, set("b"), "unknown"],
       [3, 4, get, value("a", 1)],
       [5, 6, get, value("b", 2)],
     ],
-    "an unknown write never shows": [
+    "a write with an unknown outcome never becomes visible": [
       [0, 1, set("a"), done(1)],
       [2, NEVER, set("b"), "unknown"],
       [3, 4, get, value("a", 1)],
     ],
-    "an unknown write is seen by a refusal alone": [
+    "a write with an unknown outcome is visible only through a failed precondition": [
       [0, 1, set("a"), done(1)],
       [2, NEVER, set("b"), "unknown"],
       [3, 4, set("c", ifAt(1)), refused(2)],
       [5, 6, set("d", ifAt(2)), done(3)],
     ],
-    "an unknown delete is seen by an absent read": [
+    "a delete with an unknown outcome is visible through a read": [
       [0, 1, set("a"), done(1)],
       [2, NEVER, del, "unknown"],
       [3, 4, get, absent],
     ],
-    "a failed write never shows": [
+    "a failed write never becomes visible": [
       [0, 1, set("a", ifAbsent), done(1)],
       [2, 3, set("b"), "failed"],
       [4, 5, get, value("a", 1)],
     ],
-    "one of two creations side by side succeeds": [
+    "one of two concurrent creates succeeds": [
       [0, 5, set("a", ifAbsent), done(1)],
       [0, 5, set("b", ifAbsent), refused(1)],
     ],
-    "a refusal at revision 0 of an absent key": [[0, 1, set("a", ifAt(3)), refused(0)]],
+    "a failed precondition on an absent key": [[0, 1, set("a", ifAt(3)), refused(0)]],
   };
   for (const [name, lines] of Object.entries(good)) {
     test(name, () => expect(judge(...lines)).toBe("linearizable"));
@@ -116,7 +116,7 @@ describe("rejects a non-linearizable history", () => {
       [2, 3, set("b"), done()],
       [4, 5, get, value("a")],
     ],
-    "a read that goes back behind another": [
+    "a read that returns an older value than an earlier read": [
       [0, 1, set("a"), done()],
       [2, 9, set("b"), done()],
       [3, 4, get, value("b")],
@@ -126,7 +126,7 @@ describe("rejects a non-linearizable history", () => {
       [0, 1, set("a"), done()],
       [2, 3, get, absent],
     ],
-    "a lost write, told by its revision alone": [
+    "a lost write that only its revision reveals": [
       [0, 1, set("same"), done(1)],
       [2, 3, set("same"), done(2)],
       [4, 5, get, value("same", 1)],
@@ -137,13 +137,13 @@ describe("rejects a non-linearizable history", () => {
       [4, 5, get, value("b")],
       [6, 7, get, value("a")],
     ],
-    "a write without an answer applied twice": [
+    "a write without a response that is applied twice": [
       [0, NEVER, set("a"), "unknown"],
       [2, 3, get, value("a", 1)],
       [4, 5, set("b"), done(2)],
       [6, 7, get, value("a", 3)],
     ],
-    "an increment applied twice, told by a later refusal": [
+    "a duplicate increment that a later failed precondition reveals": [
       [0, 1, set("a", ifAbsent), done(1)],
       [2, 3, set("b", ifAt(1)), refused(2)],
     ],
@@ -151,36 +151,36 @@ describe("rejects a non-linearizable history", () => {
       [0, 1, set("a"), "failed"],
       [2, 3, get, value("a")],
     ],
-    "a read of a write that nobody asked for yet": [
+    "a read of a write that was not sent yet": [
       [0, 1, get, value("a")],
       [2, 3, set("a"), done()],
     ],
-    "a read of an unknown write that nobody asked for yet": [
+    "a read of a later write with an unknown outcome": [
       [0, 1, get, value("a")],
       [2, NEVER, set("a"), "unknown"],
     ],
-    "an unknown write that shows and is gone again": [
+    "a write with an unknown outcome that appears and then disappears": [
       [0, 1, set("a"), done()],
       [2, NEVER, set("b"), "unknown"],
       [3, 4, get, value("b")],
       [5, 6, get, value("a")],
     ],
-    "two creations side by side that both succeed": [
+    "two concurrent creates that both succeed": [
       [0, 5, set("a", ifAbsent), done()],
       [0, 5, set("b", ifAbsent), done()],
     ],
-    "two swaps of one revision that both succeed": [
+    "two compare-and-swaps on one revision that both succeed": [
       [0, 1, set("a"), done(1)],
       [2, 9, set("b", ifAt(1)), done()],
       [2, 9, set("c", ifAt(1)), done()],
     ],
-    "a refusal although the condition held": [
+    "a rejected write whose precondition held": [
       [0, 1, set("a"), done(1)],
       [2, 3, set("b", ifAt(1)), refused(1)],
     ],
-    "a refusal of a creation although the key was absent": [[0, 1, set("a", ifAbsent), refused()]],
-    "a delete that found something where nothing was": [[0, 1, del, deleted()]],
-    "a value that outlives its delete": [
+    "a rejected create of an absent key": [[0, 1, set("a", ifAbsent), refused()]],
+    "a successful delete of an absent key": [[0, 1, del, deleted()]],
+    "a value that is read after its delete": [
       [0, 1, set("a"), done()],
       [2, 3, del, deleted()],
       [4, 5, get, value("a")],
@@ -234,9 +234,9 @@ describe("the checker's result", () => {
     expect(verdict).toMatchObject({ kind: "violation", key: "k" });
     expect(verdict.kind === "violation" && verdict.explanation.split("\n")).toEqual([
       'key "k" is not linearizable',
-      "the longest order that fits has 1 operations; its last 1:",
+      "the longest valid order has 1 operations; the last 1:",
       "  [0, 3] c1: set a → done at revision 2",
-      "after them the key holds a of revision 2; one of these had to come next, and none can:",
+      "the key then holds a of revision 2; one of these must come next, but none is valid:",
       "  [4, 5] c2: set b → done at revision 3, but not before",
       "    [6, 7] c3: get → a of revision 2",
     ]);

@@ -34,11 +34,11 @@ export function demandLinks({ cluster }: Run, core: readonly SimulatedNode[]): v
   cluster.run(QUIET_MS);
   const after = links();
   const lost = named((place) => after[place] !== before[place]);
-  if (lost.length > 0) cluster.violate(NAME, `lost though nothing was wrong: ${lost}`);
+  if (lost.length > 0) cluster.violate(NAME, `links closed without a fault: ${lost}`);
   for (const { id } of core) {
     const { accepted, reached } = network.connectionsOf(id);
-    const told = `node ${id} believes to reach ${reached}, and holds ${accepted} accepted links`;
+    const detail = `node ${id} reports ${reached} as reachable and has ${accepted} inbound links`;
     const isOfCore = (peer: NodeId) => core.some((node) => node.id === peer);
-    if (!reached.every(isOfCore) || accepted !== core.length - 1) cluster.violate(NAME, told);
+    if (!reached.every(isOfCore) || accepted !== core.length - 1) cluster.violate(NAME, detail);
   }
 }

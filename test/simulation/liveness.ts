@@ -52,7 +52,7 @@ export function demandProgress(run: Run, chosen?: Core): void {
   let leader: SimulatedNode | null = null;
   // Delayed messages may still depose the first leaders.
   for (let unseated = 0; leader === null || leader !== cluster.leader(); unseated++) {
-    if (unseated > UNSEATED_MAX) cluster.violate(PROGRESS, "no leader is left in peace");
+    if (unseated > UNSEATED_MAX) cluster.violate(PROGRESS, "no leader stays in place");
     demandAgreement(run, core, untilMs - cluster.clock.nowMs);
     leader = cluster.leader();
     cluster.run(run.scenario.setup.timing.electionTimeoutMs * STABLE_TIMEOUTS);
@@ -203,7 +203,7 @@ function demandHealth(run: Run, core: Core): void {
       if (!running) return [`${id} is down`];
       const { handle } = running.actor;
       const complaint =
-        handle.status.notReadyReason() ?? (hasRoom(handle) ? null : "there is no room");
+        handle.status.notReadyReason() ?? (hasRoom(handle) ? null : "the disk is full");
       return complaint === null ? [] : [`${id}: ${complaint}`];
     });
   if (cluster.runUntil(() => complaints().length === 0, PROGRESS_MS_MAX)) return;
@@ -218,7 +218,7 @@ function hasRoom(handle: NodeHandle): boolean {
 function demandAgreement(run: Run, core: Core, ms: number): void {
   const { cluster } = run;
   if (cluster.runUntil(() => hasAgreed(core), ms)) return;
-  cluster.violate(PROGRESS, `the core does not agree: ${core.map(describe).join("; ")}`);
+  cluster.violate(PROGRESS, `the core nodes do not converge: ${core.map(describe).join("; ")}`);
 }
 
 function demandEqualStates(run: Run, core: Core): void {
@@ -245,7 +245,7 @@ function demandLevel(run: Run, core: Core): void {
   const isWhole = membersOf(configuration).every(({ id }) => core.some((node) => node.id === id));
   const isRaised = () => core.every(({ running }) => running?.projection.level === LEVEL_MAX);
   if (!isWhole || cluster.runUntil(isRaised, PROGRESS_MS_MAX)) return;
-  cluster.violate("L level", "not all commands are in force, though every member knows them");
+  cluster.violate("L level", "the command level is not raised although all members support it");
 }
 
 function describe({ end, id, running, witness }: SimulatedNode): string {

@@ -172,7 +172,7 @@ export class LockClients {
   async #observe(client: Client, name: string, token: number, signal: AbortSignal): Promise<void> {
     for await (const leader of client.leaders(name, { signal })) {
       if (leader && leader.token < token)
-        this.#violate(`${leader.key} is seen to lead after ${token}`);
+        this.#violate(`${leader.key} is observed as the leader after token ${token}`);
     }
   }
 
@@ -183,7 +183,7 @@ export class LockClients {
     for (;;) {
       const { kv } = await stream.receive();
       if (kv === null || kv.create_revision - 1 < token) {
-        this.#violate(`an earlier leader is seen after the one with the token ${token}`);
+        this.#violate(`an earlier leader is observed after the leader with token ${token}`);
       }
     }
   }
@@ -194,7 +194,7 @@ export class LockClients {
     const earlier = this.entriesOf(name).filter((entry) => entry.token < token);
     const { createRevision } = model.versionAt(key, model.indexOf(token));
     if (earlier.length === 0 && createRevision === token) return;
-    this.#violate(`${key} has the lock by token ${token}, after ${JSON.stringify(earlier)}`);
+    this.#violate(`${key} holds the lock with token ${token} after ${JSON.stringify(earlier)}`);
   }
 
   #checkReleased(name: string, { key, token }: Held): void {

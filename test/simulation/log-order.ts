@@ -58,16 +58,16 @@ export class LogOrder {
     const { index } = result;
     const expected = this.model.expected(index);
     if (expected?.command === undefined || expected.command === null) {
-      this.#violate(`a client is told of entry ${index}, which holds no command`);
+      this.#violate(`a response refers to entry ${index}, which holds no command`);
     }
     if (wishOf(expected.command) !== wishOf(command)) {
-      this.#violate(`a client is told of entry ${index}, which holds another's command`);
+      this.#violate(`a response refers to entry ${index}, which holds a different command`);
     }
     if (expected.answer !== canonicalResult(result)) {
-      this.#violate(`entry ${index} answers ${canonicalResult(result)}, not ${expected.answer}`);
+      this.#violate(`entry ${index} returns ${canonicalResult(result)}, not ${expected.answer}`);
     }
     if (index <= floor.told) {
-      this.#violate(`a write at ${index} began after one at ${floor.told} had been answered`);
+      this.#violate(`a write at ${index} began after the write at ${floor.told} had completed`);
     }
     if (index > this.#told) this.#told = index;
   }
@@ -77,7 +77,7 @@ export class LogOrder {
     const wish = wishOf(command);
     if (wish === null) return;
     const index = this.#applied.get(wish);
-    if (index !== undefined) this.#violate(`entry ${index} was applied and is denied: ${wish}`);
+    if (index !== undefined) this.#violate(`applied entry ${index} was rejected: ${wish}`);
     this.#denied.add(wish);
   }
 
@@ -95,12 +95,12 @@ export class LogOrder {
 
   /** Checks a stale read, which must reflect the log at least up to `owed`. */
   onStaleRead(key: string, item: KeyValue | null, index: LogIndex, owed: LogIndex): void {
-    if (index < owed) this.#violate(`a stale read is answered at ${index}, and owes ${owed}`);
+    if (index < owed) this.#violate(`a stale read is served at ${index}, below ${owed}`);
     const version = this.model.versionAt(key, index);
     const told = item === null ? "nothing" : canonicalItem(item);
     const expected = version.value === null ? "nothing" : itemText(key, version);
     if (told !== expected) {
-      this.#violate(`a read of ${key} at ${index} tells ${told}, not ${expected}`);
+      this.#violate(`a read of ${key} at ${index} returns ${told}, not ${expected}`);
     }
   }
 
@@ -116,7 +116,7 @@ export class LogOrder {
     const expected = JSON.stringify(this.model.list(range, index));
     if (told !== expected) {
       this.#violate(
-        `a list at ${index} of ${JSON.stringify(range)} tells ${told}, not ${expected}`,
+        `a list at ${index} of ${JSON.stringify(range)} returns ${told}, not ${expected}`,
       );
     }
   }
@@ -135,7 +135,7 @@ export class LogOrder {
     const oldest = Math.min(oldestRead, revision - Math.sign(changes));
     const isKept = oldest >= (this.model.expected(index)?.compacted ?? 0);
     if (told === (isKept ? expected : "nothing")) return;
-    this.#violate(`the transaction at ${at} tells ${told}, not ${expected} (kept: ${isKept})`);
+    this.#violate(`the transaction at ${at} returns ${told}, not ${expected} (cached: ${isKept})`);
   }
 
   /** Checks a read-only transaction. */
@@ -159,13 +159,13 @@ export class LogOrder {
   onOutcome(index: LogIndex, outcome: EntryOutcome | null): void {
     const tookEffect = this.model.expected(index)?.tookEffect;
     if (outcome === null || (outcome === "effective") === tookEffect) return;
-    this.#violate(`the log says ${outcome} of entry ${index}, which took effect: ${tookEffect}`);
+    this.#violate(`the log reports ${outcome} for entry ${index} (took effect: ${tookEffect})`);
   }
 
   /** A client has seen the state as of `index`: no later one may see an earlier state. */
   #onSeen(index: LogIndex, floor: Floor): void {
     if (index < floor.committed) {
-      this.#violate(`a read is answered at ${index}; ${floor.committed} was committed before it`);
+      this.#violate(`a read is served at ${index}, but ${floor.committed} was committed before it`);
     }
     if (index > this.#told) this.#told = index;
   }
@@ -175,7 +175,7 @@ export class LogOrder {
     if (index === this.model.lastIndex + 1) this.#fold(entry);
     const answer = this.model.expected(index)?.answer ?? "";
     const given = result === null ? "" : canonicalResult(result);
-    if (given !== answer) this.#violate(`node ${node.id} answers ${given}, not ${answer}`);
+    if (given !== answer) this.#violate(`node ${node.id} returns ${given}, not ${answer}`);
   }
 
   #fold(entry: LogEntry): void {
@@ -187,11 +187,11 @@ export class LogOrder {
     const { command = null, isForbidden } = this.model.expected(entry.index) ?? {};
     const wish = command === null || isForbidden ? null : wishOf(command);
     if (command === null || wish === null) return;
-    if (this.#denied.has(wish)) this.#violate(`entry ${entry.index} was denied: ${wish}`);
+    if (this.#denied.has(wish)) this.#violate(`entry ${entry.index} was rejected: ${wish}`);
     const before = this.#applied.get(wish);
     if (before === undefined) this.#applied.set(wish, entry.index);
     else if (command.idempotencyKey === null) {
-      this.#violate(`${wish} was asked for once and stands at ${before} and ${entry.index}`);
+      this.#violate(`${wish} was sent once but is in the log at ${before} and ${entry.index}`);
     }
   }
 }

@@ -5,7 +5,7 @@ import { type Simulation, simulate } from "../../src/simulation/simulation";
 
 const idsOf = (sim: Simulation) => {
   const context = sim.leader().running?.actor.raft.context;
-  if (!context) throw new Error("the leader runs");
+  if (!context) throw new Error("the leader is not running");
   const { learners, removed, voters } = configurationOf(context);
   const ids = (members: readonly { readonly id: number }[]) => members.map(({ id }) => id);
   return { voters: ids(voters), learners: ids(learners), removed: ids(removed) };

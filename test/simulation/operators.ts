@@ -47,7 +47,8 @@ export class Operators {
       for (const { configuration, index } of entries) {
         const named = configuration === null ? [] : membersOf(configuration);
         const denied = named.find(({ id }) => this.#denied.has(id));
-        if (denied) this.#violate(`entry ${index} adds node ${denied.id}, which was denied`);
+        if (denied)
+          this.#violate(`entry ${index} adds node ${denied.id}, although the request was rejected`);
       }
     },
   };
@@ -113,7 +114,7 @@ export class Operators {
     cluster.clock.schedule(0, () => {
       const committed = ghost.configurations.find((entry) => entry.index === index);
       if (committed && isDone(change, committed.configuration)) return;
-      this.#violate(`"${change.kind} ${change.id}" is told to be done at ${index}, and is not`);
+      this.#violate(`"${change.kind} ${change.id}" is reported at ${index} but was not applied`);
     });
   }
 

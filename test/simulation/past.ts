@@ -116,7 +116,7 @@ export class Past {
       const all = { key: keyOfText(""), end: keyOfText("") };
       const expected = this.#run.order.model.changes.at(at, [all], true).sort().join();
       if (told.sort().join() === expected) continue;
-      this.#violate(`node ${id} tells of ${told} at revision ${at}, not of ${expected}`);
+      this.#violate(`node ${id} returns ${told} at revision ${at}, not ${expected}`);
     }
   }
 
@@ -127,7 +127,7 @@ export class Past {
     const told = changes[0]?.item ?? null;
     const { value } = this.#run.order.model.versionAt(key, index);
     if (value === (told && textOf(told.value))) return;
-    this.#violate(`node ${id} tells another change of ${key} before ${before}`);
+    this.#violate(`node ${id} returns a wrong change of ${key} before revision ${before}`);
   }
 
   /** Records the reads for the linearizability check. */

@@ -35,6 +35,6 @@ export function demandPromptness(
     const late = tookMs.filter((ms) => ms > heartbeatIntervalMs / 2).length;
     if (late <= LATE_MAX) continue;
     const told = tookMs.map(Math.round).join(" ");
-    cluster.violate("L promptness", `a ${kind} waits for the next heartbeat: ms ${told}`);
+    cluster.violate("L promptness", `a ${kind} waits for the next heartbeat: ${told} ms`);
   }
 }

@@ -52,7 +52,8 @@ export class RequestTracker {
     // Requests that the node has not read yet are exempt.
     const asked = [...this.#open].filter((open) => open.node === node).length;
     const left = asked - node.unheardCallers;
-    if (left > 0) this.#cluster.violate(ANSWERED, `node ${node.id} stops, ${left} wait`);
+    if (left > 0)
+      this.#cluster.violate(ANSWERED, `node ${node.id} stops with ${left} pending requests`);
   }
 
   /**

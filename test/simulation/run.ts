@@ -134,11 +134,11 @@ export class Run implements World {
     demandProgress(this);
     this.past.demandWhole();
     this.keyClients.demandWrittenOnce();
-    this.#judge();
+    this.#checkLinearizability();
   }
 
   /** This check uses only the clients' history, not the log. */
-  #judge(): void {
+  #checkLinearizability(): void {
     const verdict = this.clients.judge();
     if (verdict.kind === "linearizable") return;
     const told = verdict.kind === "violation" ? verdict.explanation : "the search ran out of steps";
@@ -288,7 +288,7 @@ export class Run implements World {
   #perform(action: Action): void {
     const { id, kind, params } = action;
     const found = actionKinds.find(({ name }) => name === kind);
-    if (!found) throw new Error(`no action is called ${kind}`);
+    if (!found) throw new Error(`unknown action ${kind}`);
     this.done.set(kind, (this.done.get(kind) ?? 0) + 1);
     this.onAction(action);
     found.perform(this, params, id);

@@ -37,7 +37,7 @@ export function watchSteppedDown(
         // A leader proposes compactions of its own, which look like those of clients.
         if (command.op === "compact") continue;
         if (index <= after.commitIndex || !clients.awaits(node, command)) continue;
-        violate(`node ${node.id} leads no more, and does not say so to who awaits entry ${index}`);
+        violate(`node ${node.id} stepped down without failing the request for entry ${index}`);
       }
     },
   };

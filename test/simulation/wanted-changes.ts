@@ -66,6 +66,6 @@ export class WantedChanges {
   }
 
   #violate(does: string, id: NodeId): never {
-    return this.#run.cluster.violate(NAME, `a leader ${does} node ${id}, as nobody wanted`);
+    return this.#run.cluster.violate(NAME, `a leader ${does} node ${id} without a request`);
   }
 }

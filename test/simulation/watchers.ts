@@ -105,20 +105,20 @@ export class Watchers {
     const deaf = () => checks.filter(({ next }) => next === null || next <= latest);
     if (cluster.runUntil(() => deaf().length === 0, HEARD_MS_MAX)) return;
     const told = deaf().map(({ next }) => next);
-    cluster.violate(HEARD, `watchers wait for revisions ${told}, and ${latest} is there`);
+    cluster.violate(HEARD, `watchers still wait for revisions ${told}; the latest is ${latest}`);
   }
 }
 
 class Watcher {
   readonly #run: Run;
-  readonly #wish: WatchWish;
+  readonly #options: WatchWish;
   readonly #check: WatchCheck;
   readonly #random: Seeded;
   #stream: Stream | null = null;
 
   constructor(run: Run, wish: WatchWish, check: WatchCheck, random: Seeded) {
     this.#run = run;
-    this.#wish = wish;
+    this.#options = wish;
     this.#check = check;
     this.#random = random;
   }
@@ -131,7 +131,7 @@ class Watcher {
     const stream: Stream = { node, life, watch: null, ...room, isCurrent: false, heardMs };
     this.#stream = stream;
     this.#check.part = null;
-    const { spans, wantsPrevious } = this.#wish;
+    const { spans, wantsPrevious } = this.#options;
     clients.watch(
       node,
       { spans, wantsPrevious, from: this.#check.next as Revision | null },
@@ -177,14 +177,14 @@ class Watcher {
       this.#onEnd(stream, message);
       return true;
     }
-    if (stream.isFull) this.#check.violate("is told more than it has room for");
+    if (stream.isFull) this.#check.violate("receives a message while its buffer is full");
     if (message.kind === "changes") {
       this.#check.onChanges(message.revision, message.changes.map(changeText), message.more);
     } else {
       this.#check.onProgress(message.revision);
       stream.isCurrent = true;
     }
-    if (++stream.taken < this.#wish.room) return true;
+    if (++stream.taken < this.#options.room) return true;
     this.#rest(stream);
     return false;
   }
@@ -200,7 +200,7 @@ class Watcher {
       // With low limits, a watch can lag briefly even if its client keeps up.
       if (stream.isCurrent && !this.#run.scenario.setup.isCramped) {
         this.#check.violate(
-          `has kept up and is ended by a compaction to ${message.compactedRevision}`,
+          `is not lagging but is canceled by a compaction to ${message.compactedRevision}`,
         );
       }
       this.#check.onCompacted(message.compactedRevision);
@@ -218,7 +218,7 @@ class Watcher {
       stream.taken = 0;
       stream.watch?.resume();
     };
-    const restMs = programs.listening === null ? this.#wish.restMs : 0;
+    const restMs = programs.listening === null ? this.#options.restMs : 0;
     cluster.clock.schedule(restMs, resume, stream.life);
   }
 

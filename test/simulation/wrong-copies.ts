@@ -40,6 +40,9 @@ export class WrongCopies {
     if (sinceMs === undefined) return false;
     const ms = this.#cluster.clock.nowMs - sinceMs;
     if (ms <= NOTICED_MS_MAX) return true;
-    return this.#cluster.violate(WRONG_COPY, `node ${node.id} serves one after ${ms} ms`);
+    return this.#cluster.violate(
+      WRONG_COPY,
+      `node ${node.id} still serves wrong data after ${ms} ms`,
+    );
   }
 }

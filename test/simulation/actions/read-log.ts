@@ -28,29 +28,29 @@ export const readLog: ActionKind<Params> = {
   }),
   perform(run, { node, share, limit }) {
     const { cluster, ghost } = run;
-    const asked = run.target(node);
-    const { actor } = asked.running ?? {};
-    if (actor === undefined || asked.isPaused) return;
+    const target = run.target(node);
+    const { actor } = target.running ?? {};
+    if (actor === undefined || target.isPaused) return;
     const from = logIndex(1 + Math.floor(share * actor.appliedIndex));
-    const isCompacted = from <= (asked.running?.log.baseIndex ?? 0);
+    const isCompacted = from <= (target.running?.log.baseIndex ?? 0);
     const page = pageOf((done) =>
       actor.handle.execute({ kind: "log", from, limit }, trusted(0), done),
     );
     if (isCompacted !== (page === "compacted")) {
-      cluster.violate(NAME, `node ${asked.id} is wrong about where its log begins`);
+      cluster.violate(NAME, `node ${target.id} is wrong about where its log begins`);
     }
     if (page === "compacted") return;
     const { commitIndex, entries, outcomes } = page;
     const isMissing = from <= commitIndex && entries.length === 0;
     if (isMissing || entries.length > limit || commitIndex > ghost.committedIndex) {
-      cluster.violate(NAME, `node ${asked.id} shows ${entries.length} entries from ${from} on`);
+      cluster.violate(NAME, `node ${target.id} shows ${entries.length} entries from ${from} on`);
     }
     entries.forEach((entry, place) => {
       const index = indexPlus(from, place);
       run.order.onOutcome(index, outcomes[place] ?? null);
       const before = ghost.committedChain(indexPlus(index, -1)) ?? Number.NaN;
       if (entry.index === index && chainOf(before, entry) === ghost.committedChain(index)) return;
-      cluster.violate(NAME, `node ${asked.id} shows another entry ${index} for the committed one`);
+      cluster.violate(NAME, `node ${target.id} shows another entry ${index} for the committed one`);
     });
   },
 };
@@ -59,7 +59,7 @@ function pageOf(request: (done: Done<LogPage>) => void): LogPage | "compacted" {
   const ends: (LogPage | RequestError)[] = [];
   request((end) => ends.push(end));
   const [end] = ends;
-  if (end === undefined) throw new Error("a page of the log did not come at once");
+  if (end === undefined) throw new Error("the log page was not returned synchronously");
   if (!(end instanceof RequestError)) return end;
   if (end.code === "compacted") return "compacted";
   throw end;

@@ -33,8 +33,8 @@ export function takeSnapshot({ cluster }: Run, node: SimulatedNode, timeoutMs: n
     (end) => {
       isAnswered = true;
       if (typeof end === "string" || end instanceof RequestError || end.lastIndex >= owed) return;
-      const told = `node ${node.id} had applied ${owed} and took a snapshot of ${end.lastIndex}`;
-      cluster.violate("I13 a snapshot is the fold", told);
+      const detail = `node ${node.id} had applied ${owed} and took a snapshot of ${end.lastIndex}`;
+      cluster.violate("I13 a snapshot is the fold", detail);
     },
     (actor, answer) => {
       demandAnswer(cluster, { node, timeoutMs, isAnswered: () => isAnswered });

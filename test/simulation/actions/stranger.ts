@@ -23,16 +23,19 @@ export const stranger: ActionKind<Params> = {
     const friend = { ...hello, nodeId: nodeId((host.id % run.cluster.nodes.length) + 1) };
     const { removed: gone } = configurationAt(before, before.commitIndex).configuration;
     const [removed = null] = gone;
-    const strangers = {
+    const outsiders = {
       ofAnotherCluster: { ...friend, clusterId: clusterId("foreign") },
       removed: removed && { ...hello, nodeId: removed.id, diskId: removed.diskId ?? hello.diskId },
       itself: hello,
       ofAnotherProtocol: { ...friend, protocolVersion: hello.protocolVersion + 1 },
     };
-    const guest = strangers[who];
+    const guest = outsiders[who];
     if (guest === null) return;
     const letIn = () =>
-      run.cluster.violate("I18 strangers change nothing", `node ${host.id} lets in ${who}`);
+      run.cluster.violate(
+        "I18 strangers change nothing",
+        `node ${host.id} accepts the peer "${who}"`,
+      );
     run.cluster.network.knock(host.id, guest, (refusal) => {
       if (refusal === null) letIn();
     });

@@ -12,7 +12,7 @@ export const acknowledgedIsDurable: Invariant = {
       const { durableIndex } = sender.witness;
       if (message.matchIndex > durableIndex) {
         violate(
-          `node ${sender.id} acknowledges ${message.matchIndex}, its disk holds ${durableIndex}`,
+          `node ${sender.id} acknowledges ${message.matchIndex} but has synced ${durableIndex}`,
         );
       }
     },

@@ -17,8 +17,8 @@ export const ageOfCopies: Invariant = {
       const owed = freshness.owed(node, ageMs);
       if (projection.appliedIndex >= owed) return;
       violate(
-        `node ${node.id} calls its copy ${ageMs} ms old at most, has applied ` +
-          `${projection.appliedIndex}, and ${owed} was committed before that`,
+        `node ${node.id} reports a staleness of at most ${ageMs} ms but has applied only ` +
+          `${projection.appliedIndex}; entry ${owed} was committed earlier than that`,
       );
     },
   }),

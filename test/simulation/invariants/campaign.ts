@@ -5,7 +5,7 @@ import type { NodeId, Term } from "../../../src/model/types";
 import type { Invariant } from "../invariant";
 
 /** Whether the node is a voter in its latest or its last committed configuration. */
-const isVoterYet = (context: RaftContext, id: NodeId): boolean =>
+const isStillVoter = (context: RaftContext, id: NodeId): boolean =>
   [
     ...votersOf(context),
     ...configurationAt(context, context.commitIndex).configuration.voters,
@@ -20,9 +20,9 @@ export const campaignIsWanted: Invariant = {
   name: "I2 campaign is wanted",
   watch: (_, violate) => {
     /** The granted pre-votes, by candidate and term. */
-    const willing = new Map<string, Set<NodeId>>();
-    const told = new Set<string>();
-    const placeOf = (candidate: NodeId, term: Term | number) => `${candidate} in ${term}`;
+    const preVotes = new Map<string, Set<NodeId>>();
+    const transfers = new Set<string>();
+    const candidacyKey = (candidate: NodeId, term: Term | number) => `${candidate} in ${term}`;
     return {
       onSent({ id }, sent) {
         const isOfInterest =
@@ -30,26 +30,26 @@ export const campaignIsWanted: Invariant = {
         if (!isOfInterest || sent.decoded.kind !== "raft") return;
         const { message } = sent.decoded;
         if (message.type === "TimeoutNow") {
-          told.add(placeOf(sent.to, message.term)).add(placeOf(id, message.term));
+          transfers.add(candidacyKey(sent.to, message.term)).add(candidacyKey(id, message.term));
         }
         if (message.type !== "PreVoteReply" || !message.granted) return;
-        const place = placeOf(sent.to, message.term);
-        const known = willing.get(place);
-        if (known === undefined) willing.set(place, new Set([id]));
+        const key = candidacyKey(sent.to, message.term);
+        const known = preVotes.get(key);
+        if (known === undefined) preVotes.set(key, new Set([id]));
         else known.add(id);
       },
       onChanged({ id }, after, before) {
         const { currentTerm, votedFor } = after;
         if (before === null || votedFor !== id || currentTerm === before.currentTerm) return;
         const voters = votersOf(after);
-        if (!isVoterYet(after, id)) {
-          violate(`node ${id} campaigns in term ${currentTerm} and is no voter`);
+        if (!isStillVoter(after, id)) {
+          violate(`node ${id} campaigns in term ${currentTerm} but is not a voter`);
         }
-        if (told.has(placeOf(id, currentTerm - 1))) return;
-        const grants = willing.get(placeOf(id, currentTerm));
-        const wanting = voters.filter((voter) => voter.id === id || grants?.has(voter.id));
-        if (wanting.length >= majority(voters.length)) return;
-        violate(`node ${id} campaigns in term ${currentTerm}, wanted by ${wanting.length}`);
+        if (transfers.has(candidacyKey(id, currentTerm - 1))) return;
+        const grants = preVotes.get(candidacyKey(id, currentTerm));
+        const supporters = voters.filter((voter) => voter.id === id || grants?.has(voter.id));
+        if (supporters.length >= majority(voters.length)) return;
+        violate(`node ${id} campaigns in term ${currentTerm}, wanted by ${supporters.length}`);
       },
     };
   },

@@ -72,7 +72,7 @@ export const clusterTime: Invariant = {
             before.term === currentTerm && realMs < cluster.recipe.timing.electionTimeoutMs;
           const least = isSteady ? realMs - ROUNDING_MS : 0;
           if (passedMs >= least && passedMs <= realMs + ROUNDING_MS) continue;
-          violate(`${passedMs} ms pass up to entry ${index} of node ${node.id}, not ${realMs}`);
+          violate(`node ${node.id} counts ${passedMs} ms up to entry ${index}, not ${realMs}`);
         }
       },
     };

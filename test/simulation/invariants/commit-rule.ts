@@ -20,7 +20,7 @@ export const commitRule: Invariant = {
         violate(`leader ${node.id} of term ${led.currentTerm} commits entry ${index} of ${term}`);
       }
       if (!ghost.isOnQuorum(votersOf(led), index, node.witness.chainAt(index))) {
-        violate(`leader ${node.id} commits entry ${index}, which no quorum has on its disks`);
+        violate(`leader ${node.id} commits entry ${index} before it is durable on a quorum`);
       }
       ghost.commit(node, led, index);
     },

@@ -41,10 +41,10 @@ export const configurationsOfLog: Invariant = {
         const believed = configurations.map(configurationText);
         const known = believed.join("; ");
         if (held.slice(-believed.length).join("; ") !== known) {
-          violate(`node ${node.id} goes by ${known}; its log has ${held.join("; ")}`);
+          violate(`node ${node.id} uses configuration ${known}; its log has ${held.join("; ")}`);
         }
         if ((configurations[0]?.index ?? NONE) > snapshotIndex) {
-          violate(`node ${node.id} knows ${known} and nothing of ${snapshotIndex}`);
+          violate(`node ${node.id} has ${known} but no configuration for ${snapshotIndex}`);
         }
       },
     };

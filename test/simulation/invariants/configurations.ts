@@ -13,7 +13,7 @@ function decidersOf(configuration: Configuration, byDisk: boolean): ReadonlySet<
 }
 
 /** Whether every quorum of `a` intersects every quorum of `b`, comparing disk IDs. */
-function quorumsMeet(a: Configuration, b: Configuration): boolean {
+function quorumsIntersect(a: Configuration, b: Configuration): boolean {
   // Before any binding, voters are identified by node ID.
   const byDisk = !isPlain(a) && !isPlain(b);
   const [deciders, others] = [decidersOf(a, byDisk), decidersOf(b, byDisk)];
@@ -48,26 +48,26 @@ const isEstablished = ({ commitIndex, leadership }: RaftContext): boolean =>
 
 /** Describes what is invalid about a configuration change, or returns null. */
 function faultOf(before: Configuration, after: Configuration): string | null {
-  if (after.voters.length === 0) return "leaves nobody to vote";
+  if (after.voters.length === 0) return "has no voters";
   const members = membersOf(after).map(({ id }) => id);
-  if (new Set(members).size < members.length) return "names a node twice";
+  if (new Set(members).size < members.length) return "lists a node twice";
   const gone = before.removed.find(({ id }) => !after.removed.some((other) => other.id === id));
-  if (gone) return `has forgotten that node ${gone.id} was removed`;
+  if (gone) return `drops the removal record of node ${gone.id}`;
   const reused = after.removed.find(({ id }) => members.includes(id));
-  if (reused) return `uses the id of node ${reused.id} again`;
+  if (reused) return `reuses the ID of node ${reused.id}`;
   const lost = membersOf(before).find(
     ({ diskId, id }) =>
       diskId !== null &&
       !members.includes(id) &&
       !after.removed.some((other) => other.id === id && other.diskId === diskId),
   );
-  if (lost) return `has lost node ${lost.id} without a trace`;
+  if (lost) return `drops node ${lost.id} without recording its removal`;
   const rebound = membersOf(before).find(({ diskId, id }) => {
     const now = membersOf(after).find((member) => member.id === id);
     return now !== undefined && diskId !== null && now.diskId !== diskId;
   });
   if (rebound) return `binds node ${rebound.id} to another disk`;
-  return quorumsMeet(before, after) ? null : "can decide without the one before it";
+  return quorumsIntersect(before, after) ? null : "has a quorum disjoint from a previous quorum";
 }
 
 /**
@@ -83,7 +83,7 @@ export const configurations: Invariant = {
       if (before === null || after.configurations === before.configurations) return;
       const pending = after.configurations.filter(({ index }) => index > after.commitIndex);
       if (after.leadership !== null && pending.length > 1) {
-        violate(`leader ${node.id} has ${pending.length} configurations under way`);
+        violate(`leader ${node.id} has ${pending.length} uncommitted configurations`);
       }
       after.configurations.slice(1).forEach(({ configuration, index }, place) => {
         const previous = after.configurations[place]?.configuration ?? configuration;

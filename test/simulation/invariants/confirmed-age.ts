@@ -25,7 +25,7 @@ export const confirmedAge: Invariant = {
       const round = context?.currentTerm === term ? context.leadership?.quorumRound : undefined;
       const atMs = round === undefined ? undefined : sentAtMs.get(roundOf(term, round, id));
       if (atMs === undefined || ageMs >= cluster.clock.nowMs - atMs - ROUNDING_MS) return;
-      violate(`leader ${id} tells an age of ${ageMs} ms, its round ${round} is older`);
+      violate(`leader ${id} reports an age of ${ageMs} ms, but read round ${round} is older`);
     };
     return {
       onSent(sender, sent) {
@@ -41,8 +41,8 @@ export const confirmedAge: Invariant = {
         const committed = committedAt(cluster.clock.nowMs - confirmedAgeMs - ROUNDING_MS);
         if (committed <= leaderCommit) return;
         violate(
-          `leader ${id} tells that ${leaderCommit} were all that was committed ` +
-            `${confirmedAgeMs} ms ago; ${committed} were`,
+          `leader ${id} reports that the commit index was ${leaderCommit} ` +
+            `${confirmedAgeMs} ms ago, but it was ${committed}`,
         );
       },
       onEvent() {

@@ -35,11 +35,11 @@ export const durableImage: Invariant = {
       );
       const { durableIndex } = node.witness;
       if (witness.chainAt(durableIndex) !== node.witness.chainAt(durableIndex)) {
-        violate(`node ${node.id} would lose something of its first ${durableIndex} entries`);
+        violate(`node ${node.id} would lose some of its first ${durableIndex} entries`);
       }
       const [damaged] = recovered.damagedSnapshots;
       if (damaged) violate(`node ${node.id} would find a snapshot damaged: ${damaged}`);
-      if (!fold.isTrue(projection)) violate(`node ${node.id} would begin with another state`);
+      if (!fold.isTrue(projection)) violate(`node ${node.id} would recover a wrong state`);
     };
     const start = (node: SimulatedNode, image: SimulatedDisk) => {
       const { clusterId, founders, idempotencyLimits, storeLimits } = cluster.recipe;
@@ -55,7 +55,7 @@ export const durableImage: Invariant = {
           makeProjection: () => new KvProjection(idempotencyLimits),
         });
       } catch (error) {
-        return violate(`node ${node.id} could not start again: ${error}`);
+        return violate(`node ${node.id} could not restart: ${error}`);
       }
     };
     return {

@@ -37,7 +37,7 @@ export const earlierLives: Invariant = {
         const trusted = trustedDisk(before, from.nodeId);
         const isForeign = trusted !== null && trusted !== from.diskId;
         if (!isForeign && !isOver(node, from)) return;
-        violate(`node ${node.id} heeds life ${from.incarnation} of node ${from.nodeId}`);
+        violate(`node ${node.id} accepts old incarnation ${from.incarnation} of ${from.nodeId}`);
       },
     };
   },

@@ -27,7 +27,7 @@ export const electedByMajority: Invariant = {
         const { currentTerm } = after;
         const { term, votedFor } = node.durableHardState;
         if (term !== currentTerm || votedFor !== node.id) {
-          violate(`node ${node.id} leads term ${currentTerm} and could still vote for another`);
+          violate(`node ${node.id} leads term ${currentTerm} without a durable vote for itself`);
         }
         const voters = votersOf(after);
         const votes = voters.filter(

@@ -40,7 +40,7 @@ export const electionRestriction: Invariant = {
         return known === undefined || !isBehind(end, known);
       };
       if (made.some(isFair) || mayForget(voter)) return;
-      violate(`node ${voter.id} is for ${candidate} in term ${term}, whose log is behind its own`);
+      violate(`node ${voter.id} votes for ${candidate} in term ${term} despite its outdated log`);
     };
     return {
       onSent(sender, sent) {
@@ -52,9 +52,9 @@ export const electionRestriction: Invariant = {
           check(sender, sent.to, message.term);
         }
         if (message.type !== "PreVote" && message.type !== "RequestVote") return;
-        const place = `${sender.id} in ${message.term}`;
+        const key = `${sender.id} in ${message.term}`;
         const held = new Map(cluster.nodes.map((node) => [node.id, heldBy(node)]));
-        claims.set(place, [...(claims.get(place) ?? []), { end: message, held }]);
+        claims.set(key, [...(claims.get(key) ?? []), { end: message, held }]);
       },
       onChanged(node, { currentTerm, log, votedFor }, before) {
         if (before === null || votedFor === null || votedFor === node.id) return;

@@ -11,13 +11,13 @@ export const followerCommit: Invariant = {
       // A node killed during the step may not have updated its log yet.
       if (node.life.isOver) return;
       if (commitIndex > ghost.committedIndex) {
-        violate(`node ${node.id} takes entry ${commitIndex} for committed, which no leader does`);
+        violate(`node ${node.id} commits entry ${commitIndex}, which no leader has committed`);
       }
       if (!ghost.holdsCommitted(node, commitIndex)) {
-        violate(`node ${node.id} takes another entry ${commitIndex} for the committed one`);
+        violate(`entry ${commitIndex} of node ${node.id} differs from the committed entry`);
       }
       if (before !== null && !before.leadership && commitIndex > verifiedIndex) {
-        violate(`node ${node.id} commits ${commitIndex} but has verified ${verifiedIndex} only`);
+        violate(`node ${node.id} commits ${commitIndex} but has verified only ${verifiedIndex}`);
       }
     },
   }),

@@ -13,23 +13,23 @@ export const indexOrder: Invariant = {
       const applied = node.running?.actor.appliedIndex ?? 0;
       const snapshotIndex = snapshot?.lastIndex ?? 0;
       if (log.baseIndex > snapshotIndex) {
-        violate(`node ${node.id} has cut its log to ${log.baseIndex}, snapshot ${snapshotIndex}`);
+        violate(`node ${node.id} truncated to ${log.baseIndex}, past snapshot ${snapshotIndex}`);
       }
       if (log.baseIndex !== node.running?.log.baseIndex) {
-        violate(`node ${node.id} believes in a log behind ${log.baseIndex}`);
+        violate(`node ${node.id} has base index ${log.baseIndex}, which differs from its log`);
       }
       if (snapshotIndex > applied) {
         violate(`node ${node.id} has a snapshot of ${snapshotIndex}, applied ${applied}`);
       }
       if (applied > commitIndex) violate(`node ${node.id} applied ${applied} of ${commitIndex}`);
       if (commitIndex > log.lastIndex) {
-        violate(`node ${node.id} has ${commitIndex} committed and ends with ${log.lastIndex}`);
+        violate(`node ${node.id} has commit index ${commitIndex}, last index ${log.lastIndex}`);
       }
       if (durableIndex > log.lastIndex) {
-        violate(`node ${node.id} has ${durableIndex} durable and ends with ${log.lastIndex}`);
+        violate(`node ${node.id} has durable index ${durableIndex}, last index ${log.lastIndex}`);
       }
       if (log.lastIndex !== lastIndex || log.lastTerm !== node.witness.termAt(lastIndex)) {
-        violate(`node ${node.id} believes in a log up to ${log.lastIndex}, it has ${lastIndex}`);
+        violate(`node ${node.id} has last index ${log.lastIndex}, but its log has ${lastIndex}`);
       }
     },
   }),

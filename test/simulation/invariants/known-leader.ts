@@ -26,14 +26,16 @@ export const knownLeader: Invariant = {
           (before.leadership === null) === (leadership === null);
         if (isSame || node.life.isOver) return;
         if ((leaderId === node.id) !== (leadership !== null)) {
-          violate(`node ${node.id} takes ${leaderId} for the leader and is not of one mind`);
+          violate(`node ${node.id} has leader ID ${leaderId}, which contradicts its state`);
         }
         if (leaderId === null || leaderId === node.id) return;
         if (election !== null || lastHandOver !== null) {
-          violate(`node ${node.id} follows ${leaderId}, and still has what it was before in mind`);
+          violate(`node ${node.id} follows ${leaderId} but keeps state from its previous role`);
         }
         if (!spoke.get(currentTerm)?.has(leaderId)) {
-          violate(`node ${node.id} takes ${leaderId} for the leader of term ${currentTerm}`);
+          violate(
+            `node ${node.id} wrongly treats ${leaderId} as the leader of term ${currentTerm}`,
+          );
         }
       },
     };

@@ -21,7 +21,7 @@ export const leaderAppendOnly: Invariant = {
             violate(`leader ${node.id} of term ${currentTerm} appends entry ${index} of ${term}`);
           }
           if (!isLeader && !isBorn(index, term)) {
-            violate(`entry ${index} of term ${term} appears at ${node.id}, which does not lead it`);
+            violate(`entry ${index} of term ${term} first appears on non-leader ${node.id}`);
           }
           born[index] ??= new Set();
           born[index].add(term);

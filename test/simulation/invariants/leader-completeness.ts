@@ -14,7 +14,7 @@ export const leaderCompleteness: Invariant = {
     const check = (leader: SimulatedNode, term: Term) => {
       const index = ghost.committedBefore(term);
       if (ghost.holdsCommitted(leader, index)) return;
-      violate(`leader ${leader.id} of term ${term} lacks something committed up to ${index}`);
+      violate(`leader ${leader.id} of term ${term} lacks a committed entry at or before ${index}`);
     };
     return {
       onChanged(node, after, before) {

@@ -24,7 +24,8 @@ export const linksKeepWord: Invariant = {
     /** The connection of the last delivery, by sender and receiver. */
     const heardOn = new Map<string, number>();
     const blame = (node: SimulatedNode, reason: string) => {
-      if (reason.startsWith("malformed")) violate(`node ${node.id} ends a link: ${reason}`);
+      if (reason.startsWith(`node ${node.id} closes a link: ${reason}`))
+        violate(`node ${node.id} ends a link: ${reason}`);
     };
     return {
       onSent({ running }, { bytes, connection, from, to }) {
@@ -37,17 +38,17 @@ export const linksKeepWord: Invariant = {
       onReceiving(receiver, from, message) {
         const connection = cluster.network.readingOf(receiver.id);
         if (connection === null) return;
-        const told = `node ${receiver.id} hears of node ${from.nodeId} on connection ${connection}`;
+        const prefix = `link ${connection} from node ${from.nodeId} to node ${receiver.id} delivers`;
         const known = carried.get(connection);
-        if (!known) return violate(`${told} what nobody sent`);
-        if (known.from !== from.nodeId) return violate(`${told} what node ${known.from} sent`);
-        if (known.incarnation !== from.incarnation) return violate(`${told} another life`);
-        if (known.to !== receiver.id) return violate(`${told} what was sent to node ${known.to}`);
+        if (!known) return violate(`${prefix} what nobody sent`);
+        if (known.from !== from.nodeId) return violate(`${prefix} what node ${known.from} sent`);
+        if (known.incarnation !== from.incarnation) return violate(`${prefix} another life`);
+        if (known.to !== receiver.id) return violate(`${prefix} what was sent to node ${known.to}`);
         const next = known.messages[known.heard++];
-        if (next !== crc32(message)) violate(`${told} another message than its ${known.heard}th`);
+        if (next !== crc32(message)) violate(`${prefix} another message than its ${known.heard}th`);
         const pair = `${known.from}-${known.to}`;
         const newest = heardOn.get(pair) ?? 0;
-        if (connection < newest) violate(`${told} though it was heard on ${newest} since`);
+        if (connection < newest) violate(`${prefix} though it was heard on ${newest} since`);
         heardOn.set(pair, connection);
       },
       // Simulated streams never corrupt bytes, so a malformed frame is a bug in the receiver.

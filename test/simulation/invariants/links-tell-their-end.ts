@@ -12,29 +12,35 @@ type InUse = Map<NodeId, number>;
 export const linksTellTheirEnd: Invariant = {
   name: "T2 links tell their end",
   watch: ({ cluster }, violate) => {
-    const spoken = new Map<SimulatedNode, InUse>();
-    const heard = new Map<SimulatedNode, InUse>();
-    const use = (inUse: InUse | undefined, peer: NodeId, connection: number, who: string) => {
+    const outbound = new Map<SimulatedNode, InUse>();
+    const inbound = new Map<SimulatedNode, InUse>();
+    const use = (inUse: InUse | undefined, peer: NodeId, connection: number, prefix: string) => {
       const before = inUse?.get(peer) ?? connection;
-      if (before !== connection) violate(`${who} ${peer}, and was not told the end of ${before}`);
+      if (before !== connection)
+        violate(`${prefix} ${peer}, and was not told the end of ${before}`);
       inUse?.set(peer, connection);
     };
     return {
       onBooted(node) {
-        spoken.set(node, new Map());
-        heard.set(node, new Map());
+        outbound.set(node, new Map());
+        inbound.set(node, new Map());
       },
       onSent(node, { connection, to }) {
         if (connection === null) return;
-        use(spoken.get(node), to, connection, `node ${node.id} speaks on ${connection} to`);
+        use(outbound.get(node), to, connection, `node ${node.id} sends on ${connection} to`);
       },
       onReceiving(node, from) {
         const connection = cluster.network.readingOf(node.id);
         if (connection === null) return;
-        use(heard.get(node), from.nodeId, connection, `node ${node.id} hears on ${connection} of`);
+        use(
+          inbound.get(node),
+          from.nodeId,
+          connection,
+          `node ${node.id} receives on ${connection} from`,
+        );
       },
-      onLost: (node, peer) => spoken.get(node)?.delete(peer),
-      onUnheard: (node, peer) => heard.get(node)?.delete(peer),
+      onLost: (node, peer) => outbound.get(node)?.delete(peer),
+      onUnheard: (node, peer) => inbound.get(node)?.delete(peer),
     };
   },
 };

@@ -12,7 +12,7 @@ export const logMatching: Invariant = {
         const chain = node.witness.chainAt(index) ?? 0;
         const known = ghost.sight(index, { term, chain });
         if (known !== null && known.chain !== chain) {
-          violate(`node ${node.id} has another entry ${index} of term ${term}, or before it`);
+          violate(`the log of node ${node.id} differs at or before entry ${index} of term ${term}`);
         }
       }
     },

@@ -21,21 +21,23 @@ export const matchIndexIsTrue: Invariant = {
       const members = membersOf(configurationOf(after));
       for (const [id, match] of leadership.matchIndex) {
         if (!members.some((member) => member.id === id)) {
-          violate(`leader ${node.id} counts ${id}, which is no member any more`);
+          violate(`leader ${node.id} has a matchIndex for ${id}, which is no longer a member`);
         }
         const peer = cluster.node(id);
         const known = before?.leadership?.matchIndex.get(id) ?? 0;
         if (after.currentTerm === before?.currentTerm && match < known) {
-          violate(`leader ${node.id} goes back from ${known} to ${match} for ${id}`);
+          violate(`leader ${node.id} lowers the matchIndex of ${id} from ${known} to ${match}`);
         }
         if (mayForget(peer) || match === before?.leadership?.matchIndex.get(id)) continue;
         if (termOf(peer) > after.currentTerm) continue;
         const { witness } = peer;
         if (match > witness.durableIndex) {
-          violate(`leader ${node.id} counts ${id} up to ${match}, it has ${witness.durableIndex}`);
+          violate(
+            `leader ${node.id}: matchIndex ${match} of ${id} exceeds ${witness.durableIndex}`,
+          );
         }
         if (witness.chainAt(match) !== node.witness.chainAt(match)) {
-          violate(`leader ${node.id} counts ${id} up to ${match}, where their logs differ`);
+          violate(`leader ${node.id} has matchIndex ${match} for ${id}, but their logs differ`);
         }
       }
     },

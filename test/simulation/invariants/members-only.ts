@@ -25,7 +25,7 @@ export const membersOnly: Invariant = {
         const member = membersOf(committedIn(context)).find(({ id }) => id === nodeId);
         const isOurs = clusterId === cluster.recipe.clusterId && !isGone(context, nodeId);
         if (isOurs && nodeId !== node.id && (member?.diskId ?? diskId) === diskId) return;
-        violate(`node ${node.id} meets node ${nodeId} of cluster ${clusterId} on disk ${diskId}`);
+        violate(`node ${node.id} accepts node ${nodeId} of cluster ${clusterId} on disk ${diskId}`);
       },
       onReceiving(node) {
         before = node.running?.actor.raft.context;
@@ -33,7 +33,7 @@ export const membersOnly: Invariant = {
       onReceived(node, { nodeId }, message) {
         const after = node.running?.actor.raft.context;
         if (!after || !before || after === before || !isRaftMessage(message)) return;
-        if (isGone(before, nodeId)) violate(`node ${node.id} heeds node ${nodeId}, removed`);
+        if (isGone(before, nodeId)) violate(`node ${node.id} accepts removed node ${nodeId}`);
       },
     };
   },

@@ -17,7 +17,7 @@ export const olderSnapshot: Invariant = {
       if (receiving && snapshot && isSameSnapshot(receiving.snapshot, snapshot)) return;
       const [, older] = node.running?.snapshots.published ?? [];
       if (baseIndex <= (older?.lastIndex ?? 0)) return;
-      violate(`node ${node.id} cuts its log to ${baseIndex}, older snapshot ${older?.lastIndex}`);
+      violate(`node ${node.id} truncates to ${baseIndex}, past snapshot ${older?.lastIndex}`);
     },
   }),
 };

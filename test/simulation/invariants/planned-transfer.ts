@@ -17,14 +17,14 @@ export const plannedTransfer: Invariant = {
         terms.add(decoded.message.term);
         const { commitIndex, log } = contextOf(sender);
         if (commitIndex === log.lastIndex) return;
-        violate(`leader ${sender.id} hands over at ${log.lastIndex}, committed are ${commitIndex}`);
+        violate(`leader ${sender.id} transfers at ${log.lastIndex}, commit index ${commitIndex}`);
       },
       onAppended(node, entries) {
         const { currentTerm, leadership } = contextOf(node);
         if (leadership === null || !terms.has(currentTerm)) return;
         violate(
           `leader ${node.id} of term ${currentTerm} appends entry ${entries[0]?.index} after it ` +
-            "has asked another to take over",
+            "has sent TimeoutNow",
         );
       },
     };

@@ -47,7 +47,7 @@ export const quarantine: Invariant = {
     const check = (node: SimulatedNode, promised: Promised, what: string) => {
       const index = settle(promised, ghost, node.id);
       if (ghost.holdsCommitted(node, index)) return;
-      violate(`node ${node.id} sends ${what}, and has lost entry ${index} that it acknowledged`);
+      violate(`node ${node.id} sends ${what} after losing entry ${index}, which it acknowledged`);
     };
     return {
       onAppended({ id, running }, [first], replaced) {

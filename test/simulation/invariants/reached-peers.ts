@@ -22,7 +22,7 @@ export const reachedPeers: Invariant = {
           for (const peer of peers) {
             if (met.get(node)?.has(peer)) continue;
             if (!node.running?.actor.raft.context.peers.has(peer)) continue;
-            violate(`node ${node.id} counts on node ${peer}, whose link has closed`);
+            violate(`node ${node.id} considers node ${peer} reachable after its link closed`);
           }
         }
         lost.clear();

@@ -17,20 +17,20 @@ export const readIndexRule: Invariant = {
         // A read that waited for the term's first commit needs the next round.
         const owed = token?.round ?? (earlier?.round ?? 0) + 1;
         if (waiting.has(read) || leadership.quorumRound >= owed) continue;
-        violate(`leader ${node.id} ends read ${read} of round ${owed}, which nobody confirmed`);
+        violate(`leader ${node.id} completes read ${read} before round ${owed} is confirmed`);
       }
       const known = new Set(earlier?.waitingReads.map(({ token }) => token));
       for (const { read, token } of leadership.waitingReads) {
         if (token === null || known.has(token)) continue;
         const { readIndex, round } = token;
         if (round <= (earlier?.round ?? 0)) {
-          violate(`leader ${node.id} confirms read ${read} by round ${round}, sent before it`);
+          violate(`leader ${node.id} confirms read ${read} with the earlier round ${round}`);
         }
         if (readIndex !== commitIndex) {
-          violate(`leader ${node.id} reads at ${readIndex}, committed are ${commitIndex}`);
+          violate(`leader ${node.id} reads at ${readIndex} with commit index ${commitIndex}`);
         }
         if (node.witness.termAt(readIndex) !== currentTerm) {
-          violate(`leader ${node.id} takes read index ${readIndex} of an earlier term`);
+          violate(`leader ${node.id} uses read index ${readIndex} from an earlier term`);
         }
       }
     },

@@ -27,7 +27,9 @@ export const readRounds: Invariant = {
       for (const [peer, round] of answeredRound) {
         const sent = asked.get(wayOf(term, leader, peer)) ?? 0;
         if (round > sent) {
-          violate(`leader ${leader} has an answer of ${peer} to round ${round}, it sent ${sent}`);
+          violate(
+            `leader ${leader} has a reply from ${peer} to round ${round} but sent only ${sent}`,
+          );
         }
       }
     };
@@ -57,7 +59,7 @@ export const readRounds: Invariant = {
             voter.id === id || (answered.get(wayOf(currentTerm, voter.id, id)) ?? 0) >= quorumRound,
         );
         if (confirming.length < majority(voters.length)) {
-          violate(`leader ${id} takes round ${quorumRound} for answered by a majority`);
+          violate(`leader ${id} confirms round ${quorumRound} without a quorum`);
         }
       },
     };

@@ -31,10 +31,10 @@ export const recoveryKeeps: Invariant = {
         violate(`node ${node.id} has lost its snapshot of ${snapshot.lastIndex}`);
       }
       if (recovered.snapshot && rotten.has(snapshotName(recovered.snapshot.info))) {
-        violate(`node ${node.id} does not notice that its snapshot of ${lastIndex} is damaged`);
+        violate(`node ${node.id} does not detect that its snapshot at ${lastIndex} is damaged`);
       }
       const blamed = damagedSnapshots.find((line) => !isAbout(line, rotten));
-      if (blamed) violate(`node ${node.id} finds a sound snapshot damaged: ${blamed}`);
+      if (blamed) violate(`node ${node.id} reports an intact snapshot as damaged: ${blamed}`);
     };
     return {
       onEnded(node) {
@@ -52,10 +52,10 @@ export const recoveryKeeps: Invariant = {
         const isSame = identity.diskId === before.diskId;
         const isWhole = node.witness.chainAt(durableIndex) === before.witness.chainAt(durableIndex);
         if (!isWhole && !mayForget(node)) {
-          violate(`node ${node.id} has lost something of its first ${durableIndex} entries`);
+          violate(`node ${node.id} has lost some of its first ${durableIndex} entries`);
         }
         if (!isWhole && isSame && (recovered.forgottenUpTo ?? 0) < durableIndex) {
-          violate(`node ${node.id} has lost some of ${durableIndex} entries and does not notice`);
+          violate(`node ${node.id} has lost some of ${durableIndex} entries without detecting it`);
         }
         // An interrupted start may already have discarded the snapshots.
         const newest = before.snapshot?.lastIndex ?? Number.POSITIVE_INFINITY;
@@ -63,7 +63,7 @@ export const recoveryKeeps: Invariant = {
         const isDiscarded = (recovered.discarded !== null || isForgotten) && mayForget(node);
         if (isSame && !isDiscarded) checkSnapshots(node, recovered, before);
         if (recovered.forgottenUpTo !== null && !mayForget(node)) {
-          violate(`node ${node.id} says it has forgotten what a sound disk must have kept`);
+          violate(`node ${node.id} reports data loss on an intact disk`);
         }
       },
     };

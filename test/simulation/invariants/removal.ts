@@ -11,7 +11,7 @@ export const removal: Invariant = {
     onEnded({ id }, { kind }) {
       if (kind !== "removed") return;
       const isTrue = ghost.configuration?.removed.some((member) => member.id === id);
-      if (!isTrue) violate(`node ${id} stops as one that was removed, and was not`);
+      if (!isTrue) violate(`node ${id} stops as removed but is still a member`);
     },
     onChanged({ id }, after, before) {
       if (after.leadership === null) return;
@@ -20,7 +20,7 @@ export const removal: Invariant = {
       // A leader elected under an uncommitted configuration must be a voter in it.
       const latest = after.configurations.at(-1)?.configuration.voters ?? [];
       const isIn = [...voters, ...latest].some((voter) => voter.id === id);
-      if (!isIn) violate(`node ${id} leads on, and is no voter any more`);
+      if (!isIn) violate(`node ${id} is still the leader but is no longer a voter`);
     },
   }),
 };

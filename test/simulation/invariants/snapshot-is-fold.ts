@@ -32,20 +32,25 @@ export const snapshotIsFold: Invariant = {
     };
     const check = (node: SimulatedNode, info: SnapshotInfo) => {
       const { head, state } = read(node, info);
-      const told = `node ${node.id}'s snapshot of ${info.lastIndex}`;
+      const subject = `node ${node.id}'s snapshot of ${info.lastIndex}`;
       if (state.appliedIndex !== info.lastIndex || !fold.isTrue(state)) {
-        violate(`${told} holds another state than the log folds to`);
+        violate(`${subject} holds another state than the log folds to`);
       }
-      const due = fold.configurationsAt(info.lastIndex).slice(-1).map(configurationText).join();
-      const held = configurationText(head.configuration);
-      if (held !== due) violate(`${told} holds the configuration ${held}, not ${due}`);
+      const expected = fold
+        .configurationsAt(info.lastIndex)
+        .slice(-1)
+        .map(configurationText)
+        .join();
+      const actual = configurationText(head.configuration);
+      if (actual !== expected)
+        violate(`${subject} holds the configuration ${actual}, not ${expected}`);
     };
     return {
       onChanged(node, { snapshot }, before) {
         if (snapshot === null || snapshot === before?.snapshot || node.life.isOver) return;
         const [newest] = node.running?.snapshots.published ?? [];
         if (!newest || !isSameSnapshot(newest, snapshot)) {
-          return violate(`node ${node.id} believes in a snapshot of ${snapshot.lastIndex}`);
+          return violate(`node ${node.id} refers to a missing snapshot at ${snapshot.lastIndex}`);
         }
         check(node, newest);
       },

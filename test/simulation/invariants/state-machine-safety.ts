@@ -17,7 +17,7 @@ export const stateMachineSafety: Invariant = {
     const checkState = (node: SimulatedNode) => {
       const { id, running } = node;
       if (!running || fold.isTrue(running.projection) || wrongCopies.has(node)) return;
-      violate(`node ${id} has another state after entry ${running.projection.appliedIndex}`);
+      violate(`node ${id} has a wrong state after entry ${running.projection.appliedIndex}`);
     };
     return {
       onBooted: checkState,
@@ -30,10 +30,10 @@ export const stateMachineSafety: Invariant = {
         const chain = witness.chainAt(index);
         const before = witness.chainAt(logIndex(index - 1));
         if (chain === undefined || before === undefined || chainOf(before, entry) !== chain) {
-          violate(`node ${node.id} applies an entry ${index} that its log does not hold`);
+          violate(`node ${node.id} applies entry ${index}, which is not in its log`);
         }
         const known = appliedChains[index] ?? ghost.committedChain(index) ?? chain;
-        if (known !== chain) violate(`node ${node.id} applies another entry ${index}`);
+        if (known !== chain) violate(`node ${node.id} applies a different entry at ${index}`);
         if (known !== undefined) appliedChains[index] = known;
         if (index % STATE_HASH_EVERY === 0) checkState(node);
       },

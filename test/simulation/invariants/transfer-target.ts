@@ -14,11 +14,11 @@ export const transferTarget: Invariant = {
       const target = cluster.node(sent.to);
       const { lastIndex } = sender.witness;
       if (!isVoter(contextOf(sender), sent.to)) {
-        violate(`leader ${sender.id} hands over to ${sent.to}, which is no voter`);
+        violate(`leader ${sender.id} transfers leadership to non-voter ${sent.to}`);
       }
       if (mayForget(target) || mayForget(sender)) return;
       if (target.witness.chainAt(lastIndex) === sender.witness.chainAt(lastIndex)) return;
-      violate(`leader ${sender.id} hands over to ${sent.to}, which lacks entry ${lastIndex}`);
+      violate(`leader ${sender.id} transfers to ${sent.to}, which lacks entry ${lastIndex}`);
     },
   }),
 };

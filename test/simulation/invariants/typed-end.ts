@@ -11,8 +11,8 @@ export const typedEnd: Invariant = {
       const isTyped = reason instanceof StartupError || reason instanceof FatalError;
       const isMachine = reason instanceof FatalError && reason.code === "machine_failed";
       if (isTyped && !isMachine && mayStop(node)) return;
-      const told = reason instanceof Error ? (reason.stack ?? reason.message) : String(reason);
-      violate(`node ${node.id} stops without cause: ${told}`);
+      const detail = reason instanceof Error ? (reason.stack ?? reason.message) : String(reason);
+      violate(`node ${node.id} stops without cause: ${detail}`);
     },
   }),
 };

@@ -18,7 +18,9 @@ export const verifiedIndexIsTrue: Invariant = {
         // Committed entries, such as those of a snapshot, are in every future leader's log.
         const isCommitted = verifiedIndex <= commitIndex && ghost.holdsCommitted(node, commitIndex);
         if (leaderId === undefined && !isCommitted) {
-          violate(`node ${node.id} has verified ${verifiedIndex} in term ${currentTerm} by nobody`);
+          violate(
+            `node ${node.id} has verified ${verifiedIndex} in leaderless term ${currentTerm}`,
+          );
         }
         return;
       }

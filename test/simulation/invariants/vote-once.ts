@@ -25,7 +25,9 @@ export const voteOnce: Invariant = {
     const checkDurable = (sender: SimulatedNode, message: RaftMessage, vote: NodeId | null) => {
       const { term, votedFor } = sender.durableHardState;
       if (message.term > term) {
-        violate(`node ${sender.id} says ${message.type} of term ${message.term}, durable: ${term}`);
+        violate(
+          `node ${sender.id} sends ${message.type} of term ${message.term}, durable: ${term}`,
+        );
       }
       if (vote !== null && message.term === term && vote !== votedFor) {
         violate(`node ${sender.id} votes for ${vote} in term ${term}, durable: ${votedFor}`);
@@ -39,10 +41,10 @@ export const voteOnce: Invariant = {
         const vote = voteIn(message, from, to);
         checkDurable(sender, message, vote);
         if (vote === null) return;
-        const place = `${from} in ${message.term}`;
-        const known = votes.get(place) ?? vote;
-        if (known !== vote) violate(`node ${place} votes for ${known} and for ${vote}`);
-        votes.set(place, vote);
+        const voterInTerm = `${from} in ${message.term}`;
+        const known = votes.get(voterInTerm) ?? vote;
+        if (known !== vote) violate(`node ${voterInTerm} votes for ${known} and for ${vote}`);
+        votes.set(voterInTerm, vote);
       },
     };
   },
