@@ -39,10 +39,10 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
   override cut(from: NodeId, to: NodeId): void {
     super.cut(from, to);
     const link = this.endpoints.get(from)?.open.get(to);
-    if (link) this.#breakLater(link, "no sign of life");
+    if (link) this.#breakLater(link, "heartbeat timeout");
     // The reverse link fails too, because the replies to its pings are lost.
     const back = this.endpoints.get(to)?.open.get(from);
-    if (back) this.#breakLater(back, "no sign of life");
+    if (back) this.#breakLater(back, "heartbeat timeout");
   }
 
   knock(to: NodeId, hello: Hello, onAnswer: (refusal: Refusal | null) => void): void {
@@ -94,7 +94,7 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
       if (!link) continue;
       if (how === "killed" && !this.isCut(id, endpoint.id)) {
         this.#schedule(link, RESET_DELAY_MS, "connection reset");
-      } else this.#breakLater(link, "no sign of life");
+      } else this.#breakLater(link, "heartbeat timeout");
     }
   }
 
@@ -209,7 +209,7 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
     const { from, peer, to } = link;
     if (from.life.isOver || from.open.get(to.id) !== link) return;
     // A link that recovers before the timeout stays open.
-    if (this.#isHealthy(from, to) && reason === "no sign of life") return;
+    if (this.#isHealthy(from, to) && reason === "heartbeat timeout") return;
     from.open.delete(to.id);
     this.#notifyClosed(link, reason);
     this.#dial(from, peer, RETRY_DELAY_MS);

@@ -4,7 +4,7 @@ import type { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
 
 /** Violated by a request that does not complete. */
-export const ANSWERED = "L answered in time";
+export const ANSWERED = "L response within the timeout";
 /** How long after its timeout a request may complete. */
 const LATE_MS_MAX = 2 * DEADLINE_TICK_MS;
 

@@ -28,7 +28,7 @@ const PAGE = 30;
 const PREFIX = "account-";
 
 /** Violated if the total changes. */
-export const SUM = "the bank's sum";
+export const SUM = "constant total balance";
 
 export class Bank {
   transfers = 0;

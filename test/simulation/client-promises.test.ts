@@ -129,7 +129,7 @@ describe("the response deadline", () => {
   };
 
   test("applies to a running node", () => {
-    expect(() => asked(() => false).cluster.run(200)).toThrow("L answered in time");
+    expect(() => asked(() => false).cluster.run(200)).toThrow("L response within the timeout");
     asked(() => true).cluster.run(200);
   });
 
@@ -141,6 +141,6 @@ describe("the response deadline", () => {
     asleep.node.pause();
     asleep.cluster.run(1000);
     asleep.node.resume();
-    expect(() => asleep.cluster.run(100)).toThrow("L answered in time");
+    expect(() => asleep.cluster.run(100)).toThrow("L response within the timeout");
   });
 });

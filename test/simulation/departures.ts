@@ -44,7 +44,7 @@ export function demandAddresses(run: Run, core: Core): void {
     );
   if (run.cluster.runUntil(() => lost().length === 0, MOVED_MS_MAX)) return;
   const addresses = lost().map(({ id, peerAddress }) => `${id} at ${peerAddress}`);
-  run.cluster.violate("L addresses", `looked for where they are not: ${addresses}`);
+  run.cluster.violate("L addresses", `members have outdated addresses: ${addresses}`);
 }
 
 /** Checks that removed nodes that reach the core stop instead of campaigning forever. */

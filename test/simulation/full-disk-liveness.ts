@@ -8,7 +8,7 @@ import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 import type { Run } from "./run";
 
 /** The invariant that a leader with a full disk hands over. */
-export const ROOM = "L room";
+export const ROOM = "L full disk";
 /** Only some runs fill a disk, because the check is slow. */
 const FULL_CHANCE = 0.25;
 /** Time for a transfer and the write. A full leader tries each successor in turn. */

@@ -135,7 +135,9 @@ export class LogOrder {
     const oldest = Math.min(oldestRead, revision - Math.sign(changes));
     const isKept = oldest >= (this.model.expected(index)?.compacted ?? 0);
     if (told === (isKept ? expected : "nothing")) return;
-    this.#violate(`the transaction at ${at} returns ${told}, not ${expected} (cached: ${isKept})`);
+    this.#violate(
+      `the transaction at ${at} returns ${told}, not ${expected} (retained: ${isKept})`,
+    );
   }
 
   /** Checks a read-only transaction. */

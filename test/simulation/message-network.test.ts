@@ -10,7 +10,7 @@ describe("the message network", () => {
   test("delivers messages in order with keepsOrder", () => {
     const { one, run } = pair({ delayMsMean: 20 });
     for (let byte = 0; byte < 5; byte++) send(one.transport, 2, byte);
-    expect(run(1000)).toEqual([0, 1, 2, 3, 4].map((byte) => `2 hears ${byte} from 1`));
+    expect(run(1000)).toEqual([0, 1, 2, 3, 4].map((byte) => `2 receives ${byte} from 1`));
   });
 
   test("reorders messages without keepsOrder", () => {
@@ -24,7 +24,7 @@ describe("the message network", () => {
   test("drops and duplicates messages", () => {
     const { one, run } = pair({ dropProbability: 1, repeatProbability: 1, repeatDelayMsMax: 50 });
     send(one.transport, 2, 7);
-    expect(run(1000)).toEqual(["2 hears 7 from 1"]);
+    expect(run(1000)).toEqual(["2 receives 7 from 1"]);
   });
 
   test("drops messages in flight on a cut, which is detected only by timeout", () => {
@@ -32,10 +32,18 @@ describe("the message network", () => {
     send(one.transport, 2, 1);
     network.cut(ONE, TWO);
     expect(send(one.transport, 2, 2)).toBe(true);
-    expect(run(5000).sort()).toEqual(["1 loses 2: no sign of life", "2 loses 1: no sign of life"]);
+    expect(run(5000).sort()).toEqual([
+      "1 loses 2: heartbeat timeout",
+      "2 loses 1: heartbeat timeout",
+    ]);
     expect(send(one.transport, 2, 3)).toBe(false);
     network.heal();
-    expect(run(1000).sort()).toEqual(["1 meets 2", "1 meets 2", "2 meets 1", "2 meets 1"]);
+    expect(run(1000).sort()).toEqual([
+      "1 connects to 2",
+      "1 connects to 2",
+      "2 connects to 1",
+      "2 connects to 1",
+    ]);
   });
 
   test("resets links on a kill, but not on a power loss", () => {
@@ -48,7 +56,7 @@ describe("the message network", () => {
     again.life.end();
     network.onProcessGone(TWO, "powerLost");
     expect(run(2)).toEqual([]);
-    expect(run(5000)).toEqual(["1 loses 2: no sign of life"]);
+    expect(run(5000)).toEqual(["1 loses 2: heartbeat timeout"]);
   });
 
   test("never delivers a dead process's messages to its successor", () => {
@@ -65,9 +73,9 @@ describe("the message network", () => {
     network.clog(ONE, TWO, 100);
     send(one.transport, 2, 1);
     expect(run(90)).toEqual([]);
-    expect(run(20)).toEqual(["2 hears 1 from 1"]);
+    expect(run(20)).toEqual(["2 receives 1 from 1"]);
     network.reset(ONE, TWO);
-    expect(run(500)).toEqual(["1 loses 2: connection reset", "2 meets 1", "1 meets 2"]);
+    expect(run(500)).toEqual(["1 loses 2: connection reset", "2 connects to 1", "1 connects to 2"]);
   });
 
   test("buffers messages for a paused process", () => {
@@ -76,6 +84,6 @@ describe("the message network", () => {
     send(one.transport, 2, 1);
     expect(run(100)).toEqual([]);
     clock.resume(two.life);
-    expect(run(1)).toEqual(["2 hears 1 from 1"]);
+    expect(run(1)).toEqual(["2 receives 1 from 1"]);
   });
 });

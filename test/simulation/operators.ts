@@ -11,7 +11,7 @@ import { trusted } from "../../src/simulation/pending-request";
 import { demandAnswer } from "./answered-in-time";
 import type { Run } from "./run";
 
-const TRUTH = "I14 operators are told the truth";
+const TRUTH = "I14 membership responses";
 
 /** Timeouts of operators' requests. */
 export const OPERATOR_TIMEOUTS_MS = [100, 500, 1000] as const;

@@ -26,9 +26,9 @@ for (const [name, connect] of Object.entries(networks)) {
       expect(send(one.transport, 2, 1)).toBe(false);
       expect([one.transport.links(), network.linkOf(ONE, TWO)]).toEqual([[], null]);
       expect(run(10_000)).toEqual([expect.stringContaining("1 loses 2: dialled no more")]);
-      expect(unheard).toEqual(["2 hears no more of 1"]);
+      expect(unheard).toEqual(["2 inbound closed from 1"]);
       send(two.transport, 1, 7);
-      expect(run(100)).toEqual(["1 hears 7 from 2"]);
+      expect(run(100)).toEqual(["1 receives 7 from 2"]);
     });
 
     test("that is re-added gets exactly one new link", () => {
@@ -39,7 +39,7 @@ for (const [name, connect] of Object.entries(networks)) {
       const before = network.linkOf(ONE, TWO);
       back();
       forth();
-      expect(run(1000).filter((line) => line.startsWith("2"))).toEqual(["2 meets 1"]);
+      expect(run(1000).filter((line) => line.startsWith("2"))).toEqual(["2 connects to 1"]);
       expect(network.linkOf(ONE, TWO)).not.toBe(before);
       expect(network.linkOf(ONE, TWO)).not.toBeNull();
       two.life.end();
@@ -49,7 +49,7 @@ for (const [name, connect] of Object.entries(networks)) {
       forth();
       start(2);
       const seen = run(5000);
-      expect(seen.filter((line) => line === "2 meets 1")).toHaveLength(2);
+      expect(seen.filter((line) => line === "2 connects to 1")).toHaveLength(2);
       expect(seen.filter((line) => line.includes("loses"))).toEqual([]);
     });
 
@@ -60,11 +60,11 @@ for (const [name, connect] of Object.entries(networks)) {
       expect(run(2000)).toEqual([]);
       network.place(THREE, initialAddress(THREE));
       start(3);
-      expect(run(2000)).toContain("3 meets 1");
+      expect(run(2000)).toContain("3 connects to 1");
       expect(network.linkOf(ONE, TWO)).toBe(before);
       expect(network.linkOf(ONE, THREE)).not.toBe(before);
       expect(send(one.transport, 3, 5)).toBe(true);
-      expect(run(100)).toEqual(["3 hears 5 from 1"]);
+      expect(run(100)).toEqual(["3 receives 5 from 1"]);
     });
 
     test("that has moved is reached only at its new address", () => {
@@ -87,7 +87,7 @@ for (const [name, connect] of Object.entries(networks)) {
       expect([network.linkOf(ONE, TWO), network.linkOf(ONE, THREE)]).not.toContain(null);
       send(one.transport, 2, 1);
       send(one.transport, 3, 2);
-      expect(run(100).sort()).toEqual(["2 hears 1 from 1", "3 hears 2 from 1"]);
+      expect(run(100).sort()).toEqual(["2 receives 1 from 1", "3 receives 2 from 1"]);
       // The two nodes swap addresses.
       network.place(TWO, initialAddress(TWO));
       network.place(THREE, elsewhere);

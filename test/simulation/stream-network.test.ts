@@ -8,7 +8,7 @@ import { helloOf, ONE, send, TWO, twoNodes } from "./two-nodes";
 const pair = (faults: Partial<NetworkFaults> = {}) =>
   twoNodes((options) => new StreamNetwork(options), faults);
 
-const hearing = (bytes: readonly number[]) => bytes.map((byte) => `2 hears ${byte} from 1`);
+const hearing = (bytes: readonly number[]) => bytes.map((byte) => `2 receives ${byte} from 1`);
 const COUNT = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9];
 
 describe("the stream network", () => {
@@ -50,7 +50,7 @@ describe("the stream network", () => {
     expect(network.linkOf(ONE, TWO)).toBeNull();
     expect(send(one.transport, 2, 2)).toBe(false);
     network.heal();
-    const back = ["1 meets 2", "1 meets 2", "2 meets 1", "2 meets 1"];
+    const back = ["1 connects to 2", "1 connects to 2", "2 connects to 1", "2 connects to 1"];
     expect(run(4000).sort()).toEqual(back);
     expect([network.linkOf(ONE, TWO), network.linkOf(TWO, ONE)]).not.toContain(null);
     expect(network.connectionsOf(ONE)).toEqual({ reached: [TWO], accepted: 1 });
@@ -64,7 +64,12 @@ describe("the stream network", () => {
     run(1000);
     expect(network.linkOf(ONE, TWO)).toBeNull();
     start(2);
-    expect(run(1500).sort()).toEqual(["1 meets 2", "1 meets 2", "2 meets 1", "2 meets 1"]);
+    expect(run(1500).sort()).toEqual([
+      "1 connects to 2",
+      "1 connects to 2",
+      "2 connects to 1",
+      "2 connects to 1",
+    ]);
   });
 
   test("detects a power loss by timeout, even if the machine restarts first", () => {
@@ -103,7 +108,7 @@ describe("the stream network", () => {
     network.reset(ONE, TWO);
     run(1000);
     clock.resume(two.life);
-    expect(run(1000)).toContain("2 meets 1");
+    expect(run(1000)).toContain("2 connects to 1");
     expect(network.linkOf(ONE, TWO)).not.toBeNull();
   });
 

@@ -76,11 +76,11 @@ export function twoNodes<Network extends SimulatedNetwork>(
     void transport.start({
       hello: () => hello,
       validateHello: judge,
-      onHandshake: (hello) => seen.push(`${id} meets ${hello.nodeId}`),
+      onHandshake: (hello) => seen.push(`${id} connects to ${hello.nodeId}`),
       onLost: (peer, reason) => seen.push(`${id} loses ${peer}: ${reason}`),
-      onInboundClosed: (peer) => unheard.push(`${id} hears no more of ${peer}`),
+      onInboundClosed: (peer) => unheard.push(`${id} inbound closed from ${peer}`),
       onRefused: () => {},
-      onMessage: (from, bytes) => seen.push(`${id} hears ${bytes[0]} from ${from.nodeId}`),
+      onMessage: (from, bytes) => seen.push(`${id} receives ${bytes[0]} from ${from.nodeId}`),
     });
     transport.setPeers([peerAt(id === 1 ? 2 : 1)]);
     return { life, transport };

@@ -8,7 +8,7 @@ import { type Configuration, membersOf, type NodeId } from "../../src/model/type
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import type { Run } from "./run";
 
-const NAME = "I12 wanted changes";
+const NAME = "I12 requested changes only";
 
 export class WantedChanges {
   readonly #run: Run;

@@ -3,7 +3,7 @@ import type { SimulatedCluster } from "../../src/simulation/cluster";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import { installs } from "./marks";
 
-export const WRONG_COPY = "I20 a wrong copy is noticed";
+export const WRONG_COPY = "I20 corrupt state is detected";
 /** Deadline for detecting the corruption. */
 const NOTICED_MS_MAX = 3000;
 

@@ -37,20 +37,20 @@ export const readLog: ActionKind<Params> = {
       actor.handle.execute({ kind: "log", from, limit }, trusted(0), done),
     );
     if (isCompacted !== (page === "compacted")) {
-      cluster.violate(NAME, `node ${target.id} is wrong about where its log begins`);
+      cluster.violate(NAME, `node ${target.id} reports a wrong first log index`);
     }
     if (page === "compacted") return;
     const { commitIndex, entries, outcomes } = page;
     const isMissing = from <= commitIndex && entries.length === 0;
     if (isMissing || entries.length > limit || commitIndex > ghost.committedIndex) {
-      cluster.violate(NAME, `node ${target.id} shows ${entries.length} entries from ${from} on`);
+      cluster.violate(NAME, `node ${target.id} returns ${entries.length} entries from ${from}`);
     }
     entries.forEach((entry, place) => {
       const index = indexPlus(from, place);
       run.order.onOutcome(index, outcomes[place] ?? null);
       const before = ghost.committedChain(indexPlus(index, -1)) ?? Number.NaN;
       if (entry.index === index && chainOf(before, entry) === ghost.committedChain(index)) return;
-      cluster.violate(NAME, `node ${target.id} shows another entry ${index} for the committed one`);
+      cluster.violate(NAME, `node ${target.id} returns a wrong entry at ${index}`);
     });
   },
 };

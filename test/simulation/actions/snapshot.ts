@@ -34,7 +34,7 @@ export function takeSnapshot({ cluster }: Run, node: SimulatedNode, timeoutMs: n
       isAnswered = true;
       if (typeof end === "string" || end instanceof RequestError || end.lastIndex >= owed) return;
       const detail = `node ${node.id} had applied ${owed} and took a snapshot of ${end.lastIndex}`;
-      cluster.violate("I13 a snapshot is the fold", detail);
+      cluster.violate("I13 snapshot matches the log", detail);
     },
     (actor, answer) => {
       demandAnswer(cluster, { node, timeoutMs, isAnswered: () => isAnswered });

@@ -33,7 +33,7 @@ export const stranger: ActionKind<Params> = {
     if (guest === null) return;
     const letIn = () =>
       run.cluster.violate(
-        "I18 strangers change nothing",
+        "I18 unknown peers are rejected",
         `node ${host.id} accepts the peer "${who}"`,
       );
     run.cluster.network.knock(host.id, guest, (refusal) => {

@@ -5,7 +5,7 @@ import type { Invariant } from "../invariant";
  * the leader lowers it.
  */
 export const ageOfCopies: Invariant = {
-  name: "I15 age of copies",
+  name: "I15 staleness bound",
   watch: ({ freshness }, violate) => ({
     onChanged(node, after, before) {
       const isNews =

@@ -17,7 +17,7 @@ const isStillVoter = (context: RaftContext, id: NodeId): boolean =>
  * known to be committed may still be a candidate (§4.2.2), but its own vote does not count.
  */
 export const campaignIsWanted: Invariant = {
-  name: "I2 campaign is wanted",
+  name: "I2 campaign requires a pre-vote",
   watch: (_, violate) => {
     /** The granted pre-votes, by candidate and term. */
     const preVotes = new Map<string, Set<NodeId>>();
@@ -49,7 +49,7 @@ export const campaignIsWanted: Invariant = {
         const grants = preVotes.get(candidacyKey(id, currentTerm));
         const supporters = voters.filter((voter) => voter.id === id || grants?.has(voter.id));
         if (supporters.length >= majority(voters.length)) return;
-        violate(`node ${id} campaigns in term ${currentTerm}, wanted by ${supporters.length}`);
+        violate(`node ${id} campaigns in term ${currentTerm} with ${supporters.length} pre-votes`);
       },
     };
   },

@@ -14,7 +14,7 @@ type Met = Pick<Hello, "nodeId" | "diskId" | "incarnation">;
  * current incarnation while its own link to the peer is open.
  */
 export const earlierLives: Invariant = {
-  name: "I18 earlier lives change nothing",
+  name: "I18 old incarnations are ignored",
   watch: (_, violate) => {
     const met = new Map<SimulatedNode, Map<NodeId, Met>>();
     const isOver = (node: SimulatedNode, { diskId, incarnation, nodeId }: Met): boolean => {

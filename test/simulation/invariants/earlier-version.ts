@@ -41,7 +41,7 @@ const isLater = ({ bytes, offset }: InstallSnapshot): boolean =>
 
 /** U1: an earlier version is sent nothing that it does not understand. */
 export const earlierVersion: Invariant = {
-  name: "U1 earlier versions understand",
+  name: "U1 backward compatibility",
   watch: ({ earlier, cluster }, violate) => ({
     onSent(sender, sent) {
       if (!earlier.runsOn(cluster.node(sent.to))) return;

@@ -18,7 +18,7 @@ interface Carried {
  * performed its handshake. A node receives from a peer only on their newest link.
  */
 export const linksKeepWord: Invariant = {
-  name: "T1 links keep their word",
+  name: "T1 link integrity",
   watch: ({ cluster }, violate) => {
     const carried = new Map<number, Carried>();
     /** The connection of the last delivery, by sender and receiver. */
@@ -38,17 +38,19 @@ export const linksKeepWord: Invariant = {
       onReceiving(receiver, from, message) {
         const connection = cluster.network.readingOf(receiver.id);
         if (connection === null) return;
-        const prefix = `link ${connection} from node ${from.nodeId} to node ${receiver.id} delivers`;
+        const prefix = `link ${connection} (${from.nodeId} to ${receiver.id}) delivers`;
         const known = carried.get(connection);
-        if (!known) return violate(`${prefix} what nobody sent`);
-        if (known.from !== from.nodeId) return violate(`${prefix} what node ${known.from} sent`);
-        if (known.incarnation !== from.incarnation) return violate(`${prefix} another life`);
-        if (known.to !== receiver.id) return violate(`${prefix} what was sent to node ${known.to}`);
+        if (!known) return violate(`${prefix} a message that was never sent`);
+        if (known.from !== from.nodeId) return violate(`${prefix} data from node ${known.from}`);
+        if (known.incarnation !== from.incarnation)
+          return violate(`${prefix} data from another incarnation`);
+        if (known.to !== receiver.id) return violate(`${prefix} data for node ${known.to}`);
         const next = known.messages[known.heard++];
-        if (next !== crc32(message)) violate(`${prefix} another message than its ${known.heard}th`);
+        if (next !== crc32(message))
+          violate(`${prefix} a wrong message at position ${known.heard}`);
         const pair = `${known.from}-${known.to}`;
         const newest = heardOn.get(pair) ?? 0;
-        if (connection < newest) violate(`${prefix} though it was heard on ${newest} since`);
+        if (connection < newest) violate(`${prefix} data after the newer link ${newest} did`);
         heardOn.set(pair, connection);
       },
       // Simulated streams never corrupt bytes, so a malformed frame is a bug in the receiver.

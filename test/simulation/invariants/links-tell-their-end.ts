@@ -10,14 +10,13 @@ type InUse = Map<NodeId, number>;
  * Otherwise, requests on the old link would hang.
  */
 export const linksTellTheirEnd: Invariant = {
-  name: "T2 links tell their end",
+  name: "T2 closed links are reported",
   watch: ({ cluster }, violate) => {
     const outbound = new Map<SimulatedNode, InUse>();
     const inbound = new Map<SimulatedNode, InUse>();
     const use = (inUse: InUse | undefined, peer: NodeId, connection: number, prefix: string) => {
       const before = inUse?.get(peer) ?? connection;
-      if (before !== connection)
-        violate(`${prefix} ${peer}, and was not told the end of ${before}`);
+      if (before !== connection) violate(`${prefix} ${peer} before ${before} was reported closed`);
       inUse?.set(peer, connection);
     };
     return {

@@ -8,7 +8,7 @@ import type { Invariant } from "../invariant";
  * changes within a term. For durable values, this also holds across restarts.
  */
 export const nothingRegresses: Invariant = {
-  name: "I3 nothing regresses",
+  name: "I3 monotonic state",
   watch: ({ mayForget }, violate) => {
     const durableAtEnd = new Map<SimulatedNode, HardState>();
     const compare = (node: SimulatedNode, after: HardState, before: HardState) => {

@@ -7,7 +7,7 @@ import type { Invariant } from "../invariant";
  * that was reset by an installed snapshot.
  */
 export const olderSnapshot: Invariant = {
-  name: "I17 older snapshot connects",
+  name: "I17 log covers the older snapshot",
   watch: (_, violate) => ({
     onChanged(node, after, before) {
       const { baseIndex } = after.log;

@@ -19,7 +19,7 @@ interface Left {
  * node then records an index that covers everything it may have acknowledged.
  */
 export const recoveryKeeps: Invariant = {
-  name: "I17 recovery keeps what was durable",
+  name: "I17 recovery keeps durable data",
   watch: ({ mayForget, rottenOf }, violate) => {
     const left = new Map<SimulatedNode, Left>();
     const checkSnapshots = (node: SimulatedNode, recovered: Recovered, { snapshot }: Left) => {

@@ -13,7 +13,7 @@ import type { Invariant } from "../invariant";
  * it is published.
  */
 export const snapshotIsFold: Invariant = {
-  name: "I13 a snapshot is the fold",
+  name: "I13 snapshot matches the log",
   watch: ({ cluster, fold }, violate) => {
     const { clusterId, idempotencyLimits } = cluster.recipe;
     const read = (node: SimulatedNode, info: SnapshotInfo) => {
@@ -34,7 +34,7 @@ export const snapshotIsFold: Invariant = {
       const { head, state } = read(node, info);
       const subject = `node ${node.id}'s snapshot of ${info.lastIndex}`;
       if (state.appliedIndex !== info.lastIndex || !fold.isTrue(state)) {
-        violate(`${subject} holds another state than the log folds to`);
+        violate(`${subject} differs from the state after replaying the log`);
       }
       const expected = fold
         .configurationsAt(info.lastIndex)

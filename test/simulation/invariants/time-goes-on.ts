@@ -6,7 +6,7 @@ const SECOND_MS = 1000;
 
 /** L: detects livelocks, such as a timer that keeps firing immediately. */
 export const timeGoesOn: Invariant = {
-  name: "L time goes on",
+  name: "L time advances",
   watch: ({ cluster }, violate) => {
     let sinceMs = 0;
     let events = 0;

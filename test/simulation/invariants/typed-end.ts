@@ -3,7 +3,7 @@ import type { Invariant } from "../invariant";
 
 /** I19: a node stops only with a typed error, and only after an injected fault. */
 export const typedEnd: Invariant = {
-  name: "I19 typed end",
+  name: "I19 typed stop reason",
   watch: ({ mayStop }, violate) => ({
     onEnded(node, end) {
       if (end.kind !== "stopped") return;
@@ -12,7 +12,7 @@ export const typedEnd: Invariant = {
       const isMachine = reason instanceof FatalError && reason.code === "machine_failed";
       if (isTyped && !isMachine && mayStop(node)) return;
       const detail = reason instanceof Error ? (reason.stack ?? reason.message) : String(reason);
-      violate(`node ${node.id} stops without cause: ${detail}`);
+      violate(`node ${node.id} stops unexpectedly: ${detail}`);
     },
   }),
 };

@@ -10,7 +10,7 @@ export const statesNeverCompared: Mutant = {
   id: "C1",
   bug: "Members never compare their states, so a diverged node keeps serving.",
   source: "etcd-io/etcd#13766",
-  caughtBy: ["I20 a wrong copy is noticed"],
+  caughtBy: ["I20 corrupt state is detected"],
   ports: (ran) => ({
     wrapTransport: (transport) => ({
       ...transport,

@@ -7,7 +7,7 @@ export const memoryNeverRead: Mutant = {
   id: "C2",
   bug: "A bit flip in memory, in a value that is never rewritten, goes undetected.",
   source: "cockroachdb/pebble#6175",
-  caughtBy: ["I20 a wrong copy is noticed"],
+  caughtBy: ["I20 corrupt state is detected"],
   ports: (ran) => ({
     wrapOpened(opened) {
       opened.projection.scrub = () => {

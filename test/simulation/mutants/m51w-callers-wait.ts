@@ -5,7 +5,7 @@ export const callersWait: Mutant = {
   id: "M51w",
   bug: "A leader that steps down leaves pending writes waiting until they time out.",
   source: "ours: what every test let pass",
-  caughtBy: ["L told at once"],
+  caughtBy: ["L requests fail on step-down"],
   actions: {
     stepDown: rule((context) => {
       const { effects = [], ...rest } = stepDown(context);

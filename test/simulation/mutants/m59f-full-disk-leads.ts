@@ -5,7 +5,7 @@ export const fullDiskLeads: Mutant = {
   id: "M59f",
   bug: "A leader with a full disk keeps leading although the others have free space.",
   source: "ours: what promise 6 lacked until it was tried",
-  caughtBy: ["L room"],
+  caughtBy: ["L full disk"],
   guards: { shouldLeaveFullDisk: () => false },
   script: {
     seedsMax: 1,

@@ -117,7 +117,7 @@ export const omissions: Readonly<Record<string, Noticed | string>> = {
   notePeerMet: noticed("I18", "L bindings"),
   notePeerLost: noticed("I18 reached peers"),
   // With two of three disks full, a set must get a definite rejection.
-  noteFilled: shown("L room", (stage) => {
+  noteFilled: shown("L full disk", (stage) => {
     const { kit } = stage;
     const { far, leader, near } = threeOf(stage);
     for (const { disk } of [near, far]) disk.capacityBytes = disk.usedBytes;
@@ -125,10 +125,10 @@ export const omissions: Readonly<Record<string, Noticed | string>> = {
     kit.run(SETTLING_MS);
     const refused = kit.set("key", "no room", { on: leader });
     const isRefused = () => String(refused.error).includes("short of disk space");
-    stage.demand("L room", isRefused, ELECTION_TIMEOUT_MS);
+    stage.demand("L full disk", isRefused, ELECTION_TIMEOUT_MS);
   }),
-  noteFreed: noticed("L progress", "L room"),
-  leaveFullDisk: shown("L room", ({ kit, run }) => demandSuccessor(run, kit.nodes)),
+  noteFreed: noticed("L progress", "L full disk"),
+  leaveFullDisk: shown("L full disk", ({ kit, run }) => demandSuccessor(run, kit.nodes)),
   bindNewMembers: noticed("L bindings"),
   moveMembers: noticed("L addresses"),
   promoteLearners: noticed("L promotions"),
@@ -200,7 +200,7 @@ export const fixedAnswers: Readonly<Record<string, Noticed & { readonly answer: 
   // Chunks come again, long after their snapshot was installed.
   isStaleSnapshot: {
     answer: false,
-    ...shown("I19 typed end", ({ kit, run }) => {
+    ...shown("I19 typed stop reason", ({ kit, run }) => {
       leaveBehind(kit);
       run.cluster.network.faults = { ...calmNetwork, repeatProbability: 1, repeatDelayMsMax: 500 };
       kit.heal();
