@@ -22,7 +22,7 @@ describe("bun run simulate", () => {
   test("reports the invariant that a mutant violates, and fails", async () => {
     const { exitCode, stdout: told } = await simulate("--seed", "1", "--mutant", "M02");
     expect(exitCode).toBe(1);
-    expect(told).toMatch(/\nI3 nothing regresses: node \d changes its vote/);
+    expect(told).toMatch(/\nI3 monotonic state: node \d changes its vote/);
   });
 
   test("searches on all cores and prints a summary", async () => {

@@ -5,7 +5,7 @@ export const cutToTheNewest: Mutant = {
   id: "M43o",
   bug: "The log is truncated up to the newest snapshot, so the older one is unusable.",
   source: "ours: what every test let pass",
-  caughtBy: ["I17 older snapshot"],
+  caughtBy: ["I17 log covers the older snapshot"],
   actions: {
     cutLog: ruleOn(["snapshot.published"], (context, event) =>
       cutLog(context, { ...event, baseIndex: event.snapshot.lastIndex }),

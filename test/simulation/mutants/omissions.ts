@@ -109,7 +109,7 @@ export const omissions: Readonly<Record<string, Noticed | string>> = {
   stepDown: noticed("I1 known leader"),
   appendFirstEntry: progress,
   // Neither appended nor declined, a write waits for ever.
-  appendProposals: noticed("L progress", "L answered"),
+  appendProposals: noticed("L progress", "L response within the timeout"),
   notifyCommit:
     "the next heartbeat carries the commit index; a test of the actors counts the delay",
   declineProposals: "a host offers commands only to a leader that takes them",
