@@ -102,7 +102,7 @@ interface Holder {
 }
 
 /** One request of an account. It uses only one node, so that this node's view is tested. */
-interface Visit extends Holder {
+interface AccessCheck extends Holder {
   readonly host: ClientHost;
   readonly node: SimulatedNode;
   readonly client: Client;
@@ -111,7 +111,7 @@ interface Visit extends Holder {
 }
 
 /** An open watch, and the process that serves it. */
-interface Stream extends Visit {
+interface Stream extends AccessCheck {
   readonly demand: Demand;
   readonly life: SimulatedProcess;
 }
@@ -139,7 +139,7 @@ export class AccountHolders {
       for (const { id, name } of command.access.accounts) this.#ids.set(name, id);
       for (const stream of this.#streams) {
         const isDenied = !model.rights.allows(stream.id, stream.demand, index);
-        if (isDenied && stream.life === node.life) this.#demandEnd(stream, STREAM_MS_MAX);
+        if (isDenied && stream.life === node.life) this.#checkStreamEnds(stream, STREAM_MS_MAX);
       }
     },
   };
@@ -158,10 +158,10 @@ export class AccountHolders {
   }
 
   /** A client with an account sends a request, whether it has the right or not. */
-  act(node: SimulatedNode, deed: Deed): void {
-    const holder = this.#holders[deed.holder];
+  act(node: SimulatedNode, operation: Deed): void {
+    const holder = this.#holders[operation.holder];
     if (holder === undefined) return;
-    this.#start((host) => this.#perform(this.#visit(host, node, holder), deed));
+    this.#start((host) => this.#perform(this.#beginCheck(host, node, holder), operation));
   }
 
   /** On every node, each account can do exactly what the administrator allowed last. */
@@ -169,11 +169,16 @@ export class AccountHolders {
     const { cluster, order, programs } = this.#run;
     const { rights } = order.model;
     const waiting = new Set<string>();
-    const insist = async (host: ClientHost, node: SimulatedNode, holder: Holder, key: Key) => {
+    const retryUntilOk = async (
+      host: ClientHost,
+      node: SimulatedNode,
+      holder: Holder,
+      key: Key,
+    ) => {
       const name = `${holder.name} reads ${key} on node ${node.id}`;
       const isAllowed = rights.allows(holder.id, reading({ key, end: null }), rights.lastChange);
       for (waiting.add(name); waiting.has(name); await host.sleep(PAUSE_MS)) {
-        const visit = this.#visit(host, node, holder);
+        const visit = this.#beginCheck(host, node, holder);
         const isServed = await this.#send(visit, "etcd", txnOf(rangeOf({ key, end: null }))).then(
           () => true,
           (error) => (isDenial(error) ? false : programs.tolerate(error)),
@@ -184,7 +189,7 @@ export class AccountHolders {
     };
     for (const holder of this.#holders.filter((one) => one !== undefined)) {
       for (const node of core) {
-        for (const key of KEYS) this.#start((host) => insist(host, node, holder, key));
+        for (const key of KEYS) this.#start((host) => retryUntilOk(host, node, holder, key));
       }
     }
     cluster.run(1);
@@ -226,7 +231,7 @@ export class AccountHolders {
     }
   }
 
-  async #perform(visit: Visit, { key, kind, other, via = "rest" }: Deed): Promise<void> {
+  async #perform(visit: AccessCheck, { key, kind, other, via = "rest" }: Deed): Promise<void> {
     const { leases } = visit.client;
     if (kind === "watch") return this.#watch(visit, keyOfText(key));
     if (kind === "grant") this.#lease = (await leases.grant(3000)).lease;
@@ -236,7 +241,7 @@ export class AccountHolders {
       if (this.#lease === "0") return;
       const lease = this.#lease;
       await leases[kind === "renew" ? "renew" : "revoke"](lease);
-      if (kind === "renew") this.#demandSharing(visit, leaseId(BigInt(lease)));
+      if (kind === "renew") this.#checkLeaseAccess(visit, leaseId(BigInt(lease)));
     } else if (kind === "retry") {
       // All accounts use the same few idempotency keys. The model of the log checks the result.
       await visit.client
@@ -250,22 +255,29 @@ export class AccountHolders {
       // A set without a condition needs no right to read, even with a lease.
       const isPlain = kind === "set" || kind === "attach";
       const mayWrite: Demand = ({ write }) => write.some((prefix) => key.startsWith(prefix));
-      this.#demand(
+      this.#checkPermission(
         visit,
         isPlain ? mayWrite : demandOf({ op: "txn", idempotencyKey: null, ...txn }),
       );
     }
-    this.#demand(visit, () => true);
+    this.#checkPermission(visit, () => true);
   }
 
-  async #performOther(visit: Visit, kind: "history" | "lock" | "operate", key: Key): Promise<void> {
+  async #performOther(
+    visit: AccessCheck,
+    kind: "history" | "lock" | "operate",
+    key: Key,
+  ): Promise<void> {
     const { client } = visit;
     if (kind === "history") {
       await client.history(key);
-      this.#demand(visit, reading({ key, end: null }));
+      this.#checkPermission(visit, reading({ key, end: null }));
     } else if (kind === "lock") {
       const mayLock: Demand = ({ write }) => write.some((prefix) => key.startsWith(prefix));
-      await client.lock(key, () => this.#demand(visit, mayLock), { ttlMs: 2000, waitMs: 0 });
+      await client.lock(key, () => this.#checkPermission(visit, mayLock), {
+        ttlMs: 2000,
+        waitMs: 0,
+      });
     } else await this.#operate(visit);
   }
 
@@ -273,7 +285,7 @@ export class AccountHolders {
    * No holder has a right to the cluster. A node serves its own log and snapshots without a quorum,
    * so for these the rights count from the entry that it had applied, not from the commit index.
    */
-  async #operate(visit: Visit): Promise<void> {
+  async #operate(visit: AccessCheck): Promise<void> {
     const { client, host, node } = visit;
     const { life } = node;
     const appliedIndex = node.running?.projection.appliedIndex ?? 0;
@@ -286,7 +298,7 @@ export class AccountHolders {
       // A restarted node applies its log again.
       () => client.snapshot().then(() => (node.life === life ? appliedIndex : 0)),
     ])();
-    this.#demand({ ...visit, floor }, () => false);
+    this.#checkPermission({ ...visit, floor }, () => false);
   }
 
   /** Every write is unique, because etcd's writes have no idempotency key. */
@@ -320,7 +332,7 @@ export class AccountHolders {
     }
   }
 
-  async #send(visit: Visit, via: Via, txn: Txn) {
+  async #send(visit: AccessCheck, via: Via, txn: Txn) {
     if (via === "rest" && fitsRest(txn)) return sendByRest(visit.client, txn, TIMEOUT_MS);
     const to = { ...visit, timeoutMs: TIMEOUT_MS };
     const [name = "", password] = visit.token.split(":");
@@ -333,7 +345,7 @@ export class AccountHolders {
   }
 
   /** Follows one stream to its end. No message may be newer than the removal of its right. */
-  async #watch(visit: Visit, prefix: Key): Promise<void> {
+  async #watch(visit: AccessCheck, prefix: Key): Promise<void> {
     const lost = new AbortController();
     const options = { prefix, progress: true, signal: lost.signal, onLost: () => lost.abort() };
     const stream = { ...visit, demand: reading(spanOfPrefix(prefix)), life: visit.node.life };
@@ -341,16 +353,16 @@ export class AccountHolders {
     for await (const { revision } of visit.client.watch(options)) {
       if (stream.life === visit.node.life) this.#streams.add(stream);
       const floor = Math.max(visit.floor, this.#run.order.model.indexOf(revision));
-      this.#demand({ ...visit, floor }, stream.demand);
+      this.#checkPermission({ ...visit, floor }, stream.demand);
     }
   }
 
   /** Counts in steps on the node's clock, so that a pause of the node does not count. */
-  #demandEnd(stream: Stream, leftMs: number): void {
+  #checkStreamEnds(stream: Stream, leftMs: number): void {
     const { life, name, node } = stream;
     if (!this.#streams.has(stream)) return;
     if (leftMs <= 0) this.#violate(`${name} still watches on node ${node.id}`);
-    this.#run.cluster.clock.schedule(100, () => this.#demandEnd(stream, leftMs - 100), life);
+    this.#run.cluster.clock.schedule(100, () => this.#checkStreamEnds(stream, leftMs - 100), life);
   }
 
   #start(main: (host: ClientHost) => Promise<void>): void {
@@ -359,7 +371,7 @@ export class AccountHolders {
     programs.runOn(this.#host, main);
   }
 
-  #visit(host: ClientHost, node: SimulatedNode, holder: Holder): Visit {
+  #beginCheck(host: ClientHost, node: SimulatedNode, holder: Holder): AccessCheck {
     const { token } = holder;
     const client = host.createClient({
       endpoints: [endpointOf(node)],
@@ -370,13 +382,13 @@ export class AccountHolders {
   }
 
   /** The account had the right at some time since it sent the request. */
-  #demand({ floor, id, name }: Visit, demand: Demand): void {
+  #checkPermission({ floor, id, name }: AccessCheck, demand: Demand): void {
     if (this.#run.order.model.rights.allows(id, demand, floor, LATEST)) return;
     this.#violate(`${name} is served although it lacks the permission since ${floor}`);
   }
 
   /** The log cannot check a renewal, because it does not say whose it is. */
-  #demandSharing({ floor, name }: Visit, lease: LeaseId): void {
+  #checkLeaseAccess({ floor, name }: AccessCheck, lease: LeaseId): void {
     const { leases, rights } = this.#run.order.model;
     if (rights.lastChange > floor || rights.sharesLease(name, leases.ownerOf(lease))) return;
     this.#violate(`${name} renews lease ${lease} of an unrelated account`);

@@ -16,28 +16,28 @@ export interface Kept {
 export class AnswerModel {
   readonly #limits: IdempotencyLimits;
   /** Oldest first. */
-  readonly #kept: Kept[] = [];
+  readonly #cached: Kept[] = [];
 
   constructor(limits: IdempotencyLimits) {
     this.#limits = limits;
   }
 
   get(idempotencyKey: string): readonly Kept[] {
-    return this.#kept.filter((kept) => kept.idempotencyKey === idempotencyKey);
+    return this.#cached.filter((kept) => kept.idempotencyKey === idempotencyKey);
   }
 
   add(answer: Kept): void {
-    this.#kept.push(answer);
+    this.#cached.push(answer);
   }
 
   /** Evicts results that exceed both the age limit and the count limit. */
   letGo(timeMs: number): void {
     const { ageMsMin, evictionsPerEntryMax, newerKeysMin } = this.#limits;
     for (let count = 0; count < evictionsPerEntryMax; count++) {
-      const [oldest] = this.#kept;
-      if (oldest === undefined || this.#kept.length <= newerKeysMin) return;
+      const [oldest] = this.#cached;
+      if (oldest === undefined || this.#cached.length <= newerKeysMin) return;
       if (timeMs - oldest.timeMs <= ageMsMin) return;
-      this.#kept.shift();
+      this.#cached.shift();
     }
   }
 }

@@ -21,13 +21,13 @@ export function demandAnswer(
 ): void {
   const { clock } = cluster;
   const { life } = node;
-  const look = (wasAwake: boolean): void => {
+  const poll = (wasAwake: boolean): void => {
     if (isAnswered() || life.isOver) return;
     const isAwake = !life.isPaused;
     if (wasAwake && isAwake) {
       cluster.violate(ANSWERED, `node ${node.id} has not responded within ${timeoutMs} ms`);
     }
-    clock.schedule(LATE_MS_MAX, () => look(isAwake));
+    clock.schedule(LATE_MS_MAX, () => poll(isAwake));
   };
-  clock.schedule(timeoutMs + LATE_MS_MAX, () => look(false));
+  clock.schedule(timeoutMs + LATE_MS_MAX, () => poll(false));
 }

@@ -27,13 +27,13 @@ const ETCD = { timeoutMs: 1000, token: ADMIN_TOKEN };
 export const QUERIES: Readonly<Record<string, (query: Query) => Promise<void>>> = {
   async getPast({ client, key, past, run }) {
     const item = await client.get(key, { revision: past });
-    demandEqual(run, "a past read", item && restItemText(item), itemAt(run, key, past));
+    checkEqual(run, "a past read", item && restItemText(item), itemAt(run, key, past));
   },
 
   async getStale({ client, key, run }) {
     const { item } = await client.getStale(key);
     if (item === null) return;
-    demandEqual(run, "a stale read", restItemText(item), itemAt(run, key, item.mod_revision));
+    checkEqual(run, "a stale read", restItemText(item), itemAt(run, key, item.mod_revision));
   },
 
   async listInPages({ client, past, run }) {
@@ -41,17 +41,17 @@ export const QUERIES: Readonly<Record<string, (query: Query) => Promise<void>>> 
     for await (const item of client.list({ prefix: "key", limit: 2, revision: past })) {
       items.push(restItemText(item));
     }
-    demandEqual(run, "a list", items, itemsAt(run, "key", past));
+    checkEqual(run, "a list", items, itemsAt(run, "key", past));
   },
 
   /** Each change is the version just before the next one. */
   async history({ client, floor, key, run }) {
     const { items, revision } = await client.history(key, { limit: 3 });
-    demandEqual(run, "a history is recent", revision >= floor, true);
+    checkEqual(run, "a history is recent", revision >= floor, true);
     let at = revision;
     for (const change of items) {
       const found = change.type === "set" ? restItemText(change) : null;
-      demandEqual(run, "a history", found, itemAt(run, key, at));
+      checkEqual(run, "a history", found, itemAt(run, key, at));
       at = change.mod_revision - 1;
     }
   },
@@ -59,7 +59,7 @@ export const QUERIES: Readonly<Record<string, (query: Query) => Promise<void>>> 
   async compact({ client, past, run }) {
     const { compacted_revision, index } = await client.compact(past);
     const { compacted } = run.order.model.expected(index) ?? {};
-    demandEqual(run, "a compaction", [compacted_revision, compacted], [past, past]);
+    checkEqual(run, "a compaction", [compacted_revision, compacted], [past, past]);
   },
 
   /** A lease that exists before and after the call is listed, and can be read. */
@@ -69,13 +69,13 @@ export const QUERIES: Readonly<Record<string, (query: Query) => Promise<void>>> 
     const { ttl_ms } = await client.leases.get(granted.lease);
     if (!run.order.model.leases.has(leaseId(BigInt(granted.lease)))) return;
     const isListed = items.some(({ lease }) => lease === granted.lease);
-    demandEqual(run, "a lease", [isListed, ttl_ms], [true, 2000]);
+    checkEqual(run, "a lease", [isListed, ttl_ms], [true, 2000]);
   },
 
   async log({ client, run }) {
     for (const { index, took_effect } of (await client.log({ limit: 20 })).items) {
       const { tookEffect } = run.order.model.expected(index) ?? {};
-      demandEqual(run, `entry ${index} took effect`, took_effect ?? tookEffect, tookEffect);
+      checkEqual(run, `entry ${index} took effect`, took_effect ?? tookEffect, tookEffect);
     }
   },
 
@@ -84,7 +84,7 @@ export const QUERIES: Readonly<Record<string, (query: Query) => Promise<void>>> 
     const { members } = await client.members.list();
     const elected = [...run.ghost.leaders].filter(([at]) => at <= term).map(([, id]) => id);
     const wasElected = leader === null || elected.some((id) => id === leader.id);
-    demandEqual(run, "a status", [wasElected, members.length > 0], [true, true]);
+    checkEqual(run, "a status", [wasElected, members.length > 0], [true, true]);
   },
 
   async etcdSortedRange({ floor, host, node, run }) {
@@ -94,8 +94,8 @@ export const QUERIES: Readonly<Record<string, (query: Query) => Promise<void>>> 
     const response = await host.etcdCall(node, "/etcdserverpb.KV/Range", request, ETCD);
     const at = revisionIn(response);
     const items = response.kvs.map((item) => etcdItemText(run.order.model, item));
-    demandEqual(run, "a sorted range", items, itemsAt(run, "key", at).reverse().slice(0, 2));
-    demandEqual(run, "a range is recent", serializable || at >= floor, true);
+    checkEqual(run, "a sorted range", items, itemsAt(run, "key", at).reverse().slice(0, 2));
+    checkEqual(run, "a range is recent", serializable || at >= floor, true);
   },
 
   async etcdLeases({ host, node, run }) {
@@ -104,12 +104,12 @@ export const QUERIES: Readonly<Record<string, (query: Query) => Promise<void>>> 
     const { leases } = await host.etcdCall(node, `${path}Leases`, {}, ETCD);
     const { grantedTTL } = await host.etcdCall(node, `${path}TimeToLive`, { ID }, ETCD);
     if (!run.order.model.leases.has(leaseId(ID))) return;
-    demandEqual(run, "a lease", [leases.some((one) => one.ID === ID), grantedTTL], [true, 2]);
+    checkEqual(run, "a lease", [leases.some((one) => one.ID === ID), grantedTTL], [true, 2]);
   },
 
   async etcdCompact({ host, node, past, run }) {
     await host.etcdCall(node, "/etcdserverpb.KV/Compact", { revision: past + 1 }, ETCD);
-    demandEqual(run, "a compaction", run.order.model.present.compacted >= past, true);
+    checkEqual(run, "a compaction", run.order.model.present.compacted >= past, true);
   },
 };
 
@@ -124,7 +124,7 @@ function itemsAt({ order: { model } }: Run, prefix: string, at: number): string[
   return JSON.parse(model.read(txn, model.indexOf(at)).results)[0][1];
 }
 
-function demandEqual({ cluster }: Run, what: string, actual: unknown, expected: unknown): void {
+function checkEqual({ cluster }: Run, what: string, actual: unknown, expected: unknown): void {
   const [found, wanted] = [actual, expected].map((value) => JSON.stringify(value));
   if (found !== wanted) cluster.violate(RESPONSES, `${what}: ${found} instead of ${wanted}`);
 }

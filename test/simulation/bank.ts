@@ -45,9 +45,11 @@ export class Bank {
 
   /** Creates all accounts atomically, then starts the clients and auditors. */
   open(): void {
-    const keys = Array.from({ length: ACCOUNTS }, (_, place) => keyOfText(`${PREFIX}${place}`));
+    const keys = Array.from({ length: ACCOUNTS }, (_, position) =>
+      keyOfText(`${PREFIX}${position}`),
+    );
     const put = (key: Key) => putOf(key, BALANCE);
-    this.#insist(this.#txn({ compares: [], success: keys.map(put), failure: [] }), () => {
+    this.#retryUntilOk(this.#txn({ compares: [], success: keys.map(put), failure: [] }), () => {
       for (let client = 0; client < CLIENTS; client++) this.#later(() => this.#transfer(keys));
       for (let auditor = 0; auditor < AUDITORS; auditor++) this.#later(() => this.#audit());
     });
@@ -80,7 +82,7 @@ export class Bank {
         putOf(to, balanceOf(destination) + amount),
       ];
       const compares = [isUnchanged(source), isUnchanged(destination)];
-      this.#insist(this.#txn({ compares, success: puts, failure: [] }), ({ changes }) => {
+      this.#retryUntilOk(this.#txn({ compares, success: puts, failure: [] }), ({ changes }) => {
         if (changes > 0) this.transfers++;
         again();
       });
@@ -120,11 +122,11 @@ export class Bank {
   }
 
   /** Retries on successive nodes until the command has a result. It is applied only once. */
-  #insist(
+  #retryUntilOk(
     command: Command,
     onDecided: (result: Extract<CommandResult, { kind: "txn" }>) => void,
   ): void {
-    const again = () => this.#later(() => this.#insist(command, onDecided));
+    const again = () => this.#later(() => this.#retryUntilOk(command, onDecided));
     const node = this.#anyNode();
     if (!this.#run.past.isKeptOn(node)) {
       again();

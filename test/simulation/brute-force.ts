@@ -17,16 +17,14 @@ interface State {
 }
 
 export function isLinearizable(operations: readonly Operation[]): boolean {
-  const told = new Set(operations.flatMap(revisionsIn));
+  const reported = new Set(operations.flatMap(revisionsIn));
   const search = (left: readonly (readonly Operation[])[], state: State): boolean => {
     if (left.flat().every(({ outcome }) => outcome.kind !== "ok")) return true;
     const answeredAt = Math.min(...left.flat().map(({ returnedAt }) => returnedAt));
-    const next = left.filter((together) =>
-      together.every(({ invokedAt }) => invokedAt <= answeredAt),
-    );
-    return next.some((together) => {
-      const rest = left.filter((other) => other !== together);
-      return after(together, state, told).some((then) => search(rest, then));
+    const next = left.filter((group) => group.every(({ invokedAt }) => invokedAt <= answeredAt));
+    return next.some((group) => {
+      const rest = left.filter((other) => other !== group);
+      return after(group, state, reported).some((then) => search(rest, then));
     });
   };
   const byTxn = Map.groupBy(operations, ({ id, txn }) => (txn ? `txn ${txn.id}` : id));
@@ -34,11 +32,11 @@ export function isLinearizable(operations: readonly Operation[]): boolean {
 }
 
 /** Returns every state that these simultaneous operations can produce, given their responses. */
-function after(together: readonly Operation[], state: State, told: ReadonlySet<number>): State[] {
-  const between = [...told, state.revision + 1e-3].filter((one) => one > state.revision);
+function after(group: readonly Operation[], state: State, reported: ReadonlySet<number>): State[] {
+  const between = [...reported, state.revision + 1e-3].filter((one) => one > state.revision);
   return between.flatMap((revision) => {
     let then = state;
-    for (const { call, key, outcome } of together) {
+    for (const { call, key, outcome } of group) {
       const present = then.items[key] ?? null;
       const [answer, item] = run(call, { present, before: state.revision, revision });
       if (outcome.kind === "failed") return [];
@@ -80,9 +78,9 @@ function holds(condition: Condition | null, present: Present | null): boolean {
 }
 
 /** Whether the fields that the client received match the expected response. */
-function fits(told: Answer, true_: Answer): boolean {
-  const facts: Readonly<Record<string, unknown>> = { ...true_ };
-  return Object.entries(told).every(
+function fits(reported: Answer, actual: Answer): boolean {
+  const facts: Readonly<Record<string, unknown>> = { ...actual };
+  return Object.entries(reported).every(
     ([name, fact]) => fact === null || facts[name] === null || facts[name] === fact,
   );
 }

@@ -22,10 +22,14 @@ export class ChangeModel {
     return (this.#byRevision[revision] ?? [])
       .filter(({ key }) => spans.some((span) => inSpan(key, span)))
       .map(({ key, previous, version }) =>
-        JSON.stringify([key, told(key, version), wantsPrevious ? told(key, previous) : null]),
+        JSON.stringify([
+          key,
+          versionText(key, version),
+          wantsPrevious ? versionText(key, previous) : null,
+        ]),
       );
   }
 }
 
-const told = (key: string, version: Version): string | null =>
+const versionText = (key: string, version: Version): string | null =>
   version.value === null ? null : itemText(key, version);

@@ -93,20 +93,20 @@ export function demandFailover(run: Run, core: readonly SimulatedNode[], failure
 export function demandDeadWaitersLeave(run: Run, core: readonly SimulatedNode[], via: Via): void {
   const { cluster, lockClients } = run;
   const name = "abandoned";
-  const wish = { via, name, ttlMs: 2000, waitMs: 60_000, holdMs: 60_000, isGivenBack: true };
+  const options = { via, name, ttlMs: 2000, waitMs: 60_000, holdMs: 60_000, isGivenBack: true };
   const queued = () => lockClients.entriesOf(name).length;
-  const demandQueued = (count: number, ms: number) => {
+  const expectQueued = (count: number, ms: number) => {
     for (const endMs = cluster.clock.nowMs + ms; queued() !== count; cluster.run(100)) {
       if (cluster.clock.nowMs <= endMs) continue;
       cluster.violate(WAITERS_LEAVE, `the queue has ${queued()} entries, not ${count}`);
     }
   };
   const [holder, ...waiters] = [0, 1, 2].map((index) => {
-    const host = lockClients.add(core[index % core.length] ?? cluster.first, wish);
-    demandQueued(index + 1, START_MS_MAX);
+    const host = lockClients.add(core[index % core.length] ?? cluster.first, options);
+    expectQueued(index + 1, START_MS_MAX);
     return host;
   });
   for (const waiter of waiters) waiter.losePower();
-  demandQueued(1, wish.ttlMs + LATE_MS_MAX);
+  expectQueued(1, options.ttlMs + LATE_MS_MAX);
   holder?.kill();
 }

@@ -32,9 +32,9 @@ function applied(commands: readonly WriteCall[], limits: IdempotencyLimits = IDE
     throw new Error(detail);
   });
   const index = logIndex(commands.length);
-  const results = commands.map((wish, place) => {
-    const command = encodeCommand(toCommand(wish));
-    const at = { index: logIndex(place + 1), term: term(1), timeMs: place * 1000 };
+  const results = commands.map((call, position) => {
+    const command = encodeCommand(toCommand(call));
+    const at = { index: logIndex(position + 1), term: term(1), timeMs: position * 1000 };
     const entry = encodeEntry({ kind: "command", command }, at);
     const result = projection.apply(entry);
     order.observer.onApplied?.(cluster.node(nodeId(1)), entry, result);
@@ -63,8 +63,8 @@ describe("the list checker", () => {
     const [first, ...rest] = page.items;
     if (first === undefined) throw new Error("the page has no items");
     for (const items of [rest, [first, ...page.items], [...rest, first]]) {
-      const told = { ...page, items };
-      expect(() => order.onListed(range, told, index, floor)).toThrow("a list at 4");
+      const wrongPage = { ...page, items };
+      expect(() => order.onListed(range, wrongPage, index, floor)).toThrow("a list at 4");
     }
     expect(() => order.onListed(range, { ...page, more: true }, index, floor)).toThrow("a list");
   });
@@ -73,8 +73,8 @@ describe("the list checker", () => {
     for (const limit of [1, 2, 3]) {
       for (const bytesMax of [1, 12, 30, 1000]) {
         for (const after of [null, "key", "key-"]) {
-          const asked = { prefix: "", after, limit, bytesMax };
-          order.onListed(asked, pageOf(projection, asked), index, floor);
+          const startRequest = { prefix: "", after, limit, bytesMax };
+          order.onListed(startRequest, pageOf(projection, startRequest), index, floor);
         }
       }
     }
@@ -83,8 +83,8 @@ describe("the list checker", () => {
 
 test("the model retains results exactly as long as the limits require", () => {
   const limits = { ageMsMin: 3500, newerKeysMin: 2, evictionsPerEntryMax: 4 };
-  const wishes = ["a", "b", "c", "a", "d", "a"].map((key) => set(key, text(key), `retry-${key}`));
-  const { results } = applied(wishes, limits);
+  const calls = ["a", "b", "c", "a", "d", "a"].map((key) => set(key, text(key), `retry-${key}`));
+  const { results } = applied(calls, limits);
   expect(results.map((result) => result?.index)).toEqual([1, 2, 3, 1, 5, 6].map(logIndex));
 });
 
@@ -120,7 +120,7 @@ test("a committed write must be visible from the next instant", () => {
 });
 
 describe("the response deadline", () => {
-  const asked = (isAnswered: () => boolean) => {
+  const startRequest = (isAnswered: () => boolean) => {
     const cluster = new SimulatedCluster({ seed: 1, nodes: 1 });
     cluster.boot();
     const node = cluster.node(nodeId(1));
@@ -129,18 +129,20 @@ describe("the response deadline", () => {
   };
 
   test("applies to a running node", () => {
-    expect(() => asked(() => false).cluster.run(200)).toThrow("L response within the timeout");
-    asked(() => true).cluster.run(200);
+    expect(() => startRequest(() => false).cluster.run(200)).toThrow(
+      "L response within the timeout",
+    );
+    startRequest(() => true).cluster.run(200);
   });
 
   test("does not apply to a dead node, or to a paused node until it resumes", () => {
-    const dead = asked(() => false);
+    const dead = startRequest(() => false);
     dead.node.kill();
     dead.cluster.run(200);
-    const asleep = asked(() => false);
-    asleep.node.pause();
-    asleep.cluster.run(1000);
-    asleep.node.resume();
-    expect(() => asleep.cluster.run(100)).toThrow("L response within the timeout");
+    const paused = startRequest(() => false);
+    paused.node.pause();
+    paused.cluster.run(1000);
+    paused.node.resume();
+    expect(() => paused.cluster.run(100)).toThrow("L response within the timeout");
   });
 });

@@ -35,8 +35,8 @@ export class Clients extends RequestTracker {
   readonly history = new HistoryRecorder();
   readonly #run: Run;
   readonly #order: LogOrder;
-  readonly #wishes = new Map<number, LogicalWrite>();
-  readonly #asked = new Set<string>();
+  readonly #writes = new Map<number, LogicalWrite>();
+  readonly #requested = new Set<string>();
   readonly #keys: readonly Key[];
   readonly #lastRevisions = new Map<string, Revision>();
   /** Submitted writes have negative numbers. */
@@ -55,7 +55,7 @@ export class Clients extends RequestTracker {
   }
 
   write(id: number, node: SimulatedNode, command: Command | WriteCall, timeoutMs: number): void {
-    this.#attempt(this.#wish(id, command), node, timeoutMs);
+    this.#attempt(this.#createWrite(id, command), node, timeoutMs);
   }
 
   /** Submits a write that no other client retries. `onDecided` receives its result. */
@@ -65,30 +65,30 @@ export class Clients extends RequestTracker {
     timeoutMs: number,
     onDecided: (result: CommandResult) => void = () => {},
   ): void {
-    const wish = { ...this.#wish(--this.#lastSubmitted, command), onDecided };
-    this.#attempt(wish, node, timeoutMs);
+    const logicalWrite = { ...this.#createWrite(--this.#lastSubmitted, command), onDecided };
+    this.#attempt(logicalWrite, node, timeoutMs);
   }
 
   /** Whether the same command was already sent with the same idempotency key. */
   hasAsked(command: Command | WriteCall): boolean {
-    return this.#asked.has(wishOf(command) ?? "");
+    return this.#requested.has(wishOf(command) ?? "");
   }
 
   /** Returns an earlier single-key write if it had an idempotency key. */
   keyedWrite(id: number): WriteCall | null {
-    const { command } = this.#wishes.get(id) ?? {};
+    const { command } = this.#writes.get(id) ?? {};
     if (command?.op !== "set" && command?.op !== "delete") return null;
     return command.idempotencyKey === null ? null : command;
   }
 
   /** Retries a write that had an idempotency key, regardless of its outcome. */
   retry(id: number, node: SimulatedNode, timeoutMs: number): void {
-    const earlier = this.#wishes.get(id);
+    const earlier = this.#writes.get(id);
     if (!earlier || earlier.command.idempotencyKey === null) return;
     this.#order.onRetried(earlier.command);
     // A write that definitely failed is recorded as a new operation.
-    const wish = earlier.isDenied ? this.#wish(id, earlier.command) : earlier;
-    this.#attempt(wish, node, timeoutMs);
+    const logicalWrite = earlier.isDenied ? this.#createWrite(id, earlier.command) : earlier;
+    this.#attempt(logicalWrite, node, timeoutMs);
   }
 
   /** Checks the recorded history for linearizability. */
@@ -100,8 +100,8 @@ export class Clients extends RequestTracker {
   read(id: number, node: SimulatedNode, name: string, timeoutMs: number): void {
     const key = keyOfText(name);
     const floor = this.#floor();
-    const asked = { ...this.#asker(id), key, call: { kind: "get" } } as const;
-    const operation = this.history.begin(asked);
+    const invocation = { ...this.#invocation(id), key, call: { kind: "get" } } as const;
+    const operation = this.history.begin(invocation);
     this.whenReadable(node, timeoutMs, ({ projection, appliedIndex }) =>
       this.#onRead(key, projection.get(key) ?? null, appliedIndex, { floor, operation }),
     );
@@ -120,10 +120,15 @@ export class Clients extends RequestTracker {
     if (!node.running || node.isPaused || this.#run.wrongCopies.has(node)) return;
     const { actor, projection } = node.running;
     const ageMs = actor.parts.rounds.stalenessMs(actor.appliedIndex);
-    const owed = ageMs === null ? logIndex(0) : this.#run.freshness.owed(node, ageMs);
+    const requiredIndex = ageMs === null ? logIndex(0) : this.#run.freshness.owed(node, ageMs);
     this.count(ageMs === null ? "stale, of unknown age" : "stale");
     const key = keyOfText(name);
-    this.#order.onStaleRead(key, projection.get(key) ?? null, projection.appliedIndex, owed);
+    this.#order.onStaleRead(
+      key,
+      projection.get(key) ?? null,
+      projection.appliedIndex,
+      requiredIndex,
+    );
   }
 
   #onRead(
@@ -142,62 +147,66 @@ export class Clients extends RequestTracker {
     }
   }
 
-  #wish(id: number, command: Command | WriteCall): LogicalWrite {
-    const wish: LogicalWrite = {
+  #createWrite(id: number, command: Command | WriteCall): LogicalWrite {
+    const logicalWrite: LogicalWrite = {
       command,
       floor: this.#floor(),
-      record: recordWrite(this.history, command, { ...this.#asker(id), keys: this.#keys }),
+      record: recordWrite(this.history, command, { ...this.#invocation(id), keys: this.#keys }),
       isDoubtful: false,
       isSettled: false,
       isDenied: false,
       underWay: 0,
       attempts: 0,
     };
-    this.#wishes.set(id, wish);
-    this.#asked.add(wishOf(command) ?? "");
-    return wish;
+    this.#writes.set(id, logicalWrite);
+    this.#requested.add(wishOf(command) ?? "");
+    return logicalWrite;
   }
 
-  #attempt(wish: LogicalWrite, node: SimulatedNode, timeoutMs: number): void {
-    wish.underWay++;
-    wish.attempts++;
+  #attempt(logicalWrite: LogicalWrite, node: SimulatedNode, timeoutMs: number): void {
+    logicalWrite.underWay++;
+    logicalWrite.attempts++;
     this.ask<CommandResult | RequestError>({
       node,
-      wish,
+      wish: logicalWrite,
       timeoutMs,
       settle: (end) => {
-        wish.underWay--;
-        this.#onWritten(wish, { node, timeoutMs }, end);
+        logicalWrite.underWay--;
+        this.#onWritten(logicalWrite, { node, timeoutMs }, end);
       },
       question: (actor, answer) =>
-        actor.parts.proposals.propose(toCommand(wish.command), trusted(timeoutMs), answer),
+        actor.parts.proposals.propose(toCommand(logicalWrite.command), trusted(timeoutMs), answer),
     });
   }
 
-  #onWritten(wish: LogicalWrite, at: Attempt, end: WriteEnd): void {
-    const { command, record } = wish;
+  #onWritten(logicalWrite: LogicalWrite, at: Attempt, end: WriteEnd): void {
+    const { command, record } = logicalWrite;
     const nowMs = this.#run.cluster.clock.nowMs;
     if (end === "lost" || (end instanceof RequestError && end.facts.outcome === "unknown")) {
       this.count("unknown");
-      wish.isDoubtful = true;
+      logicalWrite.isDoubtful = true;
       return;
     }
     const isForbidden = typeof end === "object" && "reason" in end && end.reason === "forbidden";
     if (end === "refused" || end instanceof RequestError || isForbidden) {
       this.count(end instanceof RequestError ? end.code : "refused");
-      if (wish.isDoubtful || wish.isSettled || wish.underWay > 0) return;
-      wish.isDenied = true;
+      if (logicalWrite.isDoubtful || logicalWrite.isSettled || logicalWrite.underWay > 0) return;
+      logicalWrite.isDenied = true;
       this.#order.onDenied(command);
       record.fail(nowMs);
       return;
     }
     this.count("ok");
-    this.#onDecided(wish, at, end);
+    this.#onDecided(logicalWrite, at, end);
   }
 
-  #onDecided(wish: LogicalWrite, { node, timeoutMs }: Attempt, result: CommandResult): void {
+  #onDecided(
+    logicalWrite: LogicalWrite,
+    { node, timeoutMs }: Attempt,
+    result: CommandResult,
+  ): void {
     const { cluster, ghost } = this.#run;
-    const { command, floor, record } = wish;
+    const { command, floor, record } = logicalWrite;
     this.#order.onDecided(command, result, floor);
     const { index } = result;
     // Only the responding leader has the commits of the current event.
@@ -206,10 +215,10 @@ export class Clients extends RequestTracker {
     if (!ghost.isOnQuorum(voters, index, chain)) {
       cluster.violate("I11 acknowledged is durable", `no quorum holds entry ${index}`);
     }
-    const isFirst = !wish.isSettled;
-    wish.isSettled = true;
+    const isFirst = !logicalWrite.isSettled;
+    logicalWrite.isSettled = true;
     const { nowMs: atMs } = cluster.clock;
-    wish.onDecided?.(result);
+    logicalWrite.onDecided?.(result);
     const settle = (results: readonly OperationResult[] | null) => {
       if (isFirst) record.succeed({ result, results, atMs });
     };
@@ -251,7 +260,7 @@ export class Clients extends RequestTracker {
     return this.#order.floor(this.#run.ghost.committedIndex);
   }
 
-  #asker(id: number) {
+  #invocation(id: number) {
     return { client: `client-${id}`, invokedAt: this.#run.cluster.clock.nowMs };
   }
 }

@@ -133,14 +133,14 @@ describe("a simulated cluster", () => {
     const cluster = started();
     const node = cluster.node(nodeId(2));
     const ends: unknown[] = [];
-    const ask = () =>
+    const request = () =>
       node.ask(
         (end) => ends.push(end),
         () => {},
       );
-    cluster.act(ask);
+    cluster.act(request);
     cluster.act(() => node.kill());
-    cluster.act(ask);
+    cluster.act(request);
     cluster.run(1);
     expect(ends).toEqual(["refused", "lost"]);
   });

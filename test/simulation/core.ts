@@ -23,7 +23,11 @@ function isMajority(configuration: Configuration, nodes: readonly SimulatedNode[
 }
 
 /** Whether the configuration has the node's current address. */
-const places = ({ cluster }: Run, configuration: Configuration, { id }: SimulatedNode): boolean =>
+const positions = (
+  { cluster }: Run,
+  configuration: Configuration,
+  { id }: SimulatedNode,
+): boolean =>
   membersOf(configuration).some(
     (member) => member.id === id && member.peerAddress === cluster.network.addressOf(id),
   );
@@ -37,8 +41,8 @@ const places = ({ cluster }: Run, configuration: Configuration, { id }: Simulate
  */
 function hasLost(run: Run, node: SimulatedNode, other: SimulatedNode): boolean {
   const { cluster, configuration, ghost } = run;
-  if (places(run, configuration, node)) return false;
-  return !places(run, ghost.configurationOn(node) ?? cluster.recipe.founders, other);
+  if (positions(run, configuration, node)) return false;
+  return !positions(run, ghost.configurationOn(node) ?? cluster.recipe.founders, other);
 }
 
 /** Whether the node's log binds no disk IDs, so that it has only its initial state. */
@@ -54,38 +58,38 @@ const isBlank = ({ ghost }: Run, node: SimulatedNode): boolean =>
 export function coreOf(run: Run): readonly SimulatedNode[] {
   const { cluster, configuration, ghost, mayForget, mustCatchUp, scenario } = run;
   const isDrawn = ({ id }: SimulatedNode) => scenario.core.includes(id);
-  const isThere = (node: SimulatedNode) => places(run, configuration, node);
+  const exists = (node: SimulatedNode) => positions(run, configuration, node);
   // Prefer to exclude a moved node rather than the nodes that it cannot reach.
-  const sound = cluster.nodes
+  const healthy = cluster.nodes
     .filter((node) => !mayForget(node))
-    .sort((a, b) => Number(isThere(b)) - Number(isThere(a)));
+    .sort((a, b) => Number(exists(b)) - Number(exists(a)));
   const core: SimulatedNode[] = [];
-  const isInTouch = (node: SimulatedNode) =>
+  const isConnected = (node: SimulatedNode) =>
     core.every((other) => !hasLost(run, node, other) && !hasLost(run, other, node));
-  for (const node of sound) {
+  for (const node of healthy) {
     const isWanted = isDrawn(node) && isAmong(knownVoters(configuration), node);
-    if (isWanted && isInTouch(node)) core.push(node);
+    if (isWanted && isConnected(node)) core.push(node);
   }
   const inQuestion = () => [configuration, ...ghost.pendingOf(core)];
   for (;;) {
     const lacking = inQuestion().find((one) => !isMajority(one, core));
     if (lacking === undefined) break;
     const known = knownVoters(lacking);
-    const spare = sound.find(
-      (node) => isAmong(known, node) && !core.includes(node) && isInTouch(node),
+    const spare = healthy.find(
+      (node) => isAmong(known, node) && !core.includes(node) && isConnected(node),
     );
     if (spare === undefined) return [];
     core.push(spare);
   }
-  const holdsNothing = core.every((node) => isBlank(run, node));
+  const isEmpty = core.every((node) => isBlank(run, node));
   const mayOnlyCatchUp = (node: SimulatedNode) =>
-    mustCatchUp(node) && !(holdsNothing && !isBlank(run, node));
+    mustCatchUp(node) && !(isEmpty && !isBlank(run, node));
   const guests = cluster.nodes.filter(
     (node) =>
       isDrawn(node) &&
       !core.includes(node) &&
       isAmong(membersOf(configuration), node) &&
-      isInTouch(node) &&
+      isConnected(node) &&
       (!mayForget(node) || mayOnlyCatchUp(node)),
   );
   return [...core, ...guests];
@@ -97,6 +101,6 @@ export function leaversOf(run: Run, core: readonly SimulatedNode[]): readonly Si
   return cluster.nodes.filter((node) => {
     const context = node.running?.actor.raft.context;
     if (!context || !isAmong(configuration.removed, node)) return false;
-    return core.some((member) => places(run, configurationOf(context), member));
+    return core.some((member) => positions(run, configurationOf(context), member));
   });
 }

@@ -63,11 +63,11 @@ export function demandChange({ cluster, configuration }: Run, core: Core): void 
   const { id, peerAddress } = member;
   let end: MembershipResult | RequestError | string = "not answered";
   const isDone = () => !(end instanceof Error) && typeof end !== "string";
-  const ask = () =>
+  const request = () =>
     node.ask<MembershipResult | RequestError>(
       (addresses) => {
         end = addresses;
-        if (!isDone()) cluster.clock.schedule(ATTEMPT_MS, ask);
+        if (!isDone()) cluster.clock.schedule(ATTEMPT_MS, request);
       },
       (actor, answer) =>
         actor.handle.execute(
@@ -76,7 +76,7 @@ export function demandChange({ cluster, configuration }: Run, core: Core): void 
           answer,
         ),
     );
-  cluster.act(ask);
+  cluster.act(request);
   if (cluster.runUntil(isDone, CHANGED_MS_MAX)) return;
   cluster.violate("L changes", `no membership change succeeds: ${end}`);
 }

@@ -50,8 +50,12 @@ export function drawScenario(seed: string): Scenario {
   const isEarlier = random.fork("version").chance(EARLIER_CHANCE);
   const setup = { ...drawn, network, isEarlier, ...(churn && { churn }) };
   const actions = drawActions(random.fork("actions"), setup, pace);
-  const wishes = drawWishes(random.fork("wishes"), { setup, id: actions.length }, pace);
-  const id = actions.length + wishes.length;
+  const memberChanges = drawMemberChanges(
+    random.fork("wishes"),
+    { setup, id: actions.length },
+    pace,
+  );
+  const id = actions.length + memberChanges.length;
   const upgrades = drawUpgrades(random.fork("upgrades"), { setup, id }, pace);
   const coordination = drawCoordination(
     random.fork("coordination"),
@@ -62,7 +66,7 @@ export function drawScenario(seed: string): Scenario {
   const access = drawAccess(random.fork("access"), rest, pace);
   const last = { setup, id: rest.id + access.length };
   const clients = drawClients(random.fork("clients"), last, pace);
-  const all = [...actions, ...wishes, ...upgrades, ...coordination, ...access, ...clients];
+  const all = [...actions, ...memberChanges, ...upgrades, ...coordination, ...access, ...clients];
   return {
     seed,
     setup,
@@ -83,21 +87,25 @@ const drawChurn = (random: Seeded, { durationMs }: Pace): ChurnSetup | null =>
     : null;
 
 /** Draws the operators' requests and their times. */
-function drawWishes(random: Seeded, { id: first, setup }: Plan, { durationMs }: Pace): Action[] {
+function drawMemberChanges(
+  random: Seeded,
+  { id: first, setup }: Plan,
+  { durationMs }: Pace,
+): Action[] {
   const { churn } = setup;
-  const wishes: Action[] = [];
-  if (!churn) return wishes;
+  const memberChanges: Action[] = [];
+  if (!churn) return memberChanges;
   const kinds = actionKinds.filter(({ group }) => group === "churn");
   // Any kind may be disabled, except for adding members.
   const drawn = kinds.filter((kind) => kind === addMember || random.chance(0.7));
   const pause = () => random.exponential(churn.pauseMs);
   for (let atMs = pause(); atMs < durationMs - CHURN_REST_MS; atMs += pause()) {
-    const id = first + wishes.length;
+    const id = first + memberChanges.length;
     const kind = random.chance(0.3) ? addMember : random.pick(drawn);
     const params = kind.draw(random, { setup, id });
-    wishes.push({ id, atMs: Math.round(atMs * 1000) / 1000, kind: kind.name, params });
+    memberChanges.push({ id, atMs: Math.round(atMs * 1000) / 1000, kind: kind.name, params });
   }
-  return wishes;
+  return memberChanges;
 }
 
 /** Fraction of runs with a rolling upgrade. */
@@ -107,11 +115,11 @@ const EARLIER_CHANCE = 0.2;
 function drawUpgrades(random: Seeded, { id, setup }: Plan, { durationMs }: Pace): Action[] {
   if (!setup.isEarlier) return [];
   const lastMs = durationMs * random.pick([0.3, 1, 1.3]);
-  return Array.from({ length: setup.nodes }, (_, place) => ({
-    id: id + place,
+  return Array.from({ length: setup.nodes }, (_, position) => ({
+    id: id + position,
     atMs: Math.round(random.between(0, lastMs)),
     kind: upgrade.name,
-    params: { ...upgrade.draw(random, { setup, id: id + place }), node: place + 1 },
+    params: { ...upgrade.draw(random, { setup, id: id + position }), node: position + 1 },
   })).filter(({ atMs }) => atMs < durationMs);
 }
 
@@ -121,11 +129,11 @@ const COORDINATION_MAX = 8;
 /** Draws the long-running clients. */
 function drawCoordination(random: Seeded, { id, setup }: Plan, { durationMs }: Pace): Action[] {
   const kinds = actionKinds.filter(({ group }) => group === "coordination");
-  return Array.from({ length: random.whole(2, COORDINATION_MAX) }, (_, place) => {
+  return Array.from({ length: random.whole(2, COORDINATION_MAX) }, (_, position) => {
     const kind = random.pick(kinds);
     const atMs = Math.round(random.between(0, durationMs / 2));
-    const params = kind.draw(random, { setup, id: id + place });
-    return { id: id + place, atMs, kind: kind.name, params };
+    const params = kind.draw(random, { setup, id: id + position });
+    return { id: id + position, atMs, kind: kind.name, params };
   });
 }
 
@@ -137,11 +145,11 @@ const ACCESS_MAX = 80;
 
 function drawAccess(random: Seeded, { id, setup }: Plan, { durationMs }: Pace): Action[] {
   if (!random.chance(ACCESS_CHANCE)) return [];
-  return Array.from({ length: random.whole(ACCESS_MIN, ACCESS_MAX) }, (_, place) => {
+  return Array.from({ length: random.whole(ACCESS_MIN, ACCESS_MAX) }, (_, position) => {
     const kind: ActionKind = random.chance(0.25) ? changeRights : useAccount;
     const atMs = Math.round(random.between(0, durationMs));
-    const params = kind.draw(random, { setup, id: id + place });
-    return { id: id + place, atMs, kind: kind.name, params };
+    const params = kind.draw(random, { setup, id: id + position });
+    return { id: id + position, atMs, kind: kind.name, params };
   });
 }
 
@@ -152,12 +160,12 @@ function drawAccess(random: Seeded, { id, setup }: Plan, { durationMs }: Pace): 
  */
 function drawClients(random: Seeded, { id, setup }: Plan, { durationMs }: Pace): Action[] {
   const faults = random.pick([0, 3, 15]);
-  return Array.from({ length: faults + random.pick([0, 0, 0, 30, 120]) }, (_, place) => {
+  return Array.from({ length: faults + random.pick([0, 0, 0, 30, 120]) }, (_, position) => {
     const call = random.chance(0.15) ? apiQuery : apiRequest;
-    const kind: ActionKind = place < faults ? clientFault : call;
+    const kind: ActionKind = position < faults ? clientFault : call;
     const atMs = Math.round(random.between(0, durationMs));
-    const params = kind.draw(random, { setup, id: id + place });
-    return { id: id + place, atMs, kind: kind.name, params };
+    const params = kind.draw(random, { setup, id: id + position });
+    return { id: id + position, atMs, kind: kind.name, params };
   });
 }
 
@@ -263,7 +271,7 @@ function pickCommand(random: Seeded, commands: readonly ActionKind[]): ActionKin
 /** Draws at least a majority of the founders, and any of the later nodes. */
 function drawCore(random: Seeded, { churn, nodes: founders }: Setup) {
   const nodes = churn ? NODES_MAX : founders;
-  const ids = random.shuffled(Array.from({ length: nodes }, (_, place) => nodeId(place + 1)));
+  const ids = random.shuffled(Array.from({ length: nodes }, (_, position) => nodeId(position + 1)));
   const least = Math.floor(nodes / 2) + 1;
   return ids.slice(0, random.whole(least, nodes)).sort((a, b) => a - b);
 }

@@ -38,7 +38,7 @@ export class EarlierVersion {
         this.runsOn(node)
           ? { historyCheckMs: NEVER_MS, levelCheckMs: NEVER_MS, raisesLevel: false }
           : limitsOf(node),
-      wrapLog: (log, node) => wrapLog(this.runsOn(node) ? datedByWall(log, node) : log, node),
+      wrapLog: (log, node) => wrapLog(this.runsOn(node) ? withWallClockTime(log, node) : log, node),
       wrapTransport: (transport, node) =>
         wrapTransport(this.runsOn(node) ? withoutLevel(transport) : transport, node),
     };
@@ -55,7 +55,7 @@ const withoutLevel = (transport: Transport): Transport => ({
 });
 
 /** Wraps a leader's log so that entries carry its wall-clock time, made monotonic. */
-function datedByWall(log: LogStore, node: SimulatedNode): LogStore {
+function withWallClockTime(log: LogStore, node: SimulatedNode): LogStore {
   const lastMs = (): number => {
     const { baseIndex, lastIndex } = log;
     if (lastIndex === baseIndex) return node.running?.projection.lastTimeMs ?? 0;

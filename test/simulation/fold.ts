@@ -54,9 +54,9 @@ const stateText = ({ lastTimeMs, stateHash }: KvProjection): string => `${stateH
 /** Canonical text of a configuration entry. */
 export const configurationText = ({ configuration, index }: ConfigurationEntry): string => {
   const { learners, removed, voters } = configuration;
-  const named = voters.map(({ diskId, id }) => `${id} ${diskId}`);
-  const learning = learners.map(({ diskId, id, stays }) => `learner ${id} ${diskId} ${stays}`);
+  const voterTexts = voters.map(({ diskId, id }) => `${id} ${diskId}`);
+  const learnerTexts = learners.map(({ diskId, id, stays }) => `learner ${id} ${diskId} ${stays}`);
   const gone = removed.map(({ diskId, id }) => `removed ${id} ${diskId}`);
-  const places = membersOf(configuration).map(({ peerAddress }) => peerAddress);
-  return `${index} (${[...named, ...learning, ...gone].join(", ")} at ${places.join(", ")})`;
+  const addresses = membersOf(configuration).map(({ peerAddress }) => peerAddress);
+  return `${index} (${[...voterTexts, ...learnerTexts, ...gone].join(", ")} at ${addresses.join(", ")})`;
 };

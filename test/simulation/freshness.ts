@@ -22,7 +22,7 @@ export class Freshness {
   /** When the first message of a round was sent to a node, by term, round and receiver. */
   readonly #sentMs = new Map<number, number>();
   /** The longest transit time of a round's first message to each running process. */
-  readonly #underWayMs = new Map<SimulatedNode, number>();
+  readonly #inFlightMs = new Map<SimulatedNode, number>();
 
   constructor(cluster: SimulatedCluster, ghost: Ghost) {
     this.#cluster = cluster;
@@ -36,15 +36,15 @@ export class Freshness {
         this.#commits.push({ atMs: this.#cluster.clock.nowMs, index });
       }
     },
-    onBooted: (node) => this.#underWayMs.delete(node),
+    onBooted: (node) => this.#inFlightMs.delete(node),
     onSent: (_, sent) => this.#onSent(sent),
     onChanged: (node, { currentTerm, leaderRound, leadership }, before) => {
-      const isNews = leaderRound !== before?.leaderRound || currentTerm !== before.currentTerm;
-      if (leadership !== null || !isNews) return;
+      const isNew = leaderRound !== before?.leaderRound || currentTerm !== before.currentTerm;
+      if (leadership !== null || !isNew) return;
       const sentMs = this.#sentMs.get(roundOf(currentTerm, leaderRound, node.id));
       if (sentMs === undefined) return;
-      const known = this.#underWayMs.get(node) ?? 0;
-      this.#underWayMs.set(node, Math.max(known, this.#cluster.clock.nowMs - sentMs));
+      const known = this.#inFlightMs.get(node) ?? 0;
+      this.#inFlightMs.set(node, Math.max(known, this.#cluster.clock.nowMs - sentMs));
     },
   };
 
@@ -54,8 +54,8 @@ export class Freshness {
    * more in one turn.
    */
   owed(node: SimulatedNode, ageMs: number): LogIndex {
-    const underWayMs = this.#underWayMs.get(node) ?? 0;
-    const atMs = this.#cluster.clock.nowMs - ageMs - underWayMs;
+    const inFlightMs = this.#inFlightMs.get(node) ?? 0;
+    const atMs = this.#cluster.clock.nowMs - ageMs - inFlightMs;
     const before = this.#commits.findLast((commit) => commit.atMs < atMs - INSTANT_MS);
     return before?.index ?? logIndex(0);
   }
@@ -64,7 +64,7 @@ export class Freshness {
     if (sent.kind !== raftKinds.AppendEntries || sent.decoded.kind !== "raft") return;
     const { message } = sent.decoded;
     if (message.type !== "AppendEntries") return;
-    const place = roundOf(message.term, message.round, sent.to);
-    if (!this.#sentMs.has(place)) this.#sentMs.set(place, this.#cluster.clock.nowMs);
+    const key = roundOf(message.term, message.round, sent.to);
+    if (!this.#sentMs.has(key)) this.#sentMs.set(key, this.#cluster.clock.nowMs);
   }
 }

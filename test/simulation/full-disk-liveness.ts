@@ -35,31 +35,31 @@ export function demandSuccessor(run: Run, core: readonly SimulatedNode[]): void 
   );
   if (full === null || others.length < majority(configuration.voters.length)) return;
   full.disk.capacityBytes = full.disk.usedBytes;
-  let told: unknown = "not answered";
-  const insist = (): void =>
+  let writeResult: unknown = "not answered";
+  const retryUntilOk = (): void =>
     full.ask(
       (end) => {
-        told = end;
-        if (isRefused(end)) cluster.clock.schedule(ATTEMPT_MS, insist);
+        writeResult = end;
+        if (isRefused(end)) cluster.clock.schedule(ATTEMPT_MS, retryUntilOk);
       },
       (actor, answer) =>
         actor.parts.proposals.propose(toCommand(hugeWrite), trusted(ATTEMPT_MS), answer),
     );
-  cluster.act(insist);
-  let hasNoticed = false;
+  cluster.act(retryUntilOk);
+  let hasDetected = false;
   const isResolved = () => {
-    const hasRoom = full.running?.log.hasRoom ?? false;
-    hasNoticed ||= !hasRoom;
+    const hasFreeSpace = full.running?.log.hasRoom ?? false;
+    hasDetected ||= !hasFreeSpace;
     // A snapshot may free space before the write arrives. Keep the disk full until it is noticed.
-    if (!hasNoticed) full.disk.capacityBytes = full.disk.usedBytes;
+    if (!hasDetected) full.disk.capacityBytes = full.disk.usedBytes;
     const leader = cluster.leader();
     // A leader that has freed enough space since then has no reason to hand over.
-    const hasRecovered = hasNoticed && hasRoom;
-    return leader !== null && (leader !== full || hasRecovered) && !isRefused(told);
+    const hasRecovered = hasDetected && hasFreeSpace;
+    return leader !== null && (leader !== full || hasRecovered) && !isRefused(writeResult);
   };
   if (!cluster.runUntil(isResolved, SOON_MS)) {
     const leader = cluster.leader()?.id ?? "none";
-    const result = isRefused(told) ? String(told) : JSON.stringify(told);
+    const result = isRefused(writeResult) ? String(writeResult) : JSON.stringify(writeResult);
     const detail = `the disk of node ${full.id} is full; leader: ${leader}; result of a set`;
     cluster.violate(ROOM, `${detail}: ${result}`);
   }

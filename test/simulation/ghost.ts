@@ -19,13 +19,13 @@ import type { SimulatedCluster } from "../../src/simulation/cluster";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 
 /** An entry that some node has in its log. */
-interface Sighting {
+interface SeenEntry {
   readonly term: Term;
   readonly chain: number;
 }
 
 /** Entries that were committed in one term by the same voters. */
-interface Stretch {
+interface CommitRange {
   readonly term: Term;
   readonly voters: readonly Member[];
   lastIndex: LogIndex;
@@ -46,11 +46,11 @@ export class Ghost {
   /** Chain hashes of the committed entries, starting at index 1. */
   readonly #committed: number[] = [];
   /** The term and the voters of each commit. */
-  readonly #committedIn: Stretch[] = [];
+  readonly #committedIn: CommitRange[] = [];
   /** Every configuration that was ever appended, with its chain, by index. */
   readonly #appended: Appended[][] = [];
   /** By index: one for each term that the index was ever written under. */
-  readonly #sightings: Sighting[][] = [];
+  readonly #seenEntries: SeenEntry[][] = [];
 
   constructor(cluster: SimulatedCluster) {
     this.#cluster = cluster;
@@ -80,15 +80,18 @@ export class Ghost {
     for (let next = this.#committed.length + 1; next <= index; next++) {
       this.#committed.push(leader.witness.chainAt(logIndex(next)) ?? Number.NaN);
     }
-    const stretch = this.#committedIn.at(-1);
+    const commitRange = this.#committedIn.at(-1);
     const { committedIndex: lastIndex } = this;
-    if (stretch?.term === term && stretch.voters === voters) stretch.lastIndex = lastIndex;
+    if (commitRange?.term === term && commitRange.voters === voters)
+      commitRange.lastIndex = lastIndex;
     else this.#committedIn.push({ term, voters, lastIndex });
   }
 
   /** The last entry that a leader of an earlier term has committed. */
   committedBefore(term: Term): LogIndex {
-    return this.#committedIn.findLast((stretch) => stretch.term < term)?.lastIndex ?? logIndex(0);
+    return (
+      this.#committedIn.findLast((commitRange) => commitRange.term < term)?.lastIndex ?? logIndex(0)
+    );
   }
 
   /** Returns the voters at the time an entry was committed, or null if it is uncommitted. */
@@ -138,14 +141,14 @@ export class Ghost {
   }
 
   /** The chain first seen under this index and term; a new pair is remembered. */
-  sight(index: LogIndex, sighting: Sighting): Sighting | null {
-    const known = this.#sightings[index];
+  sight(index: LogIndex, seenEntry: SeenEntry): SeenEntry | null {
+    const known = this.#seenEntries[index];
     if (known === undefined) {
-      this.#sightings[index] = [sighting];
+      this.#seenEntries[index] = [seenEntry];
       return null;
     }
-    const same = known.find(({ term }) => term === sighting.term);
-    if (same === undefined) known.push(sighting);
+    const same = known.find(({ term }) => term === seenEntry.term);
+    if (same === undefined) known.push(seenEntry);
     return same ?? null;
   }
 

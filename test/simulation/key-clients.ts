@@ -147,9 +147,9 @@ export class KeyClients {
         value === null
           ? { kind: "delete", condition: null }
           : { kind: "set", value, condition: null };
-      const asked = { ...call, call: write, txn: { id, branch } };
+      const invocation = { ...call, call: write, txn: { id, branch } };
       return this.#keysIn({ end: null, ...step }).map((key) => {
-        return { key, value, operation: history.begin({ ...asked, key }), timesMax: 1 };
+        return { key, value, operation: history.begin({ ...invocation, key }), timesMax: 1 };
       });
     });
     this.#writes.push(...writes);

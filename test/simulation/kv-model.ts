@@ -132,10 +132,10 @@ export class KvModel {
     this.#txn = null;
     this.#expired = [];
     const answer = command === null ? "" : this.#executeOnce(command, entry);
-    const isUpkeep =
+    const isMaintenance =
       answer.includes(`["index",${entry.index}]`) &&
       /"kind","(compacted|levelRaised|granted|renewed|revoked|accessChanged)"/.test(answer);
-    const tookEffect = command === null || isUpkeep || this.#revision > before;
+    const tookEffect = command === null || isMaintenance || this.#revision > before;
     if (this.#revision > before) this.#indexes[this.#revision] = entry.index;
     const after = { revision: this.#revision, compacted: this.#compacted };
     const done = { txn: this.#txn, expired: this.#expired };
@@ -156,11 +156,11 @@ export class KvModel {
     }
     const owner = leases.hasOwners ? this.rights.nameOf(account) : null;
     if (idempotencyKey === null) return this.#decide(command, entry, owner);
-    const asked = askedOf(command);
+    const fingerprint = askedOf(command);
     const earlier = this.#answers.get(idempotencyKey);
     const isOwn = (kept: Kept) => owner === null || kept.owner === null || kept.owner === owner;
     const isShared = (kept: Kept) => this.rights.sharePrefix(owner, kept.owner);
-    const same = earlier.filter((kept) => kept.asked === asked);
+    const same = earlier.filter((kept) => kept.asked === fingerprint);
     const first =
       same.find(isOwn) ??
       same.find((kept) => command.op !== "grant" || isShared(kept) || !this.rights.has(kept.owner));
@@ -171,7 +171,7 @@ export class KvModel {
       return this.#answer({ kind: "idempotencyMismatch" }, entry);
     }
     const answer = this.#decide(command, entry, owner);
-    this.#answers.add({ idempotencyKey, owner, asked, answer, timeMs: entry.timeMs });
+    this.#answers.add({ idempotencyKey, owner, asked: fingerprint, answer, timeMs: entry.timeMs });
     return answer;
   }
 
@@ -251,10 +251,15 @@ export class KvModel {
   }
 
   #plan(txn: Txn, index: number, marks: { compacted: number; at: number }): Plan {
-    const look = (key: string, at?: number): Version =>
+    const readVersion = (key: string, at?: number): Version =>
       this.versionAt(key, at === undefined ? logIndex(index) : this.indexOf(at));
     const hasLease = (id: LeaseId) => this.leases.has(id);
-    return planOf(txn, { look, keys: () => [...this.#versions.keys()], hasLease, ...marks });
+    return planOf(txn, {
+      look: readVersion,
+      keys: () => [...this.#versions.keys()],
+      hasLease,
+      ...marks,
+    });
   }
 
   #execute(command: WriteCall, entry: LogEntry): string {

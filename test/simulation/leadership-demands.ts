@@ -13,9 +13,9 @@ const SOON_MS = 5000;
 /** Maximum attempts, because a transfer is aborted after an election timeout. */
 const TRANSFERS_MAX = 3;
 /** How long the term must stay constant, in election timeouts. */
-const STILL_TIMEOUTS = 20;
+const IDLE_TIMEOUTS = 20;
 /** Only some runs do this check, because simulating idle heartbeats is expensive. */
-const STILL_CHANCE = 0.25;
+const IDLE_CHANCE = 0.25;
 /** Term changes allowed for delayed messages and lagging nodes. */
 const TERMS_MAX = 2;
 
@@ -66,7 +66,7 @@ export function demandFreshness({ cluster, scenario }: Run, core: Core): void {
 export function demandTransfer(run: Run, core: Core, write: WriteOn): void {
   const { cluster, scenario } = run;
   if (votersAmong(run, core).length < 2) return;
-  for (let asked = 0; asked < TRANSFERS_MAX; asked++) {
+  for (let requests = 0; requests < TRANSFERS_MAX; requests++) {
     const before = cluster.leader();
     const term = (before && contextOf(before)?.currentTerm) ?? 0;
     if (before === null) break;
@@ -74,13 +74,13 @@ export function demandTransfer(run: Run, core: Core, write: WriteOn): void {
     cluster.act(() => {
       write(before)((end) => ends.push(end));
       // Request the transfer after the write is appended and before it is committed.
-      cluster.clock.schedule(0, () => askToHandOver(before));
+      cluster.clock.schedule(0, () => requestTransfer(before));
     });
-    const isHandedOver = () => {
+    const isTransferred = () => {
       const after = cluster.leader();
       return after !== null && after !== before && contextOf(after)?.currentTerm === term + 1;
     };
-    const hasMoved = cluster.runUntil(isHandedOver, scenario.setup.timing.electionTimeoutMs);
+    const hasMoved = cluster.runUntil(isTransferred, scenario.setup.timing.electionTimeoutMs);
     cluster.runUntil(() => ends.length > 0, SOON_MS);
     const isAnswered = ends.some((end) => !(end instanceof Error) && typeof end !== "string");
     if (hasMoved && isAnswered) return;
@@ -89,14 +89,14 @@ export function demandTransfer(run: Run, core: Core, write: WriteOn): void {
   cluster.violate("L transfer", `leadership transfer failed ${TRANSFERS_MAX} times`);
 }
 
-const askToHandOver = ({ life, running }: SimulatedNode): void =>
+const requestTransfer = ({ life, running }: SimulatedNode): void =>
   life.run(() => running?.actor.raft.step({ type: "transfer.requested", to: null }));
 
 /** Checks that nodes that reach a majority, but not the leader, do not keep deposing it. */
 export function demandStableTerms(run: Run, core: Core): boolean {
   const { cluster, configuration, scenario } = run;
   const leader = cluster.leader();
-  if (leader === null || !cluster.random.fork("still").chance(STILL_CHANCE)) return false;
+  if (leader === null || !cluster.random.fork("still").chance(IDLE_CHANCE)) return false;
   const followers = votersAmong(run, core).filter((node) => node !== leader);
   const loyal = followers.slice(0, majority(configuration.voters.length) - 1);
   const others = cluster.nodes.filter((node) => node !== leader && !loyal.includes(node));
@@ -109,7 +109,7 @@ export function demandStableTerms(run: Run, core: Core): boolean {
   }
   const highest = () => Math.max(...cluster.nodes.map((node) => contextOf(node)?.currentTerm ?? 0));
   const before = highest();
-  cluster.run(scenario.setup.timing.electionTimeoutMs * STILL_TIMEOUTS);
+  cluster.run(scenario.setup.timing.electionTimeoutMs * IDLE_TIMEOUTS);
   if (highest() - before <= TERMS_MAX && cluster.leader() !== null) return true;
   return cluster.violate("L stable terms", `the term rose from ${before} to ${highest()}`);
 }

@@ -79,11 +79,11 @@ export class LeaseHolders {
     return host;
   }
 
-  add(node: SimulatedNode, wish: LeaseWish): void {
+  add(node: SimulatedNode, options: LeaseWish): void {
     this.start("leased", async (host) => {
-      if (wish.via === "etcd") await this.#holdByEtcd(host, node, wish);
-      else if (wish.isRegistered) await this.#register(host, node, wish);
-      else await this.#holdByRest(host, node, wish);
+      if (options.via === "etcd") await this.#holdByEtcd(host, node, options);
+      else if (options.isRegistered) await this.#register(host, node, options);
+      else await this.#holdByRest(host, node, options);
       host.kill();
     });
   }
@@ -145,7 +145,7 @@ export class LeaseHolders {
       stream.send({ ID });
       const renewed = await stream.receive().catch(programs.tolerate).finally(clearTimer);
       if (renewed?.TTL === 0) {
-        this.#demandGone(ID);
+        this.#checkGone(ID);
         break;
       }
       if (renewed === null) stream = open(programs.anyNode(host));
@@ -154,39 +154,39 @@ export class LeaseHolders {
     stream.cancel();
   }
 
-  async #holdByRest(host: ClientHost, node: SimulatedNode, wish: LeaseWish): Promise<void> {
+  async #holdByRest(host: ClientHost, node: SimulatedNode, options: LeaseWish): Promise<void> {
     const { programs } = this.#run;
     const client = programs.client(host, node);
-    const lease = await client.lease({ ttlMs: wish.ttlMs });
+    const lease = await client.lease({ ttlMs: options.ttlMs });
     this.relyOn(lease.id, () => lease.remainingMs());
-    const held = host.sleep(holdMsOf(wish), lease.signal);
-    for (const key of keysOf(host, wish)) {
+    const held = host.sleep(holdMsOf(options), lease.signal);
+    for (const key of keysOf(host, options)) {
       client.set(key, `of lease ${lease.id}`, { lease: lease.id }).catch(programs.tolerate);
     }
     await held;
     this.#check(leaseId(BigInt(lease.id)));
     const { reason } = lease.signal;
-    if (isClientError(reason) && reason.facts.status === 404) this.#demandGone(lease.id);
-    if (wish.isGivenBack) await lease.end();
+    if (isClientError(reason) && reason.facts.status === 404) this.#checkGone(lease.id);
+    if (options.isGivenBack) await lease.end();
   }
 
-  async #register(host: ClientHost, node: SimulatedNode, wish: LeaseWish): Promise<void> {
+  async #register(host: ClientHost, node: SimulatedNode, options: LeaseWish): Promise<void> {
     const client = this.#run.programs.client(host, node);
-    const registration = await client.register(host.name, "up", { ttlMs: wish.ttlMs });
-    await host.sleep(holdMsOf(wish));
-    if (wish.isGivenBack) await registration.end();
+    const registration = await client.register(host.name, "up", { ttlMs: options.ttlMs });
+    await host.sleep(holdMsOf(options));
+    if (options.isGivenBack) await registration.end();
   }
 
-  async #holdByEtcd(host: ClientHost, first: SimulatedNode, wish: LeaseWish): Promise<void> {
-    const session = await this.openSession(host, first, wish.ttlMs);
+  async #holdByEtcd(host: ClientHost, first: SimulatedNode, options: LeaseWish): Promise<void> {
+    const session = await this.openSession(host, first, options.ttlMs);
     if (session === null) return;
-    const held = host.sleep(holdMsOf(wish));
-    for (const key of keysOf(host, wish)) {
+    const held = host.sleep(holdMsOf(options));
+    for (const key of keysOf(host, options)) {
       const put = { key: keyBytes(key), value: keyBytes(key), lease: session.id };
       await this.#run.programs.retryEtcd(host, { first, tries: 1 }, "/etcdserverpb.KV/Put", put);
     }
     await held;
-    if (wish.isGivenBack) await session.close();
+    if (options.isGivenBack) await session.close();
   }
 
   #relyUntil({ surroundings }: ClientHost, id: bigint, untilMs: number): void {
@@ -199,7 +199,7 @@ export class LeaseHolders {
     this.#run.cluster.violate(LEASES, `${lease} expires ${earlyMs} ms early`);
   }
 
-  #demandGone(id: string | bigint): void {
+  #checkGone(id: string | bigint): void {
     if (!this.#run.order.model.leases.has(leaseId(BigInt(id)))) return;
     this.#run.cluster.violate(LEASES, `${id} exists, but a node reports that it does not`);
   }

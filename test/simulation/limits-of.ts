@@ -10,7 +10,7 @@ import type { NodeRecipe } from "../../src/simulation/node";
 import { IDEMPOTENCY_LIMITS } from "../../src/store/kv/idempotency";
 import type { Setup, SnapshotSetup } from "./scenario";
 
-const crampedLimits = {
+const smallLimits = {
   ...defaultLimits,
   batchCommandsMax: 3,
   batchBytesMax: 300,
@@ -38,7 +38,7 @@ const shortHistory = { historyBytes: 3000, historyAgeMs: 0 } as const;
 const often = { compareMs: 1000, scrubEveryMs: 1000, watchProgressMs: 1000 } as const;
 
 /** Low retention of cached results. Retries must arrive within it to be deduplicated. */
-const forgetfulLimits = { ageMsMin: 6000, newerKeysMin: 120, evictionsPerEntryMax: 4 } as const;
+const smallCacheLimits = { ageMsMin: 6000, newerKeysMin: 120, evictionsPerEntryMax: 4 } as const;
 
 type Limits = Pick<
   NodeRecipe,
@@ -46,9 +46,9 @@ type Limits = Pick<
 >;
 
 export function limitsOf({ isCramped, isForgetful, segmentBytesMax, snapshots }: Setup): Limits {
-  const limits = { ...(isCramped ? crampedLimits : defaultLimits), ...often };
+  const limits = { ...(isCramped ? smallLimits : defaultLimits), ...often };
   return {
-    limits: snapshots ? inPieces(limits, snapshots) : limits,
+    limits: snapshots ? smallChunks(limits, snapshots) : limits,
     storeLimits: {
       ...tinyStore,
       segmentBytesMax,
@@ -59,11 +59,11 @@ export function limitsOf({ isCramped, isForgetful, segmentBytesMax, snapshots }:
       ? { snapshotEntries: snapshots.entries, snapshotIntervalMs: snapshots.intervalMs }
       : simulatedCompaction,
     history: isCramped ? shortHistory : defaultHistory,
-    idempotencyLimits: isForgetful ? forgetfulLimits : IDEMPOTENCY_LIMITS,
+    idempotencyLimits: isForgetful ? smallCacheLimits : IDEMPOTENCY_LIMITS,
   };
 }
 
-const inPieces = (limits: NodeLimits, snapshots: SnapshotSetup): NodeLimits => ({
+const smallChunks = (limits: NodeLimits, snapshots: SnapshotSetup): NodeLimits => ({
   ...limits,
   snapshotLogBytesMin: snapshots.logBytesMin,
   window: {

@@ -15,7 +15,7 @@ import { type SeededRandom, seededRandom } from "../seeded-random";
 import { isLinearizable } from "./brute-force";
 import { type RegisterWorkload, registerHistory } from "./register-history";
 
-const verdictOf = (history: readonly Operation[]) => checkLinearizability(history).kind;
+const check = (history: readonly Operation[]) => checkLinearizability(history).kind;
 
 /** A few operations on one key, with answers that may or may not be possible. */
 function smallHistory(random: SeededRandom): Operation[] {
@@ -68,11 +68,11 @@ test("the checker agrees with brute force on small histories", () => {
     const history = smallHistory(random);
     const expected = isLinearizable(history) ? "linearizable" : "violation";
     if (expected === "linearizable") good++;
-    const verdict = checkLinearizability(history);
-    if (verdict.kind === expected) continue;
+    const checkResult = checkLinearizability(history);
+    if (checkResult.kind === expected) continue;
     throw new Error(
-      `seed ${random.seed}, round ${round}: ${verdict.kind}, not ${expected}\n` +
-        JSON.stringify({ verdict, history }, null, 1),
+      `seed ${random.seed}, round ${round}: ${checkResult.kind}, not ${expected}\n` +
+        JSON.stringify({ verdict: checkResult, history }, null, 1),
     );
   }
   // Both valid and invalid histories must be common for the comparison to be meaningful.
@@ -93,7 +93,7 @@ describe("a correct store passes", () => {
     test(`with ${name}`, () => {
       const random = seededRandom(name);
       for (let round = 0; round < SEEDS; round++) {
-        expect(verdictOf(registerHistory(random, workload))).toBe("linearizable");
+        expect(check(registerHistory(random, workload))).toBe("linearizable");
       }
     });
   }
@@ -116,7 +116,7 @@ const isRead = ({ call, outcome }: Operation): boolean =>
 
 const faults: Readonly<Record<string, Fault>> = {
   "a stale read": (history, random) => {
-    const places = history.filter(isRead).flatMap((read) => {
+    const positions = history.filter(isRead).flatMap((read) => {
       const before = history.filter(
         (one) => isSet(one) && one.key === read.key && one.returnedAt < read.invokedAt,
       );
@@ -124,8 +124,8 @@ const faults: Readonly<Record<string, Fault>> = {
       const stale = before.find((one) => newest && one.returnedAt < newest.invokedAt);
       return stale === undefined ? [] : [{ read, stale }];
     });
-    if (places.length === 0) return null;
-    const { read, stale } = random.pick(places);
+    if (positions.length === 0) return null;
+    const { read, stale } = random.pick(positions);
     const modRevision = mutationRevision(stale);
     return replaced(history, read.id, { kind: "value", value: writtenBy(stale), modRevision });
   },
@@ -144,7 +144,7 @@ const faults: Readonly<Record<string, Fault>> = {
     return replaced(history, random.pick(reads).id, answer);
   },
   "a create of an existing key": (history, random) => {
-    const places = history.filter(({ key, call, outcome, invokedAt, returnedAt }) => {
+    const positions = history.filter(({ key, call, outcome, invokedAt, returnedAt }) => {
       if (call.kind !== "set" || call.condition?.kind !== "keyIsAbsent") return false;
       if (outcome.kind !== "ok" || outcome.answer.kind === "set") return false;
       const others = history.filter((one) => one.key === key);
@@ -157,8 +157,8 @@ const faults: Readonly<Record<string, Fault>> = {
           deletes.every((gone) => gone.returnedAt < one.invokedAt || gone.invokedAt > returnedAt),
       );
     });
-    if (places.length === 0) return null;
-    return replaced(history, random.pick(places).id, { kind: "set", revision: null });
+    if (positions.length === 0) return null;
+    return replaced(history, random.pick(positions).id, { kind: "set", revision: null });
   },
   "a write with a decreasing revision": (history, random) => {
     const mutations = history.filter((one) => mutationRevision(one) !== null);
@@ -180,7 +180,7 @@ describe("a store with one fault is caught", () => {
         const workload = random.pick(Object.values(workloads));
         const faulty = fault(registerHistory(random, workload), random);
         if (faulty === null) continue;
-        expect(verdictOf(faulty)).toBe("violation");
+        expect(check(faulty)).toBe("violation");
         caught++;
       }
       expect(caught).toBeGreaterThan(0);
@@ -191,6 +191,6 @@ describe("a store with one fault is caught", () => {
 test("checks 50,000 operations of 64 clients on 20 keys within the step limit", () => {
   const workload = { clients: 64, keys: 20, lostPercent: 2, tellsRevisions: true };
   const history = registerHistory(seededRandom("large"), { operations: 50_000, ...workload });
-  const verdict = checkLinearizability(history, { stepsPerKeyMax: 50_000 });
-  expect(verdict.kind).toBe("linearizable");
+  const checkResult = checkLinearizability(history, { stepsPerKeyMax: 50_000 });
+  expect(checkResult.kind).toBe("linearizable");
 });

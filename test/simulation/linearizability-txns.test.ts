@@ -40,7 +40,7 @@ function add(
 
 describe("after a transaction that changes two keys", () => {
   /** The transaction overlaps two sequential reads. */
-  function judge(txn: readonly Part[], first: Part, second: Part): string {
+  function check(txn: readonly Part[], first: Part, second: Part): string {
     const history: Operation[] = [];
     add(history, [0, 1], ["k", set("a"), done(1)]);
     add(history, [0, 1], ["l", set("b"), done(2)]);
@@ -61,23 +61,23 @@ describe("after a transaction that changes two keys", () => {
   const oldL: Part = ["l", get, value("b", 2)];
 
   test("a client that saw one change must see the other", () => {
-    expect(judge(sets, oldL, newK)).toBe("linearizable");
-    expect(judge(sets, newK, oldL)).toBe("violation");
+    expect(check(sets, oldL, newK)).toBe("linearizable");
+    expect(check(sets, newK, oldL)).toBe("violation");
   });
   test("both changes appear together even if the transaction was unanswered", () => {
     const lost = sets.map(([key, call]): Part => [key, call, "unknown"]);
-    expect(judge(lost, oldL, newK)).toBe("linearizable");
-    expect(judge(lost, newK, oldL)).toBe("violation");
+    expect(check(lost, oldL, newK)).toBe("linearizable");
+    expect(check(lost, newK, oldL)).toBe("violation");
   });
   test("a client that saw one key deleted must see the other deleted", () => {
     const gone: Part = ["k", get, absent];
-    expect(judge(deletes, oldL, gone)).toBe("linearizable");
-    expect(judge(deletes, gone, oldL)).toBe("violation");
+    expect(check(deletes, oldL, gone)).toBe("linearizable");
+    expect(check(deletes, gone, oldL)).toBe("violation");
   });
   test("a read at a revision sees all changes up to it", () => {
     const oldAt = (revision: number): Part => ["l", get, { ...value("b", 2), revision }];
-    expect(judge(sets, oldAt(2), newK)).toBe("linearizable");
-    expect(judge(sets, oldAt(3), newK)).toBe("violation");
+    expect(check(sets, oldAt(2), newK)).toBe("linearizable");
+    expect(check(sets, oldAt(3), newK)).toBe("violation");
   });
 });
 
@@ -130,11 +130,11 @@ test("the checker agrees with brute force on small histories with transactions",
     const history = smallHistory(random);
     const expected = isLinearizable(history) ? "linearizable" : "violation";
     if (expected === "violation") bad++;
-    const verdict = checkLinearizability(history);
-    if (verdict.kind === expected) continue;
+    const checkResult = checkLinearizability(history);
+    if (checkResult.kind === expected) continue;
     throw new Error(
-      `seed ${random.seed}, round ${round}: ${verdict.kind}, not ${expected}\n` +
-        JSON.stringify({ verdict, history }, null, 1),
+      `seed ${random.seed}, round ${round}: ${checkResult.kind}, not ${expected}\n` +
+        JSON.stringify({ verdict: checkResult, history }, null, 1),
     );
   }
   // Both valid and invalid histories must be common for the comparison to be meaningful.

@@ -50,7 +50,7 @@ function history(lines: readonly Line[]): Operation[] {
   });
 }
 const NEVER = Number.POSITIVE_INFINITY;
-const judge = (...lines: readonly Line[]) => checkLinearizability(history(lines)).kind;
+const check = (...lines: readonly Line[]) => checkLinearizability(history(lines)).kind;
 
 describe("accepts a linearizable history", () => {
   const good: Readonly<Record<string, readonly Line[]>> = {
@@ -105,7 +105,7 @@ describe("accepts a linearizable history", () => {
     "a failed precondition on an absent key": [[0, 1, set("a", ifAt(3)), refused(0)]],
   };
   for (const [name, lines] of Object.entries(good)) {
-    test(name, () => expect(judge(...lines)).toBe("linearizable"));
+    test(name, () => expect(check(...lines)).toBe("linearizable"));
   }
 });
 
@@ -187,25 +187,25 @@ describe("rejects a non-linearizable history", () => {
     ],
   };
   for (const [name, lines] of Object.entries(bad)) {
-    test(name, () => expect(judge(...lines)).toBe("violation"));
+    test(name, () => expect(check(...lines)).toBe("violation"));
   }
 });
 
 describe("revisions across keys", () => {
   test("two mutations cannot share a revision", () => {
-    expect(judge([0, 9, set("a"), done(1), "k"], [0, 9, set("b"), done(1), "l"])).toBe("violation");
+    expect(check([0, 9, set("a"), done(1), "k"], [0, 9, set("b"), done(1), "l"])).toBe("violation");
   });
   test("a later mutation of another key has a higher revision", () => {
-    expect(judge([0, 1, set("a"), done(2), "k"], [2, 3, set("b"), done(1), "l"])).toBe("violation");
-    expect(judge([0, 2, set("a"), done(2), "k"], [1, 3, set("b"), done(1), "l"])).toBe(
+    expect(check([0, 1, set("a"), done(2), "k"], [2, 3, set("b"), done(1), "l"])).toBe("violation");
+    expect(check([0, 2, set("a"), done(2), "k"], [1, 3, set("b"), done(1), "l"])).toBe(
       "linearizable",
     );
   });
   test("a mutation's revision exceeds any that was read before its invocation", () => {
     const read: Line = [2, 3, get, value("a", 7), "k"];
     const unknown: Line = [0, NEVER, set("a"), "unknown", "k"];
-    expect(judge(unknown, read, [4, 5, set("b"), done(6), "l"])).toBe("violation");
-    expect(judge(unknown, read, [3, 5, set("b"), done(6), "l"])).toBe("linearizable");
+    expect(check(unknown, read, [4, 5, set("b"), done(6), "l"])).toBe("violation");
+    expect(check(unknown, read, [3, 5, set("b"), done(6), "l"])).toBe("linearizable");
   });
   test("a failed condition or a no-op delete cannot report a stale revision", () => {
     const mutation: Line = [0, 1, set("a"), done(4), "k"];
@@ -216,14 +216,14 @@ describe("revisions across keys", () => {
       { kind: "deleted", deleted: false, revision: at },
       "l",
     ];
-    expect(judge(mutation, nothing(3))).toBe("violation");
-    expect(judge(mutation, nothing(4))).toBe("linearizable");
+    expect(check(mutation, nothing(3))).toBe("violation");
+    expect(check(mutation, nothing(4))).toBe("linearizable");
   });
 });
 
 describe("the checker's result", () => {
   test("explains a violation with the key, the valid prefix and the stuck operations", () => {
-    const verdict = checkLinearizability(
+    const checkResult = checkLinearizability(
       history([
         [0, 1, set("x"), done(1), "other"],
         [0, 3, set("a"), done(2)],
@@ -231,8 +231,8 @@ describe("the checker's result", () => {
         [6, 7, get, value("a", 2)],
       ]),
     );
-    expect(verdict).toMatchObject({ kind: "violation", key: "k" });
-    expect(verdict.kind === "violation" && verdict.explanation.split("\n")).toEqual([
+    expect(checkResult).toMatchObject({ kind: "violation", key: "k" });
+    expect(checkResult.kind === "violation" && checkResult.explanation.split("\n")).toEqual([
       'key "k" is not linearizable',
       "the longest valid order has 1 operations; the last 1:",
       "  [0, 3] c1: set a → done at revision 2",
@@ -259,21 +259,21 @@ describe("the checker's result", () => {
       [2, 3, set("b"), done(), "long"],
       [0, 1, get, value("never written"), "bad"],
     ];
-    const verdict = checkLinearizability(history(lines), { stepsPerKeyMax: 1 });
-    expect(verdict).toMatchObject({ kind: "violation", key: "bad" });
+    const checkResult = checkLinearizability(history(lines), { stepsPerKeyMax: 1 });
+    expect(checkResult).toMatchObject({ kind: "violation", key: "bad" });
   });
 });
 
 test("the recorder keeps an outcome unknown until it is settled", () => {
   const recorder = new HistoryRecorder();
-  const asked = { client: "c", key: "k", call: set("a"), invokedAt: 1 };
-  const [first, second] = [recorder.begin(asked), recorder.begin(asked)];
-  recorder.begin(asked);
+  const invocation = { client: "c", key: "k", call: set("a"), invokedAt: 1 };
+  const [first, second] = [recorder.begin(invocation), recorder.begin(invocation)];
+  recorder.begin(invocation);
   first.succeed(done(1), 5);
   second.fail(6);
   expect(recorder.operations).toEqual([
-    { id: 0, ...asked, returnedAt: 5, outcome: { kind: "ok", answer: done(1) } },
-    { id: 1, ...asked, returnedAt: 6, outcome: { kind: "failed" } },
-    { id: 2, ...asked, returnedAt: NEVER, outcome: { kind: "unknown" } },
+    { id: 0, ...invocation, returnedAt: 5, outcome: { kind: "ok", answer: done(1) } },
+    { id: 1, ...invocation, returnedAt: 6, outcome: { kind: "failed" } },
+    { id: 2, ...invocation, returnedAt: NEVER, outcome: { kind: "unknown" } },
   ]);
 });

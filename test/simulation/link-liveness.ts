@@ -21,19 +21,19 @@ export function demandLinks({ cluster }: Run, core: readonly SimulatedNode[]): v
     core.filter((to) => to !== from).map((to) => ({ from, to })),
   );
   const links = () => pairs.map(({ from, to }) => network.linkOf(from.id, to.id));
-  const named = (isAtFault: (place: number) => boolean) =>
-    pairs.filter((_, place) => isAtFault(place)).map(({ from, to }) => `${from.id}→${to.id}`);
+  const named = (isAtFault: (position: number) => boolean) =>
+    pairs.filter((_, position) => isAtFault(position)).map(({ from, to }) => `${from.id}→${to.id}`);
 
   if (!cluster.runUntil(() => !links().includes(null), REOPENED_MS_MAX)) {
     const closed = links();
-    cluster.violate(NAME, `not open: ${named((place) => closed[place] === null)}`);
+    cluster.violate(NAME, `not open: ${named((position) => closed[position] === null)}`);
   }
   // The message network has no link timeouts.
   if (!(network instanceof StreamNetwork)) return;
   const before = links();
   cluster.run(QUIET_MS);
   const after = links();
-  const lost = named((place) => after[place] !== before[place]);
+  const lost = named((position) => after[position] !== before[position]);
   if (lost.length > 0) cluster.violate(NAME, `links closed without a fault: ${lost}`);
   for (const { id } of core) {
     const { accepted, reached } = network.connectionsOf(id);

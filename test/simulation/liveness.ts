@@ -33,9 +33,9 @@ const ATTEMPT_MS = 500;
 /** A leader is stable after this many election timeouts without a challenge. */
 const STABLE_TIMEOUTS = 6;
 /** How often delayed messages may depose a leader. */
-const UNSEATED_MAX = 3;
+const LEADER_CHANGES_MAX = 3;
 /** The longest time that a membership request can be in flight. */
-const WISHES_MS = 3000;
+const PENDING_CHANGES_MS = 3000;
 /** Violated by a cluster that does not recover. */
 export const PROGRESS = "L progress";
 
@@ -51,21 +51,21 @@ export function demandProgress(run: Run, chosen?: Core): void {
   const untilMs = healedMs + PROGRESS_MS_MAX;
   let leader: SimulatedNode | null = null;
   // Delayed messages may still depose the first leaders.
-  for (let unseated = 0; leader === null || leader !== cluster.leader(); unseated++) {
-    if (unseated > UNSEATED_MAX) cluster.violate(PROGRESS, "no leader stays in place");
-    demandAgreement(run, core, untilMs - cluster.clock.nowMs);
+  for (let leaderChanges = 0; leader === null || leader !== cluster.leader(); leaderChanges++) {
+    if (leaderChanges > LEADER_CHANGES_MAX) cluster.violate(PROGRESS, "no leader stays in place");
+    checkConvergence(run, core, untilMs - cluster.clock.nowMs);
     leader = cluster.leader();
     cluster.run(run.scenario.setup.timing.electionTimeoutMs * STABLE_TIMEOUTS);
   }
   demandStepDown(run, core);
   demandDepartures(run, core);
   // Test reads first, because they must not depend on a write.
-  demandService(run, core, ["read"]);
-  demandService(run, core, ["write", "read"]);
+  checkService(run, core, ["read"]);
+  checkService(run, core, ["write", "read"]);
   demandPromptness(run, asking);
-  demandHealth(run, core);
-  demandEqualStates(run, core);
-  demandLevel(run, core);
+  checkHealth(run, core);
+  checkEqualStates(run, core);
+  checkLevel(run, core);
   demandLinks(run, core);
   demandBindings(run, core);
   demandPromotions(run, core);
@@ -74,7 +74,7 @@ export function demandProgress(run: Run, chosen?: Core): void {
   demandFreshness(run, core);
   demandTransfer(run, core, asking.write);
   demandRoom(run, core);
-  demandService(run, core, ["read"]);
+  checkService(run, core, ["read"]);
   // A node that is waiting for an earlier slow sync cannot respond in a new term.
   cluster.run(Math.max(0, healedMs + SLOW_SYNC_MS_MAX - cluster.clock.nowMs));
   run.watchers.demandHeard(core);
@@ -96,7 +96,7 @@ function settledCore(run: Run): Core {
     const asked = core;
     for (const node of asked) healed.add(node);
     healCore(run, asked);
-    cluster.run(WISHES_MS);
+    cluster.run(PENDING_CHANGES_MS);
     cluster.runUntil(() => ghost.pendingOf(asked).length === 0, PROGRESS_MS_MAX);
     core = coreOf(run);
   }
@@ -150,23 +150,23 @@ function hasAgreed(core: Core): boolean {
 }
 
 /** Retries new requests on every core node until they succeed. */
-function demandService(run: Run, core: Core, kinds: readonly ("read" | "write")[]): void {
+function checkService(run: Run, core: Core, kinds: readonly ("read" | "write")[]): void {
   const { cluster } = run;
   const waiting = new Map<string, unknown>();
-  const insist = (what: string, ask: Question) => {
+  const retryUntilOk = (what: string, send: Question) => {
     waiting.set(what, "not answered");
-    ask((end) => {
+    send((end) => {
       const isOk = !(end instanceof Error) && typeof end !== "string";
       if (isOk) waiting.delete(what);
       else {
         waiting.set(what, end);
-        cluster.clock.schedule(ATTEMPT_MS, () => insist(what, ask));
+        cluster.clock.schedule(ATTEMPT_MS, () => retryUntilOk(what, send));
       }
     });
   };
   cluster.act(() => {
     for (const node of core) {
-      for (const kind of kinds) insist(`a ${kind} on node ${node.id}`, asking[kind](node));
+      for (const kind of kinds) retryUntilOk(`a ${kind} on node ${node.id}`, asking[kind](node));
     }
   });
   if (cluster.runUntil(() => waiting.size === 0, PROGRESS_MS_MAX)) return;
@@ -196,34 +196,34 @@ const freshWrite = ({ id }: SimulatedNode): WriteCall => ({
 });
 
 /** Checks that every core node reports that it is ready and has free space. */
-function demandHealth(run: Run, core: Core): void {
+function checkHealth(run: Run, core: Core): void {
   const { cluster } = run;
-  const complaints = () =>
+  const problems = () =>
     core.flatMap(({ id, running }) => {
       if (!running) return [`${id} is down`];
       const { handle } = running.actor;
-      const complaint =
-        handle.status.notReadyReason() ?? (hasRoom(handle) ? null : "the disk is full");
-      return complaint === null ? [] : [`${id}: ${complaint}`];
+      const problem =
+        handle.status.notReadyReason() ?? (hasFreeSpace(handle) ? null : "the disk is full");
+      return problem === null ? [] : [`${id}: ${problem}`];
     });
-  if (cluster.runUntil(() => complaints().length === 0, PROGRESS_MS_MAX)) return;
-  cluster.violate(PROGRESS, complaints().join("; "));
+  if (cluster.runUntil(() => problems().length === 0, PROGRESS_MS_MAX)) return;
+  cluster.violate(PROGRESS, problems().join("; "));
 }
 
-function hasRoom(handle: NodeHandle): boolean {
+function hasFreeSpace(handle: NodeHandle): boolean {
   const metric = handle.status.metrics().find(({ name }) => name === "balsa_disk_has_room");
   return metric?.samples[0]?.value === 1;
 }
 
-function demandAgreement(run: Run, core: Core, ms: number): void {
+function checkConvergence(run: Run, core: Core, ms: number): void {
   const { cluster } = run;
   if (cluster.runUntil(() => hasAgreed(core), ms)) return;
   cluster.violate(PROGRESS, `the core nodes do not converge: ${core.map(describe).join("; ")}`);
 }
 
-function demandEqualStates(run: Run, core: Core): void {
+function checkEqualStates(run: Run, core: Core): void {
   const { cluster } = run;
-  demandAgreement(run, core, PROGRESS_MS_MAX);
+  checkConvergence(run, core, PROGRESS_MS_MAX);
   const states = new Set(core.map(({ running }) => running?.projection.stateHash));
   if (states.size !== 1) cluster.violate(PROGRESS, "the core's states differ");
   // A snapshot represents the committed log for truncated entries. See I13.
@@ -232,7 +232,7 @@ function demandEqualStates(run: Run, core: Core): void {
 }
 
 /** Upgrades the remaining old nodes. If all members are up, all commands must become available. */
-function demandLevel(run: Run, core: Core): void {
+function checkLevel(run: Run, core: Core): void {
   const { cluster, configuration, earlier } = run;
   for (const node of core.filter(earlier.runsOn)) {
     cluster.act(() => {
@@ -240,7 +240,7 @@ function demandLevel(run: Run, core: Core): void {
       node.kill();
       node.boot();
     });
-    demandAgreement(run, core, PROGRESS_MS_MAX);
+    checkConvergence(run, core, PROGRESS_MS_MAX);
   }
   const isWhole = membersOf(configuration).every(({ id }) => core.some((node) => node.id === id));
   const isRaised = () => core.every(({ running }) => running?.projection.level === LEVEL_MAX);

@@ -46,11 +46,11 @@ export class LockClients {
     this.#run = run;
   }
 
-  add(node: SimulatedNode, wish: LockWish): ClientHost {
+  add(node: SimulatedNode, options: LockWish): ClientHost {
     return this.#run.leaseHolders.start("lock", async (host) => {
-      if (wish.via === "etcd") await this.#byEtcd(host, node, wish);
-      else if (wish.via === "curl") await this.#byCurl(host, node, wish);
-      else await this.#byRest(host, node, wish);
+      if (options.via === "etcd") await this.#byEtcd(host, node, options);
+      else if (options.via === "curl") await this.#byCurl(host, node, options);
+      else await this.#byRest(host, node, options);
       host.kill();
     });
   }
@@ -66,95 +66,95 @@ export class LockClients {
     });
   }
 
-  async #byRest(host: ClientHost, node: SimulatedNode, wish: LockWish): Promise<void> {
-    const { isElection, name, ttlMs, waitMs } = wish;
+  async #byRest(host: ClientHost, node: SimulatedNode, options: LockWish): Promise<void> {
+    const { isElection, name, ttlMs, waitMs } = options;
     const { leaseHolders, programs } = this.#run;
     const client = programs.client(host, node);
     const work: Work<void> = async (token, signal, key, lease) => {
       leaseHolders.relyOn(`0x${key.slice(name.length + 1)}`, () => lease.remainingMs());
-      this.#checkTurn(name, { key, token });
+      this.#checkLockOrder(name, { key, token });
       if (isElection) {
         this.#proclaim(host, node, name, { key, token }).catch(programs.tolerate);
         this.#observe(client, name, token, signal).catch(programs.tolerate);
       }
-      await this.#work(host, wish, signal);
+      await this.#work(host, options, signal);
     };
     await client[isElection ? "elect" : "lock"](name, work, { ttlMs, waitMs, value: host.name });
   }
 
-  async #byCurl(host: ClientHost, node: SimulatedNode, wish: LockWish): Promise<void> {
-    const { name, ttlMs, waitMs } = wish;
+  async #byCurl(host: ClientHost, node: SimulatedNode, options: LockWish): Promise<void> {
+    const { name, ttlMs, waitMs } = options;
     const sentMs = host.surroundings.nowMs();
     const path = `/v1/locks/${name}?wait=${waitMs}ms`;
     const held = await curl(host, node, `POST ${path}`, { ttl: `${ttlMs}ms` });
     if (held === null) return;
     this.#run.leaseHolders.relyOn(held.lease, () => sentMs + ttlMs - host.surroundings.nowMs());
-    this.#checkTurn(name, held);
+    this.#checkLockOrder(name, held);
     const other = this.#run.programs.anyNode(host);
     const { holder } = (await curl(host, other, `GET /v1/locks/${name}`)) ?? {};
     if (holder && holder.token < held.token) this.#violate(`${holder.key} is shown as the holder`);
-    await this.#work(host, wish);
+    await this.#work(host, options);
     if (await curl(host, other, `DELETE /v1/locks/${name}?token=${held.token}`)) {
       this.#checkReleased(name, held);
     }
   }
 
-  async #byEtcd(host: ClientHost, first: SimulatedNode, wish: LockWish): Promise<void> {
-    const session = await this.#run.leaseHolders.openSession(host, first, wish.ttlMs);
+  async #byEtcd(host: ClientHost, first: SimulatedNode, options: LockWish): Promise<void> {
+    const session = await this.#run.leaseHolders.openSession(host, first, options.ttlMs);
     if (session === null) return;
-    if (wish.isElection) await this.#campaign(host, first, wish, session.id);
-    else await this.#lock(host, first, wish, session.id);
+    if (options.isElection) await this.#campaign(host, first, options, session.id);
+    else await this.#lock(host, first, options, session.id);
     await session.close();
   }
 
-  async #lock(host: ClientHost, first: SimulatedNode, wish: LockWish, lease: bigint) {
+  async #lock(host: ClientHost, first: SimulatedNode, options: LockWish, lease: bigint) {
     const { programs } = this.#run;
-    const request = { name: keyBytes(wish.name), lease };
+    const request = { name: keyBytes(options.name), lease };
     const won = await programs.retryEtcd(
       host,
-      waiting(first, wish),
+      waiting(first, options),
       "/v3lockpb.Lock/Lock",
       request,
     );
     if (won === null) return;
     // The response has no token, but its revision is at least that of the entry.
-    const held = this.entriesOf(wish.name).find(
+    const held = this.entriesOf(options.name).find(
       ({ key, token }) => key === keyOfEtcd(won.key) && token <= revisionIn(won),
     );
-    if (held) this.#checkTurn(wish.name, held);
-    await this.#work(host, wish);
+    if (held) this.#checkLockOrder(options.name, held);
+    await this.#work(host, options);
     const released = await programs.retryEtcd(host, { first }, "/v3lockpb.Lock/Unlock", won);
-    if (held && released) this.#checkReleased(wish.name, held);
+    if (held && released) this.#checkReleased(options.name, held);
   }
 
-  async #campaign(host: ClientHost, first: SimulatedNode, wish: LockWish, lease: bigint) {
+  async #campaign(host: ClientHost, first: SimulatedNode, options: LockWish, lease: bigint) {
     const { programs } = this.#run;
-    const request = { name: keyBytes(wish.name), lease, value: keyBytes(host.name) };
+    const request = { name: keyBytes(options.name), lease, value: keyBytes(host.name) };
     const won = await programs.retryEtcd(
       host,
-      waiting(first, wish),
+      waiting(first, options),
       `${ELECTION}/Campaign`,
       request,
     );
     if (!won?.leader) return;
     const { leader } = won;
     const held = { key: keyOfEtcd(leader.key), token: leader.rev - 1 };
-    this.#checkTurn(wish.name, held);
-    this.#observeByEtcd(host, wish.name, held.token).catch(programs.tolerate);
+    this.#checkLockOrder(options.name, held);
+    this.#observeByEtcd(host, options.name, held.token).catch(programs.tolerate);
     const value = `${host.name} leads`;
     const proclamation = { leader, value: keyBytes(value) };
     if (await programs.retryEtcd(host, { first }, `${ELECTION}/Proclaim`, proclamation)) {
       this.#checkProclaimed(held, value);
     }
-    await this.#work(host, wish);
+    await this.#work(host, options);
     if (await programs.retryEtcd(host, { first }, `${ELECTION}/Resign`, { leader })) {
-      this.#checkReleased(wish.name, held);
+      this.#checkReleased(options.name, held);
     }
   }
 
-  async #work(host: ClientHost, wish: LockWish, signal?: AbortSignal): Promise<void> {
-    await host.sleep(wish.holdMs, signal);
-    if (wish.isGivenBack) return;
+  async #work(host: ClientHost, options: LockWish, signal?: AbortSignal): Promise<void> {
+    await host.sleep(options.holdMs, signal);
+    if (options.isGivenBack) return;
     host.kill();
     await new Promise(() => {});
   }
@@ -189,7 +189,7 @@ export class LockClients {
   }
 
   /** The holder's entry is older than all others that exist. */
-  #checkTurn(name: string, { key, token }: Held): void {
+  #checkLockOrder(name: string, { key, token }: Held): void {
     const { model } = this.#run.order;
     const earlier = this.entriesOf(name).filter((entry) => entry.token < token);
     const { createRevision } = model.versionAt(key, model.indexOf(token));
@@ -198,8 +198,8 @@ export class LockClients {
   }
 
   #checkReleased(name: string, { key, token }: Held): void {
-    const isThere = this.entriesOf(name).some((one) => one.key === key && one.token === token);
-    if (isThere) this.#violate(`${key} still exists after its release`);
+    const exists = this.entriesOf(name).some((one) => one.key === key && one.token === token);
+    if (exists) this.#violate(`${key} still exists after its release`);
   }
 
   /** A proclamation changes the value of the holder's key, and keeps its token and its lease. */

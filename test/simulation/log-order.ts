@@ -37,8 +37,8 @@ export class LogOrder {
   readonly model: KvModel;
   readonly #violate: (detail: string) => never;
   readonly #applied = new Map<string, LogIndex>();
-  readonly #denied = new Set<string>();
-  #told = logIndex(0);
+  readonly #rejected = new Set<string>();
+  #acknowledged = logIndex(0);
 
   constructor(limits: IdempotencyLimits, violate: (detail: string) => never) {
     this.model = new KvModel(limits);
@@ -50,7 +50,7 @@ export class LogOrder {
   };
 
   floor(committed: LogIndex): Floor {
-    return { told: this.#told, committed };
+    return { told: this.#acknowledged, committed };
   }
 
   /** Checks the result of a write. */
@@ -69,22 +69,22 @@ export class LogOrder {
     if (index <= floor.told) {
       this.#violate(`a write at ${index} began after the write at ${floor.told} had completed`);
     }
-    if (index > this.#told) this.#told = index;
+    if (index > this.#acknowledged) this.#acknowledged = index;
   }
 
   /** Records that a write definitely failed, so it must never take effect. */
   onDenied(command: Command | WriteCall): void {
-    const wish = wishOf(command);
-    if (wish === null) return;
-    const index = this.#applied.get(wish);
-    if (index !== undefined) this.#violate(`applied entry ${index} was rejected: ${wish}`);
-    this.#denied.add(wish);
+    const commandKey = wishOf(command);
+    if (commandKey === null) return;
+    const index = this.#applied.get(commandKey);
+    if (index !== undefined) this.#violate(`applied entry ${index} was rejected: ${commandKey}`);
+    this.#rejected.add(commandKey);
   }
 
   /** Records a retry, which allows a failed write to take effect. */
   onRetried(command: Command | WriteCall): void {
-    const wish = wishOf(command);
-    if (wish !== null) this.#denied.delete(wish);
+    const commandKey = wishOf(command);
+    if (commandKey !== null) this.#rejected.delete(commandKey);
   }
 
   /** Checks a read from a node that had applied the log up to `index`. */
@@ -94,13 +94,14 @@ export class LogOrder {
   }
 
   /** Checks a stale read, which must reflect the log at least up to `owed`. */
-  onStaleRead(key: string, item: KeyValue | null, index: LogIndex, owed: LogIndex): void {
-    if (index < owed) this.#violate(`a stale read is served at ${index}, below ${owed}`);
+  onStaleRead(key: string, item: KeyValue | null, index: LogIndex, requiredIndex: LogIndex): void {
+    if (index < requiredIndex)
+      this.#violate(`a stale read is served at ${index}, below ${requiredIndex}`);
     const version = this.model.versionAt(key, index);
-    const told = item === null ? "nothing" : canonicalItem(item);
+    const actual = item === null ? "nothing" : canonicalItem(item);
     const expected = version.value === null ? "nothing" : itemText(key, version);
-    if (told !== expected) {
-      this.#violate(`a read of ${key} at ${index} returns ${told}, not ${expected}`);
+    if (actual !== expected) {
+      this.#violate(`a read of ${key} at ${index} returns ${actual}, not ${expected}`);
     }
   }
 
@@ -112,11 +113,11 @@ export class LogOrder {
 
   /** Checks a list response against the state at `index`. */
   onPage(range: KeyRange, { items, more }: KeyPage, index: LogIndex): void {
-    const told = JSON.stringify({ items: items.map(canonicalItem), more });
+    const actual = JSON.stringify({ items: items.map(canonicalItem), more });
     const expected = JSON.stringify(this.model.list(range, index));
-    if (told !== expected) {
+    if (actual !== expected) {
       this.#violate(
-        `a list at ${index} of ${JSON.stringify(range)} returns ${told}, not ${expected}`,
+        `a list at ${index} of ${JSON.stringify(range)} returns ${actual}, not ${expected}`,
       );
     }
   }
@@ -131,12 +132,12 @@ export class LogOrder {
     index: LogIndex,
   ): void {
     const { oldestRead = revision, results: expected = "" } = this.model.expected(at)?.txn ?? {};
-    const told = results === null ? "nothing" : resultsText(results);
+    const actual = results === null ? "nothing" : resultsText(results);
     const oldest = Math.min(oldestRead, revision - Math.sign(changes));
     const isKept = oldest >= (this.model.expected(index)?.compacted ?? 0);
-    if (told === (isKept ? expected : "nothing")) return;
+    if (actual === (isKept ? expected : "nothing")) return;
     this.#violate(
-      `the transaction at ${at} returns ${told}, not ${expected} (retained: ${isKept})`,
+      `the transaction at ${at} returns ${actual}, not ${expected} (retained: ${isKept})`,
     );
   }
 
@@ -151,10 +152,10 @@ export class LogOrder {
     const plan = this.model.read(txn, index);
     const expected = plan.reason ?? `${plan.path} ${plan.results}`;
     const path = result.kind === "txn" ? result.path : "";
-    const told =
+    const actual =
       result.kind === "refused" ? result.reason : `${path} ${resultsText(results ?? [])}`;
-    if (told !== expected)
-      this.#violate(`a transaction reads ${told} at ${index}, not ${expected}`);
+    if (actual !== expected)
+      this.#violate(`a transaction reads ${actual} at ${index}, not ${expected}`);
   }
 
   /** Checks the reported outcome of an entry, which is null if the node does not have it. */
@@ -169,7 +170,7 @@ export class LogOrder {
     if (index < floor.committed) {
       this.#violate(`a read is served at ${index}, but ${floor.committed} was committed before it`);
     }
-    if (index > this.#told) this.#told = index;
+    if (index > this.#acknowledged) this.#acknowledged = index;
   }
 
   #onApplied(node: SimulatedNode, entry: LogEntry, result: CommandResult | null): void {
@@ -187,13 +188,16 @@ export class LogOrder {
       this.#violate(String(error));
     }
     const { command = null, isForbidden } = this.model.expected(entry.index) ?? {};
-    const wish = command === null || isForbidden ? null : wishOf(command);
-    if (command === null || wish === null) return;
-    if (this.#denied.has(wish)) this.#violate(`entry ${entry.index} was rejected: ${wish}`);
-    const before = this.#applied.get(wish);
-    if (before === undefined) this.#applied.set(wish, entry.index);
+    const commandKey = command === null || isForbidden ? null : wishOf(command);
+    if (command === null || commandKey === null) return;
+    if (this.#rejected.has(commandKey))
+      this.#violate(`entry ${entry.index} was rejected: ${commandKey}`);
+    const before = this.#applied.get(commandKey);
+    if (before === undefined) this.#applied.set(commandKey, entry.index);
     else if (command.idempotencyKey === null) {
-      this.#violate(`${wish} was sent once but is in the log at ${before} and ${entry.index}`);
+      this.#violate(
+        `${commandKey} was sent once but is in the log at ${before} and ${entry.index}`,
+      );
     }
   }
 }

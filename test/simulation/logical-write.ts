@@ -39,7 +39,7 @@ export interface WriteResponse {
 
 /** A write in the history for the linearizability check. */
 export interface WriteRecord {
-  succeed(told: WriteResponse): void;
+  succeed(response: WriteResponse): void;
   fail(atMs: number): void;
 }
 
@@ -51,10 +51,11 @@ export interface WriteInvocation extends Pick<Operation, "client" | "invokedAt">
 export function recordWrite(
   history: HistoryRecorder,
   command: Command | WriteCall,
-  asked: WriteInvocation,
+  invocation: WriteInvocation,
 ): WriteRecord {
-  if (command.op === "txn") return new TxnRecord(history, command, asked);
-  if (command.op === "set" || command.op === "delete") return recordOne(history, command, asked);
+  if (command.op === "txn") return new TxnRecord(history, command, invocation);
+  if (command.op === "set" || command.op === "delete")
+    return recordOne(history, command, invocation);
   return { succeed: () => {}, fail: () => {} };
 }
 
@@ -104,8 +105,8 @@ class TxnRecord implements WriteRecord {
       const value = step.op === "put" && step.value !== null ? textOf(step.value) : "";
       const call = { kind: step.op === "put" ? "set" : "delete", value, condition: null } as const;
       const found = keys.filter((key) => isWithin(key, span));
-      const asked = { client, invokedAt, call, txn: { id, branch } };
-      const writes = found.map((key) => [key, history.begin({ ...asked, key })] as const);
+      const invocation = { client, invokedAt, call, txn: { id, branch } };
+      const writes = found.map((key) => [key, history.begin({ ...invocation, key })] as const);
       this.#writes.set(step, new Map(writes));
     };
     beginAll(txn);
@@ -115,7 +116,7 @@ class TxnRecord implements WriteRecord {
     if (result.kind === "txn") {
       if (results === null) return;
       const isChosen = result.path.startsWith("1");
-      this.#tell(isChosen ? this.#txn.success : this.#txn.failure, results, {
+      this.#recordResults(isChosen ? this.#txn.success : this.#txn.failure, results, {
         atMs,
         revision: result.revision,
       });
@@ -130,7 +131,7 @@ class TxnRecord implements WriteRecord {
     this.#writes.clear();
   }
 
-  #tell(
+  #recordResults(
     steps: readonly Step[],
     results: readonly OperationResult[],
     when: { readonly atMs: number; readonly revision: number },
@@ -141,7 +142,7 @@ class TxnRecord implements WriteRecord {
       const writes = this.#writes.get(step) ?? new Map<Key, PendingOperation>();
       this.#writes.delete(step);
       if (result?.op === "txn" && step.op === "txn") {
-        this.#tell(result.succeeded ? step.success : step.failure, result.results, when);
+        this.#recordResults(result.succeeded ? step.success : step.failure, result.results, when);
       } else if (result?.op === "put") {
         for (const write of writes.values()) write.succeed({ kind: "set", revision }, atMs);
       } else if (result?.op === "delete" && (result.deleted === 0 || result.previous.length > 0)) {

@@ -57,7 +57,7 @@ const sometimesConfigured = (isReached: (after: Configuration, before: Configura
   });
 
 /** Marks a response to an operator. */
-const sometimesTold =
+const sometimesReported =
   (pattern: RegExp): Mark =>
   (reach, { operators }) => {
     let heard = 0;
@@ -141,8 +141,8 @@ const marks: Readonly<Record<string, Mark>> = {
   "a node joined by snapshot": sometimesChanged((node, after, before) =>
     Boolean(before && before.log.lastIndex === 0 && installs(node, after, before)),
   ),
-  "a change was refused for quorum": sometimesTold(/voters: .* needed, .* reachable/),
-  "two operators collided": sometimesTold(/one at a time/),
+  "a change was refused for quorum": sometimesReported(/voters: .* needed, .* reachable/),
+  "two operators collided": sometimesReported(/one at a time/),
   "a follower replaced part of its log": (reach) => ({
     onAppended: (_, __, replaced) => {
       if (replaced > 0) reach();
@@ -206,8 +206,8 @@ const marks: Readonly<Record<string, Mark>> = {
   ),
   "a node noticed that its memory had changed": (reach) => ({
     onEnded: (_, end) => {
-      const isSo = end.kind === "stopped" && end.reason instanceof FatalError;
-      if (isSo && end.reason.code === "memory_corrupted") reach();
+      const condition = end.kind === "stopped" && end.reason instanceof FatalError;
+      if (condition && end.reason.code === "memory_corrupted") reach();
     },
   }),
   "a node came back having forgotten": sometimesBooted(

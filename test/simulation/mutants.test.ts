@@ -21,7 +21,7 @@ const CATALOGUE = `
 /** How many random clusters a mutant without a script may survive here. */
 const SEEDS_MAX = 30;
 /** Number of seeds with which each script runs without its mutant. */
-const HONEST_SEEDS = 2;
+const UNMUTATED_SEEDS = 2;
 
 /** "M22" of "M22s". */
 const numberOf = (id: string): string => id.replace(/[a-z]$/, "");
@@ -57,8 +57,8 @@ describe("the mutant registry", () => {
 /** Fails if nothing caught the mutant, or if an override never ran because of a wrong name. */
 function expectCaught(mutant: Mutant): void {
   const caught = hunt(mutant, SEEDS_MAX);
-  const told = `after ${caught.seeds} seeds: ${caught.violation?.message ?? "no violation"}`;
-  expect([told, isCaught(mutant, caught)]).toEqual([told, true]);
+  const summary = `after ${caught.seeds} seeds: ${caught.violation?.message ?? "no violation"}`;
+  expect([summary, isCaught(mutant, caught)]).toEqual([summary, true]);
   for (const [name, count] of caught.runs) expect([name, count > 0]).toEqual([name, true]);
 }
 
@@ -78,7 +78,7 @@ describe("mutant scripts pass without their mutant", () => {
   for (const { id, script } of [...mutants, ...omitted]) {
     if (script === undefined) continue;
     test(id, () => {
-      for (let seed = 1; seed <= Math.min(HONEST_SEEDS, script.seedsMax); seed++) {
+      for (let seed = 1; seed <= Math.min(UNMUTATED_SEEDS, script.seedsMax); seed++) {
         playScript(script, `${seed}`, {});
       }
     });

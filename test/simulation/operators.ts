@@ -11,18 +11,18 @@ import { trusted } from "../../src/simulation/pending-request";
 import { demandAnswer } from "./answered-in-time";
 import type { Run } from "./run";
 
-const TRUTH = "I14 membership responses";
+const INVARIANT = "I14 membership responses";
 
 /** Timeouts of operators' requests. */
 export const OPERATOR_TIMEOUTS_MS = [100, 500, 1000] as const;
 
-type Ask<Answer> = Parameters<typeof SimulatedNode.prototype.ask<Answer>>[1];
+type Request<Answer> = Parameters<typeof SimulatedNode.prototype.ask<Answer>>[1];
 
 export class Operators {
   /** Number of requests by outcome: "ok" or the node's error. */
   readonly ends = new Map<string, number>();
   readonly #run: Run;
-  readonly #wishes = new Set<string>();
+  readonly #requests = new Set<string>();
   /** Number of add requests per node. */
   readonly #wanted = new Map<NodeId, number>();
   /** Nodes whose only add request definitely failed. They must not appear in any log. */
@@ -34,12 +34,12 @@ export class Operators {
 
   /** Whether an operator ever requested this change. */
   hasWanted(kind: MembershipChange["kind"], id: NodeId): boolean {
-    return this.#wishes.has(`${kind} ${id}`);
+    return this.#requests.has(`${kind} ${id}`);
   }
 
   /** Whether a node's removal was forced. */
   isForced(id: NodeId): boolean {
-    return this.#wishes.has(`force ${id}`);
+    return this.#requests.has(`force ${id}`);
   }
 
   readonly observer: ClusterObserver = {
@@ -54,13 +54,13 @@ export class Operators {
   };
 
   change(node: SimulatedNode, change: MembershipChange, timeoutMs: number): void {
-    this.#wishes.add(`${change.kind} ${change.id}`);
-    if (change.kind === "remove" && change.force) this.#wishes.add(`force ${change.id}`);
+    this.#requests.add(`${change.kind} ${change.id}`);
+    if (change.kind === "remove" && change.force) this.#requests.add(`force ${change.id}`);
     if (change.kind === "add") {
       this.#wanted.set(change.id, (this.#wanted.get(change.id) ?? 0) + 1);
       this.#denied.delete(change.id);
     }
-    this.#ask<{ readonly index: number; readonly isPending: boolean }>(
+    this.#send<{ readonly index: number; readonly isPending: boolean }>(
       node,
       timeoutMs,
       (actor, answer) =>
@@ -73,7 +73,7 @@ export class Operators {
   }
 
   handOver(node: SimulatedNode, to: NodeId | null, timeoutMs: number): void {
-    this.#ask<NodeId>(
+    this.#send<NodeId>(
       node,
       timeoutMs,
       (actor, answer) =>
@@ -82,10 +82,10 @@ export class Operators {
     );
   }
 
-  #ask<Answer>(
+  #send<Answer>(
     node: SimulatedNode,
     timeoutMs: number,
-    question: Ask<Answer | RequestError>,
+    request: Request<Answer | RequestError>,
     onEnd: (end: Answer | RequestError) => void,
   ): void {
     const { cluster } = this.#run;
@@ -98,7 +98,7 @@ export class Operators {
       },
       (actor, answer) => {
         demandAnswer(cluster, { node, timeoutMs, isAnswered: () => isAnswered });
-        question(actor, answer);
+        request(actor, answer);
       },
     );
   }
@@ -120,12 +120,12 @@ export class Operators {
 
   #count(end: unknown): void {
     const isAnswer = typeof end !== "string" && !(end instanceof RequestError);
-    const told = isAnswer ? "ok" : end instanceof RequestError ? end.facts.detail : `${end}`;
-    this.ends.set(told, (this.ends.get(told) ?? 0) + 1);
+    const outcome = isAnswer ? "ok" : end instanceof RequestError ? end.facts.detail : `${end}`;
+    this.ends.set(outcome, (this.ends.get(outcome) ?? 0) + 1);
   }
 
   #violate(detail: string): never {
-    return this.#run.cluster.violate(TRUTH, detail);
+    return this.#run.cluster.violate(INVARIANT, detail);
   }
 }
 

@@ -24,7 +24,7 @@ interface PastQuestion {
 }
 
 /** Number of revisions checked on each node at the end. */
-const LOOKS = 20;
+const SAMPLES = 20;
 
 export class Past {
   readonly #run: Run;
@@ -50,10 +50,10 @@ export class Past {
       if (question.revision > projection.revision) {
         this.#violate(`node ${node.id} has no revision ${question.revision} yet`);
       }
-      this.#look(node, question);
+      this.#checkSample(node, question);
     });
     for (const other of this.#run.cluster.nodes) {
-      if (other !== node && !other.isPaused) this.#look(other, question);
+      if (other !== node && !other.isPaused) this.#checkSample(other, question);
     }
   }
 
@@ -70,11 +70,11 @@ export class Past {
       order.onTxnRead(txn, { result, results }, appliedIndex, floor);
       if (result.kind !== "txn" || results === null) return;
       const steps = result.path.startsWith("1") ? txn.success : txn.failure;
-      const isPresent = (place: number) => {
-        const step = steps[place];
+      const isPresent = (position: number) => {
+        const step = steps[position];
         return step?.op === "range" && step.options.revision === 0 && !step.options.keysOnly;
       };
-      const seen = results.filter((_, place) => isPresent(place));
+      const seen = results.filter((_, position) => isPresent(position));
       this.#record(seen, { client: `client-${id}`, invokedAt, revision: result.revision });
     });
   }
@@ -82,16 +82,16 @@ export class Past {
   /** Checks every running node's history against the model. */
   demandWhole(): void {
     for (const node of this.#run.cluster.nodes) {
-      for (let look = 0; look <= LOOKS; look++) {
+      for (let sample = 0; sample <= SAMPLES; sample++) {
         const range = { prefix: keyOfText(""), after: null, limit: 1000, bytesMax: 1e9 };
         const key = keyOfText(this.#run.scenario.setup.keys[0] ?? "");
-        this.#look(node, { key, range, revision: this.revisionAt(look / LOOKS) });
+        this.#checkSample(node, { key, range, revision: this.revisionAt(sample / SAMPLES) });
       }
-      if (this.isKeptOn(node) && !this.#run.wrongCopies.has(node)) this.#demandEveryChange(node);
+      if (this.isKeptOn(node) && !this.#run.wrongCopies.has(node)) this.#checkEveryChange(node);
     }
   }
 
-  #look(node: SimulatedNode, { key, range, revision: at }: PastQuestion): void {
+  #checkSample(node: SimulatedNode, { key, range, revision: at }: PastQuestion): void {
     const { id, running } = node;
     const { projection } = running ?? {};
     if (!projection || this.#run.wrongCopies.has(node)) return;
@@ -100,43 +100,47 @@ export class Past {
     const index = order.model.indexOf(at);
     order.onStaleRead(key, projection.get(key, at) ?? null, index, index);
     order.onPage(range, pageOf(projection, { ...range, revision: at }), index);
-    this.#demandChanges(id, projection, key, index);
+    this.#checkChanges(id, projection, key, index);
   }
 
   /** Checks that a watch from the oldest change gets every change with its previous value. */
-  #demandEveryChange({ id, running }: SimulatedNode): void {
+  #checkEveryChange({ id, running }: SimulatedNode): void {
     const { changes, revision: last } = running?.projection ?? {};
     if (!changes || last === undefined) return;
-    let place = changes.find(changes.oldestRevision);
+    let position = changes.find(changes.oldestRevision);
     for (let at = changes.oldestRevision; at <= last; at = revision(at + 1)) {
-      const told: string[] = [];
-      for (; place < changes.end && changes.revisionAt(place) === at; place++) {
-        told.push(changeText(changes.read(place, { wantsPrevious: true })));
+      const actual: string[] = [];
+      for (; position < changes.end && changes.revisionAt(position) === at; position++) {
+        actual.push(changeText(changes.read(position, { wantsPrevious: true })));
       }
       const all = { key: keyOfText(""), end: keyOfText("") };
       const expected = this.#run.order.model.changes.at(at, [all], true).sort().join();
-      if (told.sort().join() === expected) continue;
-      this.#violate(`node ${id} returns ${told} at revision ${at}, not ${expected}`);
+      if (actual.sort().join() === expected) continue;
+      this.#violate(`node ${id} returns ${actual} at revision ${at}, not ${expected}`);
     }
   }
 
   /** Checks a key's change history, newest first. */
-  #demandChanges(id: number, projection: KvProjection, key: Key, index: LogIndex): void {
+  #checkChanges(id: number, projection: KvProjection, key: Key, index: LogIndex): void {
     const before = revision((this.#run.order.model.expected(index)?.revision ?? 0) + 1);
     const changes = projection.history(key, { before, bytesMax: 1e9, limit: 1 }).changes();
-    const told = changes[0]?.item ?? null;
+    const actual = changes[0]?.item ?? null;
     const { value } = this.#run.order.model.versionAt(key, index);
-    if (value === (told && textOf(told.value))) return;
+    if (value === (actual && textOf(actual.value))) return;
     this.#violate(`node ${id} returns a wrong change of ${key} before revision ${before}`);
   }
 
   /** Records the reads for the linearizability check. */
   #record(
     results: readonly OperationResult[],
-    asked: { readonly client: string; readonly invokedAt: number; readonly revision: Revision },
+    invocation: {
+      readonly client: string;
+      readonly invokedAt: number;
+      readonly revision: Revision;
+    },
   ): void {
     const { clients, cluster, scenario } = this.#run;
-    const { client, invokedAt, revision: at } = asked;
+    const { client, invokedAt, revision: at } = invocation;
     const keys = new Set(scenario.setup.keys.map(keyOfText));
     for (const { key, modRevision, value } of results.flatMap(itemsOf)) {
       if (!keys.has(key)) continue;

@@ -4,10 +4,10 @@ import type { SimulatedNode } from "../../src/simulation/node";
 import type { Question } from "./liveness";
 import type { Run } from "./run";
 
-const ASKED = 12;
+const REQUESTS = 12;
 /** Some responses may be delayed by a snapshot or by the leader's own entries. */
 const LATE_MAX = 3;
-const ANSWERED_MS_MAX = 500;
+const RESPONSE_MS_MAX = 500;
 
 /** Checks that writes and reads complete in one round trip to a majority (Raft §5.3). */
 export function demandPromptness(
@@ -17,7 +17,7 @@ export function demandPromptness(
   const { heartbeatIntervalMs } = scenario.setup.timing;
   for (const kind of ["read", "write"] as const) {
     const tookMs: number[] = [];
-    for (let asked = 0; asked < ASKED; asked++) {
+    for (let requests = 0; requests < REQUESTS; requests++) {
       const leader = cluster.leader();
       if (leader === null) return;
       const startMs = cluster.clock.nowMs;
@@ -27,14 +27,14 @@ export function demandPromptness(
           isAnswered = true;
         }),
       );
-      cluster.runUntil(() => isAnswered, ANSWERED_MS_MAX);
+      cluster.runUntil(() => isAnswered, RESPONSE_MS_MAX);
       tookMs.push(cluster.clock.nowMs - startMs);
       // Vary the phase relative to the heartbeats.
       cluster.run(heartbeatIntervalMs * 0.3);
     }
     const late = tookMs.filter((ms) => ms > heartbeatIntervalMs / 2).length;
     if (late <= LATE_MAX) continue;
-    const told = tookMs.map(Math.round).join(" ");
-    cluster.violate("L promptness", `a ${kind} waits for the next heartbeat: ${told} ms`);
+    const latencies = tookMs.map(Math.round).join(" ");
+    cluster.violate("L promptness", `a ${kind} waits for the next heartbeat: ${latencies} ms`);
   }
 }

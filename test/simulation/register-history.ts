@@ -57,27 +57,27 @@ export function registerHistory(random: SeededRandom, workload: RegisterWorkload
   const plan = (client: number, at: number, act: (at: number) => void) =>
     agenda.push({ at, client, act });
   const delay = () => 1 + Math.floor(-Math.log(1 - random.random()) * 100);
-  let asked = 0;
+  let invocation = 0;
 
-  const ask = (client: number) => (invokedAt: number) => {
-    if (asked === workload.operations) return;
-    asked++;
+  const invoke = (client: number) => (invokedAt: number) => {
+    if (invocation === workload.operations) return;
+    invocation++;
     const key = `key ${random.below(workload.keys)}`;
-    const call = randomCall(random, `v${asked}`, lastSeen.get(key) ?? 0);
+    const call = randomCall(random, `v${invocation}`, lastSeen.get(key) ?? 0);
     const pending = recorder.begin({ client: `client ${client}`, key, call, invokedAt });
     const isLost = random.below(100) < workload.lostPercent;
     const takesEffect = !isLost || random.below(2) === 0;
     plan(client, invokedAt + delay(), (at) => {
       const answer = takesEffect ? store.apply(key, call) : null;
       if (answer !== null && "modRevision" in answer) lastSeen.set(key, answer.modRevision ?? 0);
-      if (answer === null || isLost) return plan(client, at + delay(), ask(client));
+      if (answer === null || isLost) return plan(client, at + delay(), invoke(client));
       return plan(client, at + delay(), (returnedAt) => {
         pending.succeed(workload.tellsRevisions ? answer : silent(answer), returnedAt);
-        plan(client, returnedAt + delay(), ask(client));
+        plan(client, returnedAt + delay(), invoke(client));
       });
     });
   };
-  for (let client = 0; client < workload.clients; client++) plan(client, delay(), ask(client));
+  for (let client = 0; client < workload.clients; client++) plan(client, delay(), invoke(client));
   runAll(agenda);
   return [...recorder.operations];
 }

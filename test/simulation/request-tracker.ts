@@ -22,13 +22,13 @@ export interface Copy {
 }
 
 /** A pending request. */
-interface Question {
+interface SendRequest {
   readonly node: SimulatedNode;
   /** null for a read. */
   readonly wish: LogicalWrite | null;
 }
 
-interface Asking<Answer> extends Question {
+interface RequestOptions<Answer> extends SendRequest {
   readonly timeoutMs: number;
   readonly settle: (end: Answer | "refused" | "lost") => void;
   readonly question: Parameters<typeof SimulatedNode.prototype.ask<Answer>>[1];
@@ -39,7 +39,7 @@ export class RequestTracker {
   readonly ends = new Map<string, number>();
   readonly #cluster: SimulatedCluster;
   readonly #wrongCopies: WrongCopies;
-  readonly #open = new Set<Question>();
+  readonly #open = new Set<SendRequest>();
 
   constructor({ cluster, wrongCopies }: Pick<Run, "cluster" | "wrongCopies">) {
     this.#cluster = cluster;
@@ -126,13 +126,13 @@ export class RequestTracker {
   }
 
   /** Sends a request and checks that it completes by its deadline. */
-  protected ask<Answer>({ node, wish, timeoutMs, settle, question }: Asking<Answer>): void {
-    const asking = { node, wish };
-    this.#open.add(asking);
-    const isAnswered = () => !this.#open.has(asking);
+  protected ask<Answer>({ node, wish, timeoutMs, settle, question }: RequestOptions<Answer>): void {
+    const pending = { node, wish };
+    this.#open.add(pending);
+    const isAnswered = () => !this.#open.has(pending);
     node.ask<Answer>(
       (end) => {
-        this.#open.delete(asking);
+        this.#open.delete(pending);
         settle(end);
       },
       (actor, answer) => {

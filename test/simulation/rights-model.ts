@@ -50,8 +50,8 @@ export class RightsModel {
 
   /** Whether an account had the rights at any index from `first` to `last`. */
   allows(account: number, demand: Demand, first: number, last = first): boolean {
-    return this.#tables.some(({ accounts, from, isEnabled }, place) => {
-      const until = this.#tables[place + 1]?.from ?? Number.POSITIVE_INFINITY;
+    return this.#tables.some(({ accounts, from, isEnabled }, position) => {
+      const until = this.#tables[position + 1]?.from ?? Number.POSITIVE_INFINITY;
       if (from > last || until <= first) return false;
       const rights = accounts.get(account);
       return !isEnabled || (rights !== undefined && demand(rights));
@@ -87,10 +87,10 @@ export class RightsModel {
 
   /** Whether the entry at `index` may hold a command of an account; 0 stands for none. */
   admits(account: number, command: Command | WriteCall, index: number, leases: Leases): boolean {
-    const isUpkeep =
+    const isMaintenance =
       ["compact", "raiseLevel", "renew"].includes(command.op) ||
       (command.op === "revoke" && command.isExpiry);
-    if (account === 0 && isUpkeep) return true;
+    if (account === 0 && isMaintenance) return true;
     const name = this.nameOf(account);
     if (!leasesIn(command).every((id) => this.sharesLease(name, leases.ownerOf(id)))) return false;
     return this.allows(account, (rights) => demandOf(command, leases)(rights), index - 1);

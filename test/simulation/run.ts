@@ -61,9 +61,9 @@ export class Run implements World {
   readonly #diskRandom: Seeded;
   readonly #mayStop = new Set<SimulatedNode>();
   /** Nodes with unrecoverable data loss. */
-  readonly #isBeyondMending = new Set<SimulatedNode>();
+  readonly #isUnrecoverable = new Set<SimulatedNode>();
   /** Each node's corrupted snapshots and their file names. */
-  readonly #rotten = new Map<SimulatedNode, Map<StoredFile, string>>();
+  readonly #corrupted = new Map<SimulatedNode, Map<StoredFile, string>>();
   /** Callbacks for the next elected leader. */
   #whenElected: ((leader: SimulatedNode) => void)[] = [];
   /** Set in the liveness phase, when no new faults start. */
@@ -95,7 +95,7 @@ export class Run implements World {
     }
     this.cluster.observe({
       onChanged: (node, after, before) => {
-        if (after.leadership !== null && !before?.leadership) this.#tellElected(node);
+        if (after.leadership !== null && !before?.leadership) this.#notifyElected(node);
       },
     });
     this.order = new LogOrder(this.cluster.recipe.idempotencyLimits, (detail) =>
@@ -139,9 +139,10 @@ export class Run implements World {
 
   /** This check uses only the clients' history, not the log. */
   #checkLinearizability(): void {
-    const verdict = this.clients.judge();
-    if (verdict.kind === "linearizable") return;
-    const told = verdict.kind === "violation" ? verdict.explanation : "the search ran out of steps";
+    const checkResult = this.clients.judge();
+    if (checkResult.kind === "linearizable") return;
+    const told =
+      checkResult.kind === "violation" ? checkResult.explanation : "the search ran out of steps";
     this.cluster.violate(LINEARIZABLE, told);
   }
 
@@ -157,7 +158,7 @@ export class Run implements World {
     this.#whenElected.push(act);
   }
 
-  #tellElected(leader: SimulatedNode): void {
+  #notifyElected(leader: SimulatedNode): void {
     for (const act of this.#whenElected.splice(0)) if (!this.#isCalm) act(leader);
   }
 
@@ -225,12 +226,12 @@ export class Run implements World {
     const after = [...new Set([...forgetful, node.id])];
     const weak = after.filter((id) => !isAmong(removed, id)).length;
     const weakFounders = after.filter((id) => isAmong(founders, id)).length;
-    const isBearable = weak <= minority(voters) && weakFounders <= minority(founders);
-    if (!forgetful.has(node.id) && !isBearable) return false;
+    const isTolerable = weak <= minority(voters) && weakFounders <= minority(founders);
+    if (!forgetful.has(node.id) && !isTolerable) return false;
     forgetful.add(node.id);
     if (what === "anything") {
       this.#mayStop.add(node);
-      this.#isBeyondMending.add(node);
+      this.#isUnrecoverable.add(node);
     }
     return true;
   }
@@ -243,23 +244,23 @@ export class Run implements World {
    */
   allowWipe(node: SimulatedNode): boolean {
     const founders = this.cluster.recipe.founders.voters.map(({ id }) => this.cluster.node(id));
-    const canTell = (founder: SimulatedNode) => {
+    const canDetect = (founder: SimulatedNode) => {
       const known = this.ghost.configurationOn(founder);
       const ever = known === null ? [] : [...membersOf(known), ...known.removed];
       return ever.some(({ diskId, id }) => id === node.id && diskId !== null);
     };
     const deceived = founders.filter(
-      (founder) => founder === node || this.#isBeyondMending.has(founder) || !canTell(founder),
+      (founder) => founder === node || this.#isUnrecoverable.has(founder) || !canDetect(founder),
     );
-    const isNoticed = !founders.includes(node) || deceived.length <= minority(founders);
-    return isNoticed && this.allowForgetting(node, "anything");
+    const isDetected = !founders.includes(node) || deceived.length <= minority(founders);
+    return isDetected && this.allowForgetting(node, "anything");
   }
 
   /** Flips a bit in one of a stopped node's snapshots. */
   rot(node: SimulatedNode, name: string, at: { readonly offset: number; readonly bit: number }) {
     node.disk.flipBit(name, at.offset, at.bit);
-    const rotten = this.#rotten.get(node) ?? new Map<StoredFile, string>();
-    this.#rotten.set(node, rotten.set(node.disk.file(name), name));
+    const rotten = this.#corrupted.get(node) ?? new Map<StoredFile, string>();
+    this.#corrupted.set(node, rotten.set(node.disk.file(name), name));
   }
 
   readonly rottenOf = (node: SimulatedNode, after: "a kill" | "a power loss" = "a kill") => {
@@ -268,7 +269,7 @@ export class Run implements World {
       if (after === "a power loss") return disk.durableFile(name);
       return disk.has(name) ? disk.file(name) : null;
     };
-    const rotten = [...(this.#rotten.get(node) ?? [])];
+    const rotten = [...(this.#corrupted.get(node) ?? [])];
     const stands = rotten.filter(([file, name]) => (fileCalled(name) ?? file) === file);
     return new Set(stands.map(([, name]) => name));
   };
@@ -277,7 +278,7 @@ export class Run implements World {
   readonly mayForget = (node: SimulatedNode): boolean => this.ghost.forgetful.has(node.id);
   /** Whether it has lost the tail of its log and nothing else. */
   readonly mustCatchUp = (node: SimulatedNode): boolean =>
-    this.mayForget(node) && !this.#isBeyondMending.has(node);
+    this.mayForget(node) && !this.#isUnrecoverable.has(node);
 
   /** Removes all network faults. */
   calm(): void {

@@ -29,12 +29,12 @@ export function writeScenario(name: string, file: ScenarioFile): string {
   const { scenario, ...rest } = file;
   const { actions, ...world } = scenario;
   const path = join(folder, `${name}.json`);
-  const told = JSON.stringify({ ...rest, scenario: { ...world, actions: [] } }, null, 2);
+  const json = JSON.stringify({ ...rest, scenario: { ...world, actions: [] } }, null, 2);
   const lines = actions.map((action) => `      ${JSON.stringify(action)}`).join(",\n");
   const text =
     actions.length > 0
-      ? told.replace('"actions": []', () => `"actions": [\n${lines}\n    ]`)
-      : told;
+      ? json.replace('"actions": []', () => `"actions": [\n${lines}\n    ]`)
+      : json;
   writeFileSync(path, `${text}\n`);
   return path;
 }

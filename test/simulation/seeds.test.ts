@@ -6,7 +6,7 @@ import { Run } from "./run";
 
 /** How many seeds the test command tries. */
 const SEEDS = 60;
-const seeds = Array.from({ length: SEEDS }, (_, place) => `${place + 1}`);
+const seeds = Array.from({ length: SEEDS }, (_, location) => `${location + 1}`);
 const replay = (seed: string) => `npm run simulate -- --seed ${seed}`;
 
 describe("random scenarios satisfy all invariants", () => {
@@ -16,9 +16,9 @@ describe("random scenarios satisfy all invariants", () => {
       try {
         run.carryOut();
       } catch (error) {
-        const told = error instanceof InvariantViolation ? error.message : error;
-        const place = `seed ${seed} at ${run.cluster.clock.nowMs} ms`;
-        throw new Error(`${place}: ${told}\nreplay: ${replay(seed)}`, { cause: error });
+        const detail = error instanceof InvariantViolation ? error.message : error;
+        const location = `seed ${seed} at ${run.cluster.clock.nowMs} ms`;
+        throw new Error(`${location}: ${detail}\nreplay: ${replay(seed)}`, { cause: error });
       }
       expect(run.clients.ends).not.toBeEmpty();
     });

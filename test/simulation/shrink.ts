@@ -27,11 +27,11 @@ export function shrink({ atMs, scenario }: Failure, fails: Fails, attemptsMax: n
   for (let before = Number.POSITIVE_INFINITY; smallest.actions.length < before; ) {
     before = smallest.actions.length;
     smallest = { ...smallest, actions: fewerActions(smallest, isWorse) };
-    for (const simpler of simplerWorlds) {
+    for (const simpler of simplerSetups) {
       const candidate = simpler(smallest);
       if (isWorse(candidate)) smallest = candidate;
     }
-    smallest = plainerActions(smallest, isWorse);
+    smallest = simplerActions(smallest, isWorse);
   }
   return smallest;
 }
@@ -79,7 +79,7 @@ const withSetup = (scenario: Scenario, setup: Partial<Scenario["setup"]>): Scena
 
 function withNodes(scenario: Scenario, nodes: number): Scenario {
   const core = scenario.core.filter((id) => id <= nodes);
-  const whole = Array.from({ length: nodes }, (_, place) => nodeId(place + 1));
+  const whole = Array.from({ length: nodes }, (_, position) => nodeId(position + 1));
   return { ...withSetup(scenario, { nodes }), core: core.length * 2 > nodes ? core : whole };
 }
 
@@ -96,7 +96,7 @@ function hurried(scenario: Scenario, gapMs: number): Scenario {
   return { ...scenario, actions, durationMs: Math.ceil(nowMs + restMs) };
 }
 
-const simplerWorlds: readonly ((scenario: Scenario) => Scenario)[] = [
+const simplerSetups: readonly ((scenario: Scenario) => Scenario)[] = [
   (scenario) => withNodes(scenario, Math.min(3, scenario.setup.nodes)),
   (scenario) => withNodes(scenario, Math.max(1, scenario.setup.nodes - 1)),
   (scenario) => withSetup(scenario, { streams: false }),
@@ -126,7 +126,7 @@ const PLAIN: Readonly<Record<string, unknown>> = {
   after: 1,
 };
 
-function plainerActions(scenario: Scenario, fails: Fails): Scenario {
+function simplerActions(scenario: Scenario, fails: Fails): Scenario {
   let plain = scenario;
   for (const { id } of scenario.actions) {
     for (const [name, value] of Object.entries(PLAIN)) {

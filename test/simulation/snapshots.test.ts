@@ -4,7 +4,7 @@ import { type Simulation, simulate } from "../../src/simulation";
 import { trusted } from "../../src/simulation/pending-request";
 
 function write(sim: Simulation, count: number): void {
-  for (let place = 0; place < count; place++) sim.set("key", `${place}`).wait();
+  for (let position = 0; position < count; position++) sim.set("key", `${position}`).wait();
 }
 
 describe("snapshots", () => {

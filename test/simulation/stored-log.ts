@@ -58,7 +58,9 @@ export const isMarkLoose = (disk: SimulatedDisk): boolean =>
 export function markedBatchOf(disk: SimulatedDisk): number {
   if (!disk.has(HARD_STATE_FILE)) return 0;
   const file = disk.file(HARD_STATE_FILE);
-  const slots = [0, 1].map((place) => decodeSlot(file.read(slotOffset(place), RECORD_BYTES_MAX)));
+  const slots = [0, 1].map((position) =>
+    decodeSlot(file.read(slotOffset(position), RECORD_BYTES_MAX)),
+  );
   const newest = Math.max(...slots.map((slot) => slot?.sequence ?? 0));
   const slot = slots.find((other) => other?.sequence === newest);
   if (!slot) return 0;

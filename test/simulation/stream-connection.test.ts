@@ -15,8 +15,8 @@ class TestWire extends Reachability implements Wire {
   isPoweredOff(id: NodeId): boolean {
     return this.dark.has(id);
   }
-  happenTo(life: SimulatedProcess, work: () => void): void {
-    life.run(work);
+  happenTo(nodeProcess: SimulatedProcess, work: () => void): void {
+    nodeProcess.run(work);
   }
 }
 
@@ -31,27 +31,27 @@ function connected(faults: Partial<NetworkFaults> = {}) {
   const { dialler } = connection;
   const acceptor = connection.reach(holder(TWO), wire);
   const chunks: Uint8Array[] = [];
-  const told: string[] = [];
+  const events: string[] = [];
   for (const end of [dialler, acceptor]) {
     end.isAccepted = true;
     end.handlers = {
       onOpen() {},
       onData: (bytes) => chunks.push(bytes),
-      onDrain: () => told.push(`${end.id} drained`),
-      onClose: (reason) => told.push(`${end.id} closed: ${reason}`),
+      onDrain: () => events.push(`${end.id} drained`),
+      onClose: (reason) => events.push(`${end.id} closed: ${reason}`),
     };
   }
   const run = (ms: number) => {
     const untilMs = clock.nowMs + ms;
     while (clock.step(untilMs));
     const bytes = chunks.flatMap((chunk) => [...chunk]);
-    return { bytes, sizes: chunks.splice(0).map(({ length }) => length), told: told.splice(0) };
+    return { bytes, sizes: chunks.splice(0).map(({ length }) => length), told: events.splice(0) };
   };
   return { wire, dialler, acceptor, run };
 }
 
 const numbers = (length: number, from = 0) =>
-  Uint8Array.from({ length }, (_, place) => (from + place) % 256);
+  Uint8Array.from({ length }, (_, position) => (from + position) % 256);
 
 describe("a simulated stream", () => {
   test("delivers bytes in order, in chunks of every size up to the limit", () => {
@@ -116,9 +116,9 @@ describe("a simulated stream", () => {
     dialler.write(numbers(100));
     dialler.end();
     expect(dialler.write(numbers(1))).toBe(0);
-    const { bytes, told } = run(1000);
+    const { bytes, told: events } = run(1000);
     expect(bytes).toEqual([...numbers(100)]);
-    expect(told).toEqual(["2 closed: closed by the peer", "1 closed: closed by the peer"]);
+    expect(events).toEqual(["2 closed: closed by the peer", "1 closed: closed by the peer"]);
     expect(acceptor.connection.isOver).toBe(true);
   });
 
@@ -126,10 +126,10 @@ describe("a simulated stream", () => {
     const { acceptor, dialler, run } = connected({ chunkBytesMax: 10 });
     dialler.write(numbers(1000));
     dialler.terminate();
-    const { bytes, told } = run(1000);
+    const { bytes, told: events } = run(1000);
     expect(bytes).toEqual([...numbers(bytes.length)]);
     expect(bytes.length).toBeLessThan(1000);
-    expect(told).toEqual(["2 closed: connection reset"]);
+    expect(events).toEqual(["2 closed: connection reset"]);
     expect(acceptor.write(numbers(1))).toBe(0);
   });
 

@@ -8,7 +8,7 @@ import { helloOf, ONE, send, TWO, twoNodes } from "./two-nodes";
 const pair = (faults: Partial<NetworkFaults> = {}) =>
   twoNodes((options) => new StreamNetwork(options), faults);
 
-const hearing = (bytes: readonly number[]) => bytes.map((byte) => `2 receives ${byte} from 1`);
+const received = (bytes: readonly number[]) => bytes.map((byte) => `2 receives ${byte} from 1`);
 const COUNT = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9];
 
 describe("the stream network", () => {
@@ -28,7 +28,7 @@ describe("the stream network", () => {
       const { network, one, run } = pair();
       network.faults = { ...network.faults, ...faults };
       for (const byte of COUNT) expect(send(one.transport, 2, byte, 200)).toBe(true);
-      expect(run(4000)).toEqual(hearing(COUNT));
+      expect(run(4000)).toEqual(received(COUNT));
     });
   }
 
@@ -38,7 +38,7 @@ describe("the stream network", () => {
     send(one.transport, 2, 1);
     expect(run(1000)).toEqual([]);
     network.heal();
-    expect(run(300)).toEqual(hearing([1]));
+    expect(run(300)).toEqual(received([1]));
   });
 
   test("times out links during a long cut and reconnects afterwards", () => {
@@ -96,7 +96,7 @@ describe("the stream network", () => {
       run(10_000);
       expect(network.linkOf(ONE, TWO)).not.toBeNull();
       send(one.transport, 2, attempt);
-      expect(run(100)).toEqual(hearing([attempt]));
+      expect(run(100)).toEqual(received([attempt]));
     }
   });
 

@@ -14,8 +14,8 @@ const stateOf = ({ running }: SimulatedNode): string => {
   return `${state} of term ${term}`;
 };
 
-const told = (facts: object): string =>
-  Object.entries(facts)
+const formatFields = (fields: object): string =>
+  Object.entries(fields)
     .map(([name, fact]) => `${name} ${typeof fact === "object" ? JSON.stringify(fact) : fact}`)
     .join(", ");
 
@@ -30,20 +30,23 @@ export class Trace {
 
   /** Includes the nodes' log lines in the trace. */
   readonly recipe: Partial<NodeRecipe> = {
-    onLogLine: (node, level, message, facts: LogFacts) =>
-      this.#tell(node, `${level === "info" ? "" : `${level}: `}${message} (${told(facts)})`),
+    onLogLine: (node, level, message, fields: LogFacts) =>
+      this.#nodeLine(
+        node,
+        `${level === "info" ? "" : `${level}: `}${message} (${formatFields(fields)})`,
+      ),
   };
 
   readonly watch = (run: Run): void => {
     this.#run = run;
     run.onAction = ({ id, kind, params }) =>
-      this.#line("somebody", `${kind} #${id}: ${told(params)}`);
+      this.#line("somebody", `${kind} #${id}: ${formatFields(params)}`);
     run.cluster.observe({
-      onBooted: (node) => this.#tell(node, `starts with ${node.witness.lastIndex} entries`),
+      onBooted: (node) => this.#nodeLine(node, `starts with ${node.witness.lastIndex} entries`),
       onEnded: (node, end) =>
-        this.#tell(node, end.kind === "stopped" ? `stops: ${end.reason}` : `ends: ${end.kind}`),
+        this.#nodeLine(node, end.kind === "stopped" ? `stops: ${end.reason}` : `ends: ${end.kind}`),
       onAppended: (node, entries, replaced) =>
-        this.#tell(
+        this.#nodeLine(
           node,
           `appends ${entries[0]?.index}…${entries.at(-1)?.index} of term ${entries.at(-1)?.term}` +
             (replaced > 0 ? `, in place of ${replaced}` : ""),
@@ -51,7 +54,7 @@ export class Trace {
       onSent: (sender, sent) => this.#onSent(sender, sent),
       onChanged: (node, after, before) => {
         if (before === null || after.commitIndex === before.commitIndex) return;
-        this.#tell(node, `commits up to ${after.commitIndex}`);
+        this.#nodeLine(node, `commits up to ${after.commitIndex}`);
       },
     });
   };
@@ -60,7 +63,7 @@ export class Trace {
   #onSent(sender: SimulatedNode, { decoded, to }: SentMessage): void {
     if (decoded.kind !== "raft") {
       const what = decoded.kind === "request" ? decoded.request.type : decoded.answer.type;
-      this.#tell(sender, `→ ${to} ${decoded.kind} ${decoded.id}: ${what}`);
+      this.#nodeLine(sender, `→ ${to} ${decoded.kind} ${decoded.id}: ${what}`);
       return;
     }
     const { type, ...message } = decoded.message;
@@ -68,16 +71,16 @@ export class Trace {
       const { entries, confirmedAgeMs, ...header } = message;
       const [first] = entries;
       if (first === undefined) return;
-      this.#tell(
+      this.#nodeLine(
         sender,
-        `→ ${to} ${type} ${first.index}…${entries.at(-1)?.index}, ${told(header)}`,
+        `→ ${to} ${type} ${first.index}…${entries.at(-1)?.index}, ${formatFields(header)}`,
       );
     } else if (!("accepted" in message && message.accepted)) {
-      this.#tell(sender, `→ ${to} ${type} ${told(message)}`);
+      this.#nodeLine(sender, `→ ${to} ${type} ${formatFields(message)}`);
     }
   }
 
-  #tell(node: SimulatedNode, what: string): void {
+  #nodeLine(node: SimulatedNode, what: string): void {
     this.#line(`${node.id} ${stateOf(node)}`, what);
   }
 

@@ -23,20 +23,20 @@ import { VirtualClock } from "../../src/simulation/virtual-clock";
 
 export const [ONE, TWO] = [nodeId(1), nodeId(2)];
 /** Time for two running nodes to connect. */
-const MEETING_MS = 20;
+const HANDSHAKE_MS = 20;
 
-export const helloOf = (id: number, life = 1): Hello => ({
+export const helloOf = (id: number, nodeProcess = 1): Hello => ({
   protocolVersion: 1,
   clusterId: clusterId("c"),
   nodeId: nodeId(id),
   diskId: diskId(`disk-${id}`),
-  incarnation: incarnation(life),
+  incarnation: incarnation(nodeProcess),
   apiAddress: "",
   lastLogIndex: logIndex(0),
   lastLogTerm: term(0),
   peerAddress: null,
   configuredAddress: null,
-  startId: startId(life),
+  startId: startId(nodeProcess),
   levelMax: 1,
   etcdUrl: null,
   judgesOperators: true,
@@ -64,18 +64,18 @@ export function twoNodes<Network extends SimulatedNetwork>(
   network.faults = { ...calmNetwork, ...faults };
   const seen: string[] = [];
   const unheard: string[] = [];
-  let lives = 0;
+  let processes = 0;
   for (const id of [ONE, TWO]) network.place(id, initialAddress(id));
   /** Node 1 dials node 2, and any other dials node 1. */
-  const start = (id: number, judge: (hello: Hello) => Refusal | null = () => null) => {
-    const hello = helloOf(id, ++lives);
-    const life = new SimulatedProcess((error) => {
+  const start = (id: number, checkHello: (hello: Hello) => Refusal | null = () => null) => {
+    const hello = helloOf(id, ++processes);
+    const nodeProcess = new SimulatedProcess((error) => {
       throw error;
     });
-    const transport = network.transportOf(nodeId(id), life);
+    const transport = network.transportOf(nodeId(id), nodeProcess);
     void transport.start({
       hello: () => hello,
-      validateHello: judge,
+      validateHello: checkHello,
       onHandshake: (hello) => seen.push(`${id} connects to ${hello.nodeId}`),
       onLost: (peer, reason) => seen.push(`${id} loses ${peer}: ${reason}`),
       onInboundClosed: (peer) => unheard.push(`${id} inbound closed from ${peer}`),
@@ -83,7 +83,7 @@ export function twoNodes<Network extends SimulatedNetwork>(
       onMessage: (from, bytes) => seen.push(`${id} receives ${bytes[0]} from ${from.nodeId}`),
     });
     transport.setPeers([peerAt(id === 1 ? 2 : 1)]);
-    return { life, transport };
+    return { life: nodeProcess, transport };
   };
   const run = (ms: number) => {
     const untilMs = clock.nowMs + ms;
@@ -91,7 +91,7 @@ export function twoNodes<Network extends SimulatedNetwork>(
     return seen.splice(0);
   };
   const [one, two] = [start(1), start(2)];
-  run(MEETING_MS);
+  run(HANDSHAKE_MS);
   return { network, clock, one, two, run, start, unheard };
 }
 

@@ -230,9 +230,9 @@ class Execution {
 
 /** Canonical text of operation results. */
 export const resultsText = (results: readonly OperationResult[]): string =>
-  JSON.stringify(results.map(told));
+  JSON.stringify(results.map(comparableResult));
 
-function told(result: OperationResult): unknown {
+function comparableResult(result: OperationResult): unknown {
   switch (result.op) {
     case "range":
       return ["range", result.items.map(canonicalItem), result.more, result.count];
@@ -241,6 +241,6 @@ function told(result: OperationResult): unknown {
     case "delete":
       return ["delete", result.deleted, result.previous.map(canonicalItem)];
     case "txn":
-      return ["txn", result.succeeded, result.results.map(told)];
+      return ["txn", result.succeeded, result.results.map(comparableResult)];
   }
 }

@@ -36,10 +36,10 @@ describe("virtual time", () => {
 
   test("advances on any positive delay, so that waiting out a remainder terminates", () => {
     const { clock, note, run, seen } = process();
-    const waitUntil = (dueMs: number, looksMax: number) => {
+    const waitUntil = (dueMs: number, checksMax: number) => {
       if (clock.nowMs() >= dueMs) note("over")();
-      else if (looksMax === 0) note("in vain")();
-      else clock.setTimeout(() => waitUntil(dueMs, looksMax - 1), dueMs - clock.nowMs());
+      else if (checksMax === 0) note("in vain")();
+      else clock.setTimeout(() => waitUntil(dueMs, checksMax - 1), dueMs - clock.nowMs());
     };
     waitUntil(0.1 + 0.2, 5);
     run(1);
@@ -58,7 +58,8 @@ describe("virtual time", () => {
     const orderOf = (seed: string) => {
       const virtual = clockOf(seed);
       const order: number[] = [];
-      for (let place = 0; place < 8; place++) virtual.schedule(1, () => order.push(place));
+      for (let position = 0; position < 8; position++)
+        virtual.schedule(1, () => order.push(position));
       while (virtual.step(1));
       return order.join("");
     };

@@ -13,16 +13,16 @@ const NAME = "I12 requested changes only";
 export class WantedChanges {
   readonly #run: Run;
   /** When each running process last received a message from each peer. */
-  readonly #heardMs = new Map<SimulatedNode, Map<NodeId, number>>();
+  readonly #lastMessageMs = new Map<SimulatedNode, Map<NodeId, number>>();
 
   constructor(run: Run) {
     this.#run = run;
   }
 
   readonly observer: ClusterObserver = {
-    onBooted: (node) => this.#heardMs.set(node, new Map()),
-    onMet: (node, { nodeId }) => this.#hear(node, nodeId),
-    onReceiving: (node, { nodeId }) => this.#hear(node, nodeId),
+    onBooted: (node) => this.#lastMessageMs.set(node, new Map()),
+    onMet: (node, { nodeId }) => this.#recordMessage(node, nodeId),
+    onReceiving: (node, { nodeId }) => this.#recordMessage(node, nodeId),
     onChanged: (node, after, before) => {
       if (!after.leadership || !before?.leadership) return;
       if (after.configurations.at(-1) === before.configurations.at(-1)) return;
@@ -54,18 +54,18 @@ export class WantedChanges {
     const gone = configurationOf(before).voters.find((voter) => !isLeft(voter));
     if (gone === undefined || operators.isForced(gone.id)) return;
     const sinceMs = cluster.clock.nowMs - 2 * scenario.setup.timing.electionTimeoutMs;
-    const heard = this.#heardMs.get(node);
+    const heard = this.#lastMessageMs.get(node);
     const reached = voters.filter(({ id }) => id === node.id || (heard?.get(id) ?? -1) >= sinceMs);
     if (reached.length >= majority(voters.length)) return;
-    const told = `${reached.length} of ${voters.length} voters are left`;
-    cluster.violate(NAME, `leader ${node.id} removes ${gone.id}, and ${told}`);
+    const remaining = `${reached.length} of ${voters.length} voters are left`;
+    cluster.violate(NAME, `leader ${node.id} removes ${gone.id}, and ${remaining}`);
   }
 
-  #hear(node: SimulatedNode, peer: NodeId): void {
-    this.#heardMs.get(node)?.set(peer, this.#run.cluster.clock.nowMs);
+  #recordMessage(node: SimulatedNode, peer: NodeId): void {
+    this.#lastMessageMs.get(node)?.set(peer, this.#run.cluster.clock.nowMs);
   }
 
-  #violate(does: string, id: NodeId): never {
-    return this.#run.cluster.violate(NAME, `a leader ${does} node ${id} without a request`);
+  #violate(verb: string, id: NodeId): never {
+    return this.#run.cluster.violate(NAME, `a leader ${verb} node ${id} without a request`);
   }
 }

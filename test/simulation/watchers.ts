@@ -34,7 +34,7 @@ const PAUSE_MS = 200;
 /** A client switches nodes after this long without a message. */
 const SILENCE_MS = 3500;
 /** Deadline for every watcher to receive the latest change. */
-const HEARD_MS_MAX = 10_000;
+const DELIVERY_MS_MAX = 10_000;
 
 /** One connection. */
 interface Stream {
@@ -70,14 +70,14 @@ export class Watchers {
     },
   };
 
-  add(node: SimulatedNode, wish: WatchWish): void {
+  add(node: SimulatedNode, options: WatchWish): void {
     const run = this.#run;
-    const { via = "node" } = wish;
+    const { via = "node" } = options;
     const name = `watcher ${this.#checks.length} (${via})`;
-    const watched = via === "etcd" ? { ...wish, spans: wish.spans.slice(0, 1) } : wish;
+    const watched = via === "etcd" ? { ...options, spans: options.spans.slice(0, 1) } : options;
     const check = new WatchCheck(run, watched, name);
     if (via === "node") {
-      const watcher = new Watcher(run, wish, check, run.cluster.random.fork(name));
+      const watcher = new Watcher(run, options, check, run.cluster.random.fork(name));
       this.#watchers.push(watcher);
       this.#checks.push({ check });
       watcher.begin(node);
@@ -102,10 +102,13 @@ export class Watchers {
     if (!core.every(isKept)) return;
     const { revision: latest } = order.model.present;
     const checks = this.#checks.flatMap(({ check, life }) => (life?.isOver ? [] : [check]));
-    const deaf = () => checks.filter(({ next }) => next === null || next <= latest);
-    if (cluster.runUntil(() => deaf().length === 0, HEARD_MS_MAX)) return;
-    const told = deaf().map(({ next }) => next);
-    cluster.violate(HEARD, `watchers still wait for revisions ${told}; the latest is ${latest}`);
+    const stalled = () => checks.filter(({ next }) => next === null || next <= latest);
+    if (cluster.runUntil(() => stalled().length === 0, DELIVERY_MS_MAX)) return;
+    const revisions = stalled().map(({ next }) => next);
+    cluster.violate(
+      HEARD,
+      `watchers still wait for revisions ${revisions}; the latest is ${latest}`,
+    );
   }
 }
 
@@ -116,9 +119,9 @@ class Watcher {
   readonly #random: Seeded;
   #stream: Stream | null = null;
 
-  constructor(run: Run, wish: WatchWish, check: WatchCheck, random: Seeded) {
+  constructor(run: Run, options: WatchWish, check: WatchCheck, random: Seeded) {
     this.#run = run;
-    this.#options = wish;
+    this.#options = options;
     this.#check = check;
     this.#random = random;
   }
@@ -135,14 +138,14 @@ class Watcher {
     clients.watch(
       node,
       { spans, wantsPrevious, from: this.#check.next as Revision | null },
-      { timeoutMs: TIMEOUT_MS, sink: (message) => this.#hear(stream, message) },
+      { timeoutMs: TIMEOUT_MS, sink: (message) => this.#onMessage(stream, message) },
       (end) => this.#onBegun(stream, end, floor),
     );
     this.#awaitSilence(stream);
   }
 
   onEnded(node: SimulatedNode): void {
-    if (this.#stream?.node === node) this.#goOn();
+    if (this.#stream?.node === node) this.#resume();
   }
 
   /** Handles an installed snapshot, whose history may start after the watch's position. */
@@ -158,7 +161,7 @@ class Watcher {
       if (end instanceof RequestError && end.code === "compacted") {
         this.#check.onCompacted(end.facts.compactedRevision);
       }
-      this.#goOn();
+      this.#resume();
       return;
     }
     stream.watch = end;
@@ -166,10 +169,10 @@ class Watcher {
     else this.#check.onStarted((stream.node.running?.projection.revision ?? 0) + 1, floor);
   }
 
-  #hear(stream: Stream, message: WatchMessage): boolean {
+  #onMessage(stream: Stream, message: WatchMessage): boolean {
     if (stream !== this.#stream) return true;
     if (this.#run.wrongCopies.has(stream.node)) {
-      this.#goOn();
+      this.#resume();
       return true;
     }
     stream.heardMs = this.#run.cluster.clock.nowMs;
@@ -185,7 +188,7 @@ class Watcher {
       stream.isCurrent = true;
     }
     if (++stream.taken < this.#options.room) return true;
-    this.#rest(stream);
+    this.#pause(stream);
     return false;
   }
 
@@ -205,10 +208,10 @@ class Watcher {
       }
       this.#check.onCompacted(message.compactedRevision);
     }
-    this.#goOn();
+    this.#resume();
   }
 
-  #rest(stream: Stream): void {
+  #pause(stream: Stream): void {
     const { cluster, programs } = this.#run;
     stream.isFull = true;
     stream.fullSinceMs = cluster.clock.nowMs;
@@ -226,12 +229,12 @@ class Watcher {
     const { clock } = this.#run.cluster;
     clock.schedule(SILENCE_MS, () => {
       if (stream !== this.#stream) return;
-      if (clock.nowMs - stream.heardMs >= SILENCE_MS) this.#goOn();
+      if (clock.nowMs - stream.heardMs >= SILENCE_MS) this.#resume();
       else this.#awaitSilence(stream);
     });
   }
 
-  #goOn(): void {
+  #resume(): void {
     const { cluster, programs } = this.#run;
     if (this.#stream !== null) this.#close(this.#stream);
     this.#stream = null;

@@ -5,7 +5,7 @@ import { installs } from "./marks";
 
 export const WRONG_COPY = "I20 corrupt state is detected";
 /** Deadline for detecting the corruption. */
-const NOTICED_MS_MAX = 3000;
+const DETECTION_MS_MAX = 3000;
 
 export class WrongCopies {
   readonly #cluster: SimulatedCluster;
@@ -39,7 +39,7 @@ export class WrongCopies {
     const sinceMs = this.#sinceMs.get(node);
     if (sinceMs === undefined) return false;
     const ms = this.#cluster.clock.nowMs - sinceMs;
-    if (ms <= NOTICED_MS_MAX) return true;
+    if (ms <= DETECTION_MS_MAX) return true;
     return this.#cluster.violate(
       WRONG_COPY,
       `node ${node.id} still serves wrong data after ${ms} ms`,

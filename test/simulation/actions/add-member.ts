@@ -27,11 +27,11 @@ export const addMember: ActionKind<Params> = {
   }),
   perform(run, { node, isNew, stays, starts, startMs, timeoutMs }) {
     const [waiting] = run.outsiders();
-    const newcomer = (isNew ? null : waiting) ?? run.recruit() ?? waiting;
-    if (!newcomer) return;
-    if (starts === "before") newcomer.boot();
-    if (starts === "after") run.later(startMs, () => newcomer.boot());
-    const { id } = newcomer;
+    const newNode = (isNew ? null : waiting) ?? run.recruit() ?? waiting;
+    if (!newNode) return;
+    if (starts === "before") newNode.boot();
+    if (starts === "after") run.later(startMs, () => newNode.boot());
+    const { id } = newNode;
     const peerAddress = run.cluster.network.addressOf(id);
     run.operators.change(run.target(node), { kind: "add", id, peerAddress, stays }, timeoutMs);
   },

@@ -4,7 +4,7 @@ import { type ActionKind, drawTarget, type Target } from "../scenario";
 import { takeSnapshot } from "./snapshot";
 
 /** Interval for checking whether the node lags far enough. */
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
 interface Params {
   readonly node: Target;
@@ -30,7 +30,7 @@ export const behind: ActionKind<Params> = {
     const untilMs = clock.nowMs + msMax;
     if (how === "isDown") victim.kill();
     else cutOff(run, victim.id);
-    const look = () => {
+    const poll = () => {
       const leader = run.cluster.leader();
       const baseIndex = leader?.running?.log.baseIndex ?? 0;
       if (baseIndex > victim.witness.lastIndex || clock.nowMs >= untilMs) {
@@ -38,10 +38,10 @@ export const behind: ActionKind<Params> = {
         else network.heal();
         return;
       }
-      if (isHurried && leader !== null) takeSnapshot(run, leader, LOOK_MS * 2);
-      run.later(LOOK_MS, look);
+      if (isHurried && leader !== null) takeSnapshot(run, leader, POLL_MS * 2);
+      run.later(POLL_MS, poll);
     };
-    run.later(LOOK_MS, look);
+    run.later(POLL_MS, poll);
   },
 };
 

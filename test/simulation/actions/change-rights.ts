@@ -21,7 +21,7 @@ export const changeRights: ActionKind<Params> = {
       rights: random.chance(0.25) ? null : { read, write },
     };
   },
-  perform(run, { node, ...wish }) {
-    run.accountHolders.change(run.target(node), wish);
+  perform(run, { node, ...options }) {
+    run.accountHolders.change(run.target(node), options);
   },
 };

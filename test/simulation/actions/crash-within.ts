@@ -3,7 +3,7 @@ import { type ActionKind, drawTarget, type Target } from "../scenario";
 import { isMarkLoose } from "../stored-log";
 
 /** The kinds of operation before which a node can crash. */
-const places = [
+const crashPoints = [
   { kind: "write", file: "log-" },
   { kind: "sync", file: "log-" },
   { kind: "create", file: "log-" },
@@ -37,7 +37,7 @@ export const crashWithin: ActionKind<Params> = {
   group: "fault",
   draw: (random, plan) => ({
     node: drawTarget(random, plan),
-    place: random.pick(places),
+    place: random.pick(crashPoints),
     after: random.whole(1, 8),
     downMs: random.whole(1, 400),
   }),
@@ -61,8 +61,8 @@ export const crashWithin: ActionKind<Params> = {
     if (place.kind === "send") victim.diesBeforeSend = isDue;
     else {
       victim.diskFault = ({ kind, name }) => {
-        const isPlace = kind === place.kind && name.startsWith(place.file);
-        return isPlace && !isTooEarly() && isDue() ? { kind: "crash" } : null;
+        const isCrashPoint = kind === place.kind && name.startsWith(place.file);
+        return isCrashPoint && !isTooEarly() && isDue() ? { kind: "crash" } : null;
       };
     }
   },

@@ -18,7 +18,7 @@ export const lease: ActionKind<Params> = {
     isGivenBack: random.chance(0.2),
     isRegistered: random.chance(0.3),
   }),
-  perform(run, { node, ...wish }) {
-    run.leaseHolders.add(run.target(node), wish);
+  perform(run, { node, ...options }) {
+    run.leaseHolders.add(run.target(node), options);
   },
 };

@@ -30,8 +30,11 @@ export const lock: ActionKind<Params> = {
     isGivenBack: random.chance(0.7),
   }),
   perform(run, { rivals = [], ...first }) {
-    for (const { node, ...wish } of [first, ...rivals.map((rival) => ({ ...first, ...rival }))]) {
-      run.lockClients.add(run.target(node), wish);
+    for (const { node, ...options } of [
+      first,
+      ...rivals.map((contender) => ({ ...first, ...contender })),
+    ]) {
+      run.lockClients.add(run.target(node), options);
     }
   },
 };

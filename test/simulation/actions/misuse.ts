@@ -5,7 +5,7 @@ import { type ActionKind, drawTarget, type Target } from "../scenario";
 import { CLIENT_TIMEOUTS_MS } from "./write";
 
 /** How many actions back the earlier write can be. */
-const REACH = 30;
+const LOOKBACK = 30;
 
 interface Params {
   readonly of: number;
@@ -21,7 +21,7 @@ export const misuse: ActionKind<Params> = {
   name: "misuse",
   group: "command",
   draw: (random, plan) => ({
-    of: Math.max(0, plan.id - random.whole(1, REACH)),
+    of: Math.max(0, plan.id - random.whole(1, LOOKBACK)),
     node: drawTarget(random, plan),
     other: random.pick(["operation", "key", "value", "condition"] as const),
     key: random.pick(plan.setup.keys),

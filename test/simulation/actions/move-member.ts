@@ -34,9 +34,9 @@ export const moveMember: ActionKind<Params> = {
 
 /** Whether the configuration lists every member at its current address. */
 function isRight({ cluster, configuration }: Run, known: Configuration): boolean {
-  const isThere = ({ id }: Pick<SimulatedNode, "id">) =>
+  const exists = ({ id }: Pick<SimulatedNode, "id">) =>
     membersOf(known).some(
       (member) => member.id === id && member.peerAddress === cluster.network.addressOf(id),
     );
-  return membersOf(configuration).every(isThere);
+  return membersOf(configuration).every(exists);
 }

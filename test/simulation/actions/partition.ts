@@ -19,7 +19,7 @@ export const partition: ActionKind<Params> = {
   group: "fault",
   draw: (random: Seeded, { setup }) => ({
     shape: random.pick(shapes),
-    order: random.shuffled(Array.from({ length: setup.nodes }, (_, place) => place + 1)),
+    order: random.shuffled(Array.from({ length: setup.nodes }, (_, position) => position + 1)),
     ms: Math.round(random.exponential(random.pick([200, 1000, 4000]))),
   }),
   perform(run, { shape, order, ms }) {
@@ -36,7 +36,7 @@ function cutsOf(run: Run, shape: Shape, ids: readonly NodeId[]): readonly Cut[] 
   const [first, second] = ids;
   if (first === undefined || second === undefined) return [];
   const all = ids.flatMap((a) => ids.filter((b) => b !== a).map((b): Cut => [a, b]));
-  const place = (id: NodeId) => ids.indexOf(id);
+  const position = (id: NodeId) => ids.indexOf(id);
   const half = Math.ceil(ids.length / 2);
   switch (shape) {
     case "isolateOne":
@@ -46,15 +46,16 @@ function cutsOf(run: Run, shape: Shape, ids: readonly NodeId[]): readonly Cut[] 
       return all.filter((cut) => cut.includes(leader));
     }
     case "split":
-      return all.filter(([a, b]) => place(a) < half !== place(b) < half);
+      return all.filter(([a, b]) => position(a) < half !== position(b) < half);
     case "bridge":
       // Two sides that are bridged only by the first node.
       return all.filter(
-        ([a, b]) => a !== first && b !== first && place(a) <= half - 1 !== place(b) <= half - 1,
+        ([a, b]) =>
+          a !== first && b !== first && position(a) <= half - 1 !== position(b) <= half - 1,
       );
     case "ring":
       return all.filter(([a, b]) => {
-        const distance = Math.abs(place(a) - place(b));
+        const distance = Math.abs(position(a) - position(b));
         return distance !== 1 && distance !== ids.length - 1;
       });
     case "oneWay":

@@ -7,7 +7,7 @@ import { removeMember } from "./remove-member";
 /** Maximum number of concurrent operators. */
 const OPERATORS_MAX = 4;
 
-const wishes: readonly ActionKind[] = [addMember, removeMember, promoteMember, handOver];
+const changeKinds: readonly ActionKind[] = [addMember, removeMember, promoteMember, handOver];
 
 interface Params {
   readonly wishes: readonly { readonly kind: string; readonly params: object }[];
@@ -19,13 +19,13 @@ export const quarrel: ActionKind<Params> = {
   group: "churn",
   draw: (random, plan) => ({
     wishes: Array.from({ length: random.whole(2, OPERATORS_MAX) }, () => {
-      const kind = random.pick(wishes);
+      const kind = random.pick(changeKinds);
       return { kind: kind.name, params: kind.draw(random, plan) };
     }),
   }),
   perform(run, params, id) {
-    for (const wish of params.wishes) {
-      wishes.find(({ name }) => name === wish.kind)?.perform(run, wish.params, id);
+    for (const change of params.wishes) {
+      changeKinds.find(({ name }) => name === change.kind)?.perform(run, change.params, id);
     }
   },
 };

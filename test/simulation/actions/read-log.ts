@@ -45,9 +45,9 @@ export const readLog: ActionKind<Params> = {
     if (isMissing || entries.length > limit || commitIndex > ghost.committedIndex) {
       cluster.violate(NAME, `node ${target.id} returns ${entries.length} entries from ${from}`);
     }
-    entries.forEach((entry, place) => {
-      const index = indexPlus(from, place);
-      run.order.onOutcome(index, outcomes[place] ?? null);
+    entries.forEach((entry, position) => {
+      const index = indexPlus(from, position);
+      run.order.onOutcome(index, outcomes[position] ?? null);
       const before = ghost.committedChain(indexPlus(index, -1)) ?? Number.NaN;
       if (entry.index === index && chainOf(before, entry) === ghost.committedChain(index)) return;
       cluster.violate(NAME, `node ${target.id} returns a wrong entry at ${index}`);

@@ -2,7 +2,7 @@ import { OPERATOR_TIMEOUTS_MS } from "../operators";
 import type { ActionKind } from "../scenario";
 
 /** Election timeouts until the leader considers a dead node unreachable. */
-const NOTICED_TIMEOUTS = 3;
+const DETECTION_TIMEOUTS = 3;
 
 interface Params {
   readonly downMs: number;
@@ -32,7 +32,7 @@ export const removeAtEdge: ActionKind<Params> = {
     }
     const [needed] = others;
     if (leader === null || needed === undefined) return;
-    run.later(NOTICED_TIMEOUTS * run.scenario.setup.timing.electionTimeoutMs, () => {
+    run.later(DETECTION_TIMEOUTS * run.scenario.setup.timing.electionTimeoutMs, () => {
       const change = { kind: "remove", id: needed.id, force: false } as const;
       run.operators.change(leader, change, timeoutMs);
     });

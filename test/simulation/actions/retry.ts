@@ -2,7 +2,7 @@ import { type ActionKind, drawTarget, type Target } from "../scenario";
 import { CLIENT_TIMEOUTS_MS } from "./write";
 
 /** How many actions back the retried write can be. */
-const REACH = 60;
+const LOOKBACK = 60;
 
 interface Params {
   readonly of: number;
@@ -15,7 +15,7 @@ export const retry: ActionKind<Params> = {
   name: "retry",
   group: "command",
   draw: (random, plan) => ({
-    of: Math.max(0, plan.id - random.whole(1, REACH)),
+    of: Math.max(0, plan.id - random.whole(1, LOOKBACK)),
     node: drawTarget(random, plan),
     timeoutMs: random.pick(CLIENT_TIMEOUTS_MS),
   }),

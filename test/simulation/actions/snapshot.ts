@@ -27,13 +27,14 @@ export const snapshot: ActionKind<Params> = {
 
 /** Checks that the snapshot covers everything that the node had applied at the request. */
 export function takeSnapshot({ cluster }: Run, node: SimulatedNode, timeoutMs: number): void {
-  const owed = node.running?.actor.appliedIndex ?? 0;
+  const requiredIndex = node.running?.actor.appliedIndex ?? 0;
   let isAnswered = false;
   node.ask<SnapshotInfo | RequestError>(
     (end) => {
       isAnswered = true;
-      if (typeof end === "string" || end instanceof RequestError || end.lastIndex >= owed) return;
-      const detail = `node ${node.id} had applied ${owed} and took a snapshot of ${end.lastIndex}`;
+      if (typeof end === "string" || end instanceof RequestError || end.lastIndex >= requiredIndex)
+        return;
+      const detail = `node ${node.id} had applied ${requiredIndex} and took a snapshot of ${end.lastIndex}`;
       cluster.violate("I13 snapshot matches the log", detail);
     },
     (actor, answer) => {

@@ -20,25 +20,25 @@ export const stranger: ActionKind<Params> = {
     const hello = run.cluster.network.helloOf(host.id);
     const before = host.running?.actor.raft.context;
     if (hello === null || before === undefined) return;
-    const friend = { ...hello, nodeId: nodeId((host.id % run.cluster.nodes.length) + 1) };
+    const member = { ...hello, nodeId: nodeId((host.id % run.cluster.nodes.length) + 1) };
     const { removed: gone } = configurationAt(before, before.commitIndex).configuration;
     const [removed = null] = gone;
     const outsiders = {
-      ofAnotherCluster: { ...friend, clusterId: clusterId("foreign") },
+      ofAnotherCluster: { ...member, clusterId: clusterId("foreign") },
       removed: removed && { ...hello, nodeId: removed.id, diskId: removed.diskId ?? hello.diskId },
       itself: hello,
-      ofAnotherProtocol: { ...friend, protocolVersion: hello.protocolVersion + 1 },
+      ofAnotherProtocol: { ...member, protocolVersion: hello.protocolVersion + 1 },
     };
-    const guest = outsiders[who];
-    if (guest === null) return;
-    const letIn = () =>
+    const peer = outsiders[who];
+    if (peer === null) return;
+    const isAccepted = () =>
       run.cluster.violate(
         "I18 unknown peers are rejected",
         `node ${host.id} accepts the peer "${who}"`,
       );
-    run.cluster.network.knock(host.id, guest, (refusal) => {
-      if (refusal === null) letIn();
+    run.cluster.network.knock(host.id, peer, (refusal) => {
+      if (refusal === null) isAccepted();
     });
-    if (host.running?.actor.raft.context !== before) letIn();
+    if (host.running?.actor.raft.context !== before) isAccepted();
   },
 };

@@ -15,7 +15,7 @@ interface Params {
 }
 
 /** Never reached. Units: messages. */
-const MUCH_ROOM = 1_000_000;
+const LARGE_BUFFER = 1_000_000;
 
 /** A client watches some keys until the end of the run. */
 export const watch: ActionKind<Params> = {
@@ -33,16 +33,16 @@ export const watch: ActionKind<Params> = {
       names: Array.from({ length: random.pick([1, 1, 2]) }, drawName),
       part: random.pick([null, null, 0, random.next(), 1.1]),
       wantsPrevious: random.chance(0.5),
-      room: isSlow ? random.whole(1, 5) : MUCH_ROOM,
+      room: isSlow ? random.whole(1, 5) : LARGE_BUFFER,
       restMs: random.pick([1, 50, 1000, 4000]),
     };
   },
-  perform(run, { names, node, part, ...wish }) {
+  perform(run, { names, node, part, ...options }) {
     const spans = names.map(({ isPrefix, name }) => {
       const key = keyOfText(name);
       return isPrefix ? spanOfPrefix(key) : { key, end: null };
     });
     const from = part === null ? null : run.past.revisionAt(part);
-    run.watchers.add(run.target(node), { spans, from, ...wish });
+    run.watchers.add(run.target(node), { spans, from, ...options });
   },
 };

@@ -25,9 +25,9 @@ export const campaignIsWanted: Invariant = {
     const candidacyKey = (candidate: NodeId, term: Term | number) => `${candidate} in ${term}`;
     return {
       onSent({ id }, sent) {
-        const isOfInterest =
+        const isRelevant =
           sent.kind === raftKinds.PreVoteReply || sent.kind === raftKinds.TimeoutNow;
-        if (!isOfInterest || sent.decoded.kind !== "raft") return;
+        if (!isRelevant || sent.decoded.kind !== "raft") return;
         const { message } = sent.decoded;
         if (message.type === "TimeoutNow") {
           transfers.add(candidacyKey(sent.to, message.term)).add(candidacyKey(id, message.term));

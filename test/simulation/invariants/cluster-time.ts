@@ -7,7 +7,7 @@ import { contextOf, type Invariant } from "../invariant";
 /** Tolerance for rounding, because log times are whole milliseconds. */
 const ROUNDING_MS = 1.001;
 
-interface Born {
+interface EntryOrigin {
   readonly term: Term;
   readonly timeMs: number;
   /** Total time with a leader when the entry was appended. */
@@ -47,7 +47,7 @@ export const clusterTime: Invariant = {
   name: "I14 cluster time",
   watch: ({ cluster, earlier }, violate) => {
     /** The latest entry created at each index. */
-    const born: Born[] = [];
+    const origin: EntryOrigin[] = [];
     const led = new LedTime(cluster);
     return {
       onChanged: (node, { leadership }) => led.note(node, leadership !== null),
@@ -60,11 +60,11 @@ export const clusterTime: Invariant = {
         for (const { index, term, timeMs } of entries) {
           // Earlier versions went by the wall clock.
           if (earlier.runsOn(node)) {
-            delete born[index];
+            delete origin[index];
             continue;
           }
-          const before = born[index - 1];
-          born[index] = { term, timeMs, ledMs };
+          const before = origin[index - 1];
+          origin[index] = { term, timeMs, ledMs };
           if (before === undefined || before.term !== termAt(log, indexPlus(index, -1))) continue;
           const passedMs = timeMs - before.timeMs;
           const realMs = ledMs - before.ledMs;

@@ -38,9 +38,9 @@ export const configurationsOfLog: Invariant = {
         if (isSame || node.life.isOver) return;
         const snapshotIndex = snapshot?.lastIndex ?? NONE;
         const held = heldBy(node, snapshotIndex).map(configurationText);
-        const believed = configurations.map(configurationText);
-        const known = believed.join("; ");
-        if (held.slice(-believed.length).join("; ") !== known) {
+        const inContext = configurations.map(configurationText);
+        const known = inContext.join("; ");
+        if (held.slice(-inContext.length).join("; ") !== known) {
           violate(`node ${node.id} uses configuration ${known}; its log has ${held.join("; ")}`);
         }
         if ((configurations[0]?.index ?? NONE) > snapshotIndex) {

@@ -85,8 +85,8 @@ export const configurations: Invariant = {
       if (after.leadership !== null && pending.length > 1) {
         violate(`leader ${node.id} has ${pending.length} uncommitted configurations`);
       }
-      after.configurations.slice(1).forEach(({ configuration, index }, place) => {
-        const previous = after.configurations[place]?.configuration ?? configuration;
+      after.configurations.slice(1).forEach(({ configuration, index }, position) => {
+        const previous = after.configurations[position]?.configuration ?? configuration;
         const fault = faultOf(previous, configuration);
         if (fault !== null) violate(`the configuration at ${index} ${fault}`);
       });

@@ -34,8 +34,8 @@ export const confirmedAge: Invariant = {
         const { message } = sent.decoded;
         if (message.type !== "AppendEntries") return;
         const { confirmedAgeMs, leaderCommit, round, term } = message;
-        const place = roundOf(term, round, id);
-        if (!sentAtMs.has(place)) sentAtMs.set(place, cluster.clock.nowMs);
+        const key = roundOf(term, round, id);
+        if (!sentAtMs.has(key)) sentAtMs.set(key, cluster.clock.nowMs);
         if (confirmedAgeMs === null) return;
         checkRound(sender, term, confirmedAgeMs);
         const committed = committedAt(cluster.clock.nowMs - confirmedAgeMs - ROUNDING_MS);

@@ -8,7 +8,7 @@ import { KvProjection } from "../../../src/store/kv/kv-projection";
 import type { Invariant } from "../invariant";
 
 /** Recovery is slow, so only a sample of operations is checked. */
-const LOOK_CHANCE = 0.02;
+const CHECK_CHANCE = 0.02;
 /** Operations that change the set of files, around which a crash is most dangerous. */
 const turns: ReadonlySet<DiskOperation["kind"]> = new Set([
   "create",
@@ -60,7 +60,7 @@ export const durableImage: Invariant = {
     };
     return {
       onDiskOperation(node, { kind }) {
-        if (!turns.has(kind) || !random.chance(LOOK_CHANCE)) return;
+        if (!turns.has(kind) || !random.chance(CHECK_CHANCE)) return;
         if (mayForget(node) || rottenOf(node, "a power loss").size > 0) return;
         check(node, node.disk.durableCopy());
       },

@@ -7,7 +7,7 @@ import { isRaftMessage } from "../../../src/simulation/observer";
 import type { Invariant } from "../invariant";
 
 /** The newest incarnation and disk ID that a process has seen of a peer. */
-type Met = Pick<Hello, "nodeId" | "diskId" | "incarnation">;
+type KnownPeer = Pick<Hello, "nodeId" | "diskId" | "incarnation">;
 
 /**
  * I18: a node ignores messages from a peer's earlier incarnation or from a wrong disk. It knows the
@@ -16,18 +16,18 @@ type Met = Pick<Hello, "nodeId" | "diskId" | "incarnation">;
 export const earlierLives: Invariant = {
   name: "I18 old incarnations are ignored",
   watch: (_, violate) => {
-    const met = new Map<SimulatedNode, Map<NodeId, Met>>();
-    const isOver = (node: SimulatedNode, { diskId, incarnation, nodeId }: Met): boolean => {
-      const present = met.get(node)?.get(nodeId);
+    const knownPeers = new Map<SimulatedNode, Map<NodeId, KnownPeer>>();
+    const isOver = (node: SimulatedNode, { diskId, incarnation, nodeId }: KnownPeer): boolean => {
+      const present = knownPeers.get(node)?.get(nodeId);
       return present?.diskId === diskId && incarnation < present.incarnation;
     };
     let before: RaftContext | undefined;
     return {
-      onBooted: (node) => met.set(node, new Map()),
+      onBooted: (node) => knownPeers.set(node, new Map()),
       onMet(node, hello) {
-        if (!isOver(node, hello)) met.get(node)?.set(hello.nodeId, hello);
+        if (!isOver(node, hello)) knownPeers.get(node)?.set(hello.nodeId, hello);
       },
-      onLost: (node, peer) => met.get(node)?.delete(peer),
+      onLost: (node, peer) => knownPeers.get(node)?.delete(peer),
       onReceiving(node) {
         before = node.running?.actor.raft.context;
       },

@@ -37,7 +37,7 @@ function foreignPartOfRaft(message: RaftMessage): string | null {
 
 const isLater = ({ bytes, offset }: InstallSnapshot): boolean =>
   offset === 0 &&
-  SNAPSHOT_PREAMBLE.some((byte, place) => place < bytes.length && bytes[place] !== byte);
+  SNAPSHOT_PREAMBLE.some((byte, position) => position < bytes.length && bytes[position] !== byte);
 
 /** U1: an earlier version is sent nothing that it does not understand. */
 export const earlierVersion: Invariant = {

@@ -35,11 +35,11 @@ export const electionRestriction: Invariant = {
     const claims = new Map<string, Claim[]>();
     const check = (voter: SimulatedNode, candidate: NodeId, term: Term, own?: End) => {
       const made = claims.get(`${candidate} in ${term}`) ?? [];
-      const isFair = ({ end, held }: Claim) => {
+      const isValid = ({ end, held }: Claim) => {
         const known = own ?? held.get(voter.id);
         return known === undefined || !isBehind(end, known);
       };
-      if (made.some(isFair) || mayForget(voter)) return;
+      if (made.some(isValid) || mayForget(voter)) return;
       violate(`node ${voter.id} votes for ${candidate} in term ${term} despite its outdated log`);
     };
     return {

@@ -9,13 +9,13 @@ import type { Invariant } from "../invariant";
 export const knownLeader: Invariant = {
   name: "I1 known leader",
   watch: (_, violate) => {
-    const spoke = new Map<Term, Set<NodeId>>();
+    const senders = new Map<Term, Set<NodeId>>();
     return {
       onSent({ id }, sent) {
         if (sent.kind !== raftKinds.AppendEntries || sent.decoded.kind !== "raft") return;
         const { term } = sent.decoded.message;
-        const inTerm = spoke.get(term);
-        if (inTerm === undefined) spoke.set(term, new Set([id]));
+        const inTerm = senders.get(term);
+        if (inTerm === undefined) senders.set(term, new Set([id]));
         else inTerm.add(id);
       },
       onChanged(node, after, before) {
@@ -32,7 +32,7 @@ export const knownLeader: Invariant = {
         if (election !== null || lastHandOver !== null) {
           violate(`node ${node.id} follows ${leaderId} but keeps state from its previous role`);
         }
-        if (!spoke.get(currentTerm)?.has(leaderId)) {
+        if (!senders.get(currentTerm)?.has(leaderId)) {
           violate(
             `node ${node.id} wrongly treats ${leaderId} as the leader of term ${currentTerm}`,
           );

@@ -9,8 +9,8 @@ export const leaderAppendOnly: Invariant = {
   name: "I4 leader append-only",
   watch: (_, violate) => {
     /** The terms of the entries created at each index. */
-    const born: Set<Term>[] = [];
-    const isBorn = (index: LogIndex, term: Term) => born[index]?.has(term) ?? false;
+    const created: Set<Term>[] = [];
+    const wasCreated = (index: LogIndex, term: Term) => created[index]?.has(term) ?? false;
     return {
       onAppended(node, entries, replaced) {
         const { currentTerm, leadership } = contextOf(node);
@@ -20,11 +20,11 @@ export const leaderAppendOnly: Invariant = {
           if (isLeader && term !== currentTerm) {
             violate(`leader ${node.id} of term ${currentTerm} appends entry ${index} of ${term}`);
           }
-          if (!isLeader && !isBorn(index, term)) {
+          if (!isLeader && !wasCreated(index, term)) {
             violate(`entry ${index} of term ${term} first appears on non-leader ${node.id}`);
           }
-          born[index] ??= new Set();
-          born[index].add(term);
+          created[index] ??= new Set();
+          created[index].add(term);
         }
       },
     };

@@ -4,7 +4,7 @@ import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Invariant } from "../invariant";
 
 /** The messages sent on a connection, and how many have been received. */
-interface Carried {
+interface SentMessages {
   readonly from: NodeId;
   readonly incarnation: Incarnation | undefined;
   readonly to: NodeId;
@@ -20,10 +20,10 @@ interface Carried {
 export const linksKeepWord: Invariant = {
   name: "T1 link integrity",
   watch: ({ cluster }, violate) => {
-    const carried = new Map<number, Carried>();
+    const sentMessages = new Map<number, SentMessages>();
     /** The connection of the last delivery, by sender and receiver. */
-    const heardOn = new Map<string, number>();
-    const blame = (node: SimulatedNode, reason: string) => {
+    const newestConnections = new Map<string, number>();
+    const checkCloseReason = (node: SimulatedNode, reason: string) => {
       if (reason.startsWith(`node ${node.id} closes a link: ${reason}`))
         violate(`node ${node.id} ends a link: ${reason}`);
     };
@@ -31,15 +31,21 @@ export const linksKeepWord: Invariant = {
       onSent({ running }, { bytes, connection, from, to }) {
         if (connection === null) return;
         const { incarnation } = running?.identity ?? {};
-        const known = carried.get(connection) ?? { from, incarnation, to, messages: [], heard: 0 };
+        const known = sentMessages.get(connection) ?? {
+          from,
+          incarnation,
+          to,
+          messages: [],
+          heard: 0,
+        };
         known.messages.push(crc32(bytes));
-        carried.set(connection, known);
+        sentMessages.set(connection, known);
       },
       onReceiving(receiver, from, message) {
         const connection = cluster.network.readingOf(receiver.id);
         if (connection === null) return;
         const prefix = `link ${connection} (${from.nodeId} to ${receiver.id}) delivers`;
-        const known = carried.get(connection);
+        const known = sentMessages.get(connection);
         if (!known) return violate(`${prefix} a message that was never sent`);
         if (known.from !== from.nodeId) return violate(`${prefix} data from node ${known.from}`);
         if (known.incarnation !== from.incarnation)
@@ -49,13 +55,13 @@ export const linksKeepWord: Invariant = {
         if (next !== crc32(message))
           violate(`${prefix} a wrong message at position ${known.heard}`);
         const pair = `${known.from}-${known.to}`;
-        const newest = heardOn.get(pair) ?? 0;
+        const newest = newestConnections.get(pair) ?? 0;
         if (connection < newest) violate(`${prefix} data after the newer link ${newest} did`);
-        heardOn.set(pair, connection);
+        newestConnections.set(pair, connection);
       },
       // Simulated streams never corrupt bytes, so a malformed frame is a bug in the receiver.
-      onLost: (node, _, reason) => blame(node, reason),
-      onFault: (node, reason) => blame(node, reason),
+      onLost: (node, _, reason) => checkCloseReason(node, reason),
+      onFault: (node, reason) => checkCloseReason(node, reason),
     };
   },
 };

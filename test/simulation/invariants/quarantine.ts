@@ -11,7 +11,7 @@ import type { Ghost } from "../ghost";
 import type { Invariant } from "../invariant";
 
 /** The entries that one disk has acknowledged. `open` holds those not yet committed. */
-interface Promised {
+interface Obligation {
   /** The last acknowledged entry that is committed. */
   committed: LogIndex;
   open: Acknowledged[];
@@ -25,7 +25,7 @@ interface Acknowledged {
 }
 
 /** Finds the last acknowledged entry that was committed with this node as a voter. */
-function settle(promised: Promised, ghost: Ghost, own: NodeId): LogIndex {
+function settle(promised: Obligation, ghost: Ghost, own: NodeId): LogIndex {
   const { committedIndex } = ghost;
   for (const { chain, index } of promised.open) {
     if (index > committedIndex || index <= promised.committed) continue;
@@ -43,8 +43,8 @@ function settle(promised: Promised, ghost: Ghost, own: NodeId): LogIndex {
 export const quarantine: Invariant = {
   name: "I17 quarantine",
   watch: ({ ghost }, violate) => {
-    const promises = new Map<DiskId, Promised>();
-    const check = (node: SimulatedNode, promised: Promised, what: string) => {
+    const promises = new Map<DiskId, Obligation>();
+    const check = (node: SimulatedNode, promised: Obligation, what: string) => {
       const index = settle(promised, ghost, node.id);
       if (ghost.holdsCommitted(node, index)) return;
       violate(`node ${node.id} sends ${what} after losing entry ${index}, which it acknowledged`);
@@ -63,12 +63,12 @@ export const quarantine: Invariant = {
         promised.open = promised.open.filter(isKept);
       },
       onSent(sender, sent) {
-        const isOfInterest =
+        const isRelevant =
           sent.kind === raftKinds.AppendEntriesReply ||
           sent.kind === raftKinds.RequestVoteReply ||
           sent.kind === raftKinds.PreVoteReply;
         const disk = sender.running?.identity.diskId;
-        if (disk === undefined || !isOfInterest || sent.decoded.kind !== "raft") return;
+        if (disk === undefined || !isRelevant || sent.decoded.kind !== "raft") return;
         const { message } = sent.decoded;
         const promised = promises.get(disk) ?? { committed: logIndex(0), open: [] };
         promises.set(disk, promised);

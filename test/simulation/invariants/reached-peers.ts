@@ -11,22 +11,22 @@ export const reachedPeers: Invariant = {
   watch: (_, violate) => {
     const lost = new Map<SimulatedNode, Set<NodeId>>();
     /** Peers that reconnected in the same event, so the closed link was an old one. */
-    const met = new Map<SimulatedNode, Set<NodeId>>();
+    const connected = new Map<SimulatedNode, Set<NodeId>>();
     const note = (map: typeof lost, node: SimulatedNode, peer: NodeId) =>
       map.set(node, new Set(map.get(node)).add(peer));
     return {
       onLost: (node, peer) => note(lost, node, peer),
-      onMet: (node, { nodeId }) => note(met, node, nodeId),
+      onMet: (node, { nodeId }) => note(connected, node, nodeId),
       onEvent() {
         for (const [node, peers] of lost) {
           for (const peer of peers) {
-            if (met.get(node)?.has(peer)) continue;
+            if (connected.get(node)?.has(peer)) continue;
             if (!node.running?.actor.raft.context.peers.has(peer)) continue;
             violate(`node ${node.id} considers node ${peer} reachable after its link closed`);
           }
         }
         lost.clear();
-        met.clear();
+        connected.clear();
       },
     };
   },

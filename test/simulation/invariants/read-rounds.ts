@@ -21,11 +21,11 @@ export const readRounds: Invariant = {
   name: "I15 read rounds",
   watch: (_, violate) => {
     /** The last round sent, and the last one answered, by term and direction. */
-    const asked = new Map<number, number>();
-    const answered = new Map<number, number>();
+    const sentRounds = new Map<number, number>();
+    const repliedRounds = new Map<number, number>();
     const check = (leader: NodeId, term: Term, { answeredRound }: Leadership) => {
       for (const [peer, round] of answeredRound) {
-        const sent = asked.get(wayOf(term, leader, peer)) ?? 0;
+        const sent = sentRounds.get(wayOf(term, leader, peer)) ?? 0;
         if (round > sent) {
           violate(
             `leader ${leader} has a reply from ${peer} to round ${round} but sent only ${sent}`,
@@ -38,11 +38,11 @@ export const readRounds: Invariant = {
         if (!carriers.has(sent.kind) || sent.decoded.kind !== "raft") return;
         const { message } = sent.decoded;
         if (!("round" in message)) return;
-        const isAnswer =
+        const isReply =
           message.type === "AppendEntriesReply" || message.type === "InstallSnapshotReply";
-        const rounds = isAnswer ? answered : asked;
-        const way = wayOf(message.term, id, sent.to);
-        rounds.set(way, Math.max(rounds.get(way) ?? 0, message.round));
+        const rounds = isReply ? repliedRounds : sentRounds;
+        const route = wayOf(message.term, id, sent.to);
+        rounds.set(route, Math.max(rounds.get(route) ?? 0, message.round));
       },
       onChanged({ id }, after, before) {
         const { currentTerm, leadership } = after;
@@ -56,7 +56,8 @@ export const readRounds: Invariant = {
         const voters = votersOf(after);
         const confirming = voters.filter(
           (voter) =>
-            voter.id === id || (answered.get(wayOf(currentTerm, voter.id, id)) ?? 0) >= quorumRound,
+            voter.id === id ||
+            (repliedRounds.get(wayOf(currentTerm, voter.id, id)) ?? 0) >= quorumRound,
         );
         if (confirming.length < majority(voters.length)) {
           violate(`leader ${id} confirms round ${quorumRound} without a quorum`);

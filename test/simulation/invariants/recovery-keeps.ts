@@ -6,7 +6,7 @@ import { snapshotName } from "../../../src/store/snapshots/snapshot-file";
 import type { Invariant } from "../invariant";
 
 /** The durable state left by the previous process. */
-interface Left {
+interface DiskState {
   readonly witness: LogTracker;
   readonly diskId: DiskId | null;
   /** The newest published one. */
@@ -21,20 +21,21 @@ interface Left {
 export const recoveryKeeps: Invariant = {
   name: "I17 recovery keeps durable data",
   watch: ({ mayForget, rottenOf }, violate) => {
-    const left = new Map<SimulatedNode, Left>();
-    const checkSnapshots = (node: SimulatedNode, recovered: Recovered, { snapshot }: Left) => {
-      const rotten = rottenOf(node);
+    const left = new Map<SimulatedNode, DiskState>();
+    const checkSnapshots = (node: SimulatedNode, recovered: Recovered, { snapshot }: DiskState) => {
+      const corrupted = rottenOf(node);
       const { damagedSnapshots } = recovered;
       const { lastIndex = 0 } = recovered.snapshot?.info ?? {};
       const isKept = snapshot === null || lastIndex >= snapshot.lastIndex;
-      if (!isKept && !rotten.has(snapshotName(snapshot))) {
+      if (!isKept && !corrupted.has(snapshotName(snapshot))) {
         violate(`node ${node.id} has lost its snapshot of ${snapshot.lastIndex}`);
       }
-      if (recovered.snapshot && rotten.has(snapshotName(recovered.snapshot.info))) {
+      if (recovered.snapshot && corrupted.has(snapshotName(recovered.snapshot.info))) {
         violate(`node ${node.id} does not detect that its snapshot at ${lastIndex} is damaged`);
       }
-      const blamed = damagedSnapshots.find((line) => !isAbout(line, rotten));
-      if (blamed) violate(`node ${node.id} reports an intact snapshot as damaged: ${blamed}`);
+      const damageReport = damagedSnapshots.find((line) => !isAbout(line, corrupted));
+      if (damageReport)
+        violate(`node ${node.id} reports an intact snapshot as damaged: ${damageReport}`);
     };
     return {
       onEnded(node) {

@@ -12,7 +12,7 @@ import type { Invariant } from "../invariant";
 import { wayOf } from "../numeric-keys";
 
 /** The highest index that each disk has acknowledged, or 0 if it has only voted. */
-type Given = Map<DiskId, number>;
+type SentGrant = Map<DiskId, number>;
 
 const diskOf = (configuration: Configuration, id: NodeId): DiskId | null =>
   membersOf(configuration).find((member) => member.id === id)?.diskId ?? null;
@@ -28,13 +28,13 @@ function isTrusted(context: RaftContext, commitIndex: LogIndex, id: NodeId, disk
   return bound === disk || (bound === null && isPlain && !isLearner);
 }
 
-interface Gift {
+interface Grant {
   readonly what: "match" | "RequestVoteReply" | "PreVoteReply";
   readonly upTo: number;
 }
 
 /** Returns the vote or acknowledgment in a message, or null. */
-function givenBy(message: RaftMessage): Gift | null {
+function grantIn(message: RaftMessage): Grant | null {
   if (message.type === "AppendEntriesReply") {
     const isCounted = message.accepted && message.counts;
     return isCounted ? { what: "match", upTo: message.matchIndex } : null;
@@ -50,7 +50,7 @@ function givenBy(message: RaftMessage): Gift | null {
 export const trustedDisks: Invariant = {
   name: "I16 trusted disks",
   watch: (_, violate) => {
-    const given: Readonly<Record<Gift["what"], Map<number, Given>>> = {
+    const given: Readonly<Record<Grant["what"], Map<number, SentGrant>>> = {
       match: new Map(),
       RequestVoteReply: new Map(),
       PreVoteReply: new Map(),
@@ -59,22 +59,22 @@ export const trustedDisks: Invariant = {
       onSent(sender, { bytes, decoded, to }) {
         const disk = sender.running?.identity.diskId;
         if (disk === undefined || !isRaftMessage(bytes) || decoded.kind !== "raft") return;
-        const gift = givenBy(decoded.message);
-        if (gift === null) return;
-        const way = wayOf(decoded.message.term, sender.id, to);
-        const known = given[gift.what].get(way) ?? new Map<DiskId, number>();
-        given[gift.what].set(way, known.set(disk, Math.max(known.get(disk) ?? 0, gift.upTo)));
+        const grant = grantIn(decoded.message);
+        if (grant === null) return;
+        const route = wayOf(decoded.message.term, sender.id, to);
+        const known = given[grant.what].get(route) ?? new Map<DiskId, number>();
+        given[grant.what].set(route, known.set(disk, Math.max(known.get(disk) ?? 0, grant.upTo)));
       },
       onChanged(node, after, before) {
         const { currentTerm, election, leadership } = after;
         // Use the commit index from before this event.
         const { commitIndex } = before ?? after;
-        const check = (what: Gift["what"], term: number, from: NodeId, upTo: number) => {
-          const gifts = [...(given[what].get(wayOf(term, from, node.id)) ?? [])];
-          const isFair = gifts.some(
+        const check = (what: Grant["what"], term: number, from: NodeId, upTo: number) => {
+          const grants = [...(given[what].get(wayOf(term, from, node.id)) ?? [])];
+          const isValid = grants.some(
             ([disk, most]) => most >= upTo && isTrusted(after, commitIndex, from, disk),
           );
-          if (!isFair) violate(`node ${node.id} counts ${from} (${what} ${upTo}) in term ${term}`);
+          if (!isValid) violate(`node ${node.id} counts ${from} (${what} ${upTo}) in term ${term}`);
         };
         for (const id of election?.granted ?? []) {
           if (id === node.id || before?.election?.granted.has(id)) continue;

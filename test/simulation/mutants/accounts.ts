@@ -39,7 +39,7 @@ const REMEMBERED_MS = 1000;
 const ALL = { read: ["acl/"], write: ["acl/"] };
 
 /** A client sends a request to a node that was paused while the rights changed. */
-const askingSleeper = (kind: DeedKind, after: RightsWish["rights"]): Script => ({
+const requestOnPausedNode = (kind: DeedKind, after: RightsWish["rights"]): Script => ({
   seedsMax: SEEDS_MAX,
   play(stage) {
     const { kit } = stage;
@@ -80,9 +80,9 @@ const operating: Script = {
 
 const openToAccounts =
   (kind: "log" | "snapshot"): NonNullable<Mutant["patches"]> =>
-  (ran) => [
+  (countCall) => [
     replace<Right<unknown>>(REQUEST_KINDS[kind], "right", () => () => {
-      ran();
+      countCall();
       return true;
     }),
   ];
@@ -96,7 +96,7 @@ type Right<Request> = (rights: Rights, request: Request) => boolean;
 /** A projection that executes some commands without authorizing them. */
 const sparing =
   (isSpared: (command: Command, account: Account) => boolean): NonNullable<Mutant["ports"]> =>
-  (ran) => ({
+  (countCall) => ({
     makeProjection: (limits) =>
       new (class extends KvProjection {
         override apply(entry: LogEntry): CommandResult | null {
@@ -104,7 +104,7 @@ const sparing =
           const command = entry.kind === "command" ? decodeEntryCommand(entry) : null;
           const account = command && access.get(decodeEntryAccount(entry));
           if (!account || !isSpared(command, account)) return super.apply(entry);
-          ran();
+          countCall();
           this.state.access = new AccessTable(access.index, { ...access.access, isEnabled: false });
           const result = super.apply(entry);
           this.state.access = access;
@@ -120,18 +120,18 @@ export const accountMutants: readonly Mutant[] = [
     source: "ours: what an account in each command is for",
     caughtBy: [RIGHTS, ORDER],
     ports: sparing(({ op }) => op !== "access"),
-    script: askingSleeper("set", { read: ["acl/"], write: [] }),
+    script: requestOnPausedNode("set", { read: ["acl/"], write: [] }),
   },
   {
     id: "A2",
     bug: "Rights are missing in a snapshot that another node installs.",
     source: "ours: accounts are replicated state",
     caughtBy: [RIGHTS, "I8"],
-    ports: (ran) => ({
+    ports: (countCall) => ({
       makeProjection: (limits) =>
         new (class extends KvProjection {
           override adopt(other: KvProjection): void {
-            ran();
+            countCall();
             super.adopt(other);
             this.state.setAccess(NO_ACCESS);
           }
@@ -152,10 +152,10 @@ export const accountMutants: readonly Mutant[] = [
     bug: "A watch stays open after its account loses the right to its keys.",
     source: "ours: streams end within a second",
     caughtBy: [RIGHTS],
-    ports: (ran) => ({
+    ports: (countCall) => ({
       changeActor({ handle }) {
         handle.onAccessChanged = () => {
-          ran();
+          countCall();
           return () => {};
         };
       },
@@ -181,19 +181,19 @@ export const accountMutants: readonly Mutant[] = [
       (command, account) =>
         command.op === "txn" && mayTransact(account, summarize({ ...command, compares: [] })),
     ),
-    script: askingSleeper("change", { read: ["acl/a"], write: ["acl/"] }),
+    script: requestOnPausedNode("change", { read: ["acl/a"], write: ["acl/"] }),
   },
   {
     id: "A5",
     bug: "A node authorizes reads with cached rights.",
     source: "ours: a read is judged again when its answer is there",
     caughtBy: [RIGHTS],
-    ports: (ran) => ({
+    ports: (countCall) => ({
       changeActor(actor, projection) {
         const clock = clockOf(actor);
         let seen = { access: projection.access, atMs: clock.nowMs() };
         const get = () => {
-          ran();
+          countCall();
           const atMs = clock.nowMs();
           if (atMs - seen.atMs > REMEMBERED_MS) seen = { access: projection.access, atMs };
           return seen.access;
@@ -217,16 +217,16 @@ export const accountMutants: readonly Mutant[] = [
     bug: "A node forwards a request under its own identity instead of the client's.",
     source: "ours: a forwarded request carries its identity",
     caughtBy: [RIGHTS],
-    ports: (ran) => ({
+    ports: (countCall) => ({
       changeActor({ handle }) {
         const execute = handle.execute.bind(handle);
         handle.execute = (request, context, done) => {
-          ran();
+          countCall();
           execute(request, { ...context, account: context.account && accountId(1) }, done);
         };
       },
     }),
-    script: askingSleeper("set", { read: ["acl/"], write: [] }),
+    script: requestOnPausedNode("set", { read: ["acl/"], write: [] }),
   },
   {
     id: "A7",
@@ -239,13 +239,13 @@ export const accountMutants: readonly Mutant[] = [
         !mayTransact(account, summarize(command)) &&
         mayTransact(account, summarize({ ...command, success: command.success.map(firstKeyOnly) })),
     ),
-    patches: (ran) => [
+    patches: (countCall) => [
       replace<Right<TxnRequest>>(REQUEST_KINDS.txn, "right", (right) => (rights, request) => {
         const { command } = request;
         const success = command.success.map((step) =>
           step.op === "delete" ? firstKeyOnly(step) : step,
         );
-        ran();
+        countCall();
         return right(rights, { ...request, command: { ...command, success } });
       }),
     ],
@@ -255,9 +255,9 @@ export const accountMutants: readonly Mutant[] = [
     bug: "A read of a range without an end is authorized by its first key.",
     source: "ours: an empty end sorts before the end of every prefix",
     caughtBy: [RIGHTS],
-    patches: (ran) => [
+    patches: (countCall) => [
       replace<Right<RangeRequest>>(REQUEST_KINDS.range, "right", (right) => (rights, request) => {
-        ran();
+        countCall();
         return right(rights, firstKeyOnly(request));
       }),
     ],

@@ -11,12 +11,12 @@ export const statesNeverCompared: Mutant = {
   bug: "Members never compare their states, so a diverged node keeps serving.",
   source: "etcd-io/etcd#13766",
   caughtBy: ["I20 corrupt state is detected"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     wrapTransport: (transport) => ({
       ...transport,
       send(to, message) {
         if (kindOf(message) !== STATE_MARKS) return transport.send(to, message);
-        ran();
+        countCall();
         return false;
       },
     }),

@@ -8,10 +8,10 @@ export const memoryNeverRead: Mutant = {
   bug: "A bit flip in memory, in a value that is never rewritten, goes undetected.",
   source: "cockroachdb/pebble#6175",
   caughtBy: ["I20 corrupt state is detected"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     wrapOpened(opened) {
       opened.projection.scrub = () => {
-        ran();
+        countCall();
         return "end";
       };
       return opened;

@@ -20,7 +20,7 @@ export const clientMutants: readonly Mutant[] = [
     bug: "A renewal that times out is not tried elsewhere, and the next one uses the same node.",
     source: "ours: clients of a follower that was cut off lost their locks",
     caughtBy: [LEASE_KEPT],
-    patches: (ran) => [
+    patches: (countCall) => [
       replace(RetryState.prototype, "maySucceedElsewhere", () => () => false),
       replace<Calls["run"]>(
         Calls.prototype,
@@ -30,7 +30,7 @@ export const clientMutants: readonly Mutant[] = [
             return run
               .bind(this)(call, options)
               .catch((error) => {
-                ran();
+                countCall();
                 if (error.facts?.endpoint) this.endpoints.moveTo(error.facts.endpoint);
                 throw error;
               });
@@ -44,9 +44,9 @@ export const clientMutants: readonly Mutant[] = [
     bug: "A node that applies nothing keeps sending progress, so its watches miss changes.",
     source: "ours: a follower with a full disk",
     caughtBy: [WATCH_ADVANCES],
-    patches: (ran) => [
+    patches: (countCall) => [
       replace(ReplicationLag.prototype, "isLagging", () => () => {
-        ran();
+        countCall();
         return false;
       }),
     ],

@@ -13,10 +13,10 @@ export const electionMutants: readonly Mutant[] = [
     bug: "A proclamation detaches the leader's key from its lease, so the key leaves the queue.",
     source: "ours: a put that names no lease removes the present one",
     caughtBy: [LOCKS],
-    patches: (ran) => {
+    patches: (countCall) => {
       const detach = (operation: Operation): Operation => {
         if (operation.op !== "put" || operation.lease !== null) return operation;
-        ran();
+        countCall();
         return { ...operation, lease: NO_LEASE };
       };
       return [
@@ -33,7 +33,9 @@ export const electionMutants: readonly Mutant[] = [
       bug: `A node renews the lease that a waiter brought, even if the waiter is dead (${via}).`,
       source: "ours: six dead waiters left a lock idle for 18 s",
       caughtBy: [WAITERS_LEAVE],
-      patches: (ran) => [replace<Handler<"lock">>(HANDLERS, "lock", (lock) => renewing(lock, ran))],
+      patches: (countCall) => [
+        replace<Handler<"lock">>(HANDLERS, "lock", (lock) => renewing(lock, countCall)),
+      ],
       script: {
         seedsMax: 1,
         play({ kit, run }) {
@@ -47,12 +49,12 @@ export const electionMutants: readonly Mutant[] = [
 
 /** Renews the waiter's lease for as long as its request waits. */
 const renewing =
-  (lock: Handler<"lock">, ran: () => void): Handler<"lock"> =>
+  (lock: Handler<"lock">, countCall: () => void): Handler<"lock"> =>
   (caller, request, timeoutMs) => {
     const { clock } = caller.environment;
     const leases = "id" in request.lease ? [request.lease.id] : [];
     const renew = () => {
-      ran();
+      countCall();
       const command = { op: "renew", idempotencyKey: null, leases } as const;
       caller
         .execute<"renew">({ kind: "renew", command, isUrgent: true }, timeoutMs)

@@ -9,14 +9,14 @@ export const freedTwice: Mutant = {
   bug: "A recreated key links to a freed tombstone, which is then freed twice.",
   source: "ours: a tombstone that a snapshot still needs",
   caughtBy: ["I8", "I13", "I19"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     makeProjection: (limits) =>
       new (class extends KvProjection {
         override apply(entry: LogEntry): CommandResult | null {
           const { versions } = this.state;
           const { isFreed } = Object.getPrototypeOf(versions);
           versions.isFreed = (slot) => {
-            if (isFreed.call(versions, slot)) ran();
+            if (isFreed.call(versions, slot)) countCall();
             return false;
           };
           return super.apply(entry);

@@ -9,7 +9,7 @@ export const freedAsSnapshotsAllow: Mutant = {
   bug: "A node frees no history while it writes a snapshot, so its state diverges.",
   source: "ours: what is freed must follow from the log alone",
   caughtBy: ["I8", "I13", "I19"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     makeProjection: (limits) =>
       new (class extends KvProjection {
         override apply(entry: LogEntry): CommandResult | null {
@@ -17,7 +17,7 @@ export const freedAsSnapshotsAllow: Mutant = {
           const { freeCompacted } = Object.getPrototypeOf(state);
           state.freeCompacted = (...args) => {
             if (state.versions.heldCount === 0) freeCompacted.apply(state, args);
-            else ran();
+            else countCall();
           };
           return super.apply(entry);
         }

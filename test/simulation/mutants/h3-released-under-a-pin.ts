@@ -7,11 +7,11 @@ export const releasedUnderAPin: Mutant = {
   bug: "Compacted history is released while a snapshot of it is still being written.",
   source: "ours: what pins are for",
   caughtBy: ["I13", "I19"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     makeProjection: (limits) =>
       new (class extends KvProjection {
         override cut(): StateView {
-          ran();
+          countCall();
           const { versions } = this.state;
           const { pin } = Object.getPrototypeOf(versions);
           versions.pin = (from, to) => {

@@ -15,14 +15,14 @@ export const entriesByWallClock: Mutant = {
   bug: "Entries use the leader's wall clock, so a clock jump applies retried writes twice.",
   source: "etcd-io/etcd#7565",
   caughtBy: ["I14 cluster time"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     wrapLog: (log, node) => {
       let lastMs = 0;
       return overriding(log, {
         append(entries, options) {
           const isLeader = node.running?.actor.raft.context.leadership !== null;
           lastMs = Math.max(lastMs, (entries.at(-1)?.timeMs ?? 0) + node.wallOffsetMs);
-          if (isLeader) ran();
+          if (isLeader) countCall();
           log.append(isLeader ? entries.map((one) => dated(one, lastMs)) : entries, options);
         },
       });

@@ -28,12 +28,12 @@ export const leaseMutants: readonly Mutant[] = [
     bug: "A renewal is acknowledged before it is committed, and is lost with the leader.",
     source: "ours: etcd renews in the leader's memory",
     caughtBy: [LEASES],
-    ports: (ran) => ({
+    ports: (countCall) => ({
       changeActor(actor, projection) {
         const renewals = renewalsOf(actor);
         const renew = renewals.renew.bind(renewals);
         renewals.renew = (leases, options, settle) => {
-          ran();
+          countCall();
           renew(leases, options, () => {});
           settle(leases.map((lease) => projection.leases.get(lease)?.ttlMs ?? 0));
         };
@@ -55,13 +55,13 @@ export const leaseMutants: readonly Mutant[] = [
     bug: "A lease expires although it was renewed after the leader proposed the expiry.",
     source: "ours: what the time in the log decides",
     caughtBy: [LEASES, "I14 I15"],
-    ports: (ran) => ({
+    ports: (countCall) => ({
       makeProjection: (limits) =>
         new (class extends KvProjection {
           override apply(entry: LogEntry): CommandResult | null {
             const command = entry.kind === "command" ? decodeEntryCommand(entry) : null;
             if (command?.op !== "revoke" || !command.isExpiry) return super.apply(entry);
-            ran();
+            countCall();
             const always = encodeCommand({ ...command, isExpiry: false });
             return super.apply(encodeEntry({ kind: "command", command: always }, entry));
           }
@@ -84,7 +84,7 @@ export const leaseMutants: readonly Mutant[] = [
     bug: "A new leader resets every lease to its full TTL.",
     source: "etcd: what its lessor does",
     caughtBy: [NOT_ENDED],
-    ports: (ran) => ({
+    ports: (countCall) => ({
       changeActor(actor, { leases }) {
         const { host } = partsOf(actor);
         const takeDue = leases.takeDue.bind(leases);
@@ -92,7 +92,7 @@ export const leaseMutants: readonly Mutant[] = [
         leases.takeDue = (nowMs, how) => {
           const { term } = host.roleStatus;
           if (term !== leading.term) Object.assign(leading, { term, sinceMs: nowMs });
-          ran();
+          countCall();
           return takeDue(nowMs, how).filter(
             (id) => nowMs - leading.sinceMs >= (leases.get(id)?.ttlMs ?? 0),
           );
@@ -118,20 +118,20 @@ export const leaseMutants: readonly Mutant[] = [
     bug: "Cluster time advances without a leader, expiring leases that cannot be renewed.",
     source: "ours: an hour without a majority ends no lease",
     caughtBy: ["I14 cluster time"],
-    ports: (ran) => ({
+    ports: (countCall) => ({
       changeActor(actor) {
         const { time } = partsOf(actor);
         const clock = clockOf(actor);
-        const told = { timeMs: 0, atMs: 0 };
+        const confirmed = { timeMs: 0, atMs: 0 };
         const onLeaderConfirmation = time.onLeaderTime.bind(time);
         const begin = time.begin.bind(time);
         time.onLeaderTime = (timeMs) => {
-          Object.assign(told, { timeMs, atMs: clock.nowMs() });
+          Object.assign(confirmed, { timeMs, atMs: clock.nowMs() });
           onLeaderConfirmation(timeMs);
         };
         time.begin = (lastMs) => {
-          ran();
-          begin(Math.max(lastMs, told.timeMs + clock.nowMs() - told.atMs));
+          countCall();
+          begin(Math.max(lastMs, confirmed.timeMs + clock.nowMs() - confirmed.atMs));
         };
       },
     }),
@@ -154,12 +154,12 @@ export const leaseMutants: readonly Mutant[] = [
     bug: "Nodes adopt the highest time received, so an isolated leader moves time ahead.",
     source: "ours: time is what the present leader says",
     caughtBy: ["I14 cluster time"],
-    ports: (ran) => ({
+    ports: (countCall) => ({
       changeActor(actor) {
         const { time } = partsOf(actor);
         const onLeaderConfirmation = time.onLeaderTime.bind(time);
         time.onLeaderTime = (timeMs) => {
-          ran();
+          countCall();
           onLeaderConfirmation(Math.max(time.timeMs, timeMs));
         };
       },

@@ -6,11 +6,11 @@ export const voteBeforeFsync: Mutant = {
   bug: "A vote is sent before the term and vote are durable.",
   source: "valkey-io/valkey#3887, robustmq/robustmq#2039",
   caughtBy: ["I2"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     wrapLog: (log) =>
       overriding(log, {
         persistHardState(hardState, done) {
-          ran();
+          countCall();
           log.persistHardState(hardState, () => {});
           done();
         },

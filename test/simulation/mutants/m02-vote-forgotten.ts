@@ -8,8 +8,8 @@ export const voteForgotten: Mutant = {
   caughtBy: ["I1", "I3"],
   actions: {
     receiveEntries: ruleOn(["AppendEntries"], (context, event) => {
-      const honest = receiveEntries(context, event);
-      return { ...honest, context: { ...honest.context, votedFor: null } };
+      const original = receiveEntries(context, event);
+      return { ...original, context: { ...original.context, votedFor: null } };
     }),
   },
 };

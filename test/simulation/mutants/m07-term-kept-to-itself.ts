@@ -11,13 +11,13 @@ export const termKeptToItself: Mutant = {
   actions: {
     answerPreVote: ruleOn(["PreVote"], (context, event) => {
       const { effects = [] } = answerPreVote(context, event);
-      const asked = term(Math.min(context.currentTerm, event.message.term - 1));
+      const senderTerm = term(Math.min(context.currentTerm, event.message.term - 1));
       return {
         effects: effects.map((effect) =>
           effect.type === "send" &&
           effect.message.type === "PreVoteReply" &&
           !effect.message.granted
-            ? { ...effect, message: { ...effect.message, term: asked } }
+            ? { ...effect, message: { ...effect.message, term: senderTerm } }
             : effect,
         ),
       };

@@ -15,7 +15,7 @@ export const removedHeard: Mutant = {
       return event.incarnation < (context.peers.get(event.from)?.incarnation ?? 0);
     },
   },
-  ports: (ran) => ({
+  ports: (countCall) => ({
     wrapTransport: (transport) => ({
       ...transport,
       disconnect: () => {},
@@ -25,7 +25,7 @@ export const removedHeard: Mutant = {
           validateHello(hello) {
             const refusal = handlers.validateHello(hello);
             if (refusal?.code !== "removed") return refusal;
-            ran();
+            countCall();
             return null;
           },
         }),

@@ -9,11 +9,11 @@ export const unverifiedCommit: Mutant = {
   caughtBy: ["I9"],
   actions: {
     receiveEntries: ruleOn(["AppendEntries"], (context, event) => {
-      const honest = receiveEntries(context, event);
-      const log = honest.context?.log ?? context.log;
+      const original = receiveEntries(context, event);
+      const log = original.context?.log ?? context.log;
       const reached = Math.min(event.message.leaderCommit, log.lastIndex);
       const commitIndex = logIndex(Math.max(context.commitIndex, reached));
-      return { ...honest, context: { ...honest.context, commitIndex } };
+      return { ...original, context: { ...original.context, commitIndex } };
     }),
   },
   // A deposed leader has a tail of its own; of its successor's messages only empty ones arrive.

@@ -7,14 +7,14 @@ export const tailKept: Mutant = {
   bug: "A conflicting entry is overwritten, but the entries after it remain.",
   source: "mofa-org/mofa#1150",
   caughtBy: ["I5"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     wrapLog: (log) =>
       overriding(log, {
         append(entries, options) {
           const next = indexPlus(entries.at(-1)?.index ?? log.lastIndex, 1);
           const { lastIndex } = log;
           const isOverwriting = next <= lastIndex;
-          if (isOverwriting) ran();
+          if (isOverwriting) countCall();
           const tail = isOverwriting ? log.read(next, lastIndex, Number.MAX_SAFE_INTEGER) : [];
           log.append([...entries, ...tail], options);
         },

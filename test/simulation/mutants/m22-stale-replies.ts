@@ -9,13 +9,13 @@ export const staleReplies: Mutant = {
   actions: {
     receiveReply: ruleOn(["AppendEntriesReply"], (context, event) => {
       const { message, sender } = event;
-      const honest = receiveReply(context, event);
-      const leadership = honest.context?.leadership;
-      if (!leadership || !message.accepted || !message.counts) return honest;
+      const original = receiveReply(context, event);
+      const leadership = original.context?.leadership;
+      if (!leadership || !message.accepted || !message.counts) return original;
       const matchIndex = new Map(leadership.matchIndex).set(sender.from, message.matchIndex);
       return {
-        ...honest,
-        context: { ...honest.context, leadership: { ...leadership, matchIndex } },
+        ...original,
+        context: { ...original.context, leadership: { ...leadership, matchIndex } },
       };
     }),
   },

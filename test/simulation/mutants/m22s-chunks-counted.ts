@@ -8,14 +8,14 @@ export const chunksCounted: Mutant = {
   caughtBy: ["I16"],
   actions: {
     receiveChunkReply: ruleOn(["InstallSnapshotReply"], (context, event) => {
-      const honest = receiveChunkReply(context, event);
-      const leadership = honest.context?.leadership;
-      if (!leadership) return honest;
+      const original = receiveChunkReply(context, event);
+      const leadership = original.context?.leadership;
+      if (!leadership) return original;
       const { lastIndex } = event.message.snapshot;
       const matchIndex = new Map(leadership.matchIndex).set(event.sender.from, lastIndex);
       return {
-        ...honest,
-        context: { ...honest.context, leadership: { ...leadership, matchIndex } },
+        ...original,
+        context: { ...original.context, leadership: { ...leadership, matchIndex } },
       };
     }),
   },

@@ -9,27 +9,27 @@ export const answerToAnEarlierLife: Mutant = {
   bug: "Request IDs restart at 1 after a reboot, so an old response matches a new request.",
   source: "ours: what every test let pass",
   caughtBy: ["I14 I15", "I11"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     wrapTransport(transport) {
       const ids: number[] = [];
       return {
         ...transport,
         send(to, message) {
-          const told = decodePeerMessage(message);
-          if (told.kind !== "request") return transport.send(to, message);
-          const id = ids.push(told.id);
-          return transport.send(to, encodePeerMessage({ ...told, id }));
+          const decoded = decodePeerMessage(message);
+          if (decoded.kind !== "request") return transport.send(to, message);
+          const id = ids.push(decoded.id);
+          return transport.send(to, encodePeerMessage({ ...decoded, id }));
         },
         start: (handlers) =>
           transport.start({
             ...handlers,
             onMessage(from, message) {
-              const told = decodePeerMessage(message);
-              const id = told.kind === "answer" ? ids[told.id - 1] : undefined;
-              if (told.kind !== "answer" || id === undefined) handlers.onMessage(from, message);
+              const decoded = decodePeerMessage(message);
+              const id = decoded.kind === "answer" ? ids[decoded.id - 1] : undefined;
+              if (decoded.kind !== "answer" || id === undefined) handlers.onMessage(from, message);
               else {
-                ran();
-                handlers.onMessage(from, encodePeerMessage({ ...told, id }));
+                countCall();
+                handlers.onMessage(from, encodePeerMessage({ ...decoded, id }));
               }
             },
           }),

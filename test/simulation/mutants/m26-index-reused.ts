@@ -10,7 +10,7 @@ export const indexReused: Mutant = {
   bug: "A leader whose disk failed uses the same index and term for another payload.",
   source: "canonical/raft#320",
   caughtBy: ["I5"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     wrapLog: (log, node) => {
       let appends = 0;
       return overriding(log, {
@@ -18,7 +18,7 @@ export const indexReused: Mutant = {
           log.append(entries, options);
           const isLeader = node.running?.actor.raft.context.leadership !== null;
           if (!isLeader || ++appends !== FAILING) return;
-          ran();
+          countCall();
           const others = entries.map(({ index, term, timeMs }) =>
             encodeEntry({ kind: "noop" }, { index, term, timeMs: timeMs + 1 }),
           );

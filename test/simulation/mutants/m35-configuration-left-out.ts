@@ -7,13 +7,13 @@ export const configurationLeftOut: Mutant = {
   bug: "A snapshot omits the configuration, so a restore uses the initial one.",
   source: "etcd-io/raft@e515a67, @bd3c759",
   caughtBy: ["I13"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     wrapSnapshots: (snapshots, node) =>
       overriding(snapshots, {
         write(cut, about) {
           const { founders } = node.running?.identity ?? {};
           if (founders === undefined) return snapshots.write(cut, about);
-          ran();
+          countCall();
           const configuration = { index: logIndex(0), configuration: founders };
           return snapshots.write(cut, { ...about, configuration });
         },

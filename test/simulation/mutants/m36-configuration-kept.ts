@@ -8,12 +8,12 @@ export const configurationKept: Mutant = {
   caughtBy: ["I12", "I13"],
   actions: {
     receiveEntries: ruleOn(["AppendEntries"], (context, event) => {
-      const honest = receiveEntries(context, event);
-      const now = honest.context?.configurations;
-      if (now === undefined || now === context.configurations) return honest;
+      const original = receiveEntries(context, event);
+      const now = original.context?.configurations;
+      if (now === undefined || now === context.configurations) return original;
       const added = now.filter((entry) => !context.configurations.includes(entry));
       const configurations = [...context.configurations, ...added];
-      return { ...honest, context: { ...honest.context, configurations } };
+      return { ...original, context: { ...original.context, configurations } };
     }),
   },
   // The first leader's first entry binds the founders, and reaches nobody.

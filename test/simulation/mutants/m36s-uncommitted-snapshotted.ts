@@ -6,13 +6,13 @@ export const uncommittedSnapshotted: Mutant = {
   bug: "A snapshot holds the latest configuration, though its entry is not committed yet.",
   source: "canonical/raft#250",
   caughtBy: ["I13"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     wrapSnapshots: (snapshots, node) =>
       overriding(snapshots, {
         write(cut, about) {
           const configuration = node.running?.actor.raft.context.configurations.at(-1);
           if (configuration === undefined) return snapshots.write(cut, about);
-          ran();
+          countCall();
           return snapshots.write(cut, { ...about, configuration });
         },
       }),

@@ -9,9 +9,9 @@ export const configurationCached: Mutant = {
   caughtBy: ["I12", "I13"],
   actions: {
     installSnapshot: ruleOn(["snapshot.loaded"], (context, event) => {
-      const honest = installSnapshot(context, event);
+      const original = installSnapshot(context, event);
       const { configurations } = context;
-      return { ...honest, context: { ...honest.context, configurations } };
+      return { ...original, context: { ...original.context, configurations } };
     }),
   },
   // One node has not heard of the entry that binds the others to their disks.

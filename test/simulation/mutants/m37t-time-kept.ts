@@ -8,12 +8,12 @@ export const timeKept: Mutant = {
   bug: "A node ignores an installed snapshot's time, so time goes back when it leads.",
   source: "ours: what every test let pass",
   caughtBy: ["I8", "I14"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     wrapOpened(opened) {
       const { projection } = opened;
       const { adopt, apply } = projection;
       projection.adopt = (state) => {
-        ran();
+        countCall();
         adopt.call(projection, state);
         Object.defineProperty(projection, "lastTimeMs", { value: 0, configurable: true });
       };

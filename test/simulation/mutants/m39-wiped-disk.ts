@@ -9,9 +9,9 @@ export const wipedDisk: Mutant = {
   source: "databendlabs/openraft#2002, restatedev/restate#2415",
   caughtBy: ["I6", "I2", "I11", "I16 trusted disks", "I18"],
   // Every disk passes for the first one of its node.
-  ports: (ran) => {
+  ports: (countCall) => {
     const original = (hello: Hello): Hello => {
-      ran();
+      countCall();
       return { ...hello, diskId: diskId(hello.diskId.replace(/\d+$/, "1")) };
     };
     return {

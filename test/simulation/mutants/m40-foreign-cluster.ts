@@ -6,7 +6,7 @@ export const foreignCluster: Mutant = {
   bug: "Nodes of a foreign cluster are let in.",
   source: "cockroachdb/cockroach#37907, moby/swarmkit#1148",
   caughtBy: ["I18"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     wrapTransport: (transport) => ({
       ...transport,
       start: (handlers) =>
@@ -15,7 +15,7 @@ export const foreignCluster: Mutant = {
           validateHello(hello) {
             const refusal = handlers.validateHello(hello);
             if (refusal?.code !== "foreign_cluster") return refusal;
-            ran();
+            countCall();
             return null;
           },
         }),

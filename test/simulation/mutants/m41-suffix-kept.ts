@@ -9,12 +9,12 @@ export const suffixKept: Mutant = {
   caughtBy: ["I5", "I9", "I10", "I11", "L"],
   actions: {
     installSnapshot: ruleOn(["snapshot.loaded"], (context, event) => {
-      const honest = installSnapshot(context, event);
+      const original = installSnapshot(context, event);
       const { snapshot } = event;
-      if (context.log.lastIndex <= snapshot.lastIndex) return honest;
+      if (context.log.lastIndex <= snapshot.lastIndex) return original;
       const { generation, log } = context;
       const effects = [{ type: "installSnapshot", snapshot, replacesLog: false } as const];
-      return { context: { ...honest.context, generation, log }, effects };
+      return { context: { ...original.context, generation, log }, effects };
     }),
   },
   // An old leader's uncommitted entries extend beyond the snapshot that it receives.

@@ -8,13 +8,13 @@ export const publishedUnsynced: Mutant = {
   bug: "A snapshot is published before it is synced, and the log is truncated up to it.",
   source: "ClickHouse/ClickHouse#111339, hashicorp/consul#3362",
   caughtBy: ["I13", "I17"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     wrapFiles: (files) =>
       filesThrough(files, (file, name) =>
         isSnapshot(name)
           ? fileWith(file, {
               startDataSync(done) {
-                ran();
+                countCall();
                 // As long as a sync takes, but of another file.
                 files.open("nothing.tmp", { create: true }).startDataSync(done);
               },

@@ -22,9 +22,9 @@ export const appliedTwice: Mutant = {
   bug: "A crash leaves a snapshot and a log that was not cut yet: their entries are applied twice.",
   source: "RayforceDB/rayforce#420",
   caughtBy: ["I8", "I14"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     wrapOpened(opened) {
-      if (applyAgain(opened)) ran();
+      if (applyAgain(opened)) countCall();
       return opened;
     },
   }),

@@ -23,8 +23,8 @@ export const readBeforeCommit: Mutant = {
       kit.run(1000);
       kit.set("key", "kept", { on: old }).wait();
       kit.losePower(old);
-      const heir = kit.leader({ except: [old] });
-      read(heir);
+      const successor = kit.leader({ except: [old] });
+      read(successor);
       kit.run(500);
     },
   },

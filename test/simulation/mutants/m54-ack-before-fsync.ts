@@ -8,11 +8,11 @@ export const ackBeforeFsync: Mutant = {
   caughtBy: ["I11"],
   actions: {
     receiveEntries: ruleOn(["AppendEntries"], (context, event) => {
-      const { effects = [], ...honest } = receiveEntries(context, event);
-      const after = { ...context, ...honest.context };
+      const { effects = [], ...original } = receiveEntries(context, event);
+      const after = { ...context, ...original.context };
       const isAnswered = effects.some(({ type }) => type === "send");
       const early = acknowledge({ ...after, durableIndex: after.log.lastIndex });
-      return { ...honest, effects: [...effects, ...((!isAnswered && early.effects) || [])] };
+      return { ...original, effects: [...effects, ...((!isAnswered && early.effects) || [])] };
     }),
   },
 };

@@ -7,7 +7,7 @@ export const syncRetried: Mutant = {
   bug: "A failed sync is retried, and the retry's success is trusted.",
   source: "cockroachdb/cockroach#37102, tikv/raft-engine#131",
   caughtBy: ["I11", "I16", "I7", "I17", "I2", "I3"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     wrapFiles: (files) =>
       filesThrough(files, (file) =>
         fileWith(file, {
@@ -15,7 +15,7 @@ export const syncRetried: Mutant = {
             file.startDataSync((error) => {
               if (error === null) done(null);
               else {
-                ran();
+                countCall();
                 file.startDataSync(done);
               }
             });

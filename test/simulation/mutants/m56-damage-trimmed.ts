@@ -39,11 +39,11 @@ export const damageTrimmed: Mutant = {
   bug: "A bit that flipped in the middle of the log is taken for a torn tail: the rest is dropped.",
   source: "Protocol-Aware Recovery (FAST 2018), cockroachdb/pebble#453, NATS (Jepsen)",
   caughtBy: ["I17"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     wrapFiles(files) {
       const damage = damageOf(files);
       if (damage === null) return files;
-      ran();
+      countCall();
       const isKept = (name: string) => !isSegment(name) || name <= damage.name;
       const seen = filesThrough(files, (file, name) =>
         fileWith(file, {

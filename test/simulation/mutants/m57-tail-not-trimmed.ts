@@ -6,7 +6,7 @@ import { MARKED_MS } from "./tail-lost";
 import { filesThrough, fileWith, isZeros, ShiftedFile } from "./wrapped-files";
 
 /** Drops the zero writes that would trim a torn tail. */
-function untrimmed(real: File, ran: () => void): File {
+function untrimmed(real: File, countCall: () => void): File {
   const behind = new ShiftedFile(real);
   return fileWith(behind.file, {
     write(position, bytes) {
@@ -14,7 +14,7 @@ function untrimmed(real: File, ran: () => void): File {
       const there = real.read(at, bytes.length);
       if (!isZeros(bytes) || isZeros(there)) return real.write(at, bytes);
       behind.passOver(position, there.findLastIndex((byte) => byte !== 0) + 1);
-      ran();
+      countCall();
     },
   });
 }
@@ -24,9 +24,9 @@ export const tailNotTrimmed: Mutant = {
   bug: "A torn tail is not trimmed at startup, so later appends are unreadable.",
   source: "amelielabs/amelie#17, etcd-io/etcd#6515",
   caughtBy: ["I17", "I19"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     wrapFiles: (files) =>
-      filesThrough(files, (file, name) => (isSegment(name) ? untrimmed(file, ran) : file)),
+      filesThrough(files, (file, name) => (isSegment(name) ? untrimmed(file, countCall) : file)),
   }),
   // A follower's last append is torn before any sync has covered it; it goes on, and starts again.
   script: {

@@ -11,7 +11,7 @@ function takenOf(file: File, position: number, bytes: Uint8Array): number {
   return end === -1 ? bytes.length : end;
 }
 
-function appending(real: File, ran: () => void): File {
+function appending(real: File, countCall: () => void): File {
   const behind = new ShiftedFile(real);
   return fileWith(behind.file, {
     write(position, bytes) {
@@ -22,7 +22,7 @@ function appending(real: File, ran: () => void): File {
         const taken = isZeros(bytes) ? 0 : takenOf(real, at, bytes);
         if (error instanceof NoSpaceError && taken > 0) {
           behind.passOver(position, taken);
-          ran();
+          countCall();
         }
         throw error;
       }
@@ -35,9 +35,9 @@ export const partialAppendKept: Mutant = {
   bug: "A partial append on a full disk stays in the log, and later appends follow it.",
   source: "timeplus-io/proton#1229, hashicorp/raft-wal#32",
   caughtBy: ["I17", "I19"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     wrapFiles: (files) =>
-      filesThrough(files, (file, name) => (isSegment(name) ? appending(file, ran) : file)),
+      filesThrough(files, (file, name) => (isSegment(name) ? appending(file, countCall) : file)),
   }),
   // A follower's disk refuses half an append, takes the next one, and is read again.
   script: {

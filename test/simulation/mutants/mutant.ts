@@ -41,11 +41,11 @@ export interface Mutant {
   readonly source: string;
   /** Name prefixes of the invariants that are expected to catch it. */
   readonly caughtBy: readonly string[];
-  readonly actions?: Readonly<Record<string, (ran: Ran) => BoundAction>>;
+  readonly actions?: Readonly<Record<string, (countCall: Ran) => BoundAction>>;
   readonly guards?: Readonly<Record<string, (asked: MutantGuardArgs) => boolean>>;
-  readonly ports?: (ran: Ran) => Ports;
+  readonly ports?: (countCall: Ran) => Ports;
   /** Changes to code that no recipe reaches, such as the client. See `replace`. */
-  readonly patches?: (ran: Ran) => readonly Restore[];
+  readonly patches?: (countCall: Ran) => readonly Restore[];
   /** A scripted scenario, for bugs that random search would take too long to find. */
   readonly script?: Script;
 }
@@ -78,9 +78,9 @@ export function whilePatched(mutant: Mutant, runs: Runs, work: () => void): void
 /** Overrides a rule that takes no event. */
 export const rule =
   (consequence: (context: RaftContext) => RaftUpdate) =>
-  (ran: Ran): BoundAction =>
+  (countCall: Ran): BoundAction =>
     action((context) => {
-      ran();
+      countCall();
       return consequence(context);
     });
 
@@ -90,9 +90,9 @@ export const ruleOn =
     types: readonly T[],
     consequence: (context: RaftContext, event: EventOf<T>) => RaftUpdate,
   ) =>
-  (ran: Ran): BoundAction =>
+  (countCall: Ran): BoundAction =>
     actionOn(types, (context, event) => {
-      ran();
+      countCall();
       return consequence(context, event);
     });
 
@@ -107,9 +107,9 @@ export function recipeOf(mutant: Mutant, runs: Runs): Partial<NodeRecipe> {
     ([name, bind]) => [name, bind(count(name))] as const,
   );
   const guards = Object.entries(mutant.guards ?? {}).map(([name, ask]) => {
-    const ran = count(name);
+    const countCall = count(name);
     const counted = (asked: MutantGuardArgs) => {
-      ran();
+      countCall();
       return ask(asked);
     };
     return [name, counted] as const;

@@ -13,7 +13,7 @@ import { type Mutant, rule } from "./mutant";
 import type { Script, Stage } from "./script";
 
 /** Name prefixes of the checks that detect the omission. */
-interface Noticed {
+interface Detection {
   readonly caughtBy: readonly string[];
   readonly script?: Script;
 }
@@ -24,9 +24,9 @@ const ELECTION_TIMEOUT_MS = 150;
 /** More than the reserve of a simulated node. */
 const HUGE_CHARS = 20_000;
 
-const noticed = (...caughtBy: readonly string[]): Noticed => ({ caughtBy });
+const detectedBy = (...caughtBy: readonly string[]): Detection => ({ caughtBy });
 /** In a settled cluster of three. */
-const shown = (check: string, play: (stage: Stage) => void): Noticed => ({
+const detectedByScript = (check: string, play: (stage: Stage) => void): Detection => ({
   caughtBy: [check],
   script: {
     seedsMax: 1,
@@ -39,7 +39,7 @@ const shown = (check: string, play: (stage: Stage) => void): Noticed => ({
 });
 
 /** In a cluster of one that has just started. */
-const alone = (check: string, play: (stage: Stage) => void): Noticed => ({
+const alone = (check: string, play: (stage: Stage) => void): Detection => ({
   caughtBy: [check],
   script: { setup: { nodes: 1 }, seedsMax: 1, play },
 });
@@ -52,30 +52,30 @@ function threeOf({ kit }: Stage) {
 }
 
 // A graceful stop must not cost an election timeout.
-const passedOn = shown("L leadership", (stage) => {
+const passedOn = detectedByScript("L leadership", (stage) => {
   const { kit } = stage;
   const { leader } = threeOf(stage);
   kit.removeMember(leader, { on: leader }).wait();
   const isSucceeded = () => ![null, leader].includes(kit.cluster.leader());
   stage.demand("L leadership", isSucceeded, ELECTION_TIMEOUT_MS / 2);
 });
-const steppedDown = shown("L check-quorum", (stage) => {
+const steppedDown = detectedByScript("L check-quorum", (stage) => {
   const { leader, near, far } = threeOf(stage);
   stage.kit.isolate(leader);
   stage.kit.run(SETTLING_MS);
   demandStepDown(stage.run, [near, far]);
 });
 
-const progress = noticed("L progress");
+const progress = detectedBy("L progress");
 // Each heartbeat advances the cluster time that expires leases.
-const beating = noticed("L progress", "L leases", "L freshness");
+const beating = detectedBy("L progress", "L leases", "L freshness");
 
-export const omissions: Readonly<Record<string, Noticed | string>> = {
+export const omissions: Readonly<Record<string, Detection | string>> = {
   deliver: progress,
-  supersedeTerm: noticed("I1"),
-  adoptTerm: noticed("I6", "I1", "I3"),
+  supersedeTerm: detectedBy("I1"),
+  adoptTerm: detectedBy("I6", "I1", "I3"),
   // A resumed leader gets the new term from its followers' replies.
-  answerWithOwnTerm: shown("L leadership", (stage) => {
+  answerWithOwnTerm: detectedByScript("L leadership", (stage) => {
     const { kit } = stage;
     const { leader } = threeOf(stage);
     kit.pause(leader);
@@ -86,7 +86,7 @@ export const omissions: Readonly<Record<string, Noticed | string>> = {
   }),
 
   drawElectionTimeout: "M13 is this bug",
-  forgetLeader: shown("L no leader", (stage) => {
+  forgetLeader: detectedByScript("L no leader", (stage) => {
     const learner = addLearner(stage.kit);
     stage.kit.isolate(learner);
     const hasForgotten = () => learner.running?.actor.raft.roleStatus.leaderId === null;
@@ -95,29 +95,29 @@ export const omissions: Readonly<Record<string, Noticed | string>> = {
   grantVote: progress,
   denyVote:
     "a candidate counts grants: one that is refused and one that is not answered wait alike",
-  beginCampaign: noticed("I1"),
+  beginCampaign: detectedBy("I1"),
   recordOwnVote: progress,
   recordVote: progress,
-  campaignAtOnce: noticed("L transfer"),
-  endCampaign: noticed("I1 known leader"),
+  campaignAtOnce: detectedBy("L transfer"),
+  endCampaign: detectedBy("I1 known leader"),
 
   beginPreCampaign: progress,
   answerPreVote: progress,
   recordPreVote: progress,
 
-  becomeLeader: noticed("I19"),
-  stepDown: noticed("I1 known leader"),
+  becomeLeader: detectedBy("I19"),
+  stepDown: detectedBy("I1 known leader"),
   appendFirstEntry: progress,
   // Neither appended nor declined, a write waits for ever.
-  appendProposals: noticed("L progress", "L response within the timeout"),
+  appendProposals: detectedBy("L progress", "L response within the timeout"),
   notifyCommit:
     "the next heartbeat carries the commit index; a test of the actors counts the delay",
   declineProposals: "a host offers commands only to a leader that takes them",
 
-  notePeerMet: noticed("I18", "L bindings"),
-  notePeerLost: noticed("I18 reached peers"),
+  notePeerMet: detectedBy("I18", "L bindings"),
+  notePeerLost: detectedBy("I18 reached peers"),
   // With two of three disks full, a set must get a definite rejection.
-  noteFilled: shown("L full disk", (stage) => {
+  noteFilled: detectedByScript("L full disk", (stage) => {
     const { kit } = stage;
     const { far, leader, near } = threeOf(stage);
     for (const { disk } of [near, far]) disk.capacityBytes = disk.usedBytes;
@@ -127,12 +127,12 @@ export const omissions: Readonly<Record<string, Noticed | string>> = {
     const isRefused = () => String(refused.error).includes("short of disk space");
     stage.demand("L full disk", isRefused, ELECTION_TIMEOUT_MS);
   }),
-  noteFreed: noticed("L progress", "L full disk"),
-  leaveFullDisk: shown("L full disk", ({ kit, run }) => demandSuccessor(run, kit.nodes)),
-  bindNewMembers: noticed("L bindings"),
-  moveMembers: noticed("L addresses"),
-  promoteLearners: noticed("L promotions"),
-  changeMembers: noticed("L changes", "L progress"),
+  noteFreed: detectedBy("L progress", "L full disk"),
+  leaveFullDisk: detectedByScript("L full disk", ({ kit, run }) => demandSuccessor(run, kit.nodes)),
+  bindNewMembers: detectedBy("L bindings"),
+  moveMembers: detectedBy("L addresses"),
+  promoteLearners: detectedBy("L promotions"),
+  changeMembers: detectedBy("L changes", "L progress"),
   declineChange: "a host offers changes only to a leader that takes them",
 
   followLeader: "the heartbeats beside a snapshot's chunks tell the same",
@@ -143,9 +143,9 @@ export const omissions: Readonly<Record<string, Noticed | string>> = {
   receiveReply: progress,
   receiveChunkReply: progress,
   countOwnDisk: progress,
-  skipCompacted: noticed("L", "I19"),
+  skipCompacted: detectedBy("L", "I19"),
 
-  cutLog: shown("L compaction", (stage) => {
+  cutLog: detectedByScript("L compaction", (stage) => {
     const { leader } = threeOf(stage);
     compact(stage.kit, leader);
     const isCut = () => (leader.running?.log.baseIndex ?? 0) > 0;
@@ -156,7 +156,7 @@ export const omissions: Readonly<Record<string, Noticed | string>> = {
   receiveChunk: progress,
   installSnapshot: progress,
   // At first there is no room for a log behind the snapshot, the reserve included.
-  forgetReceiving: shown("L progress", (stage) => {
+  forgetReceiving: detectedByScript("L progress", (stage) => {
     const { kit } = stage;
     const { laggard } = leaveBehind(kit);
     laggard.disk.capacityBytes = laggard.disk.usedBytes / 2;
@@ -178,9 +178,9 @@ export const omissions: Readonly<Record<string, Noticed | string>> = {
   cancelHeartbeat: "only a leader acts on it, and each leader sets it anew",
   cancelQuorumCheck: "only a leader acts on it, and each leader sets it anew",
 
-  beginTransfer: noticed("L transfer"),
+  beginTransfer: detectedBy("L transfer"),
   // The target lacks an entry until the transfer is given up.
-  endTransfer: shown("L transfer", (stage) => {
+  endTransfer: detectedByScript("L transfer", (stage) => {
     const { kit } = stage;
     const { leader, near } = threeOf(stage);
     near.disk.syncDelayMs = () => 2 * ELECTION_TIMEOUT_MS;
@@ -188,19 +188,19 @@ export const omissions: Readonly<Record<string, Noticed | string>> = {
     const transfer = kit.transfer(near, { on: leader });
     stage.demand("L transfer", () => transfer.isAnswered, 2 * ELECTION_TIMEOUT_MS);
   }),
-  sendTimeoutNow: noticed("L transfer"),
+  sendTimeoutNow: detectedBy("L transfer"),
   transferOnRemoval: passedOn,
   assertSoleLeader: "it is reached only where another promise is broken already",
 };
 
 /** Guards that are replaced by a constant. */
-export const fixedAnswers: Readonly<Record<string, Noticed & { readonly answer: boolean }>> = {
+export const fixedAnswers: Readonly<Record<string, Detection & { readonly answer: boolean }>> = {
   hasLeft: { answer: false, ...passedOn, caughtBy: ["I19 removal"] },
   hasHeardQuorum: { answer: true, ...steppedDown },
   // Chunks come again, long after their snapshot was installed.
   isStaleSnapshot: {
     answer: false,
-    ...shown("I19 typed stop reason", ({ kit, run }) => {
+    ...detectedByScript("I19 typed stop reason", ({ kit, run }) => {
       leaveBehind(kit);
       run.cluster.network.faults = { ...calmNetwork, repeatProbability: 1, repeatDelayMsMax: 500 };
       kit.heal();
@@ -226,17 +226,17 @@ export const fixedAnswers: Readonly<Record<string, Noticed & { readonly answer: 
 
 /** One mutant per omitted rule or constant guard. */
 export const omitted: readonly Mutant[] = [
-  ...Object.entries(omissions).flatMap(([name, noticed]) =>
-    typeof noticed === "string"
+  ...Object.entries(omissions).flatMap(([name, detectedBy]) =>
+    typeof detectedBy === "string"
       ? []
-      : [{ ...mutantOf(name, noticed), actions: { [name]: rule(() => nothing) } }],
+      : [{ ...mutantOf(name, detectedBy), actions: { [name]: rule(() => nothing) } }],
   ),
-  ...Object.entries(fixedAnswers).map(([name, { answer, ...noticed }]) => ({
-    ...mutantOf(`${name} is always ${answer}`, noticed),
+  ...Object.entries(fixedAnswers).map(([name, { answer, ...detectedBy }]) => ({
+    ...mutantOf(`${name} is always ${answer}`, detectedBy),
     guards: { [name]: () => answer },
   })),
 ];
 
-function mutantOf(id: string, { caughtBy, script }: Noticed): Mutant {
+function mutantOf(id: string, { caughtBy, script }: Detection): Mutant {
   return { id, bug: `${id}: left out`, source: "ours", caughtBy, ...(script && { script }) };
 }

@@ -51,7 +51,7 @@ type Answers = readonly CachedResult[];
 /** A state machine that sees the earlier uses of an idempotency key through `distort`. */
 const distortingAnswers =
   (distort: (answers: Answers, name?: string) => Answers): NonNullable<Mutant["ports"]> =>
-  (ran) => ({
+  (countCall) => ({
     makeProjection: (limits) =>
       new (class extends KvProjection {
         override apply(entry: LogEntry) {
@@ -60,7 +60,7 @@ const distortingAnswers =
             entry.kind === "command" ? this.access.get(decodeEntryAccount(entry)) : undefined;
           const original = answers.get.bind(answers);
           const get = (key: string) => {
-            if (original(key).length > 0) ran();
+            if (original(key).length > 0) countCall();
             return distort(original(key), account?.name);
           };
           return replacing(answers, { get }, () => super.apply(entry));
@@ -71,13 +71,13 @@ const distortingAnswers =
 /** A state machine that finds no owner of a lease when it applies one kind of command. */
 const ignoringOwner =
   (op: string): NonNullable<Mutant["ports"]> =>
-  (ran) => ({
+  (countCall) => ({
     makeProjection: (limits) =>
       new (class extends KvProjection {
         override apply(entry: LogEntry) {
           const command = entry.kind === "command" ? decodeStoredEntryCommand(entry) : null;
           if (command?.op !== op) return super.apply(entry);
-          const named = () => void ran();
+          const named = () => void countCall();
           return replacing(this.access, { named }, () => super.apply(entry));
         }
       })(limits),
@@ -105,14 +105,14 @@ export const ownerMutants: readonly Mutant[] = [
     bug: "A node renews a lease for an unrelated account, which the log cannot check.",
     source: "ours: renewals of many accounts share an entry",
     caughtBy: [RIGHTS],
-    ports: (ran) => ({
+    ports: (countCall) => ({
       changeActor({ handle }) {
         const execute = handle.execute.bind(handle);
         handle.execute = (request, context, done) =>
           execute(request, context, (response) => {
             const { lease } = Object(response);
             if (request.kind === "lease" && lease) {
-              ran();
+              countCall();
               lease.owner = null;
             }
             done(response);

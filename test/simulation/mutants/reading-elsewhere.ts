@@ -8,7 +8,7 @@ import type { Mutant } from "./mutant";
 /** Makes transactions read at the wrong revision. */
 export const readingAt =
   (choose: (decision: TxnDecision, current: Revision) => number): NonNullable<Mutant["ports"]> =>
-  (ran) => ({
+  (countCall) => ({
     makeProjection: (limits) =>
       new (class extends KvProjection {
         override resultOf(txn: Txn, decision: TxnDecision, bytesMax?: number) {
@@ -18,10 +18,10 @@ export const readingAt =
           if (at === decision.revision) return whole;
           const elsewhere = { ...decision, path: "1", changes: 0, revision: at };
           const steps = whole.succeeded ? txn.success : txn.failure;
-          const results = whole.results.map((result, place) => {
-            const step = steps[place];
+          const results = whole.results.map((result, position) => {
+            const step = steps[position];
             if (step?.op !== "range") return result;
-            ran();
+            countCall();
             const read = { compares: [], success: [step], failure: [] };
             return (super.resultOf(read, elsewhere) as TxnResult).results?.[0] ?? result;
           });

@@ -18,7 +18,7 @@ export interface Stage {
   /** Sends a write without an idempotency key and checks it against the log order. */
   write(node: SimulatedNode, text: string): void;
   /** Advances time until the condition holds. Violates `promise` if that takes over `ms`. */
-  demand(promise: string, isSo: () => boolean, ms: number): void;
+  demand(promise: string, condition: () => boolean, ms: number): void;
 }
 
 export interface Script {
@@ -56,7 +56,7 @@ const calmSetup: Setup = {
 /** Plays the script once. Errors: `InvariantViolation`. */
 export function playScript(script: Script, seed: string, recipe: Partial<NodeRecipe>): void {
   const setup = { ...calmSetup, ...script.setup };
-  const core = Array.from({ length: setup.nodes }, (_, place) => nodeId(place + 1));
+  const core = Array.from({ length: setup.nodes }, (_, position) => nodeId(position + 1));
   const scenario: Scenario = { seed, setup, durationMs: 0, actions: [], core };
   const run = new Run(scenario, recipe);
   run.cluster.boot();
@@ -74,8 +74,8 @@ export function playScript(script: Script, seed: string, recipe: Partial<NodeRec
   };
   const read = (node: SimulatedNode) =>
     run.cluster.act(() => run.clients.read(++clients, node, "key", CLIENT_TIMEOUT_MS));
-  const demand = (promise: string, isSo: () => boolean, ms: number) => {
-    if (!run.cluster.runUntil(isSo, ms)) run.cluster.violate(promise, `not within ${ms} ms`);
+  const demand = (promise: string, condition: () => boolean, ms: number) => {
+    if (!run.cluster.runUntil(condition, ms)) run.cluster.violate(promise, `not within ${ms} ms`);
   };
   script.play({ kit: new Simulation(run.cluster), run, read, write, demand });
 }

@@ -9,13 +9,13 @@ export const revisionWithoutAChange: Mutant = {
   bug: "A transaction that changes nothing takes a revision all the same.",
   source: "ours: a revision is a change",
   caughtBy: ["I14 I15"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     makeProjection: (limits) =>
       new (class extends KvProjection {
         override apply(entry: LogEntry): CommandResult | null {
           const result = super.apply(entry);
           if (result?.kind !== "txn" || result.changes > 0) return result;
-          ran();
+          countCall();
           this.state.currentRevision = revision(this.revision + 1);
           return { ...result, revision: this.revision };
         }

@@ -12,7 +12,7 @@ export const refusedAfterAWrite: Mutant = {
   bug: "A transaction is rejected at its second operation after the first was applied.",
   source: "ours: what all or nothing means",
   caughtBy: ["I14 I15", "I15 the past"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     makeProjection: (limits) =>
       new (class extends KvProjection {
         override apply(entry: LogEntry): CommandResult | null {
@@ -20,7 +20,7 @@ export const refusedAfterAWrite: Mutant = {
           const command = result?.kind === "refused" ? decodeEntryCommand(entry) : null;
           const [first] = command?.op === "txn" ? command.success : [];
           if (first?.op !== "put" || first.value === null) return result;
-          ran();
+          countCall();
           new TxnApplier(this.state).run({ compares: [], success: [first], failure: [] });
           return result;
         }

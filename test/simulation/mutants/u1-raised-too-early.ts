@@ -6,14 +6,14 @@ export const raisedTooEarly: Mutant = {
   bug: "A leader sends new commands before every member has been upgraded.",
   source: "ours: what 30e57bf cannot read stops it",
   caughtBy: ["U1"],
-  ports: (ran) => ({
+  ports: (countCall) => ({
     wrapTransport: (transport) => ({
       ...transport,
       start: (handlers) =>
         transport.start({
           ...handlers,
           onHandshake(hello) {
-            if (hello.levelMax === 0) ran();
+            if (hello.levelMax === 0) countCall();
             handlers.onHandshake({ ...hello, levelMax: LEVEL_MAX });
           },
         }),

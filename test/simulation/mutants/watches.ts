@@ -25,15 +25,20 @@ interface Watching {
 /** Changes each node's watches just before it starts. */
 const watchesWith =
   (change: (watching: Watching) => void): NonNullable<Mutant["ports"]> =>
-  (ran) => ({
+  (countCall) => ({
     changeActor(actor, projection) {
       const { watches } = partsOf(actor);
-      change({ watches, changes: projection.changes, present: () => projection.revision, ran });
+      change({
+        watches,
+        changes: projection.changes,
+        present: () => projection.revision,
+        ran: countCall,
+      });
     },
   });
 
 /** Alters the messages that a node sends to watchers. */
-const telling = (
+const withWrappedSink = (
   wrap: (sink: WatchSink, watching: Watching) => WatchSink,
 ): NonNullable<Mutant["ports"]> =>
   watchesWith((watching) => {
@@ -51,10 +56,10 @@ const everything: WatchWish = {
 };
 
 /** Starts a watch on a node, by default the leader, and waits until it is established. */
-function watch({ kit, run }: Stage, wish: Partial<WatchWish>, node?: SimulatedNode): void {
-  const place = node ?? kit.leader();
-  kit.until(() => run.past.isKeptOn(place));
-  run.cluster.act(() => run.watchers.add(place, { ...everything, ...wish }));
+function watch({ kit, run }: Stage, options: Partial<WatchWish>, node?: SimulatedNode): void {
+  const target = node ?? kit.leader();
+  kit.until(() => run.past.isKeptOn(target));
+  run.cluster.act(() => run.watchers.add(target, { ...everything, ...options }));
   kit.run(50);
 }
 
@@ -71,9 +76,9 @@ export const watchMutants: readonly Mutant[] = [
     bug: "Progress for a revision is sent before that revision's changes.",
     source: "etcd-io/etcd#15220",
     caughtBy,
-    ports: telling((sink, { ran }) => (message) => {
+    ports: withWrappedSink((sink, { ran: countCall }) => (message) => {
       if (message.kind !== "changes") return sink(message);
-      ran();
+      countCall();
       sink({ kind: "progress", revision: message.revision });
       return sink(message);
     }),
@@ -87,7 +92,7 @@ export const watchMutants: readonly Mutant[] = [
     bug: "A watch skips to the latest revision when its node installs a snapshot.",
     source: "etcd-io/etcd#15271",
     caughtBy,
-    ports: watchesWith(({ present, ran, watches }) => {
+    ports: watchesWith(({ present, ran: countCall, watches }) => {
       const add = watches.add.bind(watches);
       const onReplaced = watches.onReplaced.bind(watches);
       const restarts = new Set<() => void>();
@@ -113,7 +118,7 @@ export const watchMutants: readonly Mutant[] = [
       watches.onReplaced = () => {
         onReplaced();
         for (const restart of restarts) {
-          ran();
+          countCall();
           restart();
         }
       };
@@ -131,16 +136,16 @@ export const watchMutants: readonly Mutant[] = [
     bug: "A delete at exactly the compaction revision is not sent.",
     source: "etcd-io/etcd#19179",
     caughtBy,
-    ports: watchesWith(({ changes, ran }) => {
+    ports: watchesWith(({ changes, ran: countCall }) => {
       const find = changes.find.bind(changes);
       changes.find = (from) => {
-        const place = find(from);
+        const target = find(from);
         const isLost =
-          place < changes.end &&
-          changes.revisionAt(place) === changes.oldestRevision &&
-          changes.read(place, { wantsPrevious: false }).item === null;
-        if (isLost) ran();
-        return isLost ? place + 1 : place;
+          target < changes.end &&
+          changes.revisionAt(target) === changes.oldestRevision &&
+          changes.read(target, { wantsPrevious: false }).item === null;
+        if (isLost) countCall();
+        return isLost ? target + 1 : target;
       };
     }),
     script: playing((stage) => {
@@ -154,9 +159,9 @@ export const watchMutants: readonly Mutant[] = [
     bug: "A revision too large for one message is split into parts that appear complete.",
     source: "ours: what a revision that is told whole is for",
     caughtBy,
-    ports: telling((sink, { ran }) => (message) => {
+    ports: withWrappedSink((sink, { ran: countCall }) => (message) => {
       if (message.kind !== "changes" || !message.more) return sink(message);
-      ran();
+      countCall();
       return sink({ ...message, more: false });
     }),
     script: playing(
@@ -176,18 +181,18 @@ export const watchMutants: readonly Mutant[] = [
     bug: "Changes are dropped under backpressure.",
     source: "etcd-io/etcd#17529",
     caughtBy,
-    ports: watchesWith(({ ran, watches }) => {
+    ports: watchesWith(({ ran: countCall, watches }) => {
       const add = watches.add.bind(watches);
       watches.add = (request, next, sink) => {
-        let hasRoom = true;
+        let hasFreeSpace = true;
         const begun = add(request, next, (message) => {
-          if (hasRoom) hasRoom = sink(message);
-          else ran();
+          if (hasFreeSpace) hasFreeSpace = sink(message);
+          else countCall();
           return true;
         });
         if (begun instanceof RequestError) return begun;
         const resume = () => {
-          hasRoom = true;
+          hasFreeSpace = true;
         };
         return { ...begun, resume };
       };
@@ -202,10 +207,10 @@ export const watchMutants: readonly Mutant[] = [
     bug: "A watch that starts at a future revision receives earlier ones.",
     source: "etcd-io/etcd#20221",
     caughtBy,
-    ports: watchesWith(({ present, ran, watches }) => {
+    ports: watchesWith(({ present, ran: countCall, watches }) => {
       const add = watches.add.bind(watches);
       watches.add = (request, next, sink) => {
-        if (next > present() + 1) ran();
+        if (next > present() + 1) countCall();
         return add(request, revision(Math.min(next, present() + 1)), sink);
       };
     }),
@@ -220,12 +225,12 @@ export const watchMutants: readonly Mutant[] = [
     bug: "The previous value is missing at the compaction revision.",
     source: "ours: previous values that kube-apiserver insists on",
     caughtBy,
-    ports: watchesWith(({ changes, ran }) => {
+    ports: watchesWith(({ changes, ran: countCall }) => {
       const read = changes.read.bind(changes);
-      changes.read = (place, form) => {
-        const change = read(place, form);
-        if (changes.revisionAt(place) !== changes.oldestRevision) return change;
-        ran();
+      changes.read = (target, form) => {
+        const change = read(target, form);
+        if (changes.revisionAt(target) !== changes.oldestRevision) return change;
+        countCall();
         return { ...change, previous: null };
       };
     }),
@@ -240,20 +245,20 @@ export const watchMutants: readonly Mutant[] = [
     bug: "A compaction cancels an up-to-date watch whose keys have not changed recently.",
     source: "ours: a watch that has kept up needs no history",
     caughtBy,
-    ports: telling((sink, { changes, ran, watches }) => {
-      let told = 0;
+    ports: withWrappedSink((sink, { changes, ran: countCall, watches }) => {
+      let lastRevision = 0;
       let hasEnded = false;
       const onApplied = watches.onEntryApplied.bind(watches);
       watches.onEntryApplied = () => {
         onApplied();
         const compactedRevision = changes.oldestRevision;
-        if (hasEnded || told >= compactedRevision) return;
-        ran();
+        if (hasEnded || lastRevision >= compactedRevision) return;
+        countCall();
         hasEnded = true;
         sink({ kind: "end", reason: "compacted", compactedRevision });
       };
       return (message) => {
-        if (message.kind !== "end") told = message.revision;
+        if (message.kind !== "end") lastRevision = message.revision;
         return hasEnded || sink(message);
       };
     }),

@@ -5,7 +5,7 @@ import type { Script } from "./script";
 /** Longer than a cluster takes until its members compare themselves. Units: ms. */
 const LEVEL_MS = 2500;
 
-export const wrongCopy = (spoil: (victim: Running) => void): Script => ({
+export const wrongCopy = (corrupt: (victim: Running) => void): Script => ({
   seedsMax: 1,
   play({ kit, read, run }) {
     const [victim] = kit.others(kit.leader());
@@ -15,7 +15,7 @@ export const wrongCopy = (spoil: (victim: Running) => void): Script => ({
     if (!victim?.running) throw new Error("three nodes run");
     run.allowStop(victim);
     run.wrongCopies.add(victim);
-    spoil(victim.running);
+    corrupt(victim.running);
     kit.set("another", "right").wait();
     kit.run(4000);
     read(victim);
