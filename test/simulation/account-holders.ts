@@ -145,9 +145,9 @@ export class AccountHolders {
   };
 
   /** The administrator changes the rights of a holder. The first change enables accounts. */
-  change(node: SimulatedNode, wish: RightsWish): void {
+  change(node: SimulatedNode, rightsChange: RightsWish): void {
     const { clients, order, past } = this.#run;
-    const change = () => this.#start((host) => this.#change(host, node, wish));
+    const change = () => this.#start((host) => this.#change(host, node, rightsChange));
     if (order.model.rights.lastChange > 0) change();
     else if (past.isKeptOn(node)) {
       const access = { isEnabled: true, lastId: ADMINISTRATOR, accounts: [administrator] };
@@ -165,7 +165,7 @@ export class AccountHolders {
   }
 
   /** On every node, each account can do exactly what the administrator allowed last. */
-  demandRights(core: readonly SimulatedNode[]): void {
+  checkRights(core: readonly SimulatedNode[]): void {
     const { cluster, order, programs } = this.#run;
     const { rights } = order.model;
     const waiting = new Set<string>();

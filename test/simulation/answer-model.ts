@@ -31,7 +31,7 @@ export class AnswerModel {
   }
 
   /** Evicts results that exceed both the age limit and the count limit. */
-  letGo(timeMs: number): void {
+  evict(timeMs: number): void {
     const { ageMsMin, evictionsPerEntryMax, newerKeysMin } = this.#limits;
     for (let count = 0; count < evictionsPerEntryMax; count++) {
       const [oldest] = this.#cached;

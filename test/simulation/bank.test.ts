@@ -52,7 +52,7 @@ describe("bank transfers while leaders are killed", () => {
           }
           bank.close();
           demandProgress(run);
-          run.past.demandWhole();
+          run.past.checkHistory();
           expect(bank.transfers).toBeGreaterThan(TRANSFERS_MIN);
           expect(bank.audits).toBeGreaterThan(AUDITS_MIN);
         },

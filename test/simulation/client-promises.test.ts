@@ -47,7 +47,7 @@ describe("the list checker", () => {
   const keys = ["key", "key-\u{1F511}", "key-\uFF0E", "other"].map(keyOfText);
   const range = { prefix: "key", after: null, limit: 10, bytesMax: 1000 } as const;
   const { index, order, projection } = applied(keys.map((key) => set(key, text(key))));
-  const floor = { told: logIndex(0), committed: index };
+  const floor = { acknowledged: logIndex(0), committed: index };
   const page = pageOf(projection, range);
 
   test("accepts the model's items in byte order", () => {

@@ -70,7 +70,7 @@ export class Clients extends RequestTracker {
   }
 
   /** Whether the same command was already sent with the same idempotency key. */
-  hasAsked(command: Command | WriteCall): boolean {
+  hasRequested(command: Command | WriteCall): boolean {
     return this.#requested.has(wishOf(command) ?? "");
   }
 
@@ -92,7 +92,7 @@ export class Clients extends RequestTracker {
   }
 
   /** Checks the recorded history for linearizability. */
-  judge(): LinearizabilityResult {
+  checkHistory(): LinearizabilityResult {
     return checkLinearizability(this.history.operations);
   }
 
@@ -168,13 +168,13 @@ export class Clients extends RequestTracker {
     logicalWrite.attempts++;
     this.ask<CommandResult | RequestError>({
       node,
-      wish: logicalWrite,
+      logicalWrite,
       timeoutMs,
       settle: (end) => {
         logicalWrite.underWay--;
         this.#onWritten(logicalWrite, { node, timeoutMs }, end);
       },
-      question: (actor, answer) =>
+      send: (actor, answer) =>
         actor.parts.proposals.propose(toCommand(logicalWrite.command), trusted(timeoutMs), answer),
     });
   }

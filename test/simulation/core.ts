@@ -23,7 +23,7 @@ function isMajority(configuration: Configuration, nodes: readonly SimulatedNode[
 }
 
 /** Whether the configuration has the node's current address. */
-const positions = (
+const hasAddressOf = (
   { cluster }: Run,
   configuration: Configuration,
   { id }: SimulatedNode,
@@ -41,8 +41,8 @@ const positions = (
  */
 function hasLost(run: Run, node: SimulatedNode, other: SimulatedNode): boolean {
   const { cluster, configuration, ghost } = run;
-  if (positions(run, configuration, node)) return false;
-  return !positions(run, ghost.configurationOn(node) ?? cluster.recipe.founders, other);
+  if (hasAddressOf(run, configuration, node)) return false;
+  return !hasAddressOf(run, ghost.configurationOn(node) ?? cluster.recipe.founders, other);
 }
 
 /** Whether the node's log binds no disk IDs, so that it has only its initial state. */
@@ -58,11 +58,11 @@ const isBlank = ({ ghost }: Run, node: SimulatedNode): boolean =>
 export function coreOf(run: Run): readonly SimulatedNode[] {
   const { cluster, configuration, ghost, mayForget, mustCatchUp, scenario } = run;
   const isDrawn = ({ id }: SimulatedNode) => scenario.core.includes(id);
-  const exists = (node: SimulatedNode) => positions(run, configuration, node);
+  const hasCurrentAddress = (node: SimulatedNode) => hasAddressOf(run, configuration, node);
   // Prefer to exclude a moved node rather than the nodes that it cannot reach.
   const healthy = cluster.nodes
     .filter((node) => !mayForget(node))
-    .sort((a, b) => Number(exists(b)) - Number(exists(a)));
+    .sort((a, b) => Number(hasCurrentAddress(b)) - Number(hasCurrentAddress(a)));
   const core: SimulatedNode[] = [];
   const isConnected = (node: SimulatedNode) =>
     core.every((other) => !hasLost(run, node, other) && !hasLost(run, other, node));
@@ -101,6 +101,6 @@ export function leaversOf(run: Run, core: readonly SimulatedNode[]): readonly Si
   return cluster.nodes.filter((node) => {
     const context = node.running?.actor.raft.context;
     if (!context || !isAmong(configuration.removed, node)) return false;
-    return core.some((member) => positions(run, configurationOf(context), member));
+    return core.some((member) => hasAddressOf(run, configurationOf(context), member));
   });
 }

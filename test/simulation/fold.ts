@@ -54,9 +54,9 @@ const stateText = ({ lastTimeMs, stateHash }: KvProjection): string => `${stateH
 /** Canonical text of a configuration entry. */
 export const configurationText = ({ configuration, index }: ConfigurationEntry): string => {
   const { learners, removed, voters } = configuration;
-  const voterTexts = voters.map(({ diskId, id }) => `${id} ${diskId}`);
-  const learnerTexts = learners.map(({ diskId, id, stays }) => `learner ${id} ${diskId} ${stays}`);
+  const voting = voters.map(({ diskId, id }) => `${id} ${diskId}`);
+  const nonVoting = learners.map(({ diskId, id, stays }) => `learner ${id} ${diskId} ${stays}`);
   const gone = removed.map(({ diskId, id }) => `removed ${id} ${diskId}`);
   const addresses = membersOf(configuration).map(({ peerAddress }) => peerAddress);
-  return `${index} (${[...voterTexts, ...learnerTexts, ...gone].join(", ")} at ${addresses.join(", ")})`;
+  return `${index} (${[...voting, ...nonVoting, ...gone].join(", ")} at ${addresses.join(", ")})`;
 };

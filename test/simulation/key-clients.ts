@@ -97,7 +97,7 @@ export class KeyClients {
   }
 
   /** However often a write was retried, it was applied at most once, and never if it was denied. */
-  demandWrittenOnce(): void {
+  checkWrittenOnce(): void {
     const { cluster, order } = this.#run;
     for (const { key, timesMax, value } of this.#writes) {
       if (value === null) continue;

@@ -126,7 +126,7 @@ export class KvModel {
   apply(entry: LogEntry): void {
     if (entry.timeMs < this.#timeMs) throw new Error(`the time decreases at entry ${entry.index}`);
     this.#timeMs = entry.timeMs;
-    this.#answers.letGo(entry.timeMs);
+    this.#answers.evict(entry.timeMs);
     const command = entry.kind === "command" ? modelCommandIn(entry) : null;
     const before = this.#revision;
     this.#txn = null;

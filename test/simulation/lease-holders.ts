@@ -96,7 +96,7 @@ export class LeaseHolders {
   }
 
   /** Leases that are no longer renewed expire when their TTL is over. */
-  demandEnded(): void {
+  checkExpired(): void {
     const { cluster, order } = this.#run;
     const { leases, present } = order.model;
     const restMs = Math.max(0, leases.lastEndMs - present.timeMs) + LATE_MS_MAX;

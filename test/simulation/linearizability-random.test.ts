@@ -116,7 +116,7 @@ const isRead = ({ call, outcome }: Operation): boolean =>
 
 const faults: Readonly<Record<string, Fault>> = {
   "a stale read": (history, random) => {
-    const positions = history.filter(isRead).flatMap((read) => {
+    const candidates = history.filter(isRead).flatMap((read) => {
       const before = history.filter(
         (one) => isSet(one) && one.key === read.key && one.returnedAt < read.invokedAt,
       );
@@ -124,8 +124,8 @@ const faults: Readonly<Record<string, Fault>> = {
       const stale = before.find((one) => newest && one.returnedAt < newest.invokedAt);
       return stale === undefined ? [] : [{ read, stale }];
     });
-    if (positions.length === 0) return null;
-    const { read, stale } = random.pick(positions);
+    if (candidates.length === 0) return null;
+    const { read, stale } = random.pick(candidates);
     const modRevision = mutationRevision(stale);
     return replaced(history, read.id, { kind: "value", value: writtenBy(stale), modRevision });
   },
@@ -144,7 +144,7 @@ const faults: Readonly<Record<string, Fault>> = {
     return replaced(history, random.pick(reads).id, answer);
   },
   "a create of an existing key": (history, random) => {
-    const positions = history.filter(({ key, call, outcome, invokedAt, returnedAt }) => {
+    const candidates = history.filter(({ key, call, outcome, invokedAt, returnedAt }) => {
       if (call.kind !== "set" || call.condition?.kind !== "keyIsAbsent") return false;
       if (outcome.kind !== "ok" || outcome.answer.kind === "set") return false;
       const others = history.filter((one) => one.key === key);
@@ -157,8 +157,8 @@ const faults: Readonly<Record<string, Fault>> = {
           deletes.every((gone) => gone.returnedAt < one.invokedAt || gone.invokedAt > returnedAt),
       );
     });
-    if (positions.length === 0) return null;
-    return replaced(history, random.pick(positions).id, { kind: "set", revision: null });
+    if (candidates.length === 0) return null;
+    return replaced(history, random.pick(candidates).id, { kind: "set", revision: null });
   },
   "a write with a decreasing revision": (history, random) => {
     const mutations = history.filter((one) => mutationRevision(one) !== null);

@@ -77,9 +77,9 @@ export function demandProgress(run: Run, chosen?: Core): void {
   checkService(run, core, ["read"]);
   // A node that is waiting for an earlier slow sync cannot respond in a new term.
   cluster.run(Math.max(0, healedMs + SLOW_SYNC_MS_MAX - cluster.clock.nowMs));
-  run.watchers.demandHeard(core);
-  run.leaseHolders.demandEnded();
-  run.accountHolders.demandRights(core);
+  run.watchers.checkDelivered(core);
+  run.leaseHolders.checkExpired();
+  run.accountHolders.checkRights(core);
   // Each of these two leaves the core damaged.
   if (!demandStableTerms(run, core)) demandClientProgress(run, core);
 }
@@ -123,7 +123,7 @@ function healCore(run: Run, core: Core): void {
       node.disk.syncDelayMs = () => 1;
       node.disk.readOnly = false;
       node.disk.capacityBytes = Number.POSITIVE_INFINITY;
-      run.pullPlug(node);
+      run.cutPower(node);
       if (run.wrongCopies.has(node)) node.kill();
       // It would resume with membership requests that expired long ago.
       if (run.scenario.setup.churn && node.isPaused) node.kill();

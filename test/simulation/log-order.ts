@@ -20,7 +20,7 @@ import { canonicalItem, itemText, resultsText } from "./txn-model";
 /** Lower bounds recorded when an operation began. */
 export interface Floor {
   /** The highest index that any client had observed. */
-  readonly told: LogIndex;
+  readonly acknowledged: LogIndex;
   /** The last committed entry. */
   readonly committed: LogIndex;
 }
@@ -50,7 +50,7 @@ export class LogOrder {
   };
 
   floor(committed: LogIndex): Floor {
-    return { told: this.#acknowledged, committed };
+    return { acknowledged: this.#acknowledged, committed };
   }
 
   /** Checks the result of a write. */
@@ -66,8 +66,10 @@ export class LogOrder {
     if (expected.answer !== canonicalResult(result)) {
       this.#violate(`entry ${index} returns ${canonicalResult(result)}, not ${expected.answer}`);
     }
-    if (index <= floor.told) {
-      this.#violate(`a write at ${index} began after the write at ${floor.told} had completed`);
+    if (index <= floor.acknowledged) {
+      this.#violate(
+        `a write at ${index} began after the write at ${floor.acknowledged} had completed`,
+      );
     }
     if (index > this.#acknowledged) this.#acknowledged = index;
   }

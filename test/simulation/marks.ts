@@ -133,7 +133,7 @@ const marks: Readonly<Record<string, Mark>> = {
         ),
     ),
   ),
-  "a removed node was told": (reach) => ({
+  "a removed node was notified": (reach) => ({
     onEnded: (_, { kind }) => {
       if (kind === "removed") reach();
     },
@@ -142,13 +142,13 @@ const marks: Readonly<Record<string, Mark>> = {
     Boolean(before && before.log.lastIndex === 0 && installs(node, after, before)),
   ),
   "a change was refused for quorum": sometimesReported(/voters: .* needed, .* reachable/),
-  "two operators collided": sometimesReported(/one at a time/),
+  "two membership changes conflicted": sometimesReported(/one at a time/),
   "a follower replaced part of its log": (reach) => ({
     onAppended: (_, __, replaced) => {
       if (replaced > 0) reach();
     },
   }),
-  "a log was cut": sometimesChanged((_, after, before) =>
+  "a log was truncated": sometimesChanged((_, after, before) =>
     Boolean(
       before &&
         after.log.baseIndex > before.log.baseIndex &&
@@ -158,7 +158,7 @@ const marks: Readonly<Record<string, Mark>> = {
   "a node restarted from a snapshot": sometimesBooted((node) =>
     Boolean(node.running?.recovered.snapshot),
   ),
-  "an older snapshot stood in for a damaged one": sometimesBooted(({ running }) =>
+  "an older snapshot replaced a damaged one": sometimesBooted(({ running }) =>
     Boolean(running?.recovered.snapshot && running.recovered.damagedSnapshots.length > 0),
   ),
   "a snapshot was installed": sometimesChanged(installs),
@@ -169,7 +169,7 @@ const marks: Readonly<Record<string, Mark>> = {
       if (message && message.snapshot.lastIndex <= commitIndex) reach();
     },
   }),
-  "an install was interrupted and went on": (reach) => {
+  "an install was interrupted and resumed": (reach) => {
     /** For each receiver, the snapshot bytes sent and whether any were sent twice. */
     const sentTo = new Map<NodeId, { checksum: number; bytes: number; isRepeated: boolean }>();
     return {
@@ -191,29 +191,29 @@ const marks: Readonly<Record<string, Mark>> = {
       },
     };
   },
-  "a full leader handed over": sometimesChanged((_, after, before) => {
+  "a leader with a full disk transferred leadership": sometimesChanged((_, after, before) => {
     const transferTo = before?.leadership?.transferTo ?? null;
     const isFull = transferTo !== null && transferTo === before?.lastHandOver?.to;
     return isFull && after.votedFor === transferTo;
   }),
-  "a full node was elected": sometimesChanged((_, after, before) =>
+  "a node with a full disk was elected": sometimesChanged((_, after, before) =>
     Boolean(after.leadership && !before?.leadership && after.fullDisks.has(after.id)),
   ),
   "leadership was transferred": sometimesSent(raftKinds.TimeoutNow),
   "a torn tail was trimmed": sometimesBooted((node) => Boolean(node.running?.recovered.trimmed)),
-  "a node came back without its wrong state": sometimesBooted(
+  "a node discarded its corrupt state": sometimesBooted(
     (node) => typeof node.running?.recovered.discarded === "string",
   ),
-  "a node noticed that its memory had changed": (reach) => ({
+  "a node detected memory corruption": (reach) => ({
     onEnded: (_, end) => {
-      const condition = end.kind === "stopped" && end.reason instanceof FatalError;
-      if (condition && end.reason.code === "memory_corrupted") reach();
+      const isFatal = end.kind === "stopped" && end.reason instanceof FatalError;
+      if (isFatal && end.reason.code === "memory_corrupted") reach();
     },
   }),
-  "a node came back having forgotten": sometimesBooted(
+  "a node restarted after losing data": sometimesBooted(
     (node) => typeof node.running?.recovered.forgottenUpTo === "number",
   ),
-  "a node that had forgotten counted again": sometimesChanged((_, after, before) =>
+  "a node that had lost data voted again": sometimesChanged((_, after, before) =>
     Boolean(before?.forgotten && after.forgotten === null),
   ),
   "a node stopped for a typed reason": (reach) => ({
@@ -225,16 +225,16 @@ const marks: Readonly<Record<string, Mark>> = {
     ({ kind }, _, { scenario }) => kind === "levelRaised" && Boolean(scenario.setup.isEarlier),
   ),
   "a transaction was refused": sometimesApplied(({ kind }) => kind === "refused"),
-  "a right had ended": sometimesApplied(
+  "a permission had been revoked": sometimesApplied(
     (result) => result.kind === "refused" && result.reason === "forbidden",
   ),
   "history was compacted": sometimesApplied(({ kind }) => kind === "compacted"),
-  "a log had no room": (reach, { cluster }) => ({
+  "an append failed on a full disk": (reach, { cluster }) => ({
     onEvent() {
       if (cluster.nodes.some(({ disk }) => disk.roomBytes < LITTLE_BYTES)) reach();
     },
   }),
-  "a client was left in doubt": (reach, { clients }) => ({
+  "a request had an unknown outcome": (reach, { clients }) => ({
     onEvent: () => {
       if (clients.ends.has("unknown")) reach();
     },

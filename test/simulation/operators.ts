@@ -33,7 +33,7 @@ export class Operators {
   }
 
   /** Whether an operator ever requested this change. */
-  hasWanted(kind: MembershipChange["kind"], id: NodeId): boolean {
+  hasRequested(kind: MembershipChange["kind"], id: NodeId): boolean {
     return this.#requests.has(`${kind} ${id}`);
   }
 

@@ -80,7 +80,7 @@ export class Past {
   }
 
   /** Checks every running node's history against the model. */
-  demandWhole(): void {
+  checkHistory(): void {
     for (const node of this.#run.cluster.nodes) {
       for (let sample = 0; sample <= SAMPLES; sample++) {
         const range = { prefix: keyOfText(""), after: null, limit: 1000, bytesMax: 1e9 };

@@ -25,13 +25,13 @@ export interface Copy {
 interface SendRequest {
   readonly node: SimulatedNode;
   /** null for a read. */
-  readonly wish: LogicalWrite | null;
+  readonly logicalWrite: LogicalWrite | null;
 }
 
 interface RequestOptions<Answer> extends SendRequest {
   readonly timeoutMs: number;
   readonly settle: (end: Answer | "refused" | "lost") => void;
-  readonly question: Parameters<typeof SimulatedNode.prototype.ask<Answer>>[1];
+  readonly send: Parameters<typeof SimulatedNode.prototype.ask<Answer>>[1];
 }
 
 export class RequestTracker {
@@ -47,11 +47,11 @@ export class RequestTracker {
   }
 
   /** Checks that a node that stops gracefully has completed all its requests. */
-  demandAllTold(node: SimulatedNode): void {
+  checkNoneOpen(node: SimulatedNode): void {
     if (node.life.isOver) return;
     // Requests that the node has not read yet are exempt.
-    const asked = [...this.#open].filter((open) => open.node === node).length;
-    const left = asked - node.unheardCallers;
+    const openCount = [...this.#open].filter((open) => open.node === node).length;
+    const left = openCount - node.unheardCallers;
     if (left > 0)
       this.#cluster.violate(ANSWERED, `node ${node.id} stops with ${left} pending requests`);
   }
@@ -65,8 +65,8 @@ export class RequestTracker {
     // The leader proposes compactions too, so their origin is unknown.
     if (wanted === null) return false;
     return [...this.#open].some(
-      ({ node: asked, wish }) =>
-        asked === node && wish?.attempts === 1 && wishOf(wish.command) === wanted,
+      ({ node: target, logicalWrite }) =>
+        target === node && logicalWrite?.attempts === 1 && wishOf(logicalWrite.command) === wanted,
     );
   }
 
@@ -74,7 +74,7 @@ export class RequestTracker {
   whenReadable(node: SimulatedNode, timeoutMs: number, onReadable: (copy: Copy) => void): void {
     this.ask<RequestError | Copy>({
       node,
-      wish: null,
+      logicalWrite: null,
       timeoutMs,
       settle: (end) => {
         if (typeof end === "string") this.count(end);
@@ -84,7 +84,7 @@ export class RequestTracker {
           if (!this.#wrongCopies.has(node)) onReadable(end);
         }
       },
-      question: (actor, answer) =>
+      send: (actor, answer) =>
         actor.handle.execute({ kind: "catchUp" }, trusted(timeoutMs), (error) => {
           const { projection } = node.running ?? {};
           if (error !== null) answer(error);
@@ -102,10 +102,10 @@ export class RequestTracker {
   ): void {
     this.ask<Watch | RequestError>({
       node,
-      wish: null,
+      logicalWrite: null,
       timeoutMs,
       settle,
-      question: (actor, answer) => actor.handle.watch(request, timeoutMs, sink, answer),
+      send: (actor, answer) => actor.handle.watch(request, timeoutMs, sink, answer),
     });
   }
 
@@ -118,16 +118,22 @@ export class RequestTracker {
   ): void {
     this.ask<readonly number[] | RequestError>({
       node,
-      wish: null,
+      logicalWrite: null,
       timeoutMs,
       settle,
-      question: (actor, answer) => actor.parts.renewals.renew([lease], { timeoutMs }, answer),
+      send: (actor, answer) => actor.parts.renewals.renew([lease], { timeoutMs }, answer),
     });
   }
 
   /** Sends a request and checks that it completes by its deadline. */
-  protected ask<Answer>({ node, wish, timeoutMs, settle, question }: RequestOptions<Answer>): void {
-    const pending = { node, wish };
+  protected ask<Answer>({
+    node,
+    logicalWrite,
+    timeoutMs,
+    settle,
+    send,
+  }: RequestOptions<Answer>): void {
+    const pending = { node, logicalWrite };
     this.#open.add(pending);
     const isAnswered = () => !this.#open.has(pending);
     node.ask<Answer>(
@@ -137,7 +143,7 @@ export class RequestTracker {
       },
       (actor, answer) => {
         demandAnswer(this.#cluster, { node, timeoutMs, isAnswered });
-        question(actor, answer);
+        send(actor, answer);
       },
     );
   }

@@ -132,18 +132,18 @@ export class Run implements World {
     this.cluster.run(durationMs);
     this.#isCalm = true;
     demandProgress(this);
-    this.past.demandWhole();
-    this.keyClients.demandWrittenOnce();
+    this.past.checkHistory();
+    this.keyClients.checkWrittenOnce();
     this.#checkLinearizability();
   }
 
   /** This check uses only the clients' history, not the log. */
   #checkLinearizability(): void {
-    const checkResult = this.clients.judge();
+    const checkResult = this.clients.checkHistory();
     if (checkResult.kind === "linearizable") return;
-    const told =
+    const reason =
       checkResult.kind === "violation" ? checkResult.explanation : "the search ran out of steps";
-    this.cluster.violate(LINEARIZABLE, told);
+    this.cluster.violate(LINEARIZABLE, reason);
   }
 
   /** Schedules the end of a fault in `ms`. It is skipped in the liveness phase. */
@@ -169,7 +169,7 @@ export class Run implements World {
   }
 
   /** Cuts a stuck node off from power, so that it can start again. */
-  pullPlug(node: SimulatedNode): void {
+  cutPower(node: SimulatedNode): void {
     if (this.stuck.delete(node) && node.running) node.losePower();
   }
 

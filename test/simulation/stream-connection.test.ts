@@ -45,7 +45,7 @@ function connected(faults: Partial<NetworkFaults> = {}) {
     const untilMs = clock.nowMs + ms;
     while (clock.step(untilMs));
     const bytes = chunks.flatMap((chunk) => [...chunk]);
-    return { bytes, sizes: chunks.splice(0).map(({ length }) => length), told: events.splice(0) };
+    return { bytes, sizes: chunks.splice(0).map(({ length }) => length), events: events.splice(0) };
   };
   return { wire, dialler, acceptor, run };
 }
@@ -75,9 +75,9 @@ describe("a simulated stream", () => {
     const { dialler, run } = connected({ sendBufferBytesMax: 100 });
     expect(dialler.write(numbers(150))).toBe(100);
     expect(dialler.write(numbers(1))).toBe(0);
-    expect(run(100)).toMatchObject({ bytes: [...numbers(100)], told: ["1 drained"] });
+    expect(run(100)).toMatchObject({ bytes: [...numbers(100)], events: ["1 drained"] });
     expect(dialler.write(numbers(50, 100))).toBe(50);
-    expect(run(100)).toMatchObject({ bytes: [...numbers(50, 100)], told: [] });
+    expect(run(100)).toMatchObject({ bytes: [...numbers(50, 100)], events: [] });
   });
 
   test("buffers bytes during a cut and delivers them after it heals", () => {
@@ -96,9 +96,9 @@ describe("a simulated stream", () => {
     dialler.write(numbers(100));
     expect(run(1000).bytes).toHaveLength(100);
     expect(dialler.write(numbers(10))).toBe(0);
-    expect(run(1000).told).toEqual([]);
+    expect(run(1000).events).toEqual([]);
     wire.heal();
-    expect(run(1000).told).toEqual(["1 drained"]);
+    expect(run(1000).events).toEqual(["1 drained"]);
     expect(dialler.write(numbers(10))).toBe(10);
   });
 
@@ -116,7 +116,7 @@ describe("a simulated stream", () => {
     dialler.write(numbers(100));
     dialler.end();
     expect(dialler.write(numbers(1))).toBe(0);
-    const { bytes, told: events } = run(1000);
+    const { bytes, events } = run(1000);
     expect(bytes).toEqual([...numbers(100)]);
     expect(events).toEqual(["2 closed: closed by the peer", "1 closed: closed by the peer"]);
     expect(acceptor.connection.isOver).toBe(true);
@@ -126,7 +126,7 @@ describe("a simulated stream", () => {
     const { acceptor, dialler, run } = connected({ chunkBytesMax: 10 });
     dialler.write(numbers(1000));
     dialler.terminate();
-    const { bytes, told: events } = run(1000);
+    const { bytes, events } = run(1000);
     expect(bytes).toEqual([...numbers(bytes.length)]);
     expect(bytes.length).toBeLessThan(1000);
     expect(events).toEqual(["2 closed: connection reset"]);
@@ -139,9 +139,9 @@ describe("a simulated stream", () => {
     dialler.terminate();
     run(1000);
     wire.heal();
-    expect(run(60_000).told).toEqual([]);
+    expect(run(60_000).events).toEqual([]);
     acceptor.write(numbers(1));
-    expect(run(1000)).toMatchObject({ bytes: [], told: ["2 closed: connection reset"] });
+    expect(run(1000)).toMatchObject({ bytes: [], events: ["2 closed: connection reset"] });
   });
 
   test("gets no response from a powered-off machine, and a reset once it is back", () => {
@@ -149,9 +149,9 @@ describe("a simulated stream", () => {
     wire.dark.add(TWO);
     acceptor.leave("silent");
     dialler.write(numbers(10));
-    expect(run(60_000).told).toEqual([]);
+    expect(run(60_000).events).toEqual([]);
     wire.dark.clear();
-    expect(run(1000)).toMatchObject({ bytes: [], told: ["1 closed: connection reset"] });
+    expect(run(1000)).toMatchObject({ bytes: [], events: ["1 closed: connection reset"] });
   });
 
   test("closes cleanly if a paused process dies", () => {
@@ -161,6 +161,6 @@ describe("a simulated stream", () => {
     expect(run(1000).bytes).toEqual([]);
     acceptor.life.end();
     acceptor.leave("silent");
-    expect(run(1000)).toMatchObject({ bytes: [], told: ["1 closed: connection reset"] });
+    expect(run(1000)).toMatchObject({ bytes: [], events: ["1 closed: connection reset"] });
   });
 });

@@ -40,7 +40,7 @@ export class Trace {
   readonly watch = (run: Run): void => {
     this.#run = run;
     run.onAction = ({ id, kind, params }) =>
-      this.#line("somebody", `${kind} #${id}: ${formatFields(params)}`);
+      this.#line("action", `${kind} #${id}: ${formatFields(params)}`);
     run.cluster.observe({
       onBooted: (node) => this.#nodeLine(node, `starts with ${node.witness.lastIndex} entries`),
       onEnded: (node, end) =>

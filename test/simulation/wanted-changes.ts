@@ -36,13 +36,13 @@ export class WantedChanges {
     const isIn = (configuration: Configuration, id: NodeId) =>
       membersOf(configuration).some((member) => member.id === id);
     const added = membersOf(after).find(({ id }) => !isIn(before, id));
-    if (added && !operators.hasWanted("add", added.id)) this.#violate("adds", added.id);
+    if (added && !operators.hasRequested("add", added.id)) this.#violate("adds", added.id);
     const gone = membersOf(before).find(({ id }) => !isIn(after, id));
-    if (gone && !operators.hasWanted("remove", gone.id)) this.#violate("removes", gone.id);
+    if (gone && !operators.hasRequested("remove", gone.id)) this.#violate("removes", gone.id);
     const promoted = before.learners.find(
       ({ id, stays }) => stays && after.voters.some((voter) => voter.id === id),
     );
-    if (promoted && !operators.hasWanted("promote", promoted.id)) {
+    if (promoted && !operators.hasRequested("promote", promoted.id)) {
       this.#violate("promotes", promoted.id);
     }
   }

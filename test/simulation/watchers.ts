@@ -95,7 +95,7 @@ export class Watchers {
   }
 
   /** Checks that every watcher catches up after the core is healed. */
-  demandHeard(core: readonly SimulatedNode[]): void {
+  checkDelivered(core: readonly SimulatedNode[]): void {
     const { cluster, order } = this.#run;
     const isKept = ({ running }: SimulatedNode) =>
       (running?.projection.level ?? 0) >= HISTORY_LEVEL;

@@ -16,7 +16,7 @@ interface Params {
 
 /** A node stays away until the leader has truncated entries it needs, which forces a snapshot. */
 export const behind: ActionKind<Params> = {
-  name: "behind",
+  name: "lagBehind",
   group: "fault",
   draw: (random, plan) => ({
     node: drawTarget(random, plan),

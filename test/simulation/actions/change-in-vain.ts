@@ -10,7 +10,7 @@ interface Params {
 
 /** A newly isolated leader appends a membership change that it cannot commit. */
 export const changeInVain: ActionKind<Params> = {
-  name: "changeInVain",
+  name: "uncommittedChange",
   group: "churn",
   draw: (random) => ({
     what: random.pick(["promote", "remove"] as const),

@@ -8,7 +8,7 @@ interface Params {
 
 /** A removed node restarts, possibly with an empty disk. It must be notified and stop. */
 export const comeBack: ActionKind<Params> = {
-  name: "comeBack",
+  name: "restartRemoved",
   group: "churn",
   draw: (random) => ({ which: random.whole(0, 5), isWiped: random.chance(0.3) }),
   perform(run, { which, isWiped }) {

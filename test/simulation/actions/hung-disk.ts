@@ -16,7 +16,7 @@ export const hungDisk: ActionKind<Params> = {
     run.stuck.add(victim);
     run.later(ms, () => {
       run.useOwnDisk(victim);
-      run.pullPlug(victim);
+      run.cutPower(victim);
       victim.boot();
     });
   },

@@ -18,7 +18,7 @@ interface Params {
 
 /** A client mistakenly reuses an idempotency key for a different request. */
 export const misuse: ActionKind<Params> = {
-  name: "misuse",
+  name: "reuseIdempotencyKey",
   group: "command",
   draw: (random, plan) => ({
     of: Math.max(0, plan.id - random.whole(1, LOOKBACK)),
@@ -32,7 +32,7 @@ export const misuse: ActionKind<Params> = {
     if (earlier === null) return;
     const command = differing(earlier, other, { key, text: `v${id}` });
     // An identical request would be a valid retry.
-    if (run.clients.hasAsked(command)) return;
+    if (run.clients.hasRequested(command)) return;
     run.clients.write(id, run.target(node), command, timeoutMs);
   },
 };

@@ -15,7 +15,7 @@ interface Params {
 
 /** Several operators send conflicting requests to different nodes at once. */
 export const quarrel: ActionKind<Params> = {
-  name: "quarrel",
+  name: "concurrentChanges",
   group: "churn",
   draw: (random, plan) => ({
     wishes: Array.from({ length: random.whole(2, OPERATORS_MAX) }, () => {

@@ -27,14 +27,14 @@ export const snapshot: ActionKind<Params> = {
 
 /** Checks that the snapshot covers everything that the node had applied at the request. */
 export function takeSnapshot({ cluster }: Run, node: SimulatedNode, timeoutMs: number): void {
-  const requiredIndex = node.running?.actor.appliedIndex ?? 0;
+  const applied = node.running?.actor.appliedIndex ?? 0;
   let isAnswered = false;
   node.ask<SnapshotInfo | RequestError>(
     (end) => {
       isAnswered = true;
-      if (typeof end === "string" || end instanceof RequestError || end.lastIndex >= requiredIndex)
+      if (typeof end === "string" || end instanceof RequestError || end.lastIndex >= applied)
         return;
-      const detail = `node ${node.id} had applied ${requiredIndex} and took a snapshot of ${end.lastIndex}`;
+      const detail = `node ${node.id} applied ${applied} but took a snapshot at ${end.lastIndex}`;
       cluster.violate("I13 snapshot matches the log", detail);
     },
     (actor, answer) => {

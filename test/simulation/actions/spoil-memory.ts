@@ -16,7 +16,7 @@ const LENGTH_MIN = 4;
 
 /** A bit flips in a value in a node's memory: it must stop, and is started again. */
 export const spoilMemory: ActionKind<Params> = {
-  name: "spoilMemory",
+  name: "corruptMemory",
   group: "fault",
   draw: (random, plan) => ({
     node: drawTarget(random, plan),

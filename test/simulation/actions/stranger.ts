@@ -9,7 +9,7 @@ interface Params {
 
 /** A node from outside the cluster sends a handshake, which must be rejected (I18). */
 export const stranger: ActionKind<Params> = {
-  name: "stranger",
+  name: "unknownPeer",
   group: "fault",
   draw: (random, plan) => ({
     node: drawTarget(random, plan),

@@ -8,7 +8,7 @@ interface Params {
 
 /** The network's delay, loss, duplication and reordering increase for a while. */
 export const weather: ActionKind<Params> = {
-  name: "weather",
+  name: "degradeNetwork",
   group: "fault",
   draw: (random) => ({
     faults: {

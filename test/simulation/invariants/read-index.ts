@@ -15,11 +15,9 @@ export const readIndexRule: Invariant = {
       const waiting = new Set(leadership.waitingReads.map(({ read }) => read));
       for (const { read, token } of earlier?.waitingReads ?? []) {
         // A read that waited for the term's first commit needs the next round.
-        const requiredIndex = token?.round ?? (earlier?.round ?? 0) + 1;
-        if (waiting.has(read) || leadership.quorumRound >= requiredIndex) continue;
-        violate(
-          `leader ${node.id} completes read ${read} before round ${requiredIndex} is confirmed`,
-        );
+        const required = token?.round ?? (earlier?.round ?? 0) + 1;
+        if (waiting.has(read) || leadership.quorumRound >= required) continue;
+        violate(`leader ${node.id} completes read ${read} before round ${required} is confirmed`);
       }
       const known = new Set(earlier?.waitingReads.map(({ token }) => token));
       for (const { read, token } of leadership.waitingReads) {

@@ -16,10 +16,10 @@ const TTL_MS = 3000;
 const SHORT_TTL_MS = 2000;
 
 /** A client holds a lease at the leader, which it can always reach. */
-function hold({ kit, run }: Stage, wish: Partial<LeaseWish>): void {
+function hold({ kit, run }: Stage, overrides: Partial<LeaseWish>): void {
   kit.until(() => (kit.leader().running?.projection.level ?? 0) >= HISTORY_LEVEL);
   const whole = { ttlMs: TTL_MS, keys: 1, renewals: 0, isGivenBack: false };
-  run.cluster.act(() => run.leaseHolders.add(kit.leader(), { ...whole, ...wish }));
+  run.cluster.act(() => run.leaseHolders.add(kit.leader(), { ...whole, ...overrides }));
 }
 
 export const leaseMutants: readonly Mutant[] = [
@@ -109,7 +109,7 @@ export const leaseMutants: readonly Mutant[] = [
         kit.kill(old);
         kit.leader({ except: [old] });
         kit.run(200);
-        run.leaseHolders.demandEnded();
+        run.leaseHolders.checkExpired();
       },
     },
   },

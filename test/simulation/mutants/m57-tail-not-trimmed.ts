@@ -13,7 +13,7 @@ function untrimmed(real: File, countCall: () => void): File {
       const at = behind.shifted(position);
       const there = real.read(at, bytes.length);
       if (!isZeros(bytes) || isZeros(there)) return real.write(at, bytes);
-      behind.passOver(position, there.findLastIndex((byte) => byte !== 0) + 1);
+      behind.skip(position, there.findLastIndex((byte) => byte !== 0) + 1);
       countCall();
     },
   });

@@ -21,7 +21,7 @@ function appending(real: File, countCall: () => void): File {
       } catch (error) {
         const taken = isZeros(bytes) ? 0 : takenOf(real, at, bytes);
         if (error instanceof NoSpaceError && taken > 0) {
-          behind.passOver(position, taken);
+          behind.skip(position, taken);
           countCall();
         }
         throw error;

@@ -48,7 +48,7 @@ export class ShiftedFile {
   }
 
   /** Skips `count` bytes at the writer's `position` from now on. */
-  passOver(position: number, count: number): void {
+  skip(position: number, count: number): void {
     this.#from = Math.min(this.#from, position);
     this.#by += count;
   }
