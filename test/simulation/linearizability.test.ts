@@ -43,9 +43,9 @@ const refused = (at: number | null = null): Answer => ({
 });
 
 function history(lines: readonly Line[]): Operation[] {
-  return lines.map(([invokedAt, returnedAt, call, told, key = "k"], id) => {
+  return lines.map(([invokedAt, returnedAt, call, result, key = "k"], id) => {
     const outcome: OperationOutcome =
-      typeof told === "string" ? { kind: told } : { kind: "ok", answer: told };
+      typeof result === "string" ? { kind: result } : { kind: "ok", answer: result };
     return { id, client: `c${id}`, key, call, invokedAt, returnedAt, outcome };
   });
 }

@@ -10,7 +10,7 @@ const OPERATORS_MAX = 4;
 const changeKinds: readonly ActionKind[] = [addMember, removeMember, promoteMember, handOver];
 
 interface Params {
-  readonly wishes: readonly { readonly kind: string; readonly params: object }[];
+  readonly changes: readonly { readonly kind: string; readonly params: object }[];
 }
 
 /** Several operators send conflicting requests to different nodes at once. */
@@ -18,13 +18,13 @@ export const quarrel: ActionKind<Params> = {
   name: "concurrentChanges",
   group: "churn",
   draw: (random, plan) => ({
-    wishes: Array.from({ length: random.whole(2, OPERATORS_MAX) }, () => {
+    changes: Array.from({ length: random.whole(2, OPERATORS_MAX) }, () => {
       const kind = random.pick(changeKinds);
       return { kind: kind.name, params: kind.draw(random, plan) };
     }),
   }),
   perform(run, params, id) {
-    for (const change of params.wishes) {
+    for (const change of params.changes) {
       changeKinds.find(({ name }) => name === change.kind)?.perform(run, change.params, id);
     }
   },
