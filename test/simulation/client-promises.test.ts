@@ -96,8 +96,10 @@ test("reusing an idempotency key for a different request is reported", () => {
 test("a stale read must include everything committed before its reported age", () => {
   const { index, order, projection } = applied([set("a", text("1")), set("a", text("2"))]);
   order.onStaleRead("a", projection.get("a") ?? null, index, index);
-  expect(() => order.onStaleRead("a", null, logIndex(0), logIndex(1))).toThrow("owes 1");
-  expect(() => order.onStaleRead("a", null, index, logIndex(0))).toThrow("tells nothing");
+  expect(() => order.onStaleRead("a", null, logIndex(0), logIndex(1))).toThrow(
+    "served at 0, below 1",
+  );
+  expect(() => order.onStaleRead("a", null, index, logIndex(0))).toThrow("returns nothing");
 });
 
 test("a committed write must be visible from the next instant", () => {

@@ -117,7 +117,7 @@ export const accountMutants: readonly Mutant[] = [
   {
     id: "A1",
     bug: "Writes are authorized on the receiving node, but not when they are applied.",
-    source: "ours: what an account in each command is for",
+    source: "ours: each command carries its account",
     caughtBy: [RIGHTS, ORDER],
     ports: sparing(({ op }) => op !== "access"),
     script: requestOnPausedNode("set", { read: ["acl/"], write: [] }),
@@ -175,7 +175,7 @@ export const accountMutants: readonly Mutant[] = [
   {
     id: "A4",
     bug: "A transaction reveals its conditions' result to an account without read access.",
-    source: "ours: what a condition reads",
+    source: "ours: a condition reads its key",
     caughtBy: [RIGHTS, ORDER],
     ports: sparing(
       (command, account) =>
@@ -186,7 +186,7 @@ export const accountMutants: readonly Mutant[] = [
   {
     id: "A5",
     bug: "A node authorizes reads with cached rights.",
-    source: "ours: a read is judged again when its answer is there",
+    source: "ours: a read is authorized again before it returns",
     caughtBy: [RIGHTS],
     ports: (countCall) => ({
       changeActor(actor, projection) {

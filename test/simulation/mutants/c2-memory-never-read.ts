@@ -19,7 +19,7 @@ export const memoryNeverRead: Mutant = {
   }),
   script: wrongCopy(({ projection }) => {
     const memory = memoryOf(projection, keyOfText("key"));
-    if (memory === null) throw new Error("the key was set");
+    if (memory === null) throw new Error("the key is missing");
     memory.bytes[memory.start] = (memory.bytes[memory.start] ?? 0) ^ 1;
   }),
 };

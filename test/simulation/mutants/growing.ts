@@ -19,6 +19,6 @@ export function addLearner(kit: Simulation): SimulatedNode {
 /** Returns the leader's latest configuration. */
 export function configurationAtLeader(kit: Simulation) {
   const context = kit.leader().running?.actor.raft.context;
-  if (context === undefined) throw new Error("a leader runs");
+  if (context === undefined) throw new Error("no leader is running");
   return configurationOf(context);
 }

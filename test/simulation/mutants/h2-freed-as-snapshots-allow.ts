@@ -7,7 +7,7 @@ import { compactHistory, put, transact } from "./transacting";
 export const freedAsSnapshotsAllow: Mutant = {
   id: "H2",
   bug: "A node frees no history while it writes a snapshot, so its state diverges.",
-  source: "ours: what is freed must follow from the log alone",
+  source: "ours: the log alone determines which history is freed",
   caughtBy: ["I8", "I13", "I19"],
   ports: (countCall) => ({
     makeProjection: (limits) =>

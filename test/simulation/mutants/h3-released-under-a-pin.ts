@@ -5,7 +5,7 @@ import type { Mutant } from "./mutant";
 export const releasedUnderAPin: Mutant = {
   id: "H3",
   bug: "Compacted history is released while a snapshot of it is still being written.",
-  source: "ours: what pins are for",
+  source: "ours: a pin keeps history in memory",
   caughtBy: ["I13", "I19"],
   ports: (countCall) => ({
     makeProjection: (limits) =>

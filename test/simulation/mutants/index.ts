@@ -172,8 +172,8 @@ export const waiting: Readonly<Record<string, string>> = {
 
 /** Bugs that have no place in this design. */
 export const inapplicableMutants: Readonly<Record<string, string>> = {
-  M09: "candidate and leader ignore pre-votes in the chart itself: no name is there to override",
-  M28: "a leader's entry actions are part of the step that elects it: no event comes between",
-  M34: "joint consensus: configurations change by one server at a time",
+  M09: "the chart itself ignores pre-votes in these roles, so there is no rule to override",
+  M28: "a leader's entry actions run in the step that elects it, so no event can intervene",
+  M34: "it needs joint consensus, but Balsa changes one member at a time",
   M50: "leases: no read is answered by one, every read waits for its own round",
 };

@@ -53,7 +53,7 @@ export const leaseMutants: readonly Mutant[] = [
   {
     id: "L3",
     bug: "A lease expires although it was renewed after the leader proposed the expiry.",
-    source: "ours: what the time in the log decides",
+    source: "ours: the time in the log determines expiry",
     caughtBy: [LEASES, "I14 I15"],
     ports: (countCall) => ({
       makeProjection: (limits) =>
@@ -82,7 +82,7 @@ export const leaseMutants: readonly Mutant[] = [
   {
     id: "L4",
     bug: "A new leader resets every lease to its full TTL.",
-    source: "etcd: what its lessor does",
+    source: "etcd: the behavior of its lessor",
     caughtBy: [NOT_ENDED],
     ports: (countCall) => ({
       changeActor(actor, { leases }) {
@@ -116,7 +116,7 @@ export const leaseMutants: readonly Mutant[] = [
   {
     id: "L5",
     bug: "Cluster time advances without a leader, expiring leases that cannot be renewed.",
-    source: "ours: an hour without a majority ends no lease",
+    source: "ours: leases do not expire while there is no quorum",
     caughtBy: ["I14 cluster time"],
     ports: (countCall) => ({
       changeActor(actor) {
@@ -152,7 +152,7 @@ export const leaseMutants: readonly Mutant[] = [
   {
     id: "L6",
     bug: "Nodes adopt the highest time received, so an isolated leader moves time ahead.",
-    source: "ours: time is what the present leader says",
+    source: "ours: the current leader determines the time",
     caughtBy: ["I14 cluster time"],
     ports: (countCall) => ({
       changeActor(actor) {

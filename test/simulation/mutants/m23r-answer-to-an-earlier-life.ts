@@ -7,7 +7,7 @@ const SLOW_SYNC_MS = 300;
 export const answerToAnEarlierLife: Mutant = {
   id: "M23r",
   bug: "Request IDs restart at 1 after a reboot, so an old response matches a new request.",
-  source: "ours: what every test let pass",
+  source: "ours: a bug that no other test detected",
   caughtBy: ["I14 I15", "I11"],
   ports: (countCall) => ({
     wrapTransport(transport) {

@@ -6,7 +6,7 @@ const DAY_MS = 86_400_000;
 export const timeKept: Mutant = {
   id: "M37t",
   bug: "A node ignores an installed snapshot's time, so time goes back when it leads.",
-  source: "ours: what every test let pass",
+  source: "ours: a bug that no other test detected",
   caughtBy: ["I8", "I14"],
   ports: (countCall) => ({
     wrapOpened(opened) {
@@ -34,7 +34,7 @@ export const timeKept: Mutant = {
       kit.until(() => kit.isAgreed);
       kit.run(500);
       const { baseIndex, lastIndex } = laggard.running?.log ?? {};
-      if (baseIndex !== lastIndex) throw new Error("its log holds entries");
+      if (baseIndex !== lastIndex) throw new Error("the log is not empty");
       kit.transfer(laggard).wait();
       kit.set("key", "after the snapshot").wait();
     },

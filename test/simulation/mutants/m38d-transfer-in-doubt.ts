@@ -4,7 +4,7 @@ import { type Mutant, rule } from "./mutant";
 export const transferInDoubt: Mutant = {
   id: "M38d",
   bug: "Leadership is transferred with uncommitted writes, whose outcome is then unknown.",
-  source: "ours: what every test let pass",
+  source: "ours: a bug that no other test detected",
   caughtBy: ["I14 planned transfer"],
   actions: {
     sendTimeoutNow: rule(({ currentTerm: term, leadership, log }) => {

@@ -4,7 +4,7 @@ import { type Mutant, ruleOn } from "./mutant";
 export const cutToTheNewest: Mutant = {
   id: "M43o",
   bug: "The log is truncated up to the newest snapshot, so the older one is unusable.",
-  source: "ours: what every test let pass",
+  source: "ours: a bug that no other test detected",
   caughtBy: ["I17 log covers the older snapshot"],
   actions: {
     cutLog: ruleOn(["snapshot.published"], (context, event) =>

@@ -4,7 +4,7 @@ import { type Mutant, rule } from "./mutant";
 export const callersWait: Mutant = {
   id: "M51w",
   bug: "A leader that steps down leaves pending writes waiting until they time out.",
-  source: "ours: what every test let pass",
+  source: "ours: a bug that no other test detected",
   caughtBy: ["L requests fail on step-down"],
   actions: {
     stepDown: rule((context) => {

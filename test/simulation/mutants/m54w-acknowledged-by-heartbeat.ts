@@ -6,7 +6,7 @@ import { type Mutant, ruleOn } from "./mutant";
 export const acknowledgedByHeartbeat: Mutant = {
   id: "M54w",
   bug: "A follower acknowledges durable entries only at the next heartbeat.",
-  source: "ours: what every test let pass",
+  source: "ours: a bug that no other test detected",
   caughtBy: ["L promptness"],
   actions: { acknowledgeDurable: ruleOn(["log.durable"], noteDurable) },
   script: {

@@ -4,7 +4,7 @@ import type { Mutant } from "./mutant";
 export const fullDiskLeads: Mutant = {
   id: "M59f",
   bug: "A leader with a full disk keeps leading although the others have free space.",
-  source: "ours: what promise 6 lacked until it was tried",
+  source: "ours: a gap in a guarantee, found by testing",
   caughtBy: ["L full disk"],
   guards: { shouldLeaveFullDisk: () => false },
   script: {

@@ -32,7 +32,7 @@ export const unawareOfPromotion: Mutant = {
       const third = addLearner(kit);
       const leader = kit.leader();
       const [second] = kit.others(leader, third);
-      if (second === undefined) throw new Error("two nodes and a learner");
+      if (second === undefined) throw new Error("expected two voters and a learner");
       kit.cut(leader, third);
       kit.promote(third, { on: leader }).wait();
       // The other node must see the promotion committed, or it would use the old voters.

@@ -93,8 +93,7 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
     stage.demand("L no leader", hasForgotten, 5 * ELECTION_TIMEOUT_MS);
   }),
   grantVote: progress,
-  denyVote:
-    "a candidate counts grants: one that is refused and one that is not answered wait alike",
+  denyVote: "a candidate counts only grants, so a rejection has the same effect as no reply",
   beginCampaign: detectedBy("I1"),
   recordOwnVote: progress,
   recordVote: progress,
@@ -112,7 +111,7 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
   appendProposals: detectedBy("L progress", "L response within the timeout"),
   notifyCommit:
     "the next heartbeat carries the commit index; a test of the actors counts the delay",
-  declineProposals: "a host offers commands only to a leader that takes them",
+  declineProposals: "commands are proposed only to a leader that accepts them",
 
   notePeerMet: detectedBy("I18", "L bindings"),
   notePeerLost: detectedBy("I18 reached peers"),
@@ -133,12 +132,12 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
   moveMembers: detectedBy("L addresses"),
   promoteLearners: detectedBy("L promotions"),
   changeMembers: detectedBy("L changes", "L progress"),
-  declineChange: "a host offers changes only to a leader that takes them",
+  declineChange: "changes are proposed only to a leader that accepts them",
 
-  followLeader: "the heartbeats beside a snapshot's chunks tell the same",
+  followLeader: "heartbeats during a snapshot transfer have the same effect",
   receiveEntries: progress,
   acknowledgeDurable: progress,
-  acknowledge: "the next heartbeat is answered with the same",
+  acknowledge: "the next heartbeat reply carries the same acknowledgment",
   noteDurable: "a new leader's first entry is durable together with all before it",
   receiveReply: progress,
   receiveChunkReply: progress,
@@ -152,7 +151,7 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
     stage.demand("L compaction", isCut, 1000);
   }),
 
-  refuseSnapshot: "the next heartbeat finds out the same",
+  refuseSnapshot: "the next heartbeat has the same effect",
   receiveChunk: progress,
   installSnapshot: progress,
   // At first there is no room for a log behind the snapshot, the reserve included.
@@ -169,14 +168,14 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
   requestRead: progress,
   startReads: progress,
   sendHeartbeats: beating,
-  declineRead: "a host asks only a leader for a read index",
+  declineRead: "a read index is requested only from a leader",
 
   forgetHeard: steppedDown,
 
   awaitHeartbeat: beating,
   awaitQuorumCheck: steppedDown,
-  cancelHeartbeat: "only a leader acts on it, and each leader sets it anew",
-  cancelQuorumCheck: "only a leader acts on it, and each leader sets it anew",
+  cancelHeartbeat: "only a leader acts on it, and each new leader resets it",
+  cancelQuorumCheck: "only a leader acts on it, and each new leader resets it",
 
   beginTransfer: detectedBy("L transfer"),
   // The target lacks an entry until the transfer is given up.
@@ -190,7 +189,7 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
   }),
   sendTimeoutNow: detectedBy("L transfer"),
   transferOnRemoval: passedOn,
-  assertSoleLeader: "it is reached only where another promise is broken already",
+  assertSoleLeader: "it is reached only after another invariant is violated",
 };
 
 /** Guards that are replaced by a constant. */

@@ -5,7 +5,7 @@ import { get, put, transact } from "./transacting";
 export const readsBeforeTheTransaction: Mutant = {
   id: "T1",
   bug: "A transaction reads the state before it, and not what it has written itself.",
-  source: "ours: what the order of operations is for",
+  source: "ours: operations run in order",
   caughtBy: ["I14 I15"],
   ports: readingAt(({ changes, revision }) => revision - Math.sign(changes)),
   script: {

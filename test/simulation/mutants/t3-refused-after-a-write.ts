@@ -10,7 +10,7 @@ import { put, transact } from "./transacting";
 export const refusedAfterAWrite: Mutant = {
   id: "T3",
   bug: "A transaction is rejected at its second operation after the first was applied.",
-  source: "ours: what all or nothing means",
+  source: "ours: transactions are atomic",
   caughtBy: ["I14 I15", "I15 the past"],
   ports: (countCall) => ({
     makeProjection: (limits) =>

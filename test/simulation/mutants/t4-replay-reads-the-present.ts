@@ -5,7 +5,7 @@ import { get, put, transact } from "./transacting";
 export const replayReadsThePresent: Mutant = {
   id: "T4",
   bug: "A retried transaction returns the current state instead of its original reads.",
-  source: "ours: remembered answers hold no values",
+  source: "ours: cached results contain no values",
   caughtBy: ["I14 I15"],
   ports: readingAt((_, current) => current),
   script: {

@@ -4,7 +4,7 @@ import type { Mutant } from "./mutant";
 export const raisedTooEarly: Mutant = {
   id: "U1",
   bug: "A leader sends new commands before every member has been upgraded.",
-  source: "ours: what 30e57bf cannot read stops it",
+  source: "ours: release 30e57bf stops on an unknown command",
   caughtBy: ["U1"],
   ports: (countCall) => ({
     wrapTransport: (transport) => ({

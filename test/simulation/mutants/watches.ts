@@ -157,7 +157,7 @@ export const watchMutants: readonly Mutant[] = [
   {
     id: "W4",
     bug: "A revision too large for one message is split into parts that appear complete.",
-    source: "ours: what a revision that is told whole is for",
+    source: "ours: a watch delivers each revision completely",
     caughtBy,
     ports: withWrappedSink((sink, { ran: countCall }) => (message) => {
       if (message.kind !== "changes" || !message.more) return sink(message);
@@ -223,7 +223,7 @@ export const watchMutants: readonly Mutant[] = [
   {
     id: "W7",
     bug: "The previous value is missing at the compaction revision.",
-    source: "ours: previous values that kube-apiserver insists on",
+    source: "ours: previous values that kube-apiserver requires",
     caughtBy,
     ports: watchesWith(({ changes, ran: countCall }) => {
       const read = changes.read.bind(changes);

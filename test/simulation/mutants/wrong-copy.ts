@@ -12,7 +12,7 @@ export const wrongCopy = (corrupt: (victim: Running) => void): Script => ({
     kit.run(LEVEL_MS);
     kit.set("key", "before").wait();
     kit.run(100);
-    if (!victim?.running) throw new Error("three nodes run");
+    if (!victim?.running) throw new Error("the node is not running");
     run.allowStop(victim);
     run.wrongCopies.add(victim);
     corrupt(victim.running);
