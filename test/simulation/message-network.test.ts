@@ -65,7 +65,7 @@ describe("the message network", () => {
     two.life.end();
     network.onProcessGone(TWO, "powerLost");
     start(2);
-    expect(run(5000).filter((line) => line.includes("hears"))).toEqual([]);
+    expect(run(5000).filter((line) => line.includes("receives"))).toEqual([]);
   });
 
   test("delays messages on a clogged link and reconnects a reset one", () => {

@@ -83,7 +83,7 @@ describe("the stream network", () => {
     expect(network.linkOf(ONE, TWO)).toBeNull();
     const seen = run(4000);
     expect(seen).toContain("1 loses 2: connection reset");
-    expect(seen.filter((line) => line.includes("hears"))).toEqual([]);
+    expect(seen.filter((line) => line.includes("receives"))).toEqual([]);
     expect(network.linkOf(ONE, TWO)).not.toBeNull();
   });
 
@@ -125,6 +125,6 @@ describe("the stream network", () => {
     const seen = run(100);
     expect(answers).toEqual([refusal, null]);
     // Only messages from accepted callers were delivered.
-    expect(seen.filter((line) => line.includes("hears"))).toHaveLength(1);
+    expect(seen.filter((line) => line.includes("receives"))).toHaveLength(1);
   });
 });
