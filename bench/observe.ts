@@ -57,7 +57,7 @@ const mean = (some: readonly number[]) => some.reduce((sum, one) => sum + one, 0
 const describe = ({ high, low, ratio }: RatioEstimate) =>
   `${percent(ratio)} (95 % confidence: ${percent(low)} to ${percent(high)})`;
 
-console.log(`${rounds} alternations of ${sliceMs} ms each: writes, and the part of "alone"`);
+console.log(`${rounds} alternations of ${sliceMs} ms each: writes, and their ratio to "alone"`);
 for (const measure of ["perSecond", "perCpuSecond"] as const) {
   const unit = measure === "perSecond" ? "a second" : "a second of processor time";
   const of = (kind: Kind) => rates[kind].map((rate) => rate[measure]);

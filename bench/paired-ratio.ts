@@ -18,7 +18,7 @@ export function pairedRatio(
   baselines: readonly number[],
 ): RatioEstimate {
   const logs = values.map((value, pair) => Math.log(value / (baselines[pair] ?? Number.NaN)));
-  if (logs.length < 2) throw new Error("a confidence interval takes two pairs at least");
+  if (logs.length < 2) throw new Error("a confidence interval needs at least two pairs");
   const mean = logs.reduce((sum, log) => sum + log, 0) / logs.length;
   const variance = logs.reduce((sum, log) => sum + (log - mean) ** 2, 0) / (logs.length - 1);
   const student = STUDENT[logs.length - 2] ?? STUDENT_BEYOND;

@@ -6,7 +6,8 @@ export function quantile(values: readonly number[], q: number): number {
   const rank = (sorted.length - 1) * q;
   const below = sorted[Math.floor(rank)];
   const above = sorted[Math.ceil(rank)];
-  if (below === undefined || above === undefined) throw new Error("a quantile of no values");
+  if (below === undefined || above === undefined)
+    throw new Error("a quantile needs at least one value");
   return below + (above - below) * (rank - Math.floor(rank));
 }
 

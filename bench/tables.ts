@@ -9,7 +9,7 @@ export const PEER_TITLES: Readonly<Record<PeerName, string>> = {
   balsa: "Balsa",
   etcd: "etcd",
   redis: "Redis",
-  floor: "the floor",
+  floor: "baseline",
 };
 
 /** Formats an aligned Markdown table. Columns after the text columns are numeric. */

@@ -64,7 +64,8 @@ export async function lead({
     new DataView(frame.buffer).setUint32(0, text.length, true);
     frame.set(text, LENGTH_BYTES);
     for (const peer of peers) {
-      if (peer.write(frame) !== frame.length) throw new Error("the floor has no queue for a link");
+      if (peer.write(frame) !== frame.length)
+        throw new Error("the baseline cannot queue frames for a slow peer");
     }
     file.append(frame, () => noteDurable(0, 1));
   };

@@ -42,7 +42,8 @@ async function runInFolder(folder: string): Promise<readonly MicroResult[]> {
   const command = [process.execPath, "bench/micro/run.ts", `${timeMs}`, values.only];
   const child = Bun.spawn(command, { cwd: folder, stdio: ["ignore", "pipe", "inherit"] });
   const output = await new Response(child.stdout).text();
-  if ((await child.exited) !== 0) throw new Error(`the benchmarks ended ${child.exitCode}`);
+  if ((await child.exited) !== 0)
+    throw new Error(`the benchmarks exited with code ${child.exitCode}`);
   return output
     .split("\n")
     .filter((line) => line !== "")

@@ -83,7 +83,8 @@ export async function startCluster(path: string, isObserved: boolean): Promise<L
   const nodes = made.map(({ node }) => node);
   while (!nodes.some(({ raft }) => raft.isServing)) await Bun.sleep(20);
   const stop = async () => {
-    for (const observatory of observatories) observatory.end("stopped", "the measurement is over");
+    for (const observatory of observatories)
+      observatory.end("stopped", "the measurement has finished");
     for (const node of nodes) await node.stop();
   };
   return { nodes, observatories, stop };

@@ -204,7 +204,7 @@ export class HttpCluster implements Peer {
     const { url } = await this.leader();
     for (let at = 0; at <= FILL_SAMPLES; at++) {
       const key = presentKey(Math.floor((at * (count - 1)) / FILL_SAMPLES));
-      const isThere = await eventually(`an answer of ${this.name}`, READY_MS, () =>
+      const isThere = await eventually(`a response from ${this.name}`, READY_MS, () =>
         this.#product.has(url, key),
       );
       if (!isThere) throw new Error(`${this.name} lacks ${key}`);

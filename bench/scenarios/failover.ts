@@ -43,7 +43,7 @@ async function killLeader(cluster: HttpCluster): Promise<number> {
   await leader.kill();
   const failoverMs = await firstWrite(others);
   leader.start();
-  await eventually("everyone to be back", FAILOVER_MS_MAX, async () => {
+  await eventually("all nodes to rejoin", FAILOVER_MS_MAX, async () => {
     await cluster.leader();
     await leader.write("back", "yes", TRY_TIMEOUT_MS);
     return true;

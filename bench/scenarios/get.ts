@@ -10,7 +10,7 @@ export default loadScenario({
   title: "Linearizable gets",
   about:
     "Clients read random keys out of 10,000 from the leader, which first confirms its " +
-    "leadership with a quorum. Redis needs no confirmation, and the floor returns a constant.",
+    "leadership with a quorum. Redis needs no confirmation, and the baseline returns a constant.",
   axis: "connections",
   peers: ["balsa", "etcd", "redis", "floor"],
   presentKeys: PRESENT_KEYS,

@@ -71,7 +71,7 @@ async function measure(lab: Lab, contestants: readonly HttpCluster[]): Promise<v
 const scenario: Scenario = {
   name: "grpc",
   order: 65,
-  title: "Clients of etcd, by gRPC",
+  title: "etcd clients over gRPC",
   about:
     "etcd's load generator, `benchmark`, runs against Balsa's `--etcd` port and against etcd. " +
     "It puts 256-byte values and reads single keys linearizably. The 1,000 clients share 100 " +
@@ -83,7 +83,7 @@ const scenario: Scenario = {
   requirements: ETCD,
   async run(lab) {
     if (!isOnPath(PROGRAM)) {
-      lab.log(`left out: \`${PROGRAM}\` of etcd's sources (tools/benchmark) is not on the PATH`);
+      lab.log(`skipped: \`${PROGRAM}\` from etcd's sources (tools/benchmark) is not on the PATH`);
       return;
     }
     await lab.withClusters("balsa", [{ api: "etcd" }], (balsa) =>

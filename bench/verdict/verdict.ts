@@ -33,5 +33,5 @@ export function targetsTable(results: Results, targets: readonly Target[] = TARG
       ...[measured, ofFloor].map((value) => (value === null ? "–" : inUnit(value, target.unit))),
     ];
   });
-  return markdownTable(["target", "", "wanted", "measured", "the floor"], rows);
+  return markdownTable(["target", "", "wanted", "measured", "baseline"], rows);
 }

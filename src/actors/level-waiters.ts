@@ -91,8 +91,8 @@ export class LevelWaiters implements Module {
     const members = this.#options.levels.heldBackBy();
     return notEnabled(
       members.length === 0
-        ? "the cluster is about to enable this; send it again in a second"
-        : `this needs a later version of Balsa on ${formatNodes(members)}`,
+        ? "the cluster is about to enable this feature; retry in a second"
+        : `this feature needs a newer version of Balsa on ${formatNodes(members)}`,
     );
   }
 }

@@ -217,7 +217,7 @@ export class NodeHandle {
     const from = request.from ?? revision(projection.revision + 1);
     if (this.status.leaving) return shuttingDown(null);
     if (from >= oldestRevision) return this.parts.watches.add(request, from, sink);
-    return compacted(`changes are kept from revision ${oldestRevision} on`, oldestRevision);
+    return compacted(`the oldest retained revision is ${oldestRevision}`, oldestRevision);
   }
 
   #snapshot(timeoutMs: number, done: Done<SnapshotInfo>): void {

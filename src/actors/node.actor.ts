@@ -148,7 +148,7 @@ export class NodeActor {
     }
     if (state !== "follower") return noLeaderMessage(describeNoLeader(this.raft, this.parts.view));
     const current =
-      leaderId === null ? "this node waits for a leader" : leaderMessage(leaderId, id, term);
+      leaderId === null ? "this node is waiting for a leader" : leaderMessage(leaderId, id, term);
     return before.state === "leader" ? `this node is no longer the leader; ${current}` : current;
   }
 
@@ -196,7 +196,7 @@ export class NodeActor {
     const message =
       `another process has run as node ${nodeId} on a copy of this data directory ` +
       `(${this.#duplicateReport}). Their votes and logs can conflict: keep only the copy ` +
-      "that the other nodes accept. If there is no other, because this one was set back to an " +
+      "that the other nodes accept. If there is no other, because this one was rolled back to an " +
       "earlier state, do not start it again: remove the node and add a new one under a new id";
     this.#fail(new StartupError("copied", message));
   }
@@ -205,8 +205,8 @@ export class NodeActor {
   #replacedDiskError(peer: NodeId): StartupError {
     const { nodeId } = this.#options.identity;
     const message =
-      `node ${peer} knows node ${nodeId} by another disk: this data directory is new or was ` +
-      `replaced, and the votes and acknowledgements of node ${nodeId} are forgotten with the old ` +
+      `node ${peer} recorded another disk for node ${nodeId}: this data directory is new or was ` +
+      `replaced, and the votes and acknowledgements of node ${nodeId} were lost with the old ` +
       "one. Put the original data directory back and start again, or remove the node and add a " +
       "new one under a new id";
     return new StartupError("wiped", message);
@@ -235,8 +235,8 @@ export class NodeActor {
     this.#hasLeft = true;
     const { nodeId } = this.#options.identity;
     this.#options.onRemoved(
-      `node ${nodeId} was removed from the cluster (${why}): its data directory is of no use any ` +
-        "more, and its id is never used again",
+      `node ${nodeId} was removed from the cluster (${why}): its data directory can no longer be ` +
+        "used, and its id cannot be reused",
     );
   }
 

@@ -225,7 +225,7 @@ export class RaftHost {
     const message = error instanceof Error ? error.message : String(error);
     this.#options.onFailure(
       new FatalError("machine_failed", `the Raft machine failed: ${message}`, {
-        nextStep: "keep the data directory and report this; the other nodes carry on",
+        nextStep: "keep the data directory and report this; the other nodes keep running",
         cause: error,
       }),
     );

@@ -119,7 +119,7 @@ export class StateReader implements Module {
     const { compactedRevision, revision: current } = this.#options.projection;
     if (revision > current) return invalidRevision(revision, current);
     if (revision >= compactedRevision) return null;
-    const detail = `revision ${revision} is compacted; the oldest that is kept is`;
+    const detail = `revision ${revision} is compacted; the oldest retained revision is`;
     return compacted(`${detail} ${compactedRevision}`, compactedRevision);
   }
 

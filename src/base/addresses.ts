@@ -64,7 +64,7 @@ export function isWildcard(host: string): boolean {
 export function readReachableAddress(text: string): { readonly address: string } | string {
   const { host, port } = parseAddress(text) ?? { host: "", port: null };
   if (port === null) return "is not host:port, such as 127.0.0.1:9081 or [::1]:9081";
-  if (isWildcard(host)) return `names no machine: others cannot connect to ${host}`;
+  if (isWildcard(host)) return `is a wildcard address: other nodes cannot connect to ${host}`;
   if (port === 0) return "needs a port from 1 to 65535";
   return { address: formatAddress(host, port) };
 }

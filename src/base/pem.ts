@@ -47,7 +47,7 @@ export const parsePrivateKey = (text: string, path: string): KeyObject =>
     () => createPrivateKey(text),
     () => {
       if (text.includes("ENCRYPTED")) {
-        return `the key in ${path} has a password; one without: openssl pkey -in ${path} -out FILE`;
+        return `the key in ${path} is encrypted; to decrypt: openssl pkey -in ${path} -out FILE`;
       }
       if (text.includes("PRIVATE KEY-")) return `the private key in ${path} is damaged`;
       return text.includes("BEGIN CERTIFICATE-")
@@ -64,7 +64,7 @@ export function putLeafFirst(text: string, path: string, key: KeyObject): string
   if (parseFirstCertificate(text, path).checkPrivateKey(key)) return text;
   const all = text.match(CERTIFICATES) ?? [];
   const own = all.find((one) => parseFirstCertificate(one, path).checkPrivateKey(key));
-  if (own === undefined) throw new Error("the key is not that of the certificate");
+  if (own === undefined) throw new Error("the key does not match the certificate");
   return [own, ...all.filter((one) => one !== own)].join("\n");
 }
 

@@ -42,7 +42,7 @@ export const formatParserError = (text: string): string =>
   withOptionHint(text.replace(/^error: /, ""))
     .replace(/^option '(--[\w-]+)[^']*' argument '(.*)' is invalid\. /s, "$1 $2: ")
     .replace(/^command-argument value '(.*)' is invalid for argument '(.*?)'\. /s, "$2 $1: ")
-    .replace(/Allowed choices are (.*)\./, "it is none of $1");
+    .replace(/Allowed choices are (.*)\./, "it must be one of $1");
 
 /** Returns the error's fields under both the API's snake_case names and the client's names. */
 export function errorToJson({ code, facts }: ClientError): Readonly<Record<string, unknown>> {
@@ -60,13 +60,13 @@ function describeClientError({ code, facts }: ClientError): string {
   if (code === "unreachable") return `${detail}; is one running? balsa dev starts a cluster`;
   if (code === "unauthenticated") {
     const isCertificate = detail.includes("certificate");
-    return `${detail}${isCertificate ? "; --cert and --key name yours" : ", in BALSA_TOKEN"}`;
+    return `${detail}${isCertificate ? "; pass yours with --cert and --key" : ", in BALSA_TOKEN"}`;
   }
   if (outcome === "not_applied" && retryable) return `${detail}; nothing was changed`;
   if (outcome !== "unknown") return detail;
   if (idempotencyKey === undefined) return `${detail}; the outcome is unknown`;
   return (
     `${detail}; whether it was applied is unknown: the same command with ` +
-    `--idempotency-key ${idempotencyKey} finds out, and does it at most once`
+    `--idempotency-key ${idempotencyKey} is a safe retry that applies it at most once`
   );
 }

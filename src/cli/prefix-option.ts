@@ -46,6 +46,6 @@ export function keyOrPrefix(
   const { keys, prefixes } = keysAndPrefixes(arg === undefined ? [] : [arg], option);
   const [text, ...others] = [...keys, ...prefixes];
   if (text === undefined) throw new UsageError("missing required argument 'key'");
-  if (others.length > 0) throw new UsageError("name only one key or one prefix");
+  if (others.length > 0) throw new UsageError("specify only one key or one prefix");
   return { text, isPrefix: prefixes.length > 0 };
 }

@@ -64,7 +64,9 @@ class Download {
     const { runtime } = this.calls;
     const remainingMs = Math.max(0, this.endsAtMs - runtime.nowMs());
     const reason =
-      remainingMs > STREAM_IDLE_MS_MAX ? `nothing for ${STREAM_IDLE_MS_MAX} ms` : "the time is up";
+      remainingMs > STREAM_IDLE_MS_MAX
+        ? `no data for ${STREAM_IDLE_MS_MAX} ms`
+        : "the call timed out";
     let cancelTimer = () => {};
     const timeout = new Promise<never>((_, reject) => {
       const end = () => reject(this.downloadError(reason));
@@ -90,7 +92,7 @@ class Download {
       return clientError("aborted", attempt, { ...facts, detail: "the caller aborted the call" });
     }
     this.calls.endpoints.failOver(endpoint);
-    const detail = `the backup from ${endpoint} broke off: ${reason}`;
+    const detail = `the backup from ${endpoint} was interrupted: ${reason}`;
     return clientError("no_answer", attempt, { ...facts, detail });
   }
 }

@@ -234,7 +234,7 @@ export class Calls {
     const toClientError = (thrown: unknown): ClientError => {
       if (signal?.aborted) return abortedError(tried, exchange.isSent);
       if (attemptTimeout.signal.aborted)
-        return noAnswer(tried, `nothing for ${Math.round(attemptMs)} ms`);
+        return noAnswer(tried, `timed out after ${Math.round(attemptMs)} ms`);
       if (exchange.isSent) return errorFromException(thrown, tried);
       return invalidRequestError(
         `the request cannot be sent: ${thrown instanceof Error ? thrown.message : thrown}`,

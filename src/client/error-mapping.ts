@@ -114,7 +114,7 @@ export function invalidValue(
 
 /** Builds the error for a request that was sent but got no response. */
 export function noAnswer(attempt: AttemptContext, reason: string): ClientError {
-  const detail = `no answer from ${describeEndpoint(attempt)}: ${reason}`;
+  const detail = `no response from ${describeEndpoint(attempt)}: ${reason}`;
   return clientError("no_answer", attempt, {
     detail,
     outcome: "unknown",
@@ -133,8 +133,8 @@ const NOT_SENT: Readonly<Record<string, string>> = {
 
 /** Descriptions of the error codes for a broken connection. */
 const BROKEN: Readonly<Record<string, string>> = {
-  ECONNRESET: "the connection broke",
-  EPIPE: "the connection broke",
+  ECONNRESET: "the connection was lost",
+  EPIPE: "the connection was lost",
   ETIMEDOUT: "the connection timed out",
 };
 
@@ -247,7 +247,7 @@ function parseRetryAfter({ headers }: Response): number {
 /** Builds a CORS error. Reads are retryable, because another node may allow the origin. */
 function corsError(attempt: AttemptContext, origin: string): ClientError {
   const detail =
-    `${attempt.endpoint} answers, but not to web pages of ${origin}: ` +
+    `${attempt.endpoint} is reachable, but rejects requests from web pages at ${origin}: ` +
     `start its node with --allow-origin ${origin === "null" ? '"*"' : origin}`;
   return clientError("forbidden_origin", attempt, {
     detail,

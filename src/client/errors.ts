@@ -10,7 +10,7 @@ import type { Staleness } from "./results";
 type ClientOnlyErrorCode =
   /** No endpoint accepted a connection, so nothing was sent. */
   | "unreachable"
-  /** The request was sent, but the connection broke or timed out. */
+  /** The request was sent, but the connection was lost or timed out. */
   | "no_answer"
   /** The response came from a server other than Balsa, or from an incompatible newer release. */
   | "unexpected_answer"

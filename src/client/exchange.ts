@@ -23,7 +23,7 @@ export class UnexpectedServerError extends Error {
 export class CorsError extends Error {
   override readonly name = "ForeignPageError";
   constructor(readonly origin: string) {
-    super(`not for pages of ${origin}`);
+    super(`CORS does not allow the origin ${origin}`);
   }
 }
 

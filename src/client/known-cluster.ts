@@ -51,12 +51,12 @@ export class KnownCluster {
       return `${endpoint} belongs to cluster ${reported}, but ${other[0]} to cluster ${other[1]}`;
     }
     if (this.replaced.has(reported)) {
-      return `${endpoint} belongs to cluster ${reported}, which cluster ${known} had replaced`;
+      return `${endpoint} belongs to cluster ${reported}, which was replaced by cluster ${known}`;
     }
     this.replaced.add(known);
     this.id = reported;
     this.members.clear();
     for (const [at, cluster] of this.reportedIds) if (cluster === reported) this.members.add(at);
-    return `${endpoint} belongs to cluster ${reported} now, before it was cluster ${known}`;
+    return `${endpoint} now belongs to cluster ${reported} instead of cluster ${known}`;
   }
 }

@@ -91,7 +91,7 @@ export class Lease {
       await leases.renew(lease, signal === undefined ? {} : { signal });
       this.renewedAtMs = sentAtMs;
     }
-    this.lost.abort(leaseLostError("its wait is over"));
+    this.lost.abort(leaseLostError("the wait for the lock has ended"));
     const { renewedAtMs } = this;
     return new Lease(runtime, leases, { lease, ttl_ms }, { renewedAtMs, outlastsOutages: false });
   }
@@ -150,7 +150,7 @@ export class Lease {
 
   /** Returns the number of deleted keys. */
   private async revoke(options: CallOptions): Promise<number> {
-    this.lost.abort(leaseLostError("it was ended"));
+    this.lost.abort(leaseLostError("it was revoked"));
     try {
       return (await this.leases.revoke(this.id, options)).deleted;
     } catch (error) {
@@ -178,7 +178,7 @@ export class Lease {
       if (signal.aborted) return;
       // A restored cluster may have the lease, but lacks the writes made after the backup.
       if (clusterId !== null && clusterId !== this.leases.clusterId) {
-        this.lost.abort(leaseLostError("the cluster was replaced, as by a restore"));
+        this.lost.abort(leaseLostError("the cluster was replaced, for example by a restore"));
         return;
       }
       const sentAtMs = runtime.nowMs();

@@ -83,7 +83,7 @@ export class Registration {
    */
   async end(options: CallOptions = {}): Promise<void> {
     this.parts.calls.checkOptions("registration.end", options);
-    const facts = { detail: "the registration was ended", outcome: null, retryable: false };
+    const facts = { detail: "the registration was closed", outcome: null, retryable: false };
     this.ended.abort(clientError("aborted", readContext(""), facts));
     await this.lastWrite;
     if (this.refused.signal.aborted) await this.lease?.abandon();

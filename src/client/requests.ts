@@ -27,9 +27,10 @@ export function pathWith(start: string, key: string): string {
   if (typeof key !== "string")
     throw invalidRequestError(`the key is ${typeof key}; it must be a string`);
   if (key === "") throw invalidRequestError("the key is empty; a key has at least one byte");
-  if (!key.isWellFormed()) throw invalidRequestError("the key has half a surrogate pair");
+  if (!key.isWellFormed()) throw invalidRequestError("the key has an unpaired surrogate");
   // URL parsers treat these as relative path segments, even when they are escaped.
-  if (key === "." || key === "..") throw invalidRequestError(`no URL can name the key ${key}`);
+  if (key === "." || key === "..")
+    throw invalidRequestError(`the key ${key} cannot be used in a URL`);
   return start + encodeURIComponent(key);
 }
 
@@ -95,7 +96,7 @@ export async function openStream(
   if (!Number.isSafeInteger(number) || number < 0) {
     await body?.cancel();
     throw new UnexpectedServerError(
-      `${response.status} with ${type} of another kind`,
+      `${response.status} with unexpected ${type} content`,
       response.status,
     );
   }

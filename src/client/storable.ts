@@ -44,7 +44,7 @@ class JsonCopy {
     switch (typeof value) {
       case "string":
         if (value.isWellFormed()) return value;
-        throw this.error("has half a surrogate pair, which has no UTF-8");
+        throw this.error("has an unpaired surrogate, which UTF-8 cannot encode");
       case "boolean":
         return value;
       case "number":
@@ -59,7 +59,7 @@ class JsonCopy {
         return value === null ? null : this.inside(value, () => this.copyObject(value));
       default:
         throw this.error(
-          `is ${value === undefined ? value : `a ${typeof value}`}, which JSON lacks`,
+          `is ${value === undefined ? value : `a ${typeof value}`}, which JSON cannot represent`,
         );
     }
   }
@@ -81,8 +81,10 @@ class JsonCopy {
     if (isPlain(value) && !hasToJson(value)) return this.copyProperties(value);
     if (ArrayBuffer.isView(value) || /ArrayBuffer$/.test(typeTag(value))) {
       // Byte order differs between machines, so the caller must convert multi-byte arrays.
-      const advice = isBytes(value) ? "store it as a value of its own" : "pass a Uint8Array";
-      throw this.error(`is of the class ${typeTag(value)}, which JSON lacks; ${advice}`);
+      const advice = isBytes(value) ? "store it under a separate key" : "pass a Uint8Array";
+      throw this.error(
+        `is an instance of ${typeTag(value)}, which JSON cannot represent; ${advice}`,
+      );
     }
     if (value instanceof Date && Number.isNaN(value.getTime())) {
       throw this.error("is an invalid Date, which JSON would turn into null");
@@ -93,7 +95,7 @@ class JsonCopy {
     const isContainer = value instanceof Error || CONTAINERS.includes(typeTag(value));
     if (isContainer || Object.keys(value).length === 0) {
       const name = value.constructor?.name || typeTag(value);
-      throw this.error(`is of the class ${name}, whose content JSON would leave out`);
+      throw this.error(`is an instance of ${name}, whose content JSON would leave out`);
     }
     return this.copyProperties(value);
   }
@@ -120,7 +122,7 @@ class JsonCopy {
   private copyProperty(name: string | number, part: unknown): JsonValue {
     this.path.push(name);
     if (typeof name === "string" && !name.isWellFormed()) {
-      throw this.error("has half a surrogate pair in its name");
+      throw this.error("has an unpaired surrogate in its name");
     }
     const copied = this.copy(part);
     this.path.pop();

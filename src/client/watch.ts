@@ -130,11 +130,11 @@ export function parseWatchTargets({ key = [], prefix = [] }: WatchOptions): {
   const [keys, prefixes] = [[key].flat(), [prefix].flat()];
   const count = keys.length + prefixes.length;
   if (count === 0 || count > WATCH_SPANS_MAX) {
-    throw invalidRequestError(`a watch is of 1 to ${WATCH_SPANS_MAX} keys and prefixes`);
+    throw invalidRequestError(`a watch needs 1 to ${WATCH_SPANS_MAX} keys and prefixes`);
   }
   if (keys.includes("")) throw invalidRequestError("a key is empty; a key has at least one byte");
   if (!keys.concat(prefixes).every((text) => text.isWellFormed())) {
-    throw invalidRequestError("a key or a prefix has half a surrogate pair");
+    throw invalidRequestError("a key or a prefix has an unpaired surrogate");
   }
   return { keys, prefixes };
 }

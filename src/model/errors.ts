@@ -85,7 +85,7 @@ export const noLeader = (detail: string, outcome: Outcome = "not_applied") =>
   new RequestError("no_leader", { detail, outcome, retryable: true });
 export const shuttingDown = (outcome: Outcome = "not_applied") =>
   new RequestError("shutting_down", {
-    detail: "this node is shutting down; ask another",
+    detail: "this node is shutting down; use another node",
     outcome,
     retryable: true,
   });

@@ -68,7 +68,10 @@ export interface Listener {
 const RETIREMENT_MS = 3_000;
 
 /** Other local processes can connect to the loopback port, which would bypass TLS. */
-const NOT_RELAYED: ClientIdentity = { name: null, flaw: "this port is for the node itself" };
+const NOT_RELAYED: ClientIdentity = {
+  name: null,
+  flaw: "this port is for internal use by the node",
+};
 
 /** **Errors**: `StartupError`. */
 export function listen(options: ListenOptions): Listener {
@@ -80,7 +83,7 @@ export function listen(options: ListenOptions): Listener {
   } catch (error) {
     const address = formatAddress(at.host, at.port ?? 0);
     if (systemErrorCode(error) === "EADDRINUSE") {
-      const advice = `stop what listens there or choose another ${flag}`;
+      const advice = `stop the process that uses it or choose another ${flag}`;
       throw new StartupError("port_in_use", `${name} ${address} is in use; ${advice}`);
     }
     const why = error instanceof Error ? error.message : String(error);

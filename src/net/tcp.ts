@@ -259,10 +259,10 @@ function bind(
     if (systemErrorCode(error) === "EADDRINUSE") {
       throw new StartupError(
         "port_in_use",
-        `${message}; stop what uses it, or choose another port`,
+        `${message}; stop the process that uses it, or choose another port`,
       );
     }
-    throw new StartupError("bad_flag", `${message}; give an address of this machine`);
+    throw new StartupError("bad_flag", `${message}; use an address of this machine`);
   }
 }
 

@@ -71,13 +71,11 @@ export function verifyRemoteCertificate(
   error: unknown,
 ): string | null {
   const certificate = socket.getPeerX509Certificate() as X509Certificate | undefined;
-  if (certificate === undefined) return "it shows no certificate";
+  if (certificate === undefined) return "it presented no certificate";
   const code = systemErrorCode(error);
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") return null;
   if (isDone && error === null && socket.authorized) return null;
-  return (
-    CERTIFICATE_ERRORS[code] ?? `its certificate is from an authority that is not trusted (${code})`
-  );
+  return CERTIFICATE_ERRORS[code] ?? `its certificate is signed by an untrusted CA (${code})`;
 }
 
 /**

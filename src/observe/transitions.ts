@@ -69,7 +69,7 @@ export class RecentTransitions {
     const { firstSeq, lastSeq } = this;
     const start = from ?? firstSeq;
     if (start < firstSeq) {
-      throw compacted(`the transitions of this node are kept from number ${firstSeq} on`);
+      throw compacted(`the oldest transition that this node retains is number ${firstSeq}`);
     }
     const matches = (item: Transition) =>
       machine === null || item.machine === machine || item.machine.startsWith(`${machine}/`);
@@ -119,8 +119,8 @@ export class TransitionCursor implements WatcherCursor {
   take(): readonly WatcherMessage[] {
     if (this.isLost) {
       const says =
-        `transitions from number ${this.#next} on were not read in time: the node keeps them ` +
-        `from ${this.#recent.firstSeq} on`;
+        `transitions from number ${this.#next} on were not read in time: the oldest one ` +
+        `retained is ${this.#recent.firstSeq}`;
       return [{ kind: "end", code: "too_slow", says }];
     }
     const filter = { from: this.#next, machine: this.#machine };

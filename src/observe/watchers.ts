@@ -110,7 +110,7 @@ function takeMessages(watcher: Watcher, cursor: WatcherCursor): readonly Watcher
   const isHeartbeatDue = watcher.isHeartbeatDue && messages.length === 0;
   watcher.isHeartbeatDue = false;
   if (watcher.isEnding) {
-    const says = "this node is shutting down; ask another";
+    const says = "this node is shutting down; use another node";
     return [...messages, { kind: "end", code: "shutting_down", says }];
   }
   return isHeartbeatDue ? [{ kind: "beat" }] : messages;

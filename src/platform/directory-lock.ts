@@ -48,7 +48,7 @@ function writeOwnerPid(descriptor: number): void {
 function alreadyLocked(path: string): StartupError {
   const holder = readFileSync(path, "utf8").trim();
   const who = holder ? `process ${holder}` : "another process";
-  const message = `${path} is held by ${who}: stop that one, or name another --data directory`;
+  const message = `${path} is locked by ${who}: stop that process, or use another --data directory`;
   return new StartupError("data_locked", message);
 }
 
@@ -56,6 +56,6 @@ function alreadyLocked(path: string): StartupError {
 export function notLockable(path: string, errno: number): StartupError {
   const known = Object.entries(constants.errno).find(([, number]) => number === errno);
   const code = known?.[0] ?? `error ${errno}`;
-  const advice = adviceForCode(code) ?? "name another --data directory";
+  const advice = adviceForCode(code) ?? "use another --data directory";
   return new StartupError("data_unreadable", `${path} cannot be locked (${code}): ${advice}`);
 }

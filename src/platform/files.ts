@@ -177,7 +177,7 @@ function createDirectory(path: string): void {
     first = firstParent ?? own;
   } catch (error) {
     const message = `${path} cannot be created as a data directory: ${errorMessage(error)}`;
-    const advice = adviceForError(error) ?? "name another with --data";
+    const advice = adviceForError(error) ?? "choose another with --data";
     throw new StartupError("data_unreadable", `${message}; ${advice}`);
   }
   if (first === undefined) return;

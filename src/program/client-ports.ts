@@ -30,7 +30,7 @@ export const listenApi = (api: Api, at: HostAndPort, tls: ListenerTls | null = n
   });
 
 function notAdmitted(reason: string, method: string): Response {
-  const error = unauthenticated(`this client is not admitted: ${reason}`);
+  const error = unauthenticated(`this client was rejected: ${reason}`);
   const { body, headers, status } = toProblem(error, method);
   return new Response(body, {
     status,

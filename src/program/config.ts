@@ -132,7 +132,7 @@ const valueOrDefault = (given: FlagValues, name: string): string =>
 function readConfig(given: FlagValues): Config {
   const idText = given.get("id");
   if (idText === undefined) {
-    throw badFlag("--id is missing: give this node's number, such as --id 1");
+    throw badFlag("--id is missing: pass this node's id, such as --id 1");
   }
   const id = readId(idText);
   const api = readAddress("--api", valueOrDefault(given, "api"));
@@ -168,7 +168,9 @@ function readJoin(given: FlagValues, own: readonly (Address | null)[]): readonly
   const addresses = text.split(",").map((part) => readReachable("--join", part.trim()));
   for (const [at, address] of addresses.entries()) {
     if (own.includes(address)) {
-      throw badFlag(`--join ${address} points to this node itself: name the API of a member`);
+      throw badFlag(
+        `--join ${address} points to this node itself: use the API address of a member`,
+      );
     }
     if (addresses.indexOf(address) < at) throw badFlag(`--join has the address ${address} twice`);
   }
@@ -207,7 +209,7 @@ function readFounders(text: string | undefined, own: NodeId): readonly Member[] 
     }
   }
   if (!founders.some(({ id }) => id === own)) {
-    throw badFlag(`--cluster does not name this node's --id ${own}: add ${own}=host:port`);
+    throw badFlag(`--cluster does not include this node's --id ${own}: add ${own}=host:port`);
   }
   return founders.toSorted((a, b) => a.id - b.id);
 }
@@ -223,7 +225,8 @@ function readFounder(text: string): Member {
 
 function readLogLevel(text: string): LogLevel {
   const level = LOG_LEVELS.find((known) => known === text);
-  if (level === undefined) throw badFlag(`--log-level ${text} is none of ${LOG_LEVELS.join(", ")}`);
+  if (level === undefined)
+    throw badFlag(`--log-level ${text} must be one of ${LOG_LEVELS.join(", ")}`);
   return level;
 }
 

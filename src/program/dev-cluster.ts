@@ -45,7 +45,7 @@ export async function runDev({ data, firstPort, hasTls }: DevClusterOptions): Pr
     return { name: `n${id}`, command: [...balsa, "serve", ...flags], api, ...ca };
   });
   mkdirSync(data, { recursive: true });
-  if (hasTls) process.stdout.write(`for the commands: export BALSA_CA=${folder}/ca.crt\n`);
+  if (hasTls) process.stdout.write(`to use the CLI: export BALSA_CA=${folder}/ca.crt\n`);
   return runNodes(nodes, { folder: resolve(""), socket: controlSocketPath(data) });
 }
 

@@ -43,7 +43,7 @@ export const controlSocketPath = (data: string): string => relative("", join(dat
  */
 export async function controlDev(data: string, action: string, node: string): Promise<string> {
   const unix = controlSocketPath(data);
-  const missing = `no balsa dev or npm start runs the nodes under ${resolve(data)}`;
+  const missing = `no balsa dev or npm start is running for ${resolve(data)}`;
   if (!existsSync(unix)) throw new Error(missing);
   const init = { unix, method: "POST", proxy: false };
   const response = await fetch(`http://localhost/${action}/${node}`, init).catch(() => null);
@@ -80,7 +80,7 @@ async function listen(unix: string, runner: Runner) {
   if (!existsSync(dirname(unix))) return null;
   const response = existsSync(unix) ? fetch("http://localhost/", { unix, proxy: false }) : null;
   if (await response?.catch(() => null)) {
-    throw new Error(`the nodes under ${resolve(dirname(unix))} run already`);
+    throw new Error(`the nodes under ${resolve(dirname(unix))} are already running`);
   }
   // A runner that was killed leaves its socket.
   rmSync(unix, { force: true });
@@ -122,7 +122,7 @@ class Runner {
   start(name: string): string {
     const isDown = (node: DevNode) => !this.#running.has(node.name);
     const nodes = name === "all" ? this.nodes.filter(isDown) : [this.#find(name)];
-    if (!nodes.every(isDown)) throw new Error(`node ${name} runs already`);
+    if (!nodes.every(isDown)) throw new Error(`node ${name} is already running`);
     for (const node of nodes) {
       const child = Bun.spawn([...node.command], {
         cwd: this.folder,
@@ -130,10 +130,10 @@ class Runner {
         stdio: ["ignore", "pipe", "pipe"],
       });
       this.#running.set(node.name, child);
-      this.#printLine(node, `runs as process ${child.pid}`);
+      this.#printLine(node, `running as process ${child.pid}`);
       void this.#supervise(node, child);
     }
-    if (nodes.length === 0) return "all nodes run already";
+    if (nodes.length === 0) return "all nodes are already running";
     return nodes.map((node) => `started node ${parseNodeId(node)}`).join("\n");
   }
 
@@ -141,7 +141,7 @@ class Runner {
   async kill(name: string): Promise<string> {
     const node = this.#find(name === "leader" ? await this.#findLeader() : name);
     const child = this.#running.get(node.name);
-    if (child === undefined) throw new Error(`node ${parseNodeId(node)} does not run`);
+    if (child === undefined) throw new Error(`node ${parseNodeId(node)} is not running`);
     this.#hasKilledNode = true;
     child.kill("SIGKILL");
     return `killed node ${parseNodeId(node)}`;
@@ -213,7 +213,8 @@ class Runner {
       this.#isGraceful &&= exitCode === 0 || signalCode === this.#stopSignal;
       this.#printLine(node, ended);
     } else {
-      const others = this.#running.size > 0 ? "the others go on" : "all are gone";
+      const others =
+        this.#running.size > 0 ? "the other nodes keep running" : "no nodes are running";
       // npm sets this variable for what it runs; then `balsa` need not be on the PATH.
       const balsa = process.env.npm_execpath === undefined ? "balsa" : "npx balsa";
       const again = `${balsa} dev start ${parseNodeId(node)}`;

@@ -83,7 +83,10 @@ function describeFile(name: string, { environment, folder }: GivenSettings): rea
     .map(([, variable]) => `${name} does not set ${variable}: write the line as NAME=value`);
   const cut = [...text.matchAll(/^\s*(?:export\s+)?(BALSA_\w+)\s*=\s*(.*?)\s*$/gm)]
     .filter(([, variable = "", written = ""]) => isCut(written, environment[variable], environment))
-    .map(([, variable]) => `${name} has a $ in ${variable} that names no variable: write \\$`);
+    .map(
+      ([, variable]) =>
+        `${name} has a $ in ${variable} that is not a variable reference: write \\$`,
+    );
   return [...unset, ...cut];
 }
 

@@ -153,7 +153,7 @@ export function readRecovery(given: ReadonlyMap<string, string>): RecoverCommand
   const peer = given.get("peer");
   const dataDirectory = given.get("data") ?? (id && `data/${id}`);
   if (dataDirectory === undefined) {
-    throw badFlag("--data is missing: name the directory of the node that survived");
+    throw badFlag("--data is missing: pass the data directory of the surviving node");
   }
   return {
     dataDirectory,

@@ -40,7 +40,7 @@ export function joinInfoOfFounder(founder: Founder): JoinInfo {
   const own = founders.find(({ id }) => id === nodeId);
   assert(own !== undefined, "a founder is among the founders");
   if (isFirstStart && founders.length > MEMBERS_MAX) {
-    const what = `--cluster names ${founders.length} founders, and a cluster has at most`;
+    const what = `--cluster names ${founders.length} founders, but a cluster has at most`;
     throw badFlag(`${what} ${MEMBERS_MAX} members`);
   }
   return {

@@ -94,7 +94,7 @@ export function serveClients(
   logger("info", "serving", { api: server.address, ...(etcd && { etcd: etcd.address }) });
   void prepareAccess(config, node, { audit, logger });
   if (config.advertiseApi === null && isWildcard(config.api.host)) {
-    logger("warn", "others cannot connect to this API address: give one with --advertise-api");
+    logger("warn", "other hosts cannot connect to this API address: set --advertise-api");
   }
   return {
     async stop(graceMs) {

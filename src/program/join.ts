@@ -68,7 +68,7 @@ async function joinThrough(address: Address, options: JoinOptions): Promise<Join
   try {
     view = await options.fetchMembers(address);
   } catch (error) {
-    return `${address} does not answer (${describeError(error)})`;
+    return `${address} does not respond (${describeError(error)})`;
   }
   return extractJoinInfo(view, options.nodeId) ?? describeHowToAdd(address, options.nodeId);
 }
@@ -81,14 +81,14 @@ function describeError(error: unknown): string {
 }
 
 const describeHowToAdd = (address: Address, id: NodeId): string =>
-  `node ${id} is not a member yet, add it: POST /v1/cluster/members ` +
+  `node ${id} is not a member yet; add it with POST /v1/cluster/members ` +
   `{"id":${id},"peer_address":"host:port of its peer port"} at ${address}`;
 
 function extractJoinInfo(view: MembersView, id: NodeId): JoinInfo | null {
   if (view.committed && view.removed.includes(id)) {
     throw new StartupError(
       "bad_flag",
-      `--id ${id} was removed from the cluster, and an id is never used again: add this node ` +
+      `--id ${id} was removed from the cluster, and ids cannot be reused: add this node ` +
         "under a new one",
     );
   }
@@ -97,9 +97,9 @@ function extractJoinInfo(view: MembersView, id: NodeId): JoinInfo | null {
   if (member.state !== "joining") {
     throw new StartupError(
       "wiped",
-      `node ${id} has taken part already, and this data directory is blank: start it with its ` +
-        "own (a founder that never ran: with --cluster), or remove it and add a new node under " +
-        "a new id",
+      `node ${id} has run before, but this data directory is empty: start it with its original ` +
+        "directory (or with --cluster, if it is a founding member that never ran), or remove it " +
+        "and add a node with a new id",
     );
   }
   const founders = view.founders.map((founder) => ({
@@ -161,7 +161,7 @@ export async function fetchMembers(
   // Newer releases may add fields.
   const known: unknown = Value.Clean(MembersAnswer, structuredClone(body));
   if (response.ok && Value.Check(MembersAnswer, known)) return known;
-  throw new Error(`it answers ${response.status}${formatDetail(body)}`);
+  throw new Error(`it responded with ${response.status}${formatDetail(body)}`);
 }
 
 /** Formats the detail of an error response. */

@@ -211,7 +211,7 @@ const createLinks = (
 async function runRecovery(command: RecoverCommand): Promise<number> {
   const { dataDirectory } = command;
   if (!existsSync(join(dataDirectory, IDENTITY_FILE))) {
-    const what = `${dataDirectory} holds no node: name the --data directory of one that survived`;
+    const what = `${dataDirectory} has no node data: set --data to that of a surviving node`;
     throw new StartupError("data_unreadable", what);
   }
   const isDone = await recover(new DataDirectory(dataDirectory), command, {

@@ -40,11 +40,11 @@ export function givenAddresses(
   const members = sortIds(membersOf(configuration).map(({ id }) => id)).join();
   const hasHadLeader = hasBindings(configuration);
   if (hasHadLeader && sortIds(given.keys()).join() === members) return given;
-  const moved = hasHadLeader ? `; if its members have moved, name the nodes ${members}` : "";
+  const moved = hasHadLeader ? `; if its members have moved, list the nodes ${members}` : "";
   throw new StartupError(
     "wrong_cluster",
     `${dataDirectory} was founded with --cluster "${first}", not "${clusterFlag(founders)}": ` +
-      `give that one, or none, or another --data directory${moved}`,
+      `pass the original value, omit --cluster, or use another --data directory${moved}`,
   );
 }
 
@@ -64,7 +64,7 @@ export function listenAddress(
   const listen = identity.listen ?? own?.peerAddress;
   if (listen !== undefined) return listen;
   const what = `the peer address of node ${identity.nodeId} is unknown`;
-  throw new StartupError("bad_flag", `${what}: give it with --peer host:port`);
+  throw new StartupError("bad_flag", `${what}: set it with --peer host:port`);
 }
 
 /** Whether `listen` differs from the node's earlier listen address. */

@@ -68,12 +68,12 @@ export async function recover(
   const close = (done: () => void) => opened.store.close(done);
   const recovery = planRecovery(opened, peerAddress);
   const doubts = [...recovery.warnings];
-  if (distrust !== null) doubts.push(`${distrust.reason}: another survivor holds the right one`);
+  if (distrust !== null) doubts.push(`${distrust.reason}: recover from another surviving node`);
   for (const line of recovery.summary) print(line);
   for (const warning of doubts) print(`warning: ${warning}`);
   if (!isConfirmed || (doubts.length > 0 && !isForced)) {
     await new Promise<void>(close);
-    print(`nothing was changed; with ${doubts.length > 0 ? "--yes --force" : "--yes"} it is done`);
+    print(`nothing was changed; add ${doubts.length > 0 ? "--yes --force" : "--yes"} to recover`);
     return false;
   }
   // This must come first, or the next start would discard the recovered data.
@@ -82,7 +82,7 @@ export async function recover(
     onDurable = then;
   };
   await new Promise<void>((done) => applyRecovery(recovery, opened, { wallMs, whenDurable, done }));
-  print("done: start the node as usual, then add new ones");
+  print("done: start the node as usual, then add new members");
   return true;
 }
 
@@ -99,7 +99,7 @@ export function planRecovery(
   const own = membersOf(before).find((member) => member.id === id);
   const peerAddress = moved ?? own?.peerAddress ?? identity.configured ?? identity.listen;
   if (peerAddress === null) {
-    const what = `the peer address of node ${id} is unknown: give it with --peer host:port`;
+    const what = `the peer address of node ${id} is unknown: set it with --peer host:port`;
     throw new StartupError("bad_flag", what);
   }
   const lost = membersOf(before).filter((member) => member.id !== id);
@@ -181,8 +181,8 @@ function findWarnings(recovered: Recovered, id: NodeId, before: Configuration): 
   if (recovered.forgottenUpTo !== null) {
     const { index } = findLastEntry(recovered);
     doubts.push(
-      `its log ends with entry ${index}, yet it has acknowledged entries up to ` +
-        `${recovered.forgottenUpTo}, which are lost here: another survivor may hold them`,
+      `its log ends with entry ${index}, but it acknowledged entries up to ` +
+        `${recovered.forgottenUpTo}, which are missing here: another survivor may have them`,
     );
   }
   if (before.removed.some((member) => member.id === id)) {
@@ -190,7 +190,9 @@ function findWarnings(recovered: Recovered, id: NodeId, before: Configuration): 
       `its own log says that node ${id} was removed: another survivor may be more up to date`,
     );
   } else if (!membersOf(before).some((member) => member.id === id)) {
-    doubts.push(`its own log does not list node ${id}: it holds little or nothing of the cluster`);
+    doubts.push(
+      `its own log does not list node ${id}: it has little or none of the cluster's data`,
+    );
   }
   return doubts;
 }
@@ -207,24 +209,24 @@ function describeRecovery(
   const { identity, lost, recovered } = about;
   const last = findLastEntry(recovered);
   const committed = Math.max(recovered.commitIndex, recovered.snapshot?.info.lastIndex ?? 0);
-  const lostIds = lost.length === 0 ? "nobody" : nodes(lost);
+  const lostIds = lost.length === 0 ? "no nodes" : nodes(lost);
   const [voter] = configuration.voters;
   return [
     `node ${identity.nodeId} of cluster ${identity.clusterId}: its log ends with entry ` +
       `${last.index} of term ${last.term}, known to be committed up to entry ${committed}`,
     `entry ${index} of term ${term} makes node ${identity.nodeId} at ${voter?.peerAddress} the ` +
-      `only voter, and removes ${lostIds} for good`,
+      `only voter, and permanently removes ${lostIds}`,
     ...(committed < last.index
       ? [
-          `warning: what was written from entry ${committed + 1} on may never have been ` +
-            "acknowledged, and becomes permanent",
+          `warning: writes from entry ${committed + 1} onward may never have been ` +
+            "acknowledged, but will become permanent",
         ]
       : []),
     ...(lost.length > 0
       ? [
-          `warning: writes that ${lostIds} acknowledged and this node never got are lost`,
-          `warning: never start ${lostIds} again with the old data: this cluster refuses them as ` +
-            "removed, and among themselves they might go on as a second one",
+          `warning: writes that ${lostIds} acknowledged but this node never received are lost`,
+          `warning: never start ${lostIds} again with the old data: this cluster rejects them as ` +
+            "removed, and they could form a second cluster",
           "warning: the same applies to nodes that were added while this node was down",
         ]
       : []),

@@ -37,7 +37,7 @@ export function readTls(given: ReadonlyMap<string, string>): TlsConfig {
     throw badFlag("--tls-client-ca needs --tls-cert and --tls-key");
   }
   if (peerCa === null && hasOwn) {
-    throw badFlag("--peer-tls-ca is missing: it names the authority of the other nodes");
+    throw badFlag("--peer-tls-ca is missing: it specifies the CA of the other nodes");
   }
   if (peerCa !== null && peerCertificate === null) {
     throw badFlag(
@@ -65,5 +65,5 @@ function readPaths(
   if (cert !== undefined && key !== undefined) return { cert, key, ca };
   if (cert === undefined && key === undefined) return null;
   const missing = cert === undefined ? certName : keyName;
-  throw badFlag(`--${missing} is missing: a certificate and its key are given together`);
+  throw badFlag(`--${missing} is missing: a certificate and its key must be set together`);
 }

@@ -22,7 +22,11 @@ const SNAPSHOT_INTERVAL_MS_MAX = 7 * 24 * 3_600_000;
 const SNAPSHOT_ENTRIES_MIN = 1;
 
 export const TUNING_FLAGS: readonly Flag[] = [
-  flag("election-timeout", "500ms", "wait for a leader between one and two times this long"),
+  flag(
+    "election-timeout",
+    "500ms",
+    "start an election after one to two times this long without a leader",
+  ),
   flag(
     "heartbeat-interval",
     "100ms",

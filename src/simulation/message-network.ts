@@ -116,7 +116,8 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
       from.peers.set(id, peer);
       this.#dial(from, peer, OPEN_DELAY_MS);
     }
-    for (const link of ended) this.#notifyClosed(link, "dialled no more, or elsewhere");
+    for (const link of ended)
+      this.#notifyClosed(link, "the peer was removed or its address changed");
   }
 
   #dial(from: Port, peer: Peer, delayMs: number): void {

@@ -21,9 +21,9 @@ test("logs when the disk is full, when its reserve is exhausted, and when space 
     keeper.checkSpace();
     return logged.splice(0);
   };
-  const spent = "warn: the disk of this node is full: it uses its reserve";
+  const spent = "warn: the disk of this node is full: the reserved space is in use";
   const full =
-    "warn: the disk of this node is completely full: it stores nothing until there is space";
+    "warn: the disk of this node is completely full: writes cannot be stored until space is freed";
   expect(after({})).toEqual([]);
   expect(after({ hasRoom: false })).toEqual([spent]);
   expect(after({ isFull: true })).toEqual([full]);

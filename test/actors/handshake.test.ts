@@ -100,7 +100,7 @@ describe("hello validation", () => {
     });
     expect(gate.validateHello(gate.hello())).toEqual({
       code: "impostor",
-      detail: "this address of another node leads back to node 1",
+      detail: "the peer address points back to node 1",
     });
   });
 
@@ -113,7 +113,7 @@ describe("hello validation", () => {
     const { gate } = gateWith({ ...votersUpTo(3), removed });
     expect(gate.validateHello(helloOf(4))).toEqual({
       code: "removed",
-      detail: "node 4 was removed from this cluster; an id is never used again",
+      detail: "node 4 was removed from this cluster; ids cannot be reused",
     });
   });
 
@@ -122,7 +122,7 @@ describe("hello validation", () => {
     expect(gate.validateHello(helloOf(4, { levelMax: 0 }))?.code).toBe("removed");
     expect(gate.validateHello(greeting({ levelMax: 0 }))).toEqual({
       code: "protocol_version",
-      detail: "node 2 is too old for this cluster, which uses level 1 of commands",
+      detail: "node 2 is too old for this cluster, which uses command level 1",
     });
   });
 
@@ -130,7 +130,7 @@ describe("hello validation", () => {
     expect(validate({ diskId: replaced })).toEqual({
       code: "wiped",
       detail:
-        "node 2 has another disk than the one that the cluster knows: " +
+        "node 2 has a different disk from the one that the cluster recorded: " +
         "its votes and acknowledgements are lost",
     });
   });

@@ -168,7 +168,7 @@ describe("a peer whose disk contradicts its binding", () => {
         {
           disconnected: 2,
           reason:
-            "node 2 has another disk than the one that the cluster knows: " +
+            "node 2 has a different disk from the one that the cluster recorded: " +
             "its votes and acknowledgements are lost",
         },
       ]);

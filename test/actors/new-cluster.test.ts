@@ -37,7 +37,7 @@ test("a cluster with an outdated member rejects such requests and names the memb
   const sim = simulate({ seed: "old", nodes: 3, ...new EarlierVersion(1).recipe({}) });
   sim.set("a", "1").wait();
   const startedAtMs = sim.nowMs;
-  const detail = "this needs a later version of Balsa on node 1";
+  const detail = "this feature needs a newer version of Balsa on node 1";
   const refusal = { code: "not_enabled", facts: { detail, outcome: "not_applied" } };
   expect(await requestFromAll(sim)).toMatchObject([refusal, refusal, refusal]);
   expect(sim.nowMs - startedAtMs).toBeLessThan(200);

@@ -15,7 +15,7 @@ for (const streams of [false, true]) {
     sim.kill(dead);
     sim.leader({ except: [dead] });
     const [, reached = ""] = lines.join("\n").match(/no leader: (.*)/) ?? [];
-    expect(reached).toMatch(/^this node asks the voters whether they would elect it/);
+    expect(reached).toMatch(/^this node is requesting pre-votes/);
     const named = [...reached.matchAll(/node (\d)/g)].map(([, id]) => Number(id));
     expect(named.filter((id) => id !== dead.id)).toEqual([]);
   });

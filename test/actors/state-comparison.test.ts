@@ -40,7 +40,7 @@ describe("state comparison", () => {
 
   test("identifies a diverged node by the majority of voters", () => {
     expect(lastOf({ 1: "a", 2: "b", 3: "a" }, 3)).toBe(
-      "after entry 1, node 2 had another state than the majority",
+      "after entry 1, node 2 had a different state from the majority",
     );
   });
 

@@ -102,7 +102,7 @@ describe("conditional headers", () => {
     expect(response.json()).toMatchObject({
       status: 503,
       code: "not_enabled",
-      detail: "this needs a later version of Balsa on node 2",
+      detail: "this feature needs a newer version of Balsa on node 2",
       outcome: "not_applied",
     });
   });

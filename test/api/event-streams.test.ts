@@ -46,7 +46,7 @@ describe("a stream of transitions", () => {
     const last = await next;
     expect(idsIn(last)).toEqual(["2"]);
     expect(last).toContain('"reason":"good night"');
-    const end = { code: "shutting_down", says: "this node is shutting down; ask another" };
+    const end = { code: "shutting_down", says: "this node is shutting down; use another node" };
     expect(last).toEndWith(`event: end\ndata: ${JSON.stringify(end)}\n\n`);
     expect(await read()).toBeNull();
   });

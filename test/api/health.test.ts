@@ -29,7 +29,7 @@ describe("health probes", () => {
       type: "urn:balsa:problem:shutting_down",
       title: "Shutting down",
       status: 503,
-      detail: "this node is shutting down; ask another",
+      detail: "this node is shutting down; use another node",
       code: "shutting_down",
       retryable: true,
     };

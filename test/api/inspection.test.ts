@@ -96,7 +96,7 @@ describe("/v1/inspect/transitions", () => {
       expect(response.json()).toMatchObject({
         status: 410,
         code: "compacted",
-        detail: "the transitions of this node are kept from number 2 on",
+        detail: "the oldest transition that this node retains is number 2",
         outcome: null,
       });
     }
@@ -186,7 +186,7 @@ describe("/v1/why", () => {
     expect(json).toMatchObject({
       ok: true,
       summary:
-        "all is well: node 2 is the leader of term 3, last heard 20 ms ago; 3 of 3 voters " +
+        "all is well: node 2 is the leader of term 3, last contact 20 ms ago; 3 of 3 voters " +
         "reachable from here; writes are forwarded to node 2",
       leader: { id: 2, ok: true, voters: 3, needed: 2, reachable: 3 },
       writes: { code: "flowing", under_way: 0, limit: 8192 },

@@ -72,7 +72,7 @@ describe("a key", () => {
   const refusedBodies: readonly (readonly [key: string, detail: string])[] = [
     ['""', "the key is empty; a key has at least one byte"],
     [JSON.stringify("x".repeat(1025)), TOO_LONG],
-    ['"\\ud83c"', "a string in the JSON has half a surrogate pair"],
+    ['"\\ud83c"', "a string in the JSON has an unpaired surrogate"],
     ["5", "body key: expected string"],
     ["null", "body key: expected string"],
   ];

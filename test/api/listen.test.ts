@@ -240,7 +240,7 @@ describe("listening fails with a clear error", () => {
     const port = Number(server.address.split(":")[1]);
     const { code, message } = refusal(() => listenApi(api, { host: "127.0.0.1", port }));
     expect(code).toBe("port_in_use");
-    const hint = "stop what listens there or choose another --api";
+    const hint = "stop the process that uses it or choose another --api";
     expect(message).toBe(`the API address 127.0.0.1:${port} is in use; ${hint}`);
   });
   test("if another program uses the address", async () => {

@@ -16,9 +16,12 @@ const TRANSFER = "/v1/cluster/transfer-leadership";
 describe("a node error during a membership change", () => {
   const failures = [
     [noLeader("2 voters needed, 1 reachable"), 503],
-    [timedOut("the change is not committed yet; it may still be", "unknown"), 504],
+    [timedOut("the change is not committed yet, but may be committed later", "unknown"), 504],
     [outcomeUnknown("the leader stepped down after it had appended the change"), 504],
-    [membershipConflict("another change, entry 7, is not committed yet: one at a time", true), 409],
+    [
+      membershipConflict("another change, entry 7, is not committed yet: send one at a time", true),
+      409,
+    ],
     [overloaded("16 changes of membership are waiting"), 429],
     [outOfSpace("2 of 3 disks are full"), 507],
   ] as const;
@@ -47,7 +50,7 @@ describe("an invalid membership request is rejected", () => {
     `peer_address ${JSON.stringify(address)} ${what}`;
   const NO_ADDRESS = "is not host:port, such as 127.0.0.1:9081 or [::1]:9081";
   const PORT = "needs a port from 1 to 65535";
-  const wildcard = (host: string) => `names no machine: others cannot connect to ${host}`;
+  const wildcard = (host: string) => `is a wildcard address: other nodes cannot connect to ${host}`;
   const addresses: readonly (readonly [address: string, what: string])[] = [
     ["", NO_ADDRESS],
     ["a b:1", NO_ADDRESS],

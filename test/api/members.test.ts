@@ -186,7 +186,9 @@ describe("changing a member", () => {
     ]);
     await addNewcomer(send);
     expect((await put(send, 4, { learner: true })).json()).toMatchObject({
-      detail: expect.stringContaining("node 4 was added to be promoted once it keeps up"),
+      detail: expect.stringContaining(
+        "node 4 will be promoted automatically once it has caught up",
+      ),
     });
     await send("POST", `${MEMBERS}?learner=true`, {
       body: '{"id":5,"peer_address":"127.0.0.1:9085"}',
@@ -197,7 +199,7 @@ describe("changing a member", () => {
 
   test("accepts only one change at a time, and only for a member", async () => {
     const { send } = clusterApi();
-    const detail = "one change at a time: the body has either peer_address or learner";
+    const detail = "the body must have either peer_address or learner, not both";
     for (const body of [{}, { peer_address: "127.0.0.1:7", learner: false }]) {
       expect((await put(send, 2, body)).json()).toEqual(invalidRequest(detail));
     }

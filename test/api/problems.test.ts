@@ -50,7 +50,7 @@ describe("a node error", () => {
       shuttingDown(),
       {
         ...problem(503, "shutting_down", "Shutting down"),
-        detail: "this node is shutting down; ask another",
+        detail: "this node is shutting down; use another node",
         retryable: true,
         outcome: "not_applied",
       },

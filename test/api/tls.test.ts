@@ -99,14 +99,14 @@ describe("a node that requests client certificates", () => {
 
   test("immediately explains why it rejects other clients", async () => {
     const { node, server, url } = secured();
-    expect(await outcomeOf(url, { ca })).toContain("it shows no certificate");
+    expect(await outcomeOf(url, { ca })).toContain("it presented no certificate");
     const expired = credentialsOf({ name: "app", notAfter: PAST });
     expect(await outcomeOf(url, expired)).toContain("its certificate has expired");
     const foreign = credentialsOf({ name: "app", authority: theirs });
-    expect(await outcomeOf(url, foreign)).toContain("an authority that is not trusted");
+    expect(await outcomeOf(url, foreign)).toContain("signed by an untrusted CA");
     // Every local process can reach the loopback port behind the relay.
     const behind = `http://${HOST}:${server.server.port}`;
-    expect(await outcomeOf(behind, {})).toContain("this port is for the node itself");
+    expect(await outcomeOf(behind, {})).toContain("this port is for internal use by the node");
     expect(node.entries).toEqual([]);
   });
 });
@@ -142,6 +142,6 @@ describe("on Node", () => {
     expect(await new Response(child.stderr).text()).toBe("");
     const stdoutText = await new Response(child.stdout).text();
     expect(stdoutText).toStartWith("7 opened\n");
-    expect(stdoutText).toContain("it shows no certificate");
+    expect(stdoutText).toContain("it presented no certificate");
   });
 });

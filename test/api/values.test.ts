@@ -226,7 +226,7 @@ describe("a body that cannot be stored verbatim", () => {
     ["an empty Braille cell", "\u2800", "but found U+2800"],
     ["infinity", "[1e400]", "most programs cannot read the number 1e400 exactly; send a string"],
     ["a long integer", "9007199254740993", "cannot read the number 9007199254740993 exactly"],
-    ["half a pair", '{"\\ud800":1}', "a string in the JSON has half a surrogate pair"],
+    ["half a pair", '{"\\ud800":1}', "a string in the JSON has an unpaired surrogate"],
     ["twins", '[{"a":1,"a":2}]', "an object in the JSON has two members of the same name"],
     ["513 deep", "[".repeat(513) + "]".repeat(513), "the JSON is nested 513 deep; at most 512"],
     ["deep", "[".repeat(1e6) + "]".repeat(1e6), "the JSON is nested 1000000 deep; at most 512"],

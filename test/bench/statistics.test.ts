@@ -10,7 +10,7 @@ describe("quantiles", () => {
     expect(quantile([5, 7, 6], 1)).toBe(7);
     expect(quantile([5], 0.1)).toBe(5);
   });
-  test("throw on empty input", () => expect(() => median([])).toThrow("no values"));
+  test("throw on empty input", () => expect(() => median([])).toThrow("at least one value"));
 });
 
 describe("slope", () => {

@@ -61,7 +61,7 @@ describe("backup", () => {
     }
     expect(statSync(pipe).isFIFO()).toBe(true);
     const { code, err } = await new TestCli().run(["backup", join(folder, "none/a.backup")]);
-    expect({ code, err }).toMatchObject({ code: 2, err: expect.stringContaining("no folder") });
+    expect({ code, err }).toMatchObject({ code: 2, err: expect.stringContaining("not exist") });
   });
 
   test("two concurrent backups to one file each leave a complete file", async () => {

@@ -42,7 +42,7 @@ describe.skipIf(!hasOpenssl)("balsa certs beside another tool's files", () => {
     for (const name of ["ca", "other"]) await folder.issue(name, { extensions: [CA] });
     folder.join("ca.key", "other.key");
     const { code, err } = await certs(folder, "1=10.0.0.1");
-    expect([code, err]).toEqual([1, expect.stringContaining("the key is not that of")]);
+    expect([code, err]).toEqual([1, expect.stringContaining("the key does not match")]);
   });
 
   test("renews only what it issued with the folder's CA", async () => {

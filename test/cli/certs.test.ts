@@ -57,7 +57,7 @@ describe("balsa certs", () => {
     const before = ["ca.crt", "ca.key", "node-1.crt", "node-1.key"].map(read);
     const refusal = await certs("2=b", "1=a");
     expect([refusal.code, refusal.out]).toEqual([2, ""]);
-    expect(refusal.err).toBe(`balsa: ${out}/node-1.crt exists already; --renew renews it`);
+    expect(refusal.err).toBe(`balsa: ${out}/node-1.crt already exists; use --renew to renew it`);
     expect(() => read("node-2.crt")).toThrow();
     expect((await certs("2=b")).code).toBe(0);
     expect(["ca.crt", "ca.key", "node-1.crt", "node-1.key"].map(read)).toEqual(before);
@@ -78,7 +78,7 @@ describe("balsa certs", () => {
   });
 
   const refused: readonly (readonly [args: readonly string[], message: string])[] = [
-    [[], "name the nodes"],
+    [[], "specify the nodes"],
     [["1"], '"1" is not id=host'],
     [["1=0.0.0.0"], "is not id=host"],
     [["1=a b"], "is not id=host"],

@@ -20,7 +20,7 @@ test("a lease is granted, used, listed and revoked", async () => {
     expect((await cli.run(["complete", "--", ...words, ""])).out).toBe(`${lease}\n:4\n`);
   }
   expect((await cli.run(["lease", "revoke", lease])).out).toBe("revoked; deleted 1 keys\n");
-  expect((await cli.run(["lease"])).out).toBe("there is no lease\n");
+  expect((await cli.run(["lease"])).out).toBe("there are no leases\n");
   expect((await cli.run(["lease", "keep", lease])).code).toBe(3);
 });
 

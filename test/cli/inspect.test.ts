@@ -58,8 +58,8 @@ describe("inspect", () => {
     expect(out).toBe(
       [
         `${formatTimeOfDay(1_000)}  1  raft          preCandidate in term 7: ` +
-          "heard no leader for 612 ms",
-        `${formatTimeOfDay(2_000)}  2  link/1        gone: heard no leader for 612 ms`,
+          "had no contact with a leader for 612 ms",
+        `${formatTimeOfDay(2_000)}  2  link/1        gone: had no contact with a leader for 612 ms`,
         `${formatTimeOfDay(3_000)}  1  raft          leader.serving in term 7: ` +
           "won term 7 with 2 of 3 votes",
         "",
@@ -91,8 +91,8 @@ describe("inspect", () => {
     const { out } = await cli.run(["inspect", "--once"], { columns: 69, hasColour: true });
     const lines = Bun.stripANSI(out).split("\n");
     expect(lines).toEqual([
-      `${formatTimeOfDay(1_000)}  1  raft          preCandidate in term 7: heard no`,
-      `${" ".repeat(31)}leader for 612 ms`,
+      `${formatTimeOfDay(1_000)}  1  raft          preCandidate in term 7: had no contact`,
+      `${" ".repeat(31)}with a leader for 612 ms`,
       "",
     ]);
     expect(out).not.toBe(Bun.stripANSI(out));
@@ -137,7 +137,9 @@ describe("inspect", () => {
     expect(out.split("\n").map((line) => line.slice(0, 12))).toEqual(
       [1_000, 2_000, 3_000].map(formatTimeOfDay).concat(""),
     );
-    expect(err).toBe(`balsa: ${A} is lost: the connection broke\nbalsa: ${A} answers: node 1`);
+    expect(err).toBe(
+      `balsa: ${A} is disconnected: the connection was lost\nbalsa: ${A} is connected (node 1)`,
+    );
   });
 
   test("reports gaps caused by retention or by a restart", async () => {

@@ -73,8 +73,8 @@ describe("exit codes", () => {
     const lost = await cli.run(["set", "a", "b", "--timeout", "1s"]);
     expect(lost.code).toBe(4);
     expect(lost.err).toEndWith(
-      "whether it was applied is unknown: the same command with --idempotency-key key-1 finds " +
-        "out, and does it at most once",
+      "whether it was applied is unknown: the same command with --idempotency-key key-1 is a " +
+        "safe retry that applies it at most once",
     );
     const change = await cli.run(["members", "remove", "3", "--timeout", "1s"]);
     expect(change.code).toBe(4);
@@ -88,7 +88,7 @@ describe("exit codes", () => {
       [["get"], "missing required argument 'key'"],
       [["get", "a", "b"], "too many arguments"],
       [["get", "a", "--nope"], "unknown option '--nope'"],
-      [["set", "a", "b", "--as", "xml"], "balsa: --as xml: it is none of text, json, bytes"],
+      [["set", "a", "b", "--as", "xml"], "balsa: --as xml: it must be one of text, json, bytes"],
       [
         ["set", "a", "b", "--if-revision", "-1"],
         "--if-revision -1: it is not an integer of at least 0",
@@ -99,7 +99,7 @@ describe("exit codes", () => {
       [["status", "--timeout", "6m"], "a timeout must be from 1 to 300000 ms"],
       [["status", "--watch", "x"], "--watch x: it is not a duration"],
       [["get", "a", "--endpoints", "a:1,,b:2"], 'balsa: --endpoints a:1,,b:2: "" is not host:port'],
-      [["completion", "tcsh"], "balsa: shell tcsh: it is none of zsh, bash, fish"],
+      [["completion", "tcsh"], "balsa: shell tcsh: it must be one of zsh, bash, fish"],
     ];
     for (const [args, expected] of wrong) {
       const cli = new TestCli();

@@ -13,7 +13,7 @@ test("distinguishes a TLS endpoint from one that resets connections", async () =
   cli.network.script("http://a:1", "request lost");
   const request = async (speaksTls: boolean) =>
     (await cli.run(["--endpoints", "a:1", "get", "k"], { speaksTls })).err.split("\n");
-  const lost = "balsa: no answer from http://a:1: the connection broke";
+  const lost = "balsa: no response from http://a:1: the connection was lost";
   expect(await request(false)).toEqual([lost]);
   const hint = "balsa: http://a:1 uses TLS: pass its CA certificate with --ca or BALSA_CA";
   expect(await request(true)).toEqual([lost, hint]);
@@ -21,14 +21,14 @@ test("distinguishes a TLS endpoint from one that resets connections", async () =
 
 test("suggests --cert and --key when a node requires a client certificate", async () => {
   const cli = new TestCli();
-  const detail = "this client is not admitted: it shows no certificate";
+  const detail = "this client was rejected: it presented no certificate";
   const type = "urn:balsa:problem:unauthenticated";
   const problem = { type, code: "unauthenticated", detail, outcome: null, retryable: false };
   const headers = { "content-type": "application/problem+json" };
   const refuse = () => Response.json(problem, { status: 401, headers });
   cli.network.script("http://a:1", refuse);
   const { code, err } = await cli.run(["--endpoints", "a:1", "get", "k"]);
-  expect([code, err]).toEqual([1, `balsa: ${detail}; --cert and --key name yours`]);
+  expect([code, err]).toEqual([1, `balsa: ${detail}; pass yours with --cert and --key`]);
 });
 
 test("rejects invalid or mismatched certificate files by name", async () => {
@@ -54,6 +54,6 @@ test("rejects invalid or mismatched certificate files by name", async () => {
   const missing = join(folder, "missing");
   expect(await runWith({ ca: missing })).toBe(`2 balsa: ${missing} does not exist`);
   expect(await runWith({ key: junk })).toStartWith(`2 balsa: ${junk} holds no private key`);
-  expect(await runWith({ key: others })).toBe("2 balsa: the key is not that of the certificate");
+  expect(await runWith({ key: others })).toBe("2 balsa: the key does not match the certificate");
   expect(await runWith({})).toStartWith("3 ");
 });

@@ -61,7 +61,7 @@ test("watch reports the start and end of an outage once", async () => {
 test("watch requires a key or a prefix", async () => {
   expect(await new TestCli().run(["watch"])).toMatchObject({
     code: 2,
-    err: "balsa: name a key, or a --prefix",
+    err: "balsa: specify a key or --prefix",
   });
 });
 

@@ -134,7 +134,7 @@ describe("a call times out wherever the response stalls", () => {
     const { stream } = await client.backup({ timeoutMs: realMs(400) });
     await expect(new Response(stream).bytes()).rejects.toMatchObject({
       code: "no_answer",
-      message: `the backup from http://${server.endpoint} broke off: the time is up`,
+      message: `the backup from http://${server.endpoint} was interrupted: the call timed out`,
     });
   });
 });

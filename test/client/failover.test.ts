@@ -118,7 +118,7 @@ test("the call after a broken backup starts at another node", async () => {
   const headers = { "content-type": "application/octet-stream", "x-balsa-revision": "1" };
   network.script(A, () => new Response("the start of a file", { headers }));
   const { stream } = await client.backup();
-  await expect(new Response(stream).bytes()).rejects.toThrow("broke off");
+  await expect(new Response(stream).bytes()).rejects.toThrow("was interrupted");
   await client.status();
   expect(contactedNodes()).toEqual([A, B]);
 });

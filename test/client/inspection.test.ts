@@ -72,7 +72,7 @@ describe("inspection.follow", () => {
       "opened 1",
       "1:5",
       "1:6",
-      "lost http://a:1: the connection broke",
+      "lost http://a:1: the connection was lost",
       "opened 2",
       "2:92",
       "lost http://b:2: the stream ended",

@@ -17,7 +17,7 @@ export const transition = (
   to: "preCandidate",
   term: 7,
   index: 12,
-  reason: "heard no leader for 612 ms",
+  reason: "had no contact with a leader for 612 ms",
   monotonic_ms: wallMs,
   wall_ms: wallMs,
   ...more,

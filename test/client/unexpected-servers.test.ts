@@ -142,7 +142,7 @@ describe("a response from a server other than Balsa", () => {
         error: {
           code: "forbidden_origin",
           message:
-            `${A} answers, but not to web pages of http://app.example: ` +
+            `${A} is reachable, but rejects requests from web pages at http://app.example: ` +
             "start its node with --allow-origin http://app.example",
           facts: { outcome: method in writes ? "unknown" : null },
         },
@@ -257,7 +257,7 @@ describe("a second cluster behind the endpoints", () => {
     for (const endpoint of [A, B, C]) network.script(endpoint, second.behaviour);
     await expect(client.set("k", 1)).rejects.toMatchObject({
       code: "wrong_cluster",
-      message: `${A} belongs to cluster second now, before it was cluster first`,
+      message: `${A} now belongs to cluster second instead of cluster first`,
       facts: { outcome: "not_applied" },
     });
     expect(await client.set("k", 1)).toMatchObject({ revision: 1 });

@@ -45,7 +45,7 @@ describe("a watch", () => {
     const onLost = (reason) => lost.push(reason);
     expect(await hear(network, 3, { onLost })).toEqual(["5 a", "7 b", "10 c"]);
     expect(queriesOf(network)).toEqual(["key=k", "key=k&from=6", "key=k&from=10"]);
-    expect(lost).toEqual(["the connection broke", "the stream ended"]);
+    expect(lost).toEqual(["the connection was lost", "the stream ended"]);
   });
 
   test("emits a revision once and completely if a node dies while sending it", async () => {

@@ -37,7 +37,7 @@ describe("an inbound connection before the handshake", () => {
     const acceptance = start();
     expect(acceptance.after(t.handshakeTimeoutMs - 1)).toEqual([]);
     expect(acceptance.send({ type: "bytes.received" })).toEqual([]);
-    expect(acceptance.after(1)).toEqual(ended("no greeting within 5 s", true));
+    expect(acceptance.after(1)).toEqual(ended("no handshake within 5 s", true));
   });
 
   test("receives the refusal before the stream closes", () => {

@@ -72,7 +72,7 @@ describe("connecting", () => {
     connection.send({ type: "stream.opened" });
     expect(connection.after(t.handshakeTimeoutMs - 1)).toEqual([]);
     expect(connection.after(1)).toEqual([{ type: "dropStream" }]);
-    expect(connection.context.reason).toBe("no greeting within 2 s");
+    expect(connection.context.reason).toBe("no handshake within 2 s");
   });
 });
 

@@ -26,16 +26,16 @@ describe("membership change validation", () => {
   const removed = [{ id: nodeId(9), diskId: diskOf(9) }];
   const node = leaderOf({ ...withLearner, removed });
   const refusals: readonly [string, MembershipChange, ChangeRefusal["code"], string][] = [
-    ["an id that is in use", adding(2, "elsewhere:1"), "id_in_use", "node 2 is a member"],
-    ["an id that was removed", adding(9), "id_removed", "never used again"],
+    ["an id that is in use", adding(2, "elsewhere:1"), "id_in_use", "node 2 is already a member"],
+    ["an id that was removed", adding(9), "id_removed", "cannot be reused"],
     ["another's address", adding(5, addressOf(3)), "address_in_use", "of node 3"],
     ["to move to another's address", moving(2, addressOf(3)), "address_in_use", "of node 3"],
     ["to remove nobody", removing(8), "unknown_member", "node 8 is not a member"],
     ["to remove it again", removing(9), "unknown_member", "was removed"],
     ["to move nobody", moving(8, "elsewhere:1"), "unknown_member", "node 8"],
     ["to promote nobody", promoting(8), "unknown_member", "node 8"],
-    ["to promote a voter", promoting(2), "already_voter", "a voter already"],
-    ["to promote one that lags", promoting(4), "lags", "holds 0 of 1"],
+    ["to promote a voter", promoting(2), "already_voter", "already a voter"],
+    ["to promote one that lags", promoting(4), "lags", "has 0 of 1"],
   ];
   for (const [what, change, code, words] of refusals) {
     test(what, () => expect(refusalOf(node, change)).toEqual(declined(code, words)));

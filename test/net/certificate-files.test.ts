@@ -66,7 +66,7 @@ describe("certificate files", () => {
     ["half a certificate", { cert: old.cert.slice(0, 200) }, ""],
     ["half an authority", { ca: ours.certificate.slice(0, 200) }, ""],
     ["no authority", { ca: "" }, ""],
-    ["another key", { key: lasting(30).key }, "the key is not that of the certificate"],
+    ["another key", { key: lasting(30).key }, "the key does not match the certificate"],
     ["an expired certificate", credentialsOf({ notAfter: PAST }), "it has expired"],
     ["one from tomorrow on", credentialsOf({ notBefore: TOMORROW }), "it is not valid yet"],
     ["that of another node", credentialsOf({ name: "node-2" }), "it belongs to node-2"],
@@ -185,7 +185,7 @@ describe("certificate files", () => {
     const start = (files: Partial<Credentials>) => () => station({ ...old, ...files });
     expect(start({ cert: key, key: cert })).toThrow("are two files swapped?");
     expect(start({ cert: key })).toThrow("holds a private key and no certificate");
-    expect(start({ key: locked })).toThrow(/the key in .* has a password/);
+    expect(start({ key: locked })).toThrow(/the key in .* is encrypted/);
     expect(start({ cert: cert.slice(0, 200) })).toThrow(/the certificate in .* is damaged/);
   });
 

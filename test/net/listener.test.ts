@@ -44,7 +44,7 @@ describe.each([
 ])("a listener with %s", (_, options) => {
   test("refuses an address that is in use", () => {
     const { port } = open(options);
-    const advice = "stop what listens there or choose another --test";
+    const advice = "stop the process that uses it or choose another --test";
     expect(() => open({ ...options, at: { host: HOST, port } })).toThrow(
       `the test address ${HOST}:${port} is in use; ${advice}`,
     );
@@ -91,8 +91,8 @@ describe("client certificates", () => {
   test("fetchUnverified receives the reason for a rejected certificate", async () => {
     const fetchUnverified = (_, flaw) => new Response(flaw);
     const url = `https://${open({ credentials, fetchUnverified }).listener.address}`;
-    expect(await get(url, { ca })).toBe("it shows no certificate");
-    expect(await get(url, foreign)).toContain("an authority that is not trusted");
+    expect(await get(url, { ca })).toBe("it presented no certificate");
+    expect(await get(url, foreign)).toContain("signed by an untrusted CA");
   });
 
   test("cannot be bypassed with plaintext or through the loopback port", async () => {

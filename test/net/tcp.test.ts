@@ -257,7 +257,7 @@ describe("listening and dialling", () => {
       code: "port_in_use",
       message:
         `cannot listen on ${address}: the port is in use; ` +
-        "stop what uses it, or choose another port",
+        "stop the process that uses it, or choose another port",
     });
   });
 

@@ -72,7 +72,7 @@ describe("a node with certificates", () => {
 
   const refused: readonly (readonly [who: string, shown: Credentials | null, reason: string])[] = [
     ["without TLS", null, "connected without TLS"],
-    ["of another authority", credentialsOf({ name: "node-2", authority: theirs }), "not trusted"],
+    ["of another authority", credentialsOf({ name: "node-2", authority: theirs }), "untrusted CA"],
     [
       "whose certificate has expired",
       credentialsOf({ name: "node-2", notAfter: PAST }),
@@ -98,7 +98,7 @@ describe("a node with certificates", () => {
     const one = await startNode(1, credentialsOf({ name: "node-1" }));
     const two = await startNode(2, credentialsOf({ name: "node-2", authority: theirs }));
     two.dial(1, one);
-    await one.until("not trusted");
+    await one.until("untrusted CA");
     // Each of its attempts fails eventually, but the other side reports no further rejection.
     for (let tries = 0; tries < 3; tries++) {
       two.links.setPeers([]);
@@ -123,7 +123,7 @@ describe("a node with certificates", () => {
     const closed = Promise.withResolvers<void>();
     const socket = { data() {}, close: () => closed.resolve() };
     await Bun.connect({ hostname, port: Number(port), tls, socket });
-    await Promise.all([one.until("it shows no certificate"), closed.promise]);
+    await Promise.all([one.until("it presented no certificate"), closed.promise]);
   });
 
   test("sends nothing to a peer with the certificate of another node", async () => {
@@ -141,7 +141,7 @@ describe("a node with certificates", () => {
     shown: Credentials,
     reason: string,
   ])[] = [
-    ["of another authority", credentialsOf({ name: "node-2", authority: theirs }), "not trusted"],
+    ["of another authority", credentialsOf({ name: "node-2", authority: theirs }), "untrusted CA"],
     ["that has expired", credentialsOf({ name: "node-2", notAfter: PAST }), "has expired"],
     ["for clients alone", credentialsOf({ name: "node-2", isServer: false }), "usage serverAuth"],
   ];

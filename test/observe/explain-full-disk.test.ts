@@ -32,19 +32,21 @@ describe("a leader whose own disk is full", () => {
 
   test("announces a leadership transfer if other voters have free space", () => {
     expect(says("disk", whileLeading("leader.serving", 1))).toBe(
-      "the disk of this node is full: it uses its reserve; it will soon transfer leadership",
+      "the disk of this node is full: the reserved space is in use; it " +
+        "will soon transfer leadership",
     );
   });
   test("remains the leader if no other voter can replace it", () => {
     expect(says("disk", whileLeading("leader.serving", 1, 2))).toBe(
-      "the disk of this node is full: it uses its reserve; it remains the leader because no " +
+      "the disk of this node is full: the reserved space is in use; it " +
+        "remains the leader because no " +
         "voter with free space could replace it",
     );
   });
   test("reports the full disk during the transfer", () => {
     const { summary } = whileLeading("leader.transferring", 1);
     expect(summary).toMatch(
-      /^this node transfers leadership to node 3, for .*, because its disk is full: writes wait/,
+      /^this node is transferring leadership to node 3, for .*, because its disk is full: writes w/,
     );
   });
 });
@@ -74,11 +76,13 @@ test("the transitions and the log name a full disk as the reason for a transfer"
   const says = `transfers leadership to node ${successor.id}: its own disk is full`;
   expect(cluster.transitions(full, "raft").map(({ reason }) => reason)).toContain(says);
   expect(lines).toContainEqual([
-    `this node transfers leadership to node ${successor.id}`,
+    `this node is transferring leadership to node ${successor.id}`,
     { term: 1, cause: says },
   ]);
   sim.run(1000);
-  expect(cluster.why(full).summary).toBe("the disk of this node is full: it uses its reserve");
+  expect(cluster.why(full).summary).toBe(
+    "the disk of this node is full: the reserved space is in use",
+  );
   expect(cluster.why(successor).summary).toStartWith(`the disk of node ${full.id} is full`);
 });
 

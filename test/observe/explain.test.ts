@@ -43,7 +43,7 @@ describe("why: writes", () => {
     ],
     queue_full: [
       evidence({ writes: { underWay: 8192, max: 8192 } }),
-      "this node already handles 8192 writes: further writes wait",
+      "this node already has 8192 writes in progress: further writes wait",
     ],
     disk_full: [
       evidence({ disk: { ...disk, isFull: true } }, { state: "leader.serving" }),
@@ -59,11 +59,11 @@ describe("why: writes", () => {
     ],
     transferring: [
       evidence(leading([5, 5]), { state: "leader.transferring" }),
-      "this node transfers leadership to node 3, for 3 s: writes wait",
+      "this node is transferring leadership to node 3, for 3 s: writes wait",
     ],
     leaving: [
       evidence(leading([5, 5]), { state: "leader.leaving" }),
-      "this node leads until its removal is committed: writes wait for the next leader",
+      "this node is the leader until its removal is committed: writes wait for the next leader",
     ],
     not_durable: [
       evidence(
@@ -113,13 +113,14 @@ describe("why: no leader", () => {
 
   test("reports that an election is about to start", () => {
     expect(leaderless({})).toBe(
-      "no leader: this node hears none, and will soon ask for an election",
+      "no leader: this node has no contact with one and will soon start an election",
     );
   });
   test("reports that a node which lost acknowledged entries does not vote", () => {
     const forgotten = { upTo: logIndex(9), inTerm: term(3) };
     expect(leaderless({ forgotten })).toBe(
-      "no leader: this node hears none, and does not vote: its log ends before index 9, up to " +
+      "no leader: this node has no contact with one and cannot vote: its " +
+        "log ends before index 9, up to " +
         "which it may have acknowledged entries",
     );
   });
@@ -128,13 +129,13 @@ describe("why: no leader", () => {
     const configuration = { ...votersUpTo(3), voters: others };
     const configurations = [{ index: logIndex(0), configuration }];
     expect(leaderless({ configurations })).toBe(
-      "no leader: this node hears none, and has no vote in this cluster yet",
+      "no leader: this node has no contact with one and is not a voter yet",
     );
   });
   test("names the voters that have not granted their vote", () => {
     const election = { granted: new Set([nodeId(1)]), transfer: false };
     expect(leaderless({ election }, "preCandidate")).toBe(
-      "no leader: this node asks the voters whether they would elect it: 1 of 2 votes needed; no " +
+      "no leader: this node is requesting pre-votes: 1 of 2 votes needed; no " +
         "vote from nodes 2 and 3, which may still follow a leader or have a newer log",
     );
   });
@@ -155,7 +156,8 @@ describe("why: followers", () => {
   test("reports a follower that is being probed", () => {
     const found = evidence(knowing(leading([0, 5]), "probe.waiting", 3));
     const says =
-      "looking for the last entry at which the log of node 2 matches, now at 3; up to 5 entries " +
+      "searching for the last entry at which the log of node 2 matches, " +
+      "now at 3; up to 5 entries " +
       "behind";
     expect(codeOf(found)).toEqual(["probing", says]);
   });
@@ -165,7 +167,7 @@ describe("why: followers", () => {
       standstill({ "match/2": 2_000 }),
     );
     const says =
-      "node 2 answers, but is not counted until it again has every entry that it may have " +
+      "node 2 responds, but does not count until it recovers all entries that it may have " +
       "acknowledged; 5 entries behind";
     expect(codeOf(found)).toEqual(["not_counted", says]);
   });
@@ -279,8 +281,8 @@ test("why reports a certificate that expires within two weeks or cannot be reloa
     "the certificate for the API expires in less than 1 hour",
     "the certificate for the API has expired",
   ]);
-  expect(whyWith(15, "the key is not that of the certificate").summary).toBe(
+  expect(whyWith(15, "the key does not match the certificate").summary).toBe(
     "the certificate for the API expires in 15 days; its files contain a new certificate, which " +
-      "cannot be used: the key is not that of the certificate",
+      "cannot be used: the key does not match the certificate",
   );
 });

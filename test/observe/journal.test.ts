@@ -21,7 +21,7 @@ const at = (seq: number, change: Partial<Transition> = {}): Transition => ({
   to: "preCandidate",
   term: term(7),
   index: 12,
-  reason: `heard no leader for ${600 + seq} ms`,
+  reason: `had no contact with a leader for ${600 + seq} ms`,
   monotonicMs: 1_000 * seq,
   wallMs: 1_700_000_000_000 + seq,
   ...change,

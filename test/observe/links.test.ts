@@ -47,7 +47,7 @@ test("records an unreachable peer once, and again when it connects", async () =>
   const { clock, newTransitions, peer } = await watched();
   clock.advance(0);
   expect(newTransitions()).toEqual([
-    "link/2 |  | started | connecting | connects to node 2",
+    "link/2 |  | started | connecting | connecting to node 2",
     "link/2 | connecting | stream.closed | backoff | no connection to node 2: connection refused",
   ]);
   clock.advance(600_000);
@@ -101,7 +101,7 @@ test("stops tracking a link that is no longer dialled", async () => {
   links.setPeers([]);
   clock.advance(2_000);
   expect(newTransitions()).toContain(
-    "link/2 | open | stop.requested | stopping | this node closes its connection to node 2",
+    "link/2 | open | stop.requested | stopping | this node is closing its connection to node 2",
   );
   expect(recorder.describe().map(({ machine }) => machine)).not.toContain("link/2");
 });

@@ -57,9 +57,9 @@ describe("a node that lost acknowledged entries", () => {
       [null, "quarantined"],
       ["quarantined", "recovered"],
     ]);
-    expect(recorded.at(-2)?.reason).toContain("it does not vote until it has them again");
+    expect(recorded.at(-2)?.reason).toContain("it cannot vote until it has recovered them");
     expect(recorded.at(-1)?.reason).toBe(
-      "the log again has every entry that this node may have acknowledged",
+      "the log has recovered every entry that this node may have acknowledged",
     );
   });
 });

@@ -14,14 +14,14 @@ test("records the transitions from startup through a failover", () => {
     "node 1 raft: · → follower.awaiting, a node starts as a follower, in term 0",
     "node 2 raft: · → follower.awaiting, a node starts as a follower, in term 0",
     "node 3 raft: · → follower.awaiting, a node starts as a follower, in term 0",
-    "node 2 raft: follower.awaiting → preCandidate, heard no leader for 204 ms",
+    "node 2 raft: follower.awaiting → preCandidate, had no contact with a leader for 204 ms",
     "node 2 raft: preCandidate → candidate, 2 of 3 voters (nodes 2 and 3) would elect this node",
     "node 2 raft: candidate → leader.serving, won term 1 with 2 of 3 votes (nodes 1 and 2)",
     "node 3 raft: follower.awaiting → follower.leased, node 2 is the leader of term 1",
     "node 1 raft: follower.awaiting → follower.leased, node 2 is the leader of term 1",
-    "node 1 raft: follower.leased → follower.awaiting, heard nothing from node 2 for 150 ms",
-    "node 3 raft: follower.leased → follower.awaiting, heard nothing from node 2 for 150 ms",
-    "node 1 raft: follower.awaiting → preCandidate, heard no leader for 160 ms",
+    "node 1 raft: follower.leased → follower.awaiting, received no message from node 2 for 150 ms",
+    "node 3 raft: follower.leased → follower.awaiting, received no message from node 2 for 150 ms",
+    "node 1 raft: follower.awaiting → preCandidate, had no contact with a leader for 160 ms",
     "node 1 raft: preCandidate → candidate, 2 of 3 voters (nodes 1 and 3) would elect this node",
     "node 1 raft: candidate → leader.serving, won term 2 with 2 of 3 votes (nodes 1 and 3)",
     "node 3 raft: follower.awaiting → follower.leased, node 1 is the leader of term 2",
@@ -31,11 +31,11 @@ test("records the transitions from startup through a failover", () => {
     term: 2,
     leaderId: 1,
     says:
-      "this node won term 2 with 2 of 3 votes (nodes 1 and 3), because this node heard nothing " +
-      "from node 2 for 150 ms",
+      "this node won term 2 with 2 of 3 votes (nodes 1 and 3), because this node received no " +
+      "message from node 2 for 150 ms",
   });
   expect(last(3)?.says).toBe(
-    "node 1 was elected in term 2, because this node heard nothing from node 2 for 150 ms",
+    "node 1 was elected in term 2, because this node received no message from node 2 for 150 ms",
   );
   const lastAfterRestart = () => {
     sim.boot(first);
@@ -81,7 +81,7 @@ test("records a leadership transfer, a partitioned leader and membership changes
   expect(transitions(second.id)).toContainEqual([
     "leader.serving",
     "follower.awaiting",
-    `heard from 1 of 3 voters (node ${second.id}) within 150 ms, 2 needed`,
+    `had contact with 1 of 3 voters (node ${second.id}) within 150 ms, 2 needed`,
   ]);
   const removal = ["accepts no requests until its own removal is committed"];
   expect(transitions(third.id)).toContainEqual(["leader.serving", "leader.leaving", ...removal]);
@@ -136,7 +136,7 @@ test("records each step of a follower's catch-up from a snapshot", () => {
   ]);
   const [behind, , done] = replicator.slice(-3);
   expect(behind?.reason).toMatch(
-    /^node \d needs entries up to index \d+, which are deleted: it gets the s/,
+    /^node \d needs entries up to index \d+, which are deleted: sending the s/,
   );
   expect(done?.reason).toMatch(/^node \d has the snapshot: its log continues after index \d+$/);
   const compaction = cluster.transitions(leader, "compaction").map(({ to }) => to);

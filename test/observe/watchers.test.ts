@@ -63,7 +63,7 @@ describe("a transition cursor", () => {
     expect(() => placed({ from: 1 }, 5, 3)).toThrow(
       expect.objectContaining({
         code: "compacted",
-        message: "the transitions of this node are kept from number 3 on",
+        message: "the oldest transition that this node retains is number 3",
       }),
     );
   });
@@ -76,7 +76,7 @@ describe("a transition cursor", () => {
       {
         kind: "end",
         code: "too_slow",
-        says: "transitions from number 4 on were not read in time: the node keeps them from 6 on",
+        says: "transitions from number 4 on were not read in time: the oldest one retained is 6",
       },
     ]);
   });

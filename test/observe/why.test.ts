@@ -29,7 +29,7 @@ test("why reports a healthy cluster", () => {
   for (const node of [one, other]) {
     expect(cluster.why(node).summary).toMatch(
       new RegExp(
-        `^all is well: node ${leader.id} is the leader of term 1, last heard \\d+ ms ago; ` +
+        `^all is well: node ${leader.id} is the leader of term 1, last contact \\d+ ms ago; ` +
           `3 of 3 voters reachable from here; writes are forwarded to node ${leader.id}$`,
       ),
     );
@@ -137,7 +137,7 @@ test("why reports a paused node, on its peers and afterwards on the node itself"
   expect(followerOf(leader, one)).toMatchObject({
     code: "link_down",
     says: expect.stringMatching(
-      /^node \d unreachable for 10 s: no greeting within 2 s: its machine answers, but its pro/,
+      /^node \d unreachable for 10 s: no handshake within 2 s: its host is reachable, but its pr/,
     ),
   });
   sim.resume(one);
@@ -172,7 +172,7 @@ test("why reports a follower that lags because its disk is stalled", () => {
     code: "slow_disk",
     behind: 5,
     says: expect.stringMatching(
-      /^node \d answers, but its disk has not completed a write for 3\.\d s; 5 entries behind$/,
+      /^node \d responds, but its disk has not completed a write for 3\.\d s; 5 entries behind$/,
     ),
   });
   expect(factOf(one, "disk")?.says).toMatch(
@@ -210,7 +210,9 @@ test("why reports that writes wait for a leadership transfer or the leader's dis
   sim.run(50);
   expect(cluster.why(leader).writes).toMatchObject({
     code: "transferring",
-    says: expect.stringMatching(/^this node transfers leadership to node \d, for \d+ ms: writes/),
+    says: expect.stringMatching(
+      /^this node is transferring leadership to node \d, for \d+ ms: writes/,
+    ),
   });
 });
 

@@ -65,7 +65,7 @@ describe("the directory lock", () => {
     const child = await lockElsewhere(path);
     const directory = new DataDirectory(path);
     expect(() => directory.lock()).toThrow(StartupError);
-    expect(() => directory.lock()).toThrow(`is held by process ${child.pid}`);
+    expect(() => directory.lock()).toThrow(`is locked by process ${child.pid}`);
     child.kill("SIGKILL");
     await child.exited;
     directory.lock();
@@ -77,7 +77,7 @@ describe("the directory lock", () => {
     const path = newDirectory();
     const first = new DataDirectory(path);
     first.lock();
-    expect(() => new DataDirectory(path).lock()).toThrow(/stop that one/);
+    expect(() => new DataDirectory(path).lock()).toThrow(/stop that process/);
     first.unlock();
     const second = new DataDirectory(path);
     second.lock();
@@ -92,9 +92,9 @@ describe("the directory lock", () => {
     expect(errors.map(({ message }) => /\((.*)\): (\w+ \w+)/.exec(message)?.slice(1))).toEqual([
       ["ENOLCK", "start the"],
       ["ENOTSUP", "its file"],
-      ["EACCES", "let the"],
+      ["EACCES", "give the"],
       ["EIO", "check the"],
-      ["error 4711", "name another"],
+      ["error 4711", "use another"],
     ]);
     expect(new Set(errors.map(({ code }) => code))).toEqual(new Set(["data_unreadable"]));
   });
@@ -139,13 +139,13 @@ describe("a data directory", () => {
       fault = error;
     }
     mkdirSync(path);
-    expect(writeFailed("a", fault).facts.nextStep).toStartWith("bring back the folder");
+    expect(writeFailed("a", fault).facts.nextStep).toStartWith("restore the data directory");
   });
 
   test("that is a regular file is rejected with advice", () => {
     const path = join(newDirectory(), "a");
     writeFileSync(path, "");
-    const advice = "name a folder with --data, not a file";
+    const advice = "pass a directory to --data, not a file";
     expect(() => new DataDirectory(path)).toThrow(advice);
     expect(() => new DataDirectory(join(path, "b"))).toThrow(advice);
   });

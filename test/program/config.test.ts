@@ -210,9 +210,9 @@ describe("help and version", () => {
 describe("an invalid flag is rejected with a hint", () => {
   const id = ["--id", "1"];
   const refused: readonly (readonly [args: readonly string[], message: string])[] = [
-    [[], "--id is missing: give this node's number, such as --id 1"],
-    [["--cluster", CLUSTER], "--id is missing: give this node's number, such as --id 1"],
-    [["--join", "h:1"], "--id is missing: give this node's number, such as --id 1"],
+    [[], "--id is missing: pass this node's id, such as --id 1"],
+    [["--cluster", CLUSTER], "--id is missing: pass this node's id, such as --id 1"],
+    [["--join", "h:1"], "--id is missing: pass this node's id, such as --id 1"],
     [["--id", "0"], "--id 0 is not a positive integer"],
     [["--id", "-1"], "--id -1 is not a positive integer"],
     [["--id", "1.5"], "--id 1.5 is not a positive integer"],
@@ -227,15 +227,18 @@ describe("an invalid flag is rejected with a hint", () => {
     [[...id, "--join", "8081"], "--join 8081 is not host:port"],
     [[...id, "--join", "h:1,"], "--join  is not host:port"],
     [[...id, "--join", "h:0"], "--join h:0 needs a port from 1 to 65535"],
-    [[...id, "--join", "[::]:1"], "--join [::]:1 names no machine: others cannot connect to ::"],
+    [
+      [...id, "--join", "[::]:1"],
+      "--join [::]:1 is a wildcard address: other nodes cannot connect to ::",
+    ],
     [[...id, "--join", "h:1,h:2,H:1"], "--join has the address h:1 twice"],
     [
       [...id, "--api", "h:1", "--join", "g:1,H:1"],
-      "--join h:1 points to this node itself: name the API of a member",
+      "--join h:1 points to this node itself: use the API address of a member",
     ],
     [
       [...id, "--api", "0.0.0.0:1", "--advertise-api", "h:1", "--join", "h:1"],
-      "--join h:1 points to this node itself: name the API of a member",
+      "--join h:1 points to this node itself: use the API address of a member",
     ],
     [
       [...id, "--join", "h:1", "--cluster", "1=h:2"],
@@ -247,7 +250,10 @@ describe("an invalid flag is rejected with a hint", () => {
     ],
     [[...id, "-x"], "there is no flag -x"],
     [[...id, "start"], '"start" is not a flag'],
-    [[...id, "--cluster", "2=h:1"], "--cluster does not name this node's --id 1: add 1=host:port"],
+    [
+      [...id, "--cluster", "2=h:1"],
+      "--cluster does not include this node's --id 1: add 1=host:port",
+    ],
     [[...id, "--cluster", "1=h:1,1=h:2"], "--cluster has the id 1 twice"],
     [[...id, "--cluster", "1=h:1,2=H:1"], "--cluster has the address h:1 twice"],
     [[...id, "--cluster", "1=h:1,"], '--cluster has "" where id=host:port is expected'],
@@ -257,7 +263,7 @@ describe("an invalid flag is rejected with a hint", () => {
     [[...id, "--cluster", "1=h:0"], "--cluster h:0 needs a port from 1 to 65535"],
     [
       [...id, "--cluster", "1=0.0.0.0:1"],
-      "--cluster 0.0.0.0:1 names no machine: others cannot connect to 0.0.0.0",
+      "--cluster 0.0.0.0:1 is a wildcard address: other nodes cannot connect to 0.0.0.0",
     ],
     [[...id, "--api", "8080"], "--api 8080 is not host:port"],
     [[...id, "--api", "h:65536"], "--api h:65536 is not host:port"],
@@ -265,7 +271,7 @@ describe("an invalid flag is rejected with a hint", () => {
     [[...id, "--api", "1.2.3.400:80"], "--api 1.2.3.400:80 is not host:port"],
     [
       [...id, "--advertise-api", "[::]:1"],
-      "--advertise-api [::]:1 names no machine: others cannot connect to ::",
+      "--advertise-api [::]:1 is a wildcard address: other nodes cannot connect to ::",
     ],
     [[...id, "--allowed-hosts", "h:1"], "--allowed-hosts h:1 is not a host name without a port"],
     [[...id, "--allowed-hosts", "*.h"], "--allowed-hosts *.h is not a host name"],
@@ -275,7 +281,7 @@ describe("an invalid flag is rejected with a hint", () => {
     [[...id, "--snapshot-interval", "99ms"], "--snapshot-interval must be from 100ms to 7 days"],
     [[...id, "--snapshot-entries", "0"], "--snapshot-entries 0 is not an integer of at least 1"],
     [[...id, "--snapshot-entries", "1e3"], "--snapshot-entries 1e3 is not an integer"],
-    [[...id, "--log-level", "loud"], "--log-level loud is none of debug, info, warn, error"],
+    [[...id, "--log-level", "loud"], "--log-level loud must be one of debug, info, warn, error"],
     [[...id, "--election-timeout", "500"], "--election-timeout 500 is not a duration"],
     [[...id, "--election-timeout", "0,5s"], "--election-timeout 0,5s is not a duration"],
     [[...id, "--election-timeout", "29ms"], "--election-timeout must be from 30ms to 10m"],

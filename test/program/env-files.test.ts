@@ -62,7 +62,7 @@ test("warns only of a $ that the runtime expands as a variable", () => {
   writeFileSync(join(folder, ".env"), lines.join("\n"));
   const read = { BALSA_TOKEN: "ada:pa", BALSA_DATA: "/root/data", BALSA_API: "$a", HOME: "/root" };
   expect(warningsOf(read)).toEqual([
-    ".env has a $ in BALSA_TOKEN that names no variable: write \\$",
+    ".env has a $ in BALSA_TOKEN that is not a variable reference: write \\$",
   ]);
   expect(warningsOf({ ...read, BALSA_TOKEN: "that of the shell" })).toEqual([]);
 });

@@ -16,7 +16,7 @@ const founderOf = (count: number, isFirstStart: boolean) => {
 test("rejects a new cluster above the member limit", () => {
   expect(founderOf(MEMBERS_MAX, true).peerAddress).toBe("h:1");
   expect(() => founderOf(MEMBERS_MAX + 1, true)).toThrow(
-    "--cluster names 17 founders, and a cluster has at most 16 members",
+    "--cluster names 17 founders, but a cluster has at most 16 members",
   );
 });
 

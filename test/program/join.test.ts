@@ -91,10 +91,10 @@ describe("a node that is being added", () => {
       { "h:8081": added },
     ]);
     expect(rounds).toBe(6);
-    const unanswered = "warn waiting to join: h:8081 does not answer (refused)";
+    const unanswered = "warn waiting to join: h:8081 does not respond (refused)";
     expect(lines).toEqual([
       unanswered,
-      "warn waiting to join: node 4 is not a member yet, add it: POST " +
+      "warn waiting to join: node 4 is not a member yet; add it with POST " +
         '/v1/cluster/members {"id":4,"peer_address":"host:port of its peer port"} at h:8081',
       unanswered,
     ]);
@@ -104,7 +104,7 @@ describe("a node that is being added", () => {
     expect(await refusalOf(3, before)).toEqual({
       code: "bad_flag",
       message:
-        "--id 3 was removed from the cluster, and an id is never used again: add this node under " +
+        "--id 3 was removed from the cluster, and ids cannot be reused: add this node under " +
         "a new one",
     });
     const { lines } = await join(3, [
@@ -119,7 +119,7 @@ describe("a node that is being added", () => {
       const known = { ...added, members: [{ ...joining, state }] };
       expect(await refusalOf(4, known)).toMatchObject({
         code: "wiped",
-        message: expect.stringContaining("node 4 has taken part already"),
+        message: expect.stringContaining("node 4 has run before"),
       });
     }
   });
@@ -156,10 +156,10 @@ describe("fetching the member list over HTTP", () => {
   });
   test("rejects any other response", async () => {
     const answers: readonly (readonly [body: unknown, status: number, reason: string])[] = [
-      [{ detail: "shutting down" }, 503, "it answers 503: shutting down"],
-      [{ ...added, cluster_id: 7 }, 200, "it answers 200, which is not a list of members"],
-      ["hello", 200, "it answers 200, which is not a list of members"],
-      [null, 404, "it answers 404, which is not a list of members"],
+      [{ detail: "shutting down" }, 503, "it responded with 503: shutting down"],
+      [{ ...added, cluster_id: 7 }, 200, "it responded with 200, which is not a list of members"],
+      ["hello", 200, "it responded with 200, which is not a list of members"],
+      [null, 404, "it responded with 404, which is not a list of members"],
     ];
     for (const [body, status, reason] of answers) {
       await expect(fetchMembers(answering(body, status).address)).rejects.toThrow(reason);

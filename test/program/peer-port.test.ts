@@ -76,7 +76,7 @@ describe("the peer listen address", () => {
     expect(listenAddress(configOf(), identityOf("h:3"), none)).toBe("h:3");
     expect(listenAddress(configOf(), identityOf(null), none)).toBe("h:2");
     const nowhere = identityOf(null, initialConfiguration([]));
-    expect(() => listenAddress(configOf(), nowhere, none)).toThrow("give it with --peer host:port");
+    expect(() => listenAddress(configOf(), nowhere, none)).toThrow("set it with --peer host:port");
   });
   test("is stored on the first start with the configured address", () => {
     expect(firstPeerPort(configOf(), "h:2")).toEqual({ listen: "h:2", configured: "h:2" });
@@ -134,8 +134,8 @@ describe("a --cluster at a later start", () => {
     expect(given("1=new:1,2=new:2,3=h:3")).toEqual(moved as never);
     const replaced = recoveredWith(member(2, "d"), member(3, "b"), member(4, "e"));
     expect(given("2=new:2,3=new:3,4=new:4", replaced)).toHaveLength(3);
-    expect(() => given("1=new:1,2=new:2,3=new:3", replaced)).toThrow("name the nodes 2,3,4");
-    expect(() => given("1=new:1,2=new:2")).toThrow("name the nodes 1,2,3");
+    expect(() => given("1=new:1,2=new:2,3=new:3", replaced)).toThrow("list the nodes 2,3,4");
+    expect(() => given("1=new:1,2=new:2")).toThrow("list the nodes 1,2,3");
   });
 
   test("must be unchanged if the cluster has never had a leader", () => {

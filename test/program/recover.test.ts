@@ -146,7 +146,7 @@ describe("recovery", () => {
     const { configuration, index, summary: summaryLines } = survivor.recover();
     expect(configuration).toEqual({ voters: [alone], learners: [], removed: tombstones });
     expect(index).toBe(logIndex(5));
-    expect(summaryLines.join()).toContain("removes nobody for good");
+    expect(summaryLines.join()).toContain("permanently removes no nodes");
   });
 
   test("a crash at any operation leaves the old or the new membership, and the log", () => {
@@ -182,13 +182,13 @@ describe("the recovery plan", () => {
     expect(summaryLines).toEqual([
       "node 1 of cluster c: its log ends with entry 5 of term 1, known to be committed up to " +
         "entry 0",
-      "entry 6 of term 5 makes node 1 at 127.0.0.1:9081 the only voter, and removes nodes 2 and " +
-        "3 for good",
-      "warning: what was written from entry 1 on may never have been acknowledged, and becomes " +
+      "entry 6 of term 5 makes node 1 at 127.0.0.1:9081 the only voter, and permanently " +
+        "removes nodes 2 and 3",
+      "warning: writes from entry 1 onward may never have been acknowledged, but will become " +
         "permanent",
-      "warning: writes that nodes 2 and 3 acknowledged and this node never got are lost",
-      "warning: never start nodes 2 and 3 again with the old data: this cluster refuses them as " +
-        "removed, and among themselves they might go on as a second one",
+      "warning: writes that nodes 2 and 3 acknowledged but this node never received are lost",
+      "warning: never start nodes 2 and 3 again with the old data: this cluster rejects them as " +
+        "removed, and they could form a second cluster",
       "warning: the same applies to nodes that were added while this node was down",
     ]);
   });
@@ -198,8 +198,8 @@ describe("the recovery plan", () => {
     survivor.rig.disk.lose(SEGMENT);
     const { warnings: doubts, index } = survivor.recover();
     expect(doubts).toEqual([
-      "its log ends with entry 0, yet it has acknowledged entries up to 5, which are lost here: " +
-        "another survivor may hold them",
+      "its log ends with entry 0, but it acknowledged entries up to 5, which are missing here: " +
+        "another survivor may have them",
     ]);
     expect(index).toBe(logIndex(1));
     const { recovered } = survivor.open();
@@ -239,9 +239,9 @@ describe("the recovery plan", () => {
     const otherNode = Survivor.withEntries(1);
     otherNode.configure(initialConfiguration(others));
     const opened = otherNode.open();
-    expect(() => planRecovery(opened, null)).toThrow("give it with --peer host:port");
+    expect(() => planRecovery(opened, null)).toThrow("set it with --peer host:port");
     expect(planRecovery(opened, "h:1").warnings).toEqual([
-      "its own log does not list node 1: it holds little or nothing of the cluster",
+      "its own log does not list node 1: it has little or none of the cluster's data",
     ]);
   });
 });

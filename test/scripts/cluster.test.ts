@@ -62,11 +62,11 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
 test("killing a node leaves the others running and prints how to restart it", async () => {
   const { runner, says, ended } = startRunner(["n1", "n2"]);
   // The runner prints each node's PID, so that users can kill one.
-  const runsAs = (name: string) => says(new RegExp(`\\[${name}\\] runs as process (\\d+)`));
+  const runsAs = (name: string) => says(new RegExp(`\\[${name}\\] running as process (\\d+)`));
   const [first, second] = await Promise.all([runsAs("n1"), runsAs("n2")]);
   await says(new RegExp(`\\[n1\\] pid=${pidIn(first)}\n`));
   process.kill(pidIn(first), "SIGKILL");
-  await says(/\[n1\] was killed by SIGKILL; the others go on\. .* balsa dev start 1/);
+  await says(/\[n1\] was killed by SIGKILL; the other nodes keep running\. .* balsa dev start 1/);
   process.kill(pidIn(second), 0);
   runner.kill("SIGTERM");
   expect(await runner.exited).toBe(0);
@@ -76,16 +76,18 @@ test("killing a node leaves the others running and prints how to restart it", as
 test("dev kill and dev start reach the runner, even when no node is left", async () => {
   const { data, runner, says, ended } = startRunner(["n1"]);
   await says(/\[n1\] pid=(\d+)/);
-  await expect(controlDev(data, "start", "1")).rejects.toThrow("node 1 runs already");
+  await expect(controlDev(data, "start", "1")).rejects.toThrow("node 1 is already running");
   await expect(controlDev(data, "kill", "2")).rejects.toThrow("there is no node 2");
   expect(await controlDev(data, "kill", "1")).toBe("killed node 1");
-  await says(/\[n1\] was killed by SIGKILL; all are gone/);
+  await says(/\[n1\] was killed by SIGKILL; no nodes are running/);
   expect(await controlDev(data, "start", "all")).toBe("started node 1");
   await says(/\[n1\] pid=(\d+)\n.*\[n1\] pid=(\d+)/s);
   runner.kill("SIGTERM");
   expect(await runner.exited).toBe(0);
   expect(await ended()).toContain("[n1] stopping");
-  await expect(controlDev(data, "kill", "1")).rejects.toThrow("no balsa dev or npm start runs");
+  await expect(controlDev(data, "kill", "1")).rejects.toThrow(
+    "no balsa dev or npm start is running",
+  );
 });
 
 test("a second runner for the same nodes exits immediately", async () => {
@@ -94,9 +96,9 @@ test("a second runner for the same nodes exits immediately", async () => {
   const procfile = join(data, "../Procfile");
   const command = [process.execPath, "scripts/cluster.ts", procfile];
   const { exitCode, stderr } = await runProgram(command, { cwd: projectRoot });
-  expect(stderr).toBe(`balsa: the nodes under ${data} run already\n`);
+  expect(stderr).toBe(`balsa: the nodes under ${data} are already running\n`);
   expect(exitCode).toBe(1);
-  expect(await controlDev(data, "start", "all")).toBe("all nodes run already");
+  expect(await controlDev(data, "start", "all")).toBe("all nodes are already running");
 });
 
 test("log lines are shortened to fit a terminal, except for warnings", () => {
@@ -124,6 +126,6 @@ test("a second signal is not forwarded during shutdown", async () => {
 test("the exit code reports failure when all nodes have died", async () => {
   const { runner, says } = startRunner(["n1"]);
   process.kill(pidIn(await says(/\[n1\] pid=(\d+)/)), "SIGKILL");
-  await says(/\[n1\] was killed by SIGKILL; all are gone/);
+  await says(/\[n1\] was killed by SIGKILL; no nodes are running/);
   expect(await runner.exited).toBe(1);
 });

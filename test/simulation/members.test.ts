@@ -91,7 +91,7 @@ for (const streams of [false, true]) {
       sim.boot(victim);
       sim.until(() => victim.end?.kind === "stopped");
       sim.removeMember(victim).wait();
-      expect(() => sim.addMember(victim).wait()).toThrow("never used again");
+      expect(() => sim.addMember(victim).wait()).toThrow("cannot be reused");
       sim.addMember(sim.join()).wait();
       sim.until(() => idsOf(sim).voters.length === 3);
     });

@@ -25,7 +25,7 @@ for (const [name, connect] of Object.entries(networks)) {
       one.transport.setPeers([]);
       expect(send(one.transport, 2, 1)).toBe(false);
       expect([one.transport.links(), network.linkOf(ONE, TWO)]).toEqual([[], null]);
-      expect(run(10_000)).toEqual([expect.stringContaining("1 loses 2: dialled no more")]);
+      expect(run(10_000)).toEqual([expect.stringContaining("1 loses 2: the peer was removed")]);
       expect(unheard).toEqual(["2 inbound closed from 1"]);
       send(two.transport, 1, 7);
       expect(run(100)).toEqual(["1 receives 7 from 2"]);

@@ -80,7 +80,7 @@ const messages = entries.map(
   }),
 );
 const follow: MicroBenchmark = {
-  name: "machine: a follower's append, and its disk's word",
+  name: "machine: a follower's append and its sync notification",
   operations: STEPS,
   prepare() {
     const follower = new RaftNode();

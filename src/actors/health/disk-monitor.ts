@@ -97,7 +97,7 @@ export class DiskMonitor implements Module {
     if (log.hasRoom !== this.#hadFreeSpace) this.#onFreeSpaceChanged(log.hasRoom);
     if (!log.isFull || this.#hasLoggedFull) return;
     this.#hasLoggedFull = true;
-    logger("warn", `${DISK_FULL}: it stores nothing until there is space`);
+    logger("warn", `${DISK_FULL}: writes cannot be stored until space is freed`);
   }
 
   #onFreeSpaceChanged(hasFreeSpace: boolean): void {

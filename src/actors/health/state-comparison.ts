@@ -212,5 +212,5 @@ export function describeComparison({ agreed, groups, index }: Comparison): strin
   return agreed === null
     ? `after entry ${index}, ${members} have different states, and no majority agrees: some of ` +
         "them return wrong data"
-    : `after entry ${index}, ${formatNodes(others)} had another state than the majority`;
+    : `after entry ${index}, ${formatNodes(others)} had a different state from the majority`;
 }

@@ -110,7 +110,7 @@ export class AcceptedLink implements FrameHandlers {
   private onHandshakeFrame(type: FrameType, body: Uint8Array): void {
     // A refused peer may send more until the refusal has reached it.
     if (this.machine.snapshot().matches("closing")) return;
-    if (type !== "hello") throw new MalformedError("link", `a ${type} frame before any greeting`);
+    if (type !== "hello") throw new MalformedError("link", `a ${type} frame before the handshake`);
     const hello = decodeHello(body);
     const { handlers, stream } = this;
     const refusal =

@@ -94,7 +94,7 @@ export class DialledLink implements FrameHandlers {
         this.machine.send({ type: "pong.received" });
         break;
       default:
-        throw new MalformedError("link", `a ${type} frame on a link that we dialled`);
+        throw new MalformedError("link", `a ${type} frame on an outgoing connection`);
     }
   }
 
@@ -118,7 +118,7 @@ export class DialledLink implements FrameHandlers {
 
   private expectHandshake(type: FrameType): void {
     if (this.machine.snapshot().matches("handshaking")) return;
-    throw new MalformedError("link", `a ${type} frame behind the greeting`);
+    throw new MalformedError("link", `a ${type} frame after the handshake`);
   }
 
   private checkHello(hello: Hello): void {

@@ -95,17 +95,17 @@ export class Handshake {
     if (hello.nodeId === nodeId) {
       const isThisProcess = hello.startId === this.#introduction.startId;
       const detail = isThisProcess
-        ? `this address of another node leads back to node ${nodeId}`
+        ? `the peer address points back to node ${nodeId}`
         : `two nodes run with the id ${nodeId}`;
       return { code: "impostor", detail };
     }
     if (isRemoved(this.#context(), hello.nodeId)) {
-      const detail = `${peer} was removed from this cluster; an id is never used again`;
+      const detail = `${peer} was removed from this cluster; ids cannot be reused`;
       return { code: "removed", detail };
     }
     const level = this.#level();
     if (hello.levelMax < level) {
-      const detail = `${peer} is too old for this cluster, which uses level ${level} of commands`;
+      const detail = `${peer} is too old for this cluster, which uses command level ${level}`;
       return { code: "protocol_version", detail };
     }
     return this.validateDisk(hello);
@@ -116,7 +116,7 @@ export class Handshake {
     const trusted = trustedDisk(this.#context(), nodeId);
     if (trusted === null || trusted === diskId) return null;
     const detail =
-      `node ${nodeId} has another disk than the one that the cluster knows: ` +
+      `node ${nodeId} has a different disk from the one that the cluster recorded: ` +
       "its votes and acknowledgements are lost";
     return { code: "wiped", detail };
   }

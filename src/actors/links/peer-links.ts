@@ -133,7 +133,7 @@ export class PeerLinks implements Transport {
 
   private closeReason({ id }: Peer): string {
     const newAddress = this.dialled.get(id)?.peer.address;
-    return newAddress === undefined ? "dialled no more" : `dialled at ${newAddress} from now on`;
+    return newAddress === undefined ? "the peer was removed" : `the peer moved to ${newAddress}`;
   }
 
   private accept(stream: ByteStream, handlers: TransportHandlers): StreamHandlers {
@@ -195,10 +195,11 @@ export class PeerLinks implements Transport {
     // Incarnations are counted per data directory, so they are comparable only on the same disk.
     if (known?.diskId !== hello.diskId || known.incarnation < incarnation) return null;
     if (isSameStart(known, hello)) return null;
-    const met = known.incarnation > incarnation ? `start ${known.incarnation}` : "another process";
+    const met =
+      known.incarnation > incarnation ? `at start ${known.incarnation}` : "as another process";
     const detail =
-      `node ${nodeId} was met in ${met}, this is start ${incarnation}: its data directory was ` +
-      "copied, or set back to an earlier state";
+      `node ${nodeId} was already seen ${met}, but reports start ${incarnation}: its data ` +
+      "directory was copied or rolled back";
     return { code: "old_incarnation", detail };
   }
 

@@ -54,7 +54,7 @@ export class MemberChanges extends LeaderRequests<ChangeRequest, MembershipResul
 
   constructor(options: MemberChangesOptions) {
     const pendingMax = options.limits.changesMax;
-    super(options, { noun: "changes of membership", unsentOutcome: "not_applied", pendingMax });
+    super(options, { noun: "membership changes", unsentOutcome: "not_applied", pendingMax });
     this.#options = options;
   }
 
@@ -112,7 +112,7 @@ export class MemberChanges extends LeaderRequests<ChangeRequest, MembershipResul
 
   protected timeoutError(pending: Pending<ChangeRequest>): RequestError {
     if (!this.waiting.has(pending)) {
-      return timedOut("the change is not committed yet; it may still be", "unknown");
+      return timedOut("the change is not committed yet, but may be committed later", "unknown");
     }
     const refusal = this.#refusals.get(pending);
     return refusal === undefined || refusal.code === "not_leader"

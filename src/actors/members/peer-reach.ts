@@ -77,7 +77,7 @@ export function missingQuorumMessage(
 
 /** Whether the link failed because the peer accepted the connection but did not respond. */
 const isUnresponsive = (reason: string | null): boolean =>
-  reason !== null && /^(silent for|no greeting within)/.test(reason);
+  reason !== null && /^(silent for|no handshake within)/.test(reason);
 
 /** Example: "node 2 unreachable for 14 s: connection refused". */
 export function unreachableMessage(
@@ -113,6 +113,6 @@ function explainSilence(link: LinkStatus | null): string {
   }
   const reason = link.reason ?? UNOPENED_LINK_REASONS[link.state];
   return isUnresponsive(link.reason)
-    ? `${reason}: its machine answers, but its process does not`
+    ? `${reason}: its host is reachable, but its process does not respond`
     : reason;
 }

@@ -28,7 +28,7 @@ export class Transfers extends LeaderRequests<TransferRequest, NodeId> {
 
   constructor(options: TransfersOptions) {
     const pendingMax = options.limits.changesMax;
-    super(options, { noun: "changes of membership", unsentOutcome: "not_applied", pendingMax });
+    super(options, { noun: "membership changes", unsentOutcome: "not_applied", pendingMax });
     this.#options = options;
   }
 
@@ -115,7 +115,7 @@ export class Transfers extends LeaderRequests<TransferRequest, NodeId> {
     const { configuration } = this.#options.host;
     if (configuration.voters.some(({ id }) => id === to)) return null;
     return membersOf(configuration).some(({ id }) => id === to)
-      ? membershipConflict(`node ${to} is a learner, and only voters lead`)
+      ? membershipConflict(`node ${to} is a learner, and only a voter can be the leader`)
       : notFound(`node ${to} is not a member`);
   }
 }

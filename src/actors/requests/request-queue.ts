@@ -62,7 +62,7 @@ export interface QueueParts {
 }
 
 interface QueueSettings {
-  readonly noun: "writes" | "reads" | "changes of membership";
+  readonly noun: "writes" | "reads" | "membership changes";
   /** The outcome to report for a request that was never sent. Null for reads. */
   readonly unsentOutcome: "not_applied" | null;
   /** Maximum number of pending requests. Further ones are rejected with `overloaded`. */
@@ -243,7 +243,8 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
   }
 
   #forwardOrWait(leader: NodeId | null): void {
-    const why = leader === null ? "this node knows no leader" : `node ${leader} leads now`;
+    const why =
+      leader === null ? "this node has no known leader" : `node ${leader} is now the leader`;
     this.rejectLeaderOnly(why);
     if (leader === null) this.retryLater();
     else if (this.waiting.size > 0) this.forward(leader);

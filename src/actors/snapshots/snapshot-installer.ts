@@ -81,7 +81,7 @@ export class SnapshotInstaller implements Module {
     const incoming = this.#incoming;
     if (!incoming?.loaded || !isSameSnapshot(incoming.receiving.info, snapshot)) {
       throw new FatalError("machine_failed", "a snapshot was installed before it was loaded", {
-        nextStep: "keep the data directory and report this; the other nodes carry on",
+        nextStep: "keep the data directory and report this; the other nodes keep running",
       });
     }
     this.#incoming = null;

@@ -26,20 +26,20 @@ export function explainNoLeader(node: LeaderlessNode): string {
   if (quorum.reachable < quorum.needed) return missingQuorumMessage(peers, quorum, uptimeMs);
   if (context.forgotten !== null) {
     return (
-      "this node hears none, and does not vote: its log ends before index " +
+      "this node has no contact with one and cannot vote: its log ends before index " +
       `${context.forgotten.upTo}, up to which it may have acknowledged entries`
     );
   }
-  if (!takesPart(context)) return "this node hears none, and has no vote in this cluster yet";
-  if (!mayVote(context)) return "this node hears none";
+  if (!takesPart(context)) return "this node has no contact with one and is not a voter yet";
+  if (!mayVote(context)) return "this node has no contact with one";
   if (state !== "preCandidate" && state !== "candidate") {
-    return "this node hears none, and will soon ask for an election";
+    return "this node has no contact with one and will soon start an election";
   }
   const votes = `${context.election?.granted.size ?? 0} of ${quorum.needed} votes needed`;
   const activity =
     state === "candidate"
-      ? `this node asks for votes in term ${context.currentTerm}`
-      : "this node asks the voters whether they would elect it";
+      ? `this node is requesting votes in term ${context.currentTerm}`
+      : "this node is requesting pre-votes";
   const missing = peers
     .filter(({ healthy, voter }) => voter && !healthy)
     .map((peer) => unreachableMessage(peer, uptimeMs));

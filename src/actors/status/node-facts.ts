@@ -83,7 +83,7 @@ export function nodeMetrics(sources: MetricSources): readonly Metric[] {
     value: state === "open" ? 1 : 0,
   }));
   return [
-    gauge("balsa_is_leader", "1 while this node leads", report.role === "Leader" ? 1 : 0),
+    gauge("balsa_is_leader", "1 while this node is the leader", report.role === "Leader" ? 1 : 0),
     gauge("balsa_term", "Current Raft term", report.term),
     counter(
       "balsa_leader_changes_total",
@@ -117,7 +117,7 @@ export function nodeMetrics(sources: MetricSources): readonly Metric[] {
     ),
     gauge(
       "balsa_states_differing",
-      "Different states that members hold after the same entry, 0 while all agree",
+      "Number of distinct member states at the same log index, or 0 if all agree",
       differingStates(sources.comparison),
     ),
     gauge("balsa_disk_has_room", "0 while the disk reserve is in use", log.hasRoom ? 1 : 0),

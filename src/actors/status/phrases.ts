@@ -11,12 +11,12 @@ export const leaderMessage = (leader: NodeId | null, own: NodeId, term: Term): s
 export const noLeaderMessage = (reason: string): string => `no leader: ${reason}`;
 
 export const transferMessage = (to: NodeId | null | undefined): string =>
-  `this node transfers leadership to node ${to}`;
+  `this node is transferring leadership to node ${to}`;
 
 export const DISK_FULL = "the disk of this node is completely full";
 /** In this state, writes that add data are rejected and deletes still work. */
 export const QUORUM_LOW_ON_SPACE = "a majority of nodes is short of disk space";
-export const DISK_ON_RESERVE = "the disk of this node is full: it uses its reserve";
+export const DISK_ON_RESERVE = "the disk of this node is full: the reserved space is in use";
 
 export const slowDiskMessage = (syncMs: number): string =>
   `the disk of this node is slow: syncs take ${duration(syncMs)}`;

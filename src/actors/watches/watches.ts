@@ -90,7 +90,7 @@ export class Watches implements Module {
   ): Watch | RequestError {
     const { watchesMax } = this.#options.limits;
     if (this.count >= watchesMax) {
-      return overloaded(`this node has ${watchesMax} watches, which is its limit`, null);
+      return overloaded(`this node has ${watchesMax} watches, which is the maximum`, null);
     }
     const watcher: Watcher = {
       spans,

@@ -136,5 +136,5 @@ function countMembers(parsed: JsonTree): number {
 const isList = (tree: JsonTree): tree is readonly JsonTree[] => Array.isArray(tree);
 
 function assertWellFormed(text: string): void {
-  if (!text.isWellFormed()) throw invalidRequest("a string in the JSON has half a surrogate pair");
+  if (!text.isWellFormed()) throw invalidRequest("a string in the JSON has an unpaired surrogate");
 }

@@ -45,7 +45,7 @@ export const TransitionItem = named(
     to: OrNull(Path),
     term: Count,
     index: OrNull(Count),
-    reason: Type.String({ examples: ["heard no leader for 612 ms"] }),
+    reason: Type.String({ examples: ["had no contact with a leader for 612 ms"] }),
     ...times,
   },
 );

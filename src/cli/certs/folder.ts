@@ -55,7 +55,7 @@ export class CertificateFolder {
     const names = holders.map(({ name }) => name);
     const taken = names.flatMap(fileNames).find((file) => existsSync(join(this.folder, file)));
     if (taken !== undefined) {
-      throw new UsageError(`${join(this.folder, taken)} exists already; --renew renews it`);
+      throw new UsageError(`${join(this.folder, taken)} already exists; use --renew to renew it`);
     }
     mkdirSync(this.folder, { recursive: true });
     const isNew = !fileNames("ca").some((file) => existsSync(join(this.folder, file)));
@@ -83,7 +83,7 @@ export class CertificateFolder {
       .sort();
     const files = all.filter((path) => isRenewable(path, issuer));
     if (files.length === 0) {
-      throw new UsageError(`${this.folder} has no certificate to renew that balsa certs made`);
+      throw new UsageError(`${this.folder} contains no certificate issued by balsa certs to renew`);
     }
     const renewed = files.map((path) => {
       const { certificate: old, key } = readPair(path);

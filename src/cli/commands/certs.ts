@@ -42,7 +42,7 @@ async function makeCertificates(
 ): Promise<undefined> {
   const holders = [...nodeHolders(nodes), ...client.map(clientHolder)];
   if (renew === undefined && holders.length === 0) {
-    throw new UsageError('name the nodes: balsa certs "1=10.0.0.1,2=10.0.0.2,3=10.0.0.3"');
+    throw new UsageError('specify the nodes: balsa certs "1=10.0.0.1,2=10.0.0.2,3=10.0.0.3"');
   }
   if (renew !== undefined && holders.length > 0) {
     throw new UsageError("--renew takes no nodes or clients; omit it to create new certificates");

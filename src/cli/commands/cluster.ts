@@ -69,7 +69,7 @@ const open = ({ client, signal, timeoutMs }: Context): Promise<Backup> =>
 async function stream(context: Context): Promise<undefined> {
   const { terminal } = context;
   if (terminal.isInteractive) {
-    throw new UsageError("a backup is binary: name a file, or redirect standard output");
+    throw new UsageError("a backup is binary: specify a file, or redirect standard output");
   }
   const { stream } = await open(context);
   for await (const chunk of stream) await terminal.write(chunk);
@@ -80,16 +80,17 @@ function assertReplaceable(file: string, isForced: boolean): void {
   const found = statSync(file, { throwIfNoEntry: false });
   if (found === undefined) {
     const folder = dirname(file);
-    if (!existsSync(folder)) throw new UsageError(`there is no folder ${folder}: make it first`);
+    if (!existsSync(folder))
+      throw new UsageError(`the folder ${folder} does not exist: create it first`);
     return;
   }
   if (!found.isFile()) {
     throw new UsageError(
-      `${file} is not a regular file: name one, or write to standard output with -`,
+      `${file} is not a regular file: specify one, or write to standard output with -`,
     );
   }
   if (isForced) return;
-  throw new UsageError(`${file} exists: name another file, or replace it with --force`);
+  throw new UsageError(`${file} exists: choose another file, or replace it with --force`);
 }
 
 /**

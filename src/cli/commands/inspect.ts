@@ -154,11 +154,11 @@ async function followNode(
         note(describeGap(followed));
         break;
       case "opened":
-        if (isLost) note(`answers: node ${followed.node}`);
+        if (isLost) note(`is connected (node ${followed.node})`);
         isLost = false;
         break;
       case "lost":
-        if (!isLost) note(`is lost: ${followed.reason}`);
+        if (!isLost) note(`is disconnected: ${followed.reason}`);
         isLost = true;
     }
   }

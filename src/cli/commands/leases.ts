@@ -104,6 +104,6 @@ async function list(context: Context): Promise<undefined> {
     after = page.next_after;
   } while (after !== null);
   return printResult(context, { items }, () =>
-    items.length === 0 ? "there is no lease\n" : renderTable(items, COLUMNS, context),
+    items.length === 0 ? "there are no leases\n" : renderTable(items, COLUMNS, context),
   );
 }

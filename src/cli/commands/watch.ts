@@ -21,7 +21,7 @@ export function addWatch(program: CommandUnknownOpts, run: Run): void {
     .action((args, { from, initial, prefix: option }) =>
       run(async (context) => {
         const { keys: key, prefixes: prefix } = keysAndPrefixes(args, option);
-        if (key.length + prefix.length === 0) throw new UsageError("name a key, or a --prefix");
+        if (key.length + prefix.length === 0) throw new UsageError("specify a key or --prefix");
         const { client, signal } = context;
         const { onConnected, onLost } = createOutageReporter(context, "the watch");
         const options = { key, prefix, from, initial, signal, onLost, progress: true };

@@ -113,7 +113,7 @@ class ChartLayouts {
     this.elk = new ELK({ workerUrl });
   }
 
-  /** The chart with its layout; null if no node answers. */
+  /** The chart with its layout; null if no node responds. */
   async draw(name: string): Promise<DrawnChart | null> {
     const cached = this.drawn.get(name);
     if (cached !== undefined) return cached;

@@ -32,7 +32,7 @@ export function ChangesPanel() {
     <Panel
       id="changes"
       title="Changes"
-      note="as they happen, the newest first"
+      note="live, newest first"
       tools={<SearchField label="Prefix" placeholder="Keys by prefix" text={prefix} />}
     >
       {isBroken && <p class="notice read-failure">The watch is interrupted. Reconnecting…</p>}

@@ -43,7 +43,7 @@ export function ChartPanel() {
       {machines.length > 0 && <MachineList machines={machines} />}
       {node?.presence === "lost" && (
         <p class="aside">
-          Node {node.id} does not answer.
+          Node {node.id} does not respond.
           {machines.length > 0 && " These are its last known states."}
         </p>
       )}

@@ -24,7 +24,7 @@ export function ClusterPanel() {
   const { cluster, shownNode } = usePage();
   const quorum = cluster.status.value?.quorum;
   const note = cluster.isUnanswered.value
-    ? "no node answers"
+    ? "no node responds"
     : quorum && `${quorum.reachable} of ${quorum.voters} voters reachable, ${quorum.needed} needed`;
   const node = shownNode.value;
   const rights = cluster.rights.value;
@@ -51,7 +51,7 @@ export function ClusterPanel() {
 
 const describeNode = ({ address, presence, role, state, term }: NodeView): string =>
   [
-    ...(presence === "lost" ? ["no answer"] : [roleTitle(role, state), `term ${term ?? "–"}`]),
+    ...(presence === "lost" ? ["no response"] : [roleTitle(role, state), `term ${term ?? "–"}`]),
     address ?? "address unknown",
   ].join(" · ");
 
@@ -116,7 +116,7 @@ function useLinks(positions: readonly NodePosition[]): readonly Link[] {
       .map((to) => {
         const peer = peers?.find(({ id }) => id === to.id);
         const isOpen = peer === undefined ? isUp(from.id) && isUp(to.id) : peer.link === "open";
-        const fault = isOpen && peer?.healthy !== false ? null : (peer?.reason ?? "no answer");
+        const fault = isOpen && peer?.healthy !== false ? null : (peer?.reason ?? "no response");
         const flow = feed?.flows.value.find((one) => one.to === to.id) ?? null;
         return { from, to, flow, fault };
       });
@@ -176,7 +176,7 @@ function NodeCard({ node, place: position }: { node: NodeView; place: NodePositi
     >
       <span class="node-name">Node {node.id}</span>
       <span class="node-role">
-        {isLost ? "No answer" : roleTitle(role, state)}
+        {isLost ? "No response" : roleTitle(role, state)}
         {!node.voter && !isLost && ", learner"}
       </span>
       <span class="node-facts">

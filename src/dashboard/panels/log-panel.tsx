@@ -184,7 +184,7 @@ function LogEntries({ id }: { id: number }) {
         </span>
       </header>
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: Justification: it scrolls. */}
-      <section class="scroll entries-scroll" tabIndex={0} aria-label="Entries, the newest first">
+      <section class="scroll entries-scroll" tabIndex={0} aria-label="Entries, newest first">
         <table>
           <thead>
             <tr>

@@ -171,7 +171,7 @@ function Notices() {
     <div class="notices" role="status" aria-live="assertive">
       {hasFailedOver && !isUnanswered.value && (
         <p class="notice" data-notice="elsewhere">
-          <strong>Node {home}, which served this page, does not answer.</strong> The page now uses
+          <strong>Node {home}, which served this page, does not respond.</strong> The page now uses
           node {gateway}.
         </p>
       )}
@@ -232,7 +232,7 @@ function Diagnosis() {
               </li>
             )}
           </ul>
-          <p class="told-by">Reported by node {why.node}.</p>
+          <p class="reported-by">Reported by node {why.node}.</p>
         </details>
       )}
     </section>

@@ -200,7 +200,7 @@ function Tick({ age, height, x }: { x: number; height: number; age: number }) {
 function Band({ left, right, span }: { span: RoleSpan; left: number; right: number }) {
   const { role, term } = span;
   const width = Math.max(right - left, 1.5);
-  const label = role === "lost" ? "no answer" : role === "leader" ? `leader, term ${term}` : role;
+  const label = role === "lost" ? "no response" : role === "leader" ? `leader, term ${term}` : role;
   return (
     <g class="band" data-role={role}>
       <rect x={left} y={BAND.top} width={width} height={BAND.height} rx={Math.min(4, width / 2)} />
@@ -278,7 +278,7 @@ function TransitionList({ onPoint, pointedAt, transitions }: TransitionListProps
   if (rows.length === 0) return <p class="empty">There are no transitions yet.</p>;
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: Justification: it scrolls.
-    <section class="scroll story" tabIndex={0} aria-label="Transitions, the newest first">
+    <section class="scroll transition-list" tabIndex={0} aria-label="Transitions, newest first">
       <ol>
         {rows.map((one) => (
           <li
@@ -289,11 +289,11 @@ function TransitionList({ onPoint, pointedAt, transitions }: TransitionListProps
             onPointerLeave={() => onPoint(null)}
           >
             <time class="mono">{clockTime(one.wall_ms)}</time>
-            <span class="story-node">node {one.node}</span>
-            <span class="story-machine">{one.machine}</span>
-            <span class="story-step">{formatStep(one)}</span>
-            <span class="story-event mono">{one.event}</span>
-            <span class="story-reason">{one.reason}</span>
+            <span class="transition-node">node {one.node}</span>
+            <span class="transition-machine">{one.machine}</span>
+            <span class="transition-step">{formatStep(one)}</span>
+            <span class="transition-event mono">{one.event}</span>
+            <span class="transition-reason">{one.reason}</span>
           </li>
         ))}
       </ol>

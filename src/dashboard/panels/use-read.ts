@@ -46,7 +46,7 @@ export function useRead<Body>(
       else {
         last.version = Number.NaN;
         const failure =
-          isClientError(result) && isUnanswered(result) ? "no node answers" : result.message;
+          isClientError(result) && isUnanswered(result) ? "no node responds" : result.message;
         reading.value = { body: reading.peek().body, failure };
       }
       finished.value += 1;

@@ -2,7 +2,7 @@
 import type { WhyAnswer } from "../../client/index";
 import { findLeader, type NodeView } from "./node-view";
 
-const NO_ANSWER = "No node answers. The page shows the last known state.";
+const NO_ANSWER = "No node responds. The page shows the last known state.";
 
 /**
  * Summarizes the cluster's health. A `degraded` cluster still serves reads and writes, and a `down`
@@ -45,7 +45,7 @@ function describeElection(nodes: readonly NodeView[], lastLeader: number | null)
   const isLost = nodes.some(({ id, presence }) => id === lastLeader && presence === "lost");
   if (leader !== null || !isLost) return null;
   // The other nodes may still reach a leader that this page cannot.
-  const says = `Node ${lastLeader}, the leader, does not answer. `;
+  const says = `Node ${lastLeader}, the leader, does not respond. `;
   const next = "If the other nodes cannot reach it either, they will elect a new leader.";
   return { condition: "degraded", says: says + next };
 }
@@ -66,6 +66,6 @@ export function sentence(says: string, node: number | null): string {
 /** Removes elapsed times, so that screen readers announce only real changes. Timeouts stay. */
 export const withoutAges = (says: string): string =>
   says.replaceAll(
-    /(?<!\bwithin),? (?:last heard |for |until )?[\d.]+\s(?:ms|s|min|h|d)\b(?: ago)?/g,
+    /(?<!\bwithin),? (?:last (?:contact|heard) |for |until )?[\d.]+\s(?:ms|s|min|h|d)\b(?: ago)?/g,
     "",
   );

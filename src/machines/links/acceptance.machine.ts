@@ -81,7 +81,7 @@ const acceptanceSetup = setup({
       return { reason: `refused: ${event.refusal.detail}`, faulty: true };
     }),
     noteHandshakeTimeout: assign(({ context }) => ({
-      reason: `no greeting within ${seconds(context.timings.handshakeTimeoutMs)}`,
+      reason: `no handshake within ${seconds(context.timings.handshakeTimeoutMs)}`,
       faulty: true,
     })),
     noteSilence: assign(({ context }) => ({

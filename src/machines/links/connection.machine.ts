@@ -115,7 +115,7 @@ const connectionSetup = setup({
       refusal: null,
     })),
     noteHandshakeTimeout: assign(({ context }) => ({
-      reason: `no greeting within ${seconds(context.timings.handshakeTimeoutMs)}`,
+      reason: `no handshake within ${seconds(context.timings.handshakeTimeoutMs)}`,
       refusal: null,
     })),
     noteSilence: assign(({ context }) => ({

@@ -52,7 +52,7 @@ function evaluateChange(context: RaftContext, event: ChangeRequested): ChangeRes
   if (isConfigurationPending(context)) {
     const { configurations } = context;
     const index = configurations.at(-1)?.index;
-    const detail = `another change, entry ${index}, is not committed yet: one at a time`;
+    const detail = `another change, entry ${index}, is not committed yet: send one at a time`;
     return refuse("change_under_way", detail);
   }
   if (!mayChange(context)) {
@@ -75,10 +75,10 @@ function add(context: RaftContext, { id, peerAddress, stays }: Change<"add">): C
   const configuration = configurationOf(context);
   const members = membersOf(configuration);
   if (members.some((member) => member.id === id)) {
-    return refuse("id_in_use", `node ${id} is a member already`);
+    return refuse("id_in_use", `node ${id} is already a member`);
   }
   if (configuration.removed.some((member) => member.id === id)) {
-    return refuse("id_removed", `node ${id} was removed, and an id is never used again`);
+    return refuse("id_removed", `node ${id} was removed, and ids cannot be reused`);
   }
   const addressOwner = members.find((member) => member.peerAddress === peerAddress);
   if (addressOwner) {
@@ -104,21 +104,21 @@ function remove(
   if (member === undefined) return unknownMember(configuration, id);
   const wasVoter = isVoter(context, id);
   const voters = configuration.voters.filter((voter) => voter.id !== id);
-  if (voters.length === 0) return refuse("last_voter", `node ${id} is the last voter there is`);
+  if (voters.length === 0) return refuse("last_voter", `node ${id} is the last voter`);
   const needed = majority(voters.length);
   const left = voters.filter((voter) => reachable.includes(voter.id)).length;
   // Only voters bound to a disk count toward a quorum, and binding another voter needs a quorum. So
   // `force` does not override this check.
   const bound = voters.filter((voter) => voter.diskId !== null).length;
   if (wasVoter && hasBindings(configuration) && bound < needed) {
-    const detail = `${needed} of the voters left must have taken part, ${bound} have`;
-    return refuse("never_bound", `without node ${id} no node could ever lead again: ${detail}`);
+    const detail = `${needed} remaining voters must have connected before, but only ${bound} have`;
+    return refuse("never_bound", `without node ${id} no leader could be elected: ${detail}`);
   }
   if (wasVoter && left < needed && !force) {
     const detail =
       `without node ${id} there are ${voters.length} voters: ` +
       `${needed} needed, ${left} reachable; ` +
-      "with force=true it is removed all the same";
+      "use force=true to remove it anyway";
     return refuse("quorum_lost", detail);
   }
   // A learner that never connected has acknowledged nothing, so its id can be reused.
@@ -153,14 +153,14 @@ function promote(context: RaftContext, { id }: Change<"promote">): ChangeResult 
   const learner = configuration.learners.find((other) => other.id === id);
   if (learner === undefined) {
     return isVoter(context, id)
-      ? refuse("already_voter", `node ${id} is a voter already`)
+      ? refuse("already_voter", `node ${id} is already a voter`)
       : unknownMember(configuration, id);
   }
   const { leadership, log } = context;
   const match = leadership?.matchIndex.get(id) ?? 0;
   const isReady = learner.diskId !== null && leadership?.catchUp.get(id)?.keepsUp === true;
   if (!isReady) {
-    const detail = `it holds ${match} of ${log.lastIndex} entries, or did not keep up lately`;
+    const detail = `it has ${match} of ${log.lastIndex} entries and has not stayed caught up`;
     return refuse("lags", `node ${id} lags: ${detail}`);
   }
   return withVoter(configuration, learner);

@@ -59,9 +59,9 @@ export const connectionDescriber = (
 function connectionReason({ after, cause, to }: ConnectionChange, peer: string): string {
   switch (to) {
     case "connecting":
-      return `connects to ${peer}`;
+      return `connecting to ${peer}`;
     case "handshaking":
-      return `sends its handshake to ${peer}`;
+      return `sending the handshake to ${peer}`;
     case "open":
       return `connected to ${peer}`;
     case "refused": {
@@ -73,7 +73,7 @@ function connectionReason({ after, cause, to }: ConnectionChange, peer: string):
     case "backoff":
       return `no connection to ${peer}: ${after.reason}`;
     default:
-      return `this node closes its connection to ${peer}`;
+      return `this node is closing its connection to ${peer}`;
   }
 }
 

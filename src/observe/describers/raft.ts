@@ -51,7 +51,7 @@ function reason(change: RaftChange): string {
   const { after, before, from, to } = change;
   if (before === null || from === null) {
     return isLoneVoter(after)
-      ? "the only voter can lead at once"
+      ? "the only voter becomes the leader immediately"
       : `a node starts as a follower, in term ${after.currentTerm}`;
   }
   switch (outermost(to)) {
@@ -128,7 +128,7 @@ function whyPreCandidate({ from, timeInStateMs }: RaftChange, before: RaftContex
   if (isLoneVoter(before)) return "this node is the only voter";
   // After a leader lease, `timeInStateMs` covers only the remainder of the election timeout.
   const leaseMs = before.leaderId === null ? 0 : before.timing.electionTimeoutMs;
-  return `heard no leader for ${duration(timeInStateMs + leaseMs)}`;
+  return `had no contact with a leader for ${duration(timeInStateMs + leaseMs)}`;
 }
 
 function whyFollowing(after: RaftContext, before: RaftContext): string {
@@ -166,7 +166,7 @@ function describeMessage(
 }
 
 const whyLeaseEnded = ({ leaderId, timing }: RaftContext): string =>
-  `heard nothing from node ${leaderId} for ${duration(timing.electionTimeoutMs)}`;
+  `received no message from node ${leaderId} for ${duration(timing.electionTimeoutMs)}`;
 
 /** Check-quorum (Thesis §6.2). */
 function whySteppedDown(before: RaftContext): string {
@@ -176,7 +176,7 @@ function whySteppedDown(before: RaftContext): string {
     .filter((voter) => voter === id || leadership?.heard.has(voter));
   const disk = isOwnDiskStuck(before) ? ", and its own disk is stalled" : "";
   return (
-    `heard from ${formatTally(heard, before, "voters")} ` +
+    `had contact with ${formatTally(heard, before, "voters")} ` +
     `within ${duration(timing.electionTimeoutMs)}, ${quorumSize(before)} needed${disk}`
   );
 }

@@ -46,7 +46,7 @@ export const recoveryDescriber: MachineDescriber<RecoveryContext, RaftEvent> = {
   reason: ({ after, before }) =>
     before === null
       ? describeRecovery(after)
-      : "the log again has every entry that this node may have acknowledged",
+      : "the log has recovered every entry that this node may have acknowledged",
   index: ({ lastLogIndex }) => lastLogIndex,
   facts: ({ forgottenUpTo, incarnation }) => ({
     start: incarnation,
@@ -63,6 +63,6 @@ function describeRecovery(found: RecoveryContext): string {
     forgottenUpTo === null
       ? ""
       : `; the log ends before index ${forgottenUpTo}, up to which this node may have ` +
-        "acknowledged entries: it does not vote until it has them again";
+        "acknowledged entries: it cannot vote until it has recovered them";
   return `start ${incarnation}${exit}: found ${snapshot}${log}${gap}`;
 }

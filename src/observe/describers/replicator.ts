@@ -61,9 +61,9 @@ function reason(change: ReplicatorChange): string {
 }
 
 function whyProbe({ after, before, from }: ReplicatorChange, peer: string): string {
-  if (from === null) return `looks for the last entry at which the log of ${peer} matches`;
+  if (from === null) return `searching for the last entry at which the log of ${peer} matches`;
   if (from === "snapshot.silent") return `${peer} stopped responding during the snapshot transfer`;
-  if (from === "probe.idle") return `asks ${peer} about index ${after.nextIndex - 1}`;
+  if (from === "probe.idle") return `probing ${peer} at index ${after.nextIndex - 1}`;
   return after.nextIndex < (before?.nextIndex ?? 0) && from !== "probe.waiting"
     ? `the log of ${peer} does not match before index ${before?.nextIndex}`
     : `the connection to ${peer} was lost`;
@@ -72,14 +72,14 @@ function whyProbe({ after, before, from }: ReplicatorChange, peer: string): stri
 function whySnapshot({ after, to }: ReplicatorChange, peer: string): string {
   switch (to) {
     case "snapshot.streaming":
-      return `${peer} receives the snapshot`;
+      return `${peer} is receiving the snapshot`;
     case "snapshot.silent":
       return `${peer} does not acknowledge snapshot chunks`;
     case "snapshot.setBack":
       return `${peer} lost the part of the snapshot that it had received`;
     default:
       return (
-        `${peer} needs entries up to index ${after.nextIndex - 1}, which are deleted: it gets ` +
+        `${peer} needs entries up to index ${after.nextIndex - 1}, which are deleted: sending ` +
         `the snapshot up to index ${after.transfer?.snapshot.lastIndex}`
       );
   }

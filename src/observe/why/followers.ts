@@ -89,7 +89,7 @@ function describeReplication(evidence: Evidence, id: NodeId, lag: string): Diagn
     const at = nextIndex - 1;
     return [
       "probing",
-      `looking for the last entry at which the log of node ${id} matches, now at ${at}${lag}`,
+      `searching for the last entry at which the log of node ${id} matches, now at ${at}${lag}`,
     ];
   }
   return null;
@@ -99,7 +99,7 @@ const findProgress = ({ diagnostics }: Evidence, id: NodeId) =>
   diagnostics.context.leadership?.progress.get(id);
 
 const snapshotProblems: Readonly<Record<string, string>> = {
-  "snapshot.silent": "; it does not answer",
+  "snapshot.silent": "; it does not respond",
   "snapshot.setBack": "; it lost the received part, so the transfer restarts",
 };
 
@@ -116,13 +116,13 @@ function describeProgress(evidence: Evidence, id: NodeId, behind: number): Diagn
   if (known > counts) {
     return [
       "not_counted",
-      `node ${id} answers, but is not counted until it again has every entry that it may have ` +
+      `node ${id} responds, but does not count until it recovers all entries that it may have ` +
         `acknowledged; ${lag} behind`,
     ];
   }
   return [
     "slow_disk",
-    `node ${id} answers, but its disk has not completed a write for ${duration(stalledMs)}; ` +
+    `node ${id} responds, but its disk has not completed a write for ${duration(stalledMs)}; ` +
       `${lag} behind`,
   ];
 }

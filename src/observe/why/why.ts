@@ -220,7 +220,7 @@ function describe(evidence: Evidence): Diagnosis {
     return { ok: false, says: `${leads}, as far as this node knows; ${last}` };
   }
   const lastContact =
-    leader?.silenceMs == null ? "" : `, last heard ${duration(leader.silenceMs)} ago`;
+    leader?.silenceMs == null ? "" : `, last contact ${duration(leader.silenceMs)} ago`;
   const reachable = `${quorum.reachable} of ${quorum.voters} voters reachable from here`;
   return { ok: true, says: `${leads}${lastContact}; ${reachable}` };
 }

@@ -73,7 +73,10 @@ function describeRejection({ diagnostics, state }: Evidence): Diagnosis {
     return ["disk_full", `${QUORUM_LOW_ON_SPACE}: sets are rejected, deletes still work`];
   }
   if (writes.underWay >= writes.max) {
-    return ["queue_full", `this node already handles ${writes.max} writes: further writes wait`];
+    return [
+      "queue_full",
+      `this node already has ${writes.max} writes in progress: further writes wait`,
+    ];
   }
   return null;
 }
@@ -90,7 +93,7 @@ function describeUnavailableLeader({ inStateMs, diagnostics, state }: Evidence):
   if (state === "leader.leaving") {
     return [
       "leaving",
-      "this node leads until its removal is committed: writes wait for the next leader",
+      "this node is the leader until its removal is committed: writes wait for the next leader",
     ];
   }
   if (leaderId === null) return ["no_leader", "there is no leader: writes wait for an election"];

@@ -246,7 +246,7 @@ function lockUnavailable(queue: LockQueue, own?: LockEntry): RequestError {
   const [first] = queue.entries;
   if (first !== undefined && first !== own) return heldBy(first);
   const leased = findPredecessor(queue, own);
-  assert(leased !== undefined, "a lock that is not free has a key before its own");
+  assert(leased !== undefined, "a held lock has an earlier key in its queue");
   return blockedBy(leased, "has a lease, so it may be another client's lock");
 }
 

@@ -44,7 +44,7 @@ export const memberHandlers: Handlers<
   /** Accepts one change only, because two would need two log entries and could half succeed. */
   async updateMember(caller, { id, learner, peerAddress: address }, timeoutMs) {
     if ((address === undefined) === (learner === undefined)) {
-      throw invalidRequest("one change at a time: the body has either peer_address or learner");
+      throw invalidRequest("the body must have either peer_address or learner, not both");
     }
     const peerAddress = address === undefined ? null : readPeerAddress(address);
     const timeLeftMs = countdown(caller, timeoutMs);
@@ -105,7 +105,7 @@ function assertStaysLearner({ id, state, stays }: MemberStatus): void {
   const reason =
     state === "voter"
       ? "is a voter, and a voter cannot be demoted"
-      : "was added to be promoted once it keeps up";
+      : "will be promoted automatically once it has caught up";
   const remedy = "remove it and add a new node with learner=true";
   throw membershipConflict(`node ${id} ${reason}: ${remedy}`);
 }

@@ -143,23 +143,23 @@ export const REPLACE_THIS_NODE =
   "keep this data directory for analysis, remove the node from the cluster and add a new one " +
   "under a new id: the other nodes have all acknowledged writes";
 
-const FIX_PERMISSIONS = "let the node's user read and write it";
-const USE_DIRECTORY = "name a folder with --data, not a file";
+const FIX_PERMISSIONS = "give the node's user read and write permission";
+const USE_DIRECTORY = "pass a directory to --data, not a file";
 const LOCKS_UNSUPPORTED =
-  "its file system cannot lock files: name a --data directory on a local disk, or mount with locks";
+  "its file system cannot lock files: use a --data directory on a local disk, or mount with locks";
 
 const ADVICE: Readonly<Record<string, string>> = {
   EACCES: FIX_PERMISSIONS,
   EPERM: FIX_PERMISSIONS,
   EROFS: "remount its file system read-write",
-  ENOENT: "bring back the folder, which was deleted or moved",
+  ENOENT: "restore the data directory, which was deleted or moved",
   EEXIST: USE_DIRECTORY,
   ENOTDIR: USE_DIRECTORY,
   EISDIR: "remove the directory that has the name of a data file",
   EMFILE: "raise the limit of open files (ulimit -Hn)",
   ENFILE: "raise the system's limit of open files (on Linux: fs.file-max)",
   EIO: "check the disk and the kernel log (dmesg)",
-  ENOLCK: "start the lock service of its network file system, or name a --data directory elsewhere",
+  ENOLCK: "start the lock service of its network file system, or use a --data directory elsewhere",
   ENOTSUP: LOCKS_UNSUPPORTED,
   EOPNOTSUPP: LOCKS_UNSUPPORTED,
   ENOSYS: LOCKS_UNSUPPORTED,

@@ -88,15 +88,15 @@ export function checkIdentity(
     throw new StartupError(
       "wrong_node",
       `${directory} belongs to node ${stored.nodeId}, not to node ${claimed.nodeId}: ` +
-        `start with --id ${stored.nodeId} or name another --data directory`,
+        `start with --id ${stored.nodeId} or use another --data directory`,
     );
   }
   const claimedId = claimedClusterId(stored, claimed);
   if (claimedId && !isSameCluster(claimedId, stored.clusterId)) {
     throw new StartupError(
       "wrong_cluster",
-      `${directory} belongs to cluster ${stored.clusterId}, not to ${claimedId}: give ` +
-        "the --cluster-token of its first start, or name another --data directory",
+      `${directory} belongs to cluster ${stored.clusterId}, not to ${claimedId}: pass ` +
+        "the --cluster-token of its first start, or use another --data directory",
     );
   }
 }

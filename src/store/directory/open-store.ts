@@ -273,6 +273,6 @@ function toTypedError(error: unknown, fileSystem: FileSystem): unknown {
     const message = `${directory}: the disk is full: free some space, then start the node again`;
     return new StartupError("disk_full", message);
   }
-  const advice = adviceForError(error) ?? "check it, or name another --data directory";
+  const advice = adviceForError(error) ?? "check it, or use another --data directory";
   return new StartupError("data_unreadable", `${directory} cannot be opened: ${error}; ${advice}`);
 }

@@ -25,12 +25,12 @@ describe("connections before the handshake", () => {
     expect(received.closed).toBe("");
     clock.advance(1);
     expect(received.closed).toBe("connection reset");
-    expect(two.eventLog).toEqual(["fault: no greeting within 5 s"]);
+    expect(two.eventLog).toEqual(["fault: no handshake within 5 s"]);
   });
 
   for (const [name, bytes, fault] of [
-    ["a message", frame("message", bytesOf("x")), "a message frame before any greeting"],
-    ["a ping", frame("ping"), "a ping frame before any greeting"],
+    ["a message", frame("message", bytesOf("x")), "a message frame before the handshake"],
+    ["a ping", frame("ping"), "a ping frame before the handshake"],
     ["a broken hello", frame("hello", bytesOf("x")), "malformed hello: a field is not a list"],
     [
       "a huge hello",
@@ -90,7 +90,7 @@ describe("an established inbound link", () => {
     const { clock, network, one } = await pair();
     const line = network.lines.find((candidate) => candidate.dialler.remote === addressOf(2));
     writeAll(clock, line?.acceptor, frame("helloAccepted", encodeHello(helloOf(2))));
-    const reason = "malformed link: a helloAccepted frame behind the greeting";
+    const reason = "malformed link: a helloAccepted frame after the handshake";
     expect(one.eventLog).toContain(`lost 2: ${reason}`);
   });
 

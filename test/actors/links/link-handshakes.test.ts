@@ -93,8 +93,8 @@ describe("handshakes", () => {
       refusal: {
         code: "old_incarnation",
         detail:
-          "node 1 was met in start 2, this is start 1: its data directory was copied, or set " +
-          "back to an earlier state",
+          "node 1 was already seen at start 2, but reports start 1: its data directory was " +
+          "copied or rolled back",
       },
     });
   });

@@ -85,12 +85,12 @@ describe("a peer removed with setPeers", () => {
     const { clock, one, two } = await pair();
     expect(one.send(2, "farewell")).toBe(true);
     one.dials();
-    expect(one.eventLog).toEqual(["lost 2: dialled no more"]);
+    expect(one.eventLog).toEqual(["lost 2: the peer was removed"]);
     expect(one.send(2, "too late")).toBe(false);
     expect(one.links.links()).toEqual([]);
     clock.advance(60_000);
     expect(two.received).toEqual(["1: farewell"]);
-    expect(one.eventLog).toEqual(["lost 2: dialled no more"]);
+    expect(one.eventLog).toEqual(["lost 2: the peer was removed"]);
     expect(two.unheard).toEqual([1]);
   });
 
@@ -161,7 +161,7 @@ describe("a peer removed with setPeers", () => {
     one.onMet = () => one.dials();
     one.dials(2);
     shared.clock.advance(60_000);
-    expect(one.eventLog).toEqual(["met 2.1", "lost 2: dialled no more"]);
+    expect(one.eventLog).toEqual(["met 2.1", "lost 2: the peer was removed"]);
     expect(one.send(2, "too late")).toBe(false);
   });
 });
@@ -185,7 +185,7 @@ describe("a peer at another address", () => {
       const before = network.dials.length;
       one.dialsAt(2, elsewhere);
       clock.settle();
-      const lost = state === "open" ? [`lost 2: dialled at ${elsewhere} from now on`] : [];
+      const lost = state === "open" ? [`lost 2: the peer moved to ${elsewhere}`] : [];
       expect(one.eventLog).toEqual([...lost, "met 2.1"]);
       expect(one.link(2)).toMatchObject({ state: "open", address: elsewhere });
       expect(one.send(2, "there you are")).toBe(true);
@@ -229,12 +229,12 @@ describe("a peer added again while its old link is closing", () => {
     one.dials(2);
     clock.advance(2_000);
     const [link] = network.lines;
-    expect(one.eventLog).toEqual(["lost 2: dialled no more", "met 2.1"]);
+    expect(one.eventLog).toEqual(["lost 2: the peer was removed", "met 2.1"]);
     expect(one.link(2)?.state).toBe("open");
     link?.breakOff("connection reset");
     clock.settle();
     expect(one.eventLog).toEqual([
-      "lost 2: dialled no more",
+      "lost 2: the peer was removed",
       "met 2.1",
       "lost 2: connection reset",
     ]);

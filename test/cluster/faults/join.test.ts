@@ -19,7 +19,7 @@ test("a node waits to be added, becomes a voter, and starts again without a flag
     const node = cluster.newcomer(4);
     await cluster.withClient(first, (client) => client.set("before", "kept"));
     node.start();
-    await says(node, "node 4 is not a member yet, add it");
+    await says(node, "node 4 is not a member yet; add it");
     expect(await node.stop()).toBe(0);
     node.start();
     const added = await membershipRequest<MemberBody>(cluster, first, "POST", "members?wait=true", {

@@ -85,7 +85,7 @@ for (const who of ["a follower", "the leader"] as const) {
           outcome: "not_applied",
           detail:
             `without node ${goes.id} there are 2 voters: 2 needed, 1 reachable; ` +
-            "with force=true it is removed all the same",
+            "use force=true to remove it anyway",
         });
       }
       // The cluster is unchanged and still accepts writes.

@@ -55,14 +55,14 @@ test("rejects unknown, duplicate, removed and malformed IDs and addresses", () =
       [["PUT", "members/99", { peer_address: address() }], unknown("node 99 is not a member")],
       [["DELETE", "members/4"], unknown("node 4 was removed")],
       [["POST", "transfer-leadership", { to: 99 }], unknown("node 99 is not a member")],
-      [add(1, address()), conflict("node 1 is a member already")],
-      [add(4, address()), conflict("node 4 was removed, and an id is never used again")],
+      [add(1, address()), conflict("node 1 is already a member")],
+      [add(4, address()), conflict("node 4 was removed, and ids cannot be reused")],
       [add(5, peerAddressOf(two)), conflict(`${peerAddressOf(two)} is the peer address of node 2`)],
       [
         ["PUT", "members/1", { peer_address: peerAddressOf(two) }],
         conflict(`${peerAddressOf(two)} is the peer address of node 2`),
       ],
-      [["PUT", "members/1", { learner: false }], conflict("node 1 is a voter already")],
+      [["PUT", "members/1", { learner: false }], conflict("node 1 is already a voter")],
       [
         ["PUT", "members/1", { learner: true }],
         conflict(
@@ -86,7 +86,7 @@ test("rejects unknown, duplicate, removed and malformed IDs and addresses", () =
     await expectRefusals(
       cluster,
       ["PUT", "members/1", { peer_address: address(), learner: false }],
-      invalid("one change at a time: the body has either peer_address or learner"),
+      invalid("the body must have either peer_address or learner, not both"),
     );
     // None of the requests changed the membership.
     expect((await membersBy(cluster, one)).members.map(({ id }) => id)).toEqual(
@@ -106,12 +106,12 @@ test("a lagging learner is not promoted, and an absent one can be removed", () =
     await expectRefusals(
       cluster,
       ["PUT", "members/4", { learner: false }],
-      conflict(`node 4 lags: it holds 0 of ${last_log_index} entries, or did not keep up lately`),
+      conflict(`node 4 lags: it has 0 of ${last_log_index} entries and has not stayed caught up`),
     );
     await expectRefusals(
       cluster,
       ["POST", "transfer-leadership", { to: 4 }],
-      conflict("node 4 is a learner, and only voters lead"),
+      conflict("node 4 is a learner, and only a voter can be the leader"),
     );
     node.start();
     await becomes(cluster, { node, via }, "learner");
@@ -143,7 +143,7 @@ test("a concurrent membership change is rejected and names the pending one", () 
     const second = await membershipRequest(cluster, leader, "POST", "members", add(5));
     expect(second).toMatchObject({ status: 409, outcome: "not_applied", isRetryable: true });
     expect(!second.ok && second.detail).toMatch(
-      /^another change, entry \d+, is not committed yet: one at a time$/,
+      /^another change, entry \d+, is not committed yet: send one at a time$/,
     );
     for (const node of followers) node.signal("SIGCONT");
     const firstReply = await first;
@@ -161,7 +161,7 @@ test("rejects a change that would leave no voter", () =>
     await expectRefusals(
       cluster,
       ["DELETE", "members/1?force=true"],
-      conflict("node 1 is the last voter there is"),
+      conflict("node 1 is the last voter"),
     );
     const noTarget = await membershipRequest(
       cluster,
@@ -184,18 +184,18 @@ test("a node cannot join itself, or start with an empty disk or a removed ID", (
     const node = cluster.newcomer(4);
     const own = `127.0.0.1:${node.apiPort}`;
     expect(await refusal({ ...node.options, flags: ["--join", own] })).toContain(
-      `balsa: bad_flag: --join ${own} points to this node itself: name the API of a member`,
+      `balsa: bad_flag: --join ${own} points to this node itself: use the API address of a member`,
     );
     await grow(cluster, node);
     await node.kill();
     expect(await refusal(wiped(node).options)).toContain(
-      "balsa: wiped: node 4 has taken part already, and this data directory is blank",
+      "balsa: wiped: node 4 has run before, but this data directory is empty",
     );
     const via = cluster.node(2);
     await change(cluster, via, "DELETE", "members/4");
     cluster.dismiss(node);
     expect(await refusal(wiped(node).options)).toContain(
-      "balsa: bad_flag: --id 4 was removed from the cluster, and an id is never used again",
+      "balsa: bad_flag: --id 4 was removed from the cluster, and ids cannot be reused",
     );
 
     const founder = cluster.node(1);

@@ -41,7 +41,7 @@ test("recovering one survivor of three keeps its data and rejects the lost nodes
     const request = recover(dataDirectory);
     expect(request.exitCode).toBe(2);
     expect(request.output).toContain(`makes node ${survivor.id} at 127.0.0.1:`);
-    expect(request.output).toContain("nothing was changed; with --yes it is done");
+    expect(request.output).toContain("nothing was changed; add --yes to recover");
     survivor.start();
     await eventually("the survivor to answer", EXIT_MS_MAX, () => cluster.status(survivor));
     expect(await listed(cluster, survivor)).toEqual([1, 2, 3]);
@@ -65,5 +65,5 @@ test("recovering one survivor of three keeps its data and rejects the lost nodes
 test("recover rejects a directory without node data and does not create it", () => {
   const { errorOutput, exitCode } = recover("/nowhere/at/all", "--yes");
   expect(exitCode).toBe(2);
-  expect(errorOutput).toContain("balsa: data_unreadable: /nowhere/at/all holds no node");
+  expect(errorOutput).toContain("balsa: data_unreadable: /nowhere/at/all has no node data");
 });

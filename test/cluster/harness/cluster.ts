@@ -207,7 +207,7 @@ export class Cluster {
 
 /** Counts the election timeouts of these nodes. A leadership transfer causes none. */
 export const timeoutsOf = (nodes: readonly NodeProcess[]): number =>
-  nodes.flatMap((node) => node.log().match(/heard no leader for/g) ?? []).length;
+  nodes.flatMap((node) => node.log().match(/had no contact with a leader for/g) ?? []).length;
 
 /** Runs `scenario` on a writable cluster; on failure the nodes' logs are shown. */
 export async function withCluster(

@@ -121,7 +121,7 @@ for (const [name, find] of sources) {
       }
       expect(await dev.exited).toBe(0);
       await reading;
-      const pids = [...output.matchAll(/runs as process (\d+)/g)].map(([, pid]) => Number(pid));
+      const pids = [...output.matchAll(/running as process (\d+)/g)].map(([, pid]) => Number(pid));
       expect(pids).toHaveLength(4);
       for (const pid of pids) expect(() => process.kill(pid, 0)).toThrow("ESRCH");
     });

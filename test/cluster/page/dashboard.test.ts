@@ -86,7 +86,10 @@ test.if(browserPath !== null)(
         );
         const lit = `.node[data-lit="true"]:not([data-node="${leader.id}"])`;
         await waitForElement(page, lit, failoverMsMax() - (performance.now() - killedMs));
-        await waitForElement(page, '.story li[data-machine="raft"] >> text=candidate → leader');
+        await waitForElement(
+          page,
+          '.transition-list li[data-machine="raft"] >> text=candidate → leader',
+        );
         expect(await page.locator(`${lit} .node-facts b`).first().textContent()).not.toBe(
           `${termBefore}`,
         );
@@ -99,7 +102,7 @@ test.if(browserPath !== null)(
         expect(await page.locator(".notice").first().textContent()).toContain(`Node ${home.id}`);
         await cluster.writable();
         await eventually("a report of another node", EVENT_MS_MAX, async () => {
-          const source = (await page.locator(".told-by").textContent()) ?? "";
+          const source = (await page.locator(".reported-by").textContent()) ?? "";
           return source.includes(`node ${home.id}.`) ? null : true;
         });
         const late = { key: "after/the death", value: "still here" };

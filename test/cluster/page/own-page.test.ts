@@ -52,8 +52,8 @@ test.if(browserPath !== null)(
             expect(await page.title()).toBe(title);
           };
           await titled(
-            `forbidden_origin true http://127.0.0.1:${node.apiPort} answers, but not to ` +
-              `web pages of ${origin}: start its node with --allow-origin ${origin}`,
+            `forbidden_origin true http://127.0.0.1:${node.apiPort} is reachable, but rejects ` +
+              `requests from web pages at ${origin}: start its node with --allow-origin ${origin}`,
           );
           await node.stop();
           cluster.restarted(node, { flags: ["--allow-origin", origin] });

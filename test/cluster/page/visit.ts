@@ -54,7 +54,7 @@ export async function expectEveryPanelFilled({ page }: OpenPage): Promise<void> 
   await waitForElement(page, ".link-flow");
   await waitForElement(page, '.band[data-role="leader"]');
   await waitForElement(page, ".timeline .mark-at");
-  await waitForElement(page, ".story li");
+  await waitForElement(page, ".transition-list li");
   await waitForElements(page, ".log-row .log-bar", 3);
   await waitForElement(page, ".entries tbody tr");
   await waitForElements(page, ".plot canvas", 2);

@@ -17,7 +17,7 @@ test("joins a number and its unit with a no-break space", () => {
 
 test("removes elapsed times from the text for screen readers", () => {
   const at = (ms: number) =>
-    withoutAges(`all is well: node 2 leads term 4, last heard ${ms} ms ago; 3 of 3 voters`);
+    withoutAges(`all is well: node 2 leads term 4, last contact ${ms} ms ago; 3 of 3 voters`);
   expect(at(5)).toBe("all is well: node 2 leads term 4; 3 of 3 voters");
   expect(at(99.5)).toBe(at(5));
   expect(withoutAges("node 2 unreachable for 14 s: connection refused")).toBe(
@@ -55,7 +55,7 @@ test("the headline reports an election before the next diagnosis does", () => {
   const saysOf = (...nodes: readonly NodeView[]) => headline(healthy, true, nodes).says;
   const dead = nodeIn(2, "leader.serving", 1, false);
   const follower = nodeIn(1, "follower.leased", 1);
-  expect(saysOf(dead, follower)).toStartWith("Node 2, the leader, does not answer.");
+  expect(saysOf(dead, follower)).toStartWith("Node 2, the leader, does not respond.");
   expect(saysOf(dead, follower, nodeIn(3, "preCandidate", 1))).toStartWith(
     "Election: node 3 has no leader",
   );
@@ -72,7 +72,7 @@ test("the announced headline does not change with the ages in it", () => {
   expect(withoutAges(sentence("node 3 unreachable for 14 s: timeout", 1))).toBe(
     "Node 3 unreachable: timeout",
   );
-  expect(withoutAges("node 3 unreachable for 5 s: no greeting within 2 s: it hangs")).toBe(
-    "node 3 unreachable: no greeting within 2 s: it hangs",
+  expect(withoutAges("node 3 unreachable for 5 s: no handshake within 2 s: it hangs")).toBe(
+    "node 3 unreachable: no handshake within 2 s: it hangs",
   );
 });

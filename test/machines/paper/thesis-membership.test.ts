@@ -118,7 +118,7 @@ describe("Thesis §4.2.1 a learner is promoted once it keeps up", () => {
   test("a permanent learner is promoted only manually, once it keeps up", () => {
     const stays = { ...three, learners: [learner(4, { stays: true })] };
     const node = leaderOf(stays);
-    expect(refusalOf(node, promoting(4))).toEqual(declined("lags", "holds 0 of 1"));
+    expect(refusalOf(node, promoting(4))).toEqual(declined("lags", "has 0 of 1"));
     for (let checks = 0; checks < 3; checks++) check(node, { 2: 1, 4: 1 });
     expect(node.context.log.lastIndex as number).toBe(1);
     expect(requestChange(node, promoting(4)).effects).toContainEqual(

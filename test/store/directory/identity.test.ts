@@ -57,7 +57,7 @@ describe("the identity", () => {
   test("rejects a different node ID and explains the fix", () => {
     expect(startupError(founded(), { nodeId: nodeId(2) })).toMatchObject({
       code: "wrong_node",
-      message: expect.stringContaining("start with --id 1 or name another --data directory"),
+      message: expect.stringContaining("start with --id 1 or use another --data directory"),
     });
   });
 
