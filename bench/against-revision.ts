@@ -8,7 +8,7 @@ import type { MetricName } from "./measurement";
 import { formatMetric } from "./numbers";
 import { pairedRatio, type RatioEstimate } from "./paired-ratio";
 import type { HttpCluster } from "./peers/http-cluster";
-import { inTurns } from "./rounds";
+import { runInterleaved } from "./rounds";
 import { reportToMetrics, warmUpLoad } from "./scenario";
 import { median } from "./statistics";
 import { markdownTable } from "./tables";
@@ -68,17 +68,17 @@ export async function compareWithRevision(
   baseRoot: string,
 ): Promise<readonly SideMeasurement[]> {
   const measurements: SideMeasurement[] = [];
-  const { rounds, seconds } = lab.effort;
+  const { rounds, seconds } = lab.settings;
   await lab.withClusters("balsa", [{}, { root: baseRoot }], async ([present, base]) => {
     if (present === undefined || base === undefined) return;
-    const contestants = [
+    const systems = [
       { side: "present", cluster: present },
       { side: "base", cluster: base },
     ] as const;
-    for (const { cluster, side } of contestants) await warmUp(lab, cluster, side);
-    await inTurns({ rounds, variants: LOADS, contestants }, async (turn) => {
-      const { contestant, round, variant } = turn;
-      const { cluster, side } = contestant;
+    for (const { cluster, side } of systems) await warmUp(lab, cluster, side);
+    await runInterleaved({ rounds, variants: LOADS, systems }, async (turn) => {
+      const { system, round, variant } = turn;
+      const { cluster, side } = system;
       const report = await lab.drive(cluster, { ...variant.load, seconds }, variant.name);
       const metrics = reportToMetrics(report, cluster);
       measurements.push({ side, load: variant.name, round, metrics });
@@ -93,7 +93,7 @@ export async function compareWithRevision(
 async function warmUp(lab: Lab, cluster: HttpCluster, side: Side): Promise<void> {
   lab.log(`warm-up: ${side}`);
   await cluster.fill(PRESENT_KEYS, setsOfNewKeys.valueBytes);
-  const seconds = Math.ceil(lab.effort.warmUpSeconds / 2);
+  const seconds = Math.ceil(lab.settings.warmUpSeconds / 2);
   for (const { load } of [SETS_64, GETS_64]) {
     await lab.drive(cluster, { ...warmUpLoad(load), seconds }, `warm-up, ${side}`);
   }

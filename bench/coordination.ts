@@ -39,8 +39,8 @@ const SHORT_TTL_MS = 2_000;
 
 const { values: flags } = parseArgs({ options: { rounds: { type: "string", default: "7" } } });
 const rounds = Number(flags.rounds);
-const say = (line: string) => console.log(line);
-const lab = new Lab(resolveRunSettings({ isQuick: false, rounds, seconds: null }), say);
+const print = (line: string) => console.log(line);
+const lab = new Lab(resolveRunSettings({ isQuick: false, rounds, seconds: null }), print);
 
 const connectClient = (url: string) => createClient({ endpoints: [url] });
 const formatMs = (ms: number | undefined) => `${(ms ?? Number.NaN).toFixed(2)} ms`;
@@ -48,40 +48,40 @@ const formatMs = (ms: number | undefined) => `${(ms ?? Number.NaN).toFixed(2)} m
 /** Measures the time from a set's response on the leader to its watch event on another node. */
 async function timeChanges(cluster: HttpCluster): Promise<void> {
   const leader = await cluster.leader();
-  const follower = connectClient(cluster.followerOf(leader).url);
+  const follower = connectClient(cluster.pickFollower(leader).url);
   const writer = connectClient(leader.url);
-  const heardAtMs = new Map<number, number>();
-  const ends = new AbortController();
-  const hasBegun = Promise.withResolvers<void>();
+  const notifiedAtMs = new Map<number, number>();
+  const controller = new AbortController();
+  const started = Promise.withResolvers<void>();
   const watching = (async () => {
-    const options = { prefix: "timed/", progress: true, signal: ends.signal };
+    const options = { prefix: "timed/", progress: true, signal: controller.signal };
     for await (const { revision } of follower.watch(options)) {
-      heardAtMs.set(revision, performance.now());
-      hasBegun.resolve();
+      notifiedAtMs.set(revision, performance.now());
+      started.resolve();
     }
   })();
-  await hasBegun.promise;
-  const answeredAtMs = new Map<number, number>();
+  await started.promise;
+  const respondedAtMs = new Map<number, number>();
   for (let at = 0; at < CHANGES; at++) {
     const { revision } = await writer.set("timed/key", at);
-    answeredAtMs.set(revision, performance.now());
+    respondedAtMs.set(revision, performance.now());
     await Bun.sleep(REST_MS);
   }
-  ends.abort();
+  controller.abort();
   await watching;
-  const delays = [...answeredAtMs].flatMap(([revision, answeredMs]) => {
-    const heardMs = heardAtMs.get(revision);
-    return heardMs === undefined ? [] : [heardMs - answeredMs];
+  const delays = [...respondedAtMs].flatMap(([revision, respondedMs]) => {
+    const notifiedMs = notifiedAtMs.get(revision);
+    return notifiedMs === undefined ? [] : [notifiedMs - respondedMs];
   });
   if (delays.length < CHANGES) throw new Error("changes are missing");
   const [p50, p99] = [0.5, 0.99].map((part) => formatMs(quantile(delays, part)));
-  say(`a change reaches a watcher on another node ${p50} after its response, p99 ${p99}`);
+  print(`a change reaches a watcher on another node ${p50} after its response, p99 ${p99}`);
 }
 
 /** Compares the CPU cost of sets with and without many watches on other keys. */
 async function measureWatchCost(cluster: HttpCluster): Promise<void> {
-  const load = { ...setsOfNewKeys, seconds: lab.effort.seconds };
-  await lab.drive(cluster, { ...load, seconds: lab.effort.warmUpSeconds }, "warm-up");
+  const load = { ...setsOfNewKeys, seconds: lab.settings.seconds };
+  await lab.drive(cluster, { ...load, seconds: lab.settings.warmUpSeconds }, "warm-up");
   const cpuPerSet = { alone: [] as number[], watched: [] as number[] };
   for (let round = 0; round < rounds; round++) {
     const order = ["alone", "watched"] as const;
@@ -95,20 +95,20 @@ async function measureWatchCost(cluster: HttpCluster): Promise<void> {
   const { high, low, ratio } = pairedRatio(cpuPerSet.watched, cpuPerSet.alone);
   const count = WATCH_STREAMS * KEYS_A_STREAM;
   const interval = `${low.toFixed(2)} to ${high.toFixed(2)}`;
-  say(`${count} watches: a set takes ${ratio.toFixed(2)} of the CPU without (95 %: ${interval})`);
+  print(`${count} watches: a set takes ${ratio.toFixed(2)} of the CPU without (95 %: ${interval})`);
 }
 
 async function openWatches({ nodes }: HttpCluster): Promise<() => void> {
-  const ends = new AbortController();
+  const controller = new AbortController();
   const streams = Array.from({ length: WATCH_STREAMS }, async (_, stream) => {
     const query = Array.from({ length: KEYS_A_STREAM }, (__, key) => `key=other/${stream}/${key}`);
     const url = `${nodes[stream % nodes.length]?.url}/v1/watch?${query.join("&")}`;
-    const response = await fetch(url, { signal: ends.signal });
+    const response = await fetch(url, { signal: controller.signal });
     if (response.status !== 200) throw new Error(`${response.status} ${await response.text()}`);
     void response.body?.pipeTo(new WritableStream()).catch(() => {});
   });
   await Promise.all(streams);
-  return () => ends.abort();
+  return () => controller.abort();
 }
 
 /** The servers that hold the leases. */
@@ -120,18 +120,18 @@ interface LeaseServers {
 /** Measures the CPU that all nodes use for lease renewals. */
 async function measureLeaseCost(
   cluster: LeaseServers,
-  { counts, who }: { readonly counts: readonly number[]; readonly who: string },
+  { counts, description }: { readonly counts: readonly number[]; readonly description: string },
 ): Promise<void> {
   const idle = await cpuPerSecond(cluster, () => Bun.sleep(RENEWED_EVERY_MS));
   for (const programs of counts) {
-    const keep = programs === LEASES ? keepOneEach : keepMany;
+    const keep = programs === LEASES ? keepOneLeasePerClient : keepLeasesBatched;
     const end = await keep(cluster, programs);
     await Bun.sleep(RENEWED_EVERY_MS);
     const renewing = await cpuPerSecond(cluster, () => Bun.sleep(2 * RENEWED_EVERY_MS));
     await end();
     const percent = (100 * (renewing - idle)).toFixed(1);
     const what = `${LEASES} leases of ${LEASE_TTL_MS / 1_000} s, kept by ${programs} programs`;
-    say(`${what}: ${percent} % of a core on all ${who} together`);
+    print(`${what}: ${percent} % of a core on all ${description} together`);
   }
 }
 
@@ -149,14 +149,20 @@ async function measureFloorCost({ nodes }: HttpCluster): Promise<void> {
       await eventually("a bare server", READY_MS, () => isReady(server).catch(() => null));
     }
     const usage = () => readTotalUsage(servers.map(({ pid }) => pid));
-    await measureLeaseCost({ nodes: servers, usage }, { counts: [LEASES], who: "bare servers" });
+    await measureLeaseCost(
+      { nodes: servers, usage },
+      { counts: [LEASES], description: "bare servers" },
+    );
   } finally {
     for (const { pid } of servers) process.kill(pid);
   }
 }
 
 /** Divides the leases evenly among clients. Returns a cleanup function. */
-async function keepMany({ nodes }: LeaseServers, programs: number): Promise<() => Promise<void>> {
+async function keepLeasesBatched(
+  { nodes }: LeaseServers,
+  programs: number,
+): Promise<() => Promise<void>> {
   const clients = Array.from({ length: programs }, (_, at) =>
     connectClient(nodes[at % nodes.length]?.url ?? ""),
   );
@@ -176,7 +182,7 @@ async function keepMany({ nodes }: LeaseServers, programs: number): Promise<() =
  * Simulates one program per lease, each with its own connection that replays the client's requests.
  * That many real client processes would not fit on the machine.
  */
-async function keepOneEach({ nodes }: LeaseServers): Promise<() => Promise<void>> {
+async function keepOneLeasePerClient({ nodes }: LeaseServers): Promise<() => Promise<void>> {
   const kept: { renew(): void; end(): Promise<void> }[] = [];
   let refused = 0;
   let lost = 0;
@@ -196,8 +202,8 @@ async function keepOneEach({ nodes }: LeaseServers): Promise<() => Promise<void>
       hostname,
       port: Number(port),
       socket: {
-        data: (_, answer) => {
-          if (!answer.toString().startsWith("HTTP/1.1 200")) refused++;
+        data: (_, response) => {
+          if (!response.toString().startsWith("HTTP/1.1 200")) refused++;
         },
       },
     });
@@ -264,17 +270,19 @@ async function measureExpiryDelay(cluster: HttpCluster): Promise<void> {
     if (lateMs.length === DEAD_LEASES) break;
   }
   const [least, most] = [Math.min(...lateMs), Math.max(...lateMs)].map(formatMs);
-  say(`a lease that is not renewed expires ${formatMs(median(lateMs))} late (${least} to ${most})`);
+  print(
+    `a lease that is not renewed expires ${formatMs(median(lateMs))} late (${least} to ${most})`,
+  );
 }
 
 await lab.withCluster("balsa", {}, async (cluster) => {
   await Bun.sleep(3_000);
   await timeChanges(cluster);
   await measureExpiryDelay(cluster);
-  await measureLeaseCost(cluster, { counts: PROGRAMS, who: "nodes" });
+  await measureLeaseCost(cluster, { counts: PROGRAMS, description: "nodes" });
   await measureFloorCost(cluster);
   await measureWatchCost(cluster);
 });
 lab.close();
-for (const failure of lab.failures) say(failure);
+for (const failure of lab.failures) print(failure);
 process.exit(lab.failures.length > 0 ? 1 : 0);

@@ -57,23 +57,23 @@ export class Lab {
   readonly measurements: Measurement[] = [];
   /** Unexpected failures, which make the run fail. */
   readonly failures: string[] = [];
-  readonly #say: (line: string) => void;
+  readonly #print: (line: string) => void;
   /** Holds all data and logs, on one disk. */
   readonly #folder: string;
   #folders = 0;
   readonly #removeFolder = () => rmSync(this.#folder, { recursive: true, force: true });
 
   constructor(
-    readonly effort: RunSettings,
-    say: (line: string) => void,
+    readonly settings: RunSettings,
+    print: (line: string) => void,
   ) {
-    this.#say = say;
+    this.#print = print;
     this.#folder = mkdtempSync(join(tmpdir(), "balsa-bench-"));
     process.once("exit", this.#removeFolder);
   }
 
   log(line: string): void {
-    this.#say(line);
+    this.#print(line);
   }
 
   record(measurement: Measurement): void {
@@ -82,13 +82,13 @@ export class Lab {
     const numbers = Object.entries(metrics).map(
       ([name, value]) => `${name} ${Number(value.toPrecision(4))}`,
     );
-    this.#say(`${scenario} ${variant} ${peer} round ${round}: ${numbers.join(", ")}`);
+    this.#print(`${scenario} ${variant} ${peer} round ${round}: ${numbers.join(", ")}`);
   }
 
   /** Records a failure. It is printed now and again at the end of the run. */
   reportFailure(line: string): void {
     this.failures.push(line);
-    this.#say(`ERROR: ${line}`);
+    this.#print(`ERROR: ${line}`);
   }
 
   /** Starts peers on fresh data, runs `work`, and removes them. */
@@ -149,7 +149,7 @@ export class Lab {
 
   /** Runs `work`, repeating it if the machine stalled in the meantime. */
   undisturbed<Result>(work: () => Promise<Result>): Promise<Result> {
-    return undisturbed(work, { say: this.#say });
+    return undisturbed(work, { print: this.#print });
   }
 
   /** Removes the data and logs. */

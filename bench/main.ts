@@ -43,8 +43,8 @@ function parseFlagsOrExit(known: readonly Scenario[]): BenchFlags {
 }
 
 /** Runs `work` in a new lab and records any error as a failure. */
-async function inLab(title: string, effort: RunSettings, work: (lab: Lab) => Promise<void>) {
-  const lab = new Lab(effort, (line) => console.error(line));
+async function inLab(title: string, settings: RunSettings, work: (lab: Lab) => Promise<void>) {
+  const lab = new Lab(settings, (line) => console.error(line));
   lab.log(`── ${title}`);
   try {
     await work(lab);
@@ -60,8 +60,8 @@ async function inLab(title: string, effort: RunSettings, work: (lab: Lab) => Pro
 async function runScenarios(scenarios: readonly Scenario[]): Promise<void> {
   const results: Record<string, ScenarioResults> = {};
   for (const { name, run, title } of scenarios) {
-    const facts = machineFacts(effort);
-    const measurements = await inLab(title, effort, run);
+    const facts = machineFacts(settings);
+    const measurements = await inLab(title, settings, run);
     if (measurements.length === 0) continue;
     results[name] = { facts, measurements };
     // Save after each scenario, so that an interrupted run keeps its results.
@@ -73,7 +73,7 @@ async function runScenarios(scenarios: readonly Scenario[]): Promise<void> {
 
 async function measureAgainst(revision: string): Promise<void> {
   let measurements: readonly SideMeasurement[] = [];
-  await inLab(`Comparison with ${revision}`, effort, (lab) =>
+  await inLab(`Comparison with ${revision}`, settings, (lab) =>
     withRevision(revision, async (root) => {
       installPackages(root);
       measurements = await compareWithRevision(lab, root);
@@ -98,7 +98,7 @@ if (noDisk !== null) exitWithError(noDisk);
 // Exit on signals, so that the exit handlers stop the servers and remove their data.
 for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => process.exit(130));
 
-const effort = resolveRunSettings(flags);
+const settings = resolveRunSettings(flags);
 const allFailures: string[] = [];
 if (flags.against === null) await runScenarios(wanted);
 else await measureAgainst(flags.against);

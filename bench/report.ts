@@ -30,15 +30,15 @@ export async function latestResults(): Promise<Results> {
 const plotFile = ({ name }: Scenario, { kind, metric }: Plot) => `${name}-${kind}-${metric}.svg`;
 
 /** Describes the machine and versions in one sentence. */
-export function factsInWords(facts: Facts): string {
+export function describeFacts(facts: Facts): string {
   const { cores, fileSystem, isQuick, kernel, memoryBytes, processor, rounds, versions } = facts;
   const programs = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
   const memory = `${Math.round(memoryBytes / GIB)} GiB`;
   const machine = `${cores} cores (${processor}), ${memory}, ${fileSystem}`;
-  const thoroughness = isQuick ? `, quick run: not reliable` : `, ${rounds} rounds`;
+  const runNote = isQuick ? `, quick run: not reliable` : `, ${rounds} rounds`;
   const day = facts.startedAt.slice(0, 10);
   return (
-    `Measured ${day} at revision ${facts.revision}${thoroughness}; ${machine}, ` +
+    `Measured ${day} at revision ${facts.revision}${runNote}; ${machine}, ` +
     `Linux ${kernel}; ${programs.join(", ")}.`
   );
 }
@@ -64,7 +64,7 @@ function section(scenario: Scenario, results: Results): readonly string[] {
     scenario.about,
     ...plots,
     scenarioTable(scenario, measurements),
-    `<sub>${factsInWords(facts)}</sub>`,
+    `<sub>${describeFacts(facts)}</sub>`,
   ];
   return [parts.join("\n\n")];
 }

@@ -44,7 +44,10 @@ export const linkPackages = (folder: string): void =>
 
 /** Provides the packages in `folder`'s lockfile. Runs npm only if it differs from ours. */
 export function installPackages(folder: string): void {
-  const [own, present] = [folder, projectRoot].map((root) => readFileSync(join(root, LOCKFILE)));
-  if (present !== undefined && own?.equals(present)) linkPackages(folder);
+  const [checkoutLockfile, projectLockfile] = [folder, projectRoot].map((root) =>
+    readFileSync(join(root, LOCKFILE)),
+  );
+  if (projectLockfile !== undefined && checkoutLockfile?.equals(projectLockfile))
+    linkPackages(folder);
   else run(["npm", "ci", "--no-audit", "--no-fund"], folder);
 }

@@ -8,26 +8,26 @@ export const rotated = <Item>(items: readonly Item[], by: number): readonly Item
  * In each round, runs every variant on every contestant in rotating order (A B, then B A), so that
  * background noise affects all of them equally.
  */
-export async function inTurns<Variant, Contestant>(
+export async function runInterleaved<Variant, System>(
   {
     rounds,
     variants,
-    contestants,
+    systems,
   }: {
     readonly rounds: number;
     readonly variants: readonly Variant[];
-    readonly contestants: readonly Contestant[];
+    readonly systems: readonly System[];
   },
   measure: (turn: {
     readonly round: number;
     readonly variant: Variant;
-    readonly contestant: Contestant;
+    readonly system: System;
   }) => Promise<void>,
 ): Promise<void> {
   for (let round = 1; round <= rounds; round++) {
     for (const [at, variant] of variants.entries()) {
-      for (const contestant of rotated(contestants, round - 1 + at)) {
-        await measure({ round, variant, contestant });
+      for (const system of rotated(systems, round - 1 + at)) {
+        await measure({ round, variant, system });
       }
     }
   }

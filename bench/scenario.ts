@@ -4,7 +4,7 @@ import type { Load } from "./load/load";
 import type { Measurement, MetricName, PeerName } from "./measurement";
 import type { DrivenReport, Peer } from "./peers/peer";
 import type { Requirement } from "./preflight";
-import { inTurns } from "./rounds";
+import { runInterleaved } from "./rounds";
 
 export interface Scenario {
   readonly name: string;
@@ -103,7 +103,7 @@ export function loadScenario(options: LoadScenario): Scenario {
   const { peers: names, variants, presentKeys = 0, ...rest } = options;
   const run = (lab: Lab) =>
     lab.withPeers(names, async (peers) => {
-      const { rounds, seconds, warmUpSeconds } = lab.effort;
+      const { rounds, seconds, warmUpSeconds } = lab.settings;
       for (const peer of peers) {
         const { load } = variants[0] ?? {};
         if (load === undefined) throw new Error(`${rest.name} has no variants`);
@@ -111,8 +111,8 @@ export function loadScenario(options: LoadScenario): Scenario {
         const warmUp = { ...warmUpLoad(load), seconds: warmUpSeconds };
         await lab.drive(peer, warmUp, `${rest.name} warm-up`);
       }
-      await inTurns({ rounds, variants, contestants: peers }, async (turn) => {
-        const { round, variant, contestant: peer } = turn;
+      await runInterleaved({ rounds, variants, systems: peers }, async (turn) => {
+        const { round, variant, system: peer } = turn;
         const what = `${rest.name} ${variant.name}`;
         const report = await lab.drive(peer, { ...variant.load, seconds }, what);
         const metrics = reportToMetrics(report, peer);

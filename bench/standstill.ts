@@ -14,15 +14,15 @@ export interface Watched<Result> {
 export async function watched<Result>(work: () => Promise<Result>): Promise<Watched<Result>> {
   let seenMs = performance.now();
   let longestPauseMs = 0;
-  const look = () => {
+  const poll = () => {
     const nowMs = performance.now();
     longestPauseMs = Math.max(longestPauseMs, nowMs - seenMs - POLL_INTERVAL_MS);
     seenMs = nowMs;
   };
-  const timer = setInterval(look, POLL_INTERVAL_MS);
+  const timer = setInterval(poll, POLL_INTERVAL_MS);
   const [outcome] = await Promise.allSettled([work()]);
   clearInterval(timer);
-  look();
+  poll();
   return { outcome, longestPauseMs };
 }
 
@@ -36,7 +36,7 @@ const TRIES_MAX = 4;
  */
 export async function undisturbed<Result>(
   work: () => Promise<Result>,
-  { say, watch = watched }: { readonly say: (line: string) => void; watch?: typeof watched },
+  { print, watch = watched }: { readonly print: (line: string) => void; watch?: typeof watched },
 ): Promise<Result> {
   for (let tries = 1; tries <= TRIES_MAX; tries++) {
     const { longestPauseMs, outcome } = await watch(work);
@@ -44,7 +44,7 @@ export async function undisturbed<Result>(
       if (outcome.status === "rejected") throw outcome.reason;
       return outcome.value;
     }
-    say(`the machine stalled for ${Math.round(longestPauseMs)} ms; retrying`);
+    print(`the machine stalled for ${Math.round(longestPauseMs)} ms; retrying`);
   }
   throw new Error(`the machine stalled ${TRIES_MAX} times`);
 }

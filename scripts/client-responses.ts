@@ -38,7 +38,7 @@ class Declarations {
   readonly texts: string[] = [];
   private readonly references = new Map<string, Code>();
 
-  codeOf(schema: TSchema): Code {
+  generateCode(schema: TSchema): Code {
     const name = schemaTypeName(schema);
     if (name === undefined) return this.inline(schema);
     // An untyped schema with a name refers to the type that contains it.
@@ -75,7 +75,7 @@ class Declarations {
       case "integer":
         return plain("number", "is.number");
       case "array": {
-        const { check, isGeneric, type } = this.codeOf(schema.items);
+        const { check, isGeneric, type } = this.generateCode(schema.items);
         const list = `${isGeneric ? "readonly " : ""}(${type})[]`;
         return { type: list, check: `is.listOf(${check})`, isGeneric };
       }
@@ -89,7 +89,7 @@ class Declarations {
   }
 
   private union(schemas: readonly TSchema[]): Code {
-    const parts = schemas.map((part) => this.codeOf(part));
+    const parts = schemas.map((part) => this.generateCode(part));
     const checks = [...new Set(parts.map(({ check }) => check))];
     const check = checks.length === 1 ? checks.join() : `is.anyOf(${checks.join()})`;
     const isGeneric = parts.some((part) => part.isGeneric);
@@ -110,13 +110,13 @@ class Declarations {
       .filter(([name]) => !(hasValue && name === "encoding"))
       .map(([name, field]) => {
         const isValue = hasValue && name === "value";
-        const code = isValue ? VALUE : this.codeOf(field);
+        const code = isValue ? VALUE : this.generateCode(field);
         const isRequired = required.includes(name);
         const check = name === TAG && field.const ? `is.equal("${field.const}")` : code.check;
         const mayBeAbsent = !isRequired || common.ADDED_LATER in field;
-        const about = comment(isValue ? describeValue(field) : describe(field));
+        const docComment = comment(isValue ? describeValue(field) : describe(field));
         return {
-          type: `${about}${name}${isRequired ? "" : "?"}: ${code.type};`,
+          type: `${docComment}${name}${isRequired ? "" : "?"}: ${code.type};`,
           check: `${name}: ${mayBeAbsent ? `is.optional(${check})` : check}`,
           isGeneric: code.isGeneric,
         };
@@ -160,7 +160,7 @@ export function generateResponses(): string {
   for (const module of [common, history, txn, coordination, accounts, monitoring]) {
     for (const schema of Object.values<unknown>(module)) {
       if (KindGuard.IsSchema(schema) && schemaTypeName(schema) !== undefined)
-        declarations.codeOf(schema);
+        declarations.generateCode(schema);
     }
   }
   const stdin = Buffer.from([HEADER, ...declarations.texts].join("\n"));

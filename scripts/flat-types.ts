@@ -62,10 +62,10 @@ function readScope(path: string): Scope {
     const declaration = isExport ? statement.declaration : statement;
     if (declaration == null) continue;
     const comment = statement.leadingComments?.at(-1)?.value ?? "";
-    const about = comment.startsWith("*") ? `/*${comment}*/\n` : "";
+    const docComment = comment.startsWith("*") ? `/*${comment}*/\n` : "";
     const text = source.slice(declaration.start ?? 0, declaration.end ?? 0);
     const [, name = ""] = /^(?:declare )?(?:abstract )?\w+ (\w+)/.exec(text) ?? [];
-    declared.set(name, [...(declared.get(name) ?? []), about + text]);
+    declared.set(name, [...(declared.get(name) ?? []), docComment + text]);
   }
   return { declared, imported };
 }

@@ -4,7 +4,7 @@
  */
 import { setDefaultTimeout } from "bun:test";
 import { plugin } from "bun";
-import { TEST_MS_MAX } from "./patience";
+import { TEST_MS_MAX } from "./timeouts";
 
 plugin({
   name: "test-timeout",

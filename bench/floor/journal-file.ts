@@ -3,7 +3,7 @@ import { fdatasync, fdatasyncSync, openSync, writeSync } from "node:fs";
 
 /** Writes wrap around to the start at this size. */
 const FILE_BYTES = 256 * 1024 ** 2;
-const PIECE_BYTES = 1024 ** 2;
+const CHUNK_BYTES = 1024 ** 2;
 
 export class JournalFile {
   readonly #descriptor: number;
@@ -11,9 +11,9 @@ export class JournalFile {
 
   constructor(path: string) {
     this.#descriptor = openSync(path, "w");
-    const zeros = new Uint8Array(PIECE_BYTES);
-    for (let at = 0; at < FILE_BYTES; at += PIECE_BYTES) {
-      writeSync(this.#descriptor, zeros, 0, PIECE_BYTES, at);
+    const zeros = new Uint8Array(CHUNK_BYTES);
+    for (let at = 0; at < FILE_BYTES; at += CHUNK_BYTES) {
+      writeSync(this.#descriptor, zeros, 0, CHUNK_BYTES, at);
     }
     fdatasyncSync(this.#descriptor);
   }

@@ -22,7 +22,7 @@ const ITEM = {
 
 interface Waiting {
   readonly text: string;
-  readonly answer: (revision: number) => void;
+  readonly respond: (revision: number) => void;
 }
 
 export async function lead({
@@ -35,7 +35,7 @@ export async function lead({
   readonly peerPorts: readonly number[];
 }): Promise<void> {
   let waiting: Waiting[] = [];
-  let underWay: readonly Waiting[] = [];
+  let inFlight: readonly Waiting[] = [];
   let isDue = false;
   let revision = 0;
   let batches = 0;
@@ -44,10 +44,10 @@ export async function lead({
 
   const noteDurable = (disk: number, count: number) => {
     durable[disk] = (durable[disk] ?? 0) + count;
-    if (underWay.length === 0 || durable.filter((held) => held >= batches).length < QUORUM) return;
-    const done = underWay;
-    underWay = [];
-    for (const { answer } of done) answer(++revision);
+    if (inFlight.length === 0 || durable.filter((held) => held >= batches).length < QUORUM) return;
+    const done = inFlight;
+    inFlight = [];
+    for (const { respond } of done) respond(++revision);
     gather();
   };
   const peers = await Promise.all(
@@ -56,10 +56,10 @@ export async function lead({
 
   const send = () => {
     isDue = false;
-    underWay = waiting;
+    inFlight = waiting;
     waiting = [];
     batches++;
-    const text = Buffer.from(underWay.map((each) => each.text).join(""));
+    const text = Buffer.from(inFlight.map((each) => each.text).join(""));
     const frame = new Uint8Array(LENGTH_BYTES + text.length);
     new DataView(frame.buffer).setUint32(0, text.length, true);
     frame.set(text, LENGTH_BYTES);
@@ -71,7 +71,7 @@ export async function lead({
   };
   /** Batches all requests that arrive in this turn of the event loop. */
   const gather = () => {
-    if (isDue || underWay.length > 0 || waiting.length === 0) return;
+    if (isDue || inFlight.length > 0 || waiting.length === 0) return;
     isDue = true;
     setImmediate(send);
   };
@@ -85,7 +85,7 @@ export async function lead({
       "/set",
       async ({ body: { key, value } }) => {
         const { promise, resolve } = Promise.withResolvers<number>();
-        waiting.push({ text: key + value, answer: resolve });
+        waiting.push({ text: key + value, respond: resolve });
         gather();
         return { key, revision: await promise };
       },

@@ -1,6 +1,6 @@
 /** Generates gRPC load with etcd's `benchmark` tool. */
 import { type LoadReport, VALUE_BYTES } from "./load";
-import { type ProgramOutput, runToEnd } from "./programs";
+import { type ProgramOutput, runToCompletion } from "./programs";
 
 export const PROGRAM = "benchmark";
 
@@ -55,4 +55,4 @@ export function readBenchmark({ output, cpuSeconds }: ProgramOutput): LoadReport
 export const driveGrpc = async (
   addresses: readonly string[],
   load: GrpcLoad,
-): Promise<LoadReport> => readBenchmark(await runToEnd(benchmarkCommand(addresses, load)));
+): Promise<LoadReport> => readBenchmark(await runToCompletion(benchmarkCommand(addresses, load)));

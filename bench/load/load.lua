@@ -111,7 +111,7 @@ function done(summary, latency)
   local errors = summary.errors
   local from = worker:get("counted_from")
   local after_lead = from and
-    string.format(',"afterLeadPerSecond":%.3f', worker:get("counted") / (now() - from)) or ""
+    string.format(',"steadyPerSecond":%.3f', worker:get("counted") / (now() - from)) or ""
   -- Times are in microseconds.
   io.write(string.format(
     '\nresult {"seconds":%.6f,"requests":%d,"refused":%d,"broken":%d,' ..

@@ -14,7 +14,7 @@ export type KeyChoice =
 export interface Load {
   readonly connections: number;
   readonly seconds: number;
-  /** The initial seconds in which clients connect. `afterLeadPerSecond` excludes them. */
+  /** The initial seconds in which clients connect. `steadyPerSecond` excludes them. */
   readonly rampUpSeconds?: number;
   /** Percentage of requests that are sets. The rest are gets. */
   readonly setPercent: number;
@@ -23,7 +23,7 @@ export interface Load {
   /** Whether gets read local state without confirming it with a quorum. */
   readonly isStale: boolean;
   /** Which of the peer's nodes the clients are connected to. */
-  readonly entrance: "leader" | "follower";
+  readonly target: "leader" | "follower";
 }
 
 /** The default load: sets of new keys through the leader. */
@@ -34,7 +34,7 @@ export const setsOfNewKeys: Load = {
   valueBytes: VALUE_BYTES,
   keys: { kind: "new" },
   isStale: false,
-  entrance: "leader",
+  target: "leader",
 };
 
 /** The load generator's results. `requests` excludes refused and broken requests. */
@@ -43,7 +43,7 @@ export interface LoadReport {
   /** Number of successful requests. */
   readonly requests: number;
   /** Requests per second after `rampUpSeconds`, where a load has them. */
-  readonly afterLeadPerSecond?: number;
+  readonly steadyPerSecond?: number;
   /** Number of responses with a status of 400 or above. */
   readonly refused: number;
   /** Number of connection errors and timeouts. */

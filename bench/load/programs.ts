@@ -7,7 +7,7 @@ export interface ProgramOutput {
 }
 
 /** Runs a command. Throws with its output if the exit code is not 0. */
-export async function runToEnd(command: readonly string[]): Promise<ProgramOutput> {
+export async function runToCompletion(command: readonly string[]): Promise<ProgramOutput> {
   const child = Bun.spawn([...command], { stdin: "ignore", stdout: "pipe", stderr: "pipe" });
   const [output, stderrText, exitCode] = await Promise.all([
     new Response(child.stdout).text(),

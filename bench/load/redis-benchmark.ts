@@ -1,6 +1,6 @@
 /** Drives Redis with its own `redis-benchmark`. */
 import type { Load, LoadReport } from "./load";
-import { type ProgramOutput, runToEnd } from "./programs";
+import { type ProgramOutput, runToCompletion } from "./programs";
 
 export interface RedisRun {
   readonly port: number;
@@ -52,4 +52,4 @@ export function readRedis({ output, cpuSeconds }: ProgramOutput, requests: numbe
 }
 
 export const driveRedis = async (run: RedisRun): Promise<LoadReport> =>
-  readRedis(await runToEnd(redisCommand(run)), run.requests);
+  readRedis(await runToCompletion(redisCommand(run)), run.requests);

@@ -1,7 +1,7 @@
 /** Drives HTTP with `wrk`, whose Lua script counts and reports. */
 import { join } from "node:path";
 import type { Load, LoadReport } from "./load";
-import { type ProgramOutput, runToEnd } from "./programs";
+import { type ProgramOutput, runToCompletion } from "./programs";
 
 /** The request format. Each has its own Lua file. */
 export type Dialect = "balsa" | "etcd";
@@ -68,4 +68,4 @@ export function readWrk({ output, cpuSeconds }: ProgramOutput): WrkReport {
 }
 
 export const driveWrk = async (run: WrkRun): Promise<WrkReport> =>
-  readWrk(await runToEnd(wrkCommand(run)));
+  readWrk(await runToCompletion(wrkCommand(run)));

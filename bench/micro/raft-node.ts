@@ -68,7 +68,7 @@ export class RaftNode {
         log: emptyLogShape,
         configurations: [{ index: logIndex(0), configuration }],
         commitIndex: logIndex(0),
-        forgotten: null,
+        lostEntries: null,
         snapshot: null,
       },
       watch: { raft: () => null, compaction() {}, connection() {}, acceptance() {} },

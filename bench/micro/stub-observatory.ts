@@ -28,7 +28,7 @@ export const stubObservatory = new Observatory({
     base: { index: logIndex(0), term: term(0) },
     entries: [],
     commitIndex: logIndex(0),
-    forgottenUpTo: null,
+    lostUpTo: null,
     trimmed: null,
     damagedSnapshots: [],
     discarded: null,

@@ -61,7 +61,7 @@ const openTo = (peer: NodeId): LinkStatus => ({
   state: "open",
   reason: null,
   aliveMs: null,
-  isHeard: true,
+  hasInbound: true,
   apiAddress: null,
   refusal: null,
 });
@@ -90,13 +90,13 @@ export async function startCluster(path: string, isObserved: boolean): Promise<L
   return { nodes, observatories, stop };
 }
 
-interface NodePlace {
+interface NodeSetup {
   readonly path: string;
   readonly loopback: Loopback;
   readonly isObserved: boolean;
 }
 
-function makeNode(id: NodeId, { isObserved, loopback, path }: NodePlace) {
+function makeNode(id: NodeId, { isObserved, loopback, path }: NodeSetup) {
   const directory = new DataDirectory(join(path, `${id}`));
   const fail = (error: unknown): never => {
     throw error;
@@ -110,9 +110,9 @@ function makeNode(id: NodeId, { isObserved, loopback, path }: NodePlace) {
     onFatal: fail,
   });
   const shared = { clock: bunClock, identity, logger: () => {}, recovered };
-  const look = () => node.diagnostics();
+  const getDiagnostics = () => node.diagnostics();
   const observatory = isObserved
-    ? new Observatory({ ...shared, files: directory, diagnostics: look })
+    ? new Observatory({ ...shared, files: directory, diagnostics: getDiagnostics })
     : null;
   const transport = loopback.transportOf(id);
   const node: NodeActor = new NodeActor({

@@ -2,7 +2,7 @@
 
 import type { NodeActor } from "../../src/actors/node.actor";
 import { RequestError } from "../../src/model/errors";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import { trusted } from "../../src/simulation/pending-request";
 import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 
@@ -45,7 +45,7 @@ export async function measureWrites(nodes: readonly NodeActor[], ms: number): Pr
 function write(leader: NodeActor, key: string): Promise<void> {
   const command: WriteCall = {
     op: "set",
-    key: keyOfText(key),
+    key: textToKey(key),
     value: { kind: "text", text: VALUE },
     condition: null,
     idempotencyKey: null,

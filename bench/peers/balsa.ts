@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { freePort } from "../../test/cluster/harness/ports";
 import { projectRoot } from "../revision";
 import { etcdProduct } from "./etcd";
-import { type Admission, fetchJson, HttpCluster, type HttpProduct } from "./http-cluster";
+import { type AuthOptions, fetchJson, HttpCluster, type HttpProduct } from "./http-cluster";
 import type { PeerOptions } from "./peer";
 
 const IDS = [1, 2, 3];
@@ -15,30 +15,30 @@ interface Status {
   readonly leader: { readonly id: number; readonly address: string } | null;
 }
 
-const questionsWith = (
-  admission: Admission,
+const createQueries = (
+  authOptions: AuthOptions,
 ): Pick<HttpProduct, "leadership" | "write" | "has"> => ({
   async leadership(url) {
-    const { term, leader } = (await fetchJson(`${url}/cluster/status`, admission)) as Status;
+    const { term, leader } = (await fetchJson(`${url}/cluster/status`, authOptions)) as Status;
     return { term, leader: leader?.id ?? null, leads: url.endsWith(`//${leader?.address}`) };
   },
 
   async write(url, key, value, timeoutMs) {
     const body = { key, value };
-    await fetchJson(`${url}/set?timeout=${timeoutMs}ms`, { ...admission, body, timeoutMs });
+    await fetchJson(`${url}/set?timeout=${timeoutMs}ms`, { ...authOptions, body, timeoutMs });
   },
 
   async has(url, key) {
-    return (await fetch(`${url}/get/${encodeURIComponent(key)}`, admission)).status === 200;
+    return (await fetch(`${url}/get/${encodeURIComponent(key)}`, authOptions)).status === 200;
   },
 });
 
 const balsaProduct: HttpProduct = {
-  ...questionsWith({}),
+  ...createQueries({}),
   name: "balsa",
   dialect: "balsa",
 
-  recipes({ folder, flags = [], entry = "src/main.ts", root = projectRoot }) {
+  nodeConfigs({ folder, flags = [], entry = "src/main.ts", root = projectRoot }) {
     const bun = root === projectRoot ? process.execPath : join(root, "node_modules/.bin/bun");
     const founders = IDS.map((id) => `${id}=127.0.0.1:${freePort()}`).join(",");
     return IDS.map((id) => {
@@ -57,8 +57,8 @@ const balsaProduct: HttpProduct = {
 const balsaForEtcdClients: HttpProduct = {
   ...etcdProduct,
   name: "balsa",
-  recipes: (options) =>
-    balsaProduct.recipes(options).map(({ command, id }) => {
+  nodeConfigs: (options) =>
+    balsaProduct.nodeConfigs(options).map(({ command, id }) => {
       const address = `127.0.0.1:${freePort()}`;
       return { id, url: `http://${address}`, command: [...command, "--etcd", address] };
     }),
@@ -77,9 +77,9 @@ function securedBalsa(folder: string): HttpProduct {
   const headers = new Headers();
   return {
     ...balsaProduct,
-    ...questionsWith({ headers, tls: { ca: readFileSync(ca, "utf8") } }),
-    recipes: (options) =>
-      balsaProduct.recipes(options).map(({ command, id, url }) => {
+    ...createQueries({ headers, tls: { ca: readFileSync(ca, "utf8") } }),
+    nodeConfigs: (options) =>
+      balsaProduct.nodeConfigs(options).map(({ command, id, url }) => {
         const own = join(folder, `node-${id}`);
         const flags = ["--tls-cert", `${own}.crt`, "--tls-key", `${own}.key`, "--peer-tls-ca", ca];
         return { id, url: url.replace("http", "https"), command: [...command, ...flags] };

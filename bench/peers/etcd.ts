@@ -24,7 +24,7 @@ export const etcdProduct: HttpProduct = {
   name: "etcd",
   dialect: "etcd",
 
-  recipes({ folder, flags = [] }) {
+  nodeConfigs({ folder, flags = [] }) {
     const peerUrls = IDS.map(() => `http://127.0.0.1:${freePort()}`);
     const members = IDS.map((id, at) => `n${id}=${peerUrls[at]}`).join(",");
     return IDS.map((id, at) => {
@@ -43,8 +43,8 @@ export const etcdProduct: HttpProduct = {
   },
 
   async leadership(url) {
-    const answer = await fetchJson(`${url}/v3/maintenance/status`, { body: {} });
-    const { header, leader = "0", raftTerm } = answer as MaintenanceStatus;
+    const response = await fetchJson(`${url}/v3/maintenance/status`, { body: {} });
+    const { header, leader = "0", raftTerm } = response as MaintenanceStatus;
     return {
       term: Number(raftTerm),
       leader: leader === "0" ? null : leader,
@@ -58,8 +58,8 @@ export const etcdProduct: HttpProduct = {
   },
 
   async has(url, key) {
-    const answer = await fetchJson(`${url}/v3/kv/range`, { body: { key: base64(key) } });
-    return (answer as RangeAnswer).count === "1";
+    const response = await fetchJson(`${url}/v3/kv/range`, { body: { key: base64(key) } });
+    return (response as RangeAnswer).count === "1";
   },
 };
 

@@ -11,7 +11,7 @@ export const floorProduct: HttpProduct = {
   name: "floor",
   dialect: "balsa",
 
-  recipes({ folder }) {
+  nodeConfigs({ folder }) {
     const peerPorts = [`${freePort()}`, `${freePort()}`];
     return IDS.map((id) => {
       const port = `${freePort()}`;

@@ -32,7 +32,7 @@ export interface LeadershipView {
 }
 
 /** How to start and reach one node. */
-export interface NodeRecipe {
+export interface NodeConfig {
   readonly id: number;
   readonly url: string;
   readonly command: readonly string[];
@@ -44,7 +44,7 @@ export interface HttpProduct {
   /** The request format. */
   readonly dialect: Dialect;
   /** The commands of three nodes with their data under the folder. */
-  readonly recipes: (options: PeerOptions) => readonly NodeRecipe[];
+  readonly nodeConfigs: (options: PeerOptions) => readonly NodeConfig[];
   readonly leadership: (url: string) => Promise<LeadershipView>;
   readonly write: (url: string, key: string, value: string, timeoutMs: number) => Promise<void>;
   /** Whether the key is present. */
@@ -57,9 +57,9 @@ export interface HttpProduct {
 }
 
 /** The credentials and TLS options of a request. */
-export type Admission = Pick<BunFetchRequestInit, "headers" | "tls">;
+export type AuthOptions = Pick<BunFetchRequestInit, "headers" | "tls">;
 
-interface JsonRequestOptions extends Admission {
+interface JsonRequestOptions extends AuthOptions {
   readonly body?: object;
   readonly timeoutMs?: number;
 }
@@ -67,10 +67,10 @@ interface JsonRequestOptions extends Admission {
 /** Sends a JSON request and parses the response. Throws on a timeout or a status other than 200. */
 export async function fetchJson(
   url: string,
-  { body, timeoutMs = PROBE_TIMEOUT_MS, ...admission }: JsonRequestOptions = {},
+  { body, timeoutMs = PROBE_TIMEOUT_MS, ...authOptions }: JsonRequestOptions = {},
 ): Promise<unknown> {
   const response = await fetch(url, {
-    ...admission,
+    ...authOptions,
     signal: AbortSignal.timeout(timeoutMs),
     ...(body && { method: "POST", body: JSON.stringify(body) }),
   });
@@ -86,7 +86,7 @@ export class HttpNode {
   readonly #daemon: Daemon;
   readonly #product: HttpProduct;
 
-  constructor(product: HttpProduct, { id, url, command }: NodeRecipe, folder: string) {
+  constructor(product: HttpProduct, { id, url, command }: NodeConfig, folder: string) {
     this.id = id;
     this.url = url;
     this.#product = product;
@@ -119,7 +119,7 @@ export class HttpNode {
   log() {
     return this.#daemon.log();
   }
-  standing() {
+  leadership() {
     return this.#product.leadership(this.url);
   }
   /** Sets a key through this node, without retries. Throws after `timeoutMs`. */
@@ -137,8 +137,8 @@ export class HttpCluster implements Peer {
     this.#product = product;
     mkdirSync(options.folder, { recursive: true });
     this.nodes = product
-      .recipes(options)
-      .map((recipe) => new HttpNode(product, recipe, options.folder));
+      .nodeConfigs(options)
+      .map((config) => new HttpNode(product, config, options.folder));
   }
 
   get name() {
@@ -174,7 +174,7 @@ export class HttpCluster implements Peer {
   }
 
   /** Returns the first running follower. Throws if there is none. */
-  followerOf(leader: HttpNode): HttpNode {
+  pickFollower(leader: HttpNode): HttpNode {
     const follower = this.nodes.find((node) => node !== leader && node.isRunning);
     if (follower === undefined) throw new Error(`${this.name} has no follower`);
     return follower;
@@ -204,10 +204,10 @@ export class HttpCluster implements Peer {
     const { url } = await this.leader();
     for (let at = 0; at <= FILL_SAMPLES; at++) {
       const key = presentKey(Math.floor((at * (count - 1)) / FILL_SAMPLES));
-      const isThere = await eventually(`a response from ${this.name}`, READY_MS, () =>
+      const isReady = await eventually(`a response from ${this.name}`, READY_MS, () =>
         this.#product.has(url, key),
       );
-      if (!isThere) throw new Error(`${this.name} lacks ${key}`);
+      if (!isReady) throw new Error(`${this.name} lacks ${key}`);
     }
   }
 
@@ -218,10 +218,10 @@ export class HttpCluster implements Peer {
   #agreedLeadership(): Promise<{ readonly leader: HttpNode; readonly term: number }> {
     return eventually(`a leader of ${this.name}`, READY_MS, async () => {
       const running = this.nodes.filter(({ isRunning }) => isRunning);
-      const standings = await Promise.all(running.map((node) => node.standing()));
-      const known = new Set(standings.map(({ leader }) => leader));
+      const views = await Promise.all(running.map((node) => node.leadership()));
+      const known = new Set(views.map(({ leader }) => leader));
       const leading = running.flatMap((leader, at) => {
-        const { leads = false, term = 0 } = standings[at] ?? {};
+        const { leads = false, term = 0 } = views[at] ?? {};
         return leads ? { leader, term } : [];
       });
       return known.size === 1 && leading.length === 1 ? (leading[0] ?? null) : null;
@@ -230,7 +230,7 @@ export class HttpCluster implements Peer {
 
   async #drive(load: Load, sequence: KeySequence): Promise<DrivenReport & WrkReport> {
     const leader = await this.leader();
-    const { url } = load.entrance === "leader" ? leader : this.followerOf(leader);
+    const { url } = load.target === "leader" ? leader : this.pickFollower(leader);
     const run = { url, dialect: this.#product.dialect, load, sequence, token: this.#token };
     return withCpuTime(
       () => this.usage(),

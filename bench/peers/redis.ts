@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { eventually } from "../../test/cluster/harness/deadline";
 import { freePort } from "../../test/cluster/harness/ports";
 import { type Load, setsOfNewKeys } from "../load/load";
-import { runToEnd } from "../load/programs";
+import { runToCompletion } from "../load/programs";
 import { driveRedis } from "../load/redis-benchmark";
 import { Daemon } from "./daemon";
 import type { DrivenReport, Peer, PeerOptions } from "./peer";
@@ -82,6 +82,6 @@ export class Redis implements Peer {
   }
 
   #command(...command: readonly string[]) {
-    return runToEnd(["redis-cli", "-h", "127.0.0.1", "-p", `${this.#port}`, ...command]);
+    return runToCompletion(["redis-cli", "-h", "127.0.0.1", "-p", `${this.#port}`, ...command]);
   }
 }

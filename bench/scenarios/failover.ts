@@ -53,7 +53,7 @@ async function killLeader(cluster: HttpCluster): Promise<number> {
 
 async function measure(lab: Lab, peer: ClusterName): Promise<void> {
   await lab.withCluster(peer, {}, async (cluster) => {
-    const kills = lab.effort.isQuick ? QUICK_KILLS : KILLS;
+    const kills = lab.settings.isQuick ? QUICK_KILLS : KILLS;
     for (let round = 1; round <= kills; round++) {
       const failoverMs = await lab.undisturbed(() => killLeader(cluster));
       const metrics = { failoverMs };

@@ -3,7 +3,7 @@ import { type Load, setsOfNewKeys } from "../load/load";
 import { loadScenario } from "../scenario";
 
 const PRESENT_KEYS = 10_000;
-const viaFollower: Load = { ...setsOfNewKeys, entrance: "follower" };
+const viaFollower: Load = { ...setsOfNewKeys, target: "follower" };
 
 export default loadScenario({
   name: "follower",

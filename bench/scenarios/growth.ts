@@ -2,7 +2,7 @@
 import type { ClusterName, Lab } from "../lab";
 import { setsOfNewKeys, VALUE_BYTES } from "../load/load";
 import type { HttpCluster } from "../peers/http-cluster";
-import { inTurns } from "../rounds";
+import { runInterleaved } from "../rounds";
 import { medianColumns, reportToMetrics, type Scenario } from "../scenario";
 
 const SIZES = [1_000, 100_000, 1_000_000];
@@ -19,7 +19,7 @@ const overwriteLoad = (keys: number) =>
 /** Fills a cluster and records the memory usage per node. */
 async function fill(lab: Lab, cluster: HttpCluster, keys: number): Promise<void> {
   await cluster.fill(keys, VALUE_BYTES);
-  const { isQuick, warmUpSeconds } = lab.effort;
+  const { isQuick, warmUpSeconds } = lab.settings;
   await Bun.sleep(isQuick ? QUICK_SETTLE_MS : SETTLE_MS);
   const bytesPerNode = cluster.usage().residentBytes / cluster.nodes.length;
   const metrics = { bytesPerNode };
@@ -35,14 +35,14 @@ async function fill(lab: Lab, cluster: HttpCluster, keys: number): Promise<void>
 
 /** Alternates between three clusters of one product with different key counts. */
 async function grow(lab: Lab, peer: ClusterName): Promise<void> {
-  const { isQuick, rounds, seconds } = lab.effort;
+  const { isQuick, rounds, seconds } = lab.settings;
   const sizes = isQuick ? QUICK_SIZES : SIZES;
   const options = sizes.map(() => ({}));
   await lab.withClusters(peer, options, async (clusters) => {
-    const contestants = clusters.map((cluster, at) => ({ cluster, keys: sizes[at] ?? 0 }));
-    for (const { cluster, keys } of contestants) await fill(lab, cluster, keys);
-    await inTurns({ rounds, variants: [name], contestants }, async ({ round, contestant }) => {
-      const { cluster, keys } = contestant;
+    const systems = clusters.map((cluster, at) => ({ cluster, keys: sizes[at] ?? 0 }));
+    for (const { cluster, keys } of systems) await fill(lab, cluster, keys);
+    await runInterleaved({ rounds, variants: [name], systems }, async ({ round, system }) => {
+      const { cluster, keys } = system;
       const variant = formatKeyCount(keys);
       const report = await lab.drive(
         cluster,

@@ -4,7 +4,7 @@ import { driveGrpc, type GrpcLoad, PROGRAM } from "../load/etcd-benchmark";
 import type { HttpCluster } from "../peers/http-cluster";
 import { withCpuTime } from "../peers/usage";
 import { ETCD, isOnPath } from "../preflight";
-import { inTurns } from "../rounds";
+import { runInterleaved } from "../rounds";
 import { medianColumns, reportToMetrics, type Scenario } from "../scenario";
 
 interface Variant {
@@ -49,19 +49,19 @@ async function drive(
   return reportToMetrics(await lab.observe(cluster, run, name), cluster);
 }
 
-async function measure(lab: Lab, contestants: readonly HttpCluster[]): Promise<void> {
-  const { rounds, seconds, warmUpSeconds } = lab.effort;
+async function measure(lab: Lab, systems: readonly HttpCluster[]): Promise<void> {
+  const { rounds, seconds, warmUpSeconds } = lab.settings;
   const variants = [PUTS, RANGES, LONE_PUTS];
   const secondsEach = Math.ceil(warmUpSeconds / variants.length);
-  for (const cluster of contestants) {
+  for (const cluster of systems) {
     for (const variant of variants) await drive(lab, cluster, variant, secondsEach);
   }
-  await inTurns({ rounds, variants, contestants }, async ({ contestant, round, variant }) => {
-    const metrics = await drive(lab, contestant, variant, seconds);
+  await runInterleaved({ rounds, variants, systems }, async ({ system, round, variant }) => {
+    const metrics = await drive(lab, system, variant, seconds);
     lab.record({
       scenario: "grpc",
       variant: variant.name,
-      peer: contestant.name,
+      peer: system.name,
       round,
       metrics,
     });

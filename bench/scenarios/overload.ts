@@ -2,7 +2,7 @@
 import type { Lab } from "../lab";
 import { type Load, setsOfNewKeys } from "../load/load";
 import type { HttpCluster } from "../peers/http-cluster";
-import { inTurns } from "../rounds";
+import { runInterleaved } from "../rounds";
 import { medianColumns, reportToMetrics, type Scenario } from "../scenario";
 import { quantile } from "../statistics";
 
@@ -16,7 +16,7 @@ const PROBES = 4;
 const PROBE_TIMEOUT_MS = 100;
 
 /** Returns a set's HTTP status, or null without a response. The load generator counts those. */
-async function statusOfSet(url: string): Promise<number | null> {
+async function fetchSetStatus(url: string): Promise<number | null> {
   const body = JSON.stringify({ key: "probe", value: "x" });
   try {
     const response = await fetch(`${url}/set?timeout=${PROBE_TIMEOUT_MS}ms`, {
@@ -35,7 +35,7 @@ async function probe(url: string, isOver: () => boolean): Promise<readonly numbe
   const refusals: number[] = [];
   while (!isOver()) {
     const startMs = performance.now();
-    const status = await statusOfSet(url);
+    const status = await fetchSetStatus(url);
     if (status === 429) refusals.push(performance.now() - startMs);
   }
   return refusals;
@@ -54,7 +54,7 @@ async function overload(cluster: HttpCluster, load: Load) {
 }
 
 async function measure(lab: Lab, cluster: HttpCluster, { connections, round }: Turn) {
-  const seconds = lab.effort.seconds * TIMES_LONGER;
+  const seconds = lab.settings.seconds * TIMES_LONGER;
   const load = { ...setsOfNewKeys, connections, seconds };
   const { elections, refusals, report } = await lab.undisturbed(() => overload(cluster, load));
   const { broken, refused, requests } = report;
@@ -103,10 +103,10 @@ const scenario: Scenario = {
   plots: [{ kind: "bars", metric: "ratePerSecond" }],
   run: (lab) =>
     lab.withCluster("balsa", {}, async (cluster) => {
-      const { rounds, warmUpSeconds } = lab.effort;
+      const { rounds, warmUpSeconds } = lab.settings;
       await lab.drive(cluster, { ...setsOfNewKeys, seconds: warmUpSeconds }, `${name} warm-up`);
-      const turns = { rounds, variants: CONNECTIONS, contestants: [cluster] };
-      await inTurns(turns, ({ round, variant: connections }) =>
+      const turns = { rounds, variants: CONNECTIONS, systems: [cluster] };
+      await runInterleaved(turns, ({ round, variant: connections }) =>
         measure(lab, cluster, { connections, round }),
       );
     }),

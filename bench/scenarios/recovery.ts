@@ -4,7 +4,7 @@ import type { Lab } from "../lab";
 import { VALUE_BYTES } from "../load/load";
 import type { HttpCluster, HttpNode } from "../peers/http-cluster";
 import { fetchJson } from "../peers/http-cluster";
-import { inTurns } from "../rounds";
+import { runInterleaved } from "../rounds";
 import { medianColumns, type Scenario } from "../scenario";
 
 /** Longer logs are not possible, because 64 MiB always triggers a snapshot. */
@@ -43,7 +43,7 @@ async function recover(node: HttpNode): Promise<number> {
 }
 
 async function measure(lab: Lab, cluster: HttpCluster, round: number): Promise<void> {
-  const node = cluster.followerOf(await cluster.leader());
+  const node = cluster.pickFollower(await cluster.leader());
   const entries = await fetchLogLength(node);
   const recoveryS = await lab.undisturbed(() => recover(node));
   const thousands = Math.round(entries / 1_000);
@@ -63,15 +63,15 @@ const scenario: Scenario = {
   columns: medianColumns("recoveryS", "entriesPerSecond"),
   plots: [{ kind: "line", metric: "recoveryS", over: "entries" }],
   async run(lab) {
-    const { isQuick, rounds } = lab.effort;
+    const { isQuick, rounds } = lab.settings;
     const lengths = isQuick ? QUICK_LENGTHS : LENGTHS;
     const options = lengths.map(() => ({ flags: WITHOUT_SNAPSHOTS }));
     await lab.withClusters("balsa", options, async (clusters) => {
       for (const [at, cluster] of clusters.entries()) {
         await cluster.fill(lengths[at] ?? 0, VALUE_BYTES);
       }
-      await inTurns({ rounds, variants: [1], contestants: clusters }, (turn) =>
-        measure(lab, turn.contestant, turn.round),
+      await runInterleaved({ rounds, variants: [1], systems: clusters }, (turn) =>
+        measure(lab, turn.system, turn.round),
       );
     });
   },

@@ -3,7 +3,7 @@ import type { Lab } from "../lab";
 import { setsOfNewKeys } from "../load/load";
 import type { HttpCluster } from "../peers/http-cluster";
 import { WRK } from "../preflight";
-import { inTurns } from "../rounds";
+import { runInterleaved } from "../rounds";
 import { medianColumns, reportToMetrics, type Scenario, warmUpLoad } from "../scenario";
 
 /** Uses a fixed key set, so that the faster cluster does not end up with more keys. */
@@ -14,21 +14,21 @@ const SETS = warmUpLoad(setsOfNewKeys);
  */
 const LENGTH = 4;
 
-async function measure(lab: Lab, contestants: readonly HttpCluster[]): Promise<void> {
-  const { rounds, seconds, warmUpSeconds } = lab.effort;
-  const [plain] = contestants;
-  for (const cluster of contestants) {
+async function measure(lab: Lab, systems: readonly HttpCluster[]): Promise<void> {
+  const { rounds, seconds, warmUpSeconds } = lab.settings;
+  const [plain] = systems;
+  for (const cluster of systems) {
     await lab.drive(cluster, { ...SETS, seconds: warmUpSeconds }, "secured warm-up");
   }
-  await inTurns({ rounds, variants: [1, 64, 256], contestants }, async (turn) => {
-    const { contestant: cluster, round, variant: connections } = turn;
+  await runInterleaved({ rounds, variants: [1, 64, 256], systems }, async (turn) => {
+    const { system: cluster, round, variant: connections } = turn;
     const variant = `${connections}, ${cluster === plain ? "plain" : "secured"}`;
     const load = { ...SETS, connections, seconds: LENGTH * seconds, rampUpSeconds: seconds };
     const report = await lab.drive(cluster, load, variant);
-    if (report.afterLeadPerSecond === undefined) throw new Error(`${variant}: nothing was counted`);
+    if (report.steadyPerSecond === undefined) throw new Error(`${variant}: nothing was counted`);
     const metrics = {
       ...reportToMetrics(report, cluster),
-      ratePerSecond: report.afterLeadPerSecond,
+      ratePerSecond: report.steadyPerSecond,
       withConnectingPerSecond: report.requests / report.seconds,
     };
     lab.record({ scenario: "secured", variant, peer: "balsa", round, metrics });

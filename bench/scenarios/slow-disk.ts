@@ -1,7 +1,7 @@
 /** Throughput with a slow disk on a follower, then on the leader. */
 import { type Load, setsOfNewKeys } from "../load/load";
 import type { HttpCluster, HttpNode } from "../peers/http-cluster";
-import { inTurns } from "../rounds";
+import { runInterleaved } from "../rounds";
 import { medianColumns, reportToMetrics, type Scenario } from "../scenario";
 
 const VARIANTS = ["none", "a follower's", "the leader's"] as const;
@@ -16,7 +16,7 @@ const load: Omit<Load, "seconds"> = setsOfNewKeys;
 async function pickSlowNode(cluster: HttpCluster, variant: Variant): Promise<HttpNode | null> {
   if (variant === "none") return null;
   const leader = await cluster.leader();
-  return variant === "the leader's" ? leader : cluster.followerOf(leader);
+  return variant === "the leader's" ? leader : cluster.pickFollower(leader);
 }
 
 /** Slows the disk of `node` while `work` runs. */
@@ -64,9 +64,9 @@ const scenario: Scenario = {
   plots: [{ kind: "bars", metric: "ratePerSecond" }],
   run: (lab) =>
     lab.withCluster("balsa", { entry: "bench/slow-node.ts" }, async (cluster) => {
-      const { rounds, seconds, warmUpSeconds } = lab.effort;
+      const { rounds, seconds, warmUpSeconds } = lab.settings;
       await lab.drive(cluster, { ...load, seconds: warmUpSeconds }, "slow-disk warm-up");
-      await inTurns({ rounds, variants: VARIANTS, contestants: [cluster] }, async (turn) => {
+      await runInterleaved({ rounds, variants: VARIANTS, systems: [cluster] }, async (turn) => {
         const { round, variant } = turn;
         const metrics = await lab.undisturbed(() => measure(cluster, variant, seconds));
         lab.record({ scenario: "slow-disk", variant, peer: "balsa", round, metrics });

@@ -17,7 +17,7 @@ export interface Target {
 
 export type Outcome = "met" | "missed" | "not measured";
 
-export function outcomeOf(
+export function evaluateTarget(
   { limit, wanted }: Pick<Target, "limit" | "wanted">,
   measured: number | null,
 ): Outcome {

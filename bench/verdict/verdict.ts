@@ -4,11 +4,11 @@ import { markdownTable } from "../tables";
 import { againstPeers } from "./against-peers";
 import { Figures } from "./figures";
 import { standaloneTargets } from "./standalone";
-import { outcomeOf, type Target } from "./target";
+import { evaluateTarget, type Target } from "./target";
 
 export const TARGETS: readonly Target[] = [...againstPeers, ...standaloneTargets];
 
-function inUnit(value: number, unit: Target["unit"]): string {
+function formatWithUnit(value: number, unit: Target["unit"]): string {
   if (unit === "times") return `${value.toFixed(2)}×`;
   return `${Math.round(value).toLocaleString("en-US")} ${unit}`;
 }
@@ -25,12 +25,14 @@ export function targetsTable(results: Results, targets: readonly Target[] = TARG
   const rows = targets.map((target) => {
     const measured = target.measured(figures);
     const ofFloor = target.ofFloor?.(figures) ?? null;
-    const outcome = outcomeOf(target, measured);
+    const outcome = evaluateTarget(target, measured);
     return [
       target.claim,
       outcome === "missed" && target.isGoal ? "missed (a goal)" : outcome,
-      `${target.wanted} ${inUnit(target.limit, target.unit)}`,
-      ...[measured, ofFloor].map((value) => (value === null ? "–" : inUnit(value, target.unit))),
+      `${target.wanted} ${formatWithUnit(target.limit, target.unit)}`,
+      ...[measured, ofFloor].map((value) =>
+        value === null ? "–" : formatWithUnit(value, target.unit),
+      ),
     ];
   });
   return markdownTable(["target", "", "wanted", "measured", "baseline"], rows);

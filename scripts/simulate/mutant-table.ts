@@ -21,8 +21,8 @@ export function printMutants(seedsMax: number): boolean {
     const passed = isCaught(mutant, caught) && hasRun;
     allCaught &&= passed;
     const by = `${passed ? "" : "! "}${caught.violation?.invariant ?? "nothing"}`;
-    const how = `${caught.seeds}${mutant.script ? " by script" : ""}`;
-    row(mutant.id, by, how, hasRun ? mutant.bug : `an override never ran: ${mutant.bug}`);
+    const seedsText = `${caught.seeds}${mutant.script ? " by script" : ""}`;
+    row(mutant.id, by, seedsText, hasRun ? mutant.bug : `an override never ran: ${mutant.bug}`);
   }
   for (const [id, reason] of Object.entries(waiting)) row(id, "waiting", "", reason);
   for (const [id, reason] of Object.entries(inapplicableMutants))

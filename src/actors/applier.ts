@@ -69,10 +69,10 @@ export class Applier implements Module {
   }
 
   /** Replaces the whole state: "Reset state machine using snapshot contents" (Raft figure 13). */
-  adopt(state: KvProjection): void {
+  restoreFromSnapshot(state: KvProjection): void {
     const { onApplied, projection } = this.#options;
     assert(state.appliedIndex >= this.#appliedIndex, "a snapshot is never older than the state");
-    projection.adopt(state);
+    projection.replaceState(state);
     // Read the index from the projection, because `adopt` empties `state`.
     this.#appliedIndex = projection.appliedIndex;
     this.#commitIndex = logIndex(Math.max(this.#commitIndex, this.#appliedIndex));

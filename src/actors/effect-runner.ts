@@ -82,8 +82,8 @@ export class EffectRunner {
       appendDrafts: (effect) => this.#appendDrafts(effect),
       appendEntries: ({ entries, generation }) => this.#append(entries, generation),
       applyCommitted: ({ commitIndex }) => this.#onCommitted(commitIndex),
-      clearForgotten: () => log.clearForgotten(),
-      cutLog: ({ baseIndex }) => log.cut(baseIndex),
+      clearLostEntries: () => log.clearLostEntries(),
+      cutLog: ({ baseIndex }) => log.truncatePrefix(baseIndex),
       receiveChunk: (effect) => installer.receive(effect),
       abandonSnapshot: ({ snapshot }) => installer.abandon(snapshot),
       installSnapshot: (effect) => installer.install(effect),
@@ -121,7 +121,7 @@ export class EffectRunner {
     }
     applier.applyThrough(commitIndex);
     proposals.onCommitted();
-    if (changes.underWay > 0) changes.onCommitted(commitIndex);
+    if (changes.inFlight > 0) changes.onCommitted(commitIndex);
   }
 
   #persistHardState(hardState: HardState): void {
@@ -138,7 +138,7 @@ export class EffectRunner {
     const { fullDisks, id } = host.context;
     if (outgoing.type === "AppendEntries") commitNotifier.onSent(to, outgoing.leaderCommit);
     const message = this.#attachPayload(outgoing);
-    outbox.send(to, encodePeerMessage({ kind: "raft", hasRoom: !fullDisks.has(id), message }));
+    outbox.send(to, encodePeerMessage({ kind: "raft", hasFreeSpace: !fullDisks.has(id), message }));
   }
 
   #attachPayload(outgoing: OutgoingRaftMessage): RaftMessage {

@@ -94,8 +94,8 @@ export class Levels implements Module {
   /** A new cluster ignores members that have not connected yet, and rejects outdated ones later. */
   #membersWithout(level: number): readonly NodeId[] {
     const { host, identity, projection } = this.#options;
-    const { answerCount, revision } = projection;
-    const isNew = projection.level === BASE_LEVEL && revision === 0 && answerCount === 0;
+    const { cachedResultCount, revision } = projection;
+    const isNew = projection.level === BASE_LEVEL && revision === 0 && cachedResultCount === 0;
     return membersOf(host.configuration)
       .map((member) => member.id)
       .filter((member) => member !== identity.nodeId && (!isNew || this.#levels.has(member)))

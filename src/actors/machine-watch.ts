@@ -7,8 +7,8 @@ import type { AcceptanceEvent, acceptanceMachine } from "../machines/links/accep
 import type { ConnectionEvent, connectionMachine } from "../machines/links/connection.machine";
 import type { raftMachine } from "../machines/raft/raft.machine";
 import type { RaftEvent } from "../machines/raft/types";
-import type { compactionMachine } from "../machines/snapshots/compaction.machine";
-import type { CompactionEvent } from "../machines/snapshots/compaction-setup";
+import type { snapshotterMachine } from "../machines/snapshots/snapshotter.machine";
+import type { SnapshotterEvent } from "../machines/snapshots/snapshotter-setup";
 import type { NodeId } from "../model/types";
 
 /** The trigger of a step. */
@@ -16,7 +16,7 @@ export type Cause<Event> = Event | "a timer" | "the start";
 
 /** The Raft machine's state value and context. */
 export type RaftState = Pick<SnapshotFrom<typeof raftMachine>, "value" | "context">;
-type CompactionSnapshot = SnapshotFrom<typeof compactionMachine>;
+type SnapshotterState = SnapshotFrom<typeof snapshotterMachine>;
 type ConnectionSnapshot = SnapshotFrom<typeof connectionMachine>;
 type AcceptanceSnapshot = SnapshotFrom<typeof acceptanceMachine>;
 
@@ -26,7 +26,7 @@ export interface MachineWatch {
    * context also contains each peer's replication progress.
    */
   raft(state: RaftState, cause: Cause<RaftEvent>): string | null;
-  compaction(snapshot: CompactionSnapshot, cause: Cause<CompactionEvent>): void;
+  compaction(snapshot: SnapshotterState, cause: Cause<SnapshotterEvent>): void;
   /** The link on which this node sends to `peer`. */
   connection(peer: NodeId, snapshot: ConnectionSnapshot, cause: Cause<ConnectionEvent>): void;
   /** The link on which this node receives from `peer`, once the handshake has succeeded. */

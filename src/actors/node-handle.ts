@@ -18,7 +18,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from "../model/request";
-import { REQUEST_KINDS, rulesOf } from "../model/request-kinds";
+import { getRequestRules, REQUEST_KINDS } from "../model/request-kinds";
 import { type LogIndex, NO_ACCOUNT, revision, type SnapshotInfo } from "../model/types";
 import type { Watch, WatchRequest, WatchSink } from "../model/watch";
 import { encodeSnapshot } from "../store/snapshots/snapshot-format";
@@ -81,7 +81,7 @@ export class NodeHandle {
     done: Done<ResponseOf<Kind>>,
   ): void {
     const handle: Handlers[Kind] = this.#handlers[request.kind];
-    const level = rulesOf<RequestKind>(request.kind).level(request);
+    const level = getRequestRules<RequestKind>(request.kind).level(request);
     if (this.options.projection.level >= level) {
       handle(request, context, done);
       return;
@@ -125,7 +125,7 @@ export class NodeHandle {
     catchUp: (_, { timeoutMs }, done) => this.parts.reader.catchUp(timeoutMs, done),
     accounts: (_, { timeoutMs }, done) =>
       this.parts.reader.catchUp(timeoutMs, (error) =>
-        done(error ?? { ...this.access.access, basis: this.access.index }),
+        done(error ?? { ...this.access.access, expectedIndex: this.access.index }),
       ),
     backup: (_, { timeoutMs }, done) =>
       this.parts.reader.catchUp(timeoutMs, (error) => done(error ?? this.#backup())),
@@ -157,9 +157,9 @@ export class NodeHandle {
     this.#commit(request, context, (result) => {
       if (result instanceof RequestError) done(result);
       else if (projection.mustApplyFirst(command, result)) {
-        const respond = () => done(projection.resultOf(command, result, resultsBytesMax));
+        const respond = () => done(projection.buildTxnResult(command, result, resultsBytesMax));
         this.#whenApplied(result, context, respond);
-      } else done(projection.resultOf(command, result, resultsBytesMax));
+      } else done(projection.buildTxnResult(command, result, resultsBytesMax));
     });
   }
 
@@ -201,13 +201,13 @@ export class NodeHandle {
 
   #backup(): Backup {
     const { identity, projection } = this.options;
-    const cut = projection.cut();
+    const view = projection.openView();
     const configuration = configurationAt(this.parts.host.context, projection.appliedIndex);
     return {
       revision: projection.revision,
       lastIndex: projection.appliedIndex,
-      pieces: encodeSnapshot(cut, { clusterId: identity.clusterId, configuration }),
-      release: () => cut.release(),
+      chunks: encodeSnapshot(view, { clusterId: identity.clusterId, configuration }),
+      release: () => view.release(),
     };
   }
 

@@ -14,7 +14,7 @@ import type { AdvertisedInfo } from "./links/handshake";
 import type { Transport } from "./links/transport";
 import type { Logger } from "./logger";
 import type { MachineWatch } from "./machine-watch";
-import type { CompactionSettings } from "./snapshots/snapshotter";
+import type { SnapshotSettings } from "./snapshots/snapshotter";
 
 export interface NodeOptions extends AdvertisedInfo {
   readonly identity: Identity;
@@ -23,7 +23,7 @@ export interface NodeOptions extends AdvertisedInfo {
   /** The state recovered from the newest snapshot, or an empty state. */
   readonly projection: KvProjection;
   readonly snapshots: SnapshotStore;
-  readonly compaction: CompactionSettings;
+  readonly compaction: SnapshotSettings;
   readonly transport: Transport;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -281,7 +281,7 @@ function stateParts(
     onInstalled: (info, { state }) => {
       // First, or the snapshotter would count the installed entries as applied since its last one.
       snapshotter.onInstalled(info, state);
-      applier.adopt(state);
+      applier.restoreFromSnapshot(state);
       watches.onReplaced();
       comparison.onInstalled();
       proposals.onInstalled(info.lastIndex);

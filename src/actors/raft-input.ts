@@ -32,7 +32,7 @@ export function recoveredConfigurations(
 export function raftInput(options: RaftInputOptions): RaftInput {
   const { identity, limits, peerAddress, recovered, timing } = options;
   const { diskId, incarnation, nodeId } = identity;
-  const { base, commitIndex, entries, forgottenUpTo, hardState, snapshot } = recovered;
+  const { base, commitIndex, entries, lostUpTo, hardState, snapshot } = recovered;
   return {
     id: nodeId,
     diskId,
@@ -46,7 +46,7 @@ export function raftInput(options: RaftInputOptions): RaftInput {
     configurations: recoveredConfigurations(identity, recovered),
     // A snapshot contains only committed entries (Raft §7).
     commitIndex: logIndex(Math.max(commitIndex, snapshot?.info.lastIndex ?? 0)),
-    forgotten: forgottenUpTo === null ? null : { upTo: forgottenUpTo, inTerm: hardState.term },
+    lostEntries: lostUpTo === null ? null : { upTo: lostUpTo, inTerm: hardState.term },
     snapshot: snapshot?.info ?? null,
   };
 }

@@ -92,7 +92,7 @@ export class StateReader implements Module {
   txn({ command, resultsBytesMax }: TxnRequest, timeoutMs: number, done: Done<TxnResponse>): void {
     const { projection } = this.#options;
     this.#read(LINEARIZABLE, timeoutMs, done, () => {
-      const result = projection.resultOf(command, projection.read(command), resultsBytesMax);
+      const result = projection.buildTxnResult(command, projection.read(command), resultsBytesMax);
       const byteLength = result.kind === "txn" ? result.resultsBytes : 0;
       return { byteLength, load: ({ release }) => ({ ...result, release }) };
     });

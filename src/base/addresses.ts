@@ -14,10 +14,10 @@ const IPV4 = /^((25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(\.(?!$)|$)){4}$/;
 /** The characters of an IPv6 address and of its optional zone, as in `fe80::1%eth0`. */
 const IPV6_CHARACTERS = /^[0-9a-f:.]+(%[0-9a-z.:-]+)?$/i;
 
-const urlOfIPv6 = (host: string): string => `http://[${host.replace(/%.*/, "")}]`;
+const toIPv6Url = (host: string): string => `http://[${host.replace(/%.*/, "")}]`;
 
 const isIPv6 = (host: string): boolean =>
-  IPV6_CHARACTERS.test(host) && URL.canParse(urlOfIPv6(host));
+  IPV6_CHARACTERS.test(host) && URL.canParse(toIPv6Url(host));
 
 /** Whether `host`, without brackets, is an IP address and not a name. */
 export const isIpAddress = (host: string): boolean => IPV4.test(host) || isIPv6(host);
@@ -54,7 +54,7 @@ const WILDCARDS = ["0.0.0.0", "[::]", "[::ffff:0:0]"];
 
 /** Whether `host` is a wildcard address, in any notation. */
 export function isWildcard(host: string): boolean {
-  return WILDCARDS.includes(isIPv6(host) ? new URL(urlOfIPv6(host)).hostname : host);
+  return WILDCARDS.includes(isIPv6(host) ? new URL(toIPv6Url(host)).hostname : host);
 }
 
 /**

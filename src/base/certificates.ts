@@ -26,7 +26,7 @@ export const trustOptions = (ca: string) => ({ ca, allowPartialTrustChain: true 
  * Normalizes PEM text. Concatenated files can contain byte order marks and lack line breaks, YAML
  * adds indentation, and environment variables often use a literal `\\n`.
  */
-export const tidyPem = (text: string): string =>
+export const normalizePem = (text: string): string =>
   text
     .replaceAll("\ufeff", "")
     .replaceAll("\\n", "\n")
@@ -43,7 +43,7 @@ export interface CertificateStatus {
   /** The subject of the CA that expires first; absent if the port's own certificate does. */
   readonly authority?: string | undefined;
   /** Why the changed files cannot be loaded, or null if there is no such problem. */
-  readonly flaw: string | null;
+  readonly certError: string | null;
 }
 
 const HOUR_MS = 3_600_000;
@@ -58,7 +58,7 @@ export const isExpiring = ({ expiryMs }: CertificateStatus, wallMs: number): boo
 
 /** Returns a sentence such as "the certificate for the API expires in 3 days". */
 export function describeExpiry(
-  { authority, expiryMs, use }: Omit<CertificateStatus, "flaw">,
+  { authority, expiryMs, use }: Omit<CertificateStatus, "certError">,
   wallMs: number,
 ): string {
   const leftMs = expiryMs - wallMs;

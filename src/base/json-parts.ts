@@ -7,21 +7,21 @@ export interface JsonLayout {
   /** The text without the white space between tokens. */
   readonly text: string;
   /** The start and end offsets in `text` of each value of the outermost object or array. */
-  readonly memberEdges: readonly number[];
+  readonly valueOffsets: readonly number[];
   /** The number of members of all objects, counting repeated names. */
   readonly members: number;
   readonly depth: number;
 }
 
 /**
- * Scans well-formed JSON. `onWord` is called at the start of each number, `true`, `false` and
+ * Scans well-formed JSON. `onLiteral` is called at the start of each number, `true`, `false` and
  * `null`, and returns the position of its last character.
  */
 export function scanJsonLayout(
   json: string,
-  onWord?: (json: string, start: number) => number,
+  onLiteral?: (json: string, start: number) => number,
 ): JsonLayout {
-  const memberEdges: number[] = [];
+  const valueOffsets: number[] = [];
   let text = "";
   /** The input before this offset has been copied to `text`. */
   let start = 0;
@@ -30,28 +30,28 @@ export function scanJsonLayout(
   let depth = 0;
   let isList = false;
   for (let at = 0; at < json.length; at++) {
-    const edge = text.length + at - start;
+    const outputOffset = text.length + at - start;
     switch (json[at]) {
       case '"':
         at = endOfString(json, at);
         break;
       case ":":
         members++;
-        if (open === 1) memberEdges.push(edge + 1);
+        if (open === 1) valueOffsets.push(outputOffset + 1);
         break;
       case ",":
-        if (open === 1) memberEdges.push(edge);
-        if (open === 1 && isList) memberEdges.push(edge + 1);
+        if (open === 1) valueOffsets.push(outputOffset);
+        if (open === 1 && isList) valueOffsets.push(outputOffset + 1);
         break;
       case "{":
       case "[":
         if (open === 0) isList = json[at] === "[";
-        if (open === 0 && isList) memberEdges.push(edge + 1);
+        if (open === 0 && isList) valueOffsets.push(outputOffset + 1);
         depth = Math.max(depth, ++open);
         break;
       case "}":
       case "]":
-        if (--open === 0) memberEdges.push(edge);
+        if (--open === 0) valueOffsets.push(outputOffset);
         break;
       case " ":
       case "\t":
@@ -61,19 +61,19 @@ export function scanJsonLayout(
         start = at + 1;
         break;
       default:
-        if (onWord !== undefined) at = onWord(json, at);
+        if (onLiteral !== undefined) at = onLiteral(json, at);
     }
   }
-  return { text: text + json.slice(start), memberEdges, members, depth };
+  return { text: text + json.slice(start), valueOffsets, members, depth };
 }
 
 /** Returns the text of each value in a well-formed object or array, in order. */
 export function splitJson(json: string): readonly string[] {
-  const { memberEdges, text } = scanJsonLayout(json);
+  const { valueOffsets, text } = scanJsonLayout(json);
   const parts: string[] = [];
   if (text === "[]") return parts;
-  for (let at = 1; at < memberEdges.length; at += 2) {
-    parts.push(text.slice(memberEdges[at - 1], memberEdges[at]));
+  for (let at = 1; at < valueOffsets.length; at += 2) {
+    parts.push(text.slice(valueOffsets[at - 1], valueOffsets[at]));
   }
   return parts;
 }

@@ -10,7 +10,7 @@ export interface Context {
   /** A client for the configured endpoints. */
   readonly client: Client;
   /** Creates a client for a single endpoint. */
-  readonly clientOf: (endpoint: string) => Client;
+  readonly createClientFor: (endpoint: string) => Client;
   /** The value of `--timeout`. */
   readonly timeoutMs: number | undefined;
   readonly terminal: Terminal;

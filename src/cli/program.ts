@@ -49,7 +49,7 @@ export interface CliDependencies {
   /** Finds local nodes when no endpoint is configured. `ENDPOINTS_DEFAULT` is the fallback. */
   readonly findNodes?: () => Promise<string | undefined>;
   /** Checks whether an endpoint accepts TLS connections. */
-  readonly speaksTls?: (endpoint: string) => Promise<boolean>;
+  readonly usesTls?: (endpoint: string) => Promise<boolean>;
   /** Returns the wall time in ms since the epoch. */
   readonly wallMs: () => number;
   /** Resolves after `delayMs`, or at once when the signal is aborted. */
@@ -108,7 +108,7 @@ export async function runCommandLine(
     const isRefused = isClientError(error, "unauthenticated") && !isJson();
     if (isRefused && hasEndpoints(program.opts(), dependencies)) warnIgnoredSettings(dependencies);
     const endpoint = isClientError(error, "no_answer") && !isJson() ? error.facts.endpoint : null;
-    if (endpoint?.startsWith("http:") && (await dependencies.speaksTls?.(endpoint))) {
+    if (endpoint?.startsWith("http:") && (await dependencies.usesTls?.(endpoint))) {
       terminal.printError(
         `balsa: ${endpoint} uses TLS: pass its CA certificate with --ca or BALSA_CA`,
       );
@@ -250,7 +250,7 @@ function createContext(
   const configured = endpoints ?? parseEndpoints(environment.BALSA_ENDPOINTS || found);
   // An ignored setting may have named a different cluster than the default.
   if (!hasEndpoints(options, dependencies) && !json) warnIgnoredSettings(dependencies);
-  const clientOf = (...some: readonly string[]) =>
+  const createClientFor = (...some: readonly string[]) =>
     withUsageErrors(() =>
       createClient({
         ...readCertificates(options, environment),
@@ -268,10 +268,10 @@ function createContext(
   return {
     // Created lazily, because `certs` runs before the certificate files exist.
     get client() {
-      client ??= clientOf(...configured);
+      client ??= createClientFor(...configured);
       return client;
     },
-    clientOf,
+    createClientFor,
     timeoutMs: timeout,
     terminal,
     paint: paintFor(terminal),

@@ -14,7 +14,7 @@ import {
   errorFromException,
   errorFromReply,
   invalidRequestError,
-  noAnswer,
+  noResponseError,
 } from "./error-mapping";
 import { type ClientError, isClientError } from "./errors";
 import { Exchange } from "./exchange";
@@ -234,7 +234,7 @@ export class Calls {
     const toClientError = (thrown: unknown): ClientError => {
       if (signal?.aborted) return abortedError(tried, exchange.isSent);
       if (attemptTimeout.signal.aborted)
-        return noAnswer(tried, `timed out after ${Math.round(attemptMs)} ms`);
+        return noResponseError(tried, `timed out after ${Math.round(attemptMs)} ms`);
       if (exchange.isSent) return errorFromException(thrown, tried);
       return invalidRequestError(
         `the request cannot be sent: ${thrown instanceof Error ? thrown.message : thrown}`,

@@ -1,6 +1,6 @@
 /** Sends requests with custom TLS certificates, using `fetch` in Bun and `node:https` in Node. */
 import { bun } from "../base/bun";
-import { tidyPem, trustOptions } from "../base/certificates";
+import { normalizePem, trustOptions } from "../base/certificates";
 import { isLoopback } from "./proxy";
 import type { Fetch } from "./runtime";
 
@@ -36,8 +36,9 @@ export function parseTlsOptions({ ca, cert, key }: Certificates): Certificates |
   if (key !== undefined && /BEGIN ENCRYPTED|,ENCRYPTED/.test(key)) {
     throw new TypeError("key is encrypted: decrypt it with openssl pkey");
   }
-  const own = cert !== undefined && key !== undefined && { cert: tidyPem(cert), key: tidyPem(key) };
-  return { ...(ca !== undefined && { ca: tidyPem(ca) }), ...own };
+  const own = cert !== undefined &&
+    key !== undefined && { cert: normalizePem(cert), key: normalizePem(key) };
+  return { ...(ca !== undefined && { ca: normalizePem(ca) }), ...own };
 }
 
 function assertForm(name: keyof typeof FORMS, text: string | undefined): void {

@@ -19,7 +19,7 @@ export interface AttemptContext {
 }
 
 /** Builds the context for an error of a stream or lease, which belongs to no single attempt. */
-export const readContext = (endpoint: string): AttemptContext => ({
+export const contextWithoutAttempt = (endpoint: string): AttemptContext => ({
   endpoint,
   isRead: true,
   idempotencyKey: null,
@@ -91,7 +91,7 @@ export const isDenial = (error: unknown): boolean =>
   isClientError(error, "unauthenticated") || isClientError(error, "forbidden");
 
 /** The likely cause of a denial for a client that was accepted before. */
-export const causeOfDenial = ({ code, message }: ClientError): string =>
+export const describeDenial = ({ code, message }: ClientError): string =>
   code === "unauthenticated"
     ? `the token has expired, or its account was removed (${code}: ${message})`
     : `the account has lost its rights (${code}: ${message})`;
@@ -113,7 +113,7 @@ export function invalidValue(
 }
 
 /** Builds the error for a request that was sent but got no response. */
-export function noAnswer(attempt: AttemptContext, reason: string): ClientError {
+export function noResponseError(attempt: AttemptContext, reason: string): ClientError {
   const detail = `no response from ${describeEndpoint(attempt)}: ${reason}`;
   return clientError("no_answer", attempt, {
     detail,
@@ -177,7 +177,8 @@ export function errorFromException(thrown: unknown, attempt: AttemptContext): Cl
   const reason = NOT_SENT[code];
   // An established connection can fail with the same codes, so check Node's system call name.
   const isConnecting = syscall === null || syscall === "connect" || syscall === "getaddrinfo";
-  if (reason === undefined || !isConnecting) return noAnswer(attempt, describeDisconnect(thrown));
+  if (reason === undefined || !isConnecting)
+    return noResponseError(attempt, describeDisconnect(thrown));
   const detail = `${describeEndpoint(attempt)} (${reason})`;
   return clientError("unreachable", attempt, { detail, outcome: "not_applied", retryable: true });
 }
@@ -194,8 +195,8 @@ function findSystemError(thrown: unknown): {
 } {
   if (!(thrown instanceof Error)) return { code: "", syscall: null };
   if (!("code" in thrown && typeof thrown.code === "string")) return findSystemError(thrown.cause);
-  const isNamed = "syscall" in thrown && typeof thrown.syscall === "string";
-  return { code: thrown.code, syscall: isNamed ? String(thrown.syscall) : null };
+  const hasSyscall = "syscall" in thrown && typeof thrown.syscall === "string";
+  return { code: thrown.code, syscall: hasSyscall ? String(thrown.syscall) : null };
 }
 
 /** Returns the error for a response, or null if it succeeded and has the expected shape. */

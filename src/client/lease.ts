@@ -1,7 +1,7 @@
 /** A lease that the client renews in the background. */
 
 import type { CallOptions } from "./call";
-import { causeOfDenial, clientError, isDenial, readContext } from "./error-mapping";
+import { clientError, contextWithoutAttempt, describeDenial, isDenial } from "./error-mapping";
 import { type ClientError, isClientError } from "./errors";
 import type { Leases } from "./leases";
 import { REOPEN_MS_MAX, TIMEOUT_MS_MAX } from "./limits";
@@ -67,14 +67,14 @@ export class Lease {
   }
 
   /** @internal */
-  noteDeleted(key: string): void {
+  onKeyDeleted(key: string): void {
     this.isGone = true;
     this.lost.abort(keyDeletedError(key));
   }
 
   /** @internal */
-  noteDenied(error: ClientError): void {
-    this.lost.abort(Object.assign(leaseLostError(causeOfDenial(error)), { cause: error }));
+  onDenied(error: ClientError): void {
+    this.lost.abort(Object.assign(leaseLostError(describeDenial(error)), { cause: error }));
   }
 
   /**
@@ -197,7 +197,7 @@ export class Lease {
           this.isGone = true;
           this.lost.abort(error);
         }
-        if (isClientError(error) && isDenial(error)) this.noteDenied(error);
+        if (isClientError(error) && isDenial(error)) this.onDenied(error);
         await pause(runtime, this.capTimeoutMs(REOPEN_MS_MAX), signal);
       }
     }
@@ -214,7 +214,7 @@ const keyDeletedError = (key: string): ClientError =>
 
 function leaseLostError(reason: string): ClientError {
   const detail = `the lease is lost: ${reason}`;
-  return clientError("lease_not_found", readContext(""), {
+  return clientError("lease_not_found", contextWithoutAttempt(""), {
     detail,
     outcome: null,
     retryable: false,

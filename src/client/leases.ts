@@ -3,7 +3,7 @@
 import type { CallOptions, RetryPolicy } from "./call";
 import type { Calls } from "./calls";
 import type { Shape } from "./checks";
-import { clientError, invalidRequestError, readContext } from "./error-mapping";
+import { clientError, contextWithoutAttempt, invalidRequestError } from "./error-mapping";
 import { isClientError } from "./errors";
 import { LEASES_RENEWED_MAX, RENEWAL_BATCH_DELAY_MS, TIMEOUT_MS_DEFAULT } from "./limits";
 import { type ApiRequest, jsonRequest } from "./requests";
@@ -159,7 +159,7 @@ export class Leases {
     const stop = AbortSignal.any([signal, settled.signal]);
     const timeout = pause(this.calls.runtime, timeoutMs, stop).then(() => {
       const detail = "no node has renewed the lease in time";
-      throw clientError("outcome_unknown", readContext(""), {
+      throw clientError("outcome_unknown", contextWithoutAttempt(""), {
         detail,
         outcome: "unknown",
         retryable: true,

@@ -37,10 +37,10 @@ export async function guardLock(calls: Calls, held: Guarded): Promise<void> {
     try {
       const { revision, succeeded } = await checkKey(calls, held);
       if (succeeded) await untilChanged(calls, held, revision + 1);
-      else lease.noteDeleted(key);
+      else lease.onKeyDeleted(key);
     } catch (error) {
       // In an outage the renewals decide how long the lock can be relied on.
-      if (isClientError(error) && isDenial(error)) lease.noteDenied(error);
+      if (isClientError(error) && isDenial(error)) lease.onDenied(error);
       await pause(runtime, RETRY_MS, signal);
     }
   }

@@ -1,7 +1,7 @@
 /** A key that exists as long as its process runs, such as the address of a service. */
 import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
-import { causeOfDenial, clientError, isDenial, readContext } from "./error-mapping";
+import { clientError, contextWithoutAttempt, describeDenial, isDenial } from "./error-mapping";
 import { type ClientError, isClientError } from "./errors";
 import type { Lease } from "./lease";
 import { REOPEN_MS_MAX } from "./limits";
@@ -84,7 +84,7 @@ export class Registration {
   async end(options: CallOptions = {}): Promise<void> {
     this.parts.calls.checkOptions("registration.end", options);
     const facts = { detail: "the registration was closed", outcome: null, retryable: false };
-    this.ended.abort(clientError("aborted", readContext(""), facts));
+    this.ended.abort(clientError("aborted", contextWithoutAttempt(""), facts));
     await this.lastWrite;
     if (this.refused.signal.aborted) await this.lease?.abandon();
     else await this.lease?.end(options);
@@ -165,11 +165,11 @@ export class Registration {
   }
 
   private lostError(error: ClientError): ClientError {
-    const cause = isDenial(error) ? causeOfDenial(error) : error.message;
+    const cause = isDenial(error) ? describeDenial(error) : error.message;
     const detail = `the registration of ${this.parts.key} is lost: ${cause}`;
     const { endpoint, status } = error.facts;
     const facts = { detail, outcome: null, retryable: false, ...(status !== null && { status }) };
-    return clientError(error.code, readContext(endpoint ?? ""), facts);
+    return clientError(error.code, contextWithoutAttempt(endpoint ?? ""), facts);
   }
 }
 

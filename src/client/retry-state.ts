@@ -62,8 +62,8 @@ export class RetryState {
       this.hasReachedNode = true;
     }
     const isSafeToRepeat = outcome === "unknown" && this.call.retryPolicy === "repeatable";
-    const mayHelp = retryable || isSafeToRepeat || this.maySucceedElsewhere(failure);
-    const shouldRetry = mayHelp && !this.hasOnlyOtherServers;
+    const canSucceedOnRetry = retryable || isSafeToRepeat || this.maySucceedElsewhere(failure);
+    const shouldRetry = canSucceedOnRetry && !this.hasOnlyOtherServers;
     if (shouldRetry && outcome === "unknown") this.mayBeApplied = true;
     return shouldRetry;
   }

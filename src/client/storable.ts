@@ -13,7 +13,7 @@ import { JsonText, type JsonValue } from "./values";
  */
 export function storable(value: unknown): JsonValue | Uint8Array<ArrayBuffer> | JsonText {
   if (value instanceof JsonText) return value;
-  return isBytes(value) ? copyOfBytes(value) : new JsonCopy().copy(value);
+  return isBytes(value) ? cloneBytes(value) : new JsonCopy().copy(value);
 }
 
 /** Returns the built-in tag, such as `Map` or `Object`. Works across realms. */
@@ -25,7 +25,7 @@ const isBytes = (value: unknown): value is Uint8Array =>
 /** Classes whose content is not in their properties, even if they have some. */
 const CONTAINERS: readonly string[] = ["Map", "Set", "WeakMap", "WeakSet", "Promise"];
 
-function copyOfBytes(value: Uint8Array): Uint8Array<ArrayBuffer> {
+function cloneBytes(value: Uint8Array): Uint8Array<ArrayBuffer> {
   try {
     return new Uint8Array(new Uint8Array(value.buffer, value.byteOffset, value.byteLength));
   } catch {

@@ -5,7 +5,7 @@ import { checkFields } from "./option-checks";
 import type { OperationAnswer } from "./responses";
 import { type StandardSchema, validatedItem, validatedItems } from "./schema";
 import { storable } from "./storable";
-import { base64OfBytes, decodeItem, JsonText, type NewValue } from "./values";
+import { decodeItem, encodeBase64, JsonText, type NewValue } from "./values";
 
 /** A value to store. Objects that JSON would change are rejected at runtime. */
 export type InputValue = NewValue | object;
@@ -137,7 +137,7 @@ function valueMembers(value: unknown): string {
   const stored = storable(value);
   if (stored instanceof JsonText) return `"value":${stored.text}`;
   if (!(stored instanceof Uint8Array)) return `"value":${JSON.stringify(stored)}`;
-  return `"value":"${base64OfBytes(stored)}","encoding":"base64"`;
+  return `"value":"${encodeBase64(stored)}","encoding":"base64"`;
 }
 
 /** Decodes the binary values in the results of a transaction. */

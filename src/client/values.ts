@@ -47,7 +47,7 @@ export function decodeItem<Item extends object>(item: Item): Item {
 }
 
 /** Avoids `Buffer`, which browsers lack. */
-export const base64OfBytes = (bytes: Uint8Array): string =>
+export const encodeBase64 = (bytes: Uint8Array): string =>
   btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
 const decodeBase64 = (text: string): Uint8Array<ArrayBuffer> =>
   Uint8Array.from(atob(text), (character) => character.charCodeAt(0));

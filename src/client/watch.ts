@@ -1,7 +1,7 @@
 /** Watches keys. If the stream breaks, resumes on another node after the last emitted revision. */
 
 import type { Calls } from "./calls";
-import { clientError, invalidRequestError, readContext } from "./error-mapping";
+import { clientError, contextWithoutAttempt, invalidRequestError } from "./error-mapping";
 import { type EventStream, type ReconnectOptions, readWithReconnect } from "./event-stream";
 import { WATCH_SPANS_MAX } from "./limits";
 import type { WatchedChange } from "./responses";
@@ -67,7 +67,7 @@ async function* readRevisions(
     if (calls.cluster.isReplaced(cursor.clusterId)) {
       const detail = `cluster ${calls.cluster.id} has replaced cluster ${cursor.clusterId}`;
       const facts = { detail, outcome: null, retryable: false };
-      throw clientError("wrong_cluster", readContext(stream.endpoint), facts);
+      throw clientError("wrong_cluster", contextWithoutAttempt(stream.endpoint), facts);
     }
     cursor.clusterId = calls.cluster.id;
     for await (const { data, event } of stream.events()) {
@@ -76,7 +76,7 @@ async function* readRevisions(
         const { code, compacted_revision: compactedRevision, says: detail } = payload as EndEvent;
         if (code !== "compacted") return detail;
         const facts = { detail, outcome: null, retryable: false, compactedRevision };
-        throw clientError(code, readContext(stream.endpoint), facts);
+        throw clientError(code, contextWithoutAttempt(stream.endpoint), facts);
       }
       const isProgress = event !== "change" && isWatchProgress(payload);
       const message = isProgress ? { events: [], ...payload } : payload;

@@ -32,7 +32,7 @@ const accessType = object<Access>({
       read: prefixes,
       write: prefixes,
       cluster: word(CLUSTER_RIGHTS),
-      proof: oneOf<AuthMethod>({
+      authMethod: oneOf<AuthMethod>({
         token: { hash, expiresMs: orNull(integer()) },
         password: { hash },
         certificate: {},

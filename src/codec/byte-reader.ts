@@ -132,9 +132,11 @@ export class ByteReader {
 
   /** Reads a msgpack array header and returns the length, which must equal `expected` if given. */
   list(expected?: number): number {
-    const mark = this.u8();
+    const typeByte = this.u8();
     const length =
-      (mark & ~SHORT_LIST_MAX) === MARK.shortList ? mark & SHORT_LIST_MAX : this.#longList(mark);
+      (typeByte & ~SHORT_LIST_MAX) === MARK.shortList
+        ? typeByte & SHORT_LIST_MAX
+        : this.#longList(typeByte);
     return length === (expected ?? length) ? length : this.fail(`${length} fields`);
   }
   /** Reads `length` items. Without `length`, reads an array header first. */
@@ -148,9 +150,9 @@ export class ByteReader {
   nil(): boolean {
     return this.consume(MARK.nil);
   }
-  /** Consumes the next byte if it equals `mark`. */
-  consume(mark: number): boolean {
-    if (this.bytes[this.position] !== mark) return false;
+  /** Consumes the next byte if it equals `typeByte`. */
+  consume(typeByte: number): boolean {
+    if (this.bytes[this.position] !== typeByte) return false;
     this.position++;
     return true;
   }
@@ -160,9 +162,9 @@ export class ByteReader {
   }
   /** Reads an integer from 0 to 2^53 - 1. */
   integer(): number {
-    const mark = this.u8();
-    if (mark <= SHORT_INTEGER_MAX) return mark;
-    if (mark !== MARK.float) return this.#size(mark - MARK.integer, "an integer");
+    const typeByte = this.u8();
+    if (typeByte <= SHORT_INTEGER_MAX) return typeByte;
+    if (typeByte !== MARK.float) return this.#size(typeByte - MARK.integer, "an integer");
     const value = this.f64();
     return Number.isSafeInteger(value) && value >= 0 ? value : this.fail(NOT_INTEGER);
   }
@@ -208,9 +210,11 @@ export class ByteReader {
   }
   /** Skips a string and returns the offset of its UTF-8 bytes, which end at `position`. */
   skipText(): number {
-    const mark = this.u8();
-    const isShort = (mark & ~SHORT_TEXT_MAX) === MARK.shortText;
-    return this.skip(isShort ? mark & SHORT_TEXT_MAX : this.#size(mark - MARK.text, "text"));
+    const typeByte = this.u8();
+    const isShort = (typeByte & ~SHORT_TEXT_MAX) === MARK.shortText;
+    return this.skip(
+      isShort ? typeByte & SHORT_TEXT_MAX : this.#size(typeByte - MARK.text, "text"),
+    );
   }
   /** Skips a binary field and returns the offset of its bytes, which end at `position`. */
   skipBytes(): number {
@@ -236,9 +240,9 @@ export class ByteReader {
     return offset + RECORD_HEADER_BYTES + this.view.getUint32(offset);
   }
 
-  #longList(mark: number): number {
-    if (mark === MARK.list16) return this.u16();
-    return mark === MARK.list32 ? this.u32() : this.fail("a field is not a list");
+  #longList(typeByte: number): number {
+    if (typeByte === MARK.list16) return this.u16();
+    return typeByte === MARK.list32 ? this.u32() : this.fail("a field is not a list");
   }
 
   /** Reads the size that follows a type marker. `width` is 0, 1 or 2 for 8, 16 or 32 bits. */

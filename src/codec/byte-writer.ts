@@ -88,7 +88,7 @@ export class ByteWriter {
     return taken;
   }
   /** Like `take`, but without copying. The result is valid until the next write. */
-  lend(): Extent {
+  takeView(): Extent {
     const extent = { bytes: this.#bytes, start: 0, end: this.#length };
     this.discard(this.#length);
     return extent;
@@ -225,14 +225,14 @@ export class ByteWriter {
     else this.#sized(MARK.text, length);
   }
 
-  /** Writes `size` in the narrowest of the 8-, 16- and 32-bit encodings that start at `mark8`. */
-  #sized(mark8: number, size: number): this {
-    if (size < 2 ** 8) return this.u8(mark8).u8(size);
+  /** Writes `size` in the narrowest of the 8-, 16- and 32-bit encodings that start at `type8`. */
+  #sized(type8: number, size: number): this {
+    if (size < 2 ** 8) return this.u8(type8).u8(size);
     if (size < 2 ** 16)
-      return this.u8(mark8 + 1)
+      return this.u8(type8 + 1)
         .u8(size >>> 8)
         .u8(size & 0xff);
-    return this.u8(mark8 + 2).u32(size);
+    return this.u8(type8 + 2).u32(size);
   }
 
   /** Reserves `count` bytes and returns their offset. */

@@ -24,7 +24,7 @@
 
 import { readLatin1 } from "../base/bytes";
 import type { Command } from "../model/command";
-import { bytesOfKey } from "../model/key";
+import { keyToBytes } from "../model/key";
 import { HISTORY_LEVEL, LEVEL_MAX } from "../model/levels";
 import {
   COMPARE_TARGETS,
@@ -100,8 +100,8 @@ function commandFields(command: Command): Field {
     case "compact":
       return [VERSION_2, COMPACT, command.idempotencyKey, command.revision];
     case "access": {
-      const { access, basis, idempotencyKey } = command;
-      return [VERSION_2, ACCESS, idempotencyKey, basis, encodeAccess(access)];
+      const { access, expectedIndex, idempotencyKey } = command;
+      return [VERSION_2, ACCESS, idempotencyKey, expectedIndex, encodeAccess(access)];
     }
   }
 }
@@ -115,7 +115,7 @@ const txnFields = ({ compares, failure, success }: Txn): readonly Field[] => [
 const compareFields = ({ end, key, operand, relation, target }: Compare): Field => [
   COMPARE_TARGETS.indexOf(target),
   RELATIONS.indexOf(relation),
-  bytesOfKey(key),
+  keyToBytes(key),
   endField(end),
   operand,
 ];
@@ -125,21 +125,21 @@ function operationFields(operation: Operation): Field {
     case "range": {
       const { end, key, options } = operation;
       const { countOnly, keysOnly, limit, revision } = options;
-      return [RANGE, bytesOfKey(key), endField(end), limit, revision, keysOnly, countOnly];
+      return [RANGE, keyToBytes(key), endField(end), limit, revision, keysOnly, countOnly];
     }
     case "put": {
       const { key, lease, value, wantsPrevious } = operation;
       const kind = value === null ? null : VALUE_KINDS.indexOf(value.kind);
-      return [PUT, bytesOfKey(key), kind, toPayload(value), lease, wantsPrevious];
+      return [PUT, keyToBytes(key), kind, toPayload(value), lease, wantsPrevious];
     }
     case "delete":
-      return [DELETE, bytesOfKey(operation.key), endField(operation.end), operation.wantsPrevious];
+      return [DELETE, keyToBytes(operation.key), endField(operation.end), operation.wantsPrevious];
     case "txn":
       return [NESTED_TXN, ...txnFields(operation)];
   }
 }
 
-const endField = (end: Key | null): Uint8Array | null => (end === null ? null : bytesOfKey(end));
+const endField = (end: Key | null): Uint8Array | null => (end === null ? null : keyToBytes(end));
 
 function toPayload(value: Value | null): string | Uint8Array | null {
   if (value === null) return null;
@@ -185,8 +185,13 @@ function readCommand(reader: ByteReader, fields: number): Command {
     }
     case ACCESS: {
       const idempotencyKey = reader.nil() ? null : reader.text();
-      const basis = logIndex(reader.integer());
-      return { op: "access", idempotencyKey, basis, access: decodeAccess(reader.bytesField()) };
+      const expectedIndex = logIndex(reader.integer());
+      return {
+        op: "access",
+        idempotencyKey,
+        expectedIndex,
+        access: decodeAccess(reader.bytesField()),
+      };
     }
     case FINISH_RESTORE: {
       const fields = { clusterId: clusterId(reader.text()), revision: revision(reader.integer()) };

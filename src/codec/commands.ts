@@ -21,13 +21,13 @@ import type { Command } from "../model/command";
 import {
   ALWAYS,
   type BaseCondition,
-  baseConditionOf,
   deleteTxn,
+  findSingleWrite,
   IF_ABSENT,
   ifRevision,
   type Precondition,
   setTxn,
-  singleWriteOf,
+  toBaseCondition,
 } from "../model/single-key";
 import {
   type AccountId,
@@ -86,10 +86,10 @@ const reader = new ByteReader("command");
 /** Encodes a command together with the account that issued it. Returns a new array. */
 export function encodeCommandWithAccount(account: AccountId, command: Command): Uint8Array {
   if (command.op !== "txn") return encodeLong(account, command);
-  const write = singleWriteOf(command);
+  const write = findSingleWrite(command);
   if (write === null) return encodeLong(account, command);
   const { idempotencyKey } = command;
-  const condition = baseConditionOf(command);
+  const condition = toBaseCondition(command);
   if (condition !== undefined) return encodeShort(account, write, condition, idempotencyKey);
   return encodeLong(account, { op: "txn", idempotencyKey, ...toLongForm(command) });
 }

@@ -57,7 +57,7 @@ import {
   truncatedText,
   word,
 } from "./field-types";
-import { GREETING_TEXT_MAX } from "./greetings";
+import { HELLO_TEXT_MAX } from "./hello";
 import { commandResult } from "./results";
 
 /** Maximum length of a disk ID or a state hash, in UTF-16 code units. */
@@ -69,7 +69,7 @@ const term = integer<Term>();
 const index = integer<LogIndex>();
 const revision = integer<Revision>();
 const nodeId = positive<NodeId>();
-const address = text(GREETING_TEXT_MAX);
+const address = text(HELLO_TEXT_MAX);
 
 const voteRequestFields = {
   term,
@@ -258,17 +258,17 @@ const writer = new ByteWriter();
 export function encodePeerMessage(peerMessage: PeerMessage): Uint8Array {
   const fields: Field[] = [FIELDS_VERSION];
   if (peerMessage.kind === "raft") {
-    const { hasRoom, message } = peerMessage;
-    fields.push(raft.kinds[message.type], hasRoom);
+    const { hasFreeSpace, message } = peerMessage;
+    fields.push(raft.kinds[message.type], hasFreeSpace);
     raft.write(fields, message);
   } else if (peerMessage.kind === "request") {
     const { id, request, timeoutMs } = peerMessage;
     fields.push(requests.kinds[request.type], id, Math.ceil(timeoutMs));
     requests.write(fields, request);
   } else {
-    const { answer, id } = peerMessage;
-    fields.push(responses.kinds[answer.type], id);
-    responses.write(fields, answer);
+    const { response, id } = peerMessage;
+    fields.push(responses.kinds[response.type], id);
+    responses.write(fields, response);
   }
   // msgpackr writes a `bigint` below 2^63 as a signed integer, which earlier versions cannot read.
   if (fields.some((field) => typeof field === "bigint")) return writer.value(fields).take();
@@ -286,12 +286,12 @@ export function decodePeerMessage(bytes: Uint8Array): PeerMessage {
 
 function readMessage(kind: number): PeerMessage {
   if (isRaftKind(kind)) {
-    const hasRoom = reader.boolean();
-    return { kind: "raft", hasRoom, message: raft.read(reader, kind) };
+    const hasFreeSpace = reader.boolean();
+    return { kind: "raft", hasFreeSpace, message: raft.read(reader, kind) };
   }
   const id = reader.integer();
   if (kind >= responses.kinds.proposed) {
-    return { kind: "answer", id, answer: responses.read(reader, kind) };
+    return { kind: "answer", id, response: responses.read(reader, kind) };
   }
   const timeoutMs = reader.integer();
   return { kind: "request", id, timeoutMs, request: requests.read(reader, kind) };

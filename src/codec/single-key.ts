@@ -6,7 +6,7 @@
  * reads the key's metadata and then has one nested transaction for each alternative.
  */
 
-import { baseConditionOf, singleWriteOf } from "../model/single-key";
+import { findSingleWrite, toBaseCondition } from "../model/single-key";
 import type { Operation, RangeOptions, Txn } from "../model/txn";
 import type { Key } from "../model/types";
 
@@ -14,7 +14,7 @@ const METADATA: RangeOptions = { limit: 0, revision: 0, keysOnly: true, countOnl
 
 /** Converts a transaction to the form that a version 2 command stores. */
 export function toLongForm(txn: Txn): Txn {
-  const write = singleWriteOf(txn);
+  const write = findSingleWrite(txn);
   if (write === null) return txn;
   const { compares, failure, success } = txn;
   const read: Operation = { op: "range", key: write.key, end: null, options: METADATA };
@@ -35,7 +35,7 @@ export function fromLongForm(txn: Txn): Txn {
   if (!attempts.every((attempt) => isAttempt(attempt, read.key))) return txn;
   const { compares, success } = attempts.length === 1 ? first : { compares: [], success: attempts };
   const single: Txn = { compares, success, failure: [], isSingleKey: true };
-  return baseConditionOf(single) === undefined ? single : txn;
+  return toBaseCondition(single) === undefined ? single : txn;
 }
 
 /** Whether a nested transaction only compares `key` and then sets or deletes it. */

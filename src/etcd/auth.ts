@@ -4,14 +4,16 @@ import { etcdError, withErrors } from "./errors";
 import { METHODS } from "./protocol/methods";
 
 const refuse = () => Promise.reject(etcdError("managedElsewhere"));
-const managed = Object.entries(METHODS).filter(([, { request }]) => request === "AccountRequest");
+const unsupportedMethods = Object.entries(METHODS).filter(
+  ([, { request }]) => request === "AccountRequest",
+);
 
 export const authHandlers = {
-  ...Object.fromEntries(managed.map(([path]) => [path, refuse])),
+  ...Object.fromEntries(unsupportedMethods.map(([path]) => [path, refuse])),
 
   "/etcdserverpb.Auth/AuthStatus": async (_, { headers, service }) => {
     const { index, isEnabled } = service.node.access;
-    return { header: headers.at(), enabled: isEnabled, authRevision: index };
+    return { header: headers.current(), enabled: isEnabled, authRevision: index };
   },
 
   "/etcdserverpb.Auth/Authenticate": async ({ name, password }, call) => {
@@ -19,6 +21,6 @@ export const authHandlers = {
       unauthenticated: "wrongPassword",
     });
     if (token === null) throw etcdError("authNotEnabled");
-    return { header: call.headers.at(), token };
+    return { header: call.headers.current(), token };
   },
 } satisfies Handlers;

@@ -6,7 +6,7 @@ import { concatBytes, utf8Bytes } from "../base/bytes";
 import { BodyWriter } from "../base/streams";
 import { type CallContext, GrpcError, STATUS } from "../grpc/calls";
 import { MalformedMessage } from "../grpc/schema";
-import { PIECE_LENGTH, SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../model/limits";
+import { CHUNK_LENGTH, SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../model/limits";
 import { challengeFor } from "../service/auth/challenge";
 import type { Service } from "../service/service";
 import type { Calls } from "./calls";
@@ -220,8 +220,8 @@ function largeJson(body: JsonObject, release: () => void): Response {
     bufferBytes: 1,
     pull() {
       if (rest.length === 0) return writer.end();
-      const chunk = rest.subarray(0, PIECE_LENGTH);
-      rest = rest.subarray(PIECE_LENGTH);
+      const chunk = rest.subarray(0, CHUNK_LENGTH);
+      rest = rest.subarray(CHUNK_LENGTH);
       writer.write(chunk);
     },
     release,

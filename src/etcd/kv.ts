@@ -1,6 +1,6 @@
 /** Handlers of etcd's KV service. Every read becomes a range, and every write a transaction. */
 import type { TxnResult } from "../model/command";
-import { keyOfBytes } from "../model/key";
+import { bytesToKey } from "../model/key";
 import { deleteTxn, setTxn } from "../model/single-key";
 import type { Txn } from "../model/txn";
 import { summarize } from "../model/txn-summary";
@@ -58,7 +58,7 @@ async function put(request: Message<"PutRequest">, call: Call): Promise<Draft<"P
     const { header, responses } = await transactOne({ request_put: request }, call);
     return { header, prev_kv: responses?.[0]?.response_put?.prev_kv };
   }
-  const txn = setTxn(keyOfBytes(key), bytesToValue(value), undefined, fromEtcdLease(lease));
+  const txn = setTxn(bytesToKey(key), bytesToValue(value), undefined, fromEtcdLease(lease));
   const { revision } = await commit(txn, value.length, call);
   return { header: call.headers.at(revision) };
 }
@@ -74,7 +74,7 @@ async function deleteRange(
     const { deleted, prev_kvs } = responses?.[0]?.response_delete_range ?? {};
     return { header, deleted, prev_kvs };
   }
-  const { changes, revision } = await commit(deleteTxn(keyOfBytes(key)), 0, call);
+  const { changes, revision } = await commit(deleteTxn(bytesToKey(key)), 0, call);
   return { header: call.headers.at(revision), deleted: changes };
 }
 

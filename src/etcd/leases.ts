@@ -32,7 +32,11 @@ async function grant(
   const granted = await withErrors(call.send({ kind: "grant", command }), {
     precondition_failed: "leaseExists",
   });
-  return { header: call.headers.at(), ID: toEtcdLease(granted.id), TTL: toSeconds(granted.ttlMs) };
+  return {
+    header: call.headers.current(),
+    ID: toEtcdLease(granted.id),
+    TTL: toSeconds(granted.ttlMs),
+  };
 }
 
 async function revoke(
@@ -79,7 +83,7 @@ async function* keepAlive(
 /** A lease that does not exist gets a TTL of 0, which is not an error. */
 async function renew(ID: bigint, call: Call): Promise<Draft<"LeaseKeepAliveResponse">> {
   // The header is taken first, so that its revision cannot be later than the lease's expiry.
-  const header = call.headers.at();
+  const header = call.headers.current();
   const command = { op: "renew", idempotencyKey: null, leases: [fromEtcdLease(ID)] } as const;
   const [renewed] = await call.send({ kind: "renew", command, isUrgent: false });
   return { header, ID, TTL: toSeconds(renewed?.ttlMs ?? 0) };
@@ -93,9 +97,9 @@ async function timeToLive(
   const lease = await nullIfMissing(
     call.send({ kind: "lease", lease: fromEtcdLease(ID), keysMax, consistency: "linearizable" }),
   );
-  if (lease === null) return { header: call.headers.at(), ID, TTL: -1 };
+  if (lease === null) return { header: call.headers.current(), ID, TTL: -1 };
   return {
-    header: call.headers.at(),
+    header: call.headers.current(),
     ID,
     TTL: toSeconds(lease.expiresInMs),
     grantedTTL: toSeconds(lease.ttlMs),
@@ -113,5 +117,5 @@ async function list(call: Call): Promise<Draft<"LeaseLeasesResponse">> {
     after = page.leases.at(-1)?.id ?? after;
     more = page.more;
   }
-  return { header: call.headers.at(), leases };
+  return { header: call.headers.current(), leases };
 }

@@ -6,7 +6,7 @@
 import { compareBytes } from "../base/bytes";
 import { GrpcError, STATUS } from "../grpc/calls";
 import { MessageQueue } from "../grpc/message-queue";
-import { keyOfBytes } from "../model/key";
+import { bytesToKey } from "../model/key";
 import type { HeldLock, LeaderMessage, LockEntry } from "../model/service-request";
 import { type Key, type Revision, revision, type Value } from "../model/types";
 import type { Watch } from "../model/watch";
@@ -50,7 +50,7 @@ async function lock(
   { lease, name }: Message<"LockRequest">,
   call: Call,
 ): Promise<Draft<"LockResponse">> {
-  const { key, token } = await acquire(keyOfBytes(name), lease, NO_VALUE, call);
+  const { key, token } = await acquire(bytesToKey(name), lease, NO_VALUE, call);
   return { header: headerAtLeast(token, call), key: keyToBytes(key) };
 }
 
@@ -59,7 +59,7 @@ async function unlock(
   call: Call,
 ): Promise<Draft<"UnlockResponse">> {
   if (key.length === 0) throw etcdError("emptyKey");
-  const at = await call.send({ kind: "unlockKey", key: keyOfBytes(key) });
+  const at = await call.send({ kind: "unlockKey", key: bytesToKey(key) });
   return { header: call.headers.at(at ?? undefined) };
 }
 
@@ -67,7 +67,7 @@ async function campaign(
   request: Message<"CampaignRequest">,
   call: Call,
 ): Promise<Draft<"CampaignResponse">> {
-  const name = keyOfBytes(request.name);
+  const name = bytesToKey(request.name);
   const value = bytesToValue(request.value);
   const before = call.headers.revision;
   const { key, lease, token } = await acquire(name, request.lease, value, call);
@@ -106,9 +106,9 @@ async function currentLeader(
   { name }: Message<"LeaderRequest">,
   call: Call,
 ): Promise<Draft<"LeaderResponse">> {
-  const [leader] = await call.send({ kind: "lockQueue", name: keyOfBytes(name) });
+  const [leader] = await call.send({ kind: "lockQueue", name: bytesToKey(name) });
   if (leader === undefined) throw new GrpcError(STATUS.UNKNOWN, "election: no leader");
-  return { header: call.headers.at(), kv: toEtcdKeyValue(leader) };
+  return { header: call.headers.current(), kv: toEtcdKeyValue(leader) };
 }
 
 async function* observe(
@@ -116,7 +116,7 @@ async function* observe(
   call: Call,
 ): AsyncGenerator<Draft<"LeaderResponse">> {
   for await (const { name } of requests) {
-    yield* watchLeaders(keyOfBytes(name), call);
+    yield* watchLeaders(bytesToKey(name), call);
     return;
   }
 }
@@ -175,6 +175,6 @@ const headerAtLeast = (at: Revision, { headers }: Call): Draft<"ResponseHeader">
 /** Like etcd, identifies a candidate by its key and revision alone. */
 function parseLeaderKey(leader: Message<"LeaderKey"> | null): { name: Key; token: Revision } {
   if (leader === null) throw new GrpcError(STATUS.UNKNOWN, '"leader" field must be provided');
-  const key = keyOfBytes(leader.key);
+  const key = bytesToKey(leader.key);
   return { name: key.slice(0, key.lastIndexOf("/")) as Key, token: fromEtcdRevision(leader.rev) };
 }

@@ -17,7 +17,7 @@ export const ETCD_VERSION = { server: "3.5.36", cluster: "3.5.0" } as const;
 
 /** Returns the equivalent of etcd's database size, which includes the history. */
 export function databaseBytes(node: PublicNodeState): number {
-  const { historyBytes, liveBytes } = node.status.holdings();
+  const { historyBytes, liveBytes } = node.status.storageUsage();
   return liveBytes + historyBytes;
 }
 
@@ -31,15 +31,15 @@ export const maintenanceHandlers = {
   "/etcdserverpb.Maintenance/Alarm": async ({ action }, call) => {
     await call.send(AUTHENTICATE);
     const { node } = call.service;
-    const isRaised = action === "GET" && !node.status.holdings().hasDiskRoom;
+    const isRaised = action === "GET" && !node.status.storageUsage().hasFreeDiskSpace;
     const alarm = { memberID: BigInt(node.status.vitals().id), alarm: "NOSPACE" } as const;
-    return { header: call.headers.at(), alarms: isRaised ? [alarm] : [] };
+    return { header: call.headers.current(), alarms: isRaised ? [alarm] : [] };
   },
 
   /** Does nothing, because Balsa frees memory continuously. */
   "/etcdserverpb.Maintenance/Defragment": async (_, call) => {
     await call.send(AUTHENTICATE);
-    return { header: call.headers.at() };
+    return { header: call.headers.current() };
   },
 
   "/etcdserverpb.Maintenance/Hash": (_, call) => hash(call),
@@ -60,7 +60,7 @@ export const maintenanceHandlers = {
       not_found: "badTransferee",
       membership_conflict: "badTransferee",
     });
-    return { header: call.headers.at() };
+    return { header: call.headers.current() };
   },
 } satisfies Handlers;
 
@@ -72,7 +72,7 @@ async function status(call: Call): Promise<Draft<"StatusResponse">> {
   const own = nodes.find((one) => one.id === id);
   const dbSize = databaseBytes(node);
   return {
-    header: call.headers.at(),
+    header: call.headers.current(),
     version: ETCD_VERSION.server,
     dbSize,
     // Defragmentation would free nothing.
@@ -87,6 +87,6 @@ async function status(call: Call): Promise<Draft<"StatusResponse">> {
 }
 
 async function hash(call: Call): Promise<Draft<"HashResponse">> {
-  const header = call.headers.at();
+  const header = call.headers.current();
   return { header, hash: crc32(utf8Bytes(await call.send({ kind: "hash" }))) };
 }

@@ -1,6 +1,6 @@
 /** Converts revisions, keys, values and leases between Balsa's and etcd's representation. */
 import { compareBytes, latin1Bytes, readUtf8, utf8Bytes } from "../base/bytes";
-import { keyOfBytes } from "../model/key";
+import { bytesToKey } from "../model/key";
 import type { KeySpan } from "../model/txn";
 import {
   type Key,
@@ -24,8 +24,8 @@ export const fromEtcdRevision = (at: number): Revision =>
 /** An empty `rangeEnd` selects one key. A single zero byte selects all keys from `key` on. */
 export function toKeySpan(key: Uint8Array, rangeEnd: Uint8Array): KeySpan {
   const isOpen = rangeEnd.length === 1 && rangeEnd[0] === 0;
-  const end = isOpen ? ("" as Key) : keyOfBytes(rangeEnd);
-  return { key: keyOfBytes(key), end: rangeEnd.length === 0 ? null : end };
+  const end = isOpen ? ("" as Key) : bytesToKey(rangeEnd);
+  return { key: bytesToKey(key), end: rangeEnd.length === 0 ? null : end };
 }
 
 /** An empty range. */
@@ -78,7 +78,11 @@ export class Headers {
 
   /** Returns a header with revision 0, as etcd does for membership responses. */
   withoutRevision(): Draft<"ResponseHeader"> {
-    return { ...this.at(), revision: 0 };
+    return { ...this.current(), revision: 0 };
+  }
+
+  current(): Draft<"ResponseHeader"> {
+    return this.at();
   }
 
   /** Returns a header with the revision `at`. The default is the current revision. */

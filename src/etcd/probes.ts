@@ -73,7 +73,7 @@ const UNAVAILABLE = { status: 503 } as const;
 /** `serializable=true` skips the check for a leader, and `exclude=NOSPACE` the disk check. */
 function health(node: PublicNodeState, query: URLSearchParams): Response {
   const isFull =
-    !node.status.holdings().hasDiskRoom && !query.getAll("exclude").includes("NOSPACE");
+    !node.status.storageUsage().hasFreeDiskSpace && !query.getAll("exclude").includes("NOSPACE");
   const unreadiness = query.get("serializable") === "true" ? null : node.status.notReadyReason();
   const hasNoLeader = unreadiness !== null && node.status.vitals().leaderId === null;
   const reason = isFull ? "ALARM NOSPACE" : hasNoLeader ? "RAFT NO LEADER" : (unreadiness ?? "");

@@ -2,7 +2,7 @@
 
 import { UNRECOGNIZED } from "../grpc/schema";
 import { RequestError } from "../model/errors";
-import { keyOfBytes } from "../model/key";
+import { bytesToKey } from "../model/key";
 import { TXN_OPERATIONS_MAX } from "../model/limits";
 import type {
   Compare,
@@ -93,7 +93,7 @@ function translatePut(request: Message<"PutRequest">): PutOperation {
   const { ignore_lease, ignore_value, prev_kv: wantsPrevious, value } = request;
   return {
     op: "put",
-    key: keyOfBytes(request.key),
+    key: bytesToKey(request.key),
     value: ignore_value ? null : bytesToValue(value),
     lease: ignore_lease ? null : fromEtcdLease(request.lease),
     wantsPrevious,

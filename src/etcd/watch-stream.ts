@@ -42,7 +42,7 @@ export class WatchStream {
   /** The highest revision that was sent to the client. */
   #sentRevision = revision(0);
   #lastId = NO_ID;
-  #hasAllRequests = false;
+  #isHalfClosed = false;
   #isClosed = false;
   #failure: { readonly error: unknown } | null = null;
   #wake = () => {};
@@ -67,7 +67,7 @@ export class WatchStream {
         const response = this.#queue.shift();
         if (response !== undefined) yield response;
         else if (this.#failure !== null) throw this.#failure.error;
-        else if (this.#hasAllRequests && this.#watches.size === 0) return;
+        else if (this.#isHalfClosed && this.#watches.size === 0) return;
         else await this.#waitForResponse();
       }
     } finally {
@@ -114,7 +114,7 @@ export class WatchStream {
         this.#emptied = deferred();
         await this.#emptied.promise;
       }
-      this.#hasAllRequests = true;
+      this.#isHalfClosed = true;
       this.#wake();
     } catch (error) {
       this.#fail(error);

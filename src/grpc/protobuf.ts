@@ -144,10 +144,10 @@ class MessageCodec implements Codec {
 
   read(reader: Reader): Fields {
     if (--reader.messagesLeft < 0) throw new TooManyMessages("too many nested messages");
-    const endOfOuter = reader.end;
-    reader.end = reader.endOfNext();
+    const outerEnd = reader.end;
+    reader.end = reader.readFieldEnd();
     const message = this.readFields(reader);
-    reader.end = endOfOuter;
+    reader.end = outerEnd;
     return message;
   }
 
@@ -191,7 +191,7 @@ function readElements(field: FieldCodec, wireType: number, reader: Reader, messa
   const elements: unknown[] = Array.isArray(known) && known !== NONE ? known : [];
   message[field.name] = elements;
   if (wireType === LENGTH_DELIMITED && field.codec.wireType === VARINT) {
-    const end = reader.endOfNext();
+    const end = reader.readFieldEnd();
     while (reader.at < end) elements.push(field.codec.read(reader));
     if (reader.at > end) throw new MalformedMessage(`${field.name} ends within a number`);
   } else elements.push(readValue(field, wireType, reader));

@@ -48,7 +48,7 @@ export class Reader {
   }
 
   /** Reads a length prefix, and returns the end offset of the value that follows it. */
-  endOfNext(): number {
+  readFieldEnd(): number {
     this.varint();
     const end = this.at + this.low;
     if (this.high !== 0 || end > this.end) throw new MalformedMessage("the message is cut off");
@@ -57,7 +57,7 @@ export class Reader {
 
   /** Reads a length-delimited value without copying it. */
   next(): Uint8Array {
-    const end = this.endOfNext();
+    const end = this.readFieldEnd();
     const bytes = this.bytes.subarray(this.at, end);
     this.at = end;
     return bytes;
@@ -65,7 +65,7 @@ export class Reader {
 
   skip(wireType: number): void {
     if (wireType === VARINT) this.varint();
-    else if (wireType === LENGTH_DELIMITED) this.at = this.endOfNext();
+    else if (wireType === LENGTH_DELIMITED) this.at = this.readFieldEnd();
     else if (wireType === FIXED_64) this.at += 8;
     else if (wireType === FIXED_32) this.at += 4;
     else throw new MalformedMessage(`there is no wire type ${wireType}`);

@@ -32,7 +32,7 @@ export class AccessTable {
     for (const account of access.accounts) {
       this.#byId.set(account.id, account);
       this.#byName.set(account.name, account);
-      if (account.proof.kind === "token") this.#byToken.set(account.proof.hash, account);
+      if (account.authMethod.kind === "token") this.#byToken.set(account.authMethod.hash, account);
     }
   }
 
@@ -61,8 +61,10 @@ export const OPERATOR = accountId(Number.MAX_SAFE_INTEGER);
  */
 export const ANONYMOUS = accountId(Number.MAX_SAFE_INTEGER - 1);
 
-export const isExpired = ({ proof }: Account, clock: { wallMs(): number }): boolean =>
-  proof.kind === "token" && proof.expiresMs !== null && proof.expiresMs <= clock.wallMs();
+export const isExpired = ({ authMethod }: Account, clock: { wallMs(): number }): boolean =>
+  authMethod.kind === "token" &&
+  authMethod.expiresMs !== null &&
+  authMethod.expiresMs <= clock.wallMs();
 
 export const hasClusterRight = ({ cluster }: Rights, wanted: ClusterRight): boolean =>
   CLUSTER_RIGHTS.indexOf(cluster) >= CLUSTER_RIGHTS.indexOf(wanted);

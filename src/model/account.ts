@@ -24,7 +24,7 @@ export interface Account extends Rights {
   /** IDs are never reused. An account gets a new ID when its secret changes. */
   readonly id: AccountId;
   readonly name: string;
-  readonly proof: AuthMethod;
+  readonly authMethod: AuthMethod;
 }
 
 /**
@@ -42,5 +42,5 @@ export interface Access {
 
 /** All accounts, with the index of the entry that last changed them. */
 export interface ReadAccess extends Access {
-  readonly basis: LogIndex;
+  readonly expectedIndex: LogIndex;
 }

@@ -81,5 +81,5 @@ export interface StorageUsage {
   readonly liveBytes: number;
   readonly historyBytes: number;
   /** False while its disk is full. */
-  readonly hasDiskRoom: boolean;
+  readonly hasFreeDiskSpace: boolean;
 }

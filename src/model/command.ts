@@ -3,12 +3,12 @@ import type { Access } from "./account";
 import type { OperationResult, Txn, TxnRefusal } from "./txn";
 import type { ClusterId, LeaseId, LogIndex, Revision, Term } from "./types";
 
-/** Replaces all accounts, unless they have changed since `basis`. */
+/** Replaces all accounts, unless they have changed since `expectedIndex`. */
 export interface AccessCommand {
   readonly op: "access";
   readonly idempotencyKey: string | null;
   /** The log index of the accounts that this change is based on. */
-  readonly basis: LogIndex;
+  readonly expectedIndex: LogIndex;
   readonly access: Access;
 }
 

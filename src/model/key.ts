@@ -11,23 +11,23 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Encodes well-formed text as a UTF-8 key. */
-export const keyOfText = (text: string): Key =>
-  (NOT_ASCII.test(text) ? keyOfBytes(encoder.encode(text)) : text) as Key;
+export const textToKey = (text: string): Key =>
+  (NOT_ASCII.test(text) ? bytesToKey(encoder.encode(text)) : text) as Key;
 
-export function keyOfBytes(bytes: Uint8Array): Key {
+export function bytesToKey(bytes: Uint8Array): Key {
   let key = "";
   for (let at = 0; at < bytes.length; at++) key += String.fromCharCode(bytes[at] ?? 0);
   return key as Key;
 }
 
-export const bytesOfKey = (key: Key): Uint8Array<ArrayBuffer> =>
+export const keyToBytes = (key: Key): Uint8Array<ArrayBuffer> =>
   Uint8Array.from(key, (character) => character.charCodeAt(0));
 
 /** Decodes a key as UTF-8. Returns null if it is not valid UTF-8. */
 export function textOfKey(key: Key): string | null {
   if (!NOT_ASCII.test(key)) return key;
   try {
-    return decoder.decode(bytesOfKey(key));
+    return decoder.decode(keyToBytes(key));
   } catch {
     return null;
   }

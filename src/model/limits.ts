@@ -58,7 +58,7 @@ export const HISTORY_ITEMS_DEFAULT = 100;
 /** Maximum total size of the keys and values on a page or in a transaction's response. */
 export const LIST_BYTES_MAX = 4 * 1024 * 1024;
 /** A large response is serialized in chunks of at least this many UTF-16 code units. */
-export const PIECE_LENGTH = 256 * 1024;
+export const CHUNK_LENGTH = 256 * 1024;
 /** A larger body must reserve memory and is processed in a later turn of the event loop. */
 export const SMALL_BODY_BYTES_MAX = 64 * 1024;
 

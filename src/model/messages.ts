@@ -188,7 +188,7 @@ export interface Hello {
   /** The URL of the sender's etcd API, or null if it has none. */
   readonly etcdUrl: string | null;
   /** Whether the sender authorizes forwarded membership changes and leadership transfers. */
-  readonly judgesOperators: boolean;
+  readonly authorizesOperators: boolean;
   /** The public key that verifies the sender's session tokens; null from versions without them. */
   readonly sessionKey: string | null;
 }
@@ -275,7 +275,7 @@ export type PeerMessage =
   | {
       readonly kind: "raft";
       /** Whether the sender's disk has free space. */
-      readonly hasRoom: boolean;
+      readonly hasFreeSpace: boolean;
       readonly message: RaftMessage;
     }
   | {
@@ -285,4 +285,4 @@ export type PeerMessage =
       readonly timeoutMs: number;
       readonly request: PeerRequest;
     }
-  | { readonly kind: "answer"; readonly id: number; readonly answer: PeerResponse };
+  | { readonly kind: "answer"; readonly id: number; readonly response: PeerResponse };

@@ -7,7 +7,7 @@ import { textOfKey } from "./key";
 import { BASE_LEVEL, HISTORY_LEVEL } from "./levels";
 import type { CommandRequest } from "./request";
 import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "./service-request";
-import { baseConditionOf, singleWriteOf } from "./single-key";
+import { findSingleWrite, toBaseCondition } from "./single-key";
 import { type KeySpan, spanOfPrefix } from "./txn";
 import { summarize } from "./txn-summary";
 import type { Key, Revision } from "./types";
@@ -114,7 +114,7 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
     audit: ({ command }, response) => auditTxn(command, response),
     accessesKeys: true,
     level: ({ command, needsHistory }) => {
-      if (baseConditionOf(command) === undefined) return summarize(command).level;
+      if (toBaseCondition(command) === undefined) return summarize(command).level;
       return needsHistory ? HISTORY_LEVEL : BASE_LEVEL;
     },
     isAllowedOnFullDisk: (command) => summarize(command).onlyDeletes,
@@ -248,16 +248,17 @@ const COMMANDS: { readonly [Op in Command["op"]]: CommandRules<Op> } = {
 };
 const REQUESTS: { readonly [Kind in ServiceKind]: RequestRules<Kind> } = REQUEST_KINDS;
 
-export const rulesOf = <Kind extends ServiceKind>(kind: Kind): RequestRules<Kind> => REQUESTS[kind];
+export const getRequestRules = <Kind extends ServiceKind>(kind: Kind): RequestRules<Kind> =>
+  REQUESTS[kind];
 
-export const commandRulesOf = <Op extends Command["op"]>(
+export const getCommandRules = <Op extends Command["op"]>(
   command: CommandOf<Op>,
 ): CommandRules<Op> => COMMANDS[command.op];
 
 function auditTxn(command: TxnCommand, result?: TxnResult): AuditLine | null {
   const { isReadOnly, writes } = summarize(command);
   if (isReadOnly) return null;
-  const single = singleWriteOf(command);
+  const single = findSingleWrite(command);
   const revision = result?.revision;
   // Both branches may write the same key.
   if (single === null) return { action: "txn", of: [...new Set(writes.map(auditSpan))], revision };

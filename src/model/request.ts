@@ -118,9 +118,9 @@ export interface LogPage {
 export interface Backup {
   readonly revision: Revision;
   readonly lastIndex: LogIndex;
-  /** The bytes of a snapshot file. Each piece is encoded on demand. */
-  readonly pieces: Iterator<Uint8Array>;
-  /** Must be called at the end, whether or not all pieces were read. */
+  /** The bytes of a snapshot file. Each chunk is encoded on demand. */
+  readonly chunks: Iterator<Uint8Array>;
+  /** Must be called at the end, whether or not all chunks were read. */
   release(): void;
 }
 

@@ -125,7 +125,7 @@ export type ServiceRequest =
       readonly kind: "addAccount";
       readonly name: string;
       readonly rights: Rights;
-      readonly proof: NewAuthMethod;
+      readonly authMethod: NewAuthMethod;
     }
   | { readonly kind: "setRights"; readonly name: string; readonly rights: Rights }
   /** Also revokes the account's session tokens and closes its streams. */

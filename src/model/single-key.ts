@@ -56,7 +56,7 @@ function singleKeyTxn(write: PutOperation | DeleteOperation, when: Precondition)
 }
 
 /** The write of a transaction from `setTxn` or `deleteTxn`; null for any other. */
-export function singleWriteOf(txn: Txn): PutOperation | DeleteOperation | null {
+export function findSingleWrite(txn: Txn): PutOperation | DeleteOperation | null {
   if (txn.isSingleKey !== true) return null;
   const first = txn.success[0];
   const write = first?.op === "txn" ? first.success[0] : first;
@@ -67,7 +67,7 @@ export function singleWriteOf(txn: Txn): PutOperation | DeleteOperation | null {
 export type BaseCondition = null | "absent" | Revision;
 
 /** The condition of a transaction that works at level 0; undefined if it needs a higher level. */
-export function baseConditionOf(txn: Txn): BaseCondition | undefined {
+export function toBaseCondition(txn: Txn): BaseCondition | undefined {
   const { compares, isSingleKey, success } = txn;
   const write = success[0];
   if (isSingleKey !== true || write === undefined || write.op === "txn") return undefined;

@@ -1,7 +1,7 @@
 /** Analyzes a transaction in one pass, for authorization, limits, auditing and the disk check. */
 import { utf8Length } from "../base/bytes";
 import { BASE_LEVEL, HISTORY_LEVEL } from "./levels";
-import { baseConditionOf } from "./single-key";
+import { toBaseCondition } from "./single-key";
 import type { KeySpan, Operation, Txn } from "./txn";
 import type { LeaseId, Value } from "./types";
 
@@ -51,7 +51,7 @@ class Summary implements TxnSummary {
   level: number;
 
   constructor(txn: Txn) {
-    this.level = baseConditionOf(txn) === undefined ? HISTORY_LEVEL : BASE_LEVEL;
+    this.level = toBaseCondition(txn) === undefined ? HISTORY_LEVEL : BASE_LEVEL;
     this.#addCompares(txn);
     // The result of any other put includes the key's version.
     const isBlind = txn.isSingleKey === true;

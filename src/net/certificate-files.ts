@@ -36,7 +36,7 @@ export interface CertificateFilesOptions {
   /** The node that the certificate must name. If absent, any name is accepted. */
   readonly node?: NodeId;
   /** The peer port's files, if it shares the certificate: its checks apply here, too. */
-  readonly twin?: CertificateFiles;
+  readonly peerFiles?: CertificateFiles;
 }
 
 /** The certificates that a node's flags configure. */
@@ -61,7 +61,8 @@ export function openCertificates(
   const peer =
     peerCertificate &&
     new CertificateFiles({ ...common, use: "peer", paths: peerCertificate, node: nodeId });
-  const shared = peer !== null && apiCertificate?.cert === peerCertificate?.cert && { twin: peer };
+  const shared = peer !== null &&
+    apiCertificate?.cert === peerCertificate?.cert && { peerFiles: peer };
   const api =
     apiCertificate &&
     new CertificateFiles({ ...common, ...shared, use: "api", paths: apiCertificate });
@@ -127,7 +128,7 @@ export class CertificateFiles implements CertificateStatus {
     return this.#expiry.authority;
   }
 
-  get flaw(): string | null {
+  get certError(): string | null {
     return this.#reloadError !== null && this.#reloadError.times >= FAILED_POLLS_MIN
       ? this.#reloadError.reason
       : null;
@@ -136,11 +137,11 @@ export class CertificateFiles implements CertificateStatus {
   /** Starts polling the files. */
   watch(): void {
     const { logger, paths, wallMs } = this.options;
-    const flaw = this.#validate(this.#credentials, wallMs());
+    const certError = this.#validate(this.#credentials, wallMs());
     // `poll` logs a daily warning for an expired certificate.
-    if (flaw !== null && flaw !== EXPIRED) {
+    if (certError !== null && certError !== EXPIRED) {
       const message = `others will not accept the certificate for the ${this.#port}`;
-      logger("warn", message, { because: flaw, file: paths.cert });
+      logger("warn", message, { because: certError, file: paths.cert });
     }
     this.poll();
     setInterval(() => this.poll(), POLL_MS).unref();
@@ -163,8 +164,8 @@ export class CertificateFiles implements CertificateStatus {
       const found = this.#read();
       if (isSame(found, old)) return null;
       const expiry = findEarliestExpiry(found, this.options.paths, nowMs);
-      const flaw = this.#validate(found, nowMs);
-      if (flaw !== null && this.#validate(old, nowMs) === null) return flaw;
+      const certError = this.#validate(found, nowMs);
+      if (certError !== null && this.#validate(old, nowMs) === null) return certError;
       this.#credentials = found;
       for (const listener of this.#listeners) listener();
       this.#expiry = expiry;
@@ -180,14 +181,15 @@ export class CertificateFiles implements CertificateStatus {
 
   /** Returns why peers or clients would reject a well-formed certificate, or null. */
   #validate({ ca = "", cert }: Credentials, nowMs: number): string | null {
-    const { node, paths, twin } = this.options;
+    const { node, paths, peerFiles } = this.options;
     const certificate = parseFirstCertificate(cert, paths.cert);
     if (certificateExpiryMs(certificate) <= nowMs) return EXPIRED;
     if (Date.parse(certificate.validFrom) > nowMs) return "it is not valid yet: compare the clocks";
     // A certificate without extended key usages is valid for all of them.
     const isFor = (usage: string) => certificate.keyUsage?.includes(usage) ?? true;
     if (!isFor(SERVER_AUTH)) return "it lacks the extended key usage serverAuth";
-    if (twin !== undefined) return twin.#validate({ ...twin.credentials, cert }, nowMs);
+    if (peerFiles !== undefined)
+      return peerFiles.#validate({ ...peerFiles.credentials, cert }, nowMs);
     if (node === undefined) return null;
     if (!isFor(CLIENT_AUTH)) return "it lacks the extended key usage clientAuth";
     if (!isIssuedBy({ ca, chain: cert }, nowMs)) {

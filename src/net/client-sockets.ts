@@ -18,7 +18,7 @@ export interface ClientIdentity {
   /** The common name of an accepted certificate; null if none was requested. */
   readonly name: string | null;
   /** Why the certificate was rejected, or null if it was accepted. */
-  readonly flaw: string | null;
+  readonly certError: string | null;
 }
 
 /** `fields` is null if the header fields were too large. */
@@ -35,7 +35,7 @@ interface ClientSocketsOptions {
   readonly http2: AcceptStream | null;
   /** The certificate is read for each connection, so a renewal takes effect at once. */
   readonly tls: PeerTls | null;
-  /** Whether a client with an unacceptable certificate is relayed with its `flaw`. */
+  /** Whether a client with an unacceptable certificate is relayed with its `certError`. */
   readonly acceptsUnverified: boolean;
 }
 
@@ -55,7 +55,7 @@ const CHECK_MS = 30_000;
 const OPENING_CHECKS_MAX = 3;
 /** In order of preference. A proxy that offers both may carry gRPC, which needs HTTP/2. */
 const ALPN = utf8Bytes("\x02h2\x08http/1.1\x08http/1.0");
-const ANONYMOUS: ClientIdentity = { name: null, flaw: null };
+const ANONYMOUS: ClientIdentity = { name: null, certError: null };
 
 export class ClientSockets {
   readonly port: number;
@@ -152,10 +152,10 @@ export class ClientSockets {
     const { credentials } = certificate;
     const requestCert = credentials.ca !== undefined;
     const handshake = (secured: ClientSocket, isDone: boolean, error: unknown) => {
-      const flaw = requestCert ? verifyRemoteCertificate(secured, isDone, error) : null;
-      if (flaw !== null && !acceptsUnverified) return secured.terminate();
-      const name = requestCert && flaw === null ? readCommonName(secured) : null;
-      secured.data = this.#http(secured, { name, flaw });
+      const certError = requestCert ? verifyRemoteCertificate(secured, isDone, error) : null;
+      if (certError !== null && !acceptsUnverified) return secured.terminate();
+      const name = requestCert && certError === null ? readCommonName(secured) : null;
+      secured.data = this.#http(secured, { name, certError });
     };
     // The raw socket keeps emitting the encrypted bytes, which must be ignored.
     socket.data = undefined;
@@ -182,7 +182,7 @@ export class ClientSockets {
   /** Waits for the HTTP/2 preface, or for the first byte that differs from it. */
   #http(socket: ClientSocket, identity: ClientIdentity): Protocol {
     const { http2 } = this.options;
-    if (http2 === null || identity.flaw !== null) return this.#http1(socket, identity);
+    if (http2 === null || identity.certError !== null) return this.#http1(socket, identity);
     let bytes: Uint8Array = NO_BYTES;
     return this.#opening(socket, (part) => {
       bytes = concatBytes([bytes, part]);

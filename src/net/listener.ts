@@ -45,7 +45,7 @@ export interface ListenOptions {
    * Handles the requests of clients whose certificate is not accepted, so that it can explain why.
    * Without it, their TLS handshake fails.
    */
-  readonly fetchUnverified?: (request: Request, flaw: string) => Response | Promise<Response>;
+  readonly fetchUnverified?: (request: Request, certError: string) => Response | Promise<Response>;
   /** Called with the HTTP/1 server, and again with each one that replaces it. */
   readonly onServer?: (server: Server) => void;
 }
@@ -70,7 +70,7 @@ const RETIREMENT_MS = 3_000;
 /** Other local processes can connect to the loopback port, which would bypass TLS. */
 const NOT_RELAYED: ClientIdentity = {
   name: null,
-  flaw: "this port is for internal use by the node",
+  certError: "this port is for internal use by the node",
 };
 
 /** **Errors**: `StartupError`. */
@@ -156,9 +156,9 @@ function listenWithRelay(options: ListenOptions): Listener {
   /** Cached, because `requestIP` takes a tenth of a small request's time. */
   const names = new WeakMap<Request, string>();
   const fetch: HttpHandler = (request) => {
-    const { flaw, name } = relay.identityOf(server.requestIP(request)) ?? NOT_RELAYED;
+    const { certError, name } = relay.identityOf(server.requestIP(request)) ?? NOT_RELAYED;
     if (name !== null) names.set(request, name);
-    return flaw === null ? options.fetch(request) : fetchUnverified(request, flaw);
+    return certError === null ? options.fetch(request) : fetchUnverified(request, certError);
   };
   const server = serve({ ...options, at: { host: RELAY_HOST, port: 0 }, fetch });
   const relay = new Relay<ClientIdentity>(server.port ?? 0);
@@ -183,4 +183,5 @@ function listenWithRelay(options: ListenOptions): Listener {
   };
 }
 
-const forbidden = (_: Request, flaw: string) => new Response(`${flaw}\n`, { status: 403 });
+const forbidden = (_: Request, certError: string) =>
+  new Response(`${certError}\n`, { status: 403 });

@@ -114,10 +114,10 @@ class TcpStream implements ByteStream {
 
   /** Handles the end of the TLS handshake. Returns whether the peer is accepted. */
   secured(socket: Socket<SocketData>, isDone: boolean, error: unknown): boolean {
-    const flaw = verifyRemoteCertificate(socket, isDone, error);
-    if (flaw === null) this.certificate = socket.getPeerX509Certificate();
-    else this.reject(flaw);
-    return flaw === null;
+    const certError = verifyRemoteCertificate(socket, isDone, error);
+    if (certError === null) this.certificate = socket.getPeerX509Certificate();
+    else this.reject(certError);
+    return certError === null;
   }
 
   reject(reason: string): void {

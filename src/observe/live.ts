@@ -1,6 +1,6 @@
 /** Produces the frames of the live view: the node's current state, request rates and latencies. */
 import type { Clock } from "../actors/clock";
-import type { PeerReachability } from "../actors/members/peer-reach";
+import type { PeerReachability } from "../actors/members/peer-reachability";
 import type { Diagnostics } from "../actors/status/diagnostics";
 import { entriesInFlight, type Progress } from "../machines/raft/progress";
 import { transferFacts } from "./describers/replicator";
@@ -89,8 +89,8 @@ export class LiveSampler {
   }
 
   #sample(): JsonFields {
-    const { diagnostics: look, requests } = this.#options;
-    const diagnostics = look();
+    const { diagnostics: getDiagnostics, requests } = this.#options;
+    const diagnostics = getDiagnostics();
     const sample: Sample = {
       nowMs: diagnostics.nowMs,
       commitIndex: diagnostics.context.commitIndex,
@@ -129,19 +129,19 @@ export class LiveSampler {
         syncs: disk.syncs,
       },
       store: { keys: store.keys, revision: store.revision },
-      disk: { has_room: disk.hasRoom, full: disk.isFull },
+      disk: { has_room: disk.hasFreeSpace, full: disk.isFull },
       peers: peers.map((peer) => this.#peer(peer, context.leadership?.progress.get(peer.id))),
     };
   }
 
-  #rates({ readsUnderWay, writes }: Diagnostics, now: Sample, before: Sample | null): JsonFields {
+  #rates({ readsInFlight, writes }: Diagnostics, now: Sample, before: Sample | null): JsonFields {
     const intervalMs = before && now.nowMs - before.nowMs;
     const perSecond = (count: (sample: Sample) => number): number | null =>
       before === null || !intervalMs || intervalMs < 0
         ? null
         : Number(((1_000 * (count(now) - count(before))) / intervalMs).toFixed(1));
-    const tally = (name: "reads" | "writes", underWay: number) => ({
-      under_way: underWay,
+    const tally = (name: "reads" | "writes", inFlight: number) => ({
+      under_way: inFlight,
       total: now[name].total,
       failed: this.#options.requests[name].failed,
       per_second: perSecond((sample) => sample[name].total),
@@ -151,8 +151,8 @@ export class LiveSampler {
       interval_ms: intervalMs && Math.round(intervalMs),
       entries_per_second: perSecond(({ commitIndex }) => commitIndex),
       syncs_per_second: perSecond(({ syncs }) => syncs),
-      writes: tally("writes", writes.underWay),
-      reads: tally("reads", readsUnderWay),
+      writes: tally("writes", writes.inFlight),
+      reads: tally("reads", readsInFlight),
     };
   }
 

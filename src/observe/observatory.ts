@@ -68,7 +68,7 @@ export class Observatory {
   constructor(options: ObservatoryOptions) {
     this.#options = options;
     this.certificates = options.certificates ?? [];
-    const { clock, files, identity, diagnostics: look, recovered } = options;
+    const { clock, files, identity, diagnostics: getDiagnostics, recovered } = options;
     this.#watchers = new Watchers(clock);
     const journal = files && new Journal({ ...options, files });
     this.#journal = journal;
@@ -88,10 +88,10 @@ export class Observatory {
       },
     });
     this.watch = this.#recorder;
-    this.#stallDetector = new StallDetector({ clock, diagnostics: look });
+    this.#stallDetector = new StallDetector({ clock, diagnostics: getDiagnostics });
     this.#live = new LiveSampler({
       clock,
-      diagnostics: look,
+      diagnostics: getDiagnostics,
       counts: this.#counts,
       recent: this.#recent,
       recorder: this.#recorder,
@@ -183,8 +183,8 @@ export class Observatory {
   }
 
   #evidence(): Evidence {
-    const { diagnostics: look, reach } = this.#options;
-    const diagnostics = look();
+    const { diagnostics: getDiagnostics, reach } = this.#options;
+    const diagnostics = getDiagnostics();
     const { inStateMs, path } = this.#recorder.raftState;
     return {
       diagnostics,

@@ -8,7 +8,7 @@ import type { AcceptanceContext, AcceptanceEvent } from "../machines/links/accep
 import type { ConnectionContext, ConnectionEvent } from "../machines/links/connection.machine";
 import type { Progress } from "../machines/raft/progress";
 import type { RaftContext, RaftEvent } from "../machines/raft/types";
-import type { CompactionContext, CompactionEvent } from "../machines/snapshots/compaction-setup";
+import type { SnapshotterContext, SnapshotterEvent } from "../machines/snapshots/snapshotter-setup";
 import type { NodeId, Term } from "../model/types";
 import { acceptanceDescriber, connectionDescriber } from "./describers/links";
 import { membershipDescriber, membershipState, raftDescriber } from "./describers/raft";
@@ -58,7 +58,7 @@ export class Recorder implements MachineWatch {
     this.#options = options;
     this.#term = recovery.term;
     this.#elections = new Elections(clock, recovery.term);
-    const value = recoveryState(recovery.forgottenUpTo);
+    const value = recoveryState(recovery.lostUpTo);
     this.#recovery.observe({ value, context: recovery }, "the start");
   }
 
@@ -97,13 +97,13 @@ export class Recorder implements MachineWatch {
     const transition = this.#raft.observe(state, cause);
     this.#elections.observe(context, transition);
     this.#trackMembership(context, cause);
-    if (recoveryState(context.forgotten) !== this.#recovery.path)
+    if (recoveryState(context.lostEntries) !== this.#recovery.path)
       this.#trackRecovery(context, cause);
     this.#trackProgress(context, cause);
     return transition?.reason ?? null;
   }
 
-  compaction(state: MachineState<CompactionContext>, cause: Cause<CompactionEvent>): void {
+  compaction(state: MachineState<SnapshotterContext>, cause: Cause<SnapshotterEvent>): void {
     this.#compaction.observe(state, cause);
   }
 
@@ -166,10 +166,10 @@ export class Recorder implements MachineWatch {
     this.#membership.observe({ value, context }, cause, isChanged);
   }
 
-  #trackRecovery({ forgotten, log }: RaftContext, cause: Cause<RaftEvent>): void {
+  #trackRecovery({ lostEntries, log }: RaftContext, cause: Cause<RaftEvent>): void {
     const known = { ...this.#options.recovery, lastLogIndex: log.lastIndex };
-    const context = { ...known, forgottenUpTo: forgotten?.upTo ?? null };
-    this.#recovery.observe({ value: recoveryState(forgotten), context }, cause);
+    const context = { ...known, lostUpTo: lostEntries?.upTo ?? null };
+    this.#recovery.observe({ value: recoveryState(lostEntries), context }, cause);
   }
 
   #createTracker<Context, Event>(

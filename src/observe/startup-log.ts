@@ -8,7 +8,7 @@ export function logStartup(logger: Logger, identity: Identity, recovered: Recove
     damagedSnapshots,
     discarded,
     entries,
-    forgottenUpTo,
+    lostUpTo,
     hardState,
     snapshot,
     trimmed,
@@ -20,9 +20,9 @@ export function logStartup(logger: Logger, identity: Identity, recovered: Recove
   }
   for (const damage of damagedSnapshots) logger("warn", damage);
   if (trimmed !== null) logger("warn", trimmed);
-  if (forgottenUpTo !== null) {
+  if (lostUpTo !== null) {
     const message = "the log lacks acknowledged entries; this node cannot vote until it catches up";
-    logger("warn", message, { upTo: forgottenUpTo });
+    logger("warn", message, { upTo: lostUpTo });
   }
   logger("info", "starting", {
     cluster: identity.clusterId,

@@ -17,7 +17,7 @@ import { listenForStop } from "./stop-signals";
 
 /** The conventional exit code after SIGINT. */
 const EXIT_INTERRUPTED = 130;
-/** The timeout of the TLS handshake in `speaksTls`. */
+/** The timeout of the TLS handshake in `usesTls`. */
 const PROBE_MS = 1_000;
 /** A timer with a longer delay fires at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -64,7 +64,7 @@ export function runBalsa(args: readonly string[], inheritance: Inheritance): Pro
     commandLine: readCommandLine,
     ignoredSettings,
     findNodes: findSingleNode,
-    speaksTls,
+    usesTls,
     trapStopSignals: () => {
       process.off("SIGINT", interrupt);
       for (const name of stopSignals()) process.on(name, interrupt);
@@ -87,7 +87,7 @@ const ignoredSettings = () =>
   describeIgnoredSettings({ folder: process.cwd(), environment: process.env, known: VARIABLES });
 
 /** Whether the endpoint completes a TLS handshake; its certificate is not checked. */
-function speaksTls(endpoint: string): Promise<boolean> {
+function usesTls(endpoint: string): Promise<boolean> {
   const { hostname, port } = new URL(endpoint);
   const { promise, resolve } = Promise.withResolvers<boolean>();
   const host = hostname.replace(/^\[|\]$/g, "");

@@ -29,7 +29,7 @@ const filesFor = ({ NODE_ENV }: Environment): readonly string[] => [
  * and a short-lived second process parses the files.
  */
 export function loadEnvFiles(): void {
-  if (!filesFor(process.env).some((name) => /BALSA_/i.test(`${readIfThere(name)}`))) return;
+  if (!filesFor(process.env).some((name) => /BALSA_/i.test(`${readIfExists(name)}`))) return;
   const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("BUN_"));
   const print = "console.write(JSON.stringify(process.env))";
   const { stdout } = spawnSync(process.execPath, ["--config=/dev/null", "--eval", print], {
@@ -67,7 +67,7 @@ export function describeIgnoredSettings(given: GivenSettings): readonly string[]
 }
 
 function describeFile(name: string, { environment, folder }: GivenSettings): readonly string[] {
-  const bytes = readIfThere(join(folder, name));
+  const bytes = readIfExists(join(folder, name));
   if (typeof bytes === "string") return [`${name} cannot be read (${bytes}), so it has no effect`];
   const [first, second] = bytes;
   const isUtf16 = (first === 0xff && second === 0xfe) || (first === 0xfe && second === 0xff);
@@ -108,7 +108,7 @@ function isCut(written: string, value: string | undefined, environment: Environm
 }
 
 /** Returns no bytes if the file is missing, and the code of any other error. */
-function readIfThere(path: string): Buffer | string {
+function readIfExists(path: string): Buffer | string {
   try {
     return readFileSync(path);
   } catch (error) {

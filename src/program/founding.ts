@@ -35,7 +35,7 @@ export interface Founder {
 }
 
 /** Throws `bad_flag` if there are too many founding members. */
-export function joinInfoOfFounder(founder: Founder): JoinInfo {
+export function createFounderJoinInfo(founder: Founder): JoinInfo {
   const { clusterToken, founders, isFirstStart, nodeId } = founder;
   const own = founders.find(({ id }) => id === nodeId);
   assert(own !== undefined, "a founder is among the founders");

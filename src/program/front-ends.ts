@@ -111,9 +111,9 @@ async function prepareAccess(
 ): Promise<void> {
   await catchUp(node, CATCH_UP_TIMEOUT_MS);
   if (config.disablesAccounts && node.access.isEnabled) {
-    const { access, index: basis } = node.access;
+    const { access, index: expectedIndex } = node.access;
     const open = { ...access, isEnabled: false };
-    const command = { op: "access", idempotencyKey: null, basis, access: open } as const;
+    const command = { op: "access", idempotencyKey: null, expectedIndex, access: open } as const;
     const context = { account: OPERATOR, timeoutMs: CATCH_UP_TIMEOUT_MS };
     const outcome = await new Promise<Outcome>((resolve) =>
       node.execute({ kind: "access", command }, context, (result) => {

@@ -33,7 +33,7 @@ import { type Config, readInvocation, VARIABLES } from "./config";
 import { describeIgnoredSettings } from "./env-files";
 import { EXIT_STARTUP, exitReason, exitWith, standardError } from "./exit";
 import type { RecoverCommand } from "./flags";
-import { deriveClusterId, joinInfoOfFounder } from "./founding";
+import { createFounderJoinInfo, deriveClusterId } from "./founding";
 import {
   apiAddressOf,
   clientReachability,
@@ -98,14 +98,15 @@ async function resolveJoinInfo(
   const { join: addresses } = config;
   const isFirstStart = !directory.exists(IDENTITY_FILE);
   if (founders !== null) {
-    return joinInfoOfFounder({ founders, clusterToken, nodeId, isFirstStart });
+    return createFounderJoinInfo({ founders, clusterToken, nodeId, isFirstStart });
   }
   if (addresses === null || !isFirstStart) return null;
   const pause = (delayMs: number) => Bun.sleep(delayMs);
   const { credentials = null } = certificates.peer ?? certificates.api ?? {};
   const requestOptions = { acceptsPlain, credentials, token: process.env.BALSA_TOKEN };
-  const ask = (address: Address) => fetchMembers(address, { ...requestOptions, electionTimeoutMs });
-  return awaitMembership({ nodeId, addresses, logger, fetchMembers: ask, pause });
+  const queryMembers = (address: Address) =>
+    fetchMembers(address, { ...requestOptions, electionTimeoutMs });
+  return awaitMembership({ nodeId, addresses, logger, fetchMembers: queryMembers, pause });
 }
 
 interface NodeDependencies {
@@ -132,7 +133,7 @@ function createNode(config: Config, dependencies: NodeDependencies): WatchedNode
     clusterId: joinInfo?.clusterId ?? null,
     founders: joinInfo?.founders ?? null,
     ...(joinInfo && { peerPort: firstPeerPort(config, joinInfo.peerAddress) }),
-    clusterIdOf: ({ voters }, backup) => deriveClusterId(clusterToken, voters, backup),
+    resolveClusterId: ({ voters }, backup) => deriveClusterId(clusterToken, voters, backup),
     restoreFrom: restoreFile === null ? null : backupFile(restoreFile),
     drawDiskId: () => diskId(randomBytes(16).toString("hex")),
     onDurable: (lastIndex, generation) => node.onLogDurable(lastIndex, generation),

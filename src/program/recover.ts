@@ -52,10 +52,10 @@ export async function recover(
   { onFatal, print, wallMs }: RecoveryDependencies,
 ): Promise<boolean> {
   const { isConfirmed, isForced, peerAddress } = command;
-  const distrust = readCorruptionMarker(directory);
+  const marker = readCorruptionMarker(directory);
   let onDurable = () => {};
   const opened = openStore(directory, {
-    keepsDistrusted: true,
+    keepsCorruptState: true,
     nodeId: command.nodeId ?? readIdentity(directory).nodeId,
     clusterId: null,
     founders: null,
@@ -67,13 +67,15 @@ export async function recover(
   });
   const close = (done: () => void) => opened.store.close(done);
   const recovery = planRecovery(opened, peerAddress);
-  const doubts = [...recovery.warnings];
-  if (distrust !== null) doubts.push(`${distrust.reason}: recover from another surviving node`);
+  const allWarnings = [...recovery.warnings];
+  if (marker !== null) allWarnings.push(`${marker.reason}: recover from another surviving node`);
   for (const line of recovery.summary) print(line);
-  for (const warning of doubts) print(`warning: ${warning}`);
-  if (!isConfirmed || (doubts.length > 0 && !isForced)) {
+  for (const warning of allWarnings) print(`warning: ${warning}`);
+  if (!isConfirmed || (allWarnings.length > 0 && !isForced)) {
     await new Promise<void>(close);
-    print(`nothing was changed; add ${doubts.length > 0 ? "--yes --force" : "--yes"} to recover`);
+    print(
+      `nothing was changed; add ${allWarnings.length > 0 ? "--yes --force" : "--yes"} to recover`,
+    );
     return false;
   }
   // This must come first, or the next start would discard the recovered data.
@@ -150,7 +152,7 @@ export function applyRecovery(
   store.persistHardState({ term, votedFor: null }, () => {
     whenDurable(() => {
       // No other node remains to restore the entries that this node has lost.
-      store.clearForgotten();
+      store.clearLostEntries();
       store.close(done);
     });
     store.append([entry], { generation: 0, commitIndex: recovered.commitIndex });
@@ -177,24 +179,24 @@ function lastTimeMs({ entries, snapshot }: Recovered, store: OpenedStore["store"
 }
 
 function findWarnings(recovered: Recovered, id: NodeId, before: Configuration): readonly string[] {
-  const doubts: string[] = [];
-  if (recovered.forgottenUpTo !== null) {
+  const allWarnings: string[] = [];
+  if (recovered.lostUpTo !== null) {
     const { index } = findLastEntry(recovered);
-    doubts.push(
+    allWarnings.push(
       `its log ends with entry ${index}, but it acknowledged entries up to ` +
-        `${recovered.forgottenUpTo}, which are missing here: another survivor may have them`,
+        `${recovered.lostUpTo}, which are missing here: another survivor may have them`,
     );
   }
   if (before.removed.some((member) => member.id === id)) {
-    doubts.push(
+    allWarnings.push(
       `its own log says that node ${id} was removed: another survivor may be more up to date`,
     );
   } else if (!membersOf(before).some((member) => member.id === id)) {
-    doubts.push(
+    allWarnings.push(
       `its own log does not list node ${id}: it has little or none of the cluster's data`,
     );
   }
-  return doubts;
+  return allWarnings;
 }
 
 /** Describes the recovery and its risks for the operator. */

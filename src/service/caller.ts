@@ -20,7 +20,7 @@ import {
   unauthenticated,
 } from "../model/errors";
 import type { RequestKind, RequestOf, ResponseOf } from "../model/request";
-import { type AuditLine, rulesOf } from "../model/request-kinds";
+import { type AuditLine, getRequestRules } from "../model/request-kinds";
 import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "../model/service-request";
 import type { AccountId } from "../model/types";
 import type { Authenticator } from "./auth/authenticator";
@@ -95,7 +95,7 @@ export class Caller {
     timeoutMs = this.options.timeoutMs,
   ): Promise<ServiceResponseOf<Kind>> {
     const { audit, handlers, node } = this.environment;
-    const rules = rulesOf<Kind>(request.kind);
+    const rules = getRequestRules<Kind>(request.kind);
     const handler: Handler<Kind> = handlers[request.kind as Kind];
     // Leaders of earlier versions do not check the right, so this node must be up to date.
     const isLastCheck = rules.isCheckedByLeader && !node.status.leaderAuthorizesOperators;
@@ -123,7 +123,7 @@ export class Caller {
     done: Promise<ServiceResponseOf<Kind>>,
     audit: Audit,
   ): void {
-    const rules = rulesOf<Kind>(request.kind);
+    const rules = getRequestRules<Kind>(request.kind);
     // Read now, because the request may remove its own account.
     const account = this.account?.name ?? null;
     done.then(
@@ -162,12 +162,12 @@ export class Caller {
   /** Authorizes the request against the local state. Returns the error, or null if allowed. */
   refusal<Kind extends ServiceKind>(request: ServiceRequestOf<Kind>): RequestError | null {
     if (!this.environment.node.access.isEnabled) return null;
-    const { right } = rulesOf<Kind>(request.kind);
-    return right && this.refusalUnless((account) => right(account, request));
+    const { right } = getRequestRules<Kind>(request.kind);
+    return right && this.checkPermission((account) => right(account, request));
   }
 
   /** Like `refusal`, for a right that depends on the state, such as the keys of a lease. */
-  refusalUnless(isAllowed: (account: Account) => boolean): RequestError | null {
+  checkPermission(isAllowed: (account: Account) => boolean): RequestError | null {
     const { clock, node } = this.environment;
     if (!node.access.isEnabled) return null;
     const { account } = this;
@@ -193,14 +193,14 @@ export class Caller {
     onRevoked: () => void,
   ): () => void {
     const { clock, node } = this.environment;
-    const proof = this.account?.proof;
+    const authMethod = this.account?.authMethod;
     let timer: unknown;
     const check = () => {
       clock.clearTimeout(timer);
       if (this.refusal(request) !== null) {
         unsubscribe();
         onRevoked();
-      } else if (proof?.kind === "token" && proof.expiresMs !== null) {
+      } else if (authMethod?.kind === "token" && authMethod.expiresMs !== null) {
         timer = clock.setTimeout(check, EXPIRY_POLL_MS);
       }
     };

@@ -4,7 +4,7 @@ import type { NodeHandle } from "../actors/node-handle";
 import { crashIfAssertionFailed } from "../base/assert";
 import { invalidRequest, RequestError, type RequestErrorCode, timedOut } from "../model/errors";
 import { SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../model/limits";
-import { rulesOf } from "../model/request-kinds";
+import { getRequestRules } from "../model/request-kinds";
 import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "../model/service-request";
 import { type AccountId, NO_ACCOUNT } from "../model/types";
 import { Authenticator, type AuthenticatorOptions, type Credentials } from "./auth/authenticator";
@@ -73,7 +73,7 @@ export class Service {
     const { authenticator } = this.#environment;
     const startMs = this.clock.nowMs();
     const kind: Kind = pending.kind;
-    const rules = rulesOf(kind);
+    const rules = getRequestRules(kind);
     const isOpen = rules.right === null;
     const isTxn = kind === "txn";
     let isRead = !isTxn;

@@ -1,7 +1,7 @@
 /** Checks requests against the limits of the API. Throws `invalid_request` or `too_large`. */
 import { utf8Length } from "../base/bytes";
 import { invalidRequest, refused } from "../model/errors";
-import { keyOfText, textOfKey } from "../model/key";
+import { textOfKey, textToKey } from "../model/key";
 import {
   IDEMPOTENCY_KEY_BYTES_MAX,
   KEY_BYTES_MAX,
@@ -15,7 +15,7 @@ import {
   WATCH_SPANS_MAX,
 } from "../model/limits";
 import type { ServiceRequest } from "../model/service-request";
-import { singleWriteOf } from "../model/single-key";
+import { findSingleWrite } from "../model/single-key";
 import { isWithin, type KeySpan, type Operation, type Txn } from "../model/txn";
 import { summarize, valueBytes } from "../model/txn-summary";
 import type { Key, Value } from "../model/types";
@@ -61,7 +61,7 @@ export function validate(request: ServiceRequest, valueBytesMax?: number): void 
  * A single-key write skips the transaction limits, because its condition may expand beyond them.
  */
 function assertWrite(txn: Txn, valueBytesMax?: number): void {
-  const write = singleWriteOf(txn);
+  const write = findSingleWrite(txn);
   if (write === null) assertTxn(txn, valueBytesMax);
   else assertKeySize(write.key.length);
   if (write?.op === "put" && write.value !== null) assertValueSize(write.value, valueBytesMax);
@@ -206,11 +206,11 @@ function assertValueBytes(actual: number, limit = VALUE_BYTES_MAX): void {
 /** Encodes a key as UTF-8. Checks the size first, because encoding megabytes blocks the node. */
 export function keyFromText(text: string): Key {
   assertKeySize(utf8Length(text));
-  return keyOfText(text);
+  return textToKey(text);
 }
 
 /** Like `keyFromText`, but a prefix may be empty. */
 export function prefixFromText(text: string): Key {
   assertPrefixSize(utf8Length(text));
-  return keyOfText(text);
+  return textToKey(text);
 }

@@ -11,7 +11,7 @@ export type Direction = "toNode" | "toClient";
 /** The client, the node and the network path between them. */
 export interface Route {
   readonly cluster: SimulatedCluster;
-  readonly clientLife: SimulatedProcess;
+  readonly clientProcess: SimulatedProcess;
   readonly node: SimulatedNode;
   delayMs(): number;
   isBlocked(direction: Direction): boolean;
@@ -35,7 +35,7 @@ export class ClientConnection {
   readonly #clientGone = new AbortController();
   readonly #onBroken: (error: Error) => void;
   /** The process that accepted the connection. */
-  #nodeLife: SimulatedProcess | null = null;
+  #nodeProcess: SimulatedProcess | null = null;
   #isClosed = false;
   #isClientSilent = false;
 
@@ -57,7 +57,7 @@ export class ClientConnection {
 
   /** Whether the process that accepted the connection is gone. */
   get isStale(): boolean {
-    return this.#nodeLife?.isOver === true;
+    return this.#nodeProcess?.isOver === true;
   }
 
   toNode(deliver: () => void): void {
@@ -76,13 +76,13 @@ export class ClientConnection {
     this.#isClosed = true;
     this.#route.onGone(this);
     this.#queues.toClient.length = 0;
-    if (this.#nodeLife === null) this.#queues.toNode.length = 0;
+    if (this.#nodeProcess === null) this.#queues.toNode.length = 0;
     else this.#send("toNode", () => this.#clientGone.abort());
   }
 
   /** Both sides see a reset. */
   reset(): void {
-    if (this.#isClientSilent) this.#deliver(this.#nodeLife, () => this.#clientGone.abort());
+    if (this.#isClientSilent) this.#deliver(this.#nodeProcess, () => this.#clientGone.abort());
     else this.#break("ECONNRESET");
   }
 
@@ -114,7 +114,7 @@ export class ClientConnection {
   }
 
   #arrive(direction: Direction): void {
-    const { clientLife, cluster, node } = this.#route;
+    const { clientProcess, cluster, node } = this.#route;
     const queue = this.#queues[direction];
     if (queue.length === 0) return;
     const isNodeOff = direction === "toNode" && node.end?.kind === "powerLost";
@@ -125,12 +125,12 @@ export class ClientConnection {
     const flush = () => {
       for (const deliver of queue.splice(0)) deliver();
     };
-    if (direction === "toClient") this.#deliver(clientLife, flush);
+    if (direction === "toClient") this.#deliver(clientProcess, flush);
     else if (this.isStale) this.#break("ECONNRESET");
-    else if (this.#nodeLife === null && (node.running === null || !this.#route.isListening())) {
+    else if (this.#nodeProcess === null && (node.running === null || !this.#route.isListening())) {
       this.#break("ECONNREFUSED");
     } else {
-      this.#nodeLife = node.life;
+      this.#nodeProcess = node.life;
       this.#deliver(node.life, flush);
     }
   }

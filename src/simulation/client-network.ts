@@ -8,7 +8,7 @@ import { ClientConnection, type Direction, socketError } from "./client-connecti
 import { EtcdCall, type EtcdRequest, type EtcdResponse } from "./client-etcd";
 import { type Connect, exchange } from "./client-http";
 import type { SimulatedCluster } from "./cluster";
-import { type FrontEndOptions, type FrontEnds, frontEndsOf } from "./front-ends";
+import { createFrontEnds, type FrontEndOptions, type FrontEnds } from "./front-ends";
 import type { SimulatedNode } from "./node";
 import type { Seeded } from "./seeded";
 import { SimulatedProcess } from "./simulated-process";
@@ -53,8 +53,8 @@ export class ClientNetwork {
   }
 
   /** Returns the front ends of a running node, creating them on first use. */
-  frontEndsOf(node: SimulatedNode): FrontEnds {
-    const frontEnds = this.#frontEnds.get(node.life) ?? frontEndsOf(node, this.options);
+  getFrontEnds(node: SimulatedNode): FrontEnds {
+    const frontEnds = this.#frontEnds.get(node.life) ?? createFrontEnds(node, this.options);
     this.#frontEnds.set(node.life, frontEnds);
     return frontEnds;
   }
@@ -202,7 +202,7 @@ export class ClientHost {
     const route = {
       cluster,
       node,
-      clientLife: this.life,
+      clientProcess: this.life,
       delayMs: () =>
         this.random.exponential(Math.min(cluster.network.faults.delayMsMean, DELAY_MS_MEAN_MAX)),
       isBlocked: (direction: Direction) => this.#blocked[direction].has(node),
@@ -213,7 +213,7 @@ export class ClientHost {
       const accept = () => {
         this.#accepted.add(connection);
         connection.signal.addEventListener("abort", () => this.#accepted.delete(connection));
-        onAccepted(network.frontEndsOf(node));
+        onAccepted(network.getFrontEnds(node));
       };
       const connection = new ClientConnection(route, accept, onBroken);
       this.#connections.add(connection);

@@ -5,7 +5,7 @@
 
 import { defaultHistory } from "../actors/history-compactor";
 import { defaultLimits } from "../actors/limits";
-import type { CompactionSettings } from "../actors/snapshots/snapshotter";
+import type { SnapshotSettings } from "../actors/snapshots/snapshotter";
 import { assert } from "../base/assert";
 import type { RaftContext, RaftTiming } from "../machines/raft/types";
 import {
@@ -48,7 +48,7 @@ export const tinyStore = {
 } as const;
 
 /** Frequent snapshots, so that even short runs truncate their logs. */
-export const simulatedCompaction: CompactionSettings = {
+export const simulatedSnapshotSettings: SnapshotSettings = {
   snapshotIntervalMs: 5_000,
   snapshotEntries: 200,
 };
@@ -94,7 +94,7 @@ export class SimulatedCluster {
       timing: simulatedTiming,
       limits: defaultLimits,
       storeLimits: tinyStore,
-      compaction: simulatedCompaction,
+      compaction: simulatedSnapshotSettings,
       history: defaultHistory,
       idempotencyLimits: IDEMPOTENCY_LIMITS,
       ...recipe,

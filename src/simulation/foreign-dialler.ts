@@ -3,12 +3,12 @@ import { FramedStream, type FrameHandlers } from "../actors/links/framed-stream"
 import { defaultLinkLimits } from "../actors/links/link-environment";
 import type { ByteStream, StreamHandlers } from "../actors/links/stream";
 import type { FrameType } from "../codec/frames";
-import { decodeRefusal, encodeHello } from "../codec/greetings";
+import { decodeRefusal, encodeHello } from "../codec/hello";
 import { encodePeerMessage } from "../codec/messages";
 import type { Hello, Refusal } from "../model/messages";
 
 /** A message that the node must not process. */
-const intrusion = encodePeerMessage({
+const foreignMessage = encodePeerMessage({
   kind: "request",
   id: 0,
   request: { type: "report" },
@@ -20,7 +20,7 @@ export class ForeignDialler implements FrameHandlers {
 
   constructor(
     private readonly hello: Hello,
-    private readonly onAnswer: (refusal: Refusal | null) => void,
+    private readonly onResponse: (refusal: Refusal | null) => void,
   ) {}
 
   knock(dial: (handlers: StreamHandlers) => ByteStream): void {
@@ -29,12 +29,12 @@ export class ForeignDialler implements FrameHandlers {
 
   onOpen(): void {
     this.#stream.send("hello", encodeHello(this.hello));
-    this.#stream.send("message", intrusion);
+    this.#stream.send("message", foreignMessage);
   }
 
   onFrame(type: FrameType, body: Uint8Array): void {
     this.#stream.drop();
-    this.onAnswer(type === "refused" ? decodeRefusal(body) : null);
+    this.onResponse(type === "refused" ? decodeRefusal(body) : null);
   }
 
   onBytes(): void {}

@@ -17,10 +17,10 @@ export interface FrontEndOptions {
   readonly observatory?: Observatory;
 }
 
-export type FrontEnds = ReturnType<typeof frontEndsOf>;
+export type FrontEnds = ReturnType<typeof createFrontEnds>;
 
 /** Builds the front ends of the process that runs now. A restarted node needs new ones. */
-export function frontEndsOf(node: SimulatedNode, options: FrontEndOptions) {
+export function createFrontEnds(node: SimulatedNode, options: FrontEndOptions) {
   assert(node.running !== null, "only a running node has front ends");
   const { actor, clock, identity, recovered } = node.running;
   const { life } = node;
@@ -33,7 +33,7 @@ export function frontEndsOf(node: SimulatedNode, options: FrontEndOptions) {
   const onInternalError = (error: unknown) => {
     if (!life.isOver) options.onInternalError(error);
   };
-  const look = () => actor.diagnostics();
+  const getDiagnostics = () => actor.diagnostics();
   const observatory =
     options.observatory ??
     new Observatory({
@@ -42,7 +42,7 @@ export function frontEndsOf(node: SimulatedNode, options: FrontEndOptions) {
       files: null,
       clock,
       logger: () => {},
-      diagnostics: look,
+      diagnostics: getDiagnostics,
     });
   const cryptography = seededCryptography(`${identity.diskId}:${clock.wallMs()}:${clock.nowMs()}`);
   const { requests } = observatory;

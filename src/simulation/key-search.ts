@@ -106,8 +106,8 @@ class KeySearch {
     const byInvocation = operations.toSorted((one, other) => one.invokedAt - other.invokedAt);
     const answered = byInvocation.filter(isAnswered);
     this.#answeredLeft = answered.length;
-    this.#unansweredGroups = groupUnanswered(byInvocation).map((alike) => ({
-      operations: alike,
+    this.#unansweredGroups = groupUnanswered(byInvocation).map((group) => ({
+      operations: group,
       used: 0,
     }));
     this.#revisions = sortRevisions(answered.map(mutationRevision));

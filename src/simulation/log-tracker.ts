@@ -27,7 +27,7 @@ const SEGMENT_PREFIX = "log-";
 const CHECKSUM_OFFSET = 4;
 
 /** Extends the chain hash `before` with one entry. */
-export function chainOf(before: number, { record, term }: LogEntry): number {
+export function extendChain(before: number, { record, term }: LogEntry): number {
   const checksum = viewOf(record).getUint32(CHECKSUM_OFFSET);
   const mixed = Math.imul(before ^ checksum ^ (before >>> 15), 0x9e3779b1);
   return Math.imul(mixed ^ (mixed >>> 13) ^ term, 0x85ebca6b) ^ (mixed >>> 16);
@@ -190,7 +190,7 @@ export class LogTracker {
   }
 
   #push(entry: LogEntry): void {
-    this.#chains.push(chainOf(this.chainAt(this.lastIndex) ?? 0, entry));
+    this.#chains.push(extendChain(this.chainAt(this.lastIndex) ?? 0, entry));
     this.#terms.push(entry.term);
   }
 

@@ -45,9 +45,9 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
     if (back) this.#breakLater(back, "heartbeat timeout");
   }
 
-  knock(to: NodeId, hello: Hello, onAnswer: (refusal: Refusal | null) => void): void {
+  knock(to: NodeId, hello: Hello, onResponse: (refusal: Refusal | null) => void): void {
     const handlers = this.handlersOf(to);
-    if (handlers) onAnswer(handlers.validateHello(hello));
+    if (handlers) onResponse(handlers.validateHello(hello));
   }
 
   /** Resets a link. Both ends are notified, and the sender reconnects. */
@@ -82,7 +82,7 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
       links: () =>
         [...endpoint.peers.values()].map((peer) => ({
           ...linkStatus(endpoint, peer),
-          isHeard: this.endpoints.get(peer.id)?.open.has(id) ?? false,
+          hasInbound: this.endpoints.get(peer.id)?.open.has(id) ?? false,
         })),
       stop: () => Promise.resolve(),
     };
@@ -222,7 +222,7 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
   }
 }
 
-const linkStatus = ({ open }: Port, { address, id }: Peer): Omit<LinkStatus, "isHeard"> => ({
+const linkStatus = ({ open }: Port, { address, id }: Peer): Omit<LinkStatus, "hasInbound"> => ({
   peer: id,
   address,
   state: open.has(id) ? "open" : "connecting",

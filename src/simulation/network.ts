@@ -123,8 +123,8 @@ export abstract class SimulatedNetwork<
   /** Returns the connection that a node is reading, or null on a `MessageNetwork`. */
   abstract readingOf(id: NodeId): number | null;
 
-  /** Sends a handshake from outside the cluster. `onAnswer` receives null if it is accepted. */
-  abstract knock(to: NodeId, hello: Hello, onAnswer: (refusal: Refusal | null) => void): void;
+  /** Sends a handshake from outside the cluster. `onResponse` receives null if it is accepted. */
+  abstract knock(to: NodeId, hello: Hello, onResponse: (refusal: Refusal | null) => void): void;
 
   /** Handles a process exit. A kill resets its connections, but a power loss does not. */
   abstract onProcessGone(id: NodeId, how: "killed" | "powerLost"): void;

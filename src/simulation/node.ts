@@ -10,7 +10,7 @@ import type { Transport } from "../actors/links/transport";
 import type { LogFacts, Logger, LogLevel } from "../actors/logger";
 import type { MachineWatch } from "../actors/machine-watch";
 import { NodeActor } from "../actors/node.actor";
-import type { CompactionSettings } from "../actors/snapshots/snapshotter";
+import type { SnapshotSettings } from "../actors/snapshots/snapshotter";
 import { assert } from "../base/assert";
 import type { raftMachine } from "../machines/raft/raft.machine";
 import type { RaftTiming } from "../machines/raft/types";
@@ -324,7 +324,7 @@ export interface NodeRecipe {
   /** Per-node overrides of `limits`. */
   readonly limitsOf?: (node: SimulatedNode) => Partial<NodeLimits>;
   readonly storeLimits: Partial<StoreLimits>;
-  readonly compaction: CompactionSettings;
+  readonly compaction: SnapshotSettings;
   /** Retention of results for retries. Lower it so that short runs reach the limits. */
   readonly idempotencyLimits: IdempotencyLimits;
   /** How much key history the leader retains. */

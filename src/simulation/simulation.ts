@@ -6,7 +6,7 @@
 import type { MembershipResult } from "../model/cluster-status";
 import type { CommandResult } from "../model/command";
 import type { RequestError } from "../model/errors";
-import { keyOfText } from "../model/key";
+import { textToKey } from "../model/key";
 import {
   type Address,
   type KeyValue,
@@ -15,7 +15,7 @@ import {
   nodeId,
   type SnapshotInfo,
 } from "../model/types";
-import { type ClusterOptions, SimulatedCluster, simulatedCompaction } from "./cluster";
+import { type ClusterOptions, SimulatedCluster, simulatedSnapshotSettings } from "./cluster";
 import type { SimulatedNode } from "./node";
 import { NodeUnavailableError, PendingRequest, trusted } from "./pending-request";
 import { type Condition, toCommand, type WriteCall } from "./write-call";
@@ -46,7 +46,7 @@ export interface SimulationOptions extends ClusterOptions {
 
 /** Starts a cluster of `nodes` nodes. `seed` determines all random choices. */
 export function simulate({ snapshotEntries, ...options }: SimulationOptions): Simulation {
-  const { compaction = simulatedCompaction } = options;
+  const { compaction = simulatedSnapshotSettings } = options;
   const settings = snapshotEntries === undefined ? compaction : { ...compaction, snapshotEntries };
   const simulation = new Simulation(new SimulatedCluster({ ...options, compaction: settings }));
   simulation.cluster.boot();
@@ -111,7 +111,7 @@ export class Simulation {
 
   submit(written: WrittenCommand, options: RequestOptions = {}): PendingRequest<CommandResult> {
     const { timeoutMs = REQUEST_TIMEOUT_MS } = options;
-    const command = toCommand({ ...written, key: keyOfText(written.key) });
+    const command = toCommand({ ...written, key: textToKey(written.key) });
     return this.#request<CommandResult>(options, (node, settle) =>
       node.ask<CommandResult | RequestError>(settle, (actor, answer) =>
         actor.parts.proposals.propose(command, trusted(timeoutMs), answer),
@@ -125,7 +125,7 @@ export class Simulation {
     return this.#request<FoundItem | null>(options, (node, settle) =>
       node.ask<FoundItem | RequestError | null>(settle, (actor, answer) =>
         actor.handle.execute({ kind: "catchUp" }, trusted(timeoutMs), (error) => {
-          const item = node.running?.projection.get(keyOfText(key));
+          const item = node.running?.projection.get(textToKey(key));
           answer(error ?? (item ? { ...item, key } : null));
         }),
       ),
@@ -205,7 +205,7 @@ export class Simulation {
 
   /** Reads a key's text from a node's local, possibly stale state. Returns null if absent. */
   textAt(ref: NodeRef, key: string): string | null {
-    const value = this.node(ref).running?.projection.get(keyOfText(key))?.value;
+    const value = this.node(ref).running?.projection.get(textToKey(key))?.value;
     return value?.kind === "text" ? value.text : null;
   }
 

@@ -16,7 +16,7 @@ interface Write {
 }
 
 /** The writes to a dirty sector that survive a power loss: some whole, then part of the next. */
-interface SectorFate {
+interface SectorOutcome {
   versions: number;
   tornBytes: number;
 }
@@ -47,8 +47,8 @@ class Image {
 
   /** Like `write`, but never beyond the end. */
   overwrite(position: number, bytes: Uint8Array): void {
-    const room = this.#size - position;
-    if (room > 0) this.#bytes.set(bytes.subarray(0, room), position);
+    const availableBytes = this.#size - position;
+    if (availableBytes > 0) this.#bytes.set(bytes.subarray(0, availableBytes), position);
   }
 
   read(position: number, length: number): Uint8Array {
@@ -121,20 +121,20 @@ export class StoredFile {
   crash(random: Random): void {
     const writes = this.#take(this.written);
     const keepChance = drawKeepProbability(random);
-    const fates = drawFates(writes, keepChance, random);
+    const outcomes = drawOutcomes(writes, keepChance, random);
     this.#durable.resize(drawSize(this.#durable.size, writes, keepChance, random));
     for (const sectorWrite of writes.flatMap(splitBySector)) {
-      const fate = fates.get(sectorIndex(sectorWrite));
-      if (!fate) continue;
-      if (fate.versions > 0) {
-        fate.versions--;
+      const outcome = outcomes.get(sectorIndex(sectorWrite));
+      if (!outcome) continue;
+      if (outcome.versions > 0) {
+        outcome.versions--;
         this.#durable.overwrite(sectorWrite.position, sectorWrite.bytes);
       } else {
         this.#durable.overwrite(
           sectorWrite.position,
-          sectorWrite.bytes.subarray(0, fate.tornBytes),
+          sectorWrite.bytes.subarray(0, outcome.tornBytes),
         );
-        fate.tornBytes = 0;
+        outcome.tornBytes = 0;
       }
     }
     this.#cache = new Image();
@@ -168,24 +168,24 @@ export function drawKeepProbability(random: Random): number {
   return draw < 0.4 ? 1 : random();
 }
 
-function drawFates(
+function drawOutcomes(
   writes: readonly Write[],
   keepChance: number,
   random: Random,
-): Map<number, SectorFate> {
+): Map<number, SectorOutcome> {
   const versions = new Map<number, number>();
   for (const sectorWrite of writes.flatMap(splitBySector)) {
     versions.set(sectorIndex(sectorWrite), (versions.get(sectorIndex(sectorWrite)) ?? 0) + 1);
   }
-  const fates = new Map<number, SectorFate>();
+  const outcomes = new Map<number, SectorOutcome>();
   for (const [sector, count] of versions) {
-    if (random() < keepChance) fates.set(sector, { versions: count, tornBytes: 0 });
+    if (random() < keepChance) outcomes.set(sector, { versions: count, tornBytes: 0 });
     else if (keepChance > 0 && random() < 0.3) {
       const tornBytes = Math.floor(random() * SECTOR_BYTES);
-      fates.set(sector, { versions: Math.floor(random() * count), tornBytes });
+      outcomes.set(sector, { versions: Math.floor(random() * count), tornBytes });
     }
   }
-  return fates;
+  return outcomes;
 }
 
 /** The length is separate metadata, so it can survive without the data, and vice versa. */

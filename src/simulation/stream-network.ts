@@ -75,9 +75,9 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
     return { reached, accepted: accepted.length };
   }
 
-  knock(to: NodeId, hello: Hello, onAnswer: (refusal: Refusal | null) => void): void {
+  knock(to: NodeId, hello: Hello, onResponse: (refusal: Refusal | null) => void): void {
     const port = new Port(NO_NODE, new SimulatedProcess(() => {}));
-    const foreignDialler = new ForeignDialler(hello, onAnswer);
+    const foreignDialler = new ForeignDialler(hello, onResponse);
     foreignDialler.knock((handlers) => this.#dial(port, this.addressOf(to), handlers));
   }
 
@@ -124,8 +124,8 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
     const { life } = this.endpoints.get(id) ?? {};
     if (life === undefined) return;
     for (const connection of this.#connections) {
-      const death = connection.random.pick(["reset", "flushed"] as const);
-      for (const end of connection.endsOf(life)) end.leave(how === "killed" ? death : "silent");
+      const closeMode = connection.random.pick(["reset", "flushed"] as const);
+      for (const end of connection.endsOf(life)) end.leave(how === "killed" ? closeMode : "silent");
     }
   }
 

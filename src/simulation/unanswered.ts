@@ -72,9 +72,9 @@ export function groupUnanswered(operations: readonly Operation[]): readonly Oper
     if (isAnswered(operation) || call.kind === "get") continue;
     const value = call.kind === "set" && read.has(call.value) ? call.value : null;
     const groupKey = JSON.stringify([call.kind, call.condition, value]);
-    const alike = groups.get(groupKey);
-    if (alike === undefined) groups.set(groupKey, [operation]);
-    else alike.push(operation);
+    const group = groups.get(groupKey);
+    if (group === undefined) groups.set(groupKey, [operation]);
+    else group.push(operation);
   }
   return [...groups.values()];
 }

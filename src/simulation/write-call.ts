@@ -2,12 +2,12 @@
 import type { Command } from "../model/command";
 import {
   ALWAYS,
-  baseConditionOf,
   deleteTxn,
+  findSingleWrite,
   IF_ABSENT,
   ifRevision,
   setTxn,
-  singleWriteOf,
+  toBaseCondition,
 } from "../model/single-key";
 import type { Key, Revision, Value } from "../model/types";
 
@@ -33,7 +33,7 @@ export function toCommand(call: WriteCall | Command): Command {
 /** The inverse of `toCommand`. */
 export function fromCommand(command: Command): WriteCall | Command {
   if (command.op !== "txn") return command;
-  const [write, base] = [singleWriteOf(command), baseConditionOf(command)];
+  const [write, base] = [findSingleWrite(command), toBaseCondition(command)];
   if (write === null || base === undefined) return command;
   const condition: Condition | null =
     typeof base === "number"

@@ -126,7 +126,7 @@ export interface Recovered {
    * If the log has lost entries, the highest index that this node may have acknowledged; otherwise
    * null. The node neither votes nor counts toward a quorum until its log reaches that index.
    */
-  readonly forgottenUpTo: LogIndex | null;
+  readonly lostUpTo: LogIndex | null;
   /** A message to log if an unacknowledged tail was trimmed. */
   readonly trimmed: string | null;
   /** A message to log for each unusable snapshot. */
@@ -181,7 +181,7 @@ export interface LogStore {
    * Discards the entries up to and including `baseIndex`, which a durable snapshot must cover, and
    * removes the segments that are no longer needed.
    */
-  cut(baseIndex: LogIndex): void;
+  truncatePrefix(baseIndex: LogIndex): void;
   /**
    * Durably replaces the log with an empty one after `last`, the end of a durable snapshot. Pending
    * appends are never reported as durable. A full disk is fatal here; the next start finds the
@@ -193,11 +193,11 @@ export interface LogStore {
   /** Writes the term and vote, and calls `done` once durable. Pending writes are coalesced. */
   persistHardState(hardState: HardState, done: () => void): void;
   /** Records in the background that the log again contains all acknowledged entries. */
-  clearForgotten(): void;
+  clearLostEntries(): void;
   /** True while entries are waiting for disk space. Callers must not append more. */
   readonly isFull: boolean;
   /** True while the disk reserve is allocated and the log is writable. */
-  readonly hasRoom: boolean;
+  readonly hasFreeSpace: boolean;
   /** Tries to reallocate the disk reserve. The host calls it periodically. */
   restoreReserve(): void;
   /**
@@ -225,7 +225,7 @@ export interface StateHead {
   readonly timeMs: number;
   readonly revision: Revision;
   readonly keyCount: number;
-  readonly answerCount: number;
+  readonly cachedResultCount: number;
   /** The command level. It is 0 in format 1, which has no history. */
   readonly level: number;
   /** See `KvState`. */

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { Admission, defaultAdmissionLimits } from "../../src/actors/requests/admission";
 import { Deadlines } from "../../src/actors/requests/deadlines";
 import { overloaded, RequestError } from "../../src/model/errors";
-import { FakeClock } from "../still-clock";
+import { FakeClock } from "../fake-clock";
 
 const MIB = 2 ** 20;
 

@@ -5,7 +5,7 @@ import { encodeCommand } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
 import { indexPlus, type LogIndex, logIndex, term } from "../../src/model/types";
 import { KvProjection } from "../../src/store/kv/kv-projection";
-import { FakeClock } from "../still-clock";
+import { FakeClock } from "../fake-clock";
 import { setCommand } from "../store/kv/applied-log";
 
 const command = encodeCommand(setCommand("key", "value"));
@@ -48,7 +48,7 @@ describe("the applier", () => {
     for (let index = 1; index <= 7; index++) newer.apply(entryAt(logIndex(index), 0));
     const { stateHash } = newer;
     applier.applyThrough(logIndex(5));
-    applier.adopt(newer);
+    applier.restoreFromSnapshot(newer);
     expect(events).toEqual(["1: nothing", "2: set", "advanced to 2", "advanced to 7"]);
     expect(applier.appliedIndex).toBe(logIndex(7));
     expect(projection.stateHash).toBe(stateHash);

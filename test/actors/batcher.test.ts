@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { Batcher } from "../../src/actors/requests/batcher";
-import { FakeClock } from "../still-clock";
+import { FakeClock } from "../fake-clock";
 
 function batching() {
   const clock = new FakeClock();

@@ -10,7 +10,7 @@ import {
   nodeId,
   term,
 } from "../../src/model/types";
-import { helloOf } from "../codec/greeting-fixture";
+import { helloOf } from "../codec/hello-fixture";
 import { waitingWorld } from "./waiting-world";
 
 const [ONE, TWO, THREE] = [nodeId(1), nodeId(2), nodeId(3)];
@@ -77,7 +77,7 @@ describe("the cluster view", () => {
   test("reports a peer as unreachable if only its inbound link works", () => {
     const { links, view, world } = viewing();
     const unsaid = { reason: null, apiAddress: null, refusal: null };
-    const link = { peer: TWO, address: "two:9080", isHeard: true, ...unsaid } as const;
+    const link = { peer: TWO, address: "two:9080", hasInbound: true, ...unsaid } as const;
     const isReachable = () => {
       view.lastContactMs.set(TWO, world.clock.nowMs());
       return view.reachable().includes(TWO);

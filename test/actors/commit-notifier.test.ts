@@ -1,7 +1,7 @@
 /** How soon followers learn of a commit, and how many messages that takes. */
 import { expect, test } from "bun:test";
 import { decodePeerMessage } from "../../src/codec/messages";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import { NO_ACCOUNT } from "../../src/model/types";
 import { simulate } from "../../src/simulation";
 
@@ -42,7 +42,7 @@ function cluster(roundTripMs, { drops = false } = {}) {
 
 const put = {
   op: "put",
-  key: keyOfText("a"),
+  key: textToKey("a"),
   value: { kind: "text", text: "1" },
   lease: 0,
   wantsPrevious: true,

@@ -7,8 +7,8 @@ import { clusterId, diskId, nodeId, startId } from "../../src/model/types";
 import { SimulatedDisk } from "../../src/simulation/disk";
 import { openStore } from "../../src/store/directory/open-store";
 import { BufferingLog } from "../../src/store/log/buffering-log";
-import { helloOf } from "../codec/greeting-fixture";
-import { FakeClock } from "../still-clock";
+import { helloOf } from "../codec/hello-fixture";
+import { FakeClock } from "../fake-clock";
 import { founders, ManualClock } from "../store/store-rig";
 
 /** Node 1, with its transport handlers and recorded failures. */

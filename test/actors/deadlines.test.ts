@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { DEADLINE_TICK_MS, type Deadline, Deadlines } from "../../src/actors/requests/deadlines";
-import { FakeClock } from "../still-clock";
+import { FakeClock } from "../fake-clock";
 
 /** Creates deadlines that record their name and time when they expire. */
 function waiting() {

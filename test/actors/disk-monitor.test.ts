@@ -2,11 +2,11 @@
 import { expect, test } from "bun:test";
 import { DiskMonitor, type DiskMonitorOptions } from "../../src/actors/health/disk-monitor";
 import { defaultLimits } from "../../src/actors/limits";
-import { FakeClock } from "../still-clock";
+import { FakeClock } from "../fake-clock";
 
 test("logs when the disk is full, when its reserve is exhausted, and when space is freed", () => {
   const logged: string[] = [];
-  const disk = { hasRoom: true, isFull: false };
+  const disk = { hasFreeSpace: true, isFull: false };
   const host = { context: { id: 1 }, step: () => {} };
   const keeper = new DiskMonitor({
     clock: new FakeClock(),
@@ -25,9 +25,11 @@ test("logs when the disk is full, when its reserve is exhausted, and when space 
   const full =
     "warn: the disk of this node is completely full: writes cannot be stored until space is freed";
   expect(after({})).toEqual([]);
-  expect(after({ hasRoom: false })).toEqual([spent]);
+  expect(after({ hasFreeSpace: false })).toEqual([spent]);
   expect(after({ isFull: true })).toEqual([full]);
   expect(after({ isFull: false })).toEqual([]);
-  expect(after({ hasRoom: true })).toEqual(["info: the disk of this node has free space again"]);
-  expect(after({ hasRoom: false, isFull: true })).toEqual([spent, full]);
+  expect(after({ hasFreeSpace: true })).toEqual([
+    "info: the disk of this node has free space again",
+  ]);
+  expect(after({ hasFreeSpace: false, isFull: true })).toEqual([spent, full]);
 });

@@ -1,12 +1,12 @@
 /** A cluster enables its features before its first write, unless an older member prevents it. */
 
 import { expect, test } from "bun:test";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import { LEVEL_MAX } from "../../src/model/levels";
 import { simulate } from "../../src/simulation";
 import { EarlierVersion } from "../simulation/earlier-version";
 
-const key = keyOfText("first");
+const key = textToKey("first");
 
 /** Writes twice through `on`, and checks that every running node has both versions. */
 function expectHistory(sim, on) {

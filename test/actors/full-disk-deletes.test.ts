@@ -3,15 +3,15 @@ import { expect, test } from "bun:test";
 import { BUFFERED_DELETE_BYTES_MAX, DiskMonitor } from "../../src/actors/health/disk-monitor";
 import { defaultLimits } from "../../src/actors/limits";
 import { encodeCommand } from "../../src/codec/commands";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import { spanOfPrefix } from "../../src/model/txn";
 import { simulate } from "../../src/simulation";
 import { tinyStore } from "../../src/simulation/cluster";
+import { FakeClock } from "../fake-clock";
 import { awaited, proposed } from "../simulation/awaited";
-import { FakeClock } from "../still-clock";
 import { deleteCommand, revisionIs, setCommand, text } from "../store/kv/applied-log";
 
-const one = (key) => ({ key: keyOfText(key), end: null });
+const one = (key) => ({ key: textToKey(key), end: null });
 const remove = (span) => ({ op: "delete", ...span, wantsPrevious: true });
 const put = (key, lease = 0) => ({ op: "put", key, value: text("x"), lease, wantsPrevious: false });
 const exists = (key) => ({ ...one(key), target: "version", relation: "greater", operand: 0 });
@@ -60,7 +60,7 @@ test.each(["commands that free space succeed on a full disk through the %s", "fo
       [deleteCommand("a", { condition: revisionIs(revision) }), { deleted: true }],
       [txn([remove(one("b"))], { compares: [exists("b")], failure: [read("b")] }), { changes: 1 }],
       [txn([read("c"), txn([remove(one("c")), txn([remove(one("d"))])])]), { changes: 2 }],
-      [txn([remove(spanOfPrefix(keyOfText("p/")))]), { changes: 2 }],
+      [txn([remove(spanOfPrefix(textToKey("p/")))]), { changes: 2 }],
       [{ op: "renew", idempotencyKey: null, leases: [1] }, { ttlsMs: [600_000] }],
       [{ op: "revoke", idempotencyKey: null, leases: [1], isExpiry: false }, { changes: 1 }],
       [{ op: "compact", idempotencyKey: null, revision }, { kind: "compacted" }],
@@ -74,7 +74,7 @@ test.each(["commands that free space succeed on a full disk through the %s", "fo
 );
 
 test("a completely full leader buffers a limited number of bytes", () => {
-  const log = { isFull: true, hasRoom: false, lastIndex: 2, durableIndex: 1 };
+  const log = { isFull: true, hasFreeSpace: false, lastIndex: 2, durableIndex: 1 };
   const host = { context: { id: 1, commitIndex: 2, fullDisks: new Set([1]) }, step: () => {} };
   const keeper = new DiskMonitor({
     clock: new FakeClock(),

@@ -5,10 +5,10 @@ import { Membership } from "../../src/actors/members/membership";
 import { Deadlines } from "../../src/actors/requests/deadlines";
 import { configurationOf } from "../../src/machines/raft/context";
 import { type Address, nodeId } from "../../src/model/types";
-import { helloOf } from "../codec/greeting-fixture";
+import { helloOf } from "../codec/hello-fixture";
+import { FakeClock } from "../fake-clock";
 import { MachineDriver } from "../machines/machine-driver";
 import { hardState, logOf, votersUpTo } from "../machines/raft-fixtures";
-import { FakeClock } from "../still-clock";
 
 /** Node 1 of three, configured to find nodes 2 and 3 at `new:2` and `new:3`. */
 function recordMoves() {
@@ -34,7 +34,7 @@ function recordMoves() {
         peers.map(({ address, id: peer }): LinkStatus => {
           const state = open.has(peer) ? "open" : "backoff";
           const unsaid = { reason: null, aliveMs: null, apiAddress: null, refusal: null };
-          return { peer, address, state, isHeard: false, ...unsaid };
+          return { peer, address, state, hasInbound: false, ...unsaid };
         }),
     },
     host: { context: node.context, configuration: configurationOf(node.context) },

@@ -12,7 +12,7 @@ import {
   nodeId,
   startId,
 } from "../../src/model/types";
-import { helloOf } from "../codec/greeting-fixture";
+import { helloOf } from "../codec/hello-fixture";
 import { MachineDriver } from "../machines/machine-driver";
 import {
   appendEntries,

@@ -3,7 +3,7 @@
 import { expect, test } from "bun:test";
 import type { HistorySettings } from "../../src/actors/history-compactor";
 import { defaultLimits } from "../../src/actors/limits";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import { SimulatedCluster } from "../../src/simulation/cluster";
 import { trusted } from "../../src/simulation/pending-request";
 import { toCommand } from "../../src/simulation/write-call";
@@ -17,7 +17,7 @@ function clusterWith(history: HistorySettings) {
   cluster.run(2_000);
   const set = (text: string) => {
     const value = { kind: "text", text } as const;
-    const command = { op: "set", key: keyOfText("k"), value, condition: null } as const;
+    const command = { op: "set", key: textToKey("k"), value, condition: null } as const;
     cluster.act(() =>
       cluster.first.ask(
         () => {},
@@ -44,7 +44,7 @@ test("history stays within its memory limit", () => {
   for (let at = 0; at < 50; at++) set("x".repeat(1_000));
   cluster.run(5_000);
   expect(projection().historyBytes).toBeWithin(5_000, 10_001);
-  expect(projection().get(keyOfText("k"), projection().compactedRevision)).toBeDefined();
+  expect(projection().get(textToKey("k"), projection().compactedRevision)).toBeDefined();
 });
 
 test("history is retained for the configured age and compacted soon after", () => {

@@ -19,7 +19,7 @@ import {
 import { Seeded } from "../../src/simulation/seeded";
 import { SimulatedProcess } from "../../src/simulation/simulated-process";
 import { VirtualClock } from "../../src/simulation/virtual-clock";
-import { helloOf } from "../codec/greeting-fixture";
+import { helloOf } from "../codec/hello-fixture";
 import { entries } from "../codec/sample-messages";
 import { MachineDriver } from "../machines/machine-driver";
 import {
@@ -131,9 +131,9 @@ function listening() {
   };
 }
 
-const raft = (message: RaftMessage, hasRoom = true): PeerMessage => ({
+const raft = (message: RaftMessage, hasFreeSpace = true): PeerMessage => ({
   kind: "raft",
-  hasRoom,
+  hasFreeSpace,
   message,
 });
 const passed = ["heard 2", "chart"];
@@ -162,7 +162,7 @@ describe("a peer whose disk contradicts its binding", () => {
       timeoutMs: 50,
       request: { type: "report" },
     } as const;
-    const answer = { kind: "answer", id: 9, answer: { type: "report", report } } as const;
+    const answer = { kind: "answer", id: 9, response: { type: "report", report } } as const;
     for (const one of [message, question, answer]) {
       expect(listener.hear(one, replaced)).toEqual([
         {
@@ -222,8 +222,11 @@ describe("the inbox", () => {
     } as const;
     expect(listener.hear(question)).toEqual(["heard 2"]);
     const answer = { type: "report", report } as const;
-    expect(listener.sent).toEqual([{ kind: "answer", id: 9, answer }]);
-    expect(listener.hear({ kind: "answer", id: 4, answer })).toEqual(["heard 2", [2, 4, answer]]);
+    expect(listener.sent).toEqual([{ kind: "answer", id: 9, response: answer }]);
+    expect(listener.hear({ kind: "answer", id: 4, response: answer })).toEqual([
+      "heard 2",
+      [2, 4, answer],
+    ]);
   });
 });
 

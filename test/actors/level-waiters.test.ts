@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { LevelWaiters } from "../../src/actors/level-waiters";
 import { Deadlines } from "../../src/actors/requests/deadlines";
-import { FakeClock } from "../still-clock";
+import { FakeClock } from "../fake-clock";
 import { describeResult } from "./waiting-world";
 
 /** A node at level 0 that has caught up, with one request that waits a second for level 4. */

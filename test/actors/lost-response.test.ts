@@ -6,7 +6,7 @@ import { RequestError } from "../../src/model/errors";
 import { simulate } from "../../src/simulation";
 import { trusted } from "../../src/simulation/pending-request";
 import { setCommand } from "../store/kv/applied-log";
-import { clusterWithStalledDisks } from "./mute-disks";
+import { clusterWithStalledDisks } from "./stalled-disks";
 
 const TIMEOUT_MS = 5000;
 

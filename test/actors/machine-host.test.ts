@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { emit, setup } from "xstate";
 import { hostMachine } from "../../src/actors/machine-host";
-import { FakeClock } from "../still-clock";
+import { FakeClock } from "../fake-clock";
 
 type Effect = { readonly type: "greet" | "count" | "tick" | "never" };
 

@@ -119,10 +119,10 @@ describe("a forwarded membership change", () => {
     world.route = OTHER;
     world.clock.advance(world.limits.retryDelayMs);
     const facts = { detail: "one at a time", outcome: "not_applied", retryable: true } as const;
-    world.answer({ type: "failed", code: "membership_conflict", facts });
+    world.response({ type: "failed", code: "membership_conflict", facts });
     world.clock.advance(world.limits.retryDelayMs);
     expect(world.sentRequests.map(({ to }) => to)).toEqual([LEADER, OTHER, OTHER]);
-    world.answer({ type: "membersChanged", ...done });
+    world.response({ type: "membersChanged", ...done });
     expect(ends).toEqual([done]);
   });
 
@@ -135,7 +135,8 @@ describe("a forwarded membership change", () => {
       if (next === "nobody") world.route = null;
       world.clock.advance(world.limits.retryDelayMs);
       const facts = { detail: "no", outcome: "not_applied", retryable: false } as const;
-      if (next === "refused") world.answer({ type: "failed", code: "membership_conflict", facts });
+      if (next === "refused")
+        world.response({ type: "failed", code: "membership_conflict", facts });
       world.clock.advance(TIMEOUT_MS);
       expect(ends).toEqual(["outcome_unknown, unknown"]);
     }

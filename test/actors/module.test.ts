@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { every } from "../../src/actors/module";
-import { FakeClock } from "../still-clock";
+import { FakeClock } from "../fake-clock";
 
 test("every runs its work between start and stop, and a second start adds no timer", () => {
   const clock = new FakeClock();

@@ -1,12 +1,12 @@
 /** Requests that arrive before a cluster has raised its command level. */
 import { expect, test } from "bun:test";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import { leaseId, NO_LEASE } from "../../src/model/types";
 import { type Simulation, simulate } from "../../src/simulation";
 import { awaited, executed, handleOf, promised } from "../simulation/awaited";
 import { EarlierVersion } from "../simulation/earlier-version";
 
-const key = keyOfText("a");
+const key = textToKey("a");
 const value = { kind: "text", text: "1" } as const;
 const put = { op: "put", key, value, lease: NO_LEASE, wantsPrevious: false } as const;
 const txn = { compares: [], success: [put], failure: [] };

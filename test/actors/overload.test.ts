@@ -7,7 +7,7 @@ import { RequestError } from "../../src/model/errors";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { trusted } from "../../src/simulation/pending-request";
 import { setCommand } from "../store/kv/applied-log";
-import { clusterWithStalledDisks } from "./mute-disks";
+import { clusterWithStalledDisks } from "./stalled-disks";
 
 type End = CommandResult | RequestError | "refused" | "lost";
 

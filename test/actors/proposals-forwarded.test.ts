@@ -16,9 +16,9 @@ describe("writes on a follower", () => {
     expect(world.sentRequests).toMatchObject([
       { to: LEADER, request: { type: "propose", command } },
     ]);
-    world.answer({ type: "proposed", result: resultAt(8) });
+    world.response({ type: "proposed", result: resultAt(8) });
     expect(ends).toEqual([resultAt(8)]);
-    expect(proposals.underWay).toBe(0);
+    expect(proposals.inFlight).toBe(0);
   });
 
   test("are rejected if another node forwarded them, with or without a leader", () => {
@@ -75,13 +75,13 @@ describe("writes on a follower", () => {
     world.route = LEADER;
     submit();
     world.clock.settle();
-    world.answer({ type: "proposed", result: refused });
+    world.response({ type: "proposed", result: refused });
     expect(ends).toEqual([refused]);
     submit({ isRepeatable: true });
     world.clock.settle();
     world.requests.onPeerLost(LEADER);
     world.clock.advance(1000);
-    world.answer({ type: "proposed", result: refused });
+    world.response({ type: "proposed", result: refused });
     expect(ends.slice(1)).toEqual(["outcome_unknown, unknown"]);
   });
 
@@ -118,7 +118,7 @@ describe("writes on a follower", () => {
     world.route = LEADER;
     submit({ timeoutMs: 100 });
     world.clock.advance(200);
-    world.answer({ type: "proposed", result: resultAt(1) });
+    world.response({ type: "proposed", result: resultAt(1) });
     expect(ends).toEqual(["timeout, unknown"]);
   });
 });

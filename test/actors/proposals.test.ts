@@ -16,7 +16,7 @@ describe("writes on a leader", () => {
     proposals.onEntryApplied(logIndex(2), TERM, resultAt(2));
     proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
     expect(ends).toEqual([resultAt(2), resultAt(1)]);
-    expect(proposals.underWay).toBe(0);
+    expect(proposals.inFlight).toBe(0);
   });
 
   test("are batched up to batchCommandsMax and batchBytesMax, with at least one command", () => {
@@ -93,7 +93,7 @@ describe("writes on a leader", () => {
     expect(world.sentRequests).toMatchObject([
       { to: LEADER, request: { command: new Uint8Array([1]) } },
     ]);
-    world.answer({ type: "proposed", result: resultAt(3) });
+    world.response({ type: "proposed", result: resultAt(3) });
     expect(ends).toEqual(["no_leader, not_applied", resultAt(3)]);
   });
 
@@ -158,10 +158,10 @@ describe("pending writes", () => {
     submit();
     expect(proposals.admission.isOpen).toBe(false);
     submit({ origin: "peer" });
-    expect([proposals.underWay, proposals.admission.waiting]).toEqual([3, 1]);
+    expect([proposals.inFlight, proposals.admission.waiting]).toEqual([3, 1]);
     world.clock.advance(defaultLimits.admissionWaitMsMax);
     expect(ends).toEqual(["overloaded, not_applied"]);
-    expect([proposals.underWay, proposals.admission.waiting]).toEqual([3, 0]);
+    expect([proposals.inFlight, proposals.admission.waiting]).toEqual([3, 0]);
   });
 
   test("pass their slot to a waiting write before any new one", () => {
@@ -268,7 +268,7 @@ describe("stopping the write queue", () => {
     proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
     world.clock.settle();
     expect(world.clock.pending).toBe(0);
-    expect([ends.length, proposals.underWay]).toEqual([4, 0]);
+    expect([ends.length, proposals.inFlight]).toEqual([4, 0]);
   });
 
   test("does not report a write that awaits a retry as not applied", () => {

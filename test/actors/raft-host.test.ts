@@ -5,8 +5,8 @@ import { defaultWindow } from "../../src/machines/raft/progress";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
 import type { FatalError } from "../../src/model/errors";
 import { logIndex, nodeId } from "../../src/model/types";
+import { FakeClock } from "../fake-clock";
 import { diskOf, hardState, logOf, votersUpTo } from "../machines/raft-fixtures";
-import { FakeClock } from "../still-clock";
 
 test("a failing effect stops the node, and later effects do not run", () => {
   const clock = new FakeClock();
@@ -27,7 +27,7 @@ test("a failing effect stops the node, and later effects do not run", () => {
       log: logOf(1, 2, 3),
       configurations: [{ index: logIndex(0), configuration: votersUpTo(3) }],
       commitIndex: logIndex(3),
-      forgotten: null,
+      lostEntries: null,
       snapshot: null,
     },
     runEffect: ({ type }) => {

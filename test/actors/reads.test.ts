@@ -24,7 +24,7 @@ function reading(limits: Partial<NodeLimits> = {}) {
     reads.onApplied();
   };
   /** Delivers the leader's response to the round in flight. */
-  const confirm = (index: number) => world.answer({ type: "readIndex", index: logIndex(index) });
+  const confirm = (index: number) => world.response({ type: "readIndex", index: logIndex(index) });
   return { world, reads, rounds, ends, submitRead, apply, confirm };
 }
 
@@ -40,7 +40,7 @@ describe("reads on a leader", () => {
     expect(rounds).toEqual([1]);
     reads.onConfirmed(1, logIndex(7));
     expect(ends).toEqual([logIndex(7), logIndex(7)]);
-    expect(reads.underWay).toBe(0);
+    expect(reads.inFlight).toBe(0);
   });
 
   test("wait for the round in flight and share the next one", () => {
@@ -55,7 +55,7 @@ describe("reads on a leader", () => {
     world.clock.settle();
     expect(rounds).toEqual([1, 2]);
     reads.onConfirmed(2, logIndex(0));
-    expect(reads.underWay).toBe(0);
+    expect(reads.inFlight).toBe(0);
   });
 
   test("ignore the confirmation of another round", () => {
@@ -191,7 +191,7 @@ describe("reads on a follower", () => {
     world.clock.advance(defaultLimits.retryDelayMs);
     expect(world.sentRequests.length).toBe(2);
     const facts = { detail: "", outcome: null, retryable: true };
-    world.answer({ type: "failed", code: "no_leader", facts });
+    world.response({ type: "failed", code: "no_leader", facts });
     world.clock.advance(defaultLimits.retryDelayMs);
     expect(world.sentRequests.length).toBe(3);
   });
@@ -210,7 +210,7 @@ describe("pending reads", () => {
     // One waits to be applied, one for the leader's answer, one for the next round.
     submitRead();
     expect(ends).toEqual(["overloaded, null"]);
-    expect(reads.underWay).toBe(3);
+    expect(reads.inFlight).toBe(3);
   });
 
   test("free their slot on timeout, even if the read index is never applied", () => {
@@ -221,7 +221,7 @@ describe("pending reads", () => {
       world.clock.settle();
       confirm(99);
       world.clock.advance(TICK_MS);
-      expect(reads.underWay).toBeLessThanOrEqual(6);
+      expect(reads.inFlight).toBeLessThanOrEqual(6);
     }
     expect(new Set(ends)).toEqual(new Set(["timeout, null"]));
     world.clock.advance(100);
@@ -247,7 +247,7 @@ describe("stopping the read queue", () => {
     apply(9);
     world.clock.settle();
     expect(world.clock.pending).toBe(0);
-    expect([ends.length, reads.underWay, world.sentRequests.length]).toEqual([3, 0, 2]);
+    expect([ends.length, reads.inFlight, world.sentRequests.length]).toEqual([3, 0, 2]);
   });
 
   test("rejects later reads", () => {
@@ -275,7 +275,7 @@ describe("waiting for a committed index on a follower", () => {
     expect(ends).toEqual([]);
     apply(5);
     world.clock.settle();
-    expect([ends, world.sentRequests, reads.underWay]).toEqual([[5], [], 0]);
+    expect([ends, world.sentRequests, reads.inFlight]).toEqual([[5], [], 0]);
   });
 
   test("requests a read index from a leader that sends no commit notification", () => {
@@ -286,6 +286,6 @@ describe("waiting for a committed index on a follower", () => {
     expect(ends).toEqual([5]);
     confirm(6);
     apply(6);
-    expect([ends, reads.underWay]).toEqual([[5], 0]);
+    expect([ends, reads.inFlight]).toEqual([[5], 0]);
   });
 });

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { defaultLimits } from "../../src/actors/limits";
 import { simulate } from "../../src/simulation";
-import { simulatedCompaction } from "../../src/simulation/cluster";
+import { simulatedSnapshotSettings } from "../../src/simulation/cluster";
 import { StreamPipe } from "../../src/simulation/stream-connection";
 
 const VALUE_BYTES = 100_000;
@@ -47,7 +47,7 @@ for (const [source, snapshotEntries] of [
       seed: "slow link",
       nodes: 3,
       streams: true,
-      compaction: { ...simulatedCompaction, snapshotEntries, snapshotIntervalMs: 600_000 },
+      compaction: { ...simulatedSnapshotSettings, snapshotEntries, snapshotIntervalMs: 600_000 },
       limits: { ...defaultLimits, window },
       timing: { electionTimeoutMs: 2000, heartbeatIntervalMs: 100 },
     });

@@ -5,7 +5,7 @@ import { encodeCommand } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
 import type { Command } from "../../src/model/command";
 import { FatalError } from "../../src/model/errors";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import { type LogEntry, logIndex, type NodeId, nodeId } from "../../src/model/types";
 import { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
@@ -59,7 +59,7 @@ describe("state comparison", () => {
 const setTo = (text: string): Command =>
   toCommand({
     op: "set",
-    key: keyOfText("key"),
+    key: textToKey("key"),
     value: { kind: "text", text },
     condition: null,
     idempotencyKey: null,
@@ -133,7 +133,7 @@ describe("a node with diverged state", () => {
     cluster.act(() => node.boot());
     expect(node.running?.recovered).toMatchObject({ entries: [], snapshot: null });
     expect(node.running?.recovered.discarded).toContain("differs from the one that nodes 1 and 3");
-    expect(node.running?.recovered.forgottenUpTo).toBeGreaterThan(0);
+    expect(node.running?.recovered.lostUpTo).toBeGreaterThan(0);
     cluster.run(1000);
     write("after");
     cluster.run(1000);
@@ -145,9 +145,9 @@ describe("a node with diverged state", () => {
   test("is the only one to stop after a bit flip in memory, and recovers from its disk", () => {
     const { cluster } = clusterWith(3, []);
     const node = cluster.node(nodeId(2));
-    const textOn = () => node.running?.projection.get(keyOfText("key"))?.value;
+    const textOn = () => node.running?.projection.get(textToKey("key"))?.value;
     const before = textOn();
-    const memory = node.running ? memoryOf(node.running.projection, keyOfText("key")) : null;
+    const memory = node.running ? memoryOf(node.running.projection, textToKey("key")) : null;
     if (memory === null) throw new Error("the key is there");
     memory.bytes[memory.start] = (memory.bytes[memory.start] ?? 0) ^ 1;
     expect(textOn()).not.toEqual(before);

@@ -5,7 +5,7 @@ import { decodePeerMessage } from "../../src/codec/messages";
 import { RequestError } from "../../src/model/errors";
 import type { PeerRequest, PeerResponse } from "../../src/model/messages";
 import { type NodeId, nodeId, startId } from "../../src/model/types";
-import { FakeClock } from "../still-clock";
+import { FakeClock } from "../fake-clock";
 
 export const LEADER = nodeId(2);
 export const OTHER = nodeId(3);
@@ -43,7 +43,7 @@ export function waitingWorld(limits: Partial<NodeLimits> = {}) {
       },
     }),
     /** Responds to the last request. */
-    answer(answer: PeerResponse): void {
+    response(answer: PeerResponse): void {
       const last = sentRequests.at(-1);
       if (last) world.requests.onResponse(last.to, last.id, answer);
     },

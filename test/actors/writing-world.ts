@@ -59,6 +59,6 @@ export function writing(limits: Partial<NodeLimits> = {}) {
       decide = () => proposals.onDeclined();
     },
     fail: (error: RequestError) =>
-      world.answer({ type: "failed", code: error.code, facts: error.facts }),
+      world.response({ type: "failed", code: error.code, facts: error.facts }),
   };
 }

@@ -181,16 +181,18 @@ test("a forbidden lock request leaks no lease", async () => {
 
 test("rejects an invalid account and names the reason", async () => {
   const { admin, send } = await guardedApi();
-  const detailOf = async (account: object) => {
+  const resultDetail = async (account: object) => {
     const body = JSON.stringify(account);
     const response = await send("POST", "/v1/auth/accounts", { ...admin, body });
     return (response.json() as { detail: string }).detail;
   };
-  expect(await detailOf({ name: "Jörg" })).toStartWith("an account's name has 1 to 64");
-  expect(await detailOf({ name: "a", password: "" })).toStartWith("a password has 1 to");
-  expect(await detailOf({ name: "a", expires_at: "tomorrow" })).toStartWith("expires_at must be");
+  expect(await resultDetail({ name: "Jörg" })).toStartWith("an account's name has 1 to 64");
+  expect(await resultDetail({ name: "a", password: "" })).toStartWith("a password has 1 to");
+  expect(await resultDetail({ name: "a", expires_at: "tomorrow" })).toStartWith(
+    "expires_at must be",
+  );
   const expires_at = "2020-01-01T00:00:00Z";
-  expect(await detailOf({ name: "a", expires_at })).toContain(
+  expect(await resultDetail({ name: "a", expires_at })).toContain(
     "expiry is in the past; check the clocks",
   );
 });
@@ -220,7 +222,9 @@ test("keeps secrets out of responses and the log", async () => {
     ),
   );
   const [, token = ""] = admin.headers.Authorization.split(" ");
-  const { hash = "" } = { ...node.projection.access.named("admin")?.proof } as { hash?: string };
+  const { hash = "" } = { ...node.projection.access.named("admin")?.authMethod } as {
+    hash?: string;
+  };
   expect(hash).not.toBe("");
   for (const text of results) {
     expect(text).not.toContain(token);

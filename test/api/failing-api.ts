@@ -19,7 +19,7 @@ function* pieces() {
 node.intercept = ({ kind }, proceed) => {
   if (kind === "range") reach("read");
   if (kind === "txn") reach("write");
-  return kind === "backup" ? proceed().then((all) => ({ ...all, pieces: pieces() })) : proceed();
+  return kind === "backup" ? proceed().then((all) => ({ ...all, chunks: pieces() })) : proceed();
 };
 node.overrides.metrics = () => {
   reach("metrics");

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import { invalidRequest, testApi } from "./test-api";
 
 const KEYS: Readonly<Record<string, string>> = {
@@ -29,7 +29,7 @@ describe("a key", () => {
       expect(await send("PUT", path, { body: "1", headers: json }).then(jsonOf)).toMatchObject({
         key,
       });
-      expect([...node.items.keys()]).toEqual([keyOfText(key)]);
+      expect([...node.items.keys()]).toEqual([textToKey(key)]);
       const body = JSON.stringify({ key, value: 2 });
       expect(await send("POST", "/set", { body }).then(jsonOf)).toMatchObject({ key, revision: 2 });
       for (const get of [path, path.replace("/v1/kv", "/get")]) {

@@ -53,7 +53,7 @@ describe("a backup releases its copy of the state", () => {
       const backup = await proceed();
       requested.resolve();
       await begun.promise;
-      return { ...backup, pieces: endless() };
+      return { ...backup, chunks: endless() };
     });
     const going = new AbortController();
     const response = fetch(`${url}/v1/backup`, { signal: going.signal }).catch((error) => error);

@@ -2,8 +2,8 @@ import { describe, expect, test } from "bun:test";
 import { HasTransform, Value } from "@sinclair/typebox/value";
 import { ListQuery, ReadQuery, SetQuery, TimeoutQuery } from "../../src/api/request-schemas";
 import { KeyValueAnswer, ListAnswer } from "../../src/api/schemas";
-import { keyOfText } from "../../src/model/key";
-import { PIECE_LENGTH } from "../../src/model/limits";
+import { textToKey } from "../../src/model/key";
+import { CHUNK_LENGTH } from "../../src/model/limits";
 import { invalidRequest, type Send, testApi } from "./test-api";
 import type { TestNode } from "./test-node";
 
@@ -126,7 +126,7 @@ async function walk(send: Send, query: string) {
   return { keys, lengths };
 }
 const fill = (node: TestNode, keys: readonly string[], size = 1) =>
-  node.put(keys.map((key) => [keyOfText(key), "v".repeat(size)]));
+  node.put(keys.map((key) => [textToKey(key), "v".repeat(size)]));
 const numbered = (count: number) => Array.from({ length: count }, (_, at) => `k${1e6 + at}`);
 
 describe("a list", () => {
@@ -248,7 +248,7 @@ describe("a large response", () => {
 
   test("yields to the event loop between chunks", async () => {
     const { send } = testApi();
-    const body = "x".repeat(PIECE_LENGTH);
+    const body = "x".repeat(CHUNK_LENGTH);
     for (let at = 0; at < 10; at++) await send("PUT", `/v1/kv/k${at}`, { body });
     let turns = 0;
     let isOver = false;

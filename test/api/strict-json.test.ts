@@ -58,11 +58,11 @@ test("JSON keeps its source text, except for whitespace between tokens", () => {
   for (let round = 0; round < 2_000; round++) {
     const value = tree(5);
     const spaced = JSON.stringify(value, null, below(3));
-    const { memberEdges, parsed, text } = parseStrictJson(spaced);
+    const { valueOffsets, parsed, text } = parseStrictJson(spaced);
     expect(text).toBe(JSON.stringify(value));
     expect(JSON.stringify(parsed)).toBe(text);
     if (typeof parsed !== "object" || parsed === null || Array.isArray(parsed)) continue;
-    const texts = Object.values(parsed).map((_, at) => text.slice(...memberEdges.slice(2 * at)));
+    const texts = Object.values(parsed).map((_, at) => text.slice(...valueOffsets.slice(2 * at)));
     expect(texts).toEqual(Object.values(parsed).map((member) => JSON.stringify(member)));
   }
 });

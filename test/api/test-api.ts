@@ -134,6 +134,6 @@ export async function transact(send: Send, body: object, headers: Record<string,
 export function replacePieces(node: TestNode, pieces: Iterable<Uint8Array>): void {
   node.on("backup", async (_, proceed) => ({
     ...(await proceed()),
-    pieces: pieces[Symbol.iterator](),
+    chunks: pieces[Symbol.iterator](),
   }));
 }

@@ -251,9 +251,9 @@ export class TestNode {
 
   /** Removes an account as an operator with access to the node would. */
   removeAccount(name: string) {
-    const { access, index: basis } = this.projection.access;
+    const { access, index: expectedIndex } = this.projection.access;
     const accounts = access.accounts.filter((account) => account.name !== name);
-    return this.commit({ op: "access", basis, access: { ...access, accounts } }, OPERATOR);
+    return this.commit({ op: "access", expectedIndex, access: { ...access, accounts } }, OPERATOR);
   }
 
   /** Another node of the same cluster. */
@@ -371,8 +371,8 @@ export class TestNode {
 
   #countPinnedCopies(): void {
     const { projection } = this;
-    const cut = projection.cut.bind(projection);
-    projection.cut = (...args) => {
+    const cut = projection.openView.bind(projection);
+    projection.openView = (...args) => {
       const copy = cut(...args);
       const release = copy.release.bind(copy);
       this.pinnedCopies++;

@@ -61,9 +61,9 @@ describe("a node with a certificate", () => {
     await client.set("k", 1);
     const renewed = credentialsOf({ hosts: [HOST], authority: theirs });
     certificate.credentials = { cert: renewed.cert, key: renewed.key };
-    const underWay = client.set("k", 2);
+    const inFlight = client.set("k", 2);
     renew();
-    await underWay;
+    await inFlight;
     // The old certificate may appear briefly, because both servers accept connections.
     let outcome = "not signed by a trusted CA";
     while (outcome.includes("not signed by a trusted CA")) {

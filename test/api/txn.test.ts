@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
 import { TxnDescription } from "../../src/api/keys/txn-schemas";
-import { keyOfBytes } from "../../src/model/key";
+import { bytesToKey } from "../../src/model/key";
 import { testApi, transact } from "./test-api";
 
 /** `a` at revision 1, `b` at 2 and 3, `tmp/1` and `tmp/2` at 4 and 5. */
@@ -111,7 +111,7 @@ describe("a transaction", () => {
     const set = { set: key, ...binary, value: "/w==", encoding: "base64" };
     const response = await transact(send, { if: [{ key, ...binary, exists: false }], then: [set] });
     expect(response.json()).toMatchObject({ results: [{ key, ...binary, version: 1 }] });
-    expect([...node.items.keys()]).toEqual([keyOfBytes(new Uint8Array([0xff, 0]))]);
+    expect([...node.items.keys()]).toEqual([bytesToKey(new Uint8Array([0xff, 0]))]);
     const read = await transact(send, {
       if: [{ key, ...binary, value: "/w==", encoding: "base64" }],
       then: [

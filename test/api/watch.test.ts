@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
 import { WatchedRevision } from "../../src/api/keys/history-schemas";
 import { invalidRequest } from "../../src/model/errors";
-import { keyOfBytes, keyOfText } from "../../src/model/key";
+import { bytesToKey, textToKey } from "../../src/model/key";
 import { spanOfPrefix } from "../../src/model/txn";
 import { testApi } from "./test-api";
 
@@ -41,14 +41,14 @@ test("watches all given keys and prefixes, resuming after Last-Event-ID", async 
   const { send, open } = watched();
   for (let count = 0; count < 7; count++) await send("PUT", "/v1/kv/k", { body: "" });
   const many = await open("key=a,b&key=[c]&prefix=d%2F&prefix=&from=3&previous=true");
-  const keys = ["a,b", "[c]"].map((key) => ({ key: keyOfText(key), end: null }));
-  const spans = [...keys, ...["d/", ""].map((prefix) => spanOfPrefix(keyOfText(prefix)))];
+  const keys = ["a,b", "[c]"].map((key) => ({ key: textToKey(key), end: null }));
+  const spans = [...keys, ...["d/", ""].map((prefix) => spanOfPrefix(textToKey(prefix)))];
   expect(many.watch.request).toEqual({ spans, from: 3, wantsPrevious: true });
   expect(many.response.headers.get("content-type")).toBe("text/event-stream");
   expect(many.response.headers.get("x-accel-buffering")).toBe("no");
 
   const resumed = await open("key=%2Fw%3D%3D&key_encoding=base64&from=3", { "last-event-id": "7" });
-  const bytes = { key: keyOfBytes(Uint8Array.of(255)), end: null };
+  const bytes = { key: bytesToKey(Uint8Array.of(255)), end: null };
   expect(resumed.watch.request).toEqual({ spans: [bytes], from: 8, wantsPrevious: false });
 
   for (const [query, headers] of [
@@ -67,7 +67,7 @@ test("watches all given keys and prefixes, resuming after Last-Event-ID", async 
 test("sends a revision as one event, with an ID only once it is complete", async () => {
   const { open } = watched();
   const { read, watch } = await open("prefix=&previous=true");
-  const [a, b] = ["a", "b"].map(keyOfText);
+  const [a, b] = ["a", "b"].map(textToKey);
   const deleted = { key: b, item: null, previous: item(b, "old", 2) };
   const set = { key: a, item: item(a, "new", 3), previous: null };
   watch.emit({ kind: "changes", revision: 3, changes: [set], more: true });
@@ -88,7 +88,7 @@ test("sends a revision as one event, with an ID only once it is complete", async
 test("pauses the watch while the client does not read, and then resumes", async () => {
   const { open } = watched();
   const { read, watch } = await open("key=a");
-  const long = item(keyOfText("a"), "x".repeat(40_000), 1);
+  const long = item(textToKey("a"), "x".repeat(40_000), 1);
   const emit = (revision) =>
     watch.emit({
       kind: "changes",

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { duration as logged } from "../../src/actors/status/phrases";
 import { describeBadDuration, parseDurationMs } from "../../src/base/durations";
 import { formatAge } from "../../src/cli/format";
-import { duration as onDashboard } from "../../src/dashboard/view/formats";
+import { formatDuration as onDashboard } from "../../src/dashboard/view/formats";
 
 test("parses fractions, sums, spaces and long unit names", () => {
   const expected = {

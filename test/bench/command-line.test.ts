@@ -5,7 +5,7 @@ import { readFlags } from "../../bench/flags";
 import { resolveRunSettings } from "../../bench/lab";
 import { findFileSystemType, parseVersion } from "../../bench/machine-facts";
 import { checkDisk, checkRequirements, REQUIREMENTS } from "../../bench/preflight";
-import { inTurns, rotated } from "../../bench/rounds";
+import { rotated, runInterleaved } from "../../bench/rounds";
 
 describe("benchmark flags", () => {
   const known = ["set", "get"];
@@ -81,9 +81,9 @@ describe("measurement order", () => {
   });
   test("runs compared measurements back to back", async () => {
     const seen: string[] = [];
-    const plan = { rounds: 2, variants: [1, 64], contestants: ["a", "b"] };
-    await inTurns(plan, async ({ round, variant, contestant }) => {
-      seen.push(`${round}:${variant}${contestant}`);
+    const plan = { rounds: 2, variants: [1, 64], systems: ["a", "b"] };
+    await runInterleaved(plan, async ({ round, variant, system }) => {
+      seen.push(`${round}:${variant}${system}`);
     });
     expect(seen).toEqual([
       ...["1:1a", "1:1b", "1:64b", "1:64a"],

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { benchmarkCommand, readBenchmark } from "../../bench/load/etcd-benchmark";
 import { setsOfNewKeys } from "../../bench/load/load";
-import { runToEnd } from "../../bench/load/programs";
+import { runToCompletion } from "../../bench/load/programs";
 import { readRedis, redisCommand } from "../../bench/load/redis-benchmark";
 import { readWrk, wrkCommand } from "../../bench/load/wrk";
 import { createKeySequence, preloadSequence, presentKey } from "../../bench/peers/key-sequences";
@@ -139,13 +139,21 @@ describe("key sequences", () => {
   });
 });
 
-describe("runToEnd", () => {
+describe("runToCompletion", () => {
   test("throws with the output of a failed program", async () => {
-    const failing = runToEnd([process.execPath, "-e", "console.error('no way'); process.exit(3)"]);
+    const failing = runToCompletion([
+      process.execPath,
+      "-e",
+      "console.error('no way'); process.exit(3)",
+    ]);
     expect(failing).rejects.toThrow(/exited 3: no way/);
   });
   test("returns the output and CPU time of a successful program", async () => {
-    const { cpuSeconds, output } = await runToEnd([process.execPath, "-e", "console.log(1)"]);
+    const { cpuSeconds, output } = await runToCompletion([
+      process.execPath,
+      "-e",
+      "console.log(1)",
+    ]);
     expect(output).toBe("1\n");
     expect(cpuSeconds).toBeGreaterThan(0);
   });

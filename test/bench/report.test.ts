@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { findScenarios } from "../../bench/find-scenarios";
 import { renderPlot } from "../../bench/plots";
 import {
-  factsInWords,
+  describeFacts,
   generatedPages,
   latestResults,
   report,
@@ -57,7 +57,7 @@ describe("a report", () => {
   });
   test("flags results from a quick run", () => {
     const quick = { ...facts, isQuick: true };
-    expect(factsInWords(quick)).toContain("quick run: not reliable");
+    expect(describeFacts(quick)).toContain("quick run: not reliable");
     const { set } = results;
     const text = resultsInMarkdown({ set: { measurements: [], ...set, facts: quick } }, scenarios);
     expect(text).toContain("are not reliable");

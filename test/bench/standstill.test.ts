@@ -11,7 +11,7 @@ function rig(pausesMs: readonly number[], work: (run: number) => Promise<number>
     const [outcome] = await Promise.allSettled([task()]);
     return { outcome, longestPauseMs };
   };
-  const result = undisturbed(() => work(runs), { say: (line) => logged.push(line), watch });
+  const result = undisturbed(() => work(runs), { print: (line) => logged.push(line), watch });
   return { result, logged };
 }
 

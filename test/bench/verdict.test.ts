@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import type { Results } from "../../bench/measurement";
 import { Figures } from "../../bench/verdict/figures";
-import { outcomeOf } from "../../bench/verdict/target";
+import { evaluateTarget } from "../../bench/verdict/target";
 import { TARGETS, targetsTable } from "../../bench/verdict/verdict";
 import { measured, resultsOf } from "./sample-results";
 
@@ -14,11 +14,11 @@ function measuredOf(claim: string, results: Results): number | null {
 }
 
 test("a value equal to the limit meets the target", () => {
-  expect(outcomeOf({ wanted: "at least", limit: 5 }, 5)).toBe("met");
-  expect(outcomeOf({ wanted: "at least", limit: 5 }, 4.99)).toBe("missed");
-  expect(outcomeOf({ wanted: "at most", limit: 0.3 }, 0.3)).toBe("met");
-  expect(outcomeOf({ wanted: "at most", limit: 0.3 }, 0.31)).toBe("missed");
-  expect(outcomeOf({ wanted: "at most", limit: 0.3 }, null)).toBe("not measured");
+  expect(evaluateTarget({ wanted: "at least", limit: 5 }, 5)).toBe("met");
+  expect(evaluateTarget({ wanted: "at least", limit: 5 }, 4.99)).toBe("missed");
+  expect(evaluateTarget({ wanted: "at most", limit: 0.3 }, 0.3)).toBe("met");
+  expect(evaluateTarget({ wanted: "at most", limit: 0.3 }, 0.31)).toBe("missed");
+  expect(evaluateTarget({ wanted: "at most", limit: 0.3 }, null)).toBe("not measured");
 });
 
 test("without results, every target is reported as not measured", () => {

@@ -10,8 +10,8 @@ test("prompts for a password on a terminal, or reads it from standard input", as
     const cli = new TestCli();
     const { code, err, out } = await cli.run(["auth", "add", "ann", "--password"], options);
     expect([code, err, out]).toEqual([0, "", "ann is added\n"]);
-    const proof = cli.node.projection.access.named("ann")?.proof;
-    const hash = proof?.kind === "password" ? proof.hash : "";
+    const authMethod = cli.node.projection.access.named("ann")?.authMethod;
+    const hash = authMethod?.kind === "password" ? authMethod.hash : "";
     expect(await Bun.password.verify("geheim ü", hash)).toBe(true);
   }
 });
@@ -21,9 +21,9 @@ test("passwd changes a password", async () => {
   await cli.run(["auth", "add", "ann", "--password"], { input: "old" });
   const { code, out } = await cli.run(["auth", "passwd", "ann"], { input: "new\n" });
   expect([code, out]).toEqual([0, "changed the password of ann\n"]);
-  expect(await Bun.password.verify("new", cli.node.projection.access.named("ann").proof.hash)).toBe(
-    true,
-  );
+  expect(
+    await Bun.password.verify("new", cli.node.projection.access.named("ann").authMethod.hash),
+  ).toBe(true);
 });
 
 test("rejects a password that is not valid UTF-8", async () => {

@@ -21,7 +21,7 @@ import { TestCli } from "./command-line";
 describe("backup", () => {
   const folder = mkdtempSync(join(tmpdir(), "balsa-cli-"));
   afterAll(() => rmSync(folder, { recursive: true }));
-  const { bytes, pieces } = snapshotOf(foldOf(50));
+  const { bytes, chunks: pieces } = snapshotOf(foldOf(50));
   const whole = new Uint8Array(bytes);
   const html = { "content-type": "text/html" };
   const partialOnes = () => readdirSync(folder).filter((name) => name.includes("partial"));

@@ -24,7 +24,7 @@ export interface CliOptions {
   readonly commandLine?: Uint8Array;
   readonly ignoredSettings?: readonly string[];
   /** Simulates the check of whether an endpoint uses TLS. */
-  readonly speaksTls?: boolean;
+  readonly usesTls?: boolean;
   /** Called with each chunk of output. */
   readonly onWrite?: (chunk: string) => void;
   /** Called at each pause. The command continues when it resolves. */
@@ -88,7 +88,7 @@ export class TestCli {
         signal,
         commandLine: () => runOptions.commandLine ?? null,
         ignoredSettings: () => runOptions.ignoredSettings ?? [],
-        speaksTls: async () => runOptions.speaksTls ?? false,
+        usesTls: async () => runOptions.usesTls ?? false,
         wallMs: () => this.network.now,
         pause: async (delayMs) => onPause?.(delayMs),
         network: this.network.surroundings,

@@ -11,8 +11,8 @@ afterAll(() => rmSync(folder, { recursive: true }));
 test("distinguishes a TLS endpoint from one that resets connections", async () => {
   const cli = new TestCli();
   cli.network.script("http://a:1", "request lost");
-  const request = async (speaksTls: boolean) =>
-    (await cli.run(["--endpoints", "a:1", "get", "k"], { speaksTls })).err.split("\n");
+  const request = async (usesTls: boolean) =>
+    (await cli.run(["--endpoints", "a:1", "get", "k"], { usesTls })).err.split("\n");
   const lost = "balsa: no response from http://a:1: the connection was lost";
   expect(await request(false)).toEqual([lost]);
   const hint = "balsa: http://a:1 uses TLS: pass its CA certificate with --ca or BALSA_CA";

@@ -2,11 +2,11 @@
 import { describe, expect, test } from "bun:test";
 import type { Client } from "../../src/client";
 import { BACKOFF_MS_MAX, BACKOFF_MS_MIN } from "../../src/client/limits";
-import { A, B, C, clientOf, noLeader, respondWith } from "./three-endpoints";
+import { A, B, C, createClientFor, noLeader, respondWith } from "./three-endpoints";
 
 describe("failover", () => {
   test("moves to the next endpoint and stays with the one that responds", async () => {
-    const { contactedNodes, client, network } = clientOf(A, B, C);
+    const { contactedNodes, client, network } = createClientFor(A, B, C);
     network.script(A, "refused");
     network.script(B, noLeader);
     await network.settle(client.set("name", 1));
@@ -29,7 +29,7 @@ describe("failover", () => {
       () => new Response("{", { headers: { "content-type": "application/json" } }),
     ];
     for (const answer of answers) {
-      const { client, network } = clientOf(A, B);
+      const { client, network } = createClientFor(A, B);
       network.script(A, answer);
       expect(await network.settle(client.set("name", 1))).toMatchObject({ revision: 1 });
     }
@@ -50,7 +50,7 @@ describe("failover", () => {
       [507, "out_of_space"],
     ] as const;
     for (const [status, code] of codes) {
-      const { contactedNodes, client, network } = clientOf(A, B);
+      const { contactedNodes, client, network } = createClientFor(A, B);
       network.script(A, respondWith(status, code));
       const refused = network.settle(client.set("name", 1));
       await expect(refused).rejects.toMatchObject({
@@ -63,7 +63,7 @@ describe("failover", () => {
   });
 
   test("reports not_applied when an older node lacks the route", async () => {
-    const { client, network } = clientOf(A, B);
+    const { client, network } = createClientFor(A, B);
     network.script(A, respondWith(404, "not_found", { outcome: null }));
     await expect(network.settle(client.txn({}))).rejects.toMatchObject({
       code: "not_found",
@@ -72,7 +72,7 @@ describe("failover", () => {
   });
 
   test("reports too_large for a rejection without a problem body", async () => {
-    const { client, network } = clientOf(A, B);
+    const { client, network } = createClientFor(A, B);
     network.script(A, () => new Response(null, { status: 413 }));
     await expect(network.settle(client.set("name", 1))).rejects.toMatchObject({
       code: "too_large",
@@ -81,7 +81,7 @@ describe("failover", () => {
   });
 
   test("leaves a hanging endpoint after the attempt timeout", async () => {
-    const { client, network } = clientOf(A, B);
+    const { client, network } = createClientFor(A, B);
     network.script(A, "frozen");
     await network.settle(client.get("name"));
     expect(network.now).toBe(2_000);
@@ -94,7 +94,7 @@ describe("failover", () => {
 
 describe("timeouts", () => {
   test("backs off after each failed round, with jitter and an upper bound", async () => {
-    const { client, network } = clientOf(A, B);
+    const { client, network } = createClientFor(A, B);
     network.chance = 0.5;
     network.script(A, "refused");
     network.script(B, "refused");
@@ -113,7 +113,7 @@ describe("timeouts", () => {
 
   test("a call never exceeds its timeout", async () => {
     for (const behaviour of ["frozen", "refused", "answer lost", noLeader] as const) {
-      const { client, network } = clientOf(A);
+      const { client, network } = createClientFor(A);
       network.script(A, behaviour);
       await network.settle(client.get("name", { timeoutMs: 700 }).catch(() => {}));
       expect(network.now).toBeLessThanOrEqual(700);
@@ -122,7 +122,7 @@ describe("timeouts", () => {
   });
 
   test("a short call fails over, but starts no attempt that cannot finish", async () => {
-    const { client, network } = clientOf(A, B);
+    const { client, network } = createClientFor(A, B);
     network.script(A, "frozen");
     network.script(B, "frozen");
     await network.settle(client.get("name", { timeoutMs: 1_000 }).catch(() => {}));
@@ -133,7 +133,7 @@ describe("timeouts", () => {
   });
 
   test("extends the deadline after a process suspension and reads pending responses", async () => {
-    const { contactedNodes, client, network } = clientOf(A, B);
+    const { contactedNodes, client, network } = createClientFor(A, B);
     const stopping = (ms: number) => network.passes(1_000).then(() => network.stop(ms));
     network.script(A, async (request) => {
       await network.passes(2_050);
@@ -155,7 +155,7 @@ describe("timeouts", () => {
   });
 
   test("sends the node a shorter timeout, so that its response arrives in time", async () => {
-    const { client, network } = clientOf(A);
+    const { client, network } = createClientFor(A);
     for (const timeoutMs of [1, 100, 300, 1_500]) {
       await network.settle(client.get("name", { timeoutMs }).catch(() => {}));
     }
@@ -164,13 +164,13 @@ describe("timeouts", () => {
   });
 
   test("waits for Retry-After when a node is overloaded", async () => {
-    const { client, network } = clientOf(A, B);
+    const { client, network } = createClientFor(A, B);
     const overloaded = respondWith(429, "overloaded", { retryable: true }, { "retry-after": "3" });
     network.script(A, overloaded, "up");
     network.script(B, overloaded, "up");
     await network.settle(client.set("name", 1));
     expect(network.now).toBeGreaterThan(3_000);
-    const other = clientOf(A);
+    const other = createClientFor(A);
     other.network.script(A, overloaded);
     const refused = other.network.settle(other.client.set("name", 1, { timeoutMs: 2_000 }));
     await expect(refused).rejects.toMatchObject({
@@ -181,7 +181,7 @@ describe("timeouts", () => {
   });
 
   test("ignores a Retry-After date and uses the normal backoff", async () => {
-    const { client, network } = clientOf(A);
+    const { client, network } = createClientFor(A);
     const date = "Wed, 21 Oct 2026 07:28:00 GMT";
     network.script(A, respondWith(429, "overloaded", { retryable: true }, { "retry-after": date }));
     const refused = network.settle(client.get("name", { timeoutMs: 5_000 }));
@@ -190,7 +190,7 @@ describe("timeouts", () => {
   });
 
   test("a long operation can use the whole timeout for one attempt", async () => {
-    const { client, network } = clientOf(A, B);
+    const { client, network } = createClientFor(A, B);
     network.backendOptions = { nodes: 3 };
     const calls: readonly ((client: Client) => Promise<unknown>)[] = [
       (client) => client.snapshot(),

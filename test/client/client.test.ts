@@ -257,7 +257,7 @@ describe("the cluster", () => {
   test("backup returns a stream and its revision", async () => {
     const { client, node } = clientOnNode();
     await client.set("name", 1);
-    const { bytes, pieces } = snapshotOf(foldOf(50));
+    const { bytes, chunks: pieces } = snapshotOf(foldOf(50));
     replacePieces(node, pieces);
     const { revision, stream } = await client.backup();
     expect(revision).toBe(1);

@@ -1,10 +1,10 @@
 /** The calls that observe a lock and a node, as the dashboard does. */
 import { expect, test } from "bun:test";
 import { streaming } from "./scripted-stream";
-import { A, B, clientOf } from "./three-endpoints";
+import { A, B, createClientFor } from "./three-endpoints";
 
 test("lockQueue returns the holder with its decoded value, and null for a free lock", async () => {
-  const { client, network } = clientOf(A);
+  const { client, network } = createClientFor(A);
   const value = new Uint8Array([255, 0]);
   const work = async (token, _, key) => {
     const queue = await client.lockQueue("job");
@@ -15,7 +15,7 @@ test("lockQueue returns the holder with its decoded value, and null for a free l
 });
 
 test("followLive continues on another node after an end and after a malformed sample", async () => {
-  const { client, network } = clientOf(A, B);
+  const { client, network } = createClientFor(A, B);
   const sample = await network.settle(client.inspection.live());
   const live = (node) => `event: live\ndata: ${JSON.stringify({ ...sample, node })}\n\n`;
   const end = 'event: end\ndata: {"says":"the node is stopping"}\n\n';

@@ -1,6 +1,6 @@
 /** Registrations and leases report a refusal instead of disappearing silently. */
 import { describe, expect, test } from "bun:test";
-import { A, B, C, clientOf, respondWith } from "./three-endpoints";
+import { A, B, C, createClientFor, respondWith } from "./three-endpoints";
 
 describe.each([
   [401, "unauthenticated", "the token has expired, or its account was removed"],
@@ -10,7 +10,7 @@ describe.each([
   const message = expect.stringContaining(cause);
 
   test("a registration aborts its signal with the cause, and stops at its end", async () => {
-    const { client, network } = clientOf(A, B, C);
+    const { client, network } = createClientFor(A, B, C);
     const registration = await network.settle(client.register("web/1", 1));
     for (const endpoint of [A, B]) network.script(endpoint, denied);
     network.script(C, "refused");
@@ -24,7 +24,7 @@ describe.each([
   });
 
   test("a registration that cannot set its key again aborts its signal", async () => {
-    const { client, network, node } = clientOf(A);
+    const { client, network, node } = createClientFor(A);
     const registration = await network.settle(client.register("web/1", 1));
     await network.settle(client.leases.revoke(`${node.items.get("web/1").lease}`));
     const { api } = network.backend;
@@ -36,7 +36,7 @@ describe.each([
   });
 
   test("a registration comes back when the nodes accept it again", async () => {
-    const { client, network, node } = clientOf(A);
+    const { client, network, node } = createClientFor(A);
     const registration = await network.settle(client.register("web/1", 1));
     const { signal } = registration;
     await network.settle(client.leases.revoke(`${node.items.get("web/1").lease}`));
@@ -53,7 +53,7 @@ describe.each([
   });
 
   test("leases are lost at their next renewal, with the cause", async () => {
-    const { client, network } = clientOf(A, B);
+    const { client, network } = createClientFor(A, B);
     const leases = await network.settle(Promise.all([client.lease(), client.lease()]));
     for (const endpoint of [A, B]) network.script(endpoint, denied);
     await network.settle(network.passes(4_000));
@@ -63,7 +63,7 @@ describe.each([
   });
 
   test("a registration survives a denial from only one node", async () => {
-    const { client, network, node } = clientOf(A, B);
+    const { client, network, node } = createClientFor(A, B);
     const registration = await network.settle(client.register("web/1", 1));
     network.script(A, denied);
     await network.settle(network.passes(20_000));

@@ -1,6 +1,6 @@
 /** One failing node must not affect a client that has healthy endpoints. */
 import { describe, expect, test } from "bun:test";
-import { A, B, clientOf, respondWith } from "./three-endpoints";
+import { A, B, createClientFor, respondWith } from "./three-endpoints";
 
 const timedOut = respondWith(504, "timeout", { outcome: "unknown" });
 /** Responds when the timeout of the request is over, as a node without a leader does. */
@@ -42,7 +42,7 @@ describe.each(Object.keys(FAILURES))("when a node %s", (failure) => {
       (client) => first(client.leaders("job")),
     ];
     for (const call of calls) {
-      const { contactedNodes, client, network } = clientOf(A, B);
+      const { contactedNodes, client, network } = createClientFor(A, B);
       breakA(network);
       await network.settle(call(client));
       expect(contactedNodes()).toEqual([A, B]);
@@ -50,7 +50,7 @@ describe.each(Object.keys(FAILURES))("when a node %s", (failure) => {
   });
 
   test.each([2_000, 10_000])("a lease of %d ms is renewed at another node", async (ttlMs) => {
-    const { client, network } = clientOf(A, B);
+    const { client, network } = createClientFor(A, B);
     const lease = await network.settle(client.lease({ ttlMs }));
     breakA(network);
     await network.settle(network.passes(2 * ttlMs));
@@ -65,7 +65,7 @@ describe.each(Object.keys(FAILURES))("when a node %s", (failure) => {
       (client) => client.snapshot(),
     ];
     for (const call of calls) {
-      const { client, network } = clientOf(A, B);
+      const { client, network } = createClientFor(A, B);
       breakA(network);
       network.script(B, () => Response.json({}), respondWith(400, "invalid_request"));
       await expect(network.settle(call(client))).rejects.toMatchObject({
@@ -76,7 +76,7 @@ describe.each(Object.keys(FAILURES))("when a node %s", (failure) => {
   });
 
   test("the call after one that cannot be repeated starts at another node", async () => {
-    const { contactedNodes, client, network } = clientOf(A, B);
+    const { contactedNodes, client, network } = createClientFor(A, B);
     network.backendOptions = { nodes: 3 };
     network.script(A, () => Response.json({ ready: true }), FAILURES[failure](network));
     await network.settle(client.transferLeadership().catch(() => {}));
@@ -86,7 +86,7 @@ describe.each(Object.keys(FAILURES))("when a node %s", (failure) => {
 });
 
 test("when no node is ready, a long call goes to one that responds", async () => {
-  const { client, network } = clientOf(A, B);
+  const { client, network } = createClientFor(A, B);
   network.script(A, "frozen");
   network.script(B, respondWith(503, "no_leader"));
   await expect(network.settle(client.members.remove(3))).rejects.toMatchObject({
@@ -96,14 +96,14 @@ test("when no node is ready, a long call goes to one that responds", async () =>
 });
 
 test("a read that fails permanently everywhere tries each node once", async () => {
-  const { contactedNodes, client, network } = clientOf(A, B);
+  const { contactedNodes, client, network } = createClientFor(A, B);
   for (const endpoint of [A, B]) network.script(endpoint, respondWith(500, "internal"));
   await expect(network.settle(client.get("k"))).rejects.toMatchObject({ code: "internal" });
   expect(contactedNodes()).toEqual([A, B]);
 });
 
 test("a caller with its own deadline fails over from a hanging node", async () => {
-  const { contactedNodes, client, network } = clientOf(A, B);
+  const { contactedNodes, client, network } = createClientFor(A, B);
   network.script(A, "frozen");
   const deadline = new AbortController();
   network.surroundings.after(1_000, () => deadline.abort());
@@ -114,7 +114,7 @@ test("a caller with its own deadline fails over from a hanging node", async () =
 });
 
 test("the call after a broken backup starts at another node", async () => {
-  const { contactedNodes, client, network } = clientOf(A, B);
+  const { contactedNodes, client, network } = createClientFor(A, B);
   const headers = { "content-type": "application/octet-stream", "x-balsa-revision": "1" };
   network.script(A, () => new Response("the start of a file", { headers }));
   const { stream } = await client.backup();

@@ -40,7 +40,7 @@ export class FakeNetwork {
   private readonly queues = new Map<string, Behaviour[]>();
   private nowMs = 0;
   private timers: Timer[] = [];
-  private underWay = 0;
+  private inFlight = 0;
   private keys = 0;
 
   readonly surroundings: Surroundings = {
@@ -104,7 +104,7 @@ export class FakeNetwork {
     while (!isOver) {
       // Bun's `setImmediate` may wait for the next event of a socket that another test left open.
       await new Promise((resume) => setTimeout(resume, 0));
-      if (!isOver && this.underWay === 0) this.jump();
+      if (!isOver && this.inFlight === 0) this.jump();
     }
     return promise;
   }
@@ -129,7 +129,7 @@ export class FakeNetwork {
     if (behaviour === "refused") throw failure("ECONNREFUSED");
     if (behaviour === "request lost") throw failure("ECONNRESET");
     if (behaviour === "frozen") return never(signal ?? null);
-    this.underWay++;
+    this.inFlight++;
     try {
       if (typeof behaviour === "function") {
         return Promise.race([behaviour(request), never(signal ?? null)]);
@@ -139,7 +139,7 @@ export class FakeNetwork {
       const isStream = response.headers.get("content-type") === "application/octet-stream";
       return isStream ? new Response(this.working(response), response) : response;
     } finally {
-      this.underWay--;
+      this.inFlight--;
     }
   }
 
@@ -148,13 +148,13 @@ export class FakeNetwork {
     const reader = body?.getReader();
     return new ReadableStream({
       pull: async (controller) => {
-        this.underWay++;
+        this.inFlight++;
         try {
           const piece = await reader?.read();
           if (piece === undefined || piece.done) controller.close();
           else controller.enqueue(piece.value);
         } finally {
-          this.underWay--;
+          this.inFlight--;
         }
       },
       cancel: (reason) => reader?.cancel(reason),

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
 import { FakeNetwork } from "./fake-network";
-import { A, clientOf } from "./three-endpoints";
+import { A, createClientFor } from "./three-endpoints";
 
 const work = () => {};
 const rights = { read: [], write: [], cluster: "none" };
@@ -52,7 +52,7 @@ const CALLS = {
 };
 
 async function expectRejected(call, message) {
-  const { client, network } = clientOf(A);
+  const { client, network } = createClientFor(A);
   await expect(call(client)).rejects.toMatchObject({
     code: "invalid_request",
     message: expect.stringContaining(message),
@@ -118,7 +118,7 @@ describe("options", () => {
   });
 
   test("a registration checks its options, too", async () => {
-    const { client, network } = clientOf(A);
+    const { client, network } = createClientFor(A);
     const registration = await network.settle(client.register("k", 1));
     await expect(registration.set(2, { if_revision: 1 })).rejects.toThrow("has no option");
     await expect(registration.end(500)).rejects.toThrow("must be an object");
@@ -177,7 +177,7 @@ describe("a schema", () => {
   };
 
   test.each(Object.keys(reads))("applies to %s", async (name) => {
-    const { client } = clientOf(A);
+    const { client } = createClientFor(A);
     await client.set("k", 21);
     expect(await reads[name](client, doubled)).toBe(42);
     await client.set("k", "text");
@@ -188,7 +188,7 @@ describe("a schema", () => {
   });
 
   test("skips deletions and keys without values", async () => {
-    const { client } = clientOf(A);
+    const { client } = createClientFor(A);
     await client.set("text", "text");
     await client.set("k", 1);
     await client.delete("k");

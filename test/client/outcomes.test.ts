@@ -1,10 +1,10 @@
 /** A retried write is applied at most once, and its reported outcome covers all attempts. */
 import { describe, expect, test } from "bun:test";
-import { A, B, C, clientOf, noLeader } from "./three-endpoints";
+import { A, B, C, createClientFor, noLeader } from "./three-endpoints";
 
 describe("exactly once", () => {
   test("a write is retried with the same idempotency key after a lost response", async () => {
-    const { client, network, node } = clientOf(A, B);
+    const { client, network, node } = createClientFor(A, B);
     network.script(A, "answer lost");
     expect(await network.settle(client.set("name", 1))).toMatchObject({ revision: 1 });
     expect(network.keysSent).toEqual(["key-1", "key-1"]);
@@ -16,7 +16,7 @@ describe("exactly once", () => {
   });
 
   test("a retried conditional write does not conflict with its own first attempt", async () => {
-    const { client, network } = clientOf(A, B);
+    const { client, network } = createClientFor(A, B);
     network.script(A, "answer lost");
     expect(await network.settle(client.set("name", 1, { ifRevision: 0 }))).toMatchObject({
       revision: 1,
@@ -24,7 +24,7 @@ describe("exactly once", () => {
   });
 
   test("a rejection after a lost response reports an unknown outcome", async () => {
-    const { client, network } = clientOf(A, B);
+    const { client, network } = createClientFor(A, B);
     network.script(A, "answer lost", "refused");
     network.script(B, noLeader);
     const late = network.settle(client.set("name", 1));
@@ -36,7 +36,7 @@ describe("exactly once", () => {
   });
 
   test("a cached result is final for all attempts", async () => {
-    const { client, network } = clientOf(A, B);
+    const { client, network } = createClientFor(A, B);
     network.script(A, "request lost");
     await network.settle(client.set("name", 0, { idempotencyKey: "before" }));
     network.script(B, "request lost", "up");
@@ -49,7 +49,7 @@ describe("exactly once", () => {
   });
 
   test("a write that no node accepted reports not_applied", async () => {
-    const { client, network } = clientOf(A, B);
+    const { client, network } = createClientFor(A, B);
     network.script(A, "refused");
     network.script(B, noLeader);
     await expect(network.settle(client.set("name", 1))).rejects.toMatchObject({
@@ -59,7 +59,7 @@ describe("exactly once", () => {
   });
 
   test("reusing the idempotency key resolves an unknown outcome", async () => {
-    const { client, network, node } = clientOf(A);
+    const { client, network, node } = createClientFor(A);
     network.script(A, "answer lost", "refused");
     const error = await network.settle(client.set("name", 1).catch((thrown: unknown) => thrown));
     expect(error).toMatchObject({ facts: { outcome: "unknown", idempotencyKey: "key-1" } });
@@ -71,7 +71,7 @@ describe("exactly once", () => {
 
 describe("cluster changes are applied at most once", () => {
   test("retries only if the change was certainly not applied", async () => {
-    const { contactedNodes, client, network } = clientOf(A, B, C);
+    const { contactedNodes, client, network } = createClientFor(A, B, C);
     network.script(A, "refused");
     network.script(B, "up", noLeader);
     await network.settle(client.members.add(9, "127.0.0.1:9099"));
@@ -80,7 +80,7 @@ describe("cluster changes are applied at most once", () => {
   });
 
   test("reports a lost response instead of retrying", async () => {
-    const { contactedNodes, client, network } = clientOf(A, B);
+    const { contactedNodes, client, network } = createClientFor(A, B);
     network.script(A, "up", "answer lost");
     await expect(network.settle(client.members.remove(1))).rejects.toMatchObject({
       code: "no_answer",
@@ -98,7 +98,7 @@ describe("the caller's signal", () => {
   };
 
   test("aborts an in-flight write with an unknown outcome", async () => {
-    const { client, network } = clientOf(A, B);
+    const { client, network } = createClientFor(A, B);
     network.script(A, "frozen");
     await expect(client.set("name", 1, { signal: abortSoon() })).rejects.toMatchObject({
       code: "aborted",
@@ -111,7 +111,7 @@ describe("the caller's signal", () => {
   });
 
   test("aborts a backoff and reports the outcome of earlier attempts", async () => {
-    const { client, network } = clientOf(A);
+    const { client, network } = createClientFor(A);
     network.script(A, "refused");
     await expect(client.set("name", 1, { signal: abortSoon() })).rejects.toMatchObject({
       code: "aborted",
@@ -125,7 +125,7 @@ describe("the caller's signal", () => {
   });
 
   test("prevents sending if it is already aborted", async () => {
-    const { client, network } = clientOf(A);
+    const { client, network } = createClientFor(A);
     await expect(client.set("name", 1, { signal: AbortSignal.abort() })).rejects.toMatchObject({
       code: "aborted",
       facts: { outcome: "not_applied" },

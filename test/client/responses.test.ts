@@ -1,14 +1,14 @@
 import { expect, test } from "bun:test";
 import { generateResponses, responsesPath } from "../../scripts/client-responses";
 import { fakeResponse } from "./fake-network";
-import { A, clientOf } from "./three-endpoints";
+import { A, createClientFor } from "./three-endpoints";
 
 test("responses.ts matches the schemas; run `npm run generate` if this fails", async () => {
   expect(await Bun.file(responsesPath).text()).toBe(generateResponses());
 });
 
 function respondingWith(body) {
-  const { client, network } = clientOf(A);
+  const { client, network } = createClientFor(A);
   network.script(A, () => fakeResponse(200, body, { "content-type": "application/json" }));
   return client;
 }

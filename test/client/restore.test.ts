@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
 import { KnownCluster } from "../../src/client/known-cluster";
 import { testApi } from "../api/test-api";
-import { A, B, C, clientOf } from "./three-endpoints";
+import { A, B, C, createClientFor } from "./three-endpoints";
 
 /** A cluster whose streams break when it is stopped, and a client that reaches it directly. */
 function clusterOf(id) {
@@ -24,7 +24,7 @@ describe.each([
   ["fewer endpoints", [B]],
 ])("after a restore at %s", (_, restoredAt) => {
   async function begin() {
-    const { client, network } = clientOf(A, B, C);
+    const { client, network } = createClientFor(A, B, C);
     const [old, restored] = [clusterOf("old"), clusterOf("restored")];
     // The client has reached the old cluster at every endpoint.
     for (const up of [B, C, A]) {

@@ -1,9 +1,9 @@
 /** Tests of watches with `initial`. */
 import { expect, test } from "bun:test";
-import { A, clientOf } from "./three-endpoints";
+import { A, createClientFor } from "./three-endpoints";
 
 test("the initial state of an empty store excludes keys set during the read", async () => {
-  const { client, network } = clientOf(A);
+  const { client, network } = createClientFor(A);
   const answerThenWrite = async (request: Request) => {
     const response = await network.backend.api.handle(request);
     await client.txn({ then: ["a", "b"].map((set) => ({ set, value: 1 })) });

@@ -5,7 +5,7 @@ import { FakeNetwork, fakeResponse, problem } from "./fake-network";
 export const [A, B, C] = ["http://a:1", "http://b:2", "http://c:3"] as const;
 
 /** Creates a client with 10 s per call and 2 s per attempt, and records the endpoints it tries. */
-export function clientOf(...endpoints: string[]) {
+export function createClientFor(...endpoints: string[]) {
   const network = new FakeNetwork();
   const { surroundings } = network;
   const client = createClient({ endpoints, surroundings, timeoutMs: 10_000, tryTimeoutMs: 2_000 });

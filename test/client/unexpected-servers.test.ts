@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { type Client, createClient, type Surroundings } from "../../src/client";
 import { testApi } from "../api/test-api";
 import { type Behaviour, FakeNetwork, fakeResponse } from "./fake-network";
-import { A, B, C, clientOf, noLeader } from "./three-endpoints";
+import { A, B, C, createClientFor, noLeader } from "./three-endpoints";
 
 type ClientCall = (client: Client) => Promise<unknown>;
 const reads: Readonly<Record<string, ClientCall>> = {
@@ -90,7 +90,7 @@ describe("a response from a server other than Balsa", () => {
   for (const [name, answer, described] of unexpectedServers) {
     test(name, async () => {
       for (const [method, call] of calls) {
-        const { client, network } = clientOf(A);
+        const { client, network } = createClientFor(A);
         network.script(A, answer);
         const error = await network.settle(call(client).catch((thrown: unknown) => thrown));
         expect(String(error)).toContain(`${A} did not respond like a Balsa node: `);
@@ -113,7 +113,7 @@ describe("a response from a server other than Balsa", () => {
     const repeatable = ["set", "set of bytes", "delete", "snapshot"];
     for (const [method, call] of calls) {
       if (method in writes && !repeatable.includes(method)) continue;
-      const { contactedNodes, client, network } = clientOf(A, B);
+      const { contactedNodes, client, network } = createClientFor(A, B);
       network.script(A, () => fakeResponse(200, page, html));
       await network.settle(call(client));
       // A snapshot probes the node first.
@@ -152,7 +152,7 @@ describe("a response from a server other than Balsa", () => {
   });
 
   test("is retried if it is a gateway error, until the node is back", async () => {
-    const { client, network } = clientOf(A);
+    const { client, network } = createClientFor(A);
     const badGateway = () => fakeResponse(502, "<title>502 Bad Gateway</title>", html);
     network.script(A, badGateway, badGateway, badGateway, "up");
     expect(await network.settle(client.set("name", 1))).toMatchObject({ revision: 1 });
@@ -197,7 +197,7 @@ describe("older nodes that send no cluster id", () => {
   test("every call accepts their responses", async () => {
     const old = nodeOf("any", ({ headers }) => headers.delete("x-balsa-cluster"), 3);
     for (const [, call] of calls) {
-      const { client, network } = clientOf(A);
+      const { client, network } = createClientFor(A);
       network.script(A, old().behaviour);
       await call(client);
       expect(client.clusterId).toBeNull();
@@ -209,7 +209,7 @@ describe("a second cluster behind the endpoints", () => {
   test("every call reports it, and writes are not applied there", async () => {
     const message = `${B} belongs to cluster second, but ${A} to cluster first`;
     for (const [method, call] of calls) {
-      const { client, network } = clientOf(A, B);
+      const { client, network } = createClientFor(A, B);
       const second = nodeOf("second")();
       network.script(A, nodeOf("first")().behaviour, "refused");
       network.script(B, second.behaviour);
@@ -232,7 +232,7 @@ describe("a second cluster behind the endpoints", () => {
   });
 
   test("a write that it accepted anyway has an unknown outcome", async () => {
-    const { client, network } = clientOf(A, B);
+    const { client, network } = createClientFor(A, B);
     network.script(A, nodeOf("first")().behaviour, "refused");
     network.script(B, () =>
       fakeResponse(
@@ -249,7 +249,7 @@ describe("a second cluster behind the endpoints", () => {
   });
 
   test("a client reports a restored cluster once and then uses it", async () => {
-    const { client, network } = clientOf(A, B, C);
+    const { client, network } = createClientFor(A, B, C);
     const first = nodeOf("first")();
     for (const endpoint of [A, B, C]) network.script(endpoint, first.behaviour);
     await client.status();
@@ -265,7 +265,7 @@ describe("a second cluster behind the endpoints", () => {
   });
 
   test("a client never goes back to a cluster that another one has replaced", async () => {
-    const { client, network } = clientOf(A);
+    const { client, network } = createClientFor(A);
     const [first, second] = [nodeOf("first")(), nodeOf("second")()];
     // Simulates a load balancer in front of two clusters.
     network.script(A, first.behaviour, second.behaviour, first.behaviour);
@@ -277,7 +277,7 @@ describe("a second cluster behind the endpoints", () => {
   });
 
   test("the next call uses the first cluster", async () => {
-    const { client, network } = clientOf(A, B);
+    const { client, network } = createClientFor(A, B);
     const first = nodeOf("first")().behaviour;
     network.script(A, first, noLeader, first);
     network.script(B, nodeOf("second")().behaviour);
@@ -293,7 +293,7 @@ test("rejects a response for a different key", async () => {
   const item = { key: "other", value: 1, create_revision: 1, mod_revision: 1, version: 1 };
   const answer = { ...item, revision: 1, term: 1, index: 1, deleted: true };
   for (const call of [reads.get, reads.getStale, writes.set, writes.delete]) {
-    const { client, network } = clientOf(A);
+    const { client, network } = createClientFor(A);
     network.script(A, () => fakeResponse(200, answer, json));
     const error = await network.settle(call?.(client).catch((thrown: unknown) => thrown));
     expect(error).toMatchObject({ code: "unexpected_answer" });

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { LoadHistory, toGetResult, toSetResult } from "./harness/history";
-import { expectLinearizable } from "./harness/verdict";
+import { expectLinearizable } from "./harness/linearizability";
 
 const refusal = {
   ok: false,

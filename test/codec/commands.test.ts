@@ -8,14 +8,14 @@ import {
   encodeCommand,
   encodeCommandWithAccount,
 } from "../../src/codec/commands";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import { accountId, NO_ACCOUNT, revision, type Value } from "../../src/model/types";
 import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 import { seededRandom } from "../seeded-random";
 
 const text = (value: string): Value => ({ kind: "text", text: value });
 const call = (key: string, rest: Partial<WriteCall>) =>
-  toCommand({ key: keyOfText(key), condition: null, idempotencyKey: null, ...rest });
+  toCommand({ key: textToKey(key), condition: null, idempotencyKey: null, ...rest });
 const set = (key: string, value: Value, rest: Partial<WriteCall> = {}) =>
   call(key, { op: "set", value, ...rest });
 const remove = (key: string, rest: Partial<WriteCall> = {}) => call(key, { op: "delete", ...rest });

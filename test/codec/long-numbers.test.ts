@@ -20,7 +20,7 @@ import { loadSnapshot } from "../../src/store/snapshots/snapshot-loader";
 import { seededRandom } from "../seeded-random";
 import { awaited, executed } from "../simulation/awaited";
 import { AppliedLog, text } from "../store/kv/applied-log";
-import { itemsOf, snapshotOf, sourceOf } from "../store/snapshots/snapshot-rig";
+import { collectItems, snapshotOf, sourceOf } from "../store/snapshots/snapshot-rig";
 
 const { below } = seededRandom("long numbers");
 
@@ -43,7 +43,11 @@ const attach = (lease) => ({
 });
 const renew = (leases) => ({ op: "renew", idempotencyKey: null, leases });
 const revoke = (leases) => ({ op: "revoke", idempotencyKey: null, leases, isExpiry: false });
-const answerOf = (result, id = 1) => ({ kind: "answer", id, answer: { type: "proposed", result } });
+const answerOf = (result, id = 1) => ({
+  kind: "answer",
+  id,
+  response: { type: "proposed", result },
+});
 const granted = (lease) => answerOf({ kind: "granted", revision: 1, term: 1, index: 1, lease });
 
 describe("peer messages", () => {
@@ -61,7 +65,7 @@ describe("peer messages", () => {
         answerOf({ kind: "granted", lease: 2n ** 60n, ...decision }, number),
         answerOf({ kind: "preconditionFailed", modRevision: number, ...decision }, number),
         answerOf({ kind: "renewed", ttlsMs: [number], ...decision }, number),
-        { kind: "raft", hasRoom: true, message: { ...vote, voterDisk: null } },
+        { kind: "raft", hasFreeSpace: true, message: { ...vote, voterDisk: null } },
       ]) {
         expect(decodePeerMessage(encodePeerMessage(message))).toEqual(message);
       }
@@ -103,7 +107,7 @@ test("snapshots keep every lease id: in leases, keys and cached results", () => 
   const file = sourceOf(snapshotOf(before).bytes);
   const { state } = loadSnapshot({ file, expected: {}, makeProjection: () => new KvProjection() });
   expect(state.leases.all().map(({ id }) => id)).toEqual(LEASES);
-  expect(itemsOf(state)).toEqual(itemsOf(before));
+  expect(collectItems(state)).toEqual(collectItems(before));
   const retries = new AppliedLog(state);
   retries.lastIndex = log.lastIndex;
   for (const lease of LEASES) {

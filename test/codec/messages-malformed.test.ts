@@ -1,10 +1,10 @@
 import { describe, expect, test } from "bun:test";
 import { MalformedError } from "../../src/codec/byte-reader";
-import { decodeHello, decodeRefusal, encodeHello } from "../../src/codec/greetings";
+import { decodeHello, decodeRefusal, encodeHello } from "../../src/codec/hello";
 import { decodePeerMessage, encodePeerMessage } from "../../src/codec/messages";
 import type { PeerMessage } from "../../src/model/messages";
 import { seededRandom } from "../seeded-random";
-import { helloOf } from "./greeting-fixture";
+import { helloOf } from "./hello-fixture";
 import { appendEntries, bytesOf, entries, foreign, messages, plain } from "./sample-messages";
 
 describe("malformed peer messages", () => {
@@ -43,7 +43,7 @@ describe("malformed peer messages", () => {
   });
   test("rejects entries that do not follow prevLogIndex", () => {
     const message = appendEntries(entries(12, 1));
-    const bytes = encodePeerMessage({ kind: "raft", hasRoom: true, message });
+    const bytes = encodePeerMessage({ kind: "raft", hasFreeSpace: true, message });
     expect(() => decodePeerMessage(bytes)).toThrow("entry 12 does not follow prevLogIndex");
   });
   test("rejects an empty snapshot chunk", () =>
@@ -60,7 +60,7 @@ describe("malformed peer messages", () => {
   test("rejects a corrupt record", () => {
     const bytes = encodePeerMessage({
       kind: "raft",
-      hasRoom: true,
+      hasFreeSpace: true,
       message: appendEntries(entries(11, 2)),
     });
     const damaged = Uint8Array.from(bytes);

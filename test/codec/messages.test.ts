@@ -23,7 +23,7 @@ describe("peer messages", () => {
   test("are standard msgpack with the version first", () => {
     const bytes = encodePeerMessage({
       kind: "raft",
-      hasRoom: true,
+      hasFreeSpace: true,
       message: { type: "PreVoteReply", term: term(2), granted: true },
     });
     expect(Buffer.from(bytes).toString("hex")).toBe("950102c302c3");
@@ -38,7 +38,7 @@ describe("peer messages", () => {
     const carried = entries(11, 2);
     const bytes = encodePeerMessage({
       kind: "raft",
-      hasRoom: true,
+      hasFreeSpace: true,
       message: appendEntries(carried),
     });
     const records = Buffer.concat(carried.map((entry) => entry.record));
@@ -47,7 +47,7 @@ describe("peer messages", () => {
 
   test("round an age and a timeout up to whole milliseconds", () => {
     const aged = { ...appendEntries([]), confirmedAgeMs: 1.2 };
-    const bytes = encodePeerMessage({ kind: "raft", hasRoom: true, message: aged });
+    const bytes = encodePeerMessage({ kind: "raft", hasFreeSpace: true, message: aged });
     expect(decodePeerMessage(bytes)).toMatchObject({ message: { confirmedAgeMs: 2 } });
     const request = {
       kind: "request",

@@ -167,7 +167,7 @@ const answers: readonly PeerResponse[] = [
 export const messages: readonly PeerMessage[] = [
   ...raftMessages.map((message, i) => ({
     kind: "raft" as const,
-    hasRoom: i % 2 === 0,
+    hasFreeSpace: i % 2 === 0,
     message,
   })),
   {
@@ -179,7 +179,7 @@ export const messages: readonly PeerMessage[] = [
   { kind: "request", id: 2, timeoutMs: 1, request: { type: "readIndex" } },
   { kind: "request", id: 3, timeoutMs: 1, request: { type: "report" } },
   { kind: "request", id: 4, timeoutMs: 1, request: { type: "stateMarks" } },
-  ...answers.map((answer, id) => ({ kind: "answer" as const, id, answer })),
+  ...answers.map((answer, id) => ({ kind: "answer" as const, id, response: answer })),
 ];
 
 /** Normalizes `Buffer` and `Uint8Array`, which `toEqual` treats as different. */

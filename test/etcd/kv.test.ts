@@ -1,6 +1,6 @@
 /** etcd's KV service. The expected revisions and messages are those of etcd itself. */
 import { describe, expect, test } from "bun:test";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import { bytes, kvText, kvTexts, testEtcd } from "./test-calls";
 
 /** Sets `a` at revisions 2 and 5, `b` at 3, and `c` at 4. */
@@ -102,7 +102,7 @@ describe("a put", () => {
       expect(kvText((await range("k")).kvs?.[0])).toStartWith(`k=${value} `);
     }
     await put("k", "\xc3\xa4");
-    expect(node.items.get(keyOfText("k"))?.value).toEqual({ kind: "text", text: "ä" });
+    expect(node.items.get(textToKey("k"))?.value).toEqual({ kind: "text", text: "ä" });
   });
 
   test("supports prev_kv, ignore_value and ignore_lease", async () => {

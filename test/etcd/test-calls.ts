@@ -65,8 +65,8 @@ export function testEtcd(options: TestApiOptions = {}) {
     const send = (request) => service.call({}, request, { timeoutMs: 1000 });
     for (const [name, some] of Object.entries(users)) {
       const rights = { read: [], write: [], cluster: "none", ...some };
-      const proof = { kind: "password", password: "secret" };
-      await send({ kind: "addAccount", name, rights, proof });
+      const authMethod = { kind: "password", password: "secret" };
+      await send({ kind: "addAccount", name, rights, authMethod });
     }
     return (await send({ kind: "enableAuth", administrator: "admin" })).administrator.token;
   };

@@ -4,7 +4,7 @@ import {
   connectionMachine,
   defaultConnectionTimings,
 } from "../../src/machines/links/connection.machine";
-import { helloOf } from "../codec/greeting-fixture";
+import { helloOf } from "../codec/hello-fixture";
 import { unhandledEvents, unknownNames } from "./chart";
 import { runMachine } from "./run-machine";
 

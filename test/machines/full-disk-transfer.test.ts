@@ -110,7 +110,7 @@ describe("a leader whose own disk is full", () => {
   test("transfers immediately even right after a quorum check", () => {
     const node = leader();
     check(node);
-    expect(node.context.leadership?.heard).toEqual(new Set());
+    expect(node.context.leadership?.responded).toEqual(new Set());
     expect(node.hear(filled(1)).state).toBe("leader.transferring");
   });
 

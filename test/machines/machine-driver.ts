@@ -31,7 +31,7 @@ import {
   type SnapshotInfo,
   term,
 } from "../../src/model/types";
-import { FakeClock } from "../still-clock";
+import { FakeClock } from "../fake-clock";
 import {
   type At,
   diskOf,
@@ -50,7 +50,7 @@ export interface NodeFacts {
   readonly log: LogShape;
   readonly hardState: HardState;
   readonly commitIndex: number;
-  readonly forgotten: LostEntries | null;
+  readonly lostEntries: LostEntries | null;
   readonly snapshot: SnapshotInfo | null;
   /** Defaults to the initial configuration with all voters. */
   readonly configurations: readonly ConfigurationEntry[];
@@ -108,7 +108,7 @@ export class MachineDriver {
         log: facts.log ?? logOf(),
         configurations: facts.configurations ?? [{ index: logIndex(0), configuration: voters }],
         commitIndex: logIndex(facts.commitIndex ?? 0),
-        forgotten: facts.forgotten ?? null,
+        lostEntries: facts.lostEntries ?? null,
         snapshot: facts.snapshot ?? null,
       },
     });

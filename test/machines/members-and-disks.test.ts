@@ -59,7 +59,7 @@ describe("an uncommitted disk binding", () => {
     elect(node);
     node.written(2);
     expect(node.receive(3, accepted({ term: 2, match: 2 }), wiped).effects).toEqual([]);
-    expect(node.context.leadership).toMatchObject({ heard: new Set(), matchIndex: new Map() });
+    expect(node.context.leadership).toMatchObject({ responded: new Set(), matchIndex: new Map() });
     expect(node.receive(3, accepted({ term: 2, match: 2 })).effects).toEqual([applies(2)]);
   });
 

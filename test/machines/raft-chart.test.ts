@@ -2,13 +2,13 @@
 import { describe, expect, test } from "bun:test";
 import { type AnyStateMachine, and, createMachine, not } from "xstate";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
-import { compactionMachine } from "../../src/machines/snapshots/compaction.machine";
+import { snapshotterMachine } from "../../src/machines/snapshots/snapshotter.machine";
 import { eventsOf, statesOf, unhandledEvents, unknownNames } from "./chart";
 import { unknownActors, unknownGuardsWithin, unusedNames } from "./chart-names";
 
 const charts: readonly (readonly [string, AnyStateMachine])[] = [
   ["raft", raftMachine],
-  ["compaction", compactionMachine],
+  ["compaction", snapshotterMachine],
 ];
 
 describe.each(charts)("the %s chart", (_, machine) => {
@@ -52,7 +52,7 @@ const careless = createMachine(
     states: { first: { on: { go: { guard: "isBoth", actions: "used" }, stop: {} } } },
   },
   {
-    actions: { used: () => {}, forgotten: () => {} },
+    actions: { used: () => {}, unused: () => {} },
     guards: {
       isBoth: and(["isThere", not("isMissing")]),
       isThere: () => true,
@@ -64,7 +64,7 @@ const careless = createMachine(
 
 describe("the name checker", () => {
   test("finds unused names, counting the operands of composed guards as used", () => {
-    expect(unusedNames(careless)).toEqual(["action forgotten", "guard isUnasked", "delay never"]);
+    expect(unusedNames(careless)).toEqual(["action unused", "guard isUnasked", "delay never"]);
   });
   test("finds an unknown name inside a composed guard", () => {
     expect(unknownGuardsWithin(careless)).toEqual(["isBoth: unknown guard isMissing"]);

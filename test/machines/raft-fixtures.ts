@@ -270,7 +270,7 @@ export const applies = (commitIndex: number): RaftEffect => ({
   type: "applyCommitted",
   commitIndex: logIndex(commitIndex),
 });
-export const clearsForgotten: RaftEffect = { type: "clearForgotten" };
+export const clearsForgotten: RaftEffect = { type: "clearLostEntries" };
 export const becomesLeader = ([firstIndex, of]: At): RaftEffect => ({
   type: "becomeLeader",
   term: term(of),

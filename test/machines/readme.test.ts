@@ -26,7 +26,7 @@ const effects = Object.keys({
   send: true,
   appendDrafts: true,
   appendEntries: true,
-  clearForgotten: true,
+  clearLostEntries: true,
   receiveChunk: true,
   abandonSnapshot: true,
   installSnapshot: true,

@@ -1,7 +1,10 @@
 /** Sending a snapshot to a peer that needs compacted entries (Raft §7). */
 import { describe, expect, test } from "bun:test";
 import { compact, emptyLogAfter, type LogShape } from "../../src/machines/raft/log-shape";
-import { QUIET_BEATS_MAX, SILENT_BEATS_MAX } from "../../src/machines/raft/snapshot-transfer";
+import {
+  ACK_OVERDUE_HEARTBEATS,
+  TRANSFER_TIMEOUT_HEARTBEATS,
+} from "../../src/machines/raft/snapshot-transfer";
 import { logIndex } from "../../src/model/types";
 import { logOf, snapshotAt } from "./raft-fixtures";
 import { logOfMarks, ReplicatorDriver, type Sent } from "./replicator-driver";
@@ -39,7 +42,7 @@ function streaming(log?: LogShape): ReplicatorDriver {
 
 /** Runs heartbeats until chunks stop. Each heartbeat probes the log's base. */
 function fallSilent(driver: ReplicatorDriver): void {
-  for (let beat = 0; beat <= QUIET_BEATS_MAX; beat++) {
+  for (let beat = 0; beat <= ACK_OVERDUE_HEARTBEATS; beat++) {
     expect(driver.state).not.toBe("snapshot.silent");
     expect(driver.beat().sent).toEqual([[4, null]]);
   }
@@ -177,7 +180,7 @@ describe("a snapshot transfer with lost chunks", () => {
   test("continues as long as any chunk reply arrives", () => {
     const driver = streaming();
     for (let received = 11; received < 40; received++) {
-      for (let beat = 0; beat < QUIET_BEATS_MAX; beat++) driver.beat();
+      for (let beat = 0; beat < ACK_OVERDUE_HEARTBEATS; beat++) driver.beat();
       expect(driver.receive(snapshot, received).state).toBe("snapshot.streaming");
     }
   });
@@ -224,7 +227,7 @@ describe("a snapshot transfer with lost chunks", () => {
     let { sent } = driver.beat();
     for (let beats = 1; driver.state === "snapshot.silent"; beats++) {
       expect(sent).toEqual([[4, null]]);
-      expect(beats).toBeLessThanOrEqual(SILENT_BEATS_MAX);
+      expect(beats).toBeLessThanOrEqual(TRANSFER_TIMEOUT_HEARTBEATS);
       ({ sent } = driver.beat());
     }
     expect(driver.state).toBe("probe.idle");

@@ -66,7 +66,12 @@ function leaderWithAnAcknowledgement(): MachineDriver {
 function restartedPeer(
   forgotten: LostEntries | null = { upTo: logIndex(5), inTerm: term(4) },
 ): MachineDriver {
-  return new MachineDriver({ id: 2, hardState: hardState(4, 1), log: logOf(1, 2), forgotten });
+  return new MachineDriver({
+    id: 2,
+    hardState: hardState(4, 1),
+    log: logOf(1, 2),
+    lostEntries: forgotten,
+  });
 }
 
 const lacking = [3, 3] as const;
@@ -130,7 +135,7 @@ describe("a peer that restarts with a truncated log", () => {
 
     const whole = accepted({ term: 4, match: 5, round: 1 });
     expect(peer.written(5).effects).toEqual([clearsForgotten, sends(1, whole)]);
-    expect(peer.context.forgotten).toBeNull();
+    expect(peer.context.lostEntries).toBeNull();
     leader.receive(2, whole, secondLife);
     expect(matchOf2()).toBe(5);
     expect(leader.written(5).effects).toEqual([applies(5)]);
@@ -161,14 +166,18 @@ describe("recovery from a truncated log on disk", () => {
   }
 
   function startOn({ recovered }: OpenedStore): MachineDriver {
-    const { forgotten, hardState, log } = raftInput({
+    const {
+      lostEntries: forgotten,
+      hardState,
+      log,
+    } = raftInput({
       identity,
       peerAddress: null,
       limits: defaultLimits,
       recovered,
       timing,
     });
-    return new MachineDriver({ forgotten, hardState, log });
+    return new MachineDriver({ lostEntries: forgotten, hardState, log });
   }
 
   test("reports its progress with counts set to false, and grants no vote", () => {
@@ -185,14 +194,14 @@ describe("recovery from a truncated log on disk", () => {
     const { node, rig, store } = cutShort();
     // A later leader's log is shorter than the lost range, but contains all committed entries.
     node.receive(2, appendEntries({ term: 2, prev: [6, 1], entries: entriesFrom(7, 2) }));
-    expect(startOn(store).context.forgotten).toEqual({ upTo: logIndex(8), inTerm: term(1) });
+    expect(startOn(store).context.lostEntries).toEqual({ upTo: logIndex(8), inTerm: term(1) });
     expect(node.written(7).effects).toEqual([
       clearsForgotten,
       sends(2, accepted({ term: 2, match: 7 })),
     ]);
-    store.store.clearForgotten();
+    store.store.clearLostEntries();
     rig.close(store);
-    expect(startOn(rig.open()).context.forgotten).toBeNull();
+    expect(startOn(rig.open()).context.lostEntries).toBeNull();
     node.elapse(timing.electionTimeoutMs);
     expect(node.receive(3, preVote(3, [7, 2])).effects).toEqual([sends(3, preVoteReply(3, true))]);
   });

@@ -89,17 +89,20 @@ describe("certificate files", () => {
       expect(log).toHaveLength(1);
       expect(log[0]).toStartWith(`${KEPT} ${reason}`);
       // Later, too, as the next start will find the same files.
-      expect(log[0]).toEndWith(String(files.flaw));
+      expect(log[0]).toEndWith(String(files.certError));
       write(old);
       files.poll();
-      expect(files.flaw).toBeNull();
+      expect(files.certError).toBeNull();
     },
   );
 
   test("shared by both ports are not reloaded for the API if peers would reject them", () => {
-    const { files: twin, paths, write } = station(old);
+    const { files: peerFiles, paths, write } = station(old);
     const common = { use: "api", logger() {}, wallMs: Date.now, paths: { ...paths, ca: null } };
-    const [shared, own] = [new CertificateFiles({ ...common, twin }), new CertificateFiles(common)];
+    const [shared, own] = [
+      new CertificateFiles({ ...common, peerFiles }),
+      new CertificateFiles(common),
+    ];
     const foreign = credentialsOf({ authority: theirs });
     write(foreign);
     for (const files of [shared, own]) files.poll();

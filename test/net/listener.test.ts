@@ -89,7 +89,7 @@ describe("client certificates", () => {
   });
 
   test("fetchUnverified receives the reason for a rejected certificate", async () => {
-    const fetchUnverified = (_, flaw) => new Response(flaw);
+    const fetchUnverified = (_, certError) => new Response(certError);
     const url = `https://${open({ credentials, fetchUnverified }).listener.address}`;
     expect(await get(url, { ca })).toBe("it presented no certificate");
     expect(await get(url, foreign)).toContain("signed by an untrusted CA");

@@ -7,8 +7,8 @@ import type { Hello, Refusal } from "../../src/model/messages";
 import { clusterId, nodeId } from "../../src/model/types";
 import { bunTcp } from "../../src/net/tcp";
 import { bunClock } from "../../src/platform/clock";
-import { helloOf } from "../codec/greeting-fixture";
-import { EVENT_MS_MAX } from "../patience";
+import { helloOf } from "../codec/hello-fixture";
+import { EVENT_MS_MAX } from "../timeouts";
 
 /** Generous timeouts, so that a busy machine does not drop links. */
 const limits: LinkLimits = {

@@ -6,7 +6,7 @@ import { nodeId } from "../../src/model/types";
 import { tcpNetwork } from "../../src/net/tcp";
 import { bunClock } from "../../src/platform/clock";
 import { credentialsOf, PAST, theirs } from "../certificates";
-import { helloOf } from "../codec/greeting-fixture";
+import { helloOf } from "../codec/hello-fixture";
 
 const closers: (() => unknown)[] = [];
 afterEach(async () => {

@@ -8,7 +8,7 @@ import { healthyDiagnostics } from "./static-diagnostics";
 import { WatchedCluster } from "./watched-cluster";
 
 describe("a leader whose own disk is full", () => {
-  const disk = { ...healthyDiagnostics().disk, hasRoom: false };
+  const disk = { ...healthyDiagnostics().disk, hasFreeSpace: false };
   const met = {
     incarnation: incarnation(1),
     diskId: diskOf(2),
@@ -22,7 +22,7 @@ describe("a leader whose own disk is full", () => {
     const { leadership } = leading([5, 5]).context;
     const leader = leading([5, 5], {
       fullDisks: new Set(full.map(nodeId)),
-      leadership: leadership && { ...leadership, heard: new Set(others) },
+      leadership: leadership && { ...leadership, responded: new Set(others) },
       peers: new Map(others.map((id) => [id, met])),
     });
     return explain(evidence({ ...leader, disk }, { state }));
@@ -53,7 +53,9 @@ describe("a leader whose own disk is full", () => {
 
 test("a follower with a full disk does not reject writes itself", () => {
   const { disk } = healthyDiagnostics();
-  const { facts, writes } = explain(evidence({ disk: { ...disk, hasRoom: false, isFull: true } }));
+  const { facts, writes } = explain(
+    evidence({ disk: { ...disk, hasFreeSpace: false, isFull: true } }),
+  );
   expect(writes.code).toBe("flowing");
   expect(facts.find(({ about }) => about === "disk")?.says).toBe(
     "the disk of this node is completely full",
@@ -101,7 +103,7 @@ test("followers do not report a former leader's disk as full after space is free
   sim.run(3000);
   const [other = first] = sim.others(sim.leader()).filter((node) => node !== first);
   fill(other);
-  while (other.running?.log.hasRoom) set();
+  while (other.running?.log.hasFreeSpace) set();
   sim.run(1000);
   expect(cluster.why(other).writes.code).toBe("flowing");
   set();

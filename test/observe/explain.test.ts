@@ -1,6 +1,6 @@
 /** Tests each sentence of `why` with synthetic evidence. */
 import { describe, expect, test } from "bun:test";
-import type { PeerReachability } from "../../src/actors/members/peer-reach";
+import type { PeerReachability } from "../../src/actors/members/peer-reachability";
 import type { Diagnostics } from "../../src/actors/status/diagnostics";
 import { beginProgress, type ProgressState } from "../../src/machines/raft/progress";
 import type { RaftContext } from "../../src/machines/raft/types";
@@ -42,7 +42,7 @@ describe("why: writes", () => {
       "this node is shutting down and accepts no writes",
     ],
     queue_full: [
-      evidence({ writes: { underWay: 8192, max: 8192 } }),
+      evidence({ writes: { inFlight: 8192, max: 8192 } }),
       "this node already has 8192 writes in progress: further writes wait",
     ],
     disk_full: [
@@ -83,7 +83,7 @@ describe("why: writes", () => {
       "1 entry has waited for 2 s, not yet acknowledged by a majority",
     ],
     flowing: [
-      evidence({ writes: { underWay: 3, max: 8192 } }),
+      evidence({ writes: { inFlight: 3, max: 8192 } }),
       "writes are forwarded to node 2, 3 in progress",
     ],
   };
@@ -96,7 +96,7 @@ describe("why: writes", () => {
 
   test("wait for a leader that cannot be reached", () => {
     const [leader, ...rest] = healthyDiagnostics().peers;
-    const gone = { state: "backoff", reason: "connection refused", isHeard: false };
+    const gone = { state: "backoff", reason: "connection refused", hasInbound: false };
     const link = leader?.link && { ...leader.link, ...gone };
     const peers = [{ ...leader, healthy: false, silenceMs: 14_000, link }, ...rest];
     const { summary, writes } = explain(evidence({ peers } as Partial<Diagnostics>));
@@ -118,7 +118,7 @@ describe("why: no leader", () => {
   });
   test("reports that a node which lost acknowledged entries does not vote", () => {
     const forgotten = { upTo: logIndex(9), inTerm: term(3) };
-    expect(leaderless({ forgotten })).toBe(
+    expect(leaderless({ lostEntries: forgotten })).toBe(
       "no leader: this node has no contact with one and cannot vote: its " +
         "log ends before index 9, up to " +
         "which it may have acknowledged entries",
@@ -178,7 +178,7 @@ describe("why: a link that works in only one direction", () => {
   const peersWith = (change: Partial<PeerReachability>) =>
     healthyDiagnostics().peers.map((peer) => {
       if (peer.id !== 2 || peer.link === null) return peer;
-      return { ...peer, ...change, link: { ...peer.link, isHeard: false } };
+      return { ...peer, ...change, link: { ...peer.link, hasInbound: false } };
     });
 
   test("a leader reports a peer that has no link back to it", () => {
@@ -243,7 +243,7 @@ test("why lists problems first, in order of severity", () => {
   const found = evidence({
     leaderId: null,
     unreadiness: "no leader is known",
-    disk: { ...healthyDiagnostics().disk, hasRoom: false },
+    disk: { ...healthyDiagnostics().disk, hasFreeSpace: false },
   });
   const { facts, ok } = explain(found);
   expect(ok).toBe(false);
@@ -269,8 +269,8 @@ test("why describes a slow disk with the same sentence as the log", () => {
 test("why reports a certificate that expires within two weeks or cannot be reloaded", () => {
   const DAY_MS = 24 * 3_600_000;
   const { wallMs } = healthyDiagnostics();
-  const whyWith = (days: number, flaw: string | null = null) => {
-    const term = { use: "api", expiryMs: wallMs + days * DAY_MS, flaw } as const;
+  const whyWith = (days: number, certError: string | null = null) => {
+    const term = { use: "api", expiryMs: wallMs + days * DAY_MS, certError } as const;
     return explain(evidence({}, { certificates: [term] }));
   };
   expect(whyWith(15).ok).toBe(true);

@@ -6,13 +6,13 @@ import { nodeId, term } from "../../src/model/types";
 import { Recorder } from "../../src/observe/recorder";
 import { RecentTransitions } from "../../src/observe/transitions";
 import { addressOf, Node, world } from "../actors/links/world";
-import { helloOf } from "../codec/greeting-fixture";
+import { helloOf } from "../codec/hello-fixture";
 
 /** An observed node 1 that dials node 2, which the test can start. */
 async function watched() {
   const shared = world();
   const { clock } = shared;
-  const found = { snapshotIndex: 0, lastLogIndex: 0, entries: 0, forgottenUpTo: null };
+  const found = { snapshotIndex: 0, lastLogIndex: 0, entries: 0, lostUpTo: null };
   const recent = new RecentTransitions();
   const recorder = new Recorder({
     node: nodeId(1),

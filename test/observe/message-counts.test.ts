@@ -3,7 +3,7 @@ import type { Transport, TransportHandlers } from "../../src/actors/links/transp
 import { encodePeerMessage } from "../../src/codec/messages";
 import { nodeId } from "../../src/model/types";
 import { MessageCounts } from "../../src/observe/message-counts";
-import { helloOf } from "../codec/greeting-fixture";
+import { helloOf } from "../codec/hello-fixture";
 import { messages as sampleMessages } from "../codec/sample-messages";
 
 test("counts sent and received messages by peer and kind", async () => {

@@ -48,7 +48,7 @@ test("the log, why, readiness and a rejected write explain a missing leader iden
 test("the log and the diagnosis describe a full disk in the same words", () => {
   const { cluster, lastLine, one, sim } = logging();
   one.disk.capacityBytes = one.disk.usedBytes;
-  while (one.running?.log.hasRoom) sim.set("key", "x".repeat(500)).wait();
+  while (one.running?.log.hasFreeSpace) sim.set("key", "x".repeat(500)).wait();
   sim.run(1000);
   expect(cluster.why(one).summary).toBe(lastLine.get(one.id) ?? "nothing was logged");
 });

@@ -14,8 +14,8 @@ import {
 } from "../../src/model/types";
 import { Observatory, type ObservatoryOptions } from "../../src/observe/observatory";
 import type { Recovered } from "../../src/store/ports";
+import { FakeClock } from "../fake-clock";
 import { diskOf, hardState, logOf, votersUpTo } from "../machines/raft-fixtures";
-import { FakeClock } from "../still-clock";
 
 const timing = { electionTimeoutMs: 500, heartbeatIntervalMs: 100 };
 
@@ -32,7 +32,7 @@ export const followerContext: RaftContext = initialContext({
     log: logOf(1, 1, 2, 3, 3),
     configurations: [{ index: logIndex(0), configuration: votersUpTo(3) }],
     commitIndex: logIndex(5),
-    forgotten: null,
+    lostEntries: null,
     snapshot: null,
   },
 });
@@ -53,14 +53,14 @@ export const healthyDiagnostics = (change: Partial<Diagnostics> = {}): Diagnosti
     voter: true,
     healthy: true,
     silenceMs: 20,
-    hasRoom: true,
+    hasFreeSpace: true,
     link: {
       peer: nodeId(id),
       address: `node-${id}:9080`,
       state: "open",
       reason: null,
       aliveMs: null,
-      isHeard: true,
+      hasInbound: true,
       apiAddress: `node-${id}:8080`,
       refusal: null,
     },
@@ -69,12 +69,12 @@ export const healthyDiagnostics = (change: Partial<Diagnostics> = {}): Diagnosti
   unreadiness: null,
   isLeaving: false,
   isStopping: false,
-  writes: { underWay: 0, max: 8192 },
-  readsUnderWay: 0,
+  writes: { inFlight: 0, max: 8192 },
+  readsInFlight: 0,
   disk: {
-    hasRoom: true,
+    hasFreeSpace: true,
     isFull: false,
-    quorumHasRoom: true,
+    quorumHasFreeSpace: true,
     lastIndex: logIndex(5),
     durableIndex: logIndex(5),
     bytesWritten: 500,
@@ -92,7 +92,7 @@ const recovered: Recovered = {
   base: { index: logIndex(5), term: term(3) },
   entries: [],
   commitIndex: logIndex(5),
-  forgottenUpTo: null,
+  lostUpTo: null,
   trimmed: null,
   damagedSnapshots: [],
   discarded: null,

@@ -12,9 +12,9 @@ function settled(options: { readonly snapshotEntries?: number } = {}) {
   const [one = leader, other = leader] = sim.others(leader);
   const factOf = (ref: NodeRef, about: string) =>
     cluster.why(ref).facts.find((fact) => fact.about === about);
-  const followerOf = (ref: NodeRef, follower: NodeRef) =>
+  const pickFollower = (ref: NodeRef, follower: NodeRef) =>
     cluster.why(ref).followers.find(({ id }) => id === sim.node(follower).id);
-  return { cluster, sim, leader, one, other, factOf, followerOf };
+  return { cluster, sim, leader, one, other, factOf, pickFollower };
 }
 
 test("why reports a healthy cluster", () => {
@@ -75,12 +75,12 @@ test("why reports no leader after a leader has lost its quorum", () => {
 });
 
 test("why explains that a node cut off from the leader gets no votes", () => {
-  const { cluster, followerOf, leader, one, other, sim } = settled();
+  const { cluster, pickFollower, leader, one, other, sim } = settled();
   sim.cut(leader, one);
   sim.cut(one, leader);
   sim.run(8000);
   const link = `node ${one.id} unreachable for 8 s: no connection within 2 s`;
-  expect(followerOf(leader, one)).toMatchObject({ ok: false, code: "link_down", says: link });
+  expect(pickFollower(leader, one)).toMatchObject({ ok: false, code: "link_down", says: link });
   expect(cluster.why(leader)).toMatchObject({ summary: link, writes: { code: "flowing" } });
   expect(cluster.why(other).ok).toBe(true);
   const [first, second] = cluster.why(one).summary.split("; node ").slice(1);
@@ -93,21 +93,21 @@ test("why explains that a node cut off from the leader gets no votes", () => {
 });
 
 test("why gives only an upper bound for the lag of a follower that has never responded", () => {
-  const { followerOf, leader, one, other, sim } = settled();
+  const { pickFollower, leader, one, other, sim } = settled();
   sim.set("key", "value").wait();
   sim.kill(leader);
   sim.run(5000);
   const next = sim.leader();
   expect([one, other]).toContain(next);
-  expect(followerOf(next, leader)?.says).toMatch(/connection refused; up to \d entries behind$/);
+  expect(pickFollower(next, leader)?.says).toMatch(/connection refused; up to \d entries behind$/);
 });
 
 test("why reports one full disk, and rejected sets if a quorum has no free space", () => {
-  const { cluster, factOf, followerOf, leader, one, other, sim } = settled();
+  const { cluster, factOf, pickFollower, leader, one, other, sim } = settled();
   one.disk.capacityBytes = one.disk.usedBytes;
   for (let count = 0; count < 20; count++) sim.set(`key ${count}`, "x".repeat(900)).wait();
   sim.run(3000);
-  expect(followerOf(leader, one)).toMatchObject({ ok: false, code: "disk_full" });
+  expect(pickFollower(leader, one)).toMatchObject({ ok: false, code: "disk_full" });
   expect(factOf(one, "disk")).toMatchObject({ ok: false, says: expect.stringContaining("full") });
   expect(cluster.why(leader).writes.code).toBe("flowing");
   other.disk.capacityBytes = other.disk.usedBytes;
@@ -124,17 +124,17 @@ test("why reports one full disk, and rejected sets if a quorum has no free space
 });
 
 test("why reports a paused node, on its peers and afterwards on the node itself", () => {
-  const { factOf, followerOf, leader, one, sim } = settled();
+  const { factOf, pickFollower, leader, one, sim } = settled();
   sim.pause(one);
   sim.run(1000);
-  expect(followerOf(leader, one)).toMatchObject({
+  expect(pickFollower(leader, one)).toMatchObject({
     code: "silent",
     says: expect.stringMatching(
       /^node \d silent for \d.* m?s: its connection is open, so its process is stopped/,
     ),
   });
   sim.run(9000);
-  expect(followerOf(leader, one)).toMatchObject({
+  expect(pickFollower(leader, one)).toMatchObject({
     code: "link_down",
     says: expect.stringMatching(
       /^node \d unreachable for 10 s: no handshake within 2 s: its host is reachable, but its pr/,
@@ -164,11 +164,11 @@ test("why reports a wall clock jump, which does not affect Raft", () => {
 });
 
 test("why reports a follower that lags because its disk is stalled", () => {
-  const { cluster, factOf, followerOf, leader, one, sim } = settled();
+  const { cluster, factOf, pickFollower, leader, one, sim } = settled();
   one.disk.syncDelayMs = () => null;
   for (let count = 0; count < 5; count++) sim.set(`key ${count}`, "value").wait();
   sim.run(4000);
-  expect(followerOf(leader, one)).toMatchObject({
+  expect(pickFollower(leader, one)).toMatchObject({
     code: "slow_disk",
     behind: 5,
     says: expect.stringMatching(
@@ -182,16 +182,16 @@ test("why reports a follower that lags because its disk is stalled", () => {
 });
 
 test("why reports the progress of a snapshot transfer", () => {
-  const { followerOf, leader, one, sim } = settled({ snapshotEntries: 20 });
+  const { pickFollower, leader, one, sim } = settled({ snapshotEntries: 20 });
   sim.kill(one);
   sim.run(2000);
   for (let count = 0; count < 160; count++) sim.set(`key ${count}`, "x".repeat(200)).wait();
   sim.boot(one);
-  sim.until(() => followerOf(leader, one)?.code === "snapshot");
-  expect(followerOf(leader, one)?.says).toMatch(
+  sim.until(() => pickFollower(leader, one)?.code === "snapshot");
+  expect(pickFollower(leader, one)?.says).toMatch(
     /^node \d has received 0 % of the snapshot up to index \d+ \(\d+ KiB\); \d+ entries/,
   );
-  sim.until(() => followerOf(leader, one)?.code === "in_step");
+  sim.until(() => pickFollower(leader, one)?.code === "in_step");
 });
 
 test("why reports that writes wait for a leadership transfer or the leader's disk", () => {

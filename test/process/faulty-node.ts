@@ -5,7 +5,7 @@
 
 import { assert } from "../../src/base/assert";
 import { main } from "../../src/main";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import { DataDirectory } from "../../src/platform/files";
 import { KvProjection } from "../../src/store/kv/kv-projection";
 import { KvState } from "../../src/store/kv/kv-state";
@@ -20,7 +20,7 @@ let present: KvProjection | null = null;
 process.on("SIGUSR2", () => {
   isFailing = true;
   if (fault !== "memory" || present === null) return;
-  const memory = memoryOf(present, keyOfText(SPOILED_KEY));
+  const memory = memoryOf(present, textToKey(SPOILED_KEY));
   assert(memory !== null, "the key was set");
   memory.bytes[memory.start] = (memory.bytes[memory.start] ?? 0) ^ 1;
 });

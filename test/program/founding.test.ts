@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { MEMBERS_MAX } from "../../src/machines/raft/change-members";
 import { nodeId } from "../../src/model/types";
-import { joinInfoOfFounder } from "../../src/program/founding";
+import { createFounderJoinInfo } from "../../src/program/founding";
 
 /** The first of `count` founders. */
 const founderOf = (count: number, isFirstStart: boolean) => {
@@ -10,7 +10,7 @@ const founderOf = (count: number, isFirstStart: boolean) => {
     peerAddress: `h:${at + 1}`,
     diskId: null,
   }));
-  return joinInfoOfFounder({ founders, clusterToken: "", nodeId: nodeId(1), isFirstStart });
+  return createFounderJoinInfo({ founders, clusterToken: "", nodeId: nodeId(1), isFirstStart });
 };
 
 test("rejects a new cluster above the member limit", () => {

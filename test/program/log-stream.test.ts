@@ -7,7 +7,7 @@ import { nodeId } from "../../src/model/types";
 import { logLines } from "../../src/observe/log-lines";
 import { LogStream, WAITING_BYTES_MAX } from "../../src/program/log-stream";
 import { projectRoot } from "../architecture/source";
-import { EVENT_MS_MAX } from "../patience";
+import { EVENT_MS_MAX } from "../timeouts";
 
 const folder = mkdtempSync(join(tmpdir(), "balsa-log-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -89,15 +89,15 @@ test("drops lines without failing on a closed pipe or a full disk", () => {
 
 test("reports the number of dropped lines when writing resumes", () => {
   const written: string[] = [];
-  let hasRoom = false;
+  let hasFreeSpace = false;
   const logger = logLines({
     node: nodeId(1),
     level: "info",
     wallMs: () => 0,
-    write: (line) => hasRoom && written.push(line) > 0,
+    write: (line) => hasFreeSpace && written.push(line) > 0,
   });
   for (const message of ["a", "b", "c"]) logger("info", message);
-  hasRoom = true;
+  hasFreeSpace = true;
   logger("info", "d");
   logger("info", "e");
   const time = "1970-01-01T00:00:00.000Z";

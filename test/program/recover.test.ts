@@ -203,7 +203,7 @@ describe("the recovery plan", () => {
     ]);
     expect(index).toBe(logIndex(1));
     const { recovered } = survivor.open();
-    expect(recovered.forgottenUpTo).toBe(null);
+    expect(recovered.lostUpTo).toBe(null);
     expect(recovered.entries.at(-1)?.configuration?.voters).toEqual([alone]);
   });
 
@@ -219,8 +219,8 @@ describe("the recovery plan", () => {
     disk.syncDelayMs = () => (synced === SEGMENT ? null : 0);
     survivor.recover({ isDone: false });
     disk.crash(() => 0);
-    const { entries, forgottenUpTo } = survivor.open().recovered;
-    expect([entries.length, forgottenUpTo]).toEqual([0, logIndex(5)]);
+    const { entries, lostUpTo } = survivor.open().recovered;
+    expect([entries.length, lostUpTo]).toEqual([0, logIndex(5)]);
   });
 
   test("warns if the log shows the node as removed or unknown", () => {

@@ -17,7 +17,7 @@ import { eventually } from "../cluster/harness/deadline";
 import { lead, membersBy } from "../cluster/harness/members";
 import { NodeProcess } from "../cluster/harness/node-process";
 import { freePort } from "../cluster/harness/ports";
-import { EVENT_MS_MAX } from "../patience";
+import { EVENT_MS_MAX } from "../timeouts";
 
 interface Expected {
   readonly revision: number;
@@ -97,7 +97,7 @@ async function recovered(data: string): Promise<readonly string[]> {
   return peer;
 }
 
-async function itemsOf(client: ApiClient): Promise<readonly KeyBody[]> {
+async function collectItems(client: ApiClient): Promise<readonly KeyBody[]> {
   const items: KeyBody[] = [];
   let cursor: string | null = "";
   while (cursor !== null) {
@@ -173,7 +173,7 @@ test("the nodes form a cluster, and each can lead with all keys and cached resul
     for (const node of cluster.nodes) {
       await lead(cluster, node);
       await cluster.withClient(node, async (client) => {
-        expect(await itemsOf(client)).toEqual([...expected.items]);
+        expect(await collectItems(client)).toEqual([...expected.items]);
         await expectAnswersAgain(client);
         await expectWholeLog(client);
       });
@@ -198,7 +198,7 @@ test("replaying the whole log gives the same state as starting from a snapshot",
   }
   const flags = await recovered(directory);
   await withNode({ id: 1, data: directory, flags }, async (client) => {
-    expect(await itemsOf(client)).toEqual([...expected.items]);
+    expect(await collectItems(client)).toEqual([...expected.items]);
     await expectAnswersAgain(client);
   });
 });
@@ -207,7 +207,7 @@ test("restoring the backup creates a cluster with every key at its revision", as
   const cluster = ["--cluster", `1=127.0.0.1:${freePort()}`];
   const flags = [...cluster, "--restore", join(folder, "backup.balsa")];
   await withNode({ id: 1, data: join(folder, "restored"), flags }, async (client) => {
-    expect(await itemsOf(client)).toEqual([...expected.items]);
+    expect(await collectItems(client)).toEqual([...expected.items]);
     const next = await client.set("next", 1);
     expect(next.ok && next.body.revision).toBeGreaterThan(expected.revision + RESTORED_STEP);
   });

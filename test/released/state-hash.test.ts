@@ -69,7 +69,7 @@ test("the contents of the restored backup hash as in 4782e54", () => {
   const id = clusterId("a".repeat(32));
   const options = {
     clusterId: id,
-    clusterIdOf: () => id,
+    resolveClusterId: () => id,
     founders: initialConfiguration([{ id: nodeId(1), peerAddress: "127.0.0.1:1", diskId: null }]),
     restoreFrom: backupFile(join(folder, "backup.balsa")),
   };

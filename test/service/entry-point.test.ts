@@ -39,7 +39,7 @@ test("a campaign succeeds although its session token expired while it waited", a
   const { id } = await call(command("grant", { lease: 0, ttlMs: 60_000 }));
   const login = { name: "ann", password: "secret" };
   const rights = { read: [""], write: [""], cluster: "none" };
-  await call({ kind: "addAccount", ...login, rights, proof: { kind: "password", ...login } });
+  await call({ kind: "addAccount", ...login, rights, authMethod: { kind: "password", ...login } });
   const { administrator } = await call(ENABLE);
   const token = await call({ kind: "signIn", ...login });
 

@@ -194,8 +194,8 @@ async function start(nodes = 1) {
   const call = (token, request) => api.service.call({ token }, request, { timeoutMs: 5000 });
   const add = async (name, prefix) => {
     const rights = { read: [prefix], write: [prefix], cluster: "none" };
-    const proof = { kind: "token", expiresMs: null };
-    return (await call(null, { kind: "addAccount", name, rights, proof })).token;
+    const authMethod = { kind: "token", expiresMs: null };
+    return (await call(null, { kind: "addAccount", name, rights, authMethod })).token;
   };
   const [ann, eve] = [await add("ann", "app/"), await add("eve", "other/")];
   await call(null, { kind: "enableAuth", administrator: "admin" });

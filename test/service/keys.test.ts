@@ -1,6 +1,6 @@
 /** Reads and writes of keys through `service.call`, without a front end. */
 import { expect, test } from "bun:test";
-import { keyOfBytes } from "../../src/model/key";
+import { bytesToKey } from "../../src/model/key";
 import { deleteTxn, ifRevision, setTxn } from "../../src/model/single-key";
 import { bunClock } from "../../src/platform/clock";
 import { keyFromText, prefixFromText } from "../../src/service/validation";
@@ -11,7 +11,7 @@ const remove = (key, when) => command("txn", deleteTxn(key, when));
 
 test("sets, gets, lists and deletes binary keys", async () => {
   const { call } = testService();
-  const key = keyOfBytes(new Uint8Array([0xff, 0]));
+  const key = bytesToKey(new Uint8Array([0xff, 0]));
   expect(await call(set(key))).toMatchObject({ succeeded: true, revision: 1 });
   expect((await call(range(key))).items).toMatchObject([{ key, version: 1 }]);
   expect(await call(range("", ""))).toMatchObject({ items: [{ key }], more: false });
@@ -64,7 +64,7 @@ test("reports a failed condition with the key's revision", async () => {
 });
 
 test("a text key is encoded as UTF-8 and limited to 1,024 bytes", () => {
-  expect(keyFromText("é")).toBe(keyOfBytes(new Uint8Array([0xc3, 0xa9])));
+  expect(keyFromText("é")).toBe(bytesToKey(new Uint8Array([0xc3, 0xa9])));
   expect(keyFromText("é".repeat(512))).toHaveLength(1_024);
   expect(() => keyFromText("é".repeat(513))).toThrow("the key has 1026 bytes; at most 1024");
   expect(() => keyFromText("")).toThrow("the key is empty");

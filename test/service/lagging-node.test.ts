@@ -10,7 +10,7 @@ import { command, serviceOn } from "./test-service";
 
 const TIMEOUT_MS = 3_000;
 const rights = { read: [""], write: [""], cluster: "administer" };
-const administrator = { ...rights, id: 1, name: "admin", proof: { kind: "certificate" } };
+const administrator = { ...rights, id: 1, name: "admin", authMethod: { kind: "certificate" } };
 
 function requestsOn({ running: { actor, clock } }, credentials) {
   const { call } = serviceOn(actor.handle, { clock, credentials, timeoutMs: TIMEOUT_MS });
@@ -39,7 +39,11 @@ function withLaggard({ isEnabled }) {
   for (const value of ["old", "new"]) sim.set("a", value).wait();
   const { handle } = follower.running.actor;
   handle.parts.applier.stop();
-  propose({ op: "access", basis: 0, access: { isEnabled, lastId: 1, accounts: [administrator] } });
+  propose({
+    op: "access",
+    expectedIndex: 0,
+    access: { isEnabled, lastId: 1, accounts: [administrator] },
+  });
   const guarded = requestsOn(follower, {});
   return { follower, guarded, leader, lease, settled, sim };
 }
@@ -96,7 +100,12 @@ test.each([
   const { leader, settled, sim } = withLaggard({ isEnabled: true });
   const { handle } = leader.running.actor;
   const access = { isEnabled: true, lastId: 1, accounts: [{ ...administrator, cluster: "none" }] };
-  const revocation = { op: "access", idempotencyKey: null, basis: handle.access.index, access };
+  const revocation = {
+    op: "access",
+    idempotencyKey: null,
+    expectedIndex: handle.access.index,
+    access,
+  };
   void proposed(leader, revocation, 1);
   sim.until(() => handle.parts.proposals.isChangingAccess);
   expect(settled(request(requestsOn(leader, { account: 1 })))).toMatchObject(FORBIDDEN);

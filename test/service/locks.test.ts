@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { noLeader } from "../../src/model/errors";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import { command, testService, text } from "./test-service";
 
 const NO_VALUE = { kind: "text", text: "" };
@@ -240,8 +240,8 @@ describe("a lock", () => {
   test("has a name of 1 to 1,009 bytes", async () => {
     const { acquire } = service();
     expect(await codeOf(acquire({ name: "" }))).toBe("invalid_request");
-    expect(await codeOf(acquire({ name: keyOfText("x".repeat(1010)) }))).toBe("invalid_request");
-    expect(await codeOf(acquire({ name: keyOfText("x".repeat(1009)) }))).toBe("held");
+    expect(await codeOf(acquire({ name: textToKey("x".repeat(1010)) }))).toBe("invalid_request");
+    expect(await codeOf(acquire({ name: textToKey("x".repeat(1009)) }))).toBe("held");
   });
 });
 

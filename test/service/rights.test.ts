@@ -15,7 +15,7 @@ const administrator: Account = {
   read: ["" as Key],
   write: ["" as Key],
   cluster: "administer",
-  proof: { kind: "certificate" },
+  authMethod: { kind: "certificate" },
 };
 const tableOf = (...accounts: readonly Account[]) =>
   new AccessTable(logIndex(1), { isEnabled: true, lastId: ID, accounts });

@@ -59,8 +59,8 @@ async function cluster() {
   const { service } = newNode();
   const call = (credentials, request) => service.call(credentials, request, { timeoutMs: 1000 });
   for (const name of ["ann", "bob"]) {
-    const proof = { kind: "password", password: ANN.password };
-    await call({}, { kind: "addAccount", name, rights: RIGHTS, proof });
+    const authMethod = { kind: "password", password: ANN.password };
+    await call({}, { kind: "addAccount", name, rights: RIGHTS, authMethod });
   }
   const { token } = (await call({}, { kind: "enableAuth", administrator: "admin" })).administrator;
   const accounts = {

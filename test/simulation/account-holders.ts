@@ -7,7 +7,7 @@ import type { Client } from "../../src/client";
 import { isClientError } from "../../src/client";
 import { GrpcError, STATUS } from "../../src/grpc/calls";
 import type { Account } from "../../src/model/account";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import {
   type Compare,
   type Operation,
@@ -24,7 +24,7 @@ import {
   NO_ACCOUNT,
   NO_LEASE,
 } from "../../src/model/types";
-import { hashOfToken } from "../../src/service/auth/secrets";
+import { hashToken } from "../../src/service/auth/secrets";
 import { type ClientHost, endpointOf } from "../../src/simulation/client-network";
 import type { ClusterObserver, NodeRecipe, SimulatedNode } from "../../src/simulation/node";
 import type { SimulatedProcess } from "../../src/simulation/simulated-process";
@@ -36,7 +36,7 @@ import type { Run } from "./run";
 /** Violated by a right that outlives its removal, or that never takes effect. */
 export const RIGHTS = "I24 rights";
 
-export interface RightsWish {
+export interface RightsChangeOptions {
   readonly holder: number;
   /** Whether the account then sets a key that it may write, with a shared idempotency key. */
   readonly retries?: boolean;
@@ -44,16 +44,16 @@ export interface RightsWish {
   readonly rights: { readonly read: string[]; readonly write: string[] } | null;
 }
 
-export const DEEDS = [
+export const ACCOUNT_OPERATIONS = [
   ...["read", "readRange", "watch", "set", "change", "deleteRange"],
   ...["grant", "attach", "renew", "end", "history", "lock", "operate", "retry"],
 ] as const;
-export type DeedKind = (typeof DEEDS)[number];
+export type AccountOperationKind = (typeof ACCOUNT_OPERATIONS)[number];
 
-export interface Deed {
+export interface AccountOperation {
   readonly via?: Via;
   readonly holder: number;
-  readonly kind: DeedKind;
+  readonly kind: AccountOperationKind;
   readonly key: string;
   /** The key of a condition, or the end of a range, where "" means no end. */
   readonly other: string;
@@ -66,7 +66,7 @@ const STREAM_MS_MAX = 1000;
 const PAUSE_MS = 300;
 const SERVED_MS_MAX = 10_000;
 /** Keys that are requested whenever the rights have changed. */
-const KEYS = [keyOfText("acl/a1"), keyOfText("acl/b1")] as const;
+const KEYS = [textToKey("acl/a1"), textToKey("acl/b1")] as const;
 const LATEST = Number.POSITIVE_INFINITY;
 
 /** The account of all clients that have none of their own. */
@@ -74,9 +74,9 @@ const ADMINISTRATOR = accountId(1);
 const administrator: Account = {
   id: ADMINISTRATOR,
   name: "administrator",
-  proof: { kind: "token", hash: hashOfToken(ADMIN_TOKEN), expiresMs: null },
-  read: [keyOfText("")],
-  write: [keyOfText("")],
+  authMethod: { kind: "token", hash: hashToken(ADMIN_TOKEN), expiresMs: null },
+  read: [textToKey("")],
+  write: [textToKey("")],
   cluster: "administer",
 };
 
@@ -145,20 +145,20 @@ export class AccountHolders {
   };
 
   /** The administrator changes the rights of a holder. The first change enables accounts. */
-  change(node: SimulatedNode, rightsChange: RightsWish): void {
+  change(node: SimulatedNode, rightsChange: RightsChangeOptions): void {
     const { clients, order, past } = this.#run;
     const change = () => this.#start((host) => this.#change(host, node, rightsChange));
     if (order.model.rights.lastChange > 0) change();
     else if (past.isKeptOn(node)) {
       const access = { isEnabled: true, lastId: ADMINISTRATOR, accounts: [administrator] };
       const idempotencyKey = `enable-${this.#count++}`;
-      const enable = { op: "access", idempotencyKey, basis: logIndex(0), access } as const;
+      const enable = { op: "access", idempotencyKey, expectedIndex: logIndex(0), access } as const;
       clients.submit(node, enable, TIMEOUT_MS, change);
     }
   }
 
   /** A client with an account sends a request, whether it has the right or not. */
-  act(node: SimulatedNode, operation: Deed): void {
+  act(node: SimulatedNode, operation: AccountOperation): void {
     const holder = this.#holders[operation.holder];
     if (holder === undefined) return;
     this.#start((host) => this.#perform(this.#beginCheck(host, node, holder), operation));
@@ -197,7 +197,11 @@ export class AccountHolders {
     this.#violate(`no response to: ${[...waiting].join(", ")}`);
   }
 
-  async #change(host: ClientHost, node: SimulatedNode, { holder, retries, rights }: RightsWish) {
+  async #change(
+    host: ClientHost,
+    node: SimulatedNode,
+    { holder, retries, rights }: RightsChangeOptions,
+  ) {
     const { cluster, order, programs } = this.#run;
     const { accounts } = programs.client(host, node);
     const known = this.#holders[holder];
@@ -231,12 +235,15 @@ export class AccountHolders {
     }
   }
 
-  async #perform(visit: AccessCheck, { key, kind, other, via = "rest" }: Deed): Promise<void> {
+  async #perform(
+    visit: AccessCheck,
+    { key, kind, other, via = "rest" }: AccountOperation,
+  ): Promise<void> {
     const { leases } = visit.client;
-    if (kind === "watch") return this.#watch(visit, keyOfText(key));
+    if (kind === "watch") return this.#watch(visit, textToKey(key));
     if (kind === "grant") this.#lease = (await leases.grant(3000)).lease;
     else if (kind === "history" || kind === "lock" || kind === "operate") {
-      await this.#performOther(visit, kind, keyOfText(key));
+      await this.#performOther(visit, kind, textToKey(key));
     } else if (kind === "renew" || kind === "end") {
       if (this.#lease === "0") return;
       const lease = this.#lease;
@@ -250,7 +257,7 @@ export class AccountHolders {
           if (!isClientError(error, "idempotency_mismatch")) throw error;
         });
     } else {
-      const txn = this.#txnOf(kind, keyOfText(key), keyOfText(other));
+      const txn = this.#txnOf(kind, textToKey(key), textToKey(other));
       await this.#send(visit, via, txn);
       // A set without a condition needs no right to read, even with a lease.
       const isPlain = kind === "set" || kind === "attach";
@@ -302,7 +309,7 @@ export class AccountHolders {
   }
 
   /** Every write is unique, because etcd's writes have no idempotency key. */
-  #txnOf(kind: DeedKind, key: Key, other: Key): Txn {
+  #txnOf(kind: AccountOperationKind, key: Key, other: Key): Txn {
     const value = { kind: "text", text: `of an account, ${this.#count++}` } as const;
     const put: PutOperation = { op: "put", key, value, lease: NO_LEASE, wantsPrevious: false };
     const exists: Compare = {
@@ -321,7 +328,7 @@ export class AccountHolders {
       case "deleteRange":
         return txnOf({
           op: "delete",
-          key: keyOfText(key + this.#count),
+          key: textToKey(key + this.#count),
           end: other,
           wantsPrevious: false,
         });

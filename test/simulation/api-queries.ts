@@ -1,6 +1,6 @@
 /** The less common calls of both APIs, each with a check of its response against the model. */
 import type { Client } from "../../src/client";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import { spanOfPrefix } from "../../src/model/txn";
 import { leaseId } from "../../src/model/types";
 import type { ClientHost } from "../../src/simulation/client-network";
@@ -89,7 +89,7 @@ export const QUERIES: Readonly<Record<string, (query: Query) => Promise<void>>> 
 
   async etcdSortedRange({ floor, host, node, run }) {
     const serializable = host.random.chance(0.5);
-    const span = etcdSpan(spanOfPrefix(keyOfText("key")));
+    const span = etcdSpan(spanOfPrefix(textToKey("key")));
     const request = { ...span, serializable, limit: 2, sort_order: "DESCEND" } as const;
     const response = await host.etcdCall(node, "/etcdserverpb.KV/Range", request, ETCD);
     const at = revisionIn(response);
@@ -114,13 +114,13 @@ export const QUERIES: Readonly<Record<string, (query: Query) => Promise<void>>> 
 };
 
 function itemAt({ order: { model } }: Run, name: string, at: number): string | null {
-  const key = keyOfText(name);
+  const key = textToKey(name);
   const version = model.versionAt(key, model.indexOf(at));
   return version.value === null ? null : itemText(key, version);
 }
 
 function itemsAt({ order: { model } }: Run, prefix: string, at: number): string[] {
-  const txn = txnOf(rangeOf(spanOfPrefix(keyOfText(prefix))));
+  const txn = txnOf(rangeOf(spanOfPrefix(textToKey(prefix))));
   return JSON.parse(model.read(txn, model.indexOf(at)).results)[0][1];
 }
 

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { revision } from "../../src/model/types";
 import { calmNetwork } from "../../src/simulation/network";
 import { Bank } from "./bank";
-import { demandProgress } from "./liveness";
+import { checkLiveness } from "./liveness";
 import { playScript, type Script } from "./mutants/script";
 
 const SEEDS = 1;
@@ -51,7 +51,7 @@ describe("bank transfers while leaders are killed", () => {
             run.cluster.act(() => run.clients.write(round, next, command, LEADER_MS));
           }
           bank.close();
-          demandProgress(run);
+          checkLiveness(run);
           run.past.checkHistory();
           expect(bank.transfers).toBeGreaterThan(TRANSFERS_MIN);
           expect(bank.audits).toBeGreaterThan(AUDITS_MIN);

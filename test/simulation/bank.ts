@@ -5,7 +5,7 @@
 
 import type { Command, CommandResult, TxnCommand, TxnResult } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import type { Operation } from "../../src/model/txn";
 import type { Key, KeyValue, Revision } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
@@ -46,7 +46,7 @@ export class Bank {
   /** Creates all accounts atomically, then starts the clients and auditors. */
   open(): void {
     const keys = Array.from({ length: ACCOUNTS }, (_, position) =>
-      keyOfText(`${PREFIX}${position}`),
+      textToKey(`${PREFIX}${position}`),
     );
     const put = (key: Key) => putOf(key, BALANCE);
     this.#retryUntilOk(this.#txn({ compares: [], success: keys.map(put), failure: [] }), () => {
@@ -69,7 +69,9 @@ export class Bank {
     this.#whenReadable((projection) => {
       const result = projection.read(read);
       const results =
-        result.kind === "txn" ? (projection.resultOf(read, result) as TxnResult).results : null;
+        result.kind === "txn"
+          ? (projection.buildTxnResult(read, result) as TxnResult).results
+          : null;
       const [source, destination] = (results ?? []).flatMap((one) =>
         one.op === "range" ? one.items : [],
       );
@@ -102,7 +104,7 @@ export class Bank {
     { after, revision, sum }: { revision: Revision; after: Key | null; sum: number },
     again: () => void,
   ): void {
-    const range = { prefix: keyOfText(PREFIX), after, limit: PAGE, bytesMax: 1e6, revision };
+    const range = { prefix: textToKey(PREFIX), after, limit: PAGE, bytesMax: 1e6, revision };
     this.#whenReadable((projection) => {
       if (revision < projection.compactedRevision) return again();
       const { items, more } = pageOf(projection, range);

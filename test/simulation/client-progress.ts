@@ -3,7 +3,7 @@
  * the end of the liveness phase, because only then is the majority known to be healthy.
  */
 import { majority } from "../../src/machines/raft/context";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import { type ClientHost, endpointOf } from "../../src/simulation/client-network";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { LATE_MS_MAX } from "./lease-holders";
@@ -42,32 +42,36 @@ export const NODE_FAILURES = {
 export type NodeFailure = keyof typeof NODE_FAILURES;
 
 /** Each check takes seconds of virtual time, so a run gets at most one. */
-export function demandClientProgress(run: Run, core: readonly SimulatedNode[]): void {
+export function checkClientProgress(run: Run, core: readonly SimulatedNode[]): void {
   const random = run.cluster.random.fork("client progress");
   if (!random.chance(0.4) || !core.every((node) => run.past.isKeptOn(node))) return;
   const failure = random.pick(Object.keys(NODE_FAILURES) as NodeFailure[]);
-  if (random.chance(0.75)) demandFailover(run, core, failure);
-  else demandDeadWaitersLeave(run, core, random.pick(["rest", "etcd"]));
+  if (random.chance(0.75)) checkClientFailover(run, core, failure);
+  else checkDeadWaitersLeave(run, core, random.pick(["rest", "etcd"]));
 }
 
 /** A client holds a lease and a watch at a follower, which then fails. Both must move on. */
-export function demandFailover(run: Run, core: readonly SimulatedNode[], failure: NodeFailure) {
+export function checkClientFailover(
+  run: Run,
+  core: readonly SimulatedNode[],
+  failure: NodeFailure,
+) {
   const { cluster, configuration, programs } = run;
   const voters = core.filter(({ id }) => configuration.voters.some((voter) => voter.id === id));
   const victim = voters.find((node) => node !== cluster.leader());
   if (victim === undefined || voters.length <= majority(configuration.voters.length)) return;
   const others = voters.filter((node) => node !== victim);
-  const clientOf = (host: ClientHost, nodes: readonly SimulatedNode[]) =>
+  const createClientFor = (host: ClientHost, nodes: readonly SimulatedNode[]) =>
     host.createClient({ endpoints: nodes.map(endpointOf), token: ADMIN_TOKEN });
-  const watched = { spans: [{ key: keyOfText(KEY), end: null }], from: null, wantsPrevious: false };
+  const watched = { spans: [{ key: textToKey(KEY), end: null }], from: null, wantsPrevious: false };
   const check = new WatchCheck(run, watched, "the watch of the failover check");
   let lostBecause: unknown = null;
   const host = programs.start("failover", async (host) => {
-    const { signal } = await clientOf(host, [victim, ...others]).lease({ ttlMs: TTL_MS });
+    const { signal } = await createClientFor(host, [victim, ...others]).lease({ ttlMs: TTL_MS });
     signal.addEventListener("abort", () => {
       lostBecause = signal.reason;
     });
-    await watchByRest({ ...watched, run, host, check }, clientOf(host, [victim, ...others]));
+    await watchByRest({ ...watched, run, host, check }, createClientFor(host, [victim, ...others]));
   });
   if (!cluster.runUntil(() => check.next !== null, START_MS_MAX)) {
     cluster.violate(WATCH_ADVANCES, "a client gets no lease or no watch in a healthy cluster");
@@ -76,7 +80,7 @@ export function demandFailover(run: Run, core: readonly SimulatedNode[], failure
   const failedMs = cluster.clock.nowMs;
   let written = Number.POSITIVE_INFINITY;
   programs.start("writer", async (writer) => {
-    const client = clientOf(writer, others);
+    const client = createClientFor(writer, others);
     // This exceeds the space that a node with a full disk has set aside.
     for (let count = 0; count < 4; count++) await client.set(`${KEY}-filler`, ".".repeat(4000));
     written = (await client.set(KEY, failure)).revision;
@@ -90,7 +94,7 @@ export function demandFailover(run: Run, core: readonly SimulatedNode[], failure
 }
 
 /** The machines of waiters lose power while the lock is held. Their leases must expire. */
-export function demandDeadWaitersLeave(run: Run, core: readonly SimulatedNode[], via: Via): void {
+export function checkDeadWaitersLeave(run: Run, core: readonly SimulatedNode[], via: Via): void {
   const { cluster, lockClients } = run;
   const name = "abandoned";
   const options = { via, name, ttlMs: 2000, waitMs: 60_000, holdMs: 60_000, isGivenBack: true };

@@ -3,7 +3,7 @@
 import { votersOf } from "../../src/machines/raft/context";
 import type { Command, CommandResult, TxnCommand, TxnResult } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import type { OperationResult } from "../../src/model/txn";
 import type { Key, KeyValue, LogIndex, Revision } from "../../src/model/types";
 import { logIndex, revision } from "../../src/model/types";
@@ -17,7 +17,7 @@ import { trusted } from "../../src/simulation/pending-request";
 import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 import { type KeyRange, pageOf } from "../store/kv/pages";
 import { contextOf } from "./invariant";
-import { type Floor, type LogOrder, wishOf } from "./log-order";
+import { commandIdentity, type Floor, type LogOrder } from "./log-order";
 import { type LogicalWrite, recordWrite } from "./logical-write";
 import { type Copy, RequestTracker } from "./request-tracker";
 import type { Run } from "./run";
@@ -45,13 +45,13 @@ export class Clients extends RequestTracker {
   constructor(run: Run, order: LogOrder) {
     super(run);
     this.#run = run;
-    this.#keys = run.scenario.setup.keys.map(keyOfText);
+    this.#keys = run.scenario.setup.keys.map(textToKey);
     this.#order = order;
   }
 
   /** Returns the key's last observed revision, or an unused revision if there is none. */
   lastRevision(name: string): Revision {
-    return this.#lastRevisions.get(keyOfText(name)) ?? revision(Number.MAX_SAFE_INTEGER);
+    return this.#lastRevisions.get(textToKey(name)) ?? revision(Number.MAX_SAFE_INTEGER);
   }
 
   write(id: number, node: SimulatedNode, command: Command | WriteCall, timeoutMs: number): void {
@@ -71,7 +71,7 @@ export class Clients extends RequestTracker {
 
   /** Whether the same command was already sent with the same idempotency key. */
   hasRequested(command: Command | WriteCall): boolean {
-    return this.#requested.has(wishOf(command) ?? "");
+    return this.#requested.has(commandIdentity(command) ?? "");
   }
 
   /** Returns an earlier single-key write if it had an idempotency key. */
@@ -98,7 +98,7 @@ export class Clients extends RequestTracker {
 
   /** A linearizable read. */
   read(id: number, node: SimulatedNode, name: string, timeoutMs: number): void {
-    const key = keyOfText(name);
+    const key = textToKey(name);
     const floor = this.#floor();
     const invocation = { ...this.#invocation(id), key, call: { kind: "get" } } as const;
     const operation = this.history.begin(invocation);
@@ -122,7 +122,7 @@ export class Clients extends RequestTracker {
     const ageMs = actor.parts.rounds.stalenessMs(actor.appliedIndex);
     const requiredIndex = ageMs === null ? logIndex(0) : this.#run.freshness.owed(node, ageMs);
     this.count(ageMs === null ? "stale, of unknown age" : "stale");
-    const key = keyOfText(name);
+    const key = textToKey(name);
     this.#order.onStaleRead(
       key,
       projection.get(key) ?? null,
@@ -155,23 +155,23 @@ export class Clients extends RequestTracker {
       isDoubtful: false,
       isSettled: false,
       isDenied: false,
-      underWay: 0,
+      inFlight: 0,
       attempts: 0,
     };
     this.#writes.set(id, logicalWrite);
-    this.#requested.add(wishOf(command) ?? "");
+    this.#requested.add(commandIdentity(command) ?? "");
     return logicalWrite;
   }
 
   #attempt(logicalWrite: LogicalWrite, node: SimulatedNode, timeoutMs: number): void {
-    logicalWrite.underWay++;
+    logicalWrite.inFlight++;
     logicalWrite.attempts++;
     this.ask<CommandResult | RequestError>({
       node,
       logicalWrite,
       timeoutMs,
       settle: (end) => {
-        logicalWrite.underWay--;
+        logicalWrite.inFlight--;
         this.#onWritten(logicalWrite, { node, timeoutMs }, end);
       },
       send: (actor, answer) =>
@@ -190,7 +190,7 @@ export class Clients extends RequestTracker {
     const isForbidden = typeof end === "object" && "reason" in end && end.reason === "forbidden";
     if (end === "refused" || end instanceof RequestError || isForbidden) {
       this.count(end instanceof RequestError ? end.code : "refused");
-      if (logicalWrite.isDoubtful || logicalWrite.isSettled || logicalWrite.underWay > 0) return;
+      if (logicalWrite.isDoubtful || logicalWrite.isSettled || logicalWrite.inFlight > 0) return;
       logicalWrite.isDenied = true;
       this.#order.onDenied(command);
       record.fail(nowMs);
@@ -246,7 +246,7 @@ export class Clients extends RequestTracker {
     }: Attempt & { readonly settle: (results: readonly OperationResult[] | null) => void },
   ): void {
     const read = ({ projection }: Pick<Copy, "projection">) => {
-      const results = (projection.resultOf(txn, result) as TxnResult).results;
+      const results = (projection.buildTxnResult(txn, result) as TxnResult).results;
       this.#order.onResults(result, results, projection.appliedIndex);
       settle(results);
     };

@@ -24,7 +24,7 @@ const GONE_MS_MAX = 10_000;
 type Core = readonly SimulatedNode[];
 
 /** Checks that every eligible learner in the core is promoted. */
-export function demandPromotions(run: Run, core: Core): void {
+export function checkLearnersPromoted(run: Run, core: Core): void {
   const waiting = () =>
     run.configuration.learners.filter(
       ({ id, stays }) => !stays && core.some((node) => node.id === id),
@@ -35,7 +35,7 @@ export function demandPromotions(run: Run, core: Core): void {
 }
 
 /** Checks that the log records the new address of every moved node. */
-export function demandAddresses(run: Run, core: Core): void {
+export function checkAddressesUpdated(run: Run, core: Core): void {
   const { network } = run.cluster;
   const lost = () =>
     membersOf(run.configuration).filter(
@@ -48,7 +48,7 @@ export function demandAddresses(run: Run, core: Core): void {
 }
 
 /** Checks that removed nodes that reach the core stop instead of campaigning forever. */
-export function demandDepartures(run: Run, core: Core): void {
+export function checkRemovedNodesStop(run: Run, core: Core): void {
   const left = () => leaversOf(run, core).filter(({ isPaused }) => !isPaused);
   if (run.cluster.runUntil(() => left().length === 0, GONE_MS_MAX)) return;
   const ids = left().map(({ id }) => id);
@@ -56,7 +56,7 @@ export function demandDepartures(run: Run, core: Core): void {
 }
 
 /** Checks that membership changes work, by resubmitting a member's address. */
-export function demandChange({ cluster, configuration }: Run, core: Core): void {
+export function checkMembershipChange({ cluster, configuration }: Run, core: Core): void {
   const member = membersOf(configuration).find(({ id }) => core.some((node) => node.id === id));
   const node = core.find(({ id }) => id !== cluster.leader()?.id) ?? core[0];
   if (!member || !node) return;

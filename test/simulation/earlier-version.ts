@@ -50,7 +50,12 @@ const withoutLevel = (transport: Transport): Transport => ({
   start: (handlers) =>
     transport.start({
       ...handlers,
-      hello: () => ({ ...handlers.hello(), levelMax: 0, startId: null, judgesOperators: false }),
+      hello: () => ({
+        ...handlers.hello(),
+        levelMax: 0,
+        startId: null,
+        authorizesOperators: false,
+      }),
     }),
 });
 

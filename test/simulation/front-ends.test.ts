@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
 import { simulate } from "../../src/simulation";
-import { frontEndsOf } from "../../src/simulation/front-ends";
+import { createFrontEnds } from "../../src/simulation/front-ends";
 import { runUntilSettled } from "../../src/simulation/run-async";
 
 test("a write through the routes of a follower is visible through etcd's gateway", async () => {
   const sim = simulate({ seed: 1, nodes: 3 });
   const [follower] = sim.others(sim.leader());
   const errors = [];
-  const { api, gateway } = frontEndsOf(follower, { onInternalError: (e) => errors.push(e) });
+  const { api, gateway } = createFrontEnds(follower, { onInternalError: (e) => errors.push(e) });
   const put = new Request("http://localhost/v1/kv/a", { method: "PUT", body: "one" });
   expect((await runUntilSettled(sim.cluster, api.handle(put))).ok).toBe(true);
 

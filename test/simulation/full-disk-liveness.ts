@@ -1,14 +1,14 @@
 /** Liveness checks for a leader with a full disk. */
 
 import { majority } from "../../src/machines/raft/context";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { trusted } from "../../src/simulation/pending-request";
 import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 import type { Run } from "./run";
 
 /** The invariant that a leader with a full disk hands over. */
-export const ROOM = "L full disk";
+export const FULL_DISK_LIVENESS = "L full disk";
 /** Only some runs fill a disk, because the check is slow. */
 const FULL_CHANCE = 0.25;
 /** Time for a transfer and the write. A full leader tries each successor in turn. */
@@ -22,12 +22,12 @@ const HUGE_CHARS = 20_000;
  * Checks that a set succeeds and leadership moves when the leader's disk is full, provided that the
  * other core voters form a quorum and have free space.
  */
-export function demandRoom(run: Run, core: readonly SimulatedNode[]): void {
-  if (run.cluster.random.fork("room").chance(FULL_CHANCE)) demandSuccessor(run, core);
+export function checkFullDiskLiveness(run: Run, core: readonly SimulatedNode[]): void {
+  if (run.cluster.random.fork("room").chance(FULL_CHANCE)) checkSuccessorElected(run, core);
 }
 
-/** The unconditional form of `demandRoom`. */
-export function demandSuccessor(run: Run, core: readonly SimulatedNode[]): void {
+/** The unconditional form of `checkFullDiskLiveness`. */
+export function checkSuccessorElected(run: Run, core: readonly SimulatedNode[]): void {
   const { cluster, configuration } = run;
   const full = cluster.leader();
   const others = core.filter(
@@ -48,7 +48,7 @@ export function demandSuccessor(run: Run, core: readonly SimulatedNode[]): void 
   cluster.act(retryUntilOk);
   let hasDetected = false;
   const isResolved = () => {
-    const hasFreeSpace = full.running?.log.hasRoom ?? false;
+    const hasFreeSpace = full.running?.log.hasFreeSpace ?? false;
     hasDetected ||= !hasFreeSpace;
     // A snapshot may free space before the write arrives. Keep the disk full until it is noticed.
     if (!hasDetected) full.disk.capacityBytes = full.disk.usedBytes;
@@ -61,7 +61,7 @@ export function demandSuccessor(run: Run, core: readonly SimulatedNode[]): void 
     const leader = cluster.leader()?.id ?? "none";
     const result = isRefused(writeResult) ? String(writeResult) : JSON.stringify(writeResult);
     const detail = `the disk of node ${full.id} is full; leader: ${leader}; result of a set`;
-    cluster.violate(ROOM, `${detail}: ${result}`);
+    cluster.violate(FULL_DISK_LIVENESS, `${detail}: ${result}`);
   }
   full.disk.capacityBytes = Number.POSITIVE_INFINITY;
 }
@@ -70,7 +70,7 @@ const isRefused = (end: unknown): boolean => end instanceof Error || typeof end 
 
 const hugeWrite: WriteCall = {
   op: "set",
-  key: keyOfText("huge"),
+  key: textToKey("huge"),
   value: { kind: "text", text: "x".repeat(HUGE_CHARS) },
   condition: null,
   idempotencyKey: "huge",

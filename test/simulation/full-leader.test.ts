@@ -78,7 +78,7 @@ for (const streams of [false, true])
 
 test("no write is rejected if the disk fills right after a quorum check", () => {
   const { sim, leader } = three(1);
-  sim.until(() => contextOf(leader).leadership?.heard.size === 0);
+  sim.until(() => contextOf(leader).leadership?.responded.size === 0);
   fill(leader);
   sim.set("huge", HUGE, { on: leader });
   sim.run(5);

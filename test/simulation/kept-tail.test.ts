@@ -5,7 +5,7 @@
  */
 import { expect, test } from "bun:test";
 import type { SimulatedNode } from "../../src/simulation/node";
-import { demandProgress } from "./liveness";
+import { checkLiveness } from "./liveness";
 import { installs } from "./marks";
 import { compact } from "./mutants/lagging";
 import { playScript } from "./mutants/script";
@@ -64,7 +64,7 @@ test("a follower keeps the log entries after an installed snapshot", () => {
     kit.run(LOG_SYNC_MS);
     follower.diskFault = () => null;
     run.useOwnDisk(follower);
-    demandProgress(run);
+    checkLiveness(run);
   };
   playScript({ seedsMax: 1, play }, "kept tail", {});
   expect(kept).toEqual([1]);

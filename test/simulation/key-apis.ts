@@ -11,7 +11,7 @@ import {
 } from "../../src/client";
 import type * as rest from "../../src/client/txn";
 import type { Draft, Message } from "../../src/etcd/protocol/messages";
-import { endOfPrefix, keyOfText, textOfKey } from "../../src/model/key";
+import { endOfPrefix, textOfKey, textToKey } from "../../src/model/key";
 import type {
   Compare,
   DeleteOperation,
@@ -49,7 +49,7 @@ export const keyText = (key: Key): string => textOfKey(key) ?? "";
 
 export function restItemText(item: ListedKey): string {
   const { value = "" } = item;
-  return itemText(keyOfText(item.key), {
+  return itemText(textToKey(item.key), {
     value:
       typeof value === "string"
         ? `text ${value}`

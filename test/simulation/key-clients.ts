@@ -2,7 +2,7 @@
 
 import { isClientError } from "../../src/client";
 import { GrpcError, STATUS } from "../../src/grpc/calls";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import type { KeySpan, Operation, Txn } from "../../src/model/txn";
 import { summarize } from "../../src/model/txn-summary";
 import { type Key, logIndex } from "../../src/model/types";
@@ -171,7 +171,7 @@ export class KeyClients {
   }
 
   #keysIn(span: KeySpan): string[] {
-    return this.#run.scenario.setup.keys.map(keyOfText).filter((key) => inSpan(key, span));
+    return this.#run.scenario.setup.keys.map(textToKey).filter((key) => inSpan(key, span));
   }
 
   #deny(write: PossibleWrite): void {
@@ -209,5 +209,5 @@ function withIdentity(txn: Txn, id: number): Txn {
     return { ...txn, success: [{ ...step, end: `${step.key}\0${id}` as Key }] };
   }
   const isAbsent = { end: null, target: "version", relation: "equal", operand: 0 } as const;
-  return { ...txn, compares: [...txn.compares, { key: keyOfText(`absent-${id}`), ...isAbsent }] };
+  return { ...txn, compares: [...txn.compares, { key: textToKey(`absent-${id}`), ...isAbsent }] };
 }

@@ -18,9 +18,14 @@ import {
 import { fromCommand, type WriteCall } from "../../src/simulation/write-call";
 import type { IdempotencyLimits } from "../../src/store/kv/idempotency";
 import type { KeyRange } from "../store/kv/pages";
-import { AnswerModel, askedOf, type Kept, valueText } from "./answer-model";
 import { ChangeModel } from "./change-model";
 import { LeaseModel } from "./lease-model";
+import {
+  type CachedModelResult,
+  ResultCacheModel,
+  requestFingerprint,
+  valueText,
+} from "./result-cache-model";
 import { RightsModel } from "./rights-model";
 import { byBytes, bytesOf, gone, itemText, type Plan, planOf, type Version } from "./txn-model";
 
@@ -58,7 +63,7 @@ export class KvModel {
   readonly changes = new ChangeModel();
   readonly rights = new RightsModel();
   readonly #versions = new Map<string, Version[]>();
-  readonly #answers: AnswerModel;
+  readonly #answers: ResultCacheModel;
   readonly #expected: Expected[] = [];
   /** The log index of each revision. */
   readonly #indexes: number[] = [0];
@@ -71,7 +76,7 @@ export class KvModel {
   #compacted = 0;
 
   constructor(limits: IdempotencyLimits) {
-    this.#answers = new AnswerModel(limits);
+    this.#answers = new ResultCacheModel(limits);
   }
 
   /** The last applied index. */
@@ -156,10 +161,11 @@ export class KvModel {
     }
     const owner = leases.hasOwners ? this.rights.nameOf(account) : null;
     if (idempotencyKey === null) return this.#decide(command, entry, owner);
-    const fingerprint = askedOf(command);
+    const fingerprint = requestFingerprint(command);
     const earlier = this.#answers.get(idempotencyKey);
-    const isOwn = (kept: Kept) => owner === null || kept.owner === null || kept.owner === owner;
-    const isShared = (kept: Kept) => this.rights.sharePrefix(owner, kept.owner);
+    const isOwn = (kept: CachedModelResult) =>
+      owner === null || kept.owner === null || kept.owner === owner;
+    const isShared = (kept: CachedModelResult) => this.rights.sharePrefix(owner, kept.owner);
     const same = earlier.filter((kept) => kept.asked === fingerprint);
     const first =
       same.find(isOwn) ??

@@ -13,9 +13,9 @@ import type { Run } from "./run";
 /** Violated by a lease that expires early, or that is reported missing while it exists. */
 export const LEASES = "I22 leases";
 /** Violated by a lease that does not expire in time. */
-export const NOT_ENDED = "L leases";
+export const LEASES_EXPIRE = "L leases";
 
-export interface LeaseWish {
+export interface LeaseHolderOptions {
   readonly via?: Via;
   readonly ttlMs: number;
   readonly keys: number;
@@ -79,7 +79,7 @@ export class LeaseHolders {
     return host;
   }
 
-  add(node: SimulatedNode, options: LeaseWish): void {
+  add(node: SimulatedNode, options: LeaseHolderOptions): void {
     this.start("leased", async (host) => {
       if (options.via === "etcd") await this.#holdByEtcd(host, node, options);
       else if (options.isRegistered) await this.#register(host, node, options);
@@ -102,7 +102,7 @@ export class LeaseHolders {
     const restMs = Math.max(0, leases.lastEndMs - present.timeMs) + LATE_MS_MAX;
     if (cluster.runUntil(() => leases.size === 0, restMs)) return;
     cluster.violate(
-      NOT_ENDED,
+      LEASES_EXPIRE,
       `${leases.size} leases remain ${restMs} ms after their last renewal`,
     );
   }
@@ -154,7 +154,11 @@ export class LeaseHolders {
     stream.cancel();
   }
 
-  async #holdByRest(host: ClientHost, node: SimulatedNode, options: LeaseWish): Promise<void> {
+  async #holdByRest(
+    host: ClientHost,
+    node: SimulatedNode,
+    options: LeaseHolderOptions,
+  ): Promise<void> {
     const { programs } = this.#run;
     const client = programs.client(host, node);
     const lease = await client.lease({ ttlMs: options.ttlMs });
@@ -170,14 +174,22 @@ export class LeaseHolders {
     if (options.isGivenBack) await lease.end();
   }
 
-  async #register(host: ClientHost, node: SimulatedNode, options: LeaseWish): Promise<void> {
+  async #register(
+    host: ClientHost,
+    node: SimulatedNode,
+    options: LeaseHolderOptions,
+  ): Promise<void> {
     const client = this.#run.programs.client(host, node);
     const registration = await client.register(host.name, "up", { ttlMs: options.ttlMs });
     await host.sleep(holdMsOf(options));
     if (options.isGivenBack) await registration.end();
   }
 
-  async #holdByEtcd(host: ClientHost, first: SimulatedNode, options: LeaseWish): Promise<void> {
+  async #holdByEtcd(
+    host: ClientHost,
+    first: SimulatedNode,
+    options: LeaseHolderOptions,
+  ): Promise<void> {
     const session = await this.openSession(host, first, options.ttlMs);
     if (session === null) return;
     const held = host.sleep(holdMsOf(options));
@@ -206,7 +218,8 @@ export class LeaseHolders {
 }
 
 /** Clients renew every third of the TTL. */
-const holdMsOf = ({ renewals, ttlMs }: LeaseWish): number => ((renewals + 0.5) * ttlMs) / 3;
+const holdMsOf = ({ renewals, ttlMs }: LeaseHolderOptions): number =>
+  ((renewals + 0.5) * ttlMs) / 3;
 
-const keysOf = ({ name }: ClientHost, { keys }: LeaseWish): string[] =>
+const keysOf = ({ name }: ClientHost, { keys }: LeaseHolderOptions): string[] =>
   Array.from({ length: keys }, (_, index) => `${name}-${index}`);

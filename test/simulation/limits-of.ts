@@ -5,7 +5,7 @@
 
 import { defaultHistory } from "../../src/actors/history-compactor";
 import { defaultLimits, type NodeLimits } from "../../src/actors/limits";
-import { simulatedCompaction, tinyStore } from "../../src/simulation/cluster";
+import { simulatedSnapshotSettings, tinyStore } from "../../src/simulation/cluster";
 import type { NodeRecipe } from "../../src/simulation/node";
 import { IDEMPOTENCY_LIMITS } from "../../src/store/kv/idempotency";
 import type { Setup, SnapshotSetup } from "./scenario";
@@ -57,7 +57,7 @@ export function limitsOf({ isCramped, isForgetful, segmentBytesMax, snapshots }:
     },
     compaction: snapshots
       ? { snapshotEntries: snapshots.entries, snapshotIntervalMs: snapshots.intervalMs }
-      : simulatedCompaction,
+      : simulatedSnapshotSettings,
     history: isCramped ? shortHistory : defaultHistory,
     idempotencyLimits: isForgetful ? smallCacheLimits : IDEMPOTENCY_LIMITS,
   };

@@ -15,7 +15,7 @@ const QUIET_MS = 7000;
 const NAME = "L links";
 
 /** Throws `InvariantViolation` if a link does not open or stay open. */
-export function demandLinks({ cluster }: Run, core: readonly SimulatedNode[]): void {
+export function checkLinksOpen({ cluster }: Run, core: readonly SimulatedNode[]): void {
   const { network } = cluster;
   const pairs = core.flatMap((from) =>
     core.filter((to) => to !== from).map((to) => ({ from, to })),

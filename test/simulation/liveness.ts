@@ -4,26 +4,31 @@
  */
 
 import type { NodeHandle } from "../../src/actors/node-handle";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import { LEVEL_MAX } from "../../src/model/levels";
 import { membersOf } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { trusted } from "../../src/simulation/pending-request";
 import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 import { SLOW_SYNC_MS_MAX } from "./actions/slow-disk";
-import { demandClientProgress } from "./client-progress";
+import { checkClientProgress } from "./client-progress";
 import { coreOf, leaversOf } from "./core";
-import { demandAddresses, demandChange, demandDepartures, demandPromotions } from "./departures";
-import { demandRoom } from "./full-disk-liveness";
 import {
-  demandBindings,
-  demandFreshness,
-  demandStableTerms,
-  demandStepDown,
-  demandTransfer,
-} from "./leadership-demands";
-import { demandLinks } from "./link-liveness";
-import { demandPromptness } from "./promptness";
+  checkAddressesUpdated,
+  checkLearnersPromoted,
+  checkMembershipChange,
+  checkRemovedNodesStop,
+} from "./departures";
+import { checkFullDiskLiveness } from "./full-disk-liveness";
+import {
+  checkDisksBound,
+  checkLeaderStepsDown,
+  checkLeadershipTransfer,
+  checkStableTerms,
+  checkStalenessKnown,
+} from "./leadership-liveness";
+import { checkLinksOpen } from "./link-liveness";
+import { checkPromptness } from "./promptness";
 import type { Run } from "./run";
 
 /** Deadline for recovery, in virtual time. */
@@ -40,7 +45,7 @@ const PENDING_CHANGES_MS = 3000;
 export const PROGRESS = "L progress";
 
 /** Heals the scenario's core, or `chosen`, and checks that the cluster recovers. */
-export function demandProgress(run: Run, chosen?: Core): void {
+export function checkLiveness(run: Run, chosen?: Core): void {
   const core = chosen ?? settledCore(run);
   healCore(run, core);
   run.leaseHolders.killAll();
@@ -57,23 +62,23 @@ export function demandProgress(run: Run, chosen?: Core): void {
     leader = cluster.leader();
     cluster.run(run.scenario.setup.timing.electionTimeoutMs * STABLE_TIMEOUTS);
   }
-  demandStepDown(run, core);
-  demandDepartures(run, core);
+  checkLeaderStepsDown(run, core);
+  checkRemovedNodesStop(run, core);
   // Test reads first, because they must not depend on a write.
   checkService(run, core, ["read"]);
   checkService(run, core, ["write", "read"]);
-  demandPromptness(run, asking);
+  checkPromptness(run, asking);
   checkHealth(run, core);
   checkEqualStates(run, core);
   checkLevel(run, core);
-  demandLinks(run, core);
-  demandBindings(run, core);
-  demandPromotions(run, core);
-  demandAddresses(run, core);
-  if (run.scenario.setup.churn) demandChange(run, core);
-  demandFreshness(run, core);
-  demandTransfer(run, core, asking.write);
-  demandRoom(run, core);
+  checkLinksOpen(run, core);
+  checkDisksBound(run, core);
+  checkLearnersPromoted(run, core);
+  checkAddressesUpdated(run, core);
+  if (run.scenario.setup.churn) checkMembershipChange(run, core);
+  checkStalenessKnown(run, core);
+  checkLeadershipTransfer(run, core, asking.write);
+  checkFullDiskLiveness(run, core);
   checkService(run, core, ["read"]);
   // A node that is waiting for an earlier slow sync cannot respond in a new term.
   cluster.run(Math.max(0, healedMs + SLOW_SYNC_MS_MAX - cluster.clock.nowMs));
@@ -81,7 +86,7 @@ export function demandProgress(run: Run, chosen?: Core): void {
   run.leaseHolders.checkExpired();
   run.accountHolders.checkRights(core);
   // Each of these two leaves the core damaged.
-  if (!demandStableTerms(run, core)) demandClientProgress(run, core);
+  if (!checkStableTerms(run, core)) checkClientProgress(run, core);
 }
 
 /**
@@ -189,7 +194,7 @@ export const asking: Readonly<Record<"read" | "write", (node: SimulatedNode) => 
 
 const freshWrite = ({ id }: SimulatedNode): WriteCall => ({
   op: "set",
-  key: keyOfText(`fresh-${id}`),
+  key: textToKey(`fresh-${id}`),
   value: { kind: "text", text: `fresh-${id}` },
   condition: null,
   idempotencyKey: `fresh-${id}`,

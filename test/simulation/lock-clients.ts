@@ -1,7 +1,7 @@
 /** Clients that compete for locks and elections. Both APIs share the same queues. */
 import type { Client } from "../../src/client";
 import type { Work } from "../../src/client/locks";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import { spanOfPrefix } from "../../src/model/txn";
 import { logIndex } from "../../src/model/types";
 import { type ClientHost, endpointOf } from "../../src/simulation/client-network";
@@ -13,7 +13,7 @@ import type { Run } from "./run";
 /** Violated by a lock that is given out of turn, or by a holder that loses its position. */
 export const LOCKS = "I23 locks";
 
-export interface LockWish {
+export interface LockClientOptions {
   /** `curl` sends plain HTTP requests, and lets the node grant the lease. */
   readonly via?: Via | "curl";
   readonly name: string;
@@ -33,7 +33,7 @@ interface Held {
 
 const ELECTION = "/v3electionpb.Election";
 
-const waiting = (first: SimulatedNode, { waitMs }: LockWish) => ({
+const waiting = (first: SimulatedNode, { waitMs }: LockClientOptions) => ({
   first,
   timeoutMs: waitMs + 500,
   tries: 2,
@@ -46,7 +46,7 @@ export class LockClients {
     this.#run = run;
   }
 
-  add(node: SimulatedNode, options: LockWish): ClientHost {
+  add(node: SimulatedNode, options: LockClientOptions): ClientHost {
     return this.#run.leaseHolders.start("lock", async (host) => {
       if (options.via === "etcd") await this.#byEtcd(host, node, options);
       else if (options.via === "curl") await this.#byCurl(host, node, options);
@@ -58,7 +58,7 @@ export class LockClients {
   /** The keys of the holder and the waiters, with their tokens. */
   entriesOf(name: string): readonly Held[] {
     const { model } = this.#run.order;
-    const txn = txnOf(rangeOf(spanOfPrefix(keyOfText(`${name}/`))));
+    const txn = txnOf(rangeOf(spanOfPrefix(textToKey(`${name}/`))));
     const [[, items]] = JSON.parse(model.read(txn, logIndex(model.lastIndex)).results);
     return items.map((text: string) => {
       const [key, , token] = JSON.parse(text);
@@ -66,7 +66,7 @@ export class LockClients {
     });
   }
 
-  async #byRest(host: ClientHost, node: SimulatedNode, options: LockWish): Promise<void> {
+  async #byRest(host: ClientHost, node: SimulatedNode, options: LockClientOptions): Promise<void> {
     const { isElection, name, ttlMs, waitMs } = options;
     const { leaseHolders, programs } = this.#run;
     const client = programs.client(host, node);
@@ -82,7 +82,7 @@ export class LockClients {
     await client[isElection ? "elect" : "lock"](name, work, { ttlMs, waitMs, value: host.name });
   }
 
-  async #byCurl(host: ClientHost, node: SimulatedNode, options: LockWish): Promise<void> {
+  async #byCurl(host: ClientHost, node: SimulatedNode, options: LockClientOptions): Promise<void> {
     const { name, ttlMs, waitMs } = options;
     const sentMs = host.surroundings.nowMs();
     const path = `/v1/locks/${name}?wait=${waitMs}ms`;
@@ -99,7 +99,7 @@ export class LockClients {
     }
   }
 
-  async #byEtcd(host: ClientHost, first: SimulatedNode, options: LockWish): Promise<void> {
+  async #byEtcd(host: ClientHost, first: SimulatedNode, options: LockClientOptions): Promise<void> {
     const session = await this.#run.leaseHolders.openSession(host, first, options.ttlMs);
     if (session === null) return;
     if (options.isElection) await this.#campaign(host, first, options, session.id);
@@ -107,7 +107,7 @@ export class LockClients {
     await session.close();
   }
 
-  async #lock(host: ClientHost, first: SimulatedNode, options: LockWish, lease: bigint) {
+  async #lock(host: ClientHost, first: SimulatedNode, options: LockClientOptions, lease: bigint) {
     const { programs } = this.#run;
     const request = { name: keyBytes(options.name), lease };
     const won = await programs.retryEtcd(
@@ -127,7 +127,12 @@ export class LockClients {
     if (held && released) this.#checkReleased(options.name, held);
   }
 
-  async #campaign(host: ClientHost, first: SimulatedNode, options: LockWish, lease: bigint) {
+  async #campaign(
+    host: ClientHost,
+    first: SimulatedNode,
+    options: LockClientOptions,
+    lease: bigint,
+  ) {
     const { programs } = this.#run;
     const request = { name: keyBytes(options.name), lease, value: keyBytes(host.name) };
     const won = await programs.retryEtcd(
@@ -152,7 +157,7 @@ export class LockClients {
     }
   }
 
-  async #work(host: ClientHost, options: LockWish, signal?: AbortSignal): Promise<void> {
+  async #work(host: ClientHost, options: LockClientOptions, signal?: AbortSignal): Promise<void> {
     await host.sleep(options.holdMs, signal);
     if (options.isGivenBack) return;
     host.kill();

@@ -13,8 +13,8 @@ import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import type { WriteCall } from "../../src/simulation/write-call";
 import type { IdempotencyLimits } from "../../src/store/kv/idempotency";
 import type { KeyPage, KeyRange } from "../store/kv/pages";
-import { askedOf, valueText } from "./answer-model";
 import { canonicalResult, KvModel } from "./kv-model";
+import { requestFingerprint, valueText } from "./result-cache-model";
 import { canonicalItem, itemText, resultsText } from "./txn-model";
 
 /** Lower bounds recorded when an operation began. */
@@ -26,10 +26,10 @@ export interface Floor {
 }
 
 /** Identifies a write by its idempotency key and content, or by its unique value. */
-export function wishOf(command: Command | WriteCall): string | null {
+export function commandIdentity(command: Command | WriteCall): string | null {
   const { idempotencyKey } = command;
-  if (idempotencyKey !== null) return `${idempotencyKey} ${askedOf(command)}`;
-  if (command.op === "txn") return askedOf(command);
+  if (idempotencyKey !== null) return `${idempotencyKey} ${requestFingerprint(command)}`;
+  if (command.op === "txn") return requestFingerprint(command);
   return command.op === "set" ? valueText(command) : null;
 }
 
@@ -60,7 +60,7 @@ export class LogOrder {
     if (expected?.command === undefined || expected.command === null) {
       this.#violate(`a response refers to entry ${index}, which holds no command`);
     }
-    if (wishOf(expected.command) !== wishOf(command)) {
+    if (commandIdentity(expected.command) !== commandIdentity(command)) {
       this.#violate(`a response refers to entry ${index}, which holds a different command`);
     }
     if (expected.answer !== canonicalResult(result)) {
@@ -76,7 +76,7 @@ export class LogOrder {
 
   /** Records that a write definitely failed, so it must never take effect. */
   onDenied(command: Command | WriteCall): void {
-    const commandKey = wishOf(command);
+    const commandKey = commandIdentity(command);
     if (commandKey === null) return;
     const index = this.#applied.get(commandKey);
     if (index !== undefined) this.#violate(`applied entry ${index} was rejected: ${commandKey}`);
@@ -85,7 +85,7 @@ export class LogOrder {
 
   /** Records a retry, which allows a failed write to take effect. */
   onRetried(command: Command | WriteCall): void {
-    const commandKey = wishOf(command);
+    const commandKey = commandIdentity(command);
     if (commandKey !== null) this.#rejected.delete(commandKey);
   }
 
@@ -190,7 +190,7 @@ export class LogOrder {
       this.#violate(String(error));
     }
     const { command = null, isForbidden } = this.model.expected(entry.index) ?? {};
-    const commandKey = command === null || isForbidden ? null : wishOf(command);
+    const commandKey = command === null || isForbidden ? null : commandIdentity(command);
     if (command === null || commandKey === null) return;
     if (this.#rejected.has(commandKey))
       this.#violate(`entry ${entry.index} was rejected: ${commandKey}`);

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { encodeEntry } from "../../src/codec/entries";
 import { type LogEntry, logIndex, term } from "../../src/model/types";
 import { SimulatedDisk } from "../../src/simulation/disk";
-import { chainOf, LogTracker } from "../../src/simulation/log-tracker";
+import { extendChain, LogTracker } from "../../src/simulation/log-tracker";
 import type { LogStore } from "../../src/store/ports";
 
 const entry = (index: number, inTerm: number, timeMs = 0): LogEntry =>
@@ -101,7 +101,7 @@ describe("the log tracker after a snapshot", () => {
       0, 3, 3, 0,
     ]);
     expect(witness.chainAt(logIndex(10))).toBe(70);
-    expect(witness.chainAt(logIndex(11))).toBe(chainOf(70, entry(11, 3)));
+    expect(witness.chainAt(logIndex(11))).toBe(extendChain(70, entry(11, 3)));
   });
 
   test("truncates entries after the base", () => {
@@ -109,7 +109,7 @@ describe("the log tracker after a snapshot", () => {
     append(entry(12, 3), entry(13, 3));
     append(entry(11, 4));
     expect([witness.lastIndex, witness.durableIndex].map(Number)).toEqual([11, 10]);
-    expect(witness.chainAt(logIndex(11))).toBe(chainOf(70, entry(11, 4)));
+    expect(witness.chainAt(logIndex(11))).toBe(extendChain(70, entry(11, 4)));
   });
 
   test("treats a newer snapshot as durable immediately", () => {
@@ -120,7 +120,7 @@ describe("the log tracker after a snapshot", () => {
     expect(witness.chainAt(logIndex(13))).toBe(91);
     expect(Number(witness.termAt(logIndex(13)))).toBe(5);
     append(entry(14, 5));
-    expect(witness.chainAt(logIndex(14))).toBe(chainOf(91, entry(14, 5)));
+    expect(witness.chainAt(logIndex(14))).toBe(extendChain(91, entry(14, 5)));
   });
 
   test("trusts only the common prefix of log and snapshot after a crash during a reset", () => {

@@ -10,8 +10,8 @@ import {
 import type { Key } from "../../src/model/types";
 import type { HistoryRecorder, Operation, PendingOperation } from "../../src/simulation/history";
 import type { WriteCall } from "../../src/simulation/write-call";
-import { valueText } from "./answer-model";
 import type { Floor } from "./log-order";
+import { valueText } from "./result-cache-model";
 import { textOf } from "./txn-model";
 
 export interface LogicalWrite {
@@ -25,7 +25,7 @@ export interface LogicalWrite {
   /** All attempts have certainly failed. */
   isDenied: boolean;
   /** Numbers of pending attempts and of all attempts. */
-  underWay: number;
+  inFlight: number;
   attempts: number;
 }
 

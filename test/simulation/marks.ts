@@ -193,7 +193,7 @@ const marks: Readonly<Record<string, Mark>> = {
   },
   "a leader with a full disk transferred leadership": sometimesChanged((_, after, before) => {
     const transferTo = before?.leadership?.transferTo ?? null;
-    const isFull = transferTo !== null && transferTo === before?.lastHandOver?.to;
+    const isFull = transferTo !== null && transferTo === before?.lastFullDiskTransfer?.to;
     return isFull && after.votedFor === transferTo;
   }),
   "a node with a full disk was elected": sometimesChanged((_, after, before) =>
@@ -211,10 +211,10 @@ const marks: Readonly<Record<string, Mark>> = {
     },
   }),
   "a node restarted after losing data": sometimesBooted(
-    (node) => typeof node.running?.recovered.forgottenUpTo === "number",
+    (node) => typeof node.running?.recovered.lostUpTo === "number",
   ),
   "a node that had lost data voted again": sometimesChanged((_, after, before) =>
-    Boolean(before?.forgotten && after.forgotten === null),
+    Boolean(before?.lostEntries && after.lostEntries === null),
   ),
   "a node stopped for a typed reason": (reach) => ({
     onEnded: (_, { kind }) => {

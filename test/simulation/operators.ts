@@ -8,7 +8,7 @@ import {
 } from "../../src/model/types";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import { trusted } from "../../src/simulation/pending-request";
-import { demandAnswer } from "./answered-in-time";
+import { checkResponseTime } from "./response-time";
 import type { Run } from "./run";
 
 const INVARIANT = "I14 membership responses";
@@ -97,7 +97,7 @@ export class Operators {
         if (end !== "refused" && end !== "lost") onEnd(end as Answer | RequestError);
       },
       (actor, answer) => {
-        demandAnswer(cluster, { node, timeoutMs, isAnswered: () => isAnswered });
+        checkResponseTime(cluster, { node, timeoutMs, isAnswered: () => isAnswered });
         request(actor, answer);
       },
     );

@@ -1,7 +1,7 @@
 /** Clients that read at past revisions. A retained revision must always read the same. */
 
 import type { TxnResult } from "../../src/model/command";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import { HISTORY_LEVEL } from "../../src/model/levels";
 import type { OperationResult, Txn } from "../../src/model/txn";
 import {
@@ -66,7 +66,9 @@ export class Past {
       if (!this.isKeptOn(node)) return;
       const result = projection.read(txn);
       const results =
-        result.kind === "txn" ? (projection.resultOf(txn, result) as TxnResult).results : null;
+        result.kind === "txn"
+          ? (projection.buildTxnResult(txn, result) as TxnResult).results
+          : null;
       order.onTxnRead(txn, { result, results }, appliedIndex, floor);
       if (result.kind !== "txn" || results === null) return;
       const steps = result.path.startsWith("1") ? txn.success : txn.failure;
@@ -83,8 +85,8 @@ export class Past {
   checkHistory(): void {
     for (const node of this.#run.cluster.nodes) {
       for (let sample = 0; sample <= SAMPLES; sample++) {
-        const range = { prefix: keyOfText(""), after: null, limit: 1000, bytesMax: 1e9 };
-        const key = keyOfText(this.#run.scenario.setup.keys[0] ?? "");
+        const range = { prefix: textToKey(""), after: null, limit: 1000, bytesMax: 1e9 };
+        const key = textToKey(this.#run.scenario.setup.keys[0] ?? "");
         this.#checkSample(node, { key, range, revision: this.revisionAt(sample / SAMPLES) });
       }
       if (this.isKeptOn(node) && !this.#run.wrongCopies.has(node)) this.#checkEveryChange(node);
@@ -113,7 +115,7 @@ export class Past {
       for (; position < changes.end && changes.revisionAt(position) === at; position++) {
         actual.push(changeText(changes.read(position, { wantsPrevious: true })));
       }
-      const all = { key: keyOfText(""), end: keyOfText("") };
+      const all = { key: textToKey(""), end: textToKey("") };
       const expected = this.#run.order.model.changes.at(at, [all], true).sort().join();
       if (actual.sort().join() === expected) continue;
       this.#violate(`node ${id} returns ${actual} at revision ${at}, not ${expected}`);
@@ -141,8 +143,8 @@ export class Past {
   ): void {
     const { clients, cluster, scenario } = this.#run;
     const { client, invokedAt, revision: at } = invocation;
-    const keys = new Set(scenario.setup.keys.map(keyOfText));
-    for (const { key, modRevision, value } of results.flatMap(itemsOf)) {
+    const keys = new Set(scenario.setup.keys.map(textToKey));
+    for (const { key, modRevision, value } of results.flatMap(collectItems)) {
       if (!keys.has(key)) continue;
       const operation = clients.history.begin({ client, invokedAt, key, call: { kind: "get" } });
       const answer = { kind: "value", value: textOf(value), modRevision, revision: at } as const;
@@ -155,5 +157,5 @@ export class Past {
   }
 }
 
-const itemsOf = (result: OperationResult): readonly KeyValue[] =>
+const collectItems = (result: OperationResult): readonly KeyValue[] =>
   result.op === "range" ? result.items : [];

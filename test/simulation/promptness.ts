@@ -10,7 +10,7 @@ const LATE_MAX = 3;
 const RESPONSE_MS_MAX = 500;
 
 /** Checks that writes and reads complete in one round trip to a majority (Raft §5.3). */
-export function demandPromptness(
+export function checkPromptness(
   { cluster, scenario }: Run,
   asking: Readonly<Record<"read" | "write", (node: SimulatedNode) => Question>>,
 ): void {

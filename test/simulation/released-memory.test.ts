@@ -1,7 +1,7 @@
 /** A worker runs hundreds of seeds in one process, so a finished run must become garbage. */
 import { expect, test } from "bun:test";
-import { realMs } from "../patience";
 import { runProgram } from "../run-program";
+import { realMs } from "../timeouts";
 
 // A process of its own, so that the heap contains no clusters of other tests.
 const PROGRAM = `

@@ -9,9 +9,9 @@ import type { SimulatedNode } from "../../src/simulation/node";
 import { trusted } from "../../src/simulation/pending-request";
 import type { WriteCall } from "../../src/simulation/write-call";
 import type { KvProjection } from "../../src/store/kv/kv-projection";
-import { ANSWERED, demandAnswer } from "./answered-in-time";
-import { wishOf } from "./log-order";
+import { commandIdentity } from "./log-order";
 import type { LogicalWrite } from "./logical-write";
+import { checkResponseTime, RESPONSE_IN_TIME } from "./response-time";
 import type { Run } from "./run";
 import type { WrongCopies } from "./wrong-copies";
 
@@ -53,7 +53,10 @@ export class RequestTracker {
     const openCount = [...this.#open].filter((open) => open.node === node).length;
     const left = openCount - node.unheardCallers;
     if (left > 0)
-      this.#cluster.violate(ANSWERED, `node ${node.id} stops with ${left} pending requests`);
+      this.#cluster.violate(
+        RESPONSE_IN_TIME,
+        `node ${node.id} stops with ${left} pending requests`,
+      );
   }
 
   /**
@@ -61,12 +64,14 @@ export class RequestTracker {
    * immediately report its outcome as unknown.
    */
   awaits(node: SimulatedNode, command: Command | WriteCall): boolean {
-    const wanted = wishOf(command);
+    const wanted = commandIdentity(command);
     // The leader proposes compactions too, so their origin is unknown.
     if (wanted === null) return false;
     return [...this.#open].some(
       ({ node: target, logicalWrite }) =>
-        target === node && logicalWrite?.attempts === 1 && wishOf(logicalWrite.command) === wanted,
+        target === node &&
+        logicalWrite?.attempts === 1 &&
+        commandIdentity(logicalWrite.command) === wanted,
     );
   }
 
@@ -142,7 +147,7 @@ export class RequestTracker {
         settle(end);
       },
       (actor, answer) => {
-        demandAnswer(this.#cluster, { node, timeoutMs, isAnswered });
+        checkResponseTime(this.#cluster, { node, timeoutMs, isAnswered });
         send(actor, answer);
       },
     );

@@ -41,8 +41,8 @@ export class RightsModel {
   }
 
   /** Returns false if another change intervened. */
-  change({ access, basis }: AccessCommand, index: number): boolean {
-    if (basis !== this.lastChange) return false;
+  change({ access, expectedIndex }: AccessCommand, index: number): boolean {
+    if (expectedIndex !== this.lastChange) return false;
     const accounts = new Map(access.accounts.map((account) => [account.id as number, account]));
     this.#tables.push({ from: index, isEnabled: access.isEnabled, accounts });
     return true;

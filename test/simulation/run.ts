@@ -18,15 +18,15 @@ import { invariants } from "./invariants";
 import { KeyClients } from "./key-clients";
 import { LeaseHolders } from "./lease-holders";
 import { limitsOf } from "./limits-of";
-import { demandProgress } from "./liveness";
+import { checkLiveness } from "./liveness";
 import { LockClients } from "./lock-clients";
 import { LogOrder } from "./log-order";
 import { Operators } from "./operators";
 import { Past } from "./past";
 import { Programs } from "./programs";
+import { WantedChanges } from "./requested-changes";
 import type { Action, Scenario, Target } from "./scenario";
-import { TOLD_AT_ONCE, watchSteppedDown } from "./step-down-responses";
-import { WantedChanges } from "./wanted-changes";
+import { FAILS_ON_STEP_DOWN, watchSteppedDown } from "./step-down-responses";
 import { Watchers } from "./watchers";
 import { WrongCopies } from "./wrong-copies";
 
@@ -104,7 +104,7 @@ export class Run implements World {
     this.cluster.observe(this.order.observer);
     this.clients = new Clients(this, this.order);
     this.cluster.observe(
-      watchSteppedDown(this.clients, (detail) => this.cluster.violate(TOLD_AT_ONCE, detail)),
+      watchSteppedDown(this.clients, (detail) => this.cluster.violate(FAILS_ON_STEP_DOWN, detail)),
     );
     this.programs = new Programs(this);
     this.accountHolders = new AccountHolders(this);
@@ -131,7 +131,7 @@ export class Run implements World {
     this.cluster.boot();
     this.cluster.run(durationMs);
     this.#isCalm = true;
-    demandProgress(this);
+    checkLiveness(this);
     this.past.checkHistory();
     this.keyClients.checkWrittenOnce();
     this.#checkLinearizability();

@@ -2,14 +2,14 @@
 import { describe, expect, test } from "bun:test";
 import { basename } from "node:path";
 import { actionKinds } from "./actions";
-import { ANSWERED } from "./answered-in-time";
 import { attempt } from "./attempt";
-import { ROOM } from "./full-disk-liveness";
+import { FULL_DISK_LIVENESS } from "./full-disk-liveness";
 import { invariants } from "./invariants";
 import { PROGRESS } from "./liveness";
+import { RESPONSE_IN_TIME } from "./response-time";
 import { LINEARIZABLE } from "./run";
 import { readScenario, scenarioFiles } from "./scenario-file";
-import { HEARD } from "./watchers";
+import { WATCH_DELIVERY } from "./watchers";
 
 describe("regression scenarios", () => {
   for (const path of scenarioFiles()) {
@@ -17,7 +17,13 @@ describe("regression scenarios", () => {
     test(`${basename(path)}: ${story}`, () => {
       const known = actionKinds.map(({ name }) => name);
       expect(known).toEqual(expect.arrayContaining(scenario.actions.map(({ kind }) => kind)));
-      const demands = [ANSWERED, HEARD, LINEARIZABLE, PROGRESS, ROOM];
+      const demands = [
+        RESPONSE_IN_TIME,
+        WATCH_DELIVERY,
+        LINEARIZABLE,
+        PROGRESS,
+        FULL_DISK_LIVENESS,
+      ];
       const names = [...invariants.map(({ name }) => name), ...demands];
       expect(names).toContain(invariant);
       const { done, violation } = attempt(scenario);

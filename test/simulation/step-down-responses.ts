@@ -11,7 +11,7 @@ import type { Clients } from "./clients";
 import { contextOf } from "./invariant";
 
 /** Violated by a former leader that makes callers wait until their deadline. */
-export const TOLD_AT_ONCE = "L requests fail on step-down";
+export const FAILS_ON_STEP_DOWN = "L requests fail on step-down";
 
 export function watchSteppedDown(
   clients: Clients,

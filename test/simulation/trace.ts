@@ -62,7 +62,7 @@ export class Trace {
   /** Heartbeats and their responses are omitted. */
   #onSent(sender: SimulatedNode, { decoded, to }: SentMessage): void {
     if (decoded.kind !== "raft") {
-      const what = decoded.kind === "request" ? decoded.request.type : decoded.answer.type;
+      const what = decoded.kind === "request" ? decoded.request.type : decoded.response.type;
       this.#nodeLine(sender, `→ ${to} ${decoded.kind} ${decoded.id}: ${what}`);
       return;
     }

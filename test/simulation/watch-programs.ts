@@ -1,7 +1,7 @@
 /** Programs that watch keys through the REST client or etcd's API until their host dies. */
 import { type Client, isClientError, type WatchedChange } from "../../src/client";
 import type { Message } from "../../src/etcd/protocol/messages";
-import { keyOfText } from "../../src/model/key";
+import { textToKey } from "../../src/model/key";
 import type { KeySpan } from "../../src/model/txn";
 import type { ClientHost } from "../../src/simulation/client-network";
 import type { SimulatedNode } from "../../src/simulation/node";
@@ -39,7 +39,7 @@ function restSpans(spans: readonly KeySpan[]) {
 
 const restChangeText = (change: WatchedChange): string =>
   JSON.stringify([
-    keyOfText(change.key),
+    textToKey(change.key),
     change.type === "set" ? restItemText(change) : null,
     change.previous ? restItemText(change.previous) : null,
   ]);

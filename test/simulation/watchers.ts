@@ -17,9 +17,9 @@ import { WatchCheck, type Watched } from "./watch-check";
 import { mirrorByRest, watchByEtcd, watchByRest } from "./watch-programs";
 
 /** Violated by a watcher that does not receive the latest changes. */
-export const HEARD = "L watches";
+export const WATCH_DELIVERY = "L watches";
 
-export interface WatchWish extends Watched {
+export interface WatcherOptions extends Watched {
   /** `mirror` is the REST client with `initial`. The default is `node`. */
   readonly via?: "node" | "rest" | "mirror" | "etcd";
   /** Number of messages that the client reads before it pauses for `restMs`. */
@@ -70,7 +70,7 @@ export class Watchers {
     },
   };
 
-  add(node: SimulatedNode, options: WatchWish): void {
+  add(node: SimulatedNode, options: WatcherOptions): void {
     const run = this.#run;
     const { via = "node" } = options;
     const name = `watcher ${this.#checks.length} (${via})`;
@@ -106,7 +106,7 @@ export class Watchers {
     if (cluster.runUntil(() => stalled().length === 0, DELIVERY_MS_MAX)) return;
     const revisions = stalled().map(({ next }) => next);
     cluster.violate(
-      HEARD,
+      WATCH_DELIVERY,
       `watchers still wait for revisions ${revisions}; the latest is ${latest}`,
     );
   }
@@ -114,12 +114,12 @@ export class Watchers {
 
 class Watcher {
   readonly #run: Run;
-  readonly #options: WatchWish;
+  readonly #options: WatcherOptions;
   readonly #check: WatchCheck;
   readonly #random: Seeded;
   #stream: Stream | null = null;
 
-  constructor(run: Run, options: WatchWish, check: WatchCheck, random: Seeded) {
+  constructor(run: Run, options: WatcherOptions, check: WatchCheck, random: Seeded) {
     this.#run = run;
     this.#options = options;
     this.#check = check;

@@ -12,7 +12,7 @@ import {
 import { KvProjection } from "../../src/store/kv/kv-projection";
 import { loadSnapshot } from "../../src/store/snapshots/snapshot-loader";
 import { AppliedLog } from "./kv/applied-log";
-import { foldOf, itemsOf, SnapshotRig, snapshotOf, sourceOf } from "./snapshots/snapshot-rig";
+import { collectItems, foldOf, SnapshotRig, snapshotOf, sourceOf } from "./snapshots/snapshot-rig";
 
 const FOUNDING_ID = "1234567890abcdef".repeat(2);
 const PROVISIONAL_ID = provisionalId(FOUNDING_ID);
@@ -21,7 +21,10 @@ const NOW_MS = Date.UTC(2027, 0);
 const backup = snapshotOf(foldOf(30)).bytes;
 
 function restore() {
-  const rig = new SnapshotRig({ clusterIdOf: () => FOUNDING_ID, restoreFrom: sourceOf(backup) });
+  const rig = new SnapshotRig({
+    resolveClusterId: () => FOUNDING_ID,
+    restoreFrom: sourceOf(backup),
+  });
   const { projection } = rig.open();
   const log = new AppliedLog(projection);
   log.lastIndex = projection.appliedIndex;
@@ -60,7 +63,7 @@ describe("finishRestore", () => {
     expect(projection).toMatchObject({ isRestoring: true, level: OWNER_LEVEL });
     log.command(finish(FIRST_ID, 5e13));
     expect(projection).toMatchObject({ isRestoring: false, clusterId: FIRST_ID, revision: 5e13 });
-    expect(itemsOf(projection)).toEqual(itemsOf(foldOf(30)));
+    expect(collectItems(projection)).toEqual(collectItems(foldOf(30)));
     expect(log.set("a", "1").revision).toBe(5e13 + 1);
     expect(projection.changes.oldestRevision).toBe(5e13 + 1);
   });

@@ -19,7 +19,7 @@ import {
   type StoreOptions,
 } from "../../src/store/directory/open-store";
 import type { StoreLimits } from "../../src/store/limits";
-import { CrashRig } from "./mortal-rig";
+import { CrashRig } from "./crash-rig";
 
 /** Small enough that a few appends cause rolls, growth and eviction. */
 export const tinyLimits: Partial<StoreLimits> = {
@@ -187,7 +187,7 @@ export class StoreRig extends CrashRig {
 
   /** Checks that the log and vote are states from the model and include everything durable. */
   #expectPromised(opened: OpenedStore, records: readonly Uint8Array[]): void {
-    expect(opened.recovered.forgottenUpTo).toBe(null);
+    expect(opened.recovered.lostUpTo).toBe(null);
     expect(this.#votes).toContainEqual(opened.recovered.hardState);
     const found = records.map(fingerprint).join();
     const possible: string[] = [];

@@ -18,10 +18,10 @@ const written = (size: number): MicroBenchmark => ({
     let key = 0;
     return () => {
       for (let batch = 0; batch < BATCHES; batch++) {
-        const asked = Array.from({ length: size }, () =>
+        const requests = Array.from({ length: size }, () =>
           simulation.submit(setCommand(key++), { on: leader }),
         );
-        for (const each of asked) each.wait();
+        for (const each of requests) each.wait();
       }
     };
   },

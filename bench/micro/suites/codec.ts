@@ -25,7 +25,7 @@ const entries = entriesFrom(1, BATCH);
 const records = Buffer.concat(entries.map(({ record }) => record));
 const appendEntries = {
   kind: "raft",
-  hasRoom: true,
+  hasFreeSpace: true,
   message: {
     type: "AppendEntries",
     term: term(1),

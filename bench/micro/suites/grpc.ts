@@ -54,9 +54,9 @@ const callBenchmark = (path: string, requestAt: (at: number) => Uint8Array): Mic
     const received = Array.from({ length: CALLS / BATCH_CALLS }, (_, at) =>
       frames(path, at * BATCH_CALLS, requestAt),
     );
-    let answeredBytes = 0;
+    let responseBytes = 0;
     const write = ({ length }: Uint8Array) => {
-      answeredBytes += length;
+      responseBytes += length;
       return length;
     };
     const connection = new Http2Connection({ write, end() {} }, (stream, fields) =>
@@ -67,9 +67,9 @@ const callBenchmark = (path: string, requestAt: (at: number) => Uint8Array): Mic
     connection.receive(settings.view());
     return async () => {
       for (const bytes of received) {
-        const before = answeredBytes;
+        const before = responseBytes;
         connection.receive(bytes);
-        while (answeredBytes === before) await Promise.resolve();
+        while (responseBytes === before) await Promise.resolve();
       }
     };
   },

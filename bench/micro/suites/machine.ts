@@ -46,7 +46,7 @@ const acknowledge: MicroBenchmark = {
   },
 };
 
-const wholeWrite = (size: number): MicroBenchmark => {
+const fullWriteBenchmark = (size: number): MicroBenchmark => {
   const commands = Array.from({ length: size }, () => command);
   return {
     name: `machine: a batch of ${size}, from proposal to both acknowledgements`,
@@ -94,4 +94,4 @@ const follow: MicroBenchmark = {
   },
 };
 
-export default [propose, acknowledge, wholeWrite(1), wholeWrite(BATCH), follow];
+export default [propose, acknowledge, fullWriteBenchmark(1), fullWriteBenchmark(BATCH), follow];

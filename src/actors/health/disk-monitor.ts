@@ -1,15 +1,15 @@
 import { decodeCommand } from "../../codec/commands";
 import { quorumHasFreeSpace } from "../../machines/raft/context";
 import { outOfSpace, type RequestError } from "../../model/errors";
-import { commandRulesOf } from "../../model/request-kinds";
+import { getCommandRules } from "../../model/request-kinds";
 import type { LogStore } from "../../store/ports";
 import type { Clock } from "../clock";
 import type { Logger } from "../logger";
 import { every, type Interval, type Module } from "../module";
 import type { RaftHost } from "../raft-host";
 import { DISK_FULL, DISK_ON_RESERVE, QUORUM_LOW_ON_SPACE } from "../status/phrases";
-import type { SyncLimits } from "./sync-watch";
-import { SlowDiskDetector } from "./sync-watch";
+import type { SyncLimits } from "./slow-disk-detector";
+import { SlowDiskDetector } from "./slow-disk-detector";
 
 export const defaultDiskLimits = {
   /** How often a node checks for free space and repeats the durable mark. */
@@ -71,7 +71,7 @@ export class DiskMonitor implements Module {
     if (host.context.fullDisks.size === 0) return null;
     if (!log.isFull && quorumHasFreeSpace(host.context)) return null;
     const decoded = decodeCommand(command);
-    const isGrowing = !commandRulesOf(decoded).isAllowedOnFullDisk(decoded);
+    const isGrowing = !getCommandRules(decoded).isAllowedOnFullDisk(decoded);
     if (!log.isFull)
       return isGrowing ? outOfSpace(`${QUORUM_LOW_ON_SPACE}; deletes still work`) : null;
     if (isGrowing || !this.#mayBufferDelete(command)) return outOfSpace(DISK_FULL);
@@ -94,7 +94,7 @@ export class DiskMonitor implements Module {
   checkSpace(): void {
     const { log, logger } = this.#options;
     if (!log.isFull) this.#bufferedBytes = 0;
-    if (log.hasRoom !== this.#hadFreeSpace) this.#onFreeSpaceChanged(log.hasRoom);
+    if (log.hasFreeSpace !== this.#hadFreeSpace) this.#onFreeSpaceChanged(log.hasFreeSpace);
     if (!log.isFull || this.#hasLoggedFull) return;
     this.#hasLoggedFull = true;
     logger("warn", `${DISK_FULL}: writes cannot be stored until space is freed`);
@@ -112,7 +112,7 @@ export class DiskMonitor implements Module {
   #check(): void {
     const { log } = this.#options;
     log.rewriteDurableMark();
-    if (!log.hasRoom) log.restoreReserve();
+    if (!log.hasFreeSpace) log.restoreReserve();
     this.checkSpace();
   }
 }

@@ -49,7 +49,7 @@ export interface StateComparisonOptions {
   readonly limits: ComparisonLimits & Pick<PeerRequestLimits, "peerAnswerTimeoutMs">;
   readonly logger: Logger;
   readonly log: Pick<LogStore, "lastIndex">;
-  readonly snapshots: Pick<SnapshotStore, "distrust">;
+  readonly snapshots: Pick<SnapshotStore, "markCorrupt">;
   readonly projection: KvProjection;
   readonly requests: Pick<PeerRequests, "send">;
   readonly host: Pick<RaftHost, "configuration">;
@@ -164,7 +164,7 @@ export class StateComparison implements Module {
     const reason =
       `after entry ${index} the state of node ${id} differs from the one that ` +
       `${formatNodes(agreed ?? [])} agree on`;
-    snapshots.distrust({ upTo: log.lastIndex, reason });
+    snapshots.markCorrupt({ upTo: log.lastIndex, reason });
     onFailure(
       new FatalError("state_diverged", reason, {
         nextStep:

@@ -2,7 +2,7 @@
 
 import { MalformedError } from "../../codec/byte-reader";
 import type { FrameType } from "../../codec/frames";
-import { decodeHello, encodeHello, encodeRefusal } from "../../codec/greetings";
+import { decodeHello, encodeHello, encodeRefusal } from "../../codec/hello";
 import { type AcceptanceEffect, acceptanceMachine } from "../../machines/links/acceptance.machine";
 import type { Hello, Refusal } from "../../model/messages";
 import type { Address } from "../../model/types";
@@ -120,7 +120,7 @@ export class AcceptedLink implements FrameHandlers {
       return;
     }
     this.peer = hello;
-    this.stream.trust(this.environment.limits.frameBytesMax);
+    this.stream.raiseFrameLimit(this.environment.limits.frameBytesMax);
     this.machine.send({ type: "greeting.accepted" });
     this.handlers.onHandshake(hello);
   }

@@ -4,7 +4,7 @@
 
 import { MalformedError } from "../../codec/byte-reader";
 import type { FrameType } from "../../codec/frames";
-import { decodeHello, decodeRefusal, encodeHello } from "../../codec/greetings";
+import { decodeHello, decodeRefusal, encodeHello } from "../../codec/hello";
 import { type ConnectionEffect, connectionMachine } from "../../machines/links/connection.machine";
 import type { Hello, Refusal } from "../../model/messages";
 import { hostMachine, type MachineHost } from "../machine-host";
@@ -60,7 +60,7 @@ export class DialledLink implements FrameHandlers {
     this.machine.send({ type: "stop.requested" });
   }
 
-  status(): Omit<LinkStatus, "apiAddress" | "isHeard"> {
+  status(): Omit<LinkStatus, "apiAddress" | "hasInbound"> {
     const snapshot = this.machine.snapshot();
     const { reason, refusal } = snapshot.context;
     const { aliveMs, peer } = this;
@@ -90,7 +90,7 @@ export class DialledLink implements FrameHandlers {
         this.machine.send({ type: "greeting.refused", refusal: decodeRefusal(body), by: "peer" });
         break;
       case "pong":
-        this.noteAlive();
+        this.recordActivity();
         this.machine.send({ type: "pong.received" });
         break;
       default:
@@ -103,7 +103,7 @@ export class DialledLink implements FrameHandlers {
   }
 
   onClosed(reason: string): void {
-    if (this.open) this.noteAlive();
+    if (this.open) this.recordActivity();
     this.open = false;
     this.machine.send({ type: "stream.closed", reason });
   }
@@ -112,7 +112,7 @@ export class DialledLink implements FrameHandlers {
     this.onClosed(reason);
   }
 
-  private noteAlive(): void {
+  private recordActivity(): void {
     this.aliveMs = this.environment.clock.nowMs();
   }
 
@@ -122,8 +122,8 @@ export class DialledLink implements FrameHandlers {
   }
 
   private checkHello(hello: Hello): void {
-    const impostor = this.stream?.identify(hello, this.peer.address) ?? null;
-    const refusal = impostor ?? this.handlers.validateHello(hello) ?? this.wrongTarget(hello);
+    const identityError = this.stream?.identify(hello, this.peer.address) ?? null;
+    const refusal = identityError ?? this.handlers.validateHello(hello) ?? this.wrongTarget(hello);
     if (refusal === null) this.machine.send({ type: "greeting.accepted", hello });
     else this.machine.send({ type: "greeting.refused", refusal, by: "us" });
   }
@@ -147,7 +147,7 @@ export class DialledLink implements FrameHandlers {
         break;
       case "reportOpen":
         this.open = true;
-        this.noteAlive();
+        this.recordActivity();
         this.handlers.onOpen(effect.hello);
         break;
       case "reportLost":

@@ -37,11 +37,11 @@ export class FramedStream implements StreamHandlers {
 
   constructor(
     private readonly owner: FrameHandlers,
-    limits: FrameLimits & { readonly greetingBytesMax: number },
+    limits: FrameLimits & { readonly handshakeBytesMax: number },
     private readonly scheduleFlush: ScheduleFlush,
   ) {
     this.writer = new FrameWriter(limits);
-    this.reader = new FrameReader(limits.greetingBytesMax);
+    this.reader = new FrameReader(limits.handshakeBytesMax);
   }
 
   attach(stream: ByteStream): this {
@@ -56,7 +56,7 @@ export class FramedStream implements StreamHandlers {
   }
 
   /** Raises the frame size limit after a successful handshake. */
-  trust(frameBytesMax: number): void {
+  raiseFrameLimit(frameBytesMax: number): void {
     this.reader.bodyBytesMax = frameBytesMax;
   }
 

@@ -67,7 +67,7 @@ export class Handshake {
       startId,
       levelMax: LEVEL_MAX,
       etcdUrl,
-      judgesOperators: true,
+      authorizesOperators: true,
       sessionKey: this.#introduction.sessionKey ?? null,
     };
   }

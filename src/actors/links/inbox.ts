@@ -77,21 +77,21 @@ export class Inbox {
     view.lastContactMs.set(from.nodeId, clock.nowMs());
     if (peerMessage.kind === "request") this.#onRequest(from.nodeId, peerMessage);
     else if (peerMessage.kind === "raft") this.#onRaftMessage(sender, peerMessage);
-    else requests.onResponse(from.nodeId, peerMessage.id, peerMessage.answer);
+    else requests.onResponse(from.nodeId, peerMessage.id, peerMessage.response);
   }
 
   /** Reports a change in the free-space flag that peers include in every Raft message. */
-  #onPeerDiskChanged(sender: Sender, hasRoom: boolean): void {
+  #onPeerDiskChanged(sender: Sender, hasFreeSpace: boolean): void {
     const { host } = this.#options;
     // The machine ignores untrusted senders, so ignore their disk state as well.
     if (isUntrusted(host.context, sender)) return;
-    host.step({ type: hasRoom ? "disk.freed" : "disk.filled", node: sender.from });
+    host.step({ type: hasFreeSpace ? "disk.freed" : "disk.filled", node: sender.from });
   }
 
-  #onRaftMessage(sender: Sender, { hasRoom, message: arrived }: RaftPeerMessage): void {
+  #onRaftMessage(sender: Sender, { hasFreeSpace, message: arrived }: RaftPeerMessage): void {
     const { applier, host, lag, log, rounds, time } = this.#options;
-    if (hasRoom === host.context.fullDisks.has(sender.from))
-      this.#onPeerDiskChanged(sender, hasRoom);
+    if (hasFreeSpace === host.context.fullDisks.has(sender.from))
+      this.#onPeerDiskChanged(sender, hasFreeSpace);
     const message = log.isFull ? withoutEntries(arrived) : arrived;
     const before = host.context;
     host.step({ ...sender, type: "received", message });
@@ -115,12 +115,12 @@ export class Inbox {
     const { changes, comparison, proposals, reads, transfers, view } = this.#options;
     const respond = (response: PeerResponse) => this.#respond(from, id, response);
     const forwarded = <Result>(
-      toAnswer: (result: Result) => PeerResponse,
+      toResponse: (result: Result) => PeerResponse,
     ): QueuedRequest<Result> => ({
       origin: "peer",
       timeoutMs,
       settle: (result) =>
-        respond(result instanceof RequestError ? failed(result) : toAnswer(result)),
+        respond(result instanceof RequestError ? failed(result) : toResponse(result)),
     });
     switch (request.type) {
       case "propose": {
@@ -158,8 +158,8 @@ export class Inbox {
     }
   }
 
-  #respond(to: NodeId, id: number, answer: PeerResponse): void {
-    this.#options.transport.send(to, encodePeerMessage({ kind: "answer", id, answer }));
+  #respond(to: NodeId, id: number, response: PeerResponse): void {
+    this.#options.transport.send(to, encodePeerMessage({ kind: "answer", id, response }));
   }
 }
 

@@ -25,7 +25,7 @@ export interface LinkEnvironment {
 
 export interface LinkLimits extends FrameLimits {
   /** Maximum frame size before the handshake completes. */
-  readonly greetingBytesMax: number;
+  readonly handshakeBytesMax: number;
   /** Maximum number of inbound connections, including those still in the handshake. */
   readonly acceptedLinksMax: number;
   readonly connection: ConnectionTimings;
@@ -33,7 +33,7 @@ export interface LinkLimits extends FrameLimits {
 }
 export const defaultLinkLimits: LinkLimits = {
   ...defaultFrameLimits,
-  greetingBytesMax: 64 * 1024,
+  handshakeBytesMax: 64 * 1024,
   acceptedLinksMax: 64,
   connection: defaultConnectionTimings,
   acceptance: defaultAcceptanceTimings,

@@ -100,7 +100,7 @@ export class PeerLinks implements Transport {
   links(): readonly LinkStatus[] {
     return [...this.dialled.values()].map((link) => ({
       ...link.status(),
-      isHeard: this.inbound.has(link.peer.id),
+      hasInbound: this.inbound.has(link.peer.id),
       apiAddress: this.hellos.get(link.peer.id)?.apiAddress ?? null,
     }));
   }
@@ -195,10 +195,10 @@ export class PeerLinks implements Transport {
     // Incarnations are counted per data directory, so they are comparable only on the same disk.
     if (known?.diskId !== hello.diskId || known.incarnation < incarnation) return null;
     if (isSameStart(known, hello)) return null;
-    const met =
+    const seenIn =
       known.incarnation > incarnation ? `at start ${known.incarnation}` : "as another process";
     const detail =
-      `node ${nodeId} was already seen ${met}, but reports start ${incarnation}: its data ` +
+      `node ${nodeId} was already seen ${seenIn}, but reports start ${incarnation}: its data ` +
       "directory was copied or rolled back";
     return { code: "old_incarnation", detail };
   }

@@ -25,7 +25,7 @@ export interface LinkStatus {
    */
   readonly aliveMs: number | null;
   /** Whether an inbound link from the peer is open. */
-  readonly isHeard: boolean;
+  readonly hasInbound: boolean;
   /** The API address that the peer advertised, or null before its first handshake. */
   readonly apiAddress: Address | null;
   readonly refusal: Refusal | null;

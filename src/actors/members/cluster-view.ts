@@ -25,7 +25,7 @@ interface Contact {
   report: NodeReport | null;
   apiAddress: Address | null;
   etcdUrl: string | null;
-  judgesOperators?: boolean;
+  authorizesOperators?: boolean;
   sessionKey?: string | null;
 }
 
@@ -82,11 +82,11 @@ export class ClusterView implements Module {
   }
 
   onPeerHello(hello: Hello): void {
-    const { apiAddress, etcdUrl, judgesOperators, sessionKey } = hello;
+    const { apiAddress, etcdUrl, authorizesOperators, sessionKey } = hello;
     Object.assign(this.#contact(hello.nodeId), {
       apiAddress,
       etcdUrl,
-      judgesOperators,
+      authorizesOperators,
       sessionKey,
     });
     this.lastContactMs.set(hello.nodeId, this.#options.clock.nowMs());
@@ -101,7 +101,7 @@ export class ClusterView implements Module {
 
   /** Whether the peer advertised that it authorizes membership changes and transfers. */
   authorizesOperators(id: NodeId): boolean {
-    return this.#contacts.get(id)?.judgesOperators ?? false;
+    return this.#contacts.get(id)?.authorizesOperators ?? false;
   }
 
   onRoleChanged({ leaderId, state }: Pick<RoleStatus, "leaderId" | "state">): void {

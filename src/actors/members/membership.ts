@@ -168,7 +168,9 @@ export class Membership implements Module {
 
   #hasJoined(id: NodeId): boolean {
     const { learners, voters } = this.#options.host.configuration;
-    const isLearner = learners.some(({ diskId, id: own, stays }) => own === id && stays && diskId);
+    const isLearner = learners.some(
+      ({ diskId, id: own, stays: isPermanent }) => own === id && isPermanent && diskId,
+    );
     return isLearner || voters.some((voter) => voter.id === id);
   }
 

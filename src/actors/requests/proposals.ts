@@ -7,7 +7,7 @@ import { HISTORY_LEVEL } from "../../model/levels";
 import { WRITES_IN_FLIGHT_MAX } from "../../model/limits";
 import type { PeerRequest, PeerResponse } from "../../model/messages";
 import type { RequestContext } from "../../model/request";
-import { commandRulesOf } from "../../model/request-kinds";
+import { getCommandRules } from "../../model/request-kinds";
 import type { LogIndex, Term } from "../../model/types";
 import { indexPlus, NO_ACCOUNT } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
@@ -93,7 +93,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   /** Proposes a command on whichever node leads, and calls back when it is applied there. */
   propose(command: Command, context: RequestContext, settle: Settle<CommandResult>): void {
     const { account, timeoutMs } = context;
-    const isRepeatable = commandRulesOf(command).isRetryable(command);
+    const isRepeatable = getCommandRules(command).isRetryable(command);
     // At level 0 there are no accounts, and members may not read an account's number.
     const isUnsigned = account === ANONYMOUS && this.#options.projection.level < HISTORY_LEVEL;
     const bytes = encodeCommandWithAccount(isUnsigned ? NO_ACCOUNT : account, command);
@@ -173,7 +173,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
 
   protected runHere(): void {
     const { commitIndex, log } = this.#options.host.context;
-    if (this.batcher.isDue(this.underWay, commitIndex < log.lastIndex)) this.#append();
+    if (this.batcher.isDue(this.inFlight, commitIndex < log.lastIndex)) this.#append();
   }
 
   protected timeoutError(write: Pending<Proposal>): RequestError {

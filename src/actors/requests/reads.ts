@@ -166,7 +166,7 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
 
   /** Unlike batches of writes, rounds never overlap, however long one takes. */
   #isRoundDue(): boolean {
-    return this.#round === null && this.batcher.isDue(this.underWay, false);
+    return this.#round === null && this.batcher.isDue(this.inFlight, false);
   }
 
   /** Twice the last wait, because a follower may be much farther away than the leader's quorum. */

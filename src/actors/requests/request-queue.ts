@@ -107,7 +107,7 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
   protected abstract timeoutError(pending: Pending<Request>): RequestError;
 
   /** Number of pending requests. */
-  get underWay(): number {
+  get inFlight(): number {
     return this.#pending.size;
   }
   /** Number of additional requests that the queue can accept. */

@@ -85,12 +85,12 @@ export class RoundClock {
       confirmation = this.#confirmations[0]
     ) {
       if (confirmation.commitIndex > appliedIndex) return;
-      this.#noteFresh(confirmation.atMs);
+      this.#recordFreshness(confirmation.atMs);
       this.#confirmations.shift();
     }
   }
 
-  #noteFresh(atMs: number): void {
+  #recordFreshness(atMs: number): void {
     if (this.#freshAtMs === null || atMs > this.#freshAtMs) this.#freshAtMs = atMs;
   }
 

@@ -4,13 +4,13 @@
  * durable.
  */
 
-import { compactionMachine } from "../../machines/snapshots/compaction.machine";
+import { snapshotterMachine } from "../../machines/snapshots/snapshotter.machine";
 import {
-  type CompactionEffect,
-  type CompactionOutcome,
   isDue,
+  type SnapshotterEffect,
+  type SnapshotterOutcome,
   type TakenSnapshot,
-} from "../../machines/snapshots/compaction-setup";
+} from "../../machines/snapshots/snapshotter-setup";
 import { noLeader, outOfSpace, type RequestError, shuttingDown } from "../../model/errors";
 import {
   type ConfigurationEntry,
@@ -50,7 +50,7 @@ export const defaultSnapshotLimits = {
 export type SnapshotLimits = Readonly<typeof defaultSnapshotLimits>;
 
 /** The schedule for automatic snapshots. */
-export interface CompactionSettings {
+export interface SnapshotSettings {
   readonly snapshotIntervalMs: number;
   readonly snapshotEntries: number;
 }
@@ -62,7 +62,7 @@ export interface SnapshotterOptions {
   readonly logger: Logger;
   readonly projection: KvProjection;
   readonly snapshots: SnapshotStore;
-  readonly settings: CompactionSettings;
+  readonly settings: SnapshotSettings;
   readonly watch: MachineWatch | null;
   /** This node's position in the cluster's staggered snapshot schedule. */
   readonly phase: { readonly rank: number; readonly of: number };
@@ -90,10 +90,10 @@ const summarizeSnapshot = (
 ): TakenSnapshot => ({
   index: lastIndex,
   bytes: byteLength,
-  parts: state.size + state.answerCount,
+  parts: state.size + state.cachedResultCount,
   stateBytes: state.byteLength,
 });
-type StateSize = Pick<KvProjection, "answerCount" | "byteLength" | "size">;
+type StateSize = Pick<KvProjection, "cachedResultCount" | "byteLength" | "size">;
 
 interface Writing {
   /** The last entry that the snapshot covers. */
@@ -106,7 +106,7 @@ interface Writing {
 
 export class Snapshotter implements Module {
   readonly #options: SnapshotterOptions;
-  #machine: MachineHost<typeof compactionMachine> | null = null;
+  #machine: MachineHost<typeof snapshotterMachine> | null = null;
   #writing: Writing | null = null;
   #isStopped = false;
   /** Whether a report of applied entries is already scheduled. */
@@ -131,7 +131,7 @@ export class Snapshotter implements Module {
     const { clock, phase, projection, recoveredLogBytes, settings, snapshots, watch } =
       this.#options;
     const [newest] = snapshots.published;
-    this.#machine = hostMachine(compactionMachine, {
+    this.#machine = hostMachine(snapshotterMachine, {
       id: "compaction",
       input: {
         phase,
@@ -209,7 +209,7 @@ export class Snapshotter implements Module {
     this.#machine?.send({ type: "snapshot.requested" });
   }
 
-  #perform(effect: CompactionEffect): void {
+  #perform(effect: SnapshotterEffect): void {
     if (this.#isStopped) return;
     switch (effect.type) {
       case "rollLog":
@@ -236,14 +236,16 @@ export class Snapshotter implements Module {
     }
   }
 
-  #begin({ last, logBytesMax }: Extract<CompactionEffect, { type: "beginSnapshot" }>): void {
+  #begin({ last, logBytesMax }: Extract<SnapshotterEffect, { type: "beginSnapshot" }>): void {
     const { clock, configurationAt, log, projection, snapshots } = this.#options;
-    const { answerCount, appliedIndex: lastIndex, byteLength, size } = projection;
-    const file = snapshots.write(projection.cut(), { configuration: configurationAt(lastIndex) });
+    const { cachedResultCount, appliedIndex: lastIndex, byteLength, size } = projection;
+    const file = snapshots.write(projection.openView(), {
+      configuration: configurationAt(lastIndex),
+    });
     // Assume that the data added since the last snapshot does not compress.
     const fileBytes = last.bytes + Math.max(0, byteLength - last.stateBytes);
     const pace = new WritingPace({ log, logBytesMax, file, fileBytes });
-    const state = { answerCount, byteLength, size };
+    const state = { cachedResultCount, byteLength, size };
     this.#writing = { lastIndex, state, file, pace, startedMs: clock.nowMs() };
   }
 
@@ -312,7 +314,7 @@ export class Snapshotter implements Module {
     this.#machine?.send({ type: "log.cut" });
   }
 
-  #settle(outcome: CompactionOutcome): void {
+  #settle(outcome: SnapshotterOutcome): void {
     const result = this.#toResult(outcome);
     const waiters = this.#waiters;
     this.#waiters = this.#nextWaiters;
@@ -321,7 +323,7 @@ export class Snapshotter implements Module {
     if (this.#waiters.length > 0) this.#requestNow();
   }
 
-  #toResult(outcome: CompactionOutcome): SnapshotRequestResult {
+  #toResult(outcome: SnapshotterOutcome): SnapshotRequestResult {
     if (outcome === "noRoom") return outOfSpace("this node lacks the disk space for a snapshot");
     const [newest] = this.#options.snapshots.published;
     return newest ?? noLeader("there are no committed entries to snapshot yet");

@@ -4,7 +4,7 @@ import type { RaftContext, RaftTiming } from "../../machines/raft/types";
 import type { ClusterStatus } from "../../model/cluster-status";
 import type { LogIndex, NodeId, Revision, Role } from "../../model/types";
 import type { Comparison } from "../health/state-comparison";
-import { getReachability, type PeerReachability, quorumAmong } from "../members/peer-reach";
+import { getReachability, type PeerReachability, quorumAmong } from "../members/peer-reachability";
 import type { NodeSettings } from "../node-options";
 import type { NodeParts } from "../node-parts";
 
@@ -25,13 +25,13 @@ export interface Diagnostics {
   readonly isLeaving: boolean;
   readonly isStopping: boolean;
   /** The number of pending writes and its limit. */
-  readonly writes: { readonly underWay: number; readonly max: number };
-  readonly readsUnderWay: number;
+  readonly writes: { readonly inFlight: number; readonly max: number };
+  readonly readsInFlight: number;
   readonly disk: {
-    readonly hasRoom: boolean;
+    readonly hasFreeSpace: boolean;
     readonly isFull: boolean;
     /** Whether a majority of voters last reported free disk space. */
-    readonly quorumHasRoom: boolean;
+    readonly quorumHasFreeSpace: boolean;
     readonly lastIndex: LogIndex;
     readonly durableIndex: LogIndex;
     readonly bytesWritten: number;
@@ -74,12 +74,12 @@ export function collectDiagnostics(
     quorum: quorumAmong(peers, context),
     peers,
     appliedIndex: applier.appliedIndex,
-    writes: { underWay: proposals.underWay, max: limits.proposalsMax },
-    readsUnderWay: reads.underWay,
+    writes: { inFlight: proposals.inFlight, max: limits.proposalsMax },
+    readsInFlight: reads.inFlight,
     disk: {
-      hasRoom: log.hasRoom,
+      hasFreeSpace: log.hasFreeSpace,
       isFull: log.isFull,
-      quorumHasRoom: quorumHasFreeSpace(context),
+      quorumHasFreeSpace: quorumHasFreeSpace(context),
       lastIndex: log.lastIndex,
       durableIndex: log.durableIndex,
       bytesWritten: log.bytesWritten,

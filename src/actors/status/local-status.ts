@@ -3,7 +3,7 @@ import type { NodeSummary, StorageUsage } from "../../model/cluster-status";
 import { HISTORY_LEVEL } from "../../model/levels";
 import type { Metric } from "../../model/metric";
 import { type Address, membersOf } from "../../model/types";
-import { getReachability, quorumAmong } from "../members/peer-reach";
+import { getReachability, quorumAmong } from "../members/peer-reachability";
 import type { NodeSettings } from "../node-options";
 import type { NodeParts } from "../node-parts";
 import { describeNoLeader } from "./no-leader";
@@ -63,10 +63,10 @@ export class LocalStatus {
     return { id: identity.nodeId, clusterId: view.clusterId, leaderId, term, revision };
   }
 
-  holdings(): StorageUsage {
+  storageUsage(): StorageUsage {
     const { log, projection } = this.#options;
     const { byteLength: liveBytes, historyBytes } = projection;
-    return { liveBytes, historyBytes, hasDiskRoom: log.hasRoom };
+    return { liveBytes, historyBytes, hasFreeDiskSpace: log.hasFreeSpace };
   }
 
   /** Returns why the node is not ready, or null if it is. A short election does not count. */
@@ -95,7 +95,7 @@ export class LocalStatus {
       baseIndex: host.context.log.baseIndex,
       links: view.links(),
       comparison: comparison.latest,
-      writesUnderWay: proposals.underWay,
+      writesInFlight: proposals.inFlight,
       writesWaiting: proposals.admission.waiting,
       quorum: quorumAmong(getReachability(host, view), host.context),
       leaderChanges: view.leaderChanges,

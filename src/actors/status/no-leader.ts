@@ -1,5 +1,5 @@
 /** Explains why a node has no leader, for logs, `GET /v1/why` and request errors. */
-import { mayVote, takesPart } from "../../machines/raft/context";
+import { isParticipating, mayVote } from "../../machines/raft/context";
 import type { RaftContext } from "../../machines/raft/types";
 import type { ClusterView } from "../members/cluster-view";
 import {
@@ -8,7 +8,7 @@ import {
   type PeerReachability,
   quorumAmong,
   unreachableMessage,
-} from "../members/peer-reach";
+} from "../members/peer-reachability";
 import type { RaftHost } from "../raft-host";
 
 export interface LeaderlessNode {
@@ -24,13 +24,13 @@ export function explainNoLeader(node: LeaderlessNode): string {
   const { context, peers, state, uptimeMs } = node;
   const quorum = quorumAmong(peers, context);
   if (quorum.reachable < quorum.needed) return missingQuorumMessage(peers, quorum, uptimeMs);
-  if (context.forgotten !== null) {
+  if (context.lostEntries !== null) {
     return (
       "this node has no contact with one and cannot vote: its log ends before index " +
-      `${context.forgotten.upTo}, up to which it may have acknowledged entries`
+      `${context.lostEntries.upTo}, up to which it may have acknowledged entries`
     );
   }
-  if (!takesPart(context)) return "this node has no contact with one and is not a voter yet";
+  if (!isParticipating(context)) return "this node has no contact with one and is not a voter yet";
   if (!mayVote(context)) return "this node has no contact with one";
   if (state !== "preCandidate" && state !== "candidate") {
     return "this node has no contact with one and will soon start an election";

@@ -70,7 +70,7 @@ export interface MetricSources {
   readonly baseIndex: LogIndex;
   readonly links: readonly LinkStatus[];
   readonly comparison: Comparison | null;
-  readonly writesUnderWay: number;
+  readonly writesInFlight: number;
   readonly writesWaiting: number;
   readonly quorum: ClusterStatus["quorum"];
   readonly leaderChanges: number;
@@ -102,7 +102,7 @@ export function nodeMetrics(sources: MetricSources): readonly Metric[] {
     ),
     gauge("balsa_revision", "Current revision of the store", sources.revision),
     gauge("balsa_keys", "Keys in the store", sources.keys),
-    gauge("balsa_writes_under_way", "Writes in flight", sources.writesUnderWay),
+    gauge("balsa_writes_under_way", "Writes in flight", sources.writesInFlight),
     gauge("balsa_writes_waiting", "Writes waiting for admission", sources.writesWaiting),
     gauge("balsa_voters", "Voters of the cluster, reachable or not", quorum.voters),
     gauge(
@@ -120,7 +120,7 @@ export function nodeMetrics(sources: MetricSources): readonly Metric[] {
       "Number of distinct member states at the same log index, or 0 if all agree",
       differingStates(sources.comparison),
     ),
-    gauge("balsa_disk_has_room", "0 while the disk reserve is in use", log.hasRoom ? 1 : 0),
+    gauge("balsa_disk_has_room", "0 while the disk reserve is in use", log.hasFreeSpace ? 1 : 0),
     {
       name: "balsa_link_open",
       help: "1 while the link to the peer is open",

@@ -247,14 +247,14 @@ export class Watches implements Module {
     const { changes } = projection;
     const { spans, wantsPrevious } = watcher;
     const revision = changes.revisionAt(start);
-    const isOfRevision = (at: number) => at < changes.end && changes.revisionAt(at) === revision;
+    const hasRevision = (at: number) => at < changes.end && changes.revisionAt(at) === revision;
     const positions: number[] = [];
     let end = start;
-    for (; isOfRevision(end) && end - start < limits.watchMessageChanges; end++) {
+    for (; hasRevision(end) && end - start < limits.watchMessageChanges; end++) {
       const key = changes.keyAt(end);
       if (spans.some((span) => isWithin(key, span))) positions.push(end);
     }
-    const isLast = !isOfRevision(end);
+    const isLast = !hasRevision(end);
     const message = messages.of({ revision, positions, wantsPrevious, isLast });
     end = positions[message.changes.length] ?? end;
     const shouldSend = positions.length > 0 || (watcher.isWithinRevision && !message.more);

@@ -106,7 +106,12 @@ const accountRoutes = (service: Service, replies: Replies) =>
       async ({ body, credentials, query }) => {
         const { cluster = "none", name, read = [], write = [] } = body;
         const rights = readRights({ cluster, read, write });
-        const request = { kind: "addAccount", name, rights, proof: readAuthMethod(body) } as const;
+        const request = {
+          kind: "addAccount",
+          name,
+          rights,
+          authMethod: readAuthMethod(body),
+        } as const;
         const created = await service.call(credentials, request, callOptions(query));
         return replies.json(responseJson(NewAccountAnswer, newAccountFields(created)));
       },

@@ -5,7 +5,7 @@ import { decodeEntryCommand } from "../../codec/entries";
 import type { Command } from "../../model/command";
 import { LOG_BYTES_MAX, LOG_ITEMS_DEFAULT } from "../../model/limits";
 import type { EntryOutcome, LogPage } from "../../model/request";
-import { singleWriteOf } from "../../model/single-key";
+import { findSingleWrite } from "../../model/single-key";
 import { type LogEntry, logIndex } from "../../model/types";
 import type { Service } from "../../service/service";
 import type { Replies } from "../http/replies";
@@ -133,7 +133,7 @@ function outcomeMembers(outcome: EntryOutcome | null): string {
 }
 
 function commandMembers(command: Command): string {
-  const write = command.op === "txn" ? singleWriteOf(command) : null;
+  const write = command.op === "txn" ? findSingleWrite(command) : null;
   if (write === null) return `"command":"${COMMAND_NAMES[command.op]}","key":null,"value":null`;
   const value = write.op === "put" ? write.value : null;
   const name = JSON.stringify(`${value === null ? "DELETE" : "SET"} ${displayKey(write.key)}`);

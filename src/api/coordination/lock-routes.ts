@@ -20,13 +20,18 @@ import {
   LockAnswer,
   LockBody,
   LockQueueAnswer,
+  LockTokenResponse,
   ProclaimBody,
-  ReleaseAnswer,
 } from "./schemas";
 
 const tags = ["Coordination"];
-const { 412: _, 422: mismatch, ...changeProblems } = writeProblems;
-const lockProblems = { 404: Problem, 409: Problem, ...changeProblems, 422: mismatch };
+const { 412: _, 422: idempotencyMismatch, ...unconditionalWriteProblems } = writeProblems;
+const lockProblems = {
+  404: Problem,
+  409: Problem,
+  ...unconditionalWriteProblems,
+  422: idempotencyMismatch,
+};
 const WAIT_DESCRIPTION =
   "With `wait`, the request joins the queue and fails with 409 when the wait times out. If you " +
   "pass a lease, renew it while waiting. With `ttl`, the node renews the lease until it responds.";
@@ -103,14 +108,14 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
         const { token, value } = await readProclaimBody(request, service.clock);
         const entry = { name: keyFromText(name), token: revision(token), value };
         await service.call(credentials, { kind: "proclaim", ...entry }, callOptions(query));
-        return replies.json(responseJson(ReleaseAnswer, { name, token }));
+        return replies.json(responseJson(LockTokenResponse, { name, token }));
       },
       {
         parse: "none",
         body: ProclaimBody,
         params: LockParams,
         query: TimeoutQuery,
-        response: { 200: ReleaseAnswer, 404: Problem, ...changeProblems },
+        response: { 200: LockTokenResponse, 404: Problem, ...unconditionalWriteProblems },
         detail: { summary: "Update the value that a candidate publishes", tags },
       },
     )
@@ -168,7 +173,7 @@ const acquireRoute = (summary: string) => ({
 const releaseRoute = (summary: string) => ({
   params: LockParams,
   query: ReleaseQuery,
-  response: { 200: ReleaseAnswer, 404: Problem, ...changeProblems },
+  response: { 200: LockTokenResponse, 404: Problem, ...unconditionalWriteProblems },
   detail: { summary, tags },
 });
 

@@ -123,4 +123,4 @@ export const LeaderAnswer = named(
   "The leader of an election; null while there is none.",
   { name: Type.String(), leader: OrNull(Contender) },
 );
-export const ReleaseAnswer = responseObject({ name: Type.String(), token: Token });
+export const LockTokenResponse = responseObject({ name: Type.String(), token: Token });

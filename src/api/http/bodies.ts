@@ -11,7 +11,7 @@ import type { Txn } from "../../model/txn";
 import type { Key, LeaseId, Value } from "../../model/types";
 import { keyFromText } from "../../service/validation";
 import { LockBody, ProclaimBody } from "../coordination/schemas";
-import { bytesOfBase64 } from "../keys/json";
+import { parseBase64 } from "../keys/json";
 import { readTxn } from "../keys/txn-body";
 import { SetBody } from "../request-schemas";
 import { schemaError } from "./problem";
@@ -68,7 +68,7 @@ export async function readLockBody(
 
 function decodeBase64Value(value: Value): Value {
   if (value.kind !== "text") throw invalidRequest("body value: a base64 value must be a string");
-  return { kind: "bytes", bytes: bytesOfBase64(value.text, "body value") };
+  return { kind: "bytes", bytes: parseBase64(value.text, "body value") };
 }
 
 /** Reads the body of `PUT /v1/elections/{name}`. */
@@ -87,7 +87,7 @@ function parseWithValue<Schema extends TSchema>(
   defaultJson = "",
 ) {
   const json = decodeJson(bytes) || defaultJson;
-  const { memberEdges, parsed, text } = parseStrictJson(json);
+  const { valueOffsets, parsed, text } = parseStrictJson(json);
   const body: unknown = parsed;
   if (!check.Check(body)) {
     throw schemaError({ type: "body", valueError: check.Errors(body).First() });
@@ -100,7 +100,7 @@ function parseWithValue<Schema extends TSchema>(
       ? { kind: "text", text: stored }
       : {
           kind: "json",
-          json: text.slice(memberEdges[2 * valueIndex], memberEdges[2 * valueIndex + 1]),
+          json: text.slice(valueOffsets[2 * valueIndex], valueOffsets[2 * valueIndex + 1]),
         };
   return { body, value };
 }

@@ -19,14 +19,14 @@ export function nextTurn(clock: Clock): Promise<void> {
 }
 
 export interface ChunkSource {
-  readonly pieces: Iterator<Uint8Array>;
+  readonly chunks: Iterator<Uint8Array>;
   /** Called once, after the last chunk or when the client disconnects. */
   readonly release: () => void;
 }
 
 /** Streams chunks with backpressure, and produces each in its own turn of the event loop. */
 export function chunkStream(
-  { pieces, release }: ChunkSource,
+  { chunks, release }: ChunkSource,
   clock: Clock,
 ): ReadableStream<Uint8Array> {
   const writer: BodyWriter = new BodyWriter({
@@ -34,7 +34,7 @@ export function chunkStream(
     async pull() {
       await nextTurn(clock);
       if (writer.isClosed) return;
-      const next = pieces.next();
+      const next = chunks.next();
       if (next.done) writer.end();
       else writer.write(next.value);
     },

@@ -16,7 +16,7 @@ export type JsonTree =
   | readonly JsonTree[]
   | { readonly [name: string]: JsonTree };
 
-export interface StrictJson extends Pick<JsonLayout, "text" | "memberEdges"> {
+export interface StrictJson extends Pick<JsonLayout, "text" | "valueOffsets"> {
   readonly parsed: JsonTree;
 }
 
@@ -29,13 +29,13 @@ const STRING_WEIGHT_MAX = 16;
 export function parseStrictJson(source: string): StrictJson {
   if (source.length > JSON_STRUCTURE_MAX) assertSmallStructure(source);
   const parsed = parse(source);
-  const { depth, memberEdges, members, text } = scanJsonLayout(source, scanLiteral);
+  const { depth, valueOffsets, members, text } = scanJsonLayout(source, scanLiteral);
   assertDepth(depth);
   if (countMembers(parsed) !== members) {
     const position = describePosition(source, findRepeatedName(source) ?? 0);
     throw invalidRequest(`an object in the JSON has two members of the same name (${position})`);
   }
-  return { parsed, text, memberEdges };
+  return { parsed, text, valueOffsets };
 }
 
 function assertDepth(depth: number): void {

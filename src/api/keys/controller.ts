@@ -4,10 +4,10 @@ import { fromAnyBase64, latin1Bytes, readLatin1, toBase64Url } from "../../base/
 import type { Decision, TxnResult } from "../../model/command";
 import { invalidRequest, RequestError } from "../../model/errors";
 import {
+  CHUNK_LENGTH,
   HISTORY_ITEMS_DEFAULT,
   LIST_BYTES_MAX,
   LIST_ITEMS_MAX,
-  PIECE_LENGTH,
 } from "../../model/limits";
 import type { Consistency, RangeResponse, ReadContext, TxnRequest } from "../../model/request";
 import { ALWAYS, deleteTxn, setTxn } from "../../model/single-key";
@@ -53,10 +53,10 @@ export class KeyController {
     this.clock = service.clock;
   }
 
-  /** With `isTagged`, adds an `ETag`, and returns the raw value if the client prefers bytes. */
+  /** With `withETag`, adds an `ETag`, and returns the raw value if the client prefers bytes. */
   async get(
     { credentials, request, params, query }: GetRequest,
-    { isTagged = false } = {},
+    { withETag = false } = {},
   ): Promise<Response> {
     const key = keyFromText(params.key);
     const consistency = readConsistency(query);
@@ -72,7 +72,7 @@ export class KeyController {
     const item = found.items[0];
     const facts = replyOptions(found, consistency);
     if (item === undefined) return this.replies.problem(keyNotFound(params.key), request, facts);
-    if (!isTagged) return this.json([keyValueJson(item)], facts, release);
+    if (!withETag) return this.json([keyValueJson(item)], facts, release);
 
     const tag = `"${item.modRevision}"`;
     const tagged = { ...facts, headers: { ...facts.headers, ETag: tag, Vary: "Accept" } };
@@ -196,7 +196,7 @@ export class KeyController {
     release: ReadContext["release"],
   ): Response {
     if (release === undefined) return this.replies.json([...texts].join(""), facts);
-    const body = chunkStream({ pieces: encodeChunks(texts), release }, this.clock);
+    const body = chunkStream({ chunks: encodeChunks(texts), release }, this.clock);
     return this.replies.body(body, { ...facts, type: JSON_TYPE });
   }
 }
@@ -242,13 +242,13 @@ function* listJson(
   yield `],"next_cursor":${next},"revision":${page.revision}}`;
 }
 
-/** Concatenates the strings and encodes them in chunks of about `PIECE_LENGTH`. */
+/** Concatenates the strings and encodes them in chunks of about `CHUNK_LENGTH`. */
 function* encodeChunks(texts: Iterable<string>): Generator<Uint8Array> {
   const encoder = new TextEncoder();
   let chunk = "";
   for (const text of texts) {
     chunk += text;
-    if (chunk.length < PIECE_LENGTH) continue;
+    if (chunk.length < CHUNK_LENGTH) continue;
     yield encoder.encode(chunk);
     chunk = "";
   }

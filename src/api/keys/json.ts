@@ -2,7 +2,7 @@
 
 import { fromBase64, latin1Bytes, toBase64 } from "../../base/bytes";
 import { invalidRequest } from "../../model/errors";
-import { keyOfBytes, textOfKey } from "../../model/key";
+import { bytesToKey, textOfKey } from "../../model/key";
 import type { HistoryResponse } from "../../model/request";
 import type { Operation, OperationResult, Txn } from "../../model/txn";
 import type { Key, KeyValue, Revision, Value } from "../../model/types";
@@ -33,10 +33,10 @@ export function toKeyFields(key: Key): { readonly key: string; readonly keyEncod
 
 /** The inverse of `keyMember`. Throws `invalid_request`. */
 export const readKey = (text: string, encoding: "base64" | undefined): Key =>
-  encoding === undefined ? keyFromText(text) : keyOfBytes(bytesOfBase64(text, "the key"));
+  encoding === undefined ? keyFromText(text) : bytesToKey(parseBase64(text, "the key"));
 
 /** Decodes base64. Throws `invalid_request`, and names the field as `what`. */
-export function bytesOfBase64(text: string, what: string): Uint8Array {
+export function parseBase64(text: string, what: string): Uint8Array {
   const bytes = fromBase64(text);
   if (bytes !== null) return bytes;
   throw invalidRequest(`${what} is not base64 with padding`);

@@ -22,7 +22,7 @@ export const kvRoutes = (keys: KeyController) =>
     .get(
       "/v1/kv/:key",
       ({ credentials, request, params, query }) =>
-        keys.get({ credentials, request, params, query }, { isTagged: true }),
+        keys.get({ credentials, request, params, query }, { withETag: true }),
       {
         params: KeyParams,
         query: ReadQuery,

@@ -19,7 +19,7 @@ import { prefixFromText } from "../../service/validation";
 import { schemaError } from "../http/problem";
 import { readLease } from "../http/requests";
 import type { JsonTree, StrictJson } from "../http/strict-json";
-import { bytesOfBase64, readKey } from "./json";
+import { parseBase64, readKey } from "./json";
 import { ConditionBody, OPERATION_BODIES, TxnBody } from "./txn-schemas";
 
 /** A node of the JSON body: its parsed value, its source text, and its path for error messages. */
@@ -176,7 +176,7 @@ function readValue({ path }: BodyNode, text: string, encoding: unknown): Value {
   }
   const string: string = JSON.parse(text);
   if (encoding === undefined) return { kind: "text", text: string };
-  return { kind: "bytes", bytes: bytesOfBase64(string, `${path} value`) };
+  return { kind: "bytes", bytes: parseBase64(string, `${path} value`) };
 }
 
 /** Returns the bytes that a raw read of the value would return. */

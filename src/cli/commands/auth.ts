@@ -45,7 +45,7 @@ export function addAuth(program: CommandUnknownOpts, run: Run): void {
         return printResult(context, result, () => "authentication is disabled\n");
       }),
     );
-  addChanges(auth, run);
+  addAccountChangeCommands(auth, run);
   addPasswd(auth, run);
 }
 
@@ -83,7 +83,7 @@ const clusterRight = () =>
     .choices(["none", "operate", "administer"] as const)
     .default("none" as const);
 
-function addChanges(auth: CommandUnknownOpts, run: Run): void {
+function addAccountChangeCommands(auth: CommandUnknownOpts, run: Run): void {
   auth
     .command("add")
     .description("add an account, and print its token")

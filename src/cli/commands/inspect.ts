@@ -41,7 +41,9 @@ export function addInspect(program: CommandUnknownOpts, run: Run): void {
     .option("--states", "print the current state of every machine instead")
     .action((machine, { once, states, tail }) =>
       run(async (context) => {
-        const clients = context.client.endpoints.map((endpoint) => context.clientOf(endpoint));
+        const clients = context.client.endpoints.map((endpoint) =>
+          context.createClientFor(endpoint),
+        );
         if (states === true) return printStates(context, clients);
         const filter = machine === undefined ? {} : { machine };
         const count = Math.min(tail ?? TAIL_DEFAULT, TAIL_MAX);

@@ -18,7 +18,7 @@ export function addMembers(program: CommandUnknownOpts, run: Run): void {
       }),
     );
   addAddCommand(members, run);
-  addChanges(members, run);
+  addPromoteMoveRemove(members, run);
   withExamples(members, [
     "balsa members",
     "balsa members add 4 127.0.0.1:9084 --wait --timeout 1m",
@@ -51,7 +51,7 @@ function addAddCommand(members: CommandUnknownOpts, run: Run): void {
   ]);
 }
 
-function addChanges(members: CommandUnknownOpts, run: Run): void {
+function addPromoteMoveRemove(members: CommandUnknownOpts, run: Run): void {
   members
     .command("promote")
     .description("promote a learner to a voter")
@@ -92,10 +92,10 @@ function addChanges(members: CommandUnknownOpts, run: Run): void {
         const options = { ...(force === true && { force }), signal };
         const result = await client.members.remove(id, options);
         const isPending = result.committed === false;
-        const rest = isPending
+        const pendingNote = isPending
           ? "; it takes effect once a quorum of the remaining nodes responds"
           : "";
-        return printResult(context, result, () => `node ${id} is removed${rest}\n`);
+        return printResult(context, result, () => `node ${id} is removed${pendingNote}\n`);
       }),
     );
 }
@@ -147,8 +147,8 @@ function renderMembers(result: MembersAnswer, context: Context): string {
     { heading: "PEER ADDRESS", cell: ({ peer_address }) => peer_address },
     { heading: "API ADDRESS", cell: ({ address }) => address ?? "-" },
   ];
-  const since = index === 0 ? "Initial membership" : `As of entry ${index}`;
-  const head = `${since}${committed ? "" : ", which is not committed yet"}\n\n`;
+  const title = index === 0 ? "Initial membership" : `As of entry ${index}`;
+  const head = `${title}${committed ? "" : ", which is not committed yet"}\n\n`;
   const gone = removed.length === 0 ? "" : `\nRemoved permanently: ${removed.join(", ")}\n`;
   return head + renderTable(members, columns, context) + gone;
 }

@@ -49,7 +49,7 @@ export const attempt = <Result>(call: Promise<Result>): Promise<Result | ClientE
   });
 
 /** Whether a call has failed without a response. */
-export const isUnanswered = ({ code }: ClientError): boolean =>
+export const isUnreachable = ({ code }: ClientError): boolean =>
   code === "unreachable" || code === "no_answer";
 
 /** Browsers remove the path segments `.` and `..`, also if they are percent-encoded. */

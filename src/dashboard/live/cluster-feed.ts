@@ -9,7 +9,7 @@ import { betterHost, chooseGateway } from "../view/gateway";
 import { type NodeView, nodeView } from "../view/node-view";
 import { ALL_RIGHTS, accessToRights, type Rights } from "../view/rights";
 import { mergeTransitions } from "../view/transitions";
-import { attempt, createPageClient, isUnanswered } from "./clients";
+import { attempt, createPageClient, isUnreachable } from "./clients";
 import { nowMs } from "./clock";
 import type { SharedStreams } from "./live-streams";
 import { NodeFeed } from "./node-feed";
@@ -47,7 +47,7 @@ export class ClusterFeed {
   /** Authentication is enabled, and the user has no valid credentials. */
   readonly isSignedOut = signal(false);
   /** No node has answered the last poll. */
-  readonly isUnanswered = signal(false);
+  readonly isUnreachable = signal(false);
   /** The user's permissions, or null until a node has reported them. */
   readonly rights = signal<Rights | null>(null);
   /** Whether the account may read the diagnosis, load and transitions. */
@@ -186,7 +186,7 @@ export class ClusterFeed {
         this.status.value = status;
         this.updateDiagnosis(why);
         this.updateRights(access);
-        this.isUnanswered.value = false;
+        this.isUnreachable.value = false;
         this.updateFeeds(status);
       });
     } else this.retryAll();
@@ -196,7 +196,7 @@ export class ClusterFeed {
   }
 
   private updateDiagnosis(why: WhyAnswer | ClientError): void {
-    if (isClientError(why) && isUnanswered(why)) return;
+    if (isClientError(why) && isUnreachable(why)) return;
     this.mayInspect.value = !isClientError(why, "forbidden");
     this.why.value = isClientError(why) ? null : why;
   }
@@ -231,7 +231,7 @@ export class ClusterFeed {
     this.selectGateway(true);
     const feeds = this.feeds.peek();
     if (feeds.some((feed) => this.isFresh(feed))) return;
-    this.isUnanswered.value = true;
+    this.isUnreachable.value = true;
     for (const feed of feeds) this.reconnect(feed);
   }
 

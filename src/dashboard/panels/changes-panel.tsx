@@ -2,7 +2,7 @@
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import type { KeyChange } from "../../client/index";
-import { count, keyTitle, shortened } from "../view/formats";
+import { formatCount, keyTitle, truncate } from "../view/formats";
 import { describeReadLimit, readablePrefixes } from "../view/rights";
 import { keyHash } from "../view/route";
 import { formatPreview } from "../view/values";
@@ -27,7 +27,7 @@ export function ChangesPanel() {
   const rights = usePage().cluster.rights.value;
   const prefixes = rights === null ? [] : readablePrefixes(rights, prefix.value);
   const { hasGap, isBroken, rows } = useChanges(prefixes);
-  const limit = rights && describeReadLimit(rights);
+  const rightsNotice = rights && describeReadLimit(rights);
   return (
     <Panel
       id="changes"
@@ -37,7 +37,7 @@ export function ChangesPanel() {
     >
       {isBroken && <p class="notice read-failure">The watch is interrupted. Reconnecting…</p>}
       {hasGap && <p class="aside">Changes made during an interruption may be missing.</p>}
-      {limit !== null && <p class="aside">{limit}</p>}
+      {rightsNotice !== null && <p class="aside">{rightsNotice}</p>}
       {rows.length === 0 ? (
         prefixes.length > 0 &&
         !isBroken &&
@@ -76,14 +76,14 @@ interface Row {
 const toRow = (change: KeyChange): Row => ({
   revision: change.mod_revision,
   key: change.key,
-  title: shortened(keyTitle(change), PREVIEW_LENGTH),
+  title: truncate(keyTitle(change), PREVIEW_LENGTH),
   isBinaryKey: change.key_encoding !== undefined,
   preview: change.type === "delete" ? "deleted" : formatPreview(change, PREVIEW_LENGTH),
 });
 
 const ChangeRow = ({ row: { isBinaryKey, key, preview, revision, title } }: { row: Row }) => (
   <tr>
-    <td class="number">{count(revision)}</td>
+    <td class="number">{formatCount(revision)}</td>
     <td class="mono">{isBinaryKey ? title : <a href={keyHash(key)}>{title}</a>}</td>
     <td class="mono entry-value">{preview}</td>
   </tr>
@@ -101,20 +101,25 @@ const NO_CHANGES: Changes = { rows: [], isBroken: false, hasGap: false };
 
 /** The latest changes under `prefixes`. If a node dies, the watch resumes on another. */
 function useChanges(prefixes: readonly string[]): Changes {
-  const query = JSON.stringify(prefixes);
+  const prefixesKey = JSON.stringify(prefixes);
   const { cluster } = usePage();
   const drawn = useSignal(NO_CHANGES);
   const attempt = useSignal(0);
   const isShown = useIsTabShown();
-  const { current: watchState } = useRef({ query, revision: 0, failures: 0, changes: NO_CHANGES });
+  const { current: watchState } = useRef({
+    prefixesKey,
+    revision: 0,
+    failures: 0,
+    changes: NO_CHANGES,
+  });
   const origin = cluster.gateway.value;
   useEffect(() => {
     const timer = setInterval(() => (drawn.value = watchState.changes), DRAW_MS);
     return () => clearInterval(timer);
   }, []);
   useEffect(() => {
-    if (watchState.query !== query) {
-      Object.assign(watchState, { query, revision: 0, failures: 0, changes: NO_CHANGES });
+    if (watchState.prefixesKey !== prefixesKey) {
+      Object.assign(watchState, { prefixesKey, revision: 0, failures: 0, changes: NO_CHANGES });
     }
     if (!isShown || prefixes.length === 0) return;
     const from = watchState.revision > 0 ? watchState.revision + 1 : undefined;
@@ -140,6 +145,6 @@ function useChanges(prefixes: readonly string[]): Changes {
       clearTimeout(retry);
       stop();
     };
-  }, [origin, query, attempt.value, isShown]);
+  }, [origin, prefixesKey, attempt.value, isShown]);
   return drawn.value;
 }

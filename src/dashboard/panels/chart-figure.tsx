@@ -12,7 +12,7 @@ import {
 
 interface ChartFigureProps {
   readonly shapes: ChartShapes;
-  readonly lit: ReadonlySet<string>;
+  readonly highlighted: ReadonlySet<string>;
   /** The id of the arrow that was taken last. */
   readonly taken: string | null;
   /** The sequence number of the last transition. A new one restarts the animation. */
@@ -22,10 +22,10 @@ interface ChartFigureProps {
 
 const MARGIN = 2;
 
-export function ChartFigure({ label, lit, shapes, taken, takenSeq }: ChartFigureProps) {
+export function ChartFigure({ label, highlighted, shapes, taken, takenSeq }: ChartFigureProps) {
   const { height, width } = shapes;
   const scroll = useRef<HTMLElement>(null);
-  const active = [...lit].at(-1);
+  const active = [...highlighted].at(-1);
   useEffect(() => {
     if (scroll.current !== null) showActive(scroll.current);
   }, [shapes, active]);
@@ -50,7 +50,7 @@ export function ChartFigure({ label, lit, shapes, taken, takenSeq }: ChartFigure
           </marker>
         </defs>
         {shapes.states.map((state) => (
-          <StateBox key={state.id} state={state} isLit={lit.has(state.id)} />
+          <StateBox key={state.id} state={state} isHighlighted={highlighted.has(state.id)} />
         ))}
         {shapes.arrows.map((shape) => (
           <ArrowLine
@@ -74,14 +74,14 @@ function showActive(scroll: HTMLElement): void {
   scroll.scrollTo({ left });
 }
 
-function StateBox({ isLit, state }: { state: StateShape; isLit: boolean }) {
+function StateBox({ isHighlighted, state }: { state: StateShape; isHighlighted: boolean }) {
   const { height, isCompound, isFinal, isInitial, title, width, x, y } = state;
   const titleY = isCompound ? y + TITLE_HEIGHT / 2 + 5 : y + height / 2;
   return (
     <g
       class="state"
       data-state={state.id}
-      data-lit={String(isLit)}
+      data-lit={String(isHighlighted)}
       data-compound={String(isCompound)}
     >
       <rect x={x} y={y} width={width} height={height} rx={isCompound ? 10 : 8} />

@@ -4,7 +4,7 @@ import { useEffect } from "preact/hooks";
 import type { InspectAnswer, Transition } from "../../client/index";
 import type { DrawnChart } from "../live/page-model";
 import { activeStates, arrowTaken } from "../view/chart";
-import { duration } from "../view/formats";
+import { formatDuration } from "../view/formats";
 import { formatStep, kindOf } from "../view/transitions";
 import { ChartFigure, ChartTable } from "./chart-figure";
 import { Choice } from "./choice";
@@ -41,7 +41,7 @@ export function ChartPanel() {
       tools={<NodeChoice />}
     >
       {machines.length > 0 && <MachineList machines={machines} />}
-      {node?.presence === "lost" && (
+      {node?.connectivity === "lost" && (
         <p class="aside">
           Node {node.id} does not respond.
           {machines.length > 0 && " These are its last known states."}
@@ -57,7 +57,7 @@ export function ChartPanel() {
 }
 
 const describeState = (machine: Machine | null): string =>
-  machine === null ? "not running" : `${machine.state} for ${duration(machine.in_state_ms)}`;
+  machine === null ? "not running" : `${machine.state} for ${formatDuration(machine.in_state_ms)}`;
 
 interface ChartViewProps {
   readonly drawn: DrawnChart;
@@ -73,7 +73,7 @@ function ChartView({ drawn, last, machine, name }: ChartViewProps) {
       <figure>
         <ChartFigure
           shapes={drawn.shapes}
-          lit={activeStates(machine?.state ?? null)}
+          highlighted={activeStates(machine?.state ?? null)}
           taken={taken?.id ?? null}
           takenSeq={last?.seq ?? 0}
           label={`The chart of ${name}: ${describeState(machine)}`}
@@ -145,7 +145,7 @@ function MachineList({ machines }: { machines: readonly Machine[] }) {
           }}
         >
           <span class="machine-name">{machine.machine}</span>
-          <span class="machine-since">{duration(machine.in_state_ms)}</span>
+          <span class="machine-since">{formatDuration(machine.in_state_ms)}</span>
           <span class="machine-state">{machine.state}</span>
           <span class="machine-detail">{formatContext(machine)}</span>
         </button>

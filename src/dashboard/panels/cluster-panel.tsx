@@ -3,7 +3,7 @@ import { useSignal } from "@preact/signals";
 import { useRef } from "preact/hooks";
 import type { ClientError, SnapshotAnswer } from "../../client/index";
 import { attempt } from "../live/clients";
-import { bytes, count, rate } from "../view/formats";
+import { formatBytes, formatCount, formatRate } from "../view/formats";
 import {
   type Curve,
   curveBetween,
@@ -23,7 +23,7 @@ import { useSize } from "./use-size";
 export function ClusterPanel() {
   const { cluster, shownNode } = usePage();
   const quorum = cluster.status.value?.quorum;
-  const note = cluster.isUnanswered.value
+  const note = cluster.isUnreachable.value
     ? "no node responds"
     : quorum && `${quorum.reachable} of ${quorum.voters} voters reachable, ${quorum.needed} needed`;
   const node = shownNode.value;
@@ -49,9 +49,11 @@ export function ClusterPanel() {
   );
 }
 
-const describeNode = ({ address, presence, role, state, term }: NodeView): string =>
+const describeNode = ({ address, connectivity, role, state, term }: NodeView): string =>
   [
-    ...(presence === "lost" ? ["no response"] : [roleTitle(role, state), `term ${term ?? "–"}`]),
+    ...(connectivity === "lost"
+      ? ["no response"]
+      : [roleTitle(role, state), `term ${term ?? "–"}`]),
     address ?? "address unknown",
   ].join(" · ");
 
@@ -94,7 +96,8 @@ function ClusterFigure() {
       <ul class="unseen">
         {links.map(({ fault, flow, from, to }) => (
           <li key={`${from.id}-${to.id}`}>
-            Node {from.id} to node {to.id}: {fault ?? `${rate(flow?.perSecond ?? 0)} messages/s`}
+            Node {from.id} to node {to.id}:{" "}
+            {fault ?? `${formatRate(flow?.perSecond ?? 0)} messages/s`}
           </li>
         ))}
       </ul>
@@ -106,7 +109,7 @@ function ClusterFigure() {
 function useLinks(positions: readonly NodePosition[]): readonly Link[] {
   const { cluster } = usePage();
   const isUp = (id: number) =>
-    cluster.nodes.value.some((node) => node.id === id && node.presence !== "lost");
+    cluster.nodes.value.some((node) => node.id === id && node.connectivity !== "lost");
   return positions.flatMap((from) => {
     const feed = cluster.feedOf(from.id);
     const isFresh = feed !== null && cluster.isFresh(feed);
@@ -142,7 +145,7 @@ function LinkLine({ bow, isMain, link }: { link: Link; bow: Curve; isMain: boole
       )}
       {isMain && isFlowing && (
         <text class="link-rate" x={bow.label.x} y={bow.label.y} text-anchor={bow.label.anchor}>
-          {rate(flow.perSecond)}/s {KIND_TITLES[flow.kind]}
+          {formatRate(flow.perSecond)}/s {KIND_TITLES[flow.kind]}
         </text>
       )}
     </g>
@@ -157,17 +160,17 @@ const animationSpeed = (perSecond: number): "slow" | "steady" | "busy" =>
 function NodeCard({ node, place: position }: { node: NodeView; place: NodePosition }) {
   const { chosenNode, leader, shownNode } = usePage();
   const isShown = shownNode.value?.id === node.id;
-  const isLit = leader.value?.id === node.id;
-  const { log, presence, role, state, term } = node;
-  const isLost = presence === "lost";
+  const isHighlighted = leader.value?.id === node.id;
+  const { log, connectivity, role, state, term } = node;
+  const isLost = connectivity === "lost";
   return (
     <button
       type="button"
       class="node"
       data-node={node.id}
       data-role={isLost ? "lost" : role}
-      data-presence={presence}
-      data-lit={String(isLit)}
+      data-presence={connectivity}
+      data-lit={String(isHighlighted)}
       aria-pressed={isShown}
       style={{ left: `${position.x * 100}%`, top: `${position.y * 100}%` }}
       onClick={() => {
@@ -184,7 +187,7 @@ function NodeCard({ node, place: position }: { node: NodeView; place: NodePositi
           term <b>{term ?? "–"}</b>
         </span>
         <span>
-          commit <b>{count(log?.commitIndex ?? null)}</b>
+          commit <b>{formatCount(log?.commitIndex ?? null)}</b>
         </span>
       </span>
     </button>
@@ -217,7 +220,7 @@ function NodeActions({ node }: { node: NodeView }) {
     const client = cluster.feedOf(node.id)?.client(SNAPSHOT_TIMEOUT_MS);
     if (client === undefined) return;
     const describe = ({ bytes: length, index }: SnapshotAnswer) =>
-      `Node ${node.id} has a snapshot up to index ${count(index)}, ${bytes(length)}.`;
+      `Node ${node.id} has a snapshot up to index ${formatCount(index)}, ${formatBytes(length)}.`;
     outcome.value = await attempt(client.snapshot().then(describe));
   };
   const transfer = async (to: string) => {
@@ -231,7 +234,7 @@ function NodeActions({ node }: { node: NodeView }) {
     <footer class="panel-foot">
       <button
         type="button"
-        disabled={node.presence !== "live"}
+        disabled={node.connectivity !== "live"}
         onClick={() => {
           pendingAction.value = "snapshot";
         }}

@@ -2,9 +2,9 @@
 import { type Signal, useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import type { ClientError, KeyValue } from "../../client/index";
-import { count, escapeInvisible, shortened } from "../view/formats";
+import { escapeInvisible, formatCount, truncate } from "../view/formats";
 import { keyHash } from "../view/route";
-import { editable, findJsonError, formatPreview } from "../view/values";
+import { findJsonError, formatPreview, toEditableValue } from "../view/values";
 import { Choice } from "./choice";
 import { Confirmation } from "./confirmation";
 import { KeyHistory } from "./key-history";
@@ -71,13 +71,13 @@ export function KeyEditor({ edited, onOpen, outcome }: KeyEditorProps) {
           of={edited}
           current={current}
           onRestore={(before) => {
-            draft.value.value = editable(before) ?? draft.value.value;
+            draft.value.value = toEditableValue(before) ?? draft.value.value;
           }}
         />
       )}
       {isDeleting.value && (
         <Confirmation
-          title={`Delete ${shortened(escapeInvisible(name.value), TITLE_LENGTH)}?`}
+          title={`Delete ${truncate(escapeInvisible(name.value), TITLE_LENGTH)}?`}
           description="This deletes the key and its value from all nodes."
           confirmLabel="Delete"
           isDestructive
@@ -197,7 +197,8 @@ function KeyState({ draft, isNew }: { draft: KeyDraft; isNew: boolean }) {
 const ConflictNotice = ({ draft: { current, keep, lease, take } }: { draft: KeyDraft }) => (
   <p class="notice">
     {current
-      ? `This key has been changed since you opened it (revision ${count(current.mod_revision)}).`
+      ? "This key has been changed since you opened it " +
+        `(revision ${formatCount(current.mod_revision)}).`
       : "This key has been deleted since you opened it."}
     {lease !== undefined &&
       current?.lease === undefined &&
@@ -211,10 +212,13 @@ const ConflictNotice = ({ draft: { current, keep, lease, take } }: { draft: KeyD
   </p>
 );
 
+const formatTimes = (count: number): string =>
+  count === 1 ? "once" : `${formatCount(count)} times`;
+
 const KeyMetadata = ({ current }: { current: KeyValue }) => (
   <p class="aside">
-    Set {current.version === 1 ? "once" : `${count(current.version)} times`}, last at revision{" "}
-    {count(current.mod_revision)}; created at revision {count(current.create_revision)}.
+    Set {formatTimes(current.version)}, last at revision {formatCount(current.mod_revision)},
+    created at revision {formatCount(current.create_revision)}.
     {current.lease !== undefined && ` Expires with lease ${current.lease}, also after an edit.`}
   </p>
 );

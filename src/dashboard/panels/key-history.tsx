@@ -2,7 +2,7 @@
 import { useSignal } from "@preact/signals";
 import type { KeyChange, KeyValue } from "../../client/index";
 import { listChanges } from "../live/listings";
-import { count } from "../view/formats";
+import { formatCount } from "../view/formats";
 import { formatPreview } from "../view/values";
 import { usePage } from "./page-context";
 import { useRead } from "./use-read";
@@ -50,7 +50,7 @@ interface ChangeLineProps extends Pick<KeyHistoryProps, "onRestore"> {
 
 const ChangeLine = ({ change, onRestore }: ChangeLineProps) => (
   <li>
-    <span class="key-change-at">{count(change.mod_revision)}</span>
+    <span class="key-change-at">{formatCount(change.mod_revision)}</span>
     {change.type === "delete" ? (
       <span class="key-preview">deleted</span>
     ) : (

@@ -3,7 +3,7 @@
 import { useSignal } from "@preact/signals";
 import { useMemo, useRef } from "preact/hooks";
 import type { ListedKey } from "../../client/index";
-import { count, escapeInvisible } from "../view/formats";
+import { escapeInvisible, formatCount } from "../view/formats";
 import {
   ancestorFolders,
   type FolderRow,
@@ -116,7 +116,7 @@ const FolderLine = ({ hasMore, onToggle, row }: FolderLineProps) => (
     >
       <Title row={row} />
       <span class="key-preview">
-        {count(row.count)}
+        {formatCount(row.count)}
         {hasMore && "+"} {row.count === 1 ? "key" : "keys"}
       </span>
     </button>
@@ -130,9 +130,9 @@ interface KeyLineProps extends Pick<KeyListProps, "onOpen"> {
 
 function KeyLine({ isEdited, onOpen, row }: KeyLineProps) {
   const element = useRef<HTMLLIElement>(null);
-  const isSeen = useIsVisible(element);
+  const isVisible = useIsVisible(element);
   const { key, mod_revision: revision } = row.item;
-  const preview = usePreview(isSeen ? key : null, revision);
+  const preview = usePreview(isVisible ? key : null, revision);
   return (
     <li ref={element} style={indentStyle(row.depth)}>
       <a

@@ -3,7 +3,7 @@ import { useSignal } from "@preact/signals";
 import { useMemo, useRef } from "preact/hooks";
 import type { ClientError } from "../../client/index";
 import { LISTED_MAX } from "../live/listings";
-import { count } from "../view/formats";
+import { formatCount } from "../view/formats";
 import { describeReadLimit } from "../view/rights";
 import { keyHash } from "../view/route";
 import { KeyEditor } from "./key-editor";
@@ -27,8 +27,8 @@ export function KeysPanel() {
     location.hash = keyHash(wanted);
   };
   const store = cluster.store.value;
-  const total = store?.keys === 1 ? "1 key" : `${count(store?.keys ?? null)} keys`;
-  const note = store && `${total} in the store, revision ${count(store.revision)}`;
+  const total = store?.keys === 1 ? "1 key" : `${formatCount(store?.keys ?? null)} keys`;
+  const note = store && `${total} in the store, revision ${formatCount(store.revision)}`;
   return (
     <Panel id="keys" title="Keys" note={note}>
       <div class="keys" data-editing={String(key !== null)}>
@@ -65,7 +65,7 @@ function KeyBrowser({ edited, onNew, onOpen }: KeyBrowserProps) {
     () => listed?.items.filter(({ key_encoding }) => key_encoding === undefined),
     [listed],
   );
-  const limit = rights && describeReadLimit(rights);
+  const rightsNotice = rights && describeReadLimit(rights);
   return (
     <div class="key-side">
       <div class="key-find">
@@ -88,12 +88,12 @@ function KeyBrowser({ edited, onNew, onOpen }: KeyBrowserProps) {
           onOpen={onOpen}
         />
       )}
-      {listed?.items.length === 0 && limit === null && search.value === "" && (
+      {listed?.items.length === 0 && rightsNotice === null && search.value === "" && (
         <p class="empty">There are no keys yet.</p>
       )}
-      {limit !== null && <p class="aside">{limit}</p>}
+      {rightsNotice !== null && <p class="aside">{rightsNotice}</p>}
       <OmittedKeys
-        bytesCount={(listed?.items.length ?? 0) - (names?.length ?? 0)}
+        binaryKeyCount={(listed?.items.length ?? 0) - (names?.length ?? 0)}
         isTruncated={listed?.isTruncated ?? false}
       />
     </div>
@@ -101,16 +101,23 @@ function KeyBrowser({ edited, onNew, onOpen }: KeyBrowserProps) {
 }
 
 /** Notes which keys are not listed: binary keys, and those beyond the size limit. */
-const OmittedKeys = ({ bytesCount, isTruncated }: { bytesCount: number; isTruncated: boolean }) => (
+const OmittedKeys = ({
+  binaryKeyCount,
+  isTruncated,
+}: {
+  binaryKeyCount: number;
+  isTruncated: boolean;
+}) => (
   <>
-    {bytesCount > 0 && (
+    {binaryKeyCount > 0 && (
       <p class="aside">
-        {count(bytesCount)} binary {bytesCount === 1 ? "key is" : "keys are"} not shown.
+        {formatCount(binaryKeyCount)} binary {binaryKeyCount === 1 ? "key is" : "keys are"} not
+        shown.
       </p>
     )}
     {isTruncated && (
       <p class="aside">
-        Only the first {count(LISTED_MAX)} keys are listed. Search for a prefix to see others.
+        Only the first {formatCount(LISTED_MAX)} keys are listed. Search for a prefix to see others.
       </p>
     )}
   </>

@@ -1,7 +1,7 @@
 /** Throughput and latency of the cluster. */
 import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
-import { clockTime, count, duration, rate } from "../view/formats";
+import { formatClockTime, formatCount, formatDuration, formatRate } from "../view/formats";
 import type { Load, LoadColumns } from "../view/load";
 import { usePage } from "./page-context";
 import { Panel } from "./panel";
@@ -30,12 +30,12 @@ export function LoadPanel() {
   return (
     <Panel id="load" title="Load" note="client requests to all nodes">
       <dl class="tiles">
-        <Tile title="writes/s" value={rate(now?.writesPerSecond ?? null)} />
-        <Tile title="write p50" value={duration(now?.writeP50Ms ?? null)} />
-        <Tile title="write p99" value={duration(now?.writeP99Ms ?? null)} />
-        <Tile title="reads/s" value={rate(now?.readsPerSecond ?? null)} />
-        <Tile title="disk syncs/s" value={rate(now?.syncsPerSecond ?? null)} />
-        <Tile title="failed" value={count(now?.failed ?? null)} />
+        <Tile title="writes/s" value={formatRate(now?.writesPerSecond ?? null)} />
+        <Tile title="write p50" value={formatDuration(now?.writeP50Ms ?? null)} />
+        <Tile title="write p99" value={formatDuration(now?.writeP99Ms ?? null)} />
+        <Tile title="reads/s" value={formatRate(now?.readsPerSecond ?? null)} />
+        <Tile title="disk syncs/s" value={formatRate(now?.syncsPerSecond ?? null)} />
+        <Tile title="failed" value={formatCount(now?.failed ?? null)} />
       </dl>
       <Plot
         title="Throughput"
@@ -43,7 +43,7 @@ export function LoadPanel() {
         times={columns.times}
         rows={columns.loads}
         series={THROUGHPUT}
-        toText={rate}
+        toText={formatRate}
       />
       <Plot
         title="Latency"
@@ -51,7 +51,7 @@ export function LoadPanel() {
         times={columns.times}
         rows={columns.loads}
         series={LATENCY}
-        toText={duration}
+        toText={formatDuration}
       />
     </Panel>
   );
@@ -201,7 +201,7 @@ const lonePoints: uPlot.Series.Points.Filter = (plot, series) => {
 const secondsShown = (first: number, last: number): number =>
   Math.min(SHOWN_SECONDS.max, Math.max(SHOWN_SECONDS.min, last - first));
 
-const timeOfDay = (seconds: number): string => clockTime(seconds * 1_000).slice(0, 8);
+const timeOfDay = (seconds: number): string => formatClockTime(seconds * 1_000).slice(0, 8);
 
 /** Adds transparency to a computed colour, which has the form `rgb(…)`. */
 const withOpacity = (colour: string): string =>

@@ -6,12 +6,12 @@ import { fitsInPath } from "../live/clients";
 import { nowMs } from "../live/clock";
 import { LISTED_MAX, type Listing, listLeases } from "../live/listings";
 import {
-  count,
-  duration,
   escapeInvisible,
+  formatCount,
+  formatDuration,
   formatNameList,
   keyTitle,
-  shortened,
+  truncate,
 } from "../view/formats";
 import { listLockNames, locksAmong } from "../view/leases";
 import { describeReadLimit, mayOperate, mayRead } from "../view/rights";
@@ -66,7 +66,7 @@ export function LocksPanels() {
 }
 
 const truncationNote = (shown: number, total: number): string | undefined =>
-  total > shown ? `the first ${count(shown)} of ${count(total)}` : undefined;
+  total > shown ? `the first ${formatCount(shown)} of ${formatCount(total)}` : undefined;
 
 function LocksPanel({ names, turn }: { names: ReadState<Listing<string>>; turn: number }) {
   const { cluster } = usePage();
@@ -97,8 +97,8 @@ function LocksPanel({ names, turn }: { names: ReadState<Listing<string>>; turn: 
       )}
       {isTruncated && (
         <p class="aside">
-          Only the first {count(LISTED_MAX)} keys and leases were searched. Type the full name of a
-          lock that is missing.
+          Only the first {formatCount(LISTED_MAX)} keys and leases were searched. Type the full name
+          of a lock that is missing.
         </p>
       )}
       {limit !== null && <p class="aside">{limit}</p>}
@@ -132,13 +132,13 @@ const Locks = ({ locks }: { locks: readonly LockQueue[] }) => (
       {locks.map(({ holder, name, waiting }) => (
         <tr key={name}>
           <td class="mono" title={escapeInvisible(name)}>
-            {shortened(escapeInvisible(name), PREVIEW_LENGTH)}
+            {truncate(escapeInvisible(name), PREVIEW_LENGTH)}
           </td>
           <td class="mono" data-label="held by">
             {holder && formatQueueEntry(holder)}
           </td>
           <td class="number" data-label="token">
-            {count(holder?.token ?? null)}
+            {formatCount(holder?.token ?? null)}
           </td>
           <td class="mono entry-value" data-label="waiting">
             {formatNameList(waiting.map(formatQueueEntry))}
@@ -172,7 +172,7 @@ function LeasesPanel({ leases }: { leases: ReadState<Listing<LeaseStatus>> }) {
         <p class="empty">{text === "" ? "There are no leases." : "No lease matches."}</p>
       )}
       {leases.body?.isTruncated && (
-        <p class="aside">Only the first {count(LISTED_MAX)} leases were read.</p>
+        <p class="aside">Only the first {formatCount(LISTED_MAX)} leases were read.</p>
       )}
     </Panel>
   );
@@ -198,11 +198,11 @@ const Leases = ({ leases }: { leases: readonly LeaseStatus[] }) => (
         {leases.map(({ expires_in_ms: leftMs, key_count: total, keys, lease, ttl_ms: ttlMs }) => (
           <tr key={lease}>
             <td class="mono">{lease}</td>
-            <td class="number">{duration(leftMs)}</td>
-            <td class="number">{duration(ttlMs)}</td>
+            <td class="number">{formatDuration(leftMs)}</td>
+            <td class="number">{formatDuration(ttlMs)}</td>
             <td class="mono entry-value">
               {formatNameList(
-                keys.map((key) => shortened(keyTitle(key), PREVIEW_LENGTH)),
+                keys.map((key) => truncate(keyTitle(key), PREVIEW_LENGTH)),
                 total,
               )}
             </td>

@@ -4,7 +4,7 @@ import { useEffect, useRef } from "preact/hooks";
 import type { LogItem } from "../../client/index";
 import { attempt } from "../live/clients";
 import { nowMs } from "../live/clock";
-import { count, escapeInvisible, shortened } from "../view/formats";
+import { escapeInvisible, formatCount, truncate } from "../view/formats";
 import {
   effectNote,
   entriesBehind,
@@ -42,7 +42,7 @@ export function LogPanel() {
     <Panel
       id="log"
       title="Log"
-      note={`entries ${count(scale.firstIndex + 1)} to ${count(scale.lastIndex)}`}
+      note={`entries ${formatCount(scale.firstIndex + 1)} to ${formatCount(scale.lastIndex)}`}
       tools={
         <Choice
           label="Part of the log"
@@ -81,9 +81,9 @@ interface BarProps {
 }
 
 function Bar({ bar, behind, node }: BarProps) {
-  const { id, log, presence } = node;
+  const { id, log, connectivity } = node;
   return (
-    <div class="log-row" data-presence={presence}>
+    <div class="log-row" data-presence={connectivity}>
       <span class="log-name">Node {id}</span>
       {bar === null || log === null ? (
         <span class="log-numbers">no data</span>
@@ -114,7 +114,7 @@ const Part = ({ kind, to }: { kind: string; to: number }) =>
 const Fact = ({ title, value }: { title: string; value: number }) => (
   <div data-kind={title}>
     <dt>{title}</dt>
-    <dd>{count(value)}</dd>
+    <dd>{formatCount(value)}</dd>
   </div>
 );
 
@@ -132,13 +132,13 @@ const Legend = () => (
 );
 
 /** The entries of a node, or the reason why they cannot be shown. */
-function NodeEntries({ node: { id, presence } }: { node: NodeView }) {
+function NodeEntries({ node: { id, connectivity } }: { node: NodeView }) {
   const rights = usePage().cluster.rights.value;
   if (rights === null) return null;
   if (!mayOperate(rights) || !mayRead(rights, "")) {
     return <p class="empty">This account is not allowed to read log entries.</p>;
   }
-  if (presence !== "live") return <p class="empty">The page is not connected to node {id}.</p>;
+  if (connectivity !== "live") return <p class="empty">The page is not connected to node {id}.</p>;
   return <LogEntries key={id} id={id} />;
 }
 
@@ -152,11 +152,11 @@ const REFRESH_UNSEEN_MS = 5_000;
 /** The committed log entries of one node, page by page. */
 function LogEntries({ id }: { id: number }) {
   const element = useRef<HTMLElement>(null);
-  const isSeen = useIsVisible(element);
+  const isVisible = useIsVisible(element);
   /** The first index of the page, or null to follow the end of the log. */
   const from = useSignal<number | null>(null);
   const firstIndex = useFirstIndex(id);
-  const items = useEntries({ id, from: from.value, firstIndex, isSeen }).toReversed();
+  const items = useEntries({ id, from: from.value, firstIndex, isVisible }).toReversed();
   const first = items.at(-1)?.index ?? 1;
   return (
     <section class="entries" ref={element} aria-label={`Entries of node ${id}`}>
@@ -206,7 +206,7 @@ function LogEntries({ id }: { id: number }) {
         </table>
       </section>
       {firstIndex > 1 && first === firstIndex && (
-        <p class="aside">The snapshot contains the entries before {count(firstIndex)}.</p>
+        <p class="aside">The snapshot contains the entries before {formatCount(firstIndex)}.</p>
       )}
     </section>
   );
@@ -218,10 +218,10 @@ function Entry({ item }: { item: LogItem }) {
   const isInternal = key === null;
   return (
     <tr class={isInternal || took_effect === false ? "entry-own" : undefined}>
-      <td class="number">{count(index)}</td>
+      <td class="number">{formatCount(index)}</td>
       <td class="number">{term}</td>
       <td class="mono">
-        {shortened(escapeInvisible(command), COMMAND_LENGTH)}
+        {truncate(escapeInvisible(command), COMMAND_LENGTH)}
         {note !== null && <span class="entry-note">{note}</span>}
       </td>
       <td class="mono entry-value">{isInternal ? "" : formatPreview(item, VALUE_LENGTH)}</td>
@@ -240,11 +240,11 @@ interface EntriesQuery {
   /** The first index of the page; null for the last page. */
   readonly from: number | null;
   readonly firstIndex: number;
-  readonly isSeen: boolean;
+  readonly isVisible: boolean;
 }
 
 /** A page of the log; the last page is read again when the log has grown. */
-function useEntries({ firstIndex, from, id, isSeen }: EntriesQuery): readonly LogItem[] {
+function useEntries({ firstIndex, from, id, isVisible }: EntriesQuery): readonly LogItem[] {
   const { cluster } = usePage();
   const items = useSignal<readonly LogItem[]>([]);
   const node = cluster.nodes.value.find((one) => one.id === id);
@@ -252,17 +252,17 @@ function useEntries({ firstIndex, from, id, isSeen }: EntriesQuery): readonly Lo
   const feed = cluster.feedOf(id);
   const origin = feed?.origin ?? null;
   const startIndex = Math.max(firstIndex, from ?? commitIndex - ENTRIES_PER_PAGE + 1);
-  const everyMs = isSeen ? REFRESH_MS : REFRESH_UNSEEN_MS;
+  const everyMs = isVisible ? REFRESH_MS : REFRESH_UNSEEN_MS;
   const tick = from === null ? Math.floor(nowMs.value / everyMs) : 0;
   const lastQuery = useRef("");
   useEffect(() => {
     const query = `${origin} ${startIndex} ${commitIndex}`;
-    if (node?.presence !== "live" || feed === null || lastQuery.current === query) return;
+    if (node?.connectivity !== "live" || feed === null || lastQuery.current === query) return;
     lastQuery.current = query;
     void attempt(feed.client().log({ from: startIndex, limit: ENTRIES_PER_PAGE })).then((page) => {
       // The read fails if the log was compacted meanwhile. The next refresh uses the new start.
       if (!(page instanceof Error) && lastQuery.current === query) items.value = page.items;
     });
-  }, [origin, from, tick, node?.presence]);
+  }, [origin, from, tick, node?.connectivity]);
   return items.value;
 }

@@ -2,7 +2,7 @@
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import { token } from "../live/session";
-import { shortened } from "../view/formats";
+import { truncate } from "../view/formats";
 import { VIEWS } from "../view/route";
 import { headline, sentence, withoutAges } from "../view/sentences";
 import { ChangesPanel } from "./changes-panel";
@@ -83,7 +83,7 @@ function Masthead() {
   const { cluster, leader, route } = usePage();
   const status = cluster.status.value;
   const currentLeader = leader.value;
-  const isKnown = status !== null && !cluster.isSignedOut.value && !cluster.isUnanswered.value;
+  const isKnown = status !== null && !cluster.isSignedOut.value && !cluster.isUnreachable.value;
   useEffect(() => {
     const state = currentLeader === null ? "No leader" : `Node ${currentLeader.id} leads`;
     document.title = isKnown ? `${state} · Balsa` : "Balsa";
@@ -96,7 +96,7 @@ function Masthead() {
           Balsa
           {status !== null && (
             <span class="cluster-id" title={`Cluster ${status.cluster_id}`}>
-              {shortened(status.cluster_id, CLUSTER_ID_LENGTH)}
+              {truncate(status.cluster_id, CLUSTER_ID_LENGTH)}
             </span>
           )}
         </h1>
@@ -158,18 +158,18 @@ function ThemeSelector() {
 /** Warnings about the page's own connection, such as the loss of the node that served it. */
 function Notices() {
   const { cluster, route } = usePage();
-  const { homeId, isUnanswered, gatewayId, newMembers } = cluster;
+  const { homeId, isUnreachable, gatewayId, newMembers } = cluster;
   const home = homeId.value;
   const gateway = gatewayId.value;
   const isHomeUp = cluster.nodes.value.some(
-    ({ id, presence }) => id === home && presence === "indirect",
+    ({ id, connectivity }) => id === home && connectivity === "indirect",
   );
   const hasFailedOver = home !== null && gateway !== null && gateway !== home && !isHomeUp;
   const joined = newMembers.value.map(({ id }) => id);
-  const { condition, says } = headline(cluster.why.value, !isUnanswered.value);
+  const { condition, says } = headline(cluster.why.value, !isUnreachable.value);
   return (
     <div class="notices" role="status" aria-live="assertive">
-      {hasFailedOver && !isUnanswered.value && (
+      {hasFailedOver && !isUnreachable.value && (
         <p class="notice" data-notice="elsewhere">
           <strong>Node {home}, which served this page, does not respond.</strong> The page now uses
           node {gateway}.
@@ -199,7 +199,7 @@ function Diagnosis() {
   const isOpen = useSignal(false);
   const why = cluster.why.value;
   const node = why?.node ?? null;
-  const { condition, says } = headline(why, !cluster.isUnanswered.value, cluster.nodes.value);
+  const { condition, says } = headline(why, !cluster.isUnreachable.value, cluster.nodes.value);
   return (
     <section class="why" data-condition={condition} aria-label="Diagnosis">
       <p class="why-says">

@@ -3,7 +3,7 @@ import { useSignal } from "@preact/signals";
 import { useCallback, useMemo, useRef } from "preact/hooks";
 import type { Transition } from "../../client/index";
 import { wallMs } from "../live/clock";
-import { clockTime } from "../view/formats";
+import { formatClockTime } from "../view/formats";
 import {
   axisTicks,
   filterByMachine,
@@ -288,7 +288,7 @@ function TransitionList({ onPoint, pointedAt, transitions }: TransitionListProps
             onPointerEnter={() => onPoint(one)}
             onPointerLeave={() => onPoint(null)}
           >
-            <time class="mono">{clockTime(one.wall_ms)}</time>
+            <time class="mono">{formatClockTime(one.wall_ms)}</time>
             <span class="transition-node">node {one.node}</span>
             <span class="transition-machine">{one.machine}</span>
             <span class="transition-step">{formatStep(one)}</span>

@@ -4,17 +4,17 @@ import type { RefObject } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
 export function useIsVisible(ref: RefObject<Element | null>): boolean {
-  const [isSeen, setIsSeen] = useState(false);
+  const [isVisible, setIsVisible] = useState(false);
   useEffect(() => {
     const element = ref.current;
     if (element === null) return;
     const observer = new IntersectionObserver((entries) => {
-      setIsSeen(entries.at(-1)?.isIntersecting ?? false);
+      setIsVisible(entries.at(-1)?.isIntersecting ?? false);
     });
     observer.observe(element);
     return () => observer.disconnect();
   }, [ref]);
-  return isSeen;
+  return isVisible;
 }
 
 /** Whether the browser shows this tab. */

@@ -5,9 +5,9 @@ import type { Client, ClientError, KeyValue } from "../../client/index";
 import { JsonText } from "../../client/index";
 import { attempt, fitsInPath } from "../live/clients";
 import type { StoredDraft } from "../live/page-model";
-import { count, escapeInvisible } from "../view/formats";
+import { escapeInvisible, formatCount } from "../view/formats";
 import { mayChange, mayRead, type Rights } from "../view/rights";
-import { type EditableValue, editable, toRequestBody } from "../view/values";
+import { type EditableValue, toEditableValue, toRequestBody } from "../view/values";
 import { usePage } from "./page-context";
 import { type ReadState, useRead } from "./use-read";
 
@@ -84,7 +84,7 @@ export function useKeyDraft(
       if (saved instanceof Error) return showError(saved);
       savedAt(saved.revision);
       if (key === null) drafts.delete("");
-      return `Saved on a majority of nodes at revision ${count(saved.revision)}.`;
+      return `Saved on a majority of nodes at revision ${formatCount(saved.revision)}.`;
     },
     remove: async () => {
       const deleted = await attempt(cluster.client().delete(name.value));
@@ -97,7 +97,7 @@ export function useKeyDraft(
 
 /** Updates a draft from the stored value, unless that would discard edits. */
 function useDraftSync({ base, value }: StoredDraft, current: KeyValue | null | undefined) {
-  const stored = useMemo(() => (current ? editable(current) : null), [current]);
+  const stored = useMemo(() => (current ? toEditableValue(current) : null), [current]);
   const savedRevision = useRef(0);
   const take = () => {
     base.value = current ?? null;
@@ -106,7 +106,7 @@ function useDraftSync({ base, value }: StoredDraft, current: KeyValue | null | u
   useEffect(() => {
     // A read from before the last save may arrive after it.
     if (!current || current.mod_revision < savedRevision.current) return;
-    const before = base.value && (editable(base.value) ?? EMPTY_VALUE);
+    const before = base.value && (toEditableValue(base.value) ?? EMPTY_VALUE);
     if (before === null || same(value.value, before) || same(value.value, stored)) take();
   }, [current, base.value === null]);
   const isChanged = base.value !== null && current?.mod_revision !== base.value.mod_revision;

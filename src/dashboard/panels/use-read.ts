@@ -2,7 +2,7 @@
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import { isClientError } from "../../client/index";
-import { attempt, isUnanswered } from "../live/clients";
+import { attempt, isUnreachable } from "../live/clients";
 import { useIsTabShown } from "./use-is-visible";
 
 const RETRY_MS = 1_000;
@@ -46,7 +46,7 @@ export function useRead<Body>(
       else {
         last.version = Number.NaN;
         const failure =
-          isClientError(result) && isUnanswered(result) ? "no node responds" : result.message;
+          isClientError(result) && isUnreachable(result) ? "no node responds" : result.message;
         reading.value = { body: reading.peek().body, failure };
       }
       finished.value += 1;

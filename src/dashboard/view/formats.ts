@@ -3,17 +3,17 @@
 const grouped = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 
 /** Formats a count as `12,345`, and null as a dash. */
-export const count = (value: number | null): string =>
+export const formatCount = (value: number | null): string =>
   value === null ? "–" : grouped.format(value);
 
 /** Formats a rate as `0.8`, `12` or `1,200`. */
-export function rate(value: number | null): string {
+export function formatRate(value: number | null): string {
   if (value === null) return "–";
   return value > 0 && value < 9.95 ? value.toFixed(1) : grouped.format(value);
 }
 
 /** Formats a duration as `0.42 ms`, `12 ms`, `1.2 s`, `4 min` and so on, and null as a dash. */
-export function duration(ms: number | null): string {
+export function formatDuration(ms: number | null): string {
   if (ms === null) return "–";
   if (ms < 9.95) return `${ms < 0.995 ? ms.toFixed(2) : ms.toFixed(1)} ms`;
   if (ms < 999.5) return `${Math.round(ms)} ms`;
@@ -27,7 +27,7 @@ export function duration(ms: number | null): string {
 const BYTE_UNITS = ["B", "KiB", "MiB", "GiB", "TiB"] as const;
 
 /** `640 B`, `1.5 MiB`. */
-export function bytes(value: number): string {
+export function formatBytes(value: number): string {
   let [scaled, unit] = [value, 0];
   while (scaled >= 1_024 && unit < BYTE_UNITS.length - 1) {
     scaled /= 1_024;
@@ -49,11 +49,11 @@ const timeFormat = (timeZone?: string) =>
 const localTime = timeFormat();
 
 /** Formats a time as `14:03:27.512`, by default in the local time zone. */
-export const clockTime = (wallMs: number, timeZone?: string): string =>
+export const formatClockTime = (wallMs: number, timeZone?: string): string =>
   (timeZone === undefined ? localTime : timeFormat(timeZone)).format(wallMs);
 
 /** Truncates text to `length` characters, including the ellipsis. */
-export const shortened = (text: string, length: number): string =>
+export const truncate = (text: string, length: number): string =>
   text.length <= length ? text : `${text.slice(0, length - 1)}…`;
 
 /** Control characters, line breaks, invisible spaces and marks that change the text direction. */
@@ -79,6 +79,6 @@ export function formatNameList(names: readonly string[], total = names.length): 
   const more = total - shown.length;
   if (more <= 0) return shown.join(", ");
   return shown.length === 0
-    ? `${count(more)} not shown`
-    : `${shown.join(", ")} and ${count(more)} more`;
+    ? `${formatCount(more)} not shown`
+    : `${shown.join(", ")} and ${formatCount(more)} more`;
 }

@@ -11,7 +11,7 @@ export interface Load {
   readonly readP50Ms: number | null;
   readonly readP99Ms: number | null;
   readonly syncsPerSecond: number | null;
-  readonly underWay: number;
+  readonly inFlight: number;
   /** Failed requests since the nodes started. */
   readonly failed: number;
 }
@@ -26,7 +26,7 @@ export function aggregateLoad(frames: readonly LiveAnswer[]): Load {
     readP50Ms: maxKnown(frames.map(({ reads }) => reads.p50_ms)),
     readP99Ms: maxKnown(frames.map(({ reads }) => reads.p99_ms)),
     syncsPerSecond: sumKnown(frames.map((live) => live.syncs_per_second)),
-    underWay: frames.reduce(
+    inFlight: frames.reduce(
       (sum, { reads, writes }) => sum + writes.under_way + reads.under_way,
       0,
     ),

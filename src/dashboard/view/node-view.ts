@@ -7,7 +7,7 @@ import type { LiveAnswer, NodeStatus } from "../../client/index";
  * - `indirect`: the page has no stream from it, but the gateway (the node it queries) reaches it.
  * - `lost`: its stream has closed or stalled, or the gateway cannot reach it either.
  */
-type Presence = "live" | "indirect" | "lost";
+type Connectivity = "live" | "indirect" | "lost";
 
 export interface LogIndexes {
   readonly snapshotIndex: number;
@@ -19,7 +19,7 @@ export interface LogIndexes {
 export interface NodeView {
   readonly id: number;
   readonly address: string | null;
-  readonly presence: Presence;
+  readonly connectivity: Connectivity;
   readonly role: Role;
   /** Dotted path of its state in the Raft statechart; null where only its role is known. */
   readonly state: string | null;
@@ -32,7 +32,7 @@ export interface NodeView {
 }
 
 /** What a node reports of itself. */
-interface OwnReport {
+interface StreamState {
   readonly live: LiveAnswer | null;
   /** Its last frame is recent. */
   readonly isFresh: boolean;
@@ -41,30 +41,33 @@ interface OwnReport {
 }
 
 /** Combines the status with the node's own report. */
-export function nodeView(status: NodeStatus, own: OwnReport): NodeView {
-  const presence = determinePresence(status, own);
+export function nodeView(status: NodeStatus, own: StreamState): NodeView {
+  const connectivity = determineConnectivity(status, own);
   const live = own.live;
-  const isOwn = live !== null && presence !== "indirect";
+  const usesStream = live !== null && connectivity !== "indirect";
   return {
     id: status.id,
     address: status.address,
-    presence,
-    role: isOwn ? roleOf(live.state) : roleFromStatus(status),
-    state: isOwn ? live.state : null,
-    term: isOwn ? live.term : status.term,
+    connectivity,
+    role: usesStream ? parseRole(live.state) : roleFromStatus(status),
+    state: usesStream ? live.state : null,
+    term: usesStream ? live.term : status.term,
     voter: status.voter,
     isHealthy: status.healthy,
-    log: isOwn ? indexesFromFrame(live) : indexesFromStatus(status),
+    log: usesStream ? indexesFromFrame(live) : indexesFromStatus(status),
   };
 }
 
-function determinePresence(status: NodeStatus, { isFresh, hasReceivedFrame }: OwnReport): Presence {
+function determineConnectivity(
+  status: NodeStatus,
+  { isFresh, hasReceivedFrame }: StreamState,
+): Connectivity {
   if (isFresh) return "live";
   return status.healthy && !hasReceivedFrame ? "indirect" : "lost";
 }
 
 const roleFromStatus = ({ role }: NodeStatus): Role =>
-  role === null ? "unknown" : roleOf(role.toLowerCase());
+  role === null ? "unknown" : parseRole(role.toLowerCase());
 
 const indexesFromFrame = ({ log }: LiveAnswer): LogIndexes => ({
   snapshotIndex: log.snapshot_index ?? 0,
@@ -86,7 +89,9 @@ function indexesFromStatus(status: NodeStatus): LogIndexes | null {
 
 /** The leader: of the reachable nodes in that role, the one with the highest term. */
 export function findLeader(nodes: readonly NodeView[]): NodeView | null {
-  const leaders = nodes.filter(({ role, presence }) => role === "leader" && presence !== "lost");
+  const leaders = nodes.filter(
+    ({ role, connectivity }) => role === "leader" && connectivity !== "lost",
+  );
   return leaders.toSorted((one, other) => (other.term ?? 0) - (one.term ?? 0))[0] ?? null;
 }
 
@@ -94,7 +99,7 @@ export function findLeader(nodes: readonly NodeView[]): NodeView | null {
 export type Role = "leader" | "candidate" | "follower" | "joining" | "unknown";
 
 /** Maps a state path such as `leader.serving` to a role. A pre-candidate is a candidate. */
-export function roleOf(path: string | null): Role {
+export function parseRole(path: string | null): Role {
   switch (path?.split(".", 1)[0]) {
     case "leader":
       return "leader";

@@ -2,7 +2,7 @@
 import type { WhyAnswer } from "../../client/index";
 import { findLeader, type NodeView } from "./node-view";
 
-const NO_ANSWER = "No node responds. The page shows the last known state.";
+const NO_RESPONSE = "No node responds. The page shows the last known state.";
 
 /**
  * Summarizes the cluster's health. A `degraded` cluster still serves reads and writes, and a `down`
@@ -11,10 +11,10 @@ const NO_ANSWER = "No node responds. The page shows the last known state.";
  */
 export function headline(
   why: WhyAnswer | null,
-  isAnswered: boolean,
+  isReachable: boolean,
   nodes: readonly NodeView[] = [],
 ) {
-  if (!isAnswered) return { condition: "down", says: NO_ANSWER };
+  if (!isReachable) return { condition: "down", says: NO_RESPONSE };
   if (why === null) return { condition: "unknown", says: "Connecting…" };
   const election = why.leader.ok ? describeElection(nodes, why.leader.id) : null;
   if (election !== null) return election;
@@ -29,8 +29,8 @@ export function headline(
 function describeElection(nodes: readonly NodeView[], lastLeader: number | null) {
   const leader = findLeader(nodes);
   const candidate = nodes.find(
-    ({ presence, role, term }) =>
-      presence === "live" &&
+    ({ connectivity, role, term }) =>
+      connectivity === "live" &&
       role === "candidate" &&
       (leader === null || (term ?? 0) > (leader.term ?? 0)),
   );
@@ -42,7 +42,7 @@ function describeElection(nodes: readonly NodeView[], lastLeader: number | null)
         : `is requesting votes in term ${term}`;
     return { condition: "down", says: `Election: node ${id} ${activity}.` };
   }
-  const isLost = nodes.some(({ id, presence }) => id === lastLeader && presence === "lost");
+  const isLost = nodes.some(({ id, connectivity }) => id === lastLeader && connectivity === "lost");
   if (leader !== null || !isLost) return null;
   // The other nodes may still reach a leader that this page cannot.
   const says = `Node ${lastLeader}, the leader, does not respond. `;

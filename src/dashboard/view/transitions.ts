@@ -1,6 +1,6 @@
 /** The transitions of all nodes, and the roles of each over time. */
 import type { Transition } from "../../client/index";
-import { type Role, roleOf } from "./node-view";
+import { parseRole, type Role } from "./node-view";
 
 /** How many transitions the page keeps. */
 export const MERGED_MAX = 1_500;
@@ -88,7 +88,7 @@ export function roleSpans(
     const next = changes[at + 1];
     const toMs = next?.wall_ms ?? shown.toMs;
     if (change.machine !== "raft" || change.to === null) return [];
-    const span = { fromMs: change.wall_ms, toMs, role: roleOf(change.to), term: change.term };
+    const span = { fromMs: change.wall_ms, toMs, role: parseRole(change.to), term: change.term };
     const hasCrashed = next?.machine === "recovery" && next.from === null;
     const mayEndInOutage = next === undefined || hasCrashed || span.role === "leader";
     const lastAlive = hasCrashed ? transitions[transitions.indexOf(next) - 1] : undefined;
@@ -148,7 +148,7 @@ function successionMs({ fromMs, term, toMs }: RoleSpan, others: readonly Transit
     (one) =>
       one.machine === "raft" &&
       one.term > term &&
-      (roleOf(one.to) === "leader" || one.to === "follower.leased"),
+      (parseRole(one.to) === "leader" || one.to === "follower.leased"),
   );
   return first === undefined ? toMs : Math.min(toMs, Math.max(fromMs, first.wall_ms));
 }

@@ -1,6 +1,6 @@
 /** Converts values between the API and the editor. */
 import { JsonText } from "../../base/json-parts";
-import { bytes, escapeInvisible, shortened } from "./formats";
+import { escapeInvisible, formatBytes, truncate } from "./formats";
 
 /** How the editor's text becomes a value. */
 export type ValueForm = "text" | "json";
@@ -40,7 +40,7 @@ function isPlainText(text: string): boolean {
 }
 
 /** The text of a value in the editor; null for bytes, which cannot be edited. */
-export function editable({ value }: { readonly value: unknown }) {
+export function toEditableValue({ value }: { readonly value: unknown }) {
   if (value instanceof Uint8Array) return null;
   const shown: EditableValue =
     typeof value === "string" && isPlainText(value)
@@ -55,8 +55,8 @@ export function editable({ value }: { readonly value: unknown }) {
 /** A value in one line of at most `length` characters. */
 export const formatPreview = ({ value }: { readonly value: unknown }, length: number): string =>
   value instanceof Uint8Array
-    ? `${bytes(value.length)} of binary data`
-    : shortened(escapeInvisible(jsonPrefix(value, length)), length);
+    ? `${formatBytes(value.length)} of binary data`
+    : truncate(escapeInvisible(jsonPrefix(value, length)), length);
 
 /** Returns the start of a value's JSON, with one extra character to signal truncation. */
 const jsonPrefix = (value: unknown, length: number): string =>

@@ -50,7 +50,7 @@ const unsigned = (value: bigint) => BigInt.asUintN(64, value);
  * if decoding would drop bits. Otherwise keys that a user forgot to encode, such as `name5` and
  * `name6`, would collide.
  */
-function bytesOfBase64(text: string): Uint8Array | undefined {
+function parseBase64(text: string): Uint8Array | undefined {
   return fromAnyBase64(text.replace(/[\r\n]/g, "")) ?? undefined;
 }
 
@@ -76,7 +76,7 @@ const codecs = new Map<string, JsonCodec>([
     {
       zero: new Uint8Array(0),
       toJson: (value: Uint8Array) => toBase64(value),
-      fromJson: (value) => (typeof value === "string" ? bytesOfBase64(value) : undefined),
+      fromJson: (value) => (typeof value === "string" ? parseBase64(value) : undefined),
     },
   ],
   ["uint32", { ...integer(0, (value) => BigInt.asUintN(32, value)), toJson: Number }],

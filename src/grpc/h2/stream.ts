@@ -28,7 +28,7 @@ export class Http2Stream {
   private readonly queue: Uint8Array[] = [];
   private queuedBytes = 0;
   /** How many bytes of the first chunk were sent. */
-  private sentOfFirst = 0;
+  private firstChunkOffset = 0;
   private trailers: Uint8Array | null = null;
   private onWritable: (() => void) | null = null;
 
@@ -121,18 +121,21 @@ export class Http2Stream {
       if (this.trailers !== null) this.writeEnd(this.trailers);
       return false;
     }
-    const { sender, sentOfFirst } = this;
-    const rest = first.length - sentOfFirst;
+    const { sender, firstChunkOffset } = this;
+    const rest = first.length - firstChunkOffset;
     const count = Math.min(rest, FRAME_BYTES_MAX, this.sendWindow, sender.window);
     if (count <= 0) return false;
     const isWhole = count === first.length;
-    sender.data(this.id, isWhole ? first : first.subarray(sentOfFirst, sentOfFirst + count));
+    sender.data(
+      this.id,
+      isWhole ? first : first.subarray(firstChunkOffset, firstChunkOffset + count),
+    );
     this.sendWindow -= count;
     this.count(-count);
-    this.sentOfFirst += count;
+    this.firstChunkOffset += count;
     if (count === rest) {
       this.queue.shift();
-      this.sentOfFirst = 0;
+      this.firstChunkOffset = 0;
     }
     if (this.queuedBytes < QUEUED_BYTES_MAX) this.notifyWritable();
     return this.queue.length > 0 || this.trailers !== null;

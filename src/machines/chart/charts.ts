@@ -4,7 +4,7 @@ import { acceptanceMachine } from "../links/acceptance.machine";
 import { connectionMachine } from "../links/connection.machine";
 import { raftMachine } from "../raft/raft.machine";
 import { type Transition, transitions } from "../raft/replicator";
-import { compactionMachine } from "../snapshots/compaction.machine";
+import { snapshotterMachine } from "../snapshots/snapshotter.machine";
 import { groupBy } from "./definition";
 
 type Row = readonly Transition<never>[];
@@ -52,7 +52,7 @@ const replicatorChart = createMachine({
 export const charts: Readonly<Record<string, AnyStateMachine>> = {
   raft: raftMachine,
   replicator: replicatorChart,
-  compaction: compactionMachine,
+  compaction: snapshotterMachine,
   connection: connectionMachine,
   acceptance: acceptanceMachine,
 };

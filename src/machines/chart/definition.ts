@@ -34,7 +34,7 @@ export interface ChartDefinition {
 }
 
 export const defineChart = (machine: AnyStateMachine): ChartDefinition => ({
-  states: [...statesOf(machine.root)].map(describeState),
+  states: [...walkStates(machine.root)].map(describeState),
   transitions: allTransitions(machine).map(describeTransition),
 });
 
@@ -48,8 +48,8 @@ function describeState(state: AnyStateNode): ChartState {
     parent: state.parent ? idOf(state.parent) : null,
     type: state.type,
     initial: initial ? idOf(initial) : null,
-    entry: namesOf(state.config.entry ?? []),
-    exit: namesOf(state.config.exit ?? []),
+    entry: listActionNames(state.config.entry ?? []),
+    exit: listActionNames(state.config.exit ?? []),
     runs: state.invoke.map(({ id, src }) => ({
       id,
       machine: typeof src === "string" ? src : "nameless machine",
@@ -78,9 +78,9 @@ export interface Transition {
 }
 
 /** Yields a state and its descendants, with each parent before its children. */
-export function* statesOf(node: AnyStateNode): Generator<AnyStateNode> {
+export function* walkStates(node: AnyStateNode): Generator<AnyStateNode> {
   yield node;
-  for (const child of Object.values(node.states)) yield* statesOf(child);
+  for (const child of Object.values(node.states)) yield* walkStates(child);
 }
 
 type Definition = NonNullable<AnyStateNode["always"]>[number];
@@ -112,17 +112,17 @@ export function listTransitions(source: AnyStateNode): readonly Transition[] {
       source,
       trigger,
       condition: nameOf(definition.guard) ?? (at > 0 ? "else" : null),
-      actions: namesOf(definition.actions),
+      actions: listActionNames(definition.actions),
       target: definition.target?.[0] ?? null,
     })),
   );
 }
 
 export const allTransitions = (machine: AnyStateMachine): readonly Transition[] =>
-  [...statesOf(machine.root)].flatMap(listTransitions);
+  [...walkStates(machine.root)].flatMap(listTransitions);
 
 /** Returns the action names in an `entry`, `exit` or `actions` property. */
-export const namesOf = (actions: unknown): readonly string[] =>
+export const listActionNames = (actions: unknown): readonly string[] =>
   (Array.isArray(actions) ? actions : [actions]).flatMap((action) => nameOf(action) ?? []);
 
 /** All actions and guards are bound by name, which a test checks. */

@@ -7,10 +7,10 @@ import type { AnyStateMachine, AnyStateNode } from "xstate";
 import {
   allTransitions,
   groupBy,
+  listActionNames,
   listTransitions,
-  namesOf,
-  statesOf,
   type Transition,
+  walkStates,
 } from "./definition";
 
 interface Arrow {
@@ -126,7 +126,7 @@ const codes = (texts: readonly string[]): string => texts.map(code).join(", ");
 
 /** Renders a Markdown table of each state's transitions, actions and ignored events. */
 export function tabulateChart(machine: AnyStateMachine): string {
-  const rows = [...statesOf(machine.root)].flatMap(buildRows);
+  const rows = [...walkStates(machine.root)].flatMap(buildRows);
   const head = ["state", "on", "if", "does", "goes to"];
   return [head, head.map(() => "---"), ...rows]
     .map((cells) => `| ${cells.join(" | ")} |`)
@@ -139,8 +139,8 @@ function buildRows(state: AnyStateNode): readonly (readonly string[])[] {
   const transitions = listTransitions(state);
   const ignored = transitions.filter(isIgnored).map(({ trigger }) => trigger);
   return [
-    ...(entry === undefined ? [] : [[name, "*entry*", "", codes(namesOf(entry)), ""]]),
-    ...(exit === undefined ? [] : [[name, "*exit*", "", codes(namesOf(exit)), ""]]),
+    ...(entry === undefined ? [] : [[name, "*entry*", "", codes(listActionNames(entry)), ""]]),
+    ...(exit === undefined ? [] : [[name, "*exit*", "", codes(listActionNames(exit)), ""]]),
     ...state.invoke.map(({ id, src }) => [
       name,
       "*while here*",

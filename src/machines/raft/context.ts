@@ -34,7 +34,7 @@ export function initialContext({ input }: { input: RaftInput }): RaftContext {
     log: input.log,
     generation: 0,
     durableIndex: input.log.lastIndex,
-    forgotten: input.forgotten,
+    lostEntries: input.lostEntries,
     commitIndex,
     leaderId: null,
     verifiedIndex: logIndex(0),
@@ -43,7 +43,7 @@ export function initialContext({ input }: { input: RaftInput }): RaftContext {
     fullDisks: new Set(),
     election: null,
     leadership: null,
-    lastHandOver: null,
+    lastFullDiskTransfer: null,
     snapshot: input.snapshot,
     receiving: null,
   };
@@ -227,16 +227,16 @@ function isStillNeeded(context: RaftContext): boolean {
 }
 
 /** Whether this node takes part in elections with its current disk. */
-export const takesPart = (context: RaftContext): boolean =>
+export const isParticipating = (context: RaftContext): boolean =>
   countsTowardQuorum(context, context.id, context.diskId) || isStillNeeded(context);
 
 /** Whether this node may vote and campaign. It may not while it lacks entries it acknowledged. */
 export const mayVote = (context: RaftContext): boolean =>
-  context.forgotten === null && takesPart(context);
+  context.lostEntries === null && isParticipating(context);
 
 /** Whether a peer's log binds this node to its current disk, and this node has lost no entries. */
-export const isVouchedFor = (context: RaftContext, disk: DiskId | null): boolean =>
-  disk === context.diskId && context.forgotten === null;
+export const isDiskConfirmed = (context: RaftContext, disk: DiskId | null): boolean =>
+  disk === context.diskId && context.lostEntries === null;
 
 /** Returns the quorum size: 2 of 3, 3 of 4, 3 of 5. */
 export const majority = (voters: number): number => Math.floor(voters / 2) + 1;

@@ -6,7 +6,7 @@ import {
   configurationOf,
   countsTowardQuorum,
   hasBindings,
-  isVouchedFor,
+  isDiskConfirmed,
   majority,
   mayVote,
   nothing,
@@ -69,7 +69,7 @@ export function isAtLeastAsUpToDate(candidate: LastEntry, own: LastEntry): boole
 /** The fields that PreVote and RequestVote share. */
 type Candidacy = Pick<RequestVote, "lastLogIndex" | "lastLogTerm" | "voterDisk">;
 
-const candidacyTo = (context: RaftContext, voter: NodeId): Candidacy => ({
+const buildCandidacy = (context: RaftContext, voter: NodeId): Candidacy => ({
   ...getLastEntry(context),
   voterDisk: voterDisk(context, voter),
 });
@@ -98,10 +98,10 @@ const isAheadOfPeers = (context: RaftContext, log: LastEntry): boolean =>
  * a healthy majority could fail to elect a leader.
  */
 export function wouldElect(context: RaftContext, candidate: Candidacy): boolean {
-  const isVouched = isVouchedFor(context, candidate.voterDisk);
-  if (!mayVote(context) && !isVouched) return false;
+  const isConfirmed = isDiskConfirmed(context, candidate.voterDisk);
+  if (!mayVote(context) && !isConfirmed) return false;
   if (!isAtLeastAsUpToDate(candidate, getLastEntry(context))) return false;
-  return isVouched || isAheadOfPeers(context, candidate);
+  return isConfirmed || isAheadOfPeers(context, candidate);
 }
 
 /**
@@ -143,7 +143,7 @@ export function beginPreCampaign(context: RaftContext): RaftUpdate {
     effects: otherVoters(context).map((to) => ({
       type: "send",
       to,
-      message: { type: "PreVote", term, ...candidacyTo(context, to) },
+      message: { type: "PreVote", term, ...buildCandidacy(context, to) },
     })),
   };
 }
@@ -191,7 +191,7 @@ export function beginCampaign(context: RaftContext): RaftUpdate {
         const message = {
           type: "RequestVote",
           term,
-          ...candidacyTo(context, to),
+          ...buildCandidacy(context, to),
           transfer,
         } as const;
         return { type: "send", to, message } as const;
@@ -235,5 +235,5 @@ export const campaignAtOnce = (): RaftUpdate => ({
 
 /** Clears the election and hand-over state when the node becomes a follower. */
 export const endCampaign = (): RaftUpdate => ({
-  context: { election: null, lastHandOver: null },
+  context: { election: null, lastFullDiskTransfer: null },
 });

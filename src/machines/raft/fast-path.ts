@@ -5,15 +5,15 @@
  */
 import type { AnyStateNode } from "xstate";
 import { assert } from "../../base/assert";
-import { groupBy, listTransitions, namesOf, statesOf } from "../chart/definition";
+import { groupBy, listActionNames, listTransitions, walkStates } from "../chart/definition";
 import { isConfigurationPending, isFromMember } from "./context";
 import { raftMachine } from "./raft.machine";
 import { findRule, type Rule } from "./setup";
-import { delivered } from "./terms";
+import { toMessageEvent } from "./terms";
 import type { RaftContext, RaftEvent, RaftUpdate } from "./types";
 
 type Machine = typeof raftMachine;
-type Definition = NonNullable<AnyStateNode["always"]>[number];
+type TransitionDefinition = NonNullable<AnyStateNode["always"]>[number];
 
 /** An XState snapshot of the Raft machine: its state value and context. */
 interface State {
@@ -44,7 +44,7 @@ export class FastPath {
    * `unwrapMessage` bypasses the rules for incoming messages, so this is false if the machine
    * overrides one of them.
    */
-  readonly #admitsMessages: boolean;
+  readonly #canUnwrapMessages: boolean;
 
   /** Derives the fast path once per machine. Throws if a mark is on an unsuitable transition. */
   static of(machine: Machine): FastPath {
@@ -57,7 +57,7 @@ export class FastPath {
     this.#states = [...markedByState(machine)]
       .filter(([state]) => !listLineage(state).some((node) => overridesRules(machine, node, "")))
       .map(([state, marked]) => collectSteps(machine, state, marked));
-    this.#admitsMessages = !overridesRules(machine, machine.root, "received");
+    this.#canUnwrapMessages = !overridesRules(machine, machine.root, "received");
   }
 
   /** Returns the result of a marked transition, or null if the chart must handle the event. */
@@ -65,7 +65,7 @@ export class FastPath {
     const { context } = state;
     // Any step could commit the configuration, and then the eventless transitions must be checked.
     if (isConfigurationPending(context)) return null;
-    const unwrapped = this.#admitsMessages ? unwrapMessage(context, event) : event;
+    const unwrapped = this.#canUnwrapMessages ? unwrapMessage(context, event) : event;
     const step = this.#stepFor(state, unwrapped);
     if (step === undefined) return null;
     const update = step.rule(context, unwrapped);
@@ -86,13 +86,15 @@ export class FastPath {
 /** Unwraps a member's message in the current term. The chart must check all other messages. */
 function unwrapMessage(context: RaftContext, event: RaftEvent): RaftEvent {
   if (event.type !== "received" || event.message.term !== context.currentTerm) return event;
-  return isFromMember(context, event) ? delivered(event) : event;
+  return isFromMember(context, event) ? toMessageEvent(event) : event;
 }
 
 /** Groups the marked transitions by the state that their mark names. */
-function markedByState(machine: Machine): ReadonlyMap<AnyStateNode, readonly Definition[]> {
-  const marked = [...statesOf(machine.root)]
-    .flatMap((state): Definition[] => [...state.transitions.values()].flat())
+function markedByState(
+  machine: Machine,
+): ReadonlyMap<AnyStateNode, readonly TransitionDefinition[]> {
+  const marked = [...walkStates(machine.root)]
+    .flatMap((state): TransitionDefinition[] => [...state.transitions.values()].flat())
     .filter(({ meta }) => meta?.fastIn !== undefined);
   return groupBy(marked, ({ meta }) => machine.getStateNodeById(`${machine.id}.${meta?.fastIn}`));
 }
@@ -100,7 +102,7 @@ function markedByState(machine: Machine): ReadonlyMap<AnyStateNode, readonly Def
 function collectSteps(
   machine: Machine,
   state: AnyStateNode,
-  marked: readonly Definition[],
+  marked: readonly TransitionDefinition[],
 ): StateSteps {
   const [outer, inner, ...deeper] = state.path;
   const isLeaf = state.type === "atomic" && deeper.length === 0;
@@ -108,7 +110,7 @@ function collectSteps(
   const steps = new Map<string, Step>();
   for (const transition of marked) {
     assertSuitable(state, transition);
-    const [name = ""] = namesOf(transition.actions);
+    const [name = ""] = listActionNames(transition.actions);
     const rule = findRule(machine.implementations.actions[name], transition.eventType);
     // Leave the transition to XState if its action does not wrap a rule for this event.
     if (rule === null) continue;
@@ -118,7 +120,7 @@ function collectSteps(
 }
 
 /** Asserts that calling the transition's rule is all that XState would do in this state. */
-function assertSuitable(state: AnyStateNode, transition: Definition): void {
+function assertSuitable(state: AnyStateNode, transition: TransitionDefinition): void {
   const { actions, eventType, guard, reenter, source, target } = transition;
   const subject = `the fast transition on ${eventType} in ${state.id}`;
   const [first] = listLineage(state).flatMap((node) => node.transitions.get(eventType) ?? []);
@@ -127,7 +129,7 @@ function assertSuitable(state: AnyStateNode, transition: Definition): void {
   if (target === undefined) return;
   const staysInState = target.length === 1 && target[0] === state;
   assert(staysInState && source === state.parent && !reenter, `${subject} must keep the state`);
-  const hasActions = namesOf([state.entry, state.exit].flat()).length > 0;
+  const hasActions = listActionNames([state.entry, state.exit].flat()).length > 0;
   const hasOuterTimers = listLineage(source).some(({ after }) => after.length > 0);
   assert(!hasActions && !hasOuterTimers, `${subject} may only restart the state's timers`);
 }
@@ -145,7 +147,9 @@ function overridesRules(machine: Machine, state: AnyStateNode, trigger: string):
     const guard = own.guards[name];
     if (guard !== original.guards[name]) return true;
     // `and` and `or` list their operands.
-    return guard !== undefined && "guards" in guard && namesOf(guard.guards).some(replacesGuard);
+    return (
+      guard !== undefined && "guards" in guard && listActionNames(guard.guards).some(replacesGuard)
+    );
   };
   return listTransitions(state)
     .filter((transition) => transition.trigger === trigger)

@@ -5,7 +5,7 @@ import type { ConfigurationEntry, LogEntry, LogIndex } from "../../model/types";
 import { indexPlus, logIndex } from "../../model/types";
 import { inOrder, nothing } from "./context";
 import { append, firstIndexOfTerm, type SizedEntry, termAt, truncateFrom } from "./log-shape";
-import { abandonOvertaken } from "./snapshots";
+import { abandonObsoleteSnapshot } from "./snapshots";
 import type { LostEntries, On, RaftContext, RaftUpdate } from "./types";
 
 /** Handles AppendEntries from the leader. */
@@ -123,7 +123,7 @@ function commit(context: RaftContext, event: On<"AppendEntries">): RaftUpdate {
   const effects = [{ type: "applyCommitted", commitIndex }] as const;
   const committed: RaftUpdate = { context: { verifiedIndex, commitIndex }, effects };
   if (context.receiving === null) return committed;
-  return inOrder(context, event, () => committed, abandonOvertaken);
+  return inOrder(context, event, () => committed, abandonObsoleteSnapshot);
 }
 
 const getLastIndex = ({ entries, prevLogIndex }: AppendEntries): LogIndex =>
@@ -160,12 +160,13 @@ export function acknowledge(context: RaftContext): RaftUpdate {
   const { leaderId, currentTerm, leaderRound } = context;
   if (leaderId === null) return nothing;
   const matchIndex = logIndex(Math.min(context.verifiedIndex, context.durableIndex));
-  const forgotten = context.forgotten && remainingLoss(context, context.forgotten, matchIndex);
+  const lostEntries =
+    context.lostEntries && remainingLoss(context, context.lostEntries, matchIndex);
   const reply = { type: "AppendEntriesReply", term: currentTerm, round: leaderRound } as const;
-  const message = { ...reply, accepted: true, matchIndex, counts: forgotten === null } as const;
+  const message = { ...reply, accepted: true, matchIndex, counts: lostEntries === null } as const;
   const send = { type: "send", to: leaderId, message } as const;
-  if (forgotten === context.forgotten) return { effects: [send] };
-  return { context: { forgotten }, effects: [{ type: "clearForgotten" }, send] };
+  if (lostEntries === context.lostEntries) return { effects: [send] };
+  return { context: { lostEntries }, effects: [{ type: "clearLostEntries" }, send] };
 }
 
 /**
@@ -176,11 +177,11 @@ export function acknowledge(context: RaftContext): RaftUpdate {
  */
 function remainingLoss(
   { currentTerm, log }: RaftContext,
-  forgotten: LostEntries,
+  lostEntries: LostEntries,
   matchIndex: LogIndex,
 ): LostEntries | null {
-  if (matchIndex >= forgotten.upTo) return null;
+  if (matchIndex >= lostEntries.upTo) return null;
   const isFromLaterLeader =
-    currentTerm > forgotten.inTerm && termAt(log, matchIndex) === currentTerm;
-  return isFromLaterLeader ? null : forgotten;
+    currentTerm > lostEntries.inTerm && termAt(log, matchIndex) === currentTerm;
+  return isFromLaterLeader ? null : lostEntries;
 }

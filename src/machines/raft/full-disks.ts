@@ -34,15 +34,17 @@ export const noteFreed = ({ fullDisks }: RaftContext, { node }: On<"disk.freed">
  * leadership back and forth forever.
  */
 export function successorsWithFreeSpace(context: RaftContext): readonly NodeId[] {
-  const { fullDisks, id, lastHandOver, leadership } = context;
+  const { fullDisks, id, lastFullDiskTransfer, leadership } = context;
   if (leadership === null || !fullDisks.has(id)) return [];
-  const responsive = new Set([...leadership.heard, ...leadership.heardBefore]);
+  const responsive = new Set([...leadership.responded, ...leadership.respondedBefore]);
   const isEligible = (voter: NodeId) => responsive.has(voter) && !fullDisks.has(voter);
   const eligible = otherVoters(context).filter(isEligible);
   if (eligible.length < majority(votersOf(context).length)) return [];
   return transferTargets(context)
     .filter(isEligible)
-    .sort((a, b) => Number(a === lastHandOver?.to) - Number(b === lastHandOver?.to));
+    .sort(
+      (a, b) => Number(a === lastFullDiskTransfer?.to) - Number(b === lastFullDiskTransfer?.to),
+    );
 }
 
 /**
@@ -57,13 +59,13 @@ function successorsAt(context: RaftContext, event: RaftEvent): readonly NodeId[]
   }
   return successorsWithFreeSpace({
     ...context,
-    leadership: leadership && { ...leadership, heardBefore: new Set() },
+    leadership: leadership && { ...leadership, respondedBefore: new Set() },
   });
 }
 
 /** Whether the leader should transfer leadership because its disk is full, and may retry by now. */
 export const shouldLeaveFullDisk = (context: RaftContext, event: RaftEvent): boolean =>
-  (context.lastHandOver?.checks ?? TRANSFER_RETRY_CHECKS) >= TRANSFER_RETRY_CHECKS &&
+  (context.lastFullDiskTransfer?.checks ?? TRANSFER_RETRY_CHECKS) >= TRANSFER_RETRY_CHECKS &&
   successorsAt(context, event).length > 0;
 
 export function leaveFullDisk(
@@ -74,6 +76,9 @@ export function leaveFullDisk(
   const [to] = successorsAt(context, event);
   assert(leadership !== null && to !== undefined, "a transfer has a leader and a target");
   return {
-    context: { leadership: { ...leadership, transferTo: to }, lastHandOver: { to, checks: 0 } },
+    context: {
+      leadership: { ...leadership, transferTo: to },
+      lastFullDiskTransfer: { to, checks: 0 },
+    },
   };
 }

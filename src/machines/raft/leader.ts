@@ -73,9 +73,11 @@ function recordContact(context: RaftContext, { message, sender }: Reply): Leader
   const { diskId, from } = sender;
   assert(leadership !== null, "only a leader handles replies");
   if (!isTrusted(context, from, diskId)) return null;
-  const heard = leadership.heard.has(from) ? leadership.heard : new Set(leadership.heard).add(from);
-  const answeredRound = raise(leadership.answeredRound, from, message.round);
-  return { ...leadership, heard, answeredRound };
+  const responded = leadership.responded.has(from)
+    ? leadership.responded
+    : new Set(leadership.responded).add(from);
+  const acknowledgedRound = raise(leadership.acknowledgedRound, from, message.round);
+  return { ...leadership, responded, acknowledgedRound };
 }
 
 function raise<T extends number>(map: ReadonlyMap<NodeId, T>, id: NodeId, value: T) {
@@ -191,7 +193,7 @@ function confirmReads(context: RaftContext): RaftUpdate {
   const { leadership } = context;
   if (leadership === null || leadership.quorumRound === leadership.round) return nothing;
   const acknowledgedRounds = votersOf(context).map(({ id }) =>
-    id === context.id ? leadership.round : (leadership.answeredRound.get(id) ?? 0),
+    id === context.id ? leadership.round : (leadership.acknowledgedRound.get(id) ?? 0),
   );
   const quorumRound = quorumValue(acknowledgedRounds);
   if (quorumRound <= leadership.quorumRound) return nothing;

@@ -6,12 +6,12 @@ import {
   configurationOf,
   hasBindings,
   isConfigurationPending,
+  isParticipating,
   isRemoved,
   majority,
   nothing,
   otherVoters,
   peersOf,
-  takesPart,
   votersOf,
 } from "./context";
 import { appendDrafts } from "./leader";
@@ -24,7 +24,7 @@ import type { On, OwnDisk, RaftContext, RaftUpdate } from "./types";
  * Initializes leader state. A leader has every committed entry, so it drops any incoming snapshot.
  */
 export function becomeLeader(context: RaftContext): RaftUpdate {
-  assert(takesPart(context), "only a voter that counts can lead");
+  assert(isParticipating(context), "only a voter that counts can lead");
   const firstIndex = indexPlus(context.log.lastIndex, 1);
   const { context: abandoned, effects = [] } = abandonReceiving(context);
   return {
@@ -37,11 +37,11 @@ export function becomeLeader(context: RaftContext): RaftUpdate {
         progress: new Map(peersOf(context).map((id) => [id, beginProgress(id, context.log)])),
         matchIndex: new Map(),
         round: 0,
-        answeredRound: new Map(),
+        acknowledgedRound: new Map(),
         quorumRound: 0,
         waitingReads: [],
-        heard: new Set(),
-        heardBefore: new Set(),
+        responded: new Set(),
+        respondedBefore: new Set(),
         transferTo: null,
         hasSentTimeoutNow: false,
         ownDisk: null,
@@ -94,7 +94,7 @@ export const STUCK_CHECKS_MAX = 6;
 export function hasHeardQuorum(context: RaftContext): boolean {
   const voters = votersOf(context);
   const isResponsive = (id: NodeId) =>
-    id === context.id ? !isOwnDiskStuck(context) : context.leadership?.heard.has(id) === true;
+    id === context.id ? !isOwnDiskStuck(context) : context.leadership?.responded.has(id) === true;
   return voters.filter(({ id }) => isResponsive(id)).length >= majority(voters.length);
 }
 
@@ -103,14 +103,14 @@ export const isOwnDiskStuck = (context: RaftContext): boolean =>
 
 /** Starts a new quorum check interval, in which every peer must reply again. */
 export function forgetHeard(context: RaftContext): RaftUpdate {
-  const { lastHandOver: last, leadership } = context;
+  const { lastFullDiskTransfer: last, leadership } = context;
   assert(leadership !== null, "only a leader checks its quorum");
-  const { heard: heardBefore } = leadership;
+  const { responded: respondedBefore } = leadership;
   const ownDisk = checkOwnDisk(context);
   return {
     context: {
-      leadership: { ...leadership, heard: new Set(), heardBefore, ownDisk },
-      lastHandOver: last && { ...last, checks: last.checks + 1 },
+      leadership: { ...leadership, responded: new Set(), respondedBefore, ownDisk },
+      lastFullDiskTransfer: last && { ...last, checks: last.checks + 1 },
     },
   };
 }
@@ -155,7 +155,7 @@ function transferTo({ leadership }: RaftContext, to: NodeId | null): RaftUpdate 
   return { context: { leadership: { ...leadership, transferTo: to } } };
 }
 
-const hasWholeLog = ({ leadership, log }: RaftContext, id: NodeId): boolean =>
+const isFullyReplicated = ({ leadership, log }: RaftContext, id: NodeId): boolean =>
   leadership?.matchIndex.get(id) === log.lastIndex;
 
 /**
@@ -169,7 +169,7 @@ export function sendTimeoutNow(context: RaftContext): RaftUpdate {
   if (leadership === null || to === null || isRemoved(context, context.id)) return nothing;
   // Without a link the message cannot be delivered, so do not record it as sent.
   if (!context.peers.has(to)) return nothing;
-  if (!hasWholeLog(context, to) || context.commitIndex < log.lastIndex) return nothing;
+  if (!isFullyReplicated(context, to) || context.commitIndex < log.lastIndex) return nothing;
   return {
     context: { leadership: { ...leadership, hasSentTimeoutNow: true } },
     effects: [{ type: "send", to, message: { type: "TimeoutNow", term: currentTerm } }],
@@ -183,7 +183,7 @@ export function sendTimeoutNow(context: RaftContext): RaftUpdate {
  */
 export function transferOnRemoval(context: RaftContext): RaftUpdate {
   if (!isRemoved(context, context.id)) return nothing;
-  const to = transferTargets(context).find((id) => hasWholeLog(context, id));
+  const to = transferTargets(context).find((id) => isFullyReplicated(context, id));
   if (to === undefined) return nothing;
   return {
     effects: [{ type: "send", to, message: { type: "TimeoutNow", term: context.currentTerm } }],

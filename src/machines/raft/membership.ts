@@ -98,9 +98,9 @@ function withPeers(context: RaftContext, leadership: Leadership): Leadership {
       peers.map((id) => [id, leadership.progress.get(id) ?? beginProgress(id, context.log)]),
     ),
     matchIndex: keep(leadership.matchIndex),
-    answeredRound: keep(leadership.answeredRound),
+    acknowledgedRound: keep(leadership.acknowledgedRound),
     catchUp: keep(leadership.catchUp),
-    heard: new Set([...leadership.heard].filter((id) => peers.includes(id))),
+    responded: new Set([...leadership.responded].filter((id) => peers.includes(id))),
   };
 }
 
@@ -194,7 +194,10 @@ export function promoteLearners(context: RaftContext): RaftUpdate {
   const withCatchUp = { ...context, leadership: { ...leadership, catchUp } };
   const ready = configuration.learners.find(
     ({ diskId, id, stays }) =>
-      !stays && diskId !== null && leadership.heard.has(id) && catchUp.get(id)?.keepsUp === true,
+      !stays &&
+      diskId !== null &&
+      leadership.responded.has(id) &&
+      catchUp.get(id)?.keepsUp === true,
   );
   if (ready === undefined || !mayChangeAutomatically(context)) return { context: withCatchUp };
   return appendConfiguration(withCatchUp, withVoter(configuration, ready));

@@ -73,7 +73,7 @@ export interface Transfer {
   readonly acknowledgedBytes: number;
   readonly sentBytes: number;
   /** Heartbeats since the peer last acknowledged a chunk. */
-  readonly quietBeats: number;
+  readonly unacknowledgedHeartbeats: number;
 }
 
 /** The part of the leader's context that progress rules read. */
@@ -96,7 +96,7 @@ export interface Acceptance {
 /** The result of a rule: changed fields and messages to send. */
 export interface Next {
   readonly progress?: Partial<Progress>;
-  readonly sendings?: readonly ReplicationMessage[];
+  readonly messages?: readonly ReplicationMessage[];
 }
 
 /**
@@ -182,7 +182,7 @@ function afterRejection({ matchIndex: before }: Progress, { log }: Leader, rejec
 
 /** Sends an empty AppendEntries, which renews the lease, carries the round and detects losses. */
 export const sendHeartbeat = ({ nextIndex }: Progress): Next => ({
-  sendings: [{ prevLogIndex: indexPlus(nextIndex, -1), range: null }],
+  messages: [{ prevLogIndex: indexPlus(nextIndex, -1), range: null }],
 });
 
 export function sendProbe(progress: Progress, { log, window }: Leader): Next {
@@ -192,8 +192,8 @@ export function sendProbe(progress: Progress, { log, window }: Leader): Next {
     return { progress: { probedIndex: prevLogIndex }, ...sendHeartbeat(progress) };
   }
   const lastIndex = lastIndexWithin(log, firstIndex, window.messageBytesMax);
-  const sendings = [{ prevLogIndex, range: { firstIndex, lastIndex } }];
-  return { progress: { probedIndex: firstIndex, isProbeInFlight: true }, sendings };
+  const messages = [{ prevLogIndex, range: { firstIndex, lastIndex } }];
+  return { progress: { probedIndex: firstIndex, isProbeInFlight: true }, messages };
 }
 
 /** Returns the number of entries that were sent but not yet acknowledged. */
@@ -204,14 +204,14 @@ export const entriesInFlight = ({ matchIndex, nextIndex, state }: Progress): num
 export function sendEntries({ matchIndex, nextIndex }: Progress, { log, window }: Leader): Next {
   // Compacted entries have no size marks, so they do not count toward the window.
   const firstInFlight = logIndex(Math.max(matchIndex, log.baseIndex) + 1);
-  const sendings: ReplicationMessage[] = [];
+  const messages: ReplicationMessage[] = [];
   let firstIndex = nextIndex;
   while (firstIndex <= log.lastIndex) {
     const prevLogIndex = indexPlus(firstIndex, -1);
     if (bytesBetween(log, firstInFlight, prevLogIndex) >= window.bytesMax) break;
     const lastIndex = lastIndexWithin(log, firstIndex, window.messageBytesMax);
-    sendings.push({ prevLogIndex, range: { firstIndex, lastIndex } });
+    messages.push({ prevLogIndex, range: { firstIndex, lastIndex } });
     firstIndex = indexPlus(lastIndex, 1);
   }
-  return { progress: { nextIndex: firstIndex }, sendings };
+  return { progress: { nextIndex: firstIndex }, messages };
 }

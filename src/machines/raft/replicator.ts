@@ -13,7 +13,7 @@ import type {
   ProgressState,
   ReplicationMessage,
 } from "./progress";
-import * as log from "./progress";
+import * as replication from "./progress";
 import * as snapshot from "./snapshot-transfer";
 import type { RaftContext, RaftEffect, RaftUpdate } from "./types";
 
@@ -32,7 +32,7 @@ export interface ProgressEvents {
   readonly "commitNotification.due": null;
   readonly "reply.accepted": Acceptance;
   readonly "reply.rejected": Rejection;
-  readonly "chunk.acknowledged": snapshot.Receipt;
+  readonly "chunk.acknowledged": snapshot.ChunkAck;
   readonly "link.lost": null;
 }
 
@@ -51,24 +51,29 @@ export type Transitions = {
 /** Handles a rejection: the peer's log does not match at `prevLogIndex`. */
 const onMismatch: readonly Transition<Rejection>[] = [
   {
-    if: log.needsCompacted,
-    do: [log.stepBack, log.skipCompacted, snapshot.beginTransfer, snapshot.sendProbingChunk],
+    if: replication.needsCompacted,
+    do: [
+      replication.stepBack,
+      replication.skipCompacted,
+      snapshot.beginTransfer,
+      snapshot.sendProbingChunk,
+    ],
     to: "snapshot.probing",
   },
-  { do: [log.stepBack, log.sendProbe], to: "probe.waiting" },
+  { do: [replication.stepBack, replication.sendProbe], to: "probe.waiting" },
 ];
 
 const probe: Transitions = {
-  "log.compacted": [{ do: [log.skipCompacted] }],
+  "log.compacted": [{ do: [replication.skipCompacted] }],
   "reply.accepted": [
     {
-      if: log.answersProbe,
-      do: [log.noteMatch, log.restartBehindMatch, log.sendEntries],
+      if: replication.answersProbe,
+      do: [replication.noteMatch, replication.restartBehindMatch, replication.sendEntries],
       to: "replicate",
     },
-    { do: [log.noteMatch] },
+    { do: [replication.noteMatch] },
   ],
-  "reply.rejected": [{ if: log.isOfOtherProbe }, ...onMismatch],
+  "reply.rejected": [{ if: replication.isOfOtherProbe }, ...onMismatch],
   "link.lost": [{ to: "probe.idle" }],
 };
 
@@ -79,20 +84,25 @@ const probe: Transitions = {
  */
 const transfer: Transitions = {
   // The transfer continues, because the leader retains the entries after this snapshot.
-  "log.compacted": [{ do: [log.skipCompacted] }],
-  "round.opened": [{ do: [log.sendHeartbeat] }],
+  "log.compacted": [{ do: [replication.skipCompacted] }],
+  "round.opened": [{ do: [replication.sendHeartbeat] }],
   "reply.accepted": [
     {
-      if: log.isWithinLog,
-      do: [snapshot.endTransfer, log.noteMatch, log.restartBehindMatch, log.sendEntries],
+      if: replication.isWithinLog,
+      do: [
+        snapshot.endTransfer,
+        replication.noteMatch,
+        replication.restartBehindMatch,
+        replication.sendEntries,
+      ],
       to: "replicate",
     },
     {
       if: snapshot.hasSnapshot,
-      do: [log.noteMatch, snapshot.beginTransfer, snapshot.sendProbingChunk],
+      do: [replication.noteMatch, snapshot.beginTransfer, snapshot.sendProbingChunk],
       to: "snapshot.probing",
     },
-    { do: [log.noteMatch] },
+    { do: [replication.noteMatch] },
   ],
 };
 
@@ -100,58 +110,68 @@ const transfer: Transitions = {
 const activeTransfer: Transitions = {
   ...transfer,
   "heartbeat.due": [
-    { if: snapshot.isQuiet, do: [snapshot.countBeat, log.sendHeartbeat], to: "snapshot.silent" },
-    { do: [snapshot.countBeat, log.sendHeartbeat] },
+    {
+      if: snapshot.isQuiet,
+      do: [snapshot.countBeat, replication.sendHeartbeat],
+      to: "snapshot.silent",
+    },
+    { do: [snapshot.countBeat, replication.sendHeartbeat] },
   ],
   "link.lost": [{ to: "snapshot.silent" }],
 };
 
-const onSetBack: readonly Transition<snapshot.Receipt>[] = [
+const onTransferRewound: readonly Transition<snapshot.ChunkAck>[] = [
   { if: snapshot.isOfOtherSnapshot },
   { if: snapshot.hasLostBytes, do: [snapshot.resumeTransfer], to: "snapshot.setBack" },
 ];
-const onResumed: readonly Transition<snapshot.Receipt>[] = [
-  ...onSetBack,
+const onResumed: readonly Transition<snapshot.ChunkAck>[] = [
+  ...onTransferRewound,
   { do: [snapshot.resumeTransfer, snapshot.sendChunks], to: "snapshot.streaming" },
 ];
 /**
  * Sends no chunk twice. If a chunk is lost, the transfer stalls until the leader probes for the
  * peer's offset.
  */
-const onReceived: readonly Transition<snapshot.Receipt>[] = [
-  ...onSetBack,
+const onReceived: readonly Transition<snapshot.ChunkAck>[] = [
+  ...onTransferRewound,
   { do: [snapshot.noteReceived, snapshot.sendChunks], to: "snapshot.streaming" },
 ];
 
 export const transitions: { readonly [State in ProgressState]: Transitions } = {
   "probe.idle": {
     ...probe,
-    "log.grew": [{ do: [log.sendProbe], to: "probe.waiting" }],
-    "heartbeat.due": [{ do: [log.sendProbe], to: "probe.waiting" }],
-    "round.opened": [{ do: [log.sendProbe], to: "probe.waiting" }],
+    "log.grew": [{ do: [replication.sendProbe], to: "probe.waiting" }],
+    "heartbeat.due": [{ do: [replication.sendProbe], to: "probe.waiting" }],
+    "round.opened": [{ do: [replication.sendProbe], to: "probe.waiting" }],
   },
   "probe.waiting": {
     ...probe,
     "heartbeat.due": [
-      { if: log.awaitsLargeProbe, do: [log.sendHeartbeat] },
-      { do: [log.sendProbe] },
+      { if: replication.awaitsLargeProbe, do: [replication.sendHeartbeat] },
+      { do: [replication.sendProbe] },
     ],
-    "round.opened": [{ do: [log.sendHeartbeat] }],
+    "round.opened": [{ do: [replication.sendHeartbeat] }],
   },
   replicate: {
-    "log.grew": [{ do: [log.sendEntries] }],
-    "log.compacted": [{ do: [log.skipCompacted] }],
-    "heartbeat.due": [{ do: [log.sendHeartbeat] }],
-    "round.opened": [{ do: [log.sendHeartbeat] }],
-    "commitNotification.due": [{ do: [log.sendHeartbeat] }],
-    "reply.accepted": [{ if: log.isKnown }, { do: [log.noteMatch, log.sendEntries] }],
-    "reply.rejected": [{ if: log.isStale }, ...onMismatch],
-    "link.lost": [{ do: [log.restartBehindMatch], to: "probe.idle" }],
+    "log.grew": [{ do: [replication.sendEntries] }],
+    "log.compacted": [{ do: [replication.skipCompacted] }],
+    "heartbeat.due": [{ do: [replication.sendHeartbeat] }],
+    "round.opened": [{ do: [replication.sendHeartbeat] }],
+    "commitNotification.due": [{ do: [replication.sendHeartbeat] }],
+    "reply.accepted": [
+      { if: replication.isKnown },
+      { do: [replication.noteMatch, replication.sendEntries] },
+    ],
+    "reply.rejected": [{ if: replication.isStale }, ...onMismatch],
+    "link.lost": [{ do: [replication.restartBehindMatch], to: "probe.idle" }],
   },
   "snapshot.probing": { ...activeTransfer, "chunk.acknowledged": onResumed },
   "snapshot.streaming": {
     ...activeTransfer,
-    "chunk.acknowledged": [...onSetBack, { do: [snapshot.noteReceived, snapshot.sendChunks] }],
+    "chunk.acknowledged": [
+      ...onTransferRewound,
+      { do: [snapshot.noteReceived, snapshot.sendChunks] },
+    ],
   },
   // Wait for the next heartbeat before probing, because an immediate retry could loop forever. If
   // the peer discarded all received chunks, restart with the newest snapshot, in case the current
@@ -161,10 +181,10 @@ export const transitions: { readonly [State in ProgressState]: Transitions } = {
     "heartbeat.due": [
       {
         if: snapshot.hasLostAll,
-        do: [log.sendHeartbeat, snapshot.beginTransfer, snapshot.sendProbingChunk],
+        do: [replication.sendHeartbeat, snapshot.beginTransfer, snapshot.sendProbingChunk],
         to: "snapshot.probing",
       },
-      { do: [snapshot.sendProbingChunk, log.sendHeartbeat], to: "snapshot.probing" },
+      { do: [snapshot.sendProbingChunk, replication.sendHeartbeat], to: "snapshot.probing" },
     ],
     "link.lost": [{ to: "snapshot.silent" }],
   },
@@ -175,7 +195,7 @@ export const transitions: { readonly [State in ProgressState]: Transitions } = {
     "reply.rejected": [{ do: [snapshot.sendProbingChunk], to: "snapshot.probing" }],
     "heartbeat.due": [
       { if: snapshot.isGone, do: [snapshot.endTransfer], to: "probe.idle" },
-      { do: [snapshot.countBeat, log.sendHeartbeat] },
+      { do: [snapshot.countBeat, replication.sendHeartbeat] },
     ],
   },
 };
@@ -202,21 +222,21 @@ export function stepReplicators<Type extends keyof ProgressEvents>(
     for (const rule of transition?.do ?? []) {
       const next = rule(progress, context, event);
       progress = { ...progress, ...next.progress };
-      for (const sending of next.sendings ?? []) effects.push(send(context, peer, sending));
+      for (const message of next.messages ?? []) effects.push(send(context, peer, message));
     }
     peers.set(peer, { ...progress, state: transition?.to ?? before.state });
   }
   return { context: { leadership: { ...leadership, progress: peers } }, effects };
 }
 
-function send(context: RaftContext, to: NodeId, sending: ReplicationMessage): RaftEffect {
+function send(context: RaftContext, to: NodeId, message: ReplicationMessage): RaftEffect {
   const { commitIndex: leaderCommit, currentTerm: term, leadership, log } = context;
   const round = leadership?.round ?? 0;
-  if ("snapshot" in sending) {
-    return { type: "send", to, message: { type: "InstallSnapshot", term, round, ...sending } };
+  if ("snapshot" in message) {
+    return { type: "send", to, message: { type: "InstallSnapshot", term, round, ...message } };
   }
-  const prevLogTerm = termAt(log, sending.prevLogIndex);
+  const prevLogTerm = termAt(log, message.prevLogIndex);
   assert(prevLogTerm !== null, "a peer's progress stays within the log");
-  const fields = { ...sending, term, prevLogTerm, leaderCommit, round };
+  const fields = { ...message, term, prevLogTerm, leaderCommit, round };
   return { type: "send", to, message: { ...fields, type: "AppendEntries" } };
 }

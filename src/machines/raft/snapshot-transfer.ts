@@ -8,14 +8,14 @@ import { isSameSnapshot, type SnapshotInfo } from "../../model/types";
 import type { Acceptance, Leader, Next, Progress, ReplicationMessage, Transfer } from "./progress";
 
 /** Sending pauses after this many heartbeats without an acknowledged chunk. */
-export const QUIET_BEATS_MAX = 4;
+export const ACK_OVERDUE_HEARTBEATS = 4;
 /**
  * After this many such heartbeats the transfer is aborted, and the snapshot file can be deleted.
  */
-export const SILENT_BEATS_MAX = 64;
+export const TRANSFER_TIMEOUT_HEARTBEATS = 64;
 
 /** A peer's acknowledgement of a chunk. */
-export interface Receipt {
+export interface ChunkAck {
   readonly snapshot: SnapshotInfo;
   readonly receivedBytes: number;
 }
@@ -31,18 +31,18 @@ function activeTransfer({ transfer }: Progress): Transfer {
 export const hasSnapshot = (progress: Progress, _: Leader, { matchIndex }: Acceptance) =>
   matchIndex >= activeTransfer(progress).snapshot.lastIndex;
 
-export const isOfOtherSnapshot = (progress: Progress, _: Leader, { snapshot }: Receipt) =>
+export const isOfOtherSnapshot = (progress: Progress, _: Leader, { snapshot }: ChunkAck) =>
   !isSameSnapshot(snapshot, activeTransfer(progress).snapshot);
 
 /** Whether the peer lost acknowledged bytes, because it restarted or could not use the file. */
-export const hasLostBytes = (progress: Progress, _: Leader, { receivedBytes }: Receipt) =>
+export const hasLostBytes = (progress: Progress, _: Leader, { receivedBytes }: ChunkAck) =>
   receivedBytes < activeTransfer(progress).acknowledgedBytes;
 
 export const hasLostAll = (progress: Progress) => activeTransfer(progress).acknowledgedBytes === 0;
 export const isQuiet = (progress: Progress) =>
-  activeTransfer(progress).quietBeats >= QUIET_BEATS_MAX;
+  activeTransfer(progress).unacknowledgedHeartbeats >= ACK_OVERDUE_HEARTBEATS;
 export const isGone = (progress: Progress) =>
-  activeTransfer(progress).quietBeats >= SILENT_BEATS_MAX;
+  activeTransfer(progress).unacknowledgedHeartbeats >= TRANSFER_TIMEOUT_HEARTBEATS;
 
 /**
  * "…the leader must occasionally send snapshots to followers that lag behind. This happens when
@@ -52,7 +52,9 @@ export function beginTransfer(_: Progress, { snapshot }: Leader): Next {
   assert(snapshot !== null, "a snapshot covers the compacted entries");
   assert(snapshot.byteLength > 0, "a snapshot's file is never empty");
   return {
-    progress: { transfer: { snapshot, acknowledgedBytes: 0, sentBytes: 0, quietBeats: 0 } },
+    progress: {
+      transfer: { snapshot, acknowledgedBytes: 0, sentBytes: 0, unacknowledgedHeartbeats: 0 },
+    },
   };
 }
 
@@ -61,7 +63,7 @@ export const endTransfer = (): Next => ({ progress: { transfer: null } });
 /**
  * Resumes at the offset that the peer reported for a probe. Other chunks in flight count as lost.
  */
-export function resumeTransfer(progress: Progress, _: Leader, { receivedBytes }: Receipt): Next {
+export function resumeTransfer(progress: Progress, _: Leader, { receivedBytes }: ChunkAck): Next {
   const { snapshot } = activeTransfer(progress);
   return {
     progress: {
@@ -69,26 +71,35 @@ export function resumeTransfer(progress: Progress, _: Leader, { receivedBytes }:
         snapshot,
         acknowledgedBytes: receivedBytes,
         sentBytes: receivedBytes,
-        quietBeats: 0,
+        unacknowledgedHeartbeats: 0,
       },
     },
   };
 }
 
 /** Records an acknowledgement without resending the chunks that are still in flight. */
-export function noteReceived(progress: Progress, _: Leader, { receivedBytes }: Receipt): Next {
+export function noteReceived(progress: Progress, _: Leader, { receivedBytes }: ChunkAck): Next {
   const { sentBytes: before, snapshot } = activeTransfer(progress);
   const sentBytes = Math.max(before, receivedBytes);
   return {
     progress: {
-      transfer: { snapshot, acknowledgedBytes: receivedBytes, sentBytes, quietBeats: 0 },
+      transfer: {
+        snapshot,
+        acknowledgedBytes: receivedBytes,
+        sentBytes,
+        unacknowledgedHeartbeats: 0,
+      },
     },
   };
 }
 
 export function countBeat(progress: Progress): Next {
   const transfer = activeTransfer(progress);
-  return { progress: { transfer: { ...transfer, quietBeats: transfer.quietBeats + 1 } } };
+  return {
+    progress: {
+      transfer: { ...transfer, unacknowledgedHeartbeats: transfer.unacknowledgedHeartbeats + 1 },
+    },
+  };
 }
 
 /**
@@ -101,9 +112,14 @@ export function sendProbingChunk(progress: Progress, { window }: Leader): Next {
   const byteLength = Math.min(window.snapshotChunkBytes, snapshot.byteLength - offset);
   return {
     progress: {
-      transfer: { snapshot, acknowledgedBytes, sentBytes: offset + byteLength, quietBeats: 0 },
+      transfer: {
+        snapshot,
+        acknowledgedBytes,
+        sentBytes: offset + byteLength,
+        unacknowledgedHeartbeats: 0,
+      },
     },
-    sendings: [{ snapshot, offset, byteLength }],
+    messages: [{ snapshot, offset, byteLength }],
   };
 }
 
@@ -112,13 +128,13 @@ export function sendChunks(progress: Progress, { window }: Leader): Next {
   const transfer = activeTransfer(progress);
   const { acknowledgedBytes, snapshot } = transfer;
   const windowEnd = acknowledgedBytes + window.snapshotChunksMax * window.snapshotChunkBytes;
-  const sendings: ReplicationMessage[] = [];
+  const messages: ReplicationMessage[] = [];
   let { sentBytes } = transfer;
   while (sentBytes < snapshot.byteLength) {
     const byteLength = Math.min(window.snapshotChunkBytes, snapshot.byteLength - sentBytes);
     if (sentBytes + byteLength > windowEnd) break;
-    sendings.push({ snapshot, offset: sentBytes, byteLength });
+    messages.push({ snapshot, offset: sentBytes, byteLength });
     sentBytes += byteLength;
   }
-  return { progress: { transfer: { ...transfer, sentBytes } }, sendings };
+  return { progress: { transfer: { ...transfer, sentBytes } }, messages };
 }

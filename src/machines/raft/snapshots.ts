@@ -41,9 +41,9 @@ function baseIndexFor(context: RaftContext, event: On<"snapshot.published">): Lo
   const { leadership, log } = context;
   const { baseIndex, snapshot } = event;
   if (leadership === null) return baseIndex;
-  const { heard, matchIndex, progress } = leadership;
+  const { responded, matchIndex, progress } = leadership;
   const needed = [...progress.values()]
-    .filter(({ peer, transfer }) => heard.has(peer) || transfer !== null)
+    .filter(({ peer, transfer }) => responded.has(peer) || transfer !== null)
     .map(({ peer, transfer }) => transfer?.snapshot.lastIndex ?? matchIndex.get(peer) ?? 0);
   const held = logIndex(Math.max(log.baseIndex, Math.min(baseIndex, ...needed)));
   const bytes = bytesBetween(log, indexPlus(held, 1), log.lastIndex);
@@ -55,8 +55,8 @@ function selectConfigurations(
   configurations: readonly ConfigurationEntry[],
   index: LogIndex,
 ): readonly ConfigurationEntry[] {
-  const inForce = configurations.findLastIndex((entry) => entry.index <= index);
-  return inForce > 0 ? configurations.slice(inForce) : configurations;
+  const effectiveAt = configurations.findLastIndex((entry) => entry.index <= index);
+  return effectiveAt > 0 ? configurations.slice(effectiveAt) : configurations;
 }
 
 /** Whether this node has already committed past the snapshot. Installing it would lose entries. */
@@ -139,7 +139,7 @@ export function abandonReceiving({ receiving }: RaftContext): RaftUpdate {
 }
 
 /** Aborts an incoming snapshot once the commit index has reached its last entry. */
-export function abandonOvertaken(context: RaftContext): RaftUpdate {
+export function abandonObsoleteSnapshot(context: RaftContext): RaftUpdate {
   const { commitIndex, receiving } = context;
   if (receiving === null || receiving.snapshot.lastIndex > commitIndex) return nothing;
   return abandonReceiving(context);

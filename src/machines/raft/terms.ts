@@ -63,9 +63,9 @@ export const supersedeTerm = (): RaftUpdate => ({ events: [{ type: "term.superse
 
 /** Passes the message to the current role within the same step. */
 export const deliver = (_: RaftContext, event: On<"received">): RaftUpdate => ({
-  events: [delivered(event)],
+  events: [toMessageEvent(event)],
 });
 
 /** Wraps a message as an event of the same type. TypeScript cannot correlate the two types. */
-export const delivered = (sender: Received): Delivered =>
+export const toMessageEvent = (sender: Received): Delivered =>
   ({ type: sender.message.type, sender, message: sender.message }) as Delivered;

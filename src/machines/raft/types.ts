@@ -45,7 +45,7 @@ export interface RaftContext {
   readonly generation: number;
   /** Invariant: `durableIndex <= log.lastIndex`. */
   readonly durableIndex: LogIndex;
-  readonly forgotten: LostEntries | null;
+  readonly lostEntries: LostEntries | null;
   /** Never decreases. Invariant: `commitIndex <= log.lastIndex`. */
   readonly commitIndex: LogIndex;
 
@@ -60,7 +60,7 @@ export interface RaftContext {
   readonly election: Election | null;
   readonly leadership: Leadership | null;
   /** The last transfer attempt caused by a full disk. It survives this leader's re-election. */
-  readonly lastHandOver: HandOver | null;
+  readonly lastFullDiskTransfer: FullDiskTransfer | null;
   /** The newest local snapshot. Invariant: `snapshot.lastIndex >= log.baseIndex`. */
   readonly snapshot: SnapshotInfo | null;
   /** The incoming snapshot, whose `lastIndex` exceeds `commitIndex`. Always null on a leader. */
@@ -70,7 +70,7 @@ export interface RaftContext {
 export type RaftInput = Pick<
   RaftContext,
   | ("id" | "diskId" | "peerAddress" | "timing" | "window" | "log" | "configurations")
-  | ("commitIndex" | "forgotten" | "snapshot")
+  | ("commitIndex" | "lostEntries" | "snapshot")
 > & { readonly seed: string; readonly hardState: HardState };
 
 /** Records that this node lost log entries up to `upTo`, which it may have acknowledged. */
@@ -111,14 +111,14 @@ export interface Leadership {
    */
   readonly round: number;
   /** Highest round that each peer has acknowledged. */
-  readonly answeredRound: ReadonlyMap<NodeId, number>;
+  readonly acknowledgedRound: ReadonlyMap<NodeId, number>;
   /** Highest round that a quorum has acknowledged. Invariant: `quorumRound <= round`. */
   readonly quorumRound: number;
   readonly waitingReads: readonly WaitingRead[];
   /** Peers that replied since the last quorum check. */
-  readonly heard: ReadonlySet<NodeId>;
+  readonly responded: ReadonlySet<NodeId>;
   /** Peers that replied in the previous quorum check interval. */
-  readonly heardBefore: ReadonlySet<NodeId>;
+  readonly respondedBefore: ReadonlySet<NodeId>;
   readonly transferTo: NodeId | null;
   /** Whether a TimeoutNow was sent in this term. It may arrive at any later time. */
   readonly hasSentTimeoutNow: boolean;
@@ -136,7 +136,7 @@ export interface WaitingRead {
 }
 
 /** A leadership transfer caused by a full disk, and the number of quorum checks since then. */
-export interface HandOver {
+export interface FullDiskTransfer {
   readonly to: NodeId;
   readonly checks: number;
 }
@@ -257,7 +257,7 @@ export type RaftEffect =
       readonly generation: number;
     }
   /** Clears the stored record of lost entries, because the node has recovered them. */
-  | { readonly type: "clearForgotten" }
+  | { readonly type: "clearLostEntries" }
   /** Stores a chunk. After the last chunk, the host syncs, verifies and loads the file. */
   | {
       readonly type: "receiveChunk";

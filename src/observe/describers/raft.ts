@@ -171,12 +171,12 @@ const whyLeaseEnded = ({ leaderId, timing }: RaftContext): string =>
 /** Check-quorum (Thesis §6.2). */
 function whySteppedDown(before: RaftContext): string {
   const { id, leadership, timing } = before;
-  const heard = votersOf(before)
+  const responded = votersOf(before)
     .map((voter) => voter.id)
-    .filter((voter) => voter === id || leadership?.heard.has(voter));
+    .filter((voter) => voter === id || leadership?.responded.has(voter));
   const disk = isOwnDiskStuck(before) ? ", and its own disk is stalled" : "";
   return (
-    `had contact with ${formatTally(heard, before, "voters")} ` +
+    `had contact with ${formatTally(responded, before, "voters")} ` +
     `within ${duration(timing.electionTimeoutMs)}, ${quorumSize(before)} needed${disk}`
   );
 }

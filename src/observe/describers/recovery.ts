@@ -13,7 +13,7 @@ export type RecoveryContext = ReturnType<typeof summarizeRecovery>;
 /** Summarizes recovery. `earlier` contains the transitions loaded from the journal. */
 export function summarizeRecovery(
   { incarnation }: Identity,
-  { base, entries, forgottenUpTo, hardState, snapshot }: Recovered,
+  { base, entries, lostUpTo, hardState, snapshot }: Recovered,
   earlier: readonly Transition[],
 ) {
   return {
@@ -25,7 +25,7 @@ export function summarizeRecovery(
     lastLogIndex: entries.at(-1)?.index ?? base.index,
     entries: entries.length,
     /** The node may have acknowledged entries up to this index, beyond the end of its log. */
-    forgottenUpTo,
+    lostUpTo,
     previousExit: describeExit(earlier.at(-1)),
   };
 }
@@ -38,8 +38,8 @@ function describeExit(last: Transition | undefined): string | null {
 }
 
 /** `quarantined` while the log may be missing entries that the node acknowledged. */
-export const recoveryState = (forgotten: unknown): "quarantined" | "recovered" =>
-  forgotten === null ? "recovered" : "quarantined";
+export const recoveryState = (lostEntries: unknown): "quarantined" | "recovered" =>
+  lostEntries === null ? "recovered" : "quarantined";
 
 export const recoveryDescriber: MachineDescriber<RecoveryContext, RaftEvent> = {
   event: ({ before }) => (before === null ? "started" : "log.recovered"),
@@ -48,21 +48,21 @@ export const recoveryDescriber: MachineDescriber<RecoveryContext, RaftEvent> = {
       ? describeRecovery(after)
       : "the log has recovered every entry that this node may have acknowledged",
   index: ({ lastLogIndex }) => lastLogIndex,
-  facts: ({ forgottenUpTo, incarnation }) => ({
+  facts: ({ lostUpTo, incarnation }) => ({
     start: incarnation,
-    forgotten_up_to: forgottenUpTo,
+    forgotten_up_to: lostUpTo,
   }),
 };
 
 function describeRecovery(found: RecoveryContext): string {
-  const { entries, forgottenUpTo, incarnation, previousExit, snapshotIndex, term } = found;
+  const { entries, lostUpTo, incarnation, previousExit, snapshotIndex, term } = found;
   const exit = previousExit === null ? "" : `, after ${previousExit}`;
   const snapshot = snapshotIndex === 0 ? "" : `a snapshot up to index ${snapshotIndex} and `;
   const log = `${formatCount(entries, "log entry", "log entries")}, term ${term}`;
   const gap =
-    forgottenUpTo === null
+    lostUpTo === null
       ? ""
-      : `; the log ends before index ${forgottenUpTo}, up to which this node may have ` +
+      : `; the log ends before index ${lostUpTo}, up to which this node may have ` +
         "acknowledged entries: it cannot vote until it has recovered them";
   return `start ${incarnation}${exit}: found ${snapshot}${log}${gap}`;
 }

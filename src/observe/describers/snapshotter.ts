@@ -1,11 +1,14 @@
 /** Describes the transitions of the machine that takes snapshots and truncates the log. */
 import { formatCount } from "../../actors/status/phrases";
-import type { CompactionContext, CompactionEvent } from "../../machines/snapshots/compaction-setup";
+import type {
+  SnapshotterContext,
+  SnapshotterEvent,
+} from "../../machines/snapshots/snapshotter-setup";
 import type { MachineDescriber, StateChange } from "../machine-tracker";
 
-type CompactionChange = StateChange<CompactionContext, CompactionEvent>;
+type SnapshotterChange = StateChange<SnapshotterContext, SnapshotterEvent>;
 
-export const snapshotterDescriber: MachineDescriber<CompactionContext, CompactionEvent> = {
+export const snapshotterDescriber: MachineDescriber<SnapshotterContext, SnapshotterEvent> = {
   event,
   reason,
   index: ({ last }) => last.index,
@@ -22,13 +25,13 @@ const timers: Readonly<Record<string, string>> = {
   "snapshotting.aligning": "after alignDelay",
 };
 
-function event({ cause, from }: CompactionChange): string {
+function event({ cause, from }: SnapshotterChange): string {
   if (cause === "the start") return "started";
   if (cause === "a timer") return timers[from ?? ""] ?? "after interval";
   return cause.type;
 }
 
-function reason({ after, cause, from, to }: CompactionChange): string {
+function reason({ after, cause, from, to }: SnapshotterChange): string {
   const { appliedIndex, last } = after;
   const applied = formatCount(appliedIndex - last.index, "entry", "entries");
   switch (to) {
@@ -50,7 +53,7 @@ function reason({ after, cause, from, to }: CompactionChange): string {
   }
 }
 
-function whyDue(cause: CompactionChange["cause"]): string {
+function whyDue(cause: SnapshotterChange["cause"]): string {
   if (cause === "a timer") return "the snapshot interval has passed";
   if (cause === "the start") return "the log has reached its size threshold";
   return cause.type === "snapshot.requested"
@@ -58,7 +61,7 @@ function whyDue(cause: CompactionChange["cause"]): string {
     : "the log has reached its size threshold";
 }
 
-function whyIdle(from: string | null, cause: CompactionChange["cause"], index: number): string {
+function whyIdle(from: string | null, cause: SnapshotterChange["cause"], index: number): string {
   if (from === null) {
     return index === 0 ? "there is no snapshot yet" : `the last snapshot ends at index ${index}`;
   }

@@ -1,6 +1,6 @@
 /** Explains, from the leader's point of view, why each follower is lagging. */
 
-import { type PeerReachability, unreachableMessage } from "../../actors/members/peer-reach";
+import { type PeerReachability, unreachableMessage } from "../../actors/members/peer-reachability";
 import { duration, formatCount } from "../../actors/status/phrases";
 import type { NodeId } from "../../model/types";
 import { formatTransferProgress } from "../describers/replicator";
@@ -68,7 +68,7 @@ function describe(evidence: Evidence, peer: PeerReachability, { behind, isKnown 
     return ["link_down", `${unreachableMessage(peer, diagnostics.uptimeMs)}${lag}`];
   }
   if (!peer.healthy) return ["silent", `${unreachableMessage(peer, diagnostics.uptimeMs)}${lag}`];
-  if (!peer.hasRoom) return ["disk_full", `the disk of node ${peer.id} is full${lag}`];
+  if (!peer.hasFreeSpace) return ["disk_full", `the disk of node ${peer.id} is full${lag}`];
   return describeReplication(evidence, peer.id, lag) ?? describeProgress(evidence, peer.id, behind);
 }
 

@@ -5,7 +5,7 @@ import {
   missingQuorumMessage,
   type PeerReachability,
   unreachableMessage,
-} from "../../actors/members/peer-reach";
+} from "../../actors/members/peer-reachability";
 import { explainNoLeader } from "../../actors/status/no-leader";
 import {
   DISK_FULL,
@@ -106,7 +106,7 @@ function explainDisk(evidence: Evidence): Fact {
   const stalledMs = evidence.stalledForMs("durable");
   const says = disk.isFull
     ? `${DISK_FULL}${leadershipNote}`
-    : !disk.hasRoom
+    : !disk.hasFreeSpace
       ? `${DISK_ON_RESERVE}${leadershipNote}`
       : stalledMs >= INDEX_STALL_MS_MIN
         ? `the disk of this node has not completed a write for ${duration(stalledMs)}`
@@ -123,7 +123,7 @@ function explainDisk(evidence: Evidence): Fact {
 
 /** Explains why a leader with a full disk has not transferred leadership. */
 function explainRetainedLeadership({ diagnostics, state }: Evidence): string {
-  if (state !== "leader.serving" || diagnostics.disk.hasRoom) return "";
+  if (state !== "leader.serving" || diagnostics.disk.hasFreeSpace) return "";
   return successorsWithFreeSpace(diagnostics.context).length > 0
     ? "; it will soon transfer leadership"
     : "; it remains the leader because no voter with free space could replace it";
@@ -170,7 +170,7 @@ const explainPeers = ({ diagnostics }: Evidence): readonly Fact[] =>
 
 /** Followers exchange no Raft messages, so the inbound link is checked separately. */
 const describePeerProblem = (peer: PeerReachability, uptimeMs: number): string | null =>
-  peer.healthy && peer.link?.isHeard !== false ? null : unreachableMessage(peer, uptimeMs);
+  peer.healthy && peer.link?.hasInbound !== false ? null : unreachableMessage(peer, uptimeMs);
 
 function explainMembership({ diagnostics }: Evidence): readonly Fact[] {
   const { context } = diagnostics;
@@ -185,11 +185,11 @@ const explainCertificates = ({ certificates, diagnostics }: Evidence): readonly 
     const end = describeExpiry(term, diagnostics.wallMs);
     return {
       about: `certificate/${term.use}`,
-      ok: term.flaw === null && !isExpiring(term, diagnostics.wallMs),
+      ok: term.certError === null && !isExpiring(term, diagnostics.wallMs),
       says:
-        term.flaw === null
+        term.certError === null
           ? end
-          : `${end}; its files contain a new certificate, which cannot be used: ${term.flaw}`,
+          : `${end}; its files contain a new certificate, which cannot be used: ${term.certError}`,
       numbers: { expiry_ms: term.expiryMs },
     };
   });

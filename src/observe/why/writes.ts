@@ -1,6 +1,6 @@
 /** Explains whether writes through this node succeed, wait or are rejected, and why. */
 
-import { unreachableMessage } from "../../actors/members/peer-reach";
+import { unreachableMessage } from "../../actors/members/peer-reachability";
 import {
   DISK_FULL,
   duration,
@@ -39,10 +39,10 @@ export function explainWrites(evidence: Evidence): WritesFact {
     ok: code === "flowing",
     code,
     says,
-    underWay: writes.underWay,
+    underWay: writes.inFlight,
     limit: writes.max,
     numbers: {
-      under_way: writes.underWay,
+      under_way: writes.inFlight,
       limit: writes.max,
       last_log_index: disk.lastIndex,
       durable_index: disk.durableIndex,
@@ -69,10 +69,10 @@ function describeRejection({ diagnostics, state }: Evidence): Diagnosis {
   if (disk.isFull && state === "leader.serving") {
     return ["disk_full", `${DISK_FULL}: sets are rejected`];
   }
-  if (!disk.quorumHasRoom) {
+  if (!disk.quorumHasFreeSpace) {
     return ["disk_full", `${QUORUM_LOW_ON_SPACE}: sets are rejected, deletes still work`];
   }
-  if (writes.underWay >= writes.max) {
+  if (writes.inFlight >= writes.max) {
     return [
       "queue_full",
       `this node already has ${writes.max} writes in progress: further writes wait`,
@@ -87,7 +87,7 @@ function describeUnavailableLeader({ inStateMs, diagnostics, state }: Evidence):
   if (state === "leader.transferring") {
     const to = context.leadership?.transferTo;
     const since = duration(inStateMs);
-    const why = disk.hasRoom ? "" : ", because its disk is full";
+    const why = disk.hasFreeSpace ? "" : ", because its disk is full";
     return ["transferring", `${transferMessage(to)}, for ${since}${why}: writes wait`];
   }
   if (state === "leader.leaving") {
@@ -127,5 +127,5 @@ function describeHealthy({ diagnostics }: Evidence): string {
   const { id, leaderId, writes } = diagnostics;
   const route =
     leaderId === id ? "writes are accepted" : `writes are forwarded to node ${leaderId}`;
-  return writes.underWay === 0 ? route : `${route}, ${writes.underWay} in progress`;
+  return writes.inFlight === 0 ? route : `${route}, ${writes.inFlight} in progress`;
 }

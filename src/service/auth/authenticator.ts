@@ -10,7 +10,7 @@ import type { Login } from "../../model/service-request";
 import { type AccountId, NO_ACCOUNT } from "../../model/types";
 import { catchUp } from "./catch-up";
 import { PasswordChecker } from "./password-checker";
-import { encodeLogin, hashOfToken, isSecretToken, readLogin } from "./secrets";
+import { encodeLogin, hashToken, isSecretToken, readLogin } from "./secrets";
 import {
   ActiveSessions,
   isSessionToken,
@@ -122,7 +122,7 @@ export class Authenticator {
       throw unauthenticated(NOT_VALID);
     const id = await this.authenticate({ token: encodeLogin(login) });
     const account = this.#node.access.get(id);
-    if (account?.proof.kind !== "password" || account.name !== login.name) {
+    if (account?.authMethod.kind !== "password" || account.name !== login.name) {
       throw unauthenticated(NOT_VALID);
     }
     // During a rolling upgrade the client may take its token to a node that reads only logins.
@@ -176,7 +176,7 @@ export class Authenticator {
       if (this.#readSession(token) === null)
         this.#failures.record(null, "invalid or expired token");
     } else if (readLogin(token) === null) {
-      const name = access.withToken(hashOfToken(token))?.name ?? null;
+      const name = access.withToken(hashToken(token))?.name ?? null;
       this.#failures.record(name, "invalid or expired token");
     }
   }
@@ -189,7 +189,7 @@ export class Authenticator {
     const { access } = this.#node;
     const login = access.isEnabled ? null : readLogin(token);
     const account = login && access.named(login.name);
-    if (!token || !login || account?.proof.kind !== "password") return false;
+    if (!token || !login || account?.authMethod.kind !== "password") return false;
     return (
       this.#verified.get(token) !== account.id && !this.#passwords.isKnownWrong(login, account)
     );
@@ -199,12 +199,12 @@ export class Authenticator {
     const { access } = this.#node;
     if (!token) {
       const named = certificate ? access.named(certificate) : undefined;
-      return named?.proof.kind === "certificate" ? named : undefined;
+      return named?.authMethod.kind === "certificate" ? named : undefined;
     }
     const id = isSessionToken(token) ? this.#useSession(token) : this.#verified.get(token);
     const known = id === undefined ? undefined : access.get(id);
     if (known !== undefined) return known;
-    const account = isSecretToken(token) ? access.withToken(hashOfToken(token)) : undefined;
+    const account = isSecretToken(token) ? access.withToken(hashToken(token)) : undefined;
     if (account !== undefined) this.#remember(token, account);
     return account;
   }

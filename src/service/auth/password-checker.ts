@@ -99,14 +99,14 @@ export class PasswordChecker {
     return false;
   }
 
-  async #matches({ digest, password }: Attempt, { id, proof }: Account): Promise<boolean> {
+  async #matches({ digest, password }: Attempt, { id, authMethod }: Account): Promise<boolean> {
     const correctDigest = this.#correct.get(id);
     if (correctDigest !== undefined) return correctDigest === digest;
     const isPossible = password !== "" && password.length <= PASSWORD_LENGTH_MAX;
-    if (proof.kind !== "password" || !isPossible) return false;
+    if (authMethod.kind !== "password" || !isPossible) return false;
     const hashed = this.#hashing.then(async () => {
       const startMs = this.clock.nowMs();
-      const isCorrect = await this.cryptography.verifyPassword(password, proof.hash);
+      const isCorrect = await this.cryptography.verifyPassword(password, authMethod.hash);
       return { isCorrect, pauseMs: isCorrect ? 0 : PAUSE_FACTOR * (this.clock.nowMs() - startMs) };
     });
     // The caller gets the error; the next hash only waits.

@@ -13,7 +13,7 @@ export const makeToken = (cryptography: Cryptography): string =>
 export const isSecretToken = (token: string): boolean => token.startsWith(TOKEN_PREFIX);
 
 /** A token has 256 random bits, so a fast hash is enough. */
-export const hashOfToken = (token: string): string => sha256(token);
+export const hashToken = (token: string): string => sha256(token);
 
 /** Encodes a name and password as in Basic authentication (RFC 7617). */
 export const encodeLogin = ({ name, password }: Login): string =>

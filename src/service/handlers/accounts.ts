@@ -11,7 +11,7 @@ import {
 } from "../../model/limits";
 import type { AccountInfo, NewAccount, NewAuthMethod } from "../../model/service-request";
 import { accountId, type Key, type Revision } from "../../model/types";
-import { hashOfToken, makeToken } from "../auth/secrets";
+import { hashToken, makeToken } from "../auth/secrets";
 import type { Caller, Handlers } from "../caller";
 import { unwrapResult } from "../rejections";
 import { assertPrefixSize } from "../validation";
@@ -52,8 +52,12 @@ export const accountHandlers: Handlers<
       if (access.accounts.some(isAdministrator)) {
         return [{ ...access, isEnabled: true }, { administrator: null }];
       }
-      const proof = { kind: "token", expiresMs: null } as const;
-      const [added, administrator] = await add(caller, access, { name, rights: ALL_RIGHTS, proof });
+      const authMethod = { kind: "token", expiresMs: null } as const;
+      const [added, administrator] = await add(caller, access, {
+        name,
+        rights: ALL_RIGHTS,
+        authMethod,
+      });
       return [{ ...added, isEnabled: true }, { administrator }];
     }),
 
@@ -70,15 +74,16 @@ export const accountHandlers: Handlers<
 
   /** The account gets a new ID, which invalidates all sessions of the old password. */
   setPassword(caller, { name, password }) {
-    let proof: AuthMethod | undefined;
+    let authMethod: AuthMethod | undefined;
     return update(caller, async (access) => {
       const old = find(access, name);
-      if (old.proof.kind !== "password") {
-        const detail = `account ${name} signs in with a ${old.proof.kind}, not with a password`;
+      if (old.authMethod.kind !== "password") {
+        const { kind } = old.authMethod;
+        const detail = `account ${name} signs in with a ${kind}, not with a password`;
         throw refused("access_conflict", detail);
       }
-      proof ??= await createProof(caller, { kind: "password", password }, null);
-      const account = { ...old, id: accountId(access.lastId + 1), proof };
+      authMethod ??= await createAuthMethod(caller, { kind: "password", password }, null);
+      const account = { ...old, id: accountId(access.lastId + 1), authMethod };
       const accounts = [...access.accounts.filter((other) => other !== old), account];
       return [{ ...access, accounts, lastId: account.id }, { account: toAccountInfo(account) }];
     });
@@ -98,7 +103,7 @@ async function update<Response>(
 ): Promise<Response & { readonly revision: Revision }> {
   const { timeoutMs } = caller.options;
   for (let tries = 1; ; tries++) {
-    const { basis, ...before } = await caller
+    const { expectedIndex, ...before } = await caller
       .execute(ACCOUNTS, timeoutMs)
       .catch((error) =>
         Promise.reject(error instanceof RequestError ? asNotApplied(error) : error),
@@ -108,7 +113,12 @@ async function update<Response>(
     if (refusal !== null) throw refusal;
     const [access, response] = await change(before);
     assertAcceptable(access, before);
-    const command = { op: "access", idempotencyKey: caller.uniqueId(), basis, access } as const;
+    const command = {
+      op: "access",
+      idempotencyKey: caller.uniqueId(),
+      expectedIndex,
+      access,
+    } as const;
     const result = await caller.execute({ kind: "access", command }, timeoutMs);
     const hasConflict = result.kind === "refused" && result.reason === "accessChanged";
     if (hasConflict && tries < TRIES_MAX) continue;
@@ -137,7 +147,7 @@ const nameForm = new RegExp(ACCOUNT_NAME_PATTERN);
 async function add(
   caller: Caller,
   access: Access,
-  requested: { readonly name: string; readonly rights: Rights; readonly proof: NewAuthMethod },
+  requested: { readonly name: string; readonly rights: Rights; readonly authMethod: NewAuthMethod },
 ) {
   const { clock, cryptography } = caller.environment;
   const { name, rights } = requested;
@@ -149,13 +159,13 @@ async function add(
   if (accounts.length >= ACCOUNTS_MAX) {
     throw refused("too_large", `a cluster has at most ${ACCOUNTS_MAX} accounts`);
   }
-  const token = requested.proof.kind === "token" ? makeToken(cryptography) : null;
+  const token = requested.authMethod.kind === "token" ? makeToken(cryptography) : null;
   const id = accountId(lastId + 1);
   const account: Account = {
     id,
     name,
     ...normalizeRights(rights),
-    proof: await createProof(caller, requested.proof, token),
+    authMethod: await createAuthMethod(caller, requested.authMethod, token),
   };
   if (isExpired(account, clock)) {
     throw invalidRequest("the token's expiry is in the past; check the clocks");
@@ -164,14 +174,14 @@ async function add(
   return [added, { account: toAccountInfo(account), token }] as const;
 }
 
-async function createProof(
+async function createAuthMethod(
   caller: Caller,
   requested: NewAuthMethod,
   token: string | null,
 ): Promise<AuthMethod> {
   switch (requested.kind) {
     case "token":
-      return { kind: "token", hash: hashOfToken(token ?? ""), expiresMs: requested.expiresMs };
+      return { kind: "token", hash: hashToken(token ?? ""), expiresMs: requested.expiresMs };
     case "password": {
       const { length } = requested.password;
       if (length > 0 && length <= PASSWORD_LENGTH_MAX) {
@@ -207,10 +217,10 @@ function find({ accounts }: Access, name: string): Account {
   throw notFound(`there is no account ${name}`);
 }
 
-const toAccountInfo = ({ cluster, name, proof, read, write }: Account): AccountInfo => ({
+const toAccountInfo = ({ cluster, name, authMethod, read, write }: Account): AccountInfo => ({
   name,
-  kind: proof.kind,
-  expiresMs: proof.kind === "token" ? proof.expiresMs : null,
+  kind: authMethod.kind,
+  expiresMs: authMethod.kind === "token" ? authMethod.expiresMs : null,
   read,
   write,
   cluster,
@@ -219,4 +229,4 @@ const toAccountInfo = ({ cluster, name, proof, read, write }: Account): AccountI
 /** An administrator whose token expires does not count. */
 const isAdministrator = (account: Account): boolean =>
   hasClusterRight(account, "administer") &&
-  (account.proof.kind !== "token" || account.proof.expiresMs === null);
+  (account.authMethod.kind !== "token" || account.authMethod.expiresMs === null);

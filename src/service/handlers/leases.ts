@@ -67,7 +67,7 @@ async function renew(
     leases.map((lease) => caller.execute({ ...read, lease }, timeoutMs)),
   );
   const { access } = caller.environment.node;
-  const refusal = caller.refusalUnless((account) =>
+  const refusal = caller.checkPermission((account) =>
     found.every(({ lease }) => lease === null || mayUseLease(access, account, lease)),
   );
   if (refusal !== null) throw refusal;
@@ -75,7 +75,7 @@ async function renew(
 }
 
 const readsAll = (caller: Caller): boolean =>
-  caller.refusalUnless((account) => mayRead(account, spanOfPrefix("" as Key))) === null;
+  caller.checkPermission((account) => mayRead(account, spanOfPrefix("" as Key))) === null;
 
 /** Lists and counts only the keys that the account may read. */
 function withVisibleKeys(caller: Caller, lease: LeaseStatus, keysMax: number): LeaseStatus {

@@ -48,8 +48,8 @@ export class LockAttempt {
     } catch (error) {
       const isFinal = error instanceof RequestError && FINAL_ERRORS.includes(error.code);
       // Otherwise the entry stays, so that a retry keeps its position in the queue.
-      const givesUp = isFinal || idempotencyKey === null;
-      const hasLeft = givesUp && (await this.#giveUp(key, isNew ? lease : null));
+      const shouldWithdraw = isFinal || idempotencyKey === null;
+      const hasLeft = shouldWithdraw && (await this.#withdraw(key, isNew ? lease : null));
       throw hasLeft || this.#entry === "none" ? error : withUnknownOutcome(error);
     }
   }
@@ -178,8 +178,8 @@ export class LockAttempt {
     const ended = sleep(clock, this.#remainingMs, wakeUp);
     try {
       while (!wakeUp.aborted && this.#remainingMs > 0) {
-        const restMs = Math.min(this.#remainingMs, lease.ttlMs / 3);
-        await sleep(clock, restMs, wakeUp);
+        const sleepMs = Math.min(this.#remainingMs, lease.ttlMs / 3);
+        await sleep(clock, sleepMs, wakeUp);
         if (wakeUp.aborted || this.#remainingMs === 0) break;
         if ("id" in this.#request.lease) continue;
         // Do not delay a client that gets the lock while a renewal is in flight.
@@ -195,7 +195,7 @@ export class LockAttempt {
    * Removes the queue entry, by revoking `lease` if this request granted it. Returns whether the
    * entry is gone. An entry that another request created stays, because it may still be waiting.
    */
-  async #giveUp(key: Key, lease: GrantedLease | null): Promise<boolean> {
+  async #withdraw(key: Key, lease: GrantedLease | null): Promise<boolean> {
     try {
       if (lease !== null) await this.#revoke(lease.id);
       else if (typeof this.#entry === "number") await writeEntry(this.#caller, deleteTxn(key));

@@ -69,13 +69,13 @@ export function discardCorruptState(
   fileSystem: FileSystem,
   hardState: HardStateFile,
 ): CorruptionMarker | null {
-  const distrust = readCorruptionMarker(fileSystem);
-  if (distrust === null) return null;
-  const forgottenUpTo = Math.max(hardState.slot.forgottenUpTo ?? 0, distrust.upTo);
-  hardState.writeNow({ forgottenUpTo: forgottenUpTo === 0 ? null : logIndex(forgottenUpTo) });
+  const marker = readCorruptionMarker(fileSystem);
+  if (marker === null) return null;
+  const lostUpTo = Math.max(hardState.slot.lostUpTo ?? 0, marker.upTo);
+  hardState.writeNow({ lostUpTo: lostUpTo === 0 ? null : logIndex(lostUpTo) });
   keepOnly(fileSystem, []);
   removeSegments(fileSystem, Segment.openAll(fileSystem));
   fileSystem.syncDirectory();
   removeCorruptionMarker(fileSystem);
-  return distrust;
+  return marker;
 }

@@ -25,8 +25,8 @@ export interface Slot {
   /** The incarnation of the last start, or 0 before the first. */
   readonly incarnation: Incarnation;
   readonly mark: DurableMark;
-  /** See `Recovered.forgottenUpTo`. It is kept across restarts until the log reaches this index. */
-  readonly forgottenUpTo: LogIndex | null;
+  /** See `Recovered.lostUpTo`. It is kept across restarts until the log reaches this index. */
+  readonly lostUpTo: LogIndex | null;
 }
 
 export const initialSlot: Slot = {
@@ -34,7 +34,7 @@ export const initialSlot: Slot = {
   hardState: { term: term(0), votedFor: null },
   incarnation: incarnation(0),
   mark: { batch: 0, index: logIndex(0) },
-  forgottenUpTo: null,
+  lostUpTo: null,
 };
 
 const SLOT_FIELDS = 7;
@@ -49,7 +49,7 @@ export const encodeSlot = (slot: Slot): Uint8Array =>
     slot.incarnation,
     slot.mark.batch,
     slot.mark.index,
-    slot.forgottenUpTo ?? 0,
+    slot.lostUpTo ?? 0,
   ]);
 
 /** Decodes the slot at the start of `bytes`. Returns null if it is corrupt. */
@@ -61,7 +61,7 @@ export function decodeSlot(bytes: Uint8Array): Slot | null {
     hardState: { term: term(field(1)), votedFor: field(2) === 0 ? null : nodeId(field(2)) },
     incarnation: incarnation(field(3)),
     mark: { batch: field(4), index: logIndex(field(5)) },
-    forgottenUpTo: field(6) === 0 ? null : logIndex(field(6)),
+    lostUpTo: field(6) === 0 ? null : logIndex(field(6)),
   };
 }
 

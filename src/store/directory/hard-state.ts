@@ -133,12 +133,12 @@ export class HardStateFile {
   }
 
   /**
-   * Clears `forgottenUpTo` in the background. The same write persists the durable mark, which is
+   * Clears `lostUpTo` in the background. The same write persists the durable mark, which is
    * used from then on to detect a truncated log.
    */
-  clearForgotten(): void {
-    if (this.#next.forgottenUpTo === null) return;
-    this.#next = { ...this.#next, forgottenUpTo: null };
+  clearLostEntries(): void {
+    if (this.#next.lostUpTo === null) return;
+    this.#next = { ...this.#next, lostUpTo: null };
     this.rewriteDurableMark();
   }
 

@@ -34,7 +34,7 @@ export interface ClaimedIdentity {
   /** Used only on the first start. */
   readonly founders: Configuration | null;
   /** Derives the cluster ID from the token. `backup` is the checksum of the restored backup. */
-  readonly clusterIdOf?: (founders: Configuration, backup: number | null) => ClusterId;
+  readonly resolveClusterId?: (founders: Configuration, backup: number | null) => ClusterId;
 }
 
 export function writeIdentity(fileSystem: FileSystem, identity: StoredIdentity): void {
@@ -107,10 +107,10 @@ export function checkIdentity(
  */
 function claimedClusterId(
   { founders, nodeId, restoredFrom }: StoredIdentity,
-  { clusterId, clusterIdOf }: ClaimedIdentity,
+  { clusterId, resolveClusterId }: ClaimedIdentity,
 ): ClusterId | null {
   if (clusterId === null || !founders.voters.some(({ id }) => id === nodeId)) return null;
-  return clusterIdOf?.(founders, restoredFrom) ?? clusterId;
+  return resolveClusterId?.(founders, restoredFrom) ?? clusterId;
 }
 
 export function missingIdentity(path: string): FatalError {

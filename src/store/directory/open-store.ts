@@ -58,7 +58,7 @@ export interface StoreOptions extends ClaimedIdentity {
   /** A backup to restore on the first start. */
   readonly restoreFrom?: SnapshotSource | null;
   /** Keeps a state marked as corrupt, for disaster recovery; see `corruption-marker.ts`. */
-  readonly keepsDistrusted?: boolean;
+  readonly keepsCorruptState?: boolean;
   /** Creates an empty store, at startup and for each received snapshot. */
   readonly makeProjection?: () => KvProjection;
 }
@@ -103,7 +103,7 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
   const dropReserve = () => Reserve.drop(fileSystem);
   // Sync the mark first, so that recovery decides the same after a power failure.
   withReserve(dropReserve, () => hardState.syncMark());
-  const discarded = options.keepsDistrusted ? null : discardCorruptState(fileSystem, hardState);
+  const discarded = options.keepsCorruptState ? null : discardCorruptState(fileSystem, hardState);
   const makeProjection = options.makeProjection ?? (() => new KvProjection());
   const { clusterId } = stored;
   const { snapshotsKept } = limits;
@@ -112,11 +112,11 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
   // A log reset needs disk space. Recovery is crash-safe, so it can be retried.
   const found = withReserve(dropReserve, () => recoverState(fileSystem, recovering));
   const { ends, positions } = found.log.log;
-  const forgottenUpTo = computeForgottenUpTo(hardState, found);
+  const lostUpTo = computeLostUpTo(hardState, found);
   const start = {
     incarnation: incarnation(hardState.slot.incarnation + 1),
     mark: { batch: ends.lastBatch, index: ends.lastIndex },
-    forgottenUpTo,
+    lostUpTo,
   };
   withReserve(dropReserve, () => hardState.writeNow(start));
   // A closure would retain `found` and all recovered entries for the lifetime of `onFatal`.
@@ -164,7 +164,7 @@ function toRecovered(
     base: log.base,
     entries: log.entries,
     commitIndex: log.commitIndex,
-    forgottenUpTo: slot.forgottenUpTo,
+    lostUpTo: slot.lostUpTo,
     trimmed,
     damagedSnapshots: damages.map(({ line }) => line),
     discarded: discarded?.reason ?? null,
@@ -209,17 +209,17 @@ function establishIdentity(
 /** Restores the requested backup. Returns null if none was requested. */
 function restore(
   fileSystem: FileSystem,
-  { clusterIdOf, restoreFrom: backup }: StoreOptions,
+  { resolveClusterId, restoreFrom: backup }: StoreOptions,
   founders: Configuration,
   { snapshotBlockBytes }: StoreLimits,
 ): Restored | null {
   // An interrupted first start may have left a restored snapshot behind.
   keepOnly(fileSystem, []);
   if (!backup) return null;
-  assert(clusterIdOf !== undefined, "a restored cluster has an id of its own");
+  assert(resolveClusterId !== undefined, "a restored cluster has an id of its own");
   return restoreSnapshot(fileSystem, {
     backup,
-    clusterIdOf: (checksum) => clusterIdOf(founders, checksum),
+    resolveClusterId: (checksum) => resolveClusterId(founders, checksum),
     founders,
     snapshotBlockBytes,
   });
@@ -254,13 +254,13 @@ function hasHistory(fileSystem: FileSystem): boolean {
 }
 
 /** Returns the highest possibly acknowledged index if the log ends before it, or else null. */
-function computeForgottenUpTo(
+function computeLostUpTo(
   hardState: HardStateFile,
-  { damages, log: { forgottenUpTo, log } }: RecoveredState,
+  { damages, log: { lostUpTo, log } }: RecoveredState,
 ): LogIndex | null {
-  const before = hardState.slot.forgottenUpTo;
+  const before = hardState.slot.lostUpTo;
   const damagedUpTo = damages.map(({ lastIndex }) => lastIndex);
-  const upTo = Math.max(before ?? 0, forgottenUpTo ?? 0, ...damagedUpTo);
+  const upTo = Math.max(before ?? 0, lostUpTo ?? 0, ...damagedUpTo);
   return upTo > log.lastIndex ? logIndex(upTo) : null;
 }
 

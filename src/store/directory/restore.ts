@@ -60,7 +60,7 @@ export function restoredRevision(
 export interface RestoreOptions {
   readonly backup: SnapshotSource;
   /** Derives the new cluster's ID from the backup's checksum. */
-  readonly clusterIdOf: (checksum: number) => ClusterId;
+  readonly resolveClusterId: (checksum: number) => ClusterId;
   readonly founders: Configuration;
   /** See `StoreLimits`. */
   readonly snapshotBlockBytes: number;
@@ -78,9 +78,9 @@ export interface Restored {
  * Throws `StartupError` `data_unreadable` if the backup is not a valid snapshot.
  */
 export function restoreSnapshot(fileSystem: FileSystem, options: RestoreOptions): Restored {
-  const { backup, clusterIdOf, founders, snapshotBlockBytes } = options;
+  const { backup, resolveClusterId, founders, snapshotBlockBytes } = options;
   const { info, state } = loadBackup(backup);
-  const clusterId = provisionalId(clusterIdOf(info.checksum));
+  const clusterId = provisionalId(resolveClusterId(info.checksum));
   state.rebase({
     clusterId,
     index: indexPlus(info.lastIndex, RESTORE_STEP),
@@ -88,9 +88,9 @@ export function restoreSnapshot(fileSystem: FileSystem, options: RestoreOptions)
     revision: revision(state.revision + RESTORE_STEP),
   });
   const configuration = { index: logIndex(0), configuration: founders };
-  const cut = state.cut();
-  const chunks = encodeSnapshot(cut, { clusterId, configuration }, snapshotBlockBytes);
-  replaceFile(fileSystem, snapshotName(cut.head), chunks);
+  const view = state.openView();
+  const chunks = encodeSnapshot(view, { clusterId, configuration }, snapshotBlockBytes);
+  replaceFile(fileSystem, snapshotName(view.head), chunks);
   const hardState = HardStateFile.open(fileSystem, () => {});
   hardState.writeNow({ hardState: { term: RESTORED_TERM, votedFor: null } });
   hardState.close();

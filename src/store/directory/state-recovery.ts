@@ -76,7 +76,7 @@ export function recoverState(
 }
 
 /**
- * Quarantines corrupt snapshots and removes obsolete ones. Call it only after `forgottenUpTo` is
+ * Quarantines corrupt snapshots and removes obsolete ones. Call it only after `lostUpTo` is
  * durable, because an interrupted start must find the same corruption again.
  */
 export function cleanUpSnapshots(

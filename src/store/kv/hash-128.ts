@@ -8,7 +8,7 @@
 import { viewOf } from "../../codec/byte-reader";
 import { UTF8_BYTES_PER_UNIT_MAX } from "../../codec/byte-writer";
 import type { ValueInPlace } from "../../codec/commands";
-import { bytesOfKey } from "../../model/key";
+import { keyToBytes } from "../../model/key";
 import { type Key, VALUE_KINDS, type Value } from "../../model/types";
 
 /** Four 32-bit words. */
@@ -49,7 +49,7 @@ export class Hash128 {
   }
 
   key(key: Key): this {
-    if (key.length > SCRATCH_BYTES) return this.bytes(bytesOfKey(key));
+    if (key.length > SCRATCH_BYTES) return this.bytes(keyToBytes(key));
     for (let at = 0; at < key.length; at++) scratch[at] = key.charCodeAt(at);
     return this.within(scratchView, 0, key.length);
   }

@@ -14,7 +14,7 @@ import { leaseId, logIndex, revision, term } from "../../model/types";
 import type { CachedResult, Fingerprint } from "./cached-result";
 import { Hash128 } from "./hash-128";
 import { readOwner, readText, writeOwner, writeText } from "./item-bytes";
-import { detailOf, RESULT_KINDS } from "./state-hash";
+import { RESULT_KINDS, resultDetail } from "./state-hash";
 
 /** A result is evicted only when it exceeds both `ageMsMin` and `newerKeysMin`. */
 export interface IdempotencyLimits {
@@ -88,7 +88,7 @@ export class IdempotencyTable {
    * Returns the current results, oldest first. Later changes do not affect the view, because an
    * evicted node keeps its link to the next one.
    */
-  cut(): Iterable<CachedResult> {
+  view(): Iterable<CachedResult> {
     const oldest = this.#oldest;
     const newest = this.#newest;
     return {
@@ -180,7 +180,7 @@ export function writeCachedResult(writer: ByteWriter, cached: CachedResult, leve
     .varint(result.revision)
     .varint(result.term)
     .varint(result.index)
-    .longVarint(detailOf(result));
+    .longVarint(resultDetail(result));
   if (result.kind === "txn") writeText(writer, result.path);
   writeOwner(writer, cached.owner, level);
 }

@@ -67,7 +67,7 @@ export function encodeItem(item: NewItem): Extent {
     .varint(item.modRevision - item.createRevision)
     .varint(item.version);
   if (lease !== 0) writer.longVarint(lease);
-  return writer.lend();
+  return writer.takeView();
 }
 
 function writeValue(writer: ByteWriter, value: ValueInPlace): void {
@@ -116,19 +116,21 @@ export class ItemFields {
     this.bytes = reader.bytes;
     this.view = reader.view;
     this.start = reader.position;
-    const mark = reader.u8();
-    const kind = mark & ~HAS_LEASE;
+    const kindByte = reader.u8();
+    const kind = kindByte & ~HAS_LEASE;
     this.isTombstone = kind === TOMBSTONE;
-    this.kind = KINDS[kind] ?? reader.fail(`unknown kind ${mark} of value`);
+    this.kind = KINDS[kind] ?? reader.fail(`unknown kind ${kindByte} of value`);
     this.keyStart = reader.skip(Math.floor(reader.varint() / 2));
     this.keyEnd = reader.position;
-    const valueHead = reader.varint();
-    this.valueStart = reader.skip(this.kind === "bytes" ? valueHead : Math.floor(valueHead / 2));
+    const lengthPrefix = reader.varint();
+    this.valueStart = reader.skip(
+      this.kind === "bytes" ? lengthPrefix : Math.floor(lengthPrefix / 2),
+    );
     this.valueEnd = reader.position;
     this.modRevision = revision(reader.varint());
     this.createRevision = revision(this.modRevision - reader.varint());
     this.version = reader.varint();
-    this.lease = (mark & HAS_LEASE) === 0 ? NO_LEASE : leaseId(reader.longVarint());
+    this.lease = (kindByte & HAS_LEASE) === 0 ? NO_LEASE : leaseId(reader.longVarint());
     this.end = reader.position;
     return this;
   }

@@ -103,7 +103,7 @@ export class ItemMemory {
   /** Returns the current chunk, or a new one if the item does not fit. */
   #chunkWithSpace(itemBytes: number): MemoryChunk {
     const full = this.#current;
-    if (full.hasRoom(itemBytes)) return full;
+    if (full.hasFreeSpace(itemBytes)) return full;
     const needed = HEADER_BYTES + itemBytes;
     assert(needed <= CHUNK_BYTES_LIMIT, "an item is no longer than a chunk may be");
     this.#chunkBytes -= full.byteLength;
@@ -168,7 +168,7 @@ class MemoryChunk {
     return this.#usedBytes * 2 < this.#end;
   }
 
-  hasRoom(itemBytes: number): boolean {
+  hasFreeSpace(itemBytes: number): boolean {
     return this.#end + HEADER_BYTES + itemBytes <= this.#reader.bytes.length;
   }
 

@@ -56,7 +56,7 @@ import { computeDigest } from "./state-hash";
 import { type ScrubResult, StateScrub } from "./state-scrub";
 import { StateView } from "./state-view";
 import { TxnApplier } from "./txn-applier";
-import { needsState, resultOf } from "./txn-results";
+import { buildTxnResult, needsState } from "./txn-results";
 
 /** The revision that results report for a missing key. */
 const ABSENT = revision(0);
@@ -74,15 +74,15 @@ export class KvProjection {
 
   /** The retention limits for cached results. */
   get limits(): IdempotencyLimits {
-    return this.state.answers.limits;
+    return this.state.cachedResults.limits;
   }
   /** The number of keys. */
   get size(): number {
     return this.state.keyCount;
   }
   /** The number of cached results. */
-  get answerCount(): number {
-    return this.state.answers.size;
+  get cachedResultCount(): number {
+    return this.state.cachedResults.size;
   }
   /** The total size of all keys and current values. */
   get byteLength(): number {
@@ -159,8 +159,12 @@ export class KvProjection {
    * Builds a transaction's result from the stored result, which may come from another node.
    * `results` is null if it would exceed `bytesMax`.
    */
-  resultOf(txn: Txn, stored: CommandResult, bytesMax = LIST_BYTES_MAX): TxnResult | Rejection {
-    return resultOf(this.state, txn, stored, bytesMax);
+  buildTxnResult(
+    txn: Txn,
+    stored: CommandResult,
+    bytesMax = LIST_BYTES_MAX,
+  ): TxnResult | Rejection {
+    return buildTxnResult(this.state, txn, stored, bytesMax);
   }
 
   /** Whether `resultOf` would be incomplete until this node has applied the entry. */
@@ -190,7 +194,7 @@ export class KvProjection {
   }
 
   /** Returns a point-in-time view of the state, which stays readable until it is released. */
-  cut(): StateView {
+  openView(): StateView {
     return new StateView(this.state);
   }
 
@@ -205,8 +209,8 @@ export class KvProjection {
     state.lastIndex = entry.index;
     state.lastTerm = entry.term;
     state.lastTimeMs = entry.timeMs;
-    if (state.answers.size > state.answers.limits.newerKeysMin) {
-      state.answers.evict(entry.timeMs, this.#onEvicted);
+    if (state.cachedResults.size > state.cachedResults.limits.newerKeysMin) {
+      state.cachedResults.evict(entry.timeMs, this.#onEvicted);
     }
     const { end } = state.events;
     const result = command === null ? null : this.#applyCommand(command, entry);
@@ -230,7 +234,7 @@ export class KvProjection {
    * Replaces this state with that of `other`, which becomes empty. Open views keep reading the
    * state that they were created from.
    */
-  adopt(other: KvProjection): void {
+  replaceState(other: KvProjection): void {
     assert(other !== this, "a projection adopts another one's state");
     this.state = other.state;
     other.state = new KvState(other.limits);
@@ -279,10 +283,10 @@ export class KvProjection {
 
   /** Executes a command at most once. A retry gets the first result, even a failed condition. */
   #executeOnce(command: StoredCommand, key: string, account?: Account): CommandResult {
-    const { access, answers, lastTimeMs: timeMs } = this.state;
+    const { access, cachedResults, lastTimeMs: timeMs } = this.state;
     const fingerprint = computeFingerprint(command);
     const request = { fingerprint, isGrant: command.op === "grant" };
-    const earlier = findEarlierUse(answers.get(key), request, access, account);
+    const earlier = findEarlierUse(cachedResults.get(key), request, access, account);
     if (earlier === "mismatch") return { kind: "idempotencyMismatch", ...this.#decision() };
     if (earlier !== null) return earlier.result;
     const owner = account?.name ?? null;
@@ -352,8 +356,8 @@ export class KvProjection {
     return { kind: "revoked", changes, ...this.#decision() };
   }
 
-  #changeAccess({ access, basis }: AccessCommand): CommandResult {
-    if (basis !== this.state.access.index) return this.#refuse("accessChanged");
+  #changeAccess({ access, expectedIndex }: AccessCommand): CommandResult {
+    if (expectedIndex !== this.state.access.index) return this.#refuse("accessChanged");
     this.state.setAccess(new AccessTable(this.state.lastIndex, access));
     return { kind: "accessChanged", ...this.#decision() };
   }
@@ -365,7 +369,7 @@ export class KvProjection {
   /** Applies a short command as `TxnApplier` would apply its transaction, in half the time. */
   #write(command: ShortCommand): CommandResult {
     const id = this.state.versions.idOf(command.key);
-    const present = this.state.present(id);
+    const present = this.state.currentVersion(id);
     if (!holds(command.condition, present)) {
       const modRevision = present?.modRevision ?? ABSENT;
       return { kind: "preconditionFailed", modRevision, ...this.#decision() };

@@ -31,7 +31,7 @@ export class KvState {
   readonly versions = new KeyVersions();
   /** All retained versions in the order of their creation. Empty at level 0. */
   readonly events = new EventQueue();
-  answers: IdempotencyTable;
+  cachedResults: IdempotencyTable;
   readonly leases = new LeaseTable();
   /** The accounts and their rights. */
   access: AccessTable = NO_ACCESS;
@@ -57,7 +57,7 @@ export class KvState {
   lastTimeMs = 0;
 
   constructor(limits: IdempotencyLimits) {
-    this.answers = new IdempotencyTable(limits);
+    this.cachedResults = new IdempotencyTable(limits);
   }
 
   /** Hash of the whole state. Equal on all nodes at the same index. */
@@ -80,14 +80,14 @@ export class KvState {
   }
 
   /** Returns the key's current version, or null if the key does not exist. */
-  present(id: KeyId): ItemFields | null {
+  currentVersion(id: KeyId): ItemFields | null {
     if (id === NO_KEY) return null;
     const item = this.versions.open(this.versions.newest(id));
     return item.isTombstone ? null : item;
   }
 
   /** Adds a new version of a key. `replaced` is the current version and must still be open. */
-  put(id: KeyId, item: NewItem, replaced: ItemFields | null = this.present(id)): void {
+  put(id: KeyId, item: NewItem, replaced: ItemFields | null = this.currentVersion(id)): void {
     const { versions } = this;
     if (replaced !== null) {
       if (replaced.lease !== NO_LEASE) this.leases.detach(replaced.lease, id);
@@ -143,9 +143,9 @@ export class KvState {
   }
 
   /** Adds the key's current version to the event queue. Returns false if the key does not exist. */
-  addPresentEvent(key: Key): boolean {
+  addCurrentEvent(key: Key): boolean {
     const id = this.versions.idOf(key);
-    if (this.present(id) === null) return false;
+    if (this.currentVersion(id) === null) return false;
     this.events.push(this.versions.newest(id));
     return true;
   }
@@ -219,7 +219,7 @@ export class KvState {
   }
 
   /** Removes a lease. Its keys must already be deleted. */
-  endLease(lease: Lease): void {
+  removeLease(lease: Lease): void {
     this.leases.delete(lease.id);
     this.hash.removeLease(lease);
   }
@@ -231,13 +231,13 @@ export class KvState {
 
   /** Caches the result for a new idempotency key. */
   remember(cached: CachedResult): void {
-    this.answers.add(cached);
+    this.cachedResults.add(cached);
     this.hash.addCachedResult(cached);
   }
 
   clearCachedResults(): void {
-    for (const cached of this.answers.cut()) this.hash.removeCachedResult(cached);
-    this.answers = new IdempotencyTable(this.answers.limits);
+    for (const cached of this.cachedResults.view()) this.hash.removeCachedResult(cached);
+    this.cachedResults = new IdempotencyTable(this.cachedResults.limits);
   }
 
   /** Frees the version that `slot` replaced, and `slot` itself if it is a tombstone. */

@@ -55,6 +55,6 @@ export function revoke(state: KvState, { isExpiry, leases }: RevokeCommand): num
     .sort((one, other) => (one < other ? -1 : 1));
   const at = revision(state.currentRevision + 1);
   for (const key of keys) state.remove(versions.idOf(key), key, at);
-  for (const lease of revoked) state.endLease(lease);
+  for (const lease of revoked) state.removeLease(lease);
   return keys.length;
 }

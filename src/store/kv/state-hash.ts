@@ -22,7 +22,7 @@ import type { Lease } from "./leases";
 
 /** Domain separators for the kinds of hashed data. */
 const ITEM = 1;
-const ANSWER = 2;
+const CACHED_RESULT = 2;
 const LEASE = 3;
 const ACCESS = 4;
 
@@ -89,7 +89,7 @@ export class HashSum {
 
 export class StateHash {
   readonly #items = new HashSum();
-  readonly answers = new HashSum();
+  readonly cachedResults = new HashSum();
   /** Covers leases and accounts. */
   readonly #others = new HashSum();
   /** The sum of the items that the scrub has read. Slots `#next` to `#last` are still unread. */
@@ -104,10 +104,10 @@ export class StateHash {
     if (slot < this.#next || slot > this.#last) this.#read.add(hash, sign);
   }
   addCachedResult(cached: CachedResult): void {
-    this.answers.add(hashCachedResult(cached));
+    this.cachedResults.add(hashCachedResult(cached));
   }
   removeCachedResult(cached: CachedResult): void {
-    this.answers.add(hashCachedResult(cached), -1);
+    this.cachedResults.add(hashCachedResult(cached), -1);
   }
 
   addLease(lease: Lease): void {
@@ -124,7 +124,7 @@ export class StateHash {
 
   /** The sum over items, cached results, leases and accounts. */
   get sum(): HashSum {
-    return this.#items.copy().join(this.answers).join(this.#others);
+    return this.#items.copy().join(this.cachedResults).join(this.#others);
   }
 
   /** Starts a new scrub of all items; see `StateScrub`. */
@@ -187,10 +187,10 @@ export function hashCachedResult({
   timeMs,
 }: CachedResult): Hash128 {
   const hash = new Hash128()
-    .numbers(ANSWER, timeMs)
+    .numbers(CACHED_RESULT, timeMs)
     .numbers(result.index, result.term)
     .numbers(result.revision, RESULT_KINDS.indexOf(result.kind))
-    .numbers(foldTo53Bits(detailOf(result)), 0)
+    .numbers(foldTo53Bits(resultDetail(result)), 0)
     .numbers(fingerprint.a >>> 0, fingerprint.b >>> 0)
     .numbers(fingerprint.c >>> 0, fingerprint.d >>> 0)
     .text(key);
@@ -216,7 +216,7 @@ export function computeDigest(
 }
 
 /** Returns the kind-specific field of a result as a number. */
-export function detailOf(result: CommandResult): number | bigint {
+export function resultDetail(result: CommandResult): number | bigint {
   switch (result.kind) {
     case "deleted":
       return result.deleted ? 1 : 0;

@@ -51,7 +51,7 @@ export class StateScrub {
   }
 
   #readItems(bytes: number): ScrubResult {
-    const { answers, hash, versions } = this.state;
+    const { cachedResults, hash, versions } = this.state;
     if (hash.isScrubComplete) hash.startScrub(versions.lastSlot);
     for (let left = bytes; left > 0 && !hash.isScrubComplete; ) {
       const slot = hash.nextToRead;
@@ -67,9 +67,9 @@ export class StateScrub {
     }
     if (!hash.isScrubComplete) return "more";
     if (!hash.isScrubConsistent) return "damaged";
-    const expected = hash.answers.copy();
+    const expected = hash.cachedResults.copy();
     this.#resultsPhase = {
-      cachedResults: answers.cut()[Symbol.iterator](),
+      cachedResults: cachedResults.view()[Symbol.iterator](),
       expected,
       actual: new HashSum(),
     };

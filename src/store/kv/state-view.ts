@@ -60,7 +60,7 @@ export class StateView {
       revision: state.currentRevision,
       stateHash: state.digest,
       keyCount: state.keyCount,
-      answerCount: state.answers.size,
+      cachedResultCount: state.cachedResults.size,
       level: state.level,
       compactedRevision: state.compactedRevision,
       eventsFrom: state.eventsFrom,
@@ -73,7 +73,7 @@ export class StateView {
     this.#marks = state.marks;
     this.#versions = state.versions;
     this.#events = state.events.range();
-    this.#cachedResults = state.answers.cut();
+    this.#cachedResults = state.cachedResults.view();
     // The oldest event needs the version that it replaced, too.
     const { events, versions } = state;
     const oldest =
@@ -172,7 +172,7 @@ export class StateView {
   }
 
   /** The cached results, oldest first. */
-  answers(): Iterable<CachedResult> {
+  cachedResults(): Iterable<CachedResult> {
     return this.#cachedResults;
   }
 

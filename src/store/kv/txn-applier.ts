@@ -71,9 +71,9 @@ export class TxnApplier {
     if (compare.end === null) return satisfiesCompare(this.#present(compare.key), compare);
     let isEmpty = true;
     for (const [, id] of this.#within(compare)) {
-      this.#compared += this.#weightOf(id);
+      this.#compared += this.#computeWeight(id);
       if (this.#compared > COMPARED_WEIGHT_MAX) return false;
-      const item = this.#state.present(id);
+      const item = this.#state.currentVersion(id);
       if (item === null) continue;
       if (!satisfiesCompare(item, compare)) return false;
       isEmpty = false;
@@ -97,7 +97,7 @@ export class TxnApplier {
       }
       case "delete":
         for (const [, id] of this.#within(step)) {
-          this.#deleted += this.#weightOf(id);
+          this.#deleted += this.#computeWeight(id);
           if (this.#deleted > DELETED_WEIGHT_MAX) return "tooManyKeys";
         }
         return null;
@@ -107,7 +107,7 @@ export class TxnApplier {
   /**
    * A freed key has no weight. Nodes hold freed keys for different times, so they must not count.
    */
-  #weightOf(id: KeyId): number {
+  #computeWeight(id: KeyId): number {
     const { versions } = this.#state;
     const newest = versions.newest(id);
     if (versions.isFreed(newest)) return 0;
@@ -130,7 +130,7 @@ export class TxnApplier {
   #put({ key, lease, value }: PutOperation): void {
     const state = this.#state;
     const id = state.versions.idOf(key);
-    const present = state.present(id);
+    const present = state.currentVersion(id);
     const item = {
       key,
       value: value === null ? copyCurrentValue(present) : valueInPlace(value),
@@ -146,13 +146,13 @@ export class TxnApplier {
   #delete(span: KeySpan): void {
     const state = this.#state;
     const keys: Key[] = [];
-    for (const [key, id] of this.#within(span)) if (state.present(id)) keys.push(key);
+    for (const [key, id] of this.#within(span)) if (state.currentVersion(id)) keys.push(key);
     for (const key of keys) state.remove(state.versions.idOf(key), key, this.#at);
     this.#changes += keys.length;
   }
 
   #present(key: Key): ItemFields | null {
-    return this.#state.present(this.#state.versions.idOf(key));
+    return this.#state.currentVersion(this.#state.versions.idOf(key));
   }
 
   #within(span: KeySpan): Iterable<readonly [key: Key, id: KeyId]> {

@@ -5,7 +5,7 @@
 
 import { AssertionError } from "../../base/assert";
 import type { CommandResult, Decision, Rejection, TxnBranch, TxnResult } from "../../model/command";
-import { singleWriteOf } from "../../model/single-key";
+import { findSingleWrite } from "../../model/single-key";
 import type {
   DeleteOperation,
   Operation,
@@ -22,7 +22,7 @@ import { type KeyRange, readRange } from "./reads";
 export type TxnDecision = Extract<CommandResult, { kind: "txn" }>;
 
 /** Turns the stored result of a transaction into the one that its caller gets. */
-export function resultOf(
+export function buildTxnResult(
   state: KvState,
   txn: Txn,
   stored: CommandResult,
@@ -78,7 +78,7 @@ function singleKeyResult(
 function longResult(state: KvState, txn: Txn, stored: TxnDecision, bytesMax: number): TxnResult {
   const { changes, index, path, revision: at, term } = stored;
   const isApplied = state.lastIndex >= index;
-  const write = singleWriteOf(txn);
+  const write = findSingleWrite(txn);
   if (write !== null) {
     if (hasWritten(stored)) return singleKeyResult(stored, true, changes);
     if (!isApplied || at < state.compactedRevision) return singleKeyResult(stored, false, 0);
@@ -166,12 +166,14 @@ class TxnResultReader {
     if (at > 0 && at < this.#state.compactedRevision) this.isComplete = false;
     const limit = countOnly ? 0 : options.limit || Number.POSITIVE_INFINITY;
     const found = this.#find({ key, end, limit, keysOnly, countsAll: true }, revision(at));
-    const items = this.#itemsOf(found);
+    const items = this.#collectItems(found);
     return { op: "range", items, more: !countOnly && found.more, count: found.count };
   }
 
   #put({ key, wantsPrevious }: PutOperation): OperationResult {
-    const [previous = null] = wantsPrevious ? this.#itemsOf(this.#find({ key, end: null })) : [];
+    const [previous = null] = wantsPrevious
+      ? this.#collectItems(this.#find({ key, end: null }))
+      : [];
     this.#changed.add(key);
     const { versions } = this.#state;
     const { version } = versions.open(versions.at(versions.idOf(key), this.#at));
@@ -180,7 +182,7 @@ class TxnResultReader {
 
   #delete({ end, key, wantsPrevious }: DeleteOperation): OperationResult {
     const found = this.#find({ key, end });
-    const previous = wantsPrevious ? this.#itemsOf(found) : [];
+    const previous = wantsPrevious ? this.#collectItems(found) : [];
     for (const deleted of found.keys) this.#changed.add(deleted);
     return { op: "delete", deleted: found.count, previous };
   }
@@ -191,7 +193,7 @@ class TxnResultReader {
     return readRange(this.#state, query, revisionOf);
   }
 
-  #itemsOf(found: KeyRange): readonly KeyValue[] {
+  #collectItems(found: KeyRange): readonly KeyValue[] {
     this.bytes += found.byteLength;
     if (this.bytes > this.#bytesMax) this.isComplete = false;
     return this.isComplete ? found.items() : [];

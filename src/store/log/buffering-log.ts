@@ -39,8 +39,8 @@ export class BufferingLog implements LogStore {
   get isFull(): boolean {
     return this.#waiting.length > 0;
   }
-  get hasRoom(): boolean {
-    return !this.isFull && this.#log.hasRoom;
+  get hasFreeSpace(): boolean {
+    return !this.isFull && this.#log.hasFreeSpace;
   }
   get lastIndex(): LogIndex {
     return this.#recent.at(-1)?.index ?? this.#log.lastIndex;
@@ -80,8 +80,8 @@ export class BufferingLog implements LogStore {
   roll(): void {
     this.#log.roll();
   }
-  cut(baseIndex: LogIndex): void {
-    this.#log.cut(baseIndex);
+  truncatePrefix(baseIndex: LogIndex): void {
+    this.#log.truncatePrefix(baseIndex);
   }
   prepareReset(): boolean {
     return this.#log.prepareReset();
@@ -92,8 +92,8 @@ export class BufferingLog implements LogStore {
   rewriteDurableMark(): void {
     this.#log.rewriteDurableMark();
   }
-  clearForgotten(): void {
-    this.#log.clearForgotten();
+  clearLostEntries(): void {
+    this.#log.clearLostEntries();
   }
   close(done: () => void): void {
     this.#log.close(done);

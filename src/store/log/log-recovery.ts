@@ -9,7 +9,7 @@
  *
  * - Corruption at or below the mark stops the node with `log_corrupted`.
  * - Corruption above the mark is trimmed from the first bad record on, and logged.
- * - An intact log that ends below the mark sets `forgottenUpTo`. The node then neither votes nor
+ * - An intact log that ends below the mark sets `lostUpTo`. The node then neither votes nor
  *   counts toward a quorum until it has caught up.
  *
  * A log whose prefix was removed must connect to a snapshot:
@@ -33,7 +33,7 @@ export interface RecoveredLog {
   readonly log: ReplayedLog;
   readonly segments: SegmentList;
   readonly trimmed: string | null;
-  readonly forgottenUpTo: LogIndex | null;
+  readonly lostUpTo: LogIndex | null;
 }
 
 /**
@@ -41,9 +41,11 @@ export interface RecoveredLog {
  * at entry 1. Reads only the segment headers. Throws like `recoverLog`.
  */
 export function requiredSnapshotIndex(fileSystem: FileSystem): LogIndex {
-  const { run } = SegmentList.open(fileSystem, Number.POSITIVE_INFINITY);
-  const heads = run.segments.filter(({ hasHead }) => hasHead).map(({ head }) => head.previousIndex);
-  run.close();
+  const { segmentList } = SegmentList.open(fileSystem, Number.POSITIVE_INFINITY);
+  const heads = segmentList.segments
+    .filter(({ hasHead }) => hasHead)
+    .map(({ head }) => head.previousIndex);
+  segmentList.close();
   return logIndex(heads.length > 0 ? Math.min(...heads) : 0);
 }
 
@@ -59,31 +61,31 @@ export function recoverLog(
   mark: DurableMark,
   snapshot: SnapshotEnd | null,
 ): RecoveredLog {
-  const { run, obsolete } = SegmentList.open(fileSystem, snapshot?.lastIndex ?? 0);
-  checkConnected(run, snapshot);
+  const { segmentList, obsolete } = SegmentList.open(fileSystem, snapshot?.lastIndex ?? 0);
+  checkConnected(segmentList, snapshot);
   const log = new ReplayedLog();
-  const end = replay(run, log);
+  const end = replay(segmentList, log);
   const durableBatch = Math.max(mark.batch, log.durableBatch);
-  const isDamaged = end !== null && end.how !== "end";
-  const trimmed = isDamaged ? repairTail({ run, log, damage: end, durableBatch }) : null;
+  const isDamaged = end !== null && end.stopReason !== "eof";
+  const trimmed = isDamaged ? repairTail({ segmentList, log, damage: end, durableBatch }) : null;
   if (log.incomplete) end?.segment.closeBatch(log.incomplete);
-  const forgottenUpTo = findLostUpTo(log, mark, snapshot);
-  makeDurable(fileSystem, run, log, durableBatch);
+  const lostUpTo = findLostUpTo(log, mark, snapshot);
+  makeDurable(fileSystem, segmentList, log, durableBatch);
   // Remove obsolete segments only now, so that a failed start leaves them in place.
   removeSegments(fileSystem, obsolete);
   if (snapshot === null || log.continues(snapshot)) log.endReplay(snapshot);
-  else resetToSnapshot(run, log, snapshot, forgottenUpTo !== null);
-  return { log, segments: run, trimmed, forgottenUpTo };
+  else resetToSnapshot(segmentList, log, snapshot, lostUpTo !== null);
+  return { log, segments: segmentList, trimmed, lostUpTo };
 }
 
 /** Replays the segments in order. Returns null if there are none. */
-function replay(run: SegmentList, log: ReplayedLog): ReplayEnd | null {
+function replay(segmentList: SegmentList, log: ReplayedLog): ReplayEnd | null {
   let end: ReplayEnd | null = null;
-  for (const segment of run.segments) {
+  for (const segment of segmentList.segments) {
     const bytes = segment.readAll();
     end = { ...scanSegment(segment, bytes, log), segment, bytes };
     segment.end = end.offset;
-    if (end.how !== "end") return end;
+    if (end.stopReason !== "eof") return end;
   }
   return end;
 }
@@ -101,7 +103,7 @@ function checkConnected({ first }: SegmentList, snapshot: SnapshotEnd | null): v
 }
 
 /**
- * Computes `Recovered.forgottenUpTo`. Entries that the snapshot covers are not lost. If a
+ * Computes `Recovered.lostUpTo`. Entries that the snapshot covers are not lost. If a
  * truncating batch was lost, the replaced entries reappear and the log may look long enough. It is
  * then trusted only once a leader has extended it past its current end.
  */
@@ -124,11 +126,11 @@ function findLostUpTo(
  */
 function makeDurable(
   fileSystem: FileSystem,
-  run: SegmentList,
+  segmentList: SegmentList,
   log: ReplayedLog,
   durableBatch: number,
 ): void {
-  const { last } = run;
+  const { last } = segmentList;
   try {
     last?.rewrite(last.isEmpty ? 0 : (log.offsetAfter(durableBatch) ?? last.end));
     fileSystem.syncDirectory();
@@ -146,13 +148,13 @@ function makeDurable(
  * this point.
  */
 function resetToSnapshot(
-  run: SegmentList,
+  segmentList: SegmentList,
   log: ReplayedLog,
   snapshot: SnapshotEnd,
   hasLostEntries: boolean,
 ): void {
   const previousBatch = log.lastBatch + (hasLostEntries ? 0 : 1);
-  run.reset({ previousBatch, previousIndex: snapshot.lastIndex });
+  segmentList.reset({ previousBatch, previousIndex: snapshot.lastIndex });
   log.reset(snapshot, previousBatch);
 }
 
@@ -163,7 +165,7 @@ export interface ReplayEnd extends ScanEnd {
 }
 
 interface RepairInput {
-  readonly run: SegmentList;
+  readonly segmentList: SegmentList;
   readonly log: ReplayedLog;
   readonly damage: ReplayEnd;
   /** The highest durable mark from the hard state and the records before the corruption. */
@@ -171,18 +173,19 @@ interface RepairInput {
 }
 
 /** Trims a torn tail and returns a line to log. Throws `FatalError` `log_corrupted` otherwise. */
-export function repairTail({ run, log, damage, durableBatch }: RepairInput): string | null {
+export function repairTail({ segmentList, log, damage, durableBatch }: RepairInput): string | null {
   const { path } = damage.segment;
-  const laterMark = findLaterMark(run, damage);
-  const isCutShort = damage.how === "cut" && laterMark === null;
+  const laterMark = findLaterMark(segmentList, damage);
+  const isCutShort = damage.stopReason === "truncated" && laterMark === null;
   const isDurable = damage.batch <= Math.max(durableBatch, laterMark ?? 0);
-  if (damage.how === "foreign" || (isDurable && !isCutShort)) throw corruptionError(log, damage);
+  if (damage.stopReason === "unexpected" || (isDurable && !isCutShort))
+    throw corruptionError(log, damage);
 
   if (damage.offset === 0) {
     // A segment is complete before its predecessors are removed, so this is not a torn write.
-    if (run.segments.length === 1 && damage.segment.sequence > 1)
+    if (segmentList.segments.length === 1 && damage.segment.sequence > 1)
       throw corruptionError(log, damage);
-    run.dropLast();
+    segmentList.dropLast();
     return null;
   }
   const bytes = damage.segment.file.size() - damage.offset;
@@ -197,8 +200,8 @@ export function repairTail({ run, log, damage, durableBatch }: RepairInput): str
  * Returns the highest durable mark after the corruption, or null if there is none. A later segment
  * proves that all earlier ones are durable, because they were synced before it was created.
  */
-function findLaterMark(run: SegmentList, damage: ReplayEnd): number | null {
-  if (run.last !== damage.segment) return Number.POSITIVE_INFINITY;
+function findLaterMark(segmentList: SegmentList, damage: ReplayEnd): number | null {
+  if (segmentList.last !== damage.segment) return Number.POSITIVE_INFINITY;
   let highest: number | null = null;
   for (const header of findBatchHeaders(new ByteReader("log", damage.bytes), damage.badOffset)) {
     highest = Math.max(highest ?? 0, header.durableBatch);

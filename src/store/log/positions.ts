@@ -42,7 +42,7 @@ export class Positions {
   }
 
   /** Frees the chunks that contain only entries up to `index`. */
-  cut(index: LogIndex): void {
+  truncatePrefix(index: LogIndex): void {
     const kept = Math.floor(index / CHUNK_ENTRIES);
     for (const number of this.#chunks.keys()) if (number < kept) this.#chunks.delete(number);
   }

@@ -114,9 +114,9 @@ export class ReplayedLog {
   }
 
   /** Applies what a header states about earlier batches. Its own entries may still be corrupt. */
-  learn({ commitIndex, durableBatch, firstIndex }: BatchHeader): void {
+  applyHeader({ commitIndex, durableBatch, firstIndex }: BatchHeader): void {
     this.durableBatch = Math.max(this.durableBatch, durableBatch);
-    this.#noteCommitted(logIndex(Math.min(commitIndex, firstIndex - 1)));
+    this.#recordCommitIndex(logIndex(Math.min(commitIndex, firstIndex - 1)));
   }
 
   /** Starts a batch whose first entry is intact. */
@@ -137,7 +137,7 @@ export class ReplayedLog {
     const { index, term, kind, configuration } = entry;
     this.positions.set(index, segment, offset);
     this.#entries.push({ index, term, kind, byteLength: entry.record.length, configuration });
-    this.#noteCommitted(logIndex(Math.min(this.#batchCommitIndex, index)));
+    this.#recordCommitIndex(logIndex(Math.min(this.#batchCommitIndex, index)));
   }
 
   /** Returns the offset of the first batch after `mark` in the last segment, or null. */
@@ -162,7 +162,7 @@ export class ReplayedLog {
     const { lastIndex: index, lastTerm } = snapshot;
     assert(this.#firstIndex <= index + 1, "a log connects to its snapshot");
     assert(this.continues(snapshot), "a log that conflicts with its snapshot is reset");
-    this.#noteCommitted(index);
+    this.#recordCommitIndex(index);
     if (this.#firstIndex === 1) return;
     const [first] = this.#entries;
     const hasBaseEntry = first !== undefined && this.#firstIndex <= index;
@@ -171,7 +171,7 @@ export class ReplayedLog {
       : { index, term: lastTerm };
     if (hasBaseEntry) this.#entries.shift();
     this.#firstIndex = indexPlus(this.#base.index, 1);
-    this.positions.cut(this.#base.index);
+    this.positions.truncatePrefix(this.#base.index);
   }
 
   /** Discards all entries, leaving an empty log after the snapshot. */
@@ -186,7 +186,7 @@ export class ReplayedLog {
     this.#commitIndex = index;
   }
 
-  #noteCommitted(commitIndex: LogIndex): void {
+  #recordCommitIndex(commitIndex: LogIndex): void {
     if (commitIndex > this.#commitIndex) this.#commitIndex = commitIndex;
   }
 }
@@ -200,21 +200,21 @@ export interface ScanEnd {
   /** The batch that the missing or bad record belongs to. */
   readonly batch: number;
   /**
-   * `end`: only zeros follow. `cut`: the file ends within a record. `damaged`: the bytes are
-   * corrupt. `foreign`: an intact but unexpected record, which a torn write cannot produce.
+   * `eof`: only zeros follow. `truncated`: the file ends within a record. `damaged`: the bytes are
+   * corrupt. `unexpected`: an intact record in the wrong position, which no torn write produces.
    */
-  readonly how: "end" | "cut" | "damaged" | "foreign";
+  readonly stopReason: "eof" | "truncated" | "damaged" | "unexpected";
   readonly detail: string;
 }
 
 /** Replays a segment up to its end or its first invalid record. */
 export function scanSegment(segment: Segment, bytes: Uint8Array, log: ReplayedLog): ScanEnd {
   if (!segment.hasHead) {
-    const how = bytes.length < FIRST_BATCH_OFFSET ? "cut" : "damaged";
-    return stop(null, 0, log, how, "invalid segment header");
+    const stopReason = bytes.length < FIRST_BATCH_OFFSET ? "truncated" : "damaged";
+    return stop(null, 0, log, stopReason, "invalid segment header");
   }
   const mismatch = log.beginSegment(segment.head);
-  if (mismatch) return stop(null, 0, log, "foreign", mismatch);
+  if (mismatch) return stop(null, 0, log, "unexpected", mismatch);
   const reader = new ByteReader("log", bytes);
   let batch: OpenBatch | null = null;
   for (let offset = FIRST_BATCH_OFFSET; ; offset = reader.recordEnd(offset)) {
@@ -225,26 +225,27 @@ export function scanSegment(segment: Segment, bytes: Uint8Array, log: ReplayedLo
     if (check === "absent" && batch?.taken === 0) {
       // The header must be removed, or new entries after it would be read as part of its batch. If
       // the file is too short for another record, it was truncated, because segments end in zeros.
-      const how = bytes.length - offset < RECORD_HEADER_BYTES ? "cut" : "damaged";
-      return stop(batch, offset, log, how, "a batch has none of its entries");
+      const stopReason = bytes.length - offset < RECORD_HEADER_BYTES ? "truncated" : "damaged";
+      return stop(batch, offset, log, stopReason, "a batch has none of its entries");
     }
-    if (check === "absent") return stop(batch, offset, log, "end", "");
-    if (check === "cut") return stop(batch, offset, log, "cut", "the file ends within a record");
+    if (check === "absent") return stop(batch, offset, log, "eof", "");
+    if (check === "cut")
+      return stop(batch, offset, log, "truncated", "the file ends within a record");
     if (check === "damaged") {
       return stop(batch, offset, log, "damaged", "record checksum mismatch");
     }
     const header = readBatchHeader(reader, offset);
     if (header) {
       if (isIncomplete(batch) || !log.continuesWith(header)) {
-        return stop(batch, offset, log, "foreign", `batch ${header.number} is out of order`);
+        return stop(batch, offset, log, "unexpected", `batch ${header.number} is out of order`);
       }
-      log.learn(header);
+      log.applyHeader(header);
       batch = { header, offset, taken: 0 };
       continue;
     }
     const entry = entryAt(reader, offset);
-    if (!batch || !entry || !belongs(entry, batch)) {
-      return stop(batch, offset, log, "foreign", "an intact record is not the expected entry");
+    if (!batch || !entry || !belongsToBatch(entry, batch)) {
+      return stop(batch, offset, log, "unexpected", "an intact record is not the expected entry");
     }
     if (batch.taken === 0) log.beginBatch(batch.header, batch.offset);
     log.addEntry(entry, segment.sequence, offset);
@@ -252,7 +253,7 @@ export function scanSegment(segment: Segment, bytes: Uint8Array, log: ReplayedLo
   }
 }
 
-function belongs(entry: LogEntry, { header, taken }: OpenBatch): boolean {
+function belongsToBatch(entry: LogEntry, { header, taken }: OpenBatch): boolean {
   return taken < header.count && entry.index === header.firstIndex + taken;
 }
 
@@ -270,16 +271,16 @@ function stop(
   batch: OpenBatch | null,
   badOffset: number,
   log: ReplayedLog,
-  how: ScanEnd["how"],
+  stopReason: ScanEnd["stopReason"],
   detail: string,
 ): ScanEnd {
   if (!isIncomplete(batch)) {
-    return { offset: badOffset, badOffset, batch: log.lastBatch + 1, how, detail };
+    return { offset: badOffset, badOffset, batch: log.lastBatch + 1, stopReason, detail };
   }
   const isEmpty = batch.taken === 0;
   log.incomplete = isEmpty ? null : batch;
   const offset = isEmpty ? batch.offset : badOffset;
-  return { offset, badOffset, batch: batch.header.number, how, detail };
+  return { offset, badOffset, batch: batch.header.number, stopReason, detail };
 }
 
 function isIncomplete(batch: OpenBatch | null): batch is OpenBatch {

@@ -17,7 +17,7 @@ const SPARE_FILE = temporaryName("spare.balsa");
 
 /** The segments of the log, and obsolete segments whose removal a crash undid. */
 interface FoundSegments {
-  readonly run: SegmentList;
+  readonly segmentList: SegmentList;
   readonly obsolete: readonly Segment[];
 }
 
@@ -52,7 +52,7 @@ export class SegmentList {
     );
     const position = all.length - consecutive.length + Math.max(0, connected);
     return {
-      run: new SegmentList(fileSystem, all.slice(position)),
+      segmentList: new SegmentList(fileSystem, all.slice(position)),
       obsolete: all.slice(0, position),
     };
   }
@@ -66,7 +66,7 @@ export class SegmentList {
 
   get(sequence: number): Segment {
     const segment = this.segments[sequence - (this.first?.sequence ?? 0)];
-    assert(segment?.sequence === sequence, "a segment of the run is open");
+    assert(segment?.sequence === sequence, "a listed segment is open");
     return segment;
   }
 
@@ -101,7 +101,7 @@ export class SegmentList {
    * The remaining log then reaches back to `baseIndex`, whatever a crash loses of its tail. The
    * newest segment is never removed. Throws `FatalError`.
    */
-  cut(baseIndex: LogIndex): void {
+  truncatePrefix(baseIndex: LogIndex): void {
     const first = this.segments.findLastIndex(({ head }) => head.previousIndex <= baseIndex);
     removeSegments(this.fileSystem, this.segments.splice(0, Math.max(0, first)));
   }

@@ -31,7 +31,7 @@ export class Segment {
   /** True after a sync failed on a full disk, because the kernel may have dropped unsynced data. */
   needsRewrite = false;
   /** True if a blocking sync has succeeded since the background sync started. */
-  #isOvertaken = false;
+  #isSyncSuperseded = false;
   /** True if part of a failed write may remain after `end`. */
   #hasPartialWrite = false;
 
@@ -143,7 +143,7 @@ export class Segment {
       throw error instanceof NoSpaceError ? error : syncFailed(this.path, error);
     }
     this.#unsynced = [];
-    this.#isOvertaken = true;
+    this.#isSyncSuperseded = true;
   }
 
   /**
@@ -154,7 +154,7 @@ export class Segment {
     assert(!this.#isSyncing, "one data sync at a time");
     assert(!this.needsRewrite, "lost data is rewritten before a sync");
     this.#isSyncing = true;
-    this.#isOvertaken = false;
+    this.#isSyncSuperseded = false;
     const { end } = this;
     this.file.startDataSync((error) => {
       this.#isSyncing = false;
@@ -188,7 +188,7 @@ export class Segment {
     if (!(error instanceof NoSpaceError)) return error;
     this.needsRewrite = true;
     // If a blocking sync succeeded meanwhile, the batches were released and cannot be rewritten.
-    return this.#isOvertaken ? new Error("synced bytes may be lost", { cause: error }) : error;
+    return this.#isSyncSuperseded ? new Error("synced bytes may be lost", { cause: error }) : error;
   }
 
   /** Closes the file once no sync is running, because its descriptor could be reused. */

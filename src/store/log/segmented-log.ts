@@ -61,7 +61,7 @@ export class SegmentedLog implements LogStore {
     this.#commit = new GroupCommit(durable, {
       ...parts,
       onFatal: (error) => this.fail(error),
-      onSynced: () => this.#noteMark(),
+      onSynced: () => this.#recordMark(),
       releaseReserve: () => parts.reserve.release(),
     });
   }
@@ -84,7 +84,7 @@ export class SegmentedLog implements LogStore {
   get isFull(): boolean {
     return this.#commit.isStalled;
   }
-  get hasRoom(): boolean {
+  get hasFreeSpace(): boolean {
     return this.#parts.reserve.isAllocated;
   }
 
@@ -114,13 +114,13 @@ export class SegmentedLog implements LogStore {
     segments.roll(limits.preallocateBytes);
   }
 
-  cut(baseIndex: LogIndex): void {
+  truncatePrefix(baseIndex: LogIndex): void {
     assert(baseIndex <= this.durableIndex, "only durable entries are cut");
     if (this.#fault) throw this.#fault;
     if (baseIndex <= this.#ends.baseIndex) return;
     this.#ends = { ...this.#ends, baseIndex };
-    this.#parts.positions.cut(baseIndex);
-    this.#orFail(() => this.#parts.segments.cut(baseIndex));
+    this.#parts.positions.truncatePrefix(baseIndex);
+    this.#orFail(() => this.#parts.segments.truncatePrefix(baseIndex));
   }
 
   reset(last: { readonly index: LogIndex; readonly term: Term }): void {
@@ -173,8 +173,8 @@ export class SegmentedLog implements LogStore {
     this.#parts.hardState.rewriteDurableMark();
   }
 
-  clearForgotten(): void {
-    if (!this.#fault) this.#parts.hardState.clearForgotten();
+  clearLostEntries(): void {
+    if (!this.#fault) this.#parts.hardState.clearLostEntries();
   }
 
   restoreReserve(): void {
@@ -243,12 +243,12 @@ export class SegmentedLog implements LogStore {
     const head = { previousBatch: mark.batch, previousIndex: mark.index, isReset: false };
     const segment = segments.add(head, limits.preallocateBytes);
     this.#commit.syncedBefore(mark);
-    if (last) this.#noteMark();
+    if (last) this.#recordMark();
     this.rewriteDurableMark();
     return segment;
   }
 
-  #noteMark(): void {
+  #recordMark(): void {
     this.#parts.hardState.note(this.#commit.durable);
     this.#isMarkPersisted = false;
     if (this.#bytesSinceMark >= this.#parts.limits.markEveryBytes) this.rewriteDurableMark();

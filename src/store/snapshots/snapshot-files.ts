@@ -55,12 +55,12 @@ export class SnapshotFiles {
   /**
    * Starts writing a view of the state, and releases it when done. Only one write runs at a time.
    */
-  write(cut: StateView, about: Pick<SnapshotHead, "configuration">): SnapshotWriting {
+  write(view: StateView, about: Pick<SnapshotHead, "configuration">): SnapshotWriting {
     const { clusterId, snapshotBlockBytes } = this.#options;
-    const file = this.#createFile(snapshotName(cut.head));
+    const file = this.#createFile(snapshotName(view.head));
     return new SnapshotWriter({
-      cut,
-      pieces: encodeSnapshot(cut, { ...about, clusterId }, snapshotBlockBytes),
+      view,
+      chunks: encodeSnapshot(view, { ...about, clusterId }, snapshotBlockBytes),
       file,
       publish: (info) => this.#publish(file, info, this.#selectRetained(info)),
     });
@@ -96,7 +96,7 @@ export class SnapshotFiles {
   }
 
   /** Marks the state as corrupt, so that the next start discards it. Throws `FatalError`. */
-  distrust(distrust: CorruptionMarker): void {
+  markCorrupt(distrust: CorruptionMarker): void {
     const { fileSystem, onFatal, releaseReserve } = this.#options;
     try {
       withReserve(releaseReserve, () => writeCorruptionMarker(fileSystem, distrust));
@@ -149,8 +149,8 @@ const readFailed = (path: string, cause: unknown): FatalError =>
 
 interface SnapshotWriterOptions {
   /** Released once it is fully written or the snapshot is abandoned. */
-  readonly cut: StateView;
-  readonly pieces: Generator<Uint8Array, SnapshotInfo>;
+  readonly view: StateView;
+  readonly chunks: Generator<Uint8Array, SnapshotInfo>;
   readonly file: SnapshotFile;
   readonly publish: (info: SnapshotInfo) => void;
 }
@@ -173,13 +173,13 @@ class SnapshotWriter {
 
   /** Encodes and writes the next slice. Returns true when done. Throws `NoSpaceError`. */
   writeSlice(): boolean {
-    const { cut, file, pieces } = this.#options;
+    const { view, file, chunks } = this.#options;
     assert(this.#info === null, "nothing is written after the last slice");
     if (this.#waiting === null) {
-      const next = pieces.next();
+      const next = chunks.next();
       if (next.done) {
         this.#info = next.value;
-        cut.release();
+        view.release();
         return true;
       }
       this.#waiting = next.value;
@@ -210,7 +210,7 @@ class SnapshotWriter {
 
   /** Removes the temporary file. */
   abandon(): void {
-    this.#options.cut.release();
+    this.#options.view.release();
     this.#options.file.abandon();
   }
 }

@@ -45,7 +45,7 @@ import { compress, decompress } from "./zstd";
 export const SNAPSHOT_FORMAT = { magic: "BALSASNP", version: 6 } as const;
 /** The formats that earlier releases wrote. */
 export const EARLIER_SNAPSHOT_VERSIONS = [1, 5] as const;
-export const formatOf = (level: number): FileFormat => ({
+export const formatForLevel = (level: number): FileFormat => ({
   ...SNAPSHOT_FORMAT,
   version: Math.min(level + 1, SNAPSHOT_FORMAT.version),
 });
@@ -53,7 +53,7 @@ export const formatOf = (level: number): FileFormat => ({
 /** Record types, stored in the first byte of the payload. `END` is always the last record. */
 export const HEAD = 1;
 export const ITEMS = 2;
-export const ANSWERS = 3;
+export const CACHED_RESULTS = 3;
 export const END = 4;
 export const HISTORY = 5;
 export const LEASES = 6;
@@ -86,7 +86,7 @@ export function encodeHead(head: SnapshotHead): Uint8Array {
     time,
     head.revision,
     head.keyCount,
-    head.answerCount,
+    head.cachedResultCount,
     head.stateHash,
     index,
     voters.length,
@@ -113,7 +113,7 @@ export function decodeHead(payload: Uint8Array): SnapshotHead {
     timeMs: new ByteReader("snapshot", reader.bytesField()).f64(),
     revision: revision(reader.integer()),
     keyCount: reader.integer(),
-    answerCount: reader.integer(),
+    cachedResultCount: reader.integer(),
     stateHash: reader.text(TEXT_MAX),
   };
   const index = logIndex(reader.integer());
@@ -194,11 +194,11 @@ export type SnapshotOrigin = Pick<SnapshotHead, "clusterId" | "configuration">;
  * `memory_corrupted` before the last record.
  */
 export function* encodeSnapshot(
-  cut: StateView,
+  view: StateView,
   about: SnapshotOrigin,
   blockBytes = defaultStoreLimits.snapshotBlockBytes,
 ): Generator<Uint8Array, SnapshotInfo> {
-  const { lastIndex, lastTerm, level } = cut.head;
+  const { lastIndex, lastTerm, level } = view.head;
   let checksum = 0;
   let byteLength = 0;
   let records = 0;
@@ -207,31 +207,31 @@ export function* encodeSnapshot(
     byteLength += chunk.length;
     return chunk;
   };
-  yield count(encodePreamble(formatOf(level)));
+  yield count(encodePreamble(formatForLevel(level)));
   try {
-    for (const record of encodeRecords(cut, about, blockBytes)) {
+    for (const record of encodeRecords(view, about, blockBytes)) {
       records++;
       yield count(record);
     }
   } catch (error) {
     throw error instanceof MalformedError ? memoryCorrupted() : error;
   }
-  if (!cut.matchesStateHash) throw memoryCorrupted();
+  if (!view.matchesStateHash) throw memoryCorrupted();
   const last = { records, checksum };
   yield count(encodeEnd(last));
   return { lastIndex, lastTerm, byteLength, checksum: last.checksum };
 }
 
 function* encodeRecords(
-  cut: StateView,
+  view: StateView,
   { clusterId, configuration }: SnapshotOrigin,
   blockBytes: number,
 ): Generator<Uint8Array, void> {
-  yield encodeHead({ clusterId: cut.clusterId ?? clusterId, configuration, ...cut.head });
-  yield* encodeBlocks(ITEMS, cut.keys(), cut.writeItem, blockBytes);
-  yield* encodeBlocks(ANSWERS, [cut.answers()], cut.writeCachedResult, blockBytes);
-  yield* encodeBlocks(HISTORY, [cut.events()], cut.writeEvent, blockBytes);
-  yield* encodeBlocks(LEASES, [cut.leases], cut.writeLease, blockBytes);
+  yield encodeHead({ clusterId: view.clusterId ?? clusterId, configuration, ...view.head });
+  yield* encodeBlocks(ITEMS, view.keys(), view.writeItem, blockBytes);
+  yield* encodeBlocks(CACHED_RESULTS, [view.cachedResults()], view.writeCachedResult, blockBytes);
+  yield* encodeBlocks(HISTORY, [view.events()], view.writeEvent, blockBytes);
+  yield* encodeBlocks(LEASES, [view.leases], view.writeLease, blockBytes);
 }
 
 function* encodeBlocks<Part>(

@@ -21,7 +21,7 @@ import { type Lease, readLease } from "../kv/leases";
 import { KEPT_VERSION, KEY_EVENT, VERSION_EVENT } from "../kv/state-view";
 import { type File, SnapshotDamagedError, type SnapshotHead } from "../ports";
 import {
-  ANSWERS,
+  CACHED_RESULTS,
   decodeBlock,
   decodeEnd,
   decodeHead,
@@ -97,7 +97,7 @@ export class SnapshotLoader {
   }
 
   /** Returns the snapshot's metadata. Valid once it is fully loaded. */
-  infoOf({ lastIndex, lastTerm }: SnapshotHead): SnapshotInfo {
+  toSnapshotInfo({ lastIndex, lastTerm }: SnapshotHead): SnapshotInfo {
     return { lastIndex, lastTerm, byteLength: this.#byteLength, checksum: this.#checksum };
   }
 
@@ -133,7 +133,7 @@ export class SnapshotLoader {
     } else if (kind === ITEMS && this.#head !== null && this.#kind <= ITEMS) {
       const reader = new ByteReader("snapshot", decodeBlock(payload));
       while (!reader.isAtEnd) this.#builder.addItem(this.#item.read(reader));
-    } else if (kind === ANSWERS && this.#head !== null && this.#kind <= ANSWERS) {
+    } else if (kind === CACHED_RESULTS && this.#head !== null && this.#kind <= CACHED_RESULTS) {
       const reader = new ByteReader("snapshot", decodeBlock(payload));
       while (!reader.isAtEnd)
         this.#builder.addCachedResult(readCachedResult(reader, this.#head.level));
@@ -150,11 +150,11 @@ export class SnapshotLoader {
   }
 
   #addChange(reader: ByteReader): void {
-    const mark = reader.u8();
-    if (mark === KEY_EVENT) this.#builder.addPresent(readKey(reader));
-    else if (mark === VERSION_EVENT) this.#builder.addVersion(this.#item.read(reader), true);
-    else if (mark === KEPT_VERSION) this.#builder.addVersion(this.#item.read(reader), false);
-    else fail(`unknown kind ${mark} of change`);
+    const typeByte = reader.u8();
+    if (typeByte === KEY_EVENT) this.#builder.addPresent(readKey(reader));
+    else if (typeByte === VERSION_EVENT) this.#builder.addVersion(this.#item.read(reader), true);
+    else if (typeByte === KEPT_VERSION) this.#builder.addVersion(this.#item.read(reader), false);
+    else fail(`unknown kind ${typeByte} of change`);
   }
 
   #check(head: SnapshotHead): SnapshotHead {
@@ -211,7 +211,7 @@ export function loadSnapshot(
   const loader = new SnapshotLoader(options);
   for (;;) {
     const loaded = loader.step();
-    if (loaded !== null) return { ...loaded, info: loader.infoOf(loaded.head) };
+    if (loaded !== null) return { ...loaded, info: loader.toSnapshotInfo(loaded.head) };
   }
 }
 
@@ -254,7 +254,7 @@ export class StateBuilder {
 
   /** Adds cached results, oldest first. Throws `MalformedError` for a duplicate. */
   addCachedResult(cached: CachedResult): void {
-    const earlier = this.#state.answers.get(cached.key);
+    const earlier = this.#state.cachedResults.get(cached.key);
     if (earlier.some(({ owner }) => owner === cached.owner)) fail("duplicate cached result");
     this.#state.remember(cached);
   }
@@ -268,7 +268,7 @@ export class StateBuilder {
   /** Adds the event of the key's current version. Throws `MalformedError` if the key is missing. */
   addPresent(key: Key): void {
     this.#flushRun();
-    if (!this.#state.addPresentEvent(key)) fail("a change refers to a missing key");
+    if (!this.#state.addCurrentEvent(key)) fail("a change refers to a missing key");
   }
 
   /** Adds leases in the order of their grants. Throws `MalformedError` for a duplicate. */
@@ -293,9 +293,10 @@ export class StateBuilder {
     if (state.keyCount !== head.keyCount) {
       fail(`it holds ${state.keyCount} keys, but its header says ${head.keyCount}`);
     }
-    if (state.answers.size !== head.answerCount) {
+    if (state.cachedResults.size !== head.cachedResultCount) {
       fail(
-        `it holds ${state.answers.size} cached results, but its header says ${head.answerCount}`,
+        `it holds ${state.cachedResults.size} cached results, ` +
+          `but its header says ${head.cachedResultCount}`,
       );
     }
     if (!state.leases.isConsistent) fail("a key refers to a missing lease");

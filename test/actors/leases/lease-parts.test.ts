@@ -5,9 +5,9 @@ import { Renewals } from "../../../src/actors/leases/renewals";
 import { defaultLimits } from "../../../src/actors/limits";
 import { Deadlines } from "../../../src/actors/requests/deadlines";
 import { timedOut } from "../../../src/model/errors";
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { FakeClock } from "../../still-clock";
+import { FakeClock } from "../../fake-clock";
 import { AppliedLog } from "../../store/kv/applied-log";
 
 const TTL_MS = 2000;
@@ -23,7 +23,7 @@ function expiring(keysOfEach, limits = {}) {
     const { lease } = log.command(grant);
     const success = Array.from({ length: count }, (_, place) => ({
       op: "put",
-      key: keyOfText(`${lease}-${place}`),
+      key: textToKey(`${lease}-${place}`),
       value: { kind: "text", text: "" },
       lease,
       wantsPrevious: false,

@@ -1,6 +1,6 @@
 /** Lease expiry in a simulated cluster. */
 import { describe, expect, test } from "bun:test";
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import { simulate } from "../../../src/simulation";
 import { trusted } from "../../../src/simulation/pending-request";
 
@@ -26,7 +26,7 @@ function leasing(seed) {
     hold(key, ttlMs) {
       const { lease } = submit({ op: "grant", idempotencyKey: null, lease: 0, ttlMs });
       const value = { kind: "text", text: "held" };
-      const put = { op: "put", key: keyOfText(key), value, lease, wantsPrevious: false };
+      const put = { op: "put", key: textToKey(key), value, lease, wantsPrevious: false };
       const txn = { op: "txn", idempotencyKey: null, compares: [], success: [put], failure: [] };
       expect(submit(txn)).toMatchObject({ kind: "txn", changes: 1 });
       return lease;

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import { MalformedError } from "../../../src/codec/byte-reader";
 import { frameHeaderBytes } from "../../../src/codec/frames";
-import { encodeHello } from "../../../src/codec/greetings";
-import { helloOf } from "../../codec/greeting-fixture";
+import { encodeHello } from "../../../src/codec/hello";
+import { helloOf } from "../../codec/hello-fixture";
 import { addressOf, bytesOf, frame, pair, rawPeer, writeAll } from "./world";
 
 describe("connections before the handshake", () => {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type { Hello, Refusal } from "../../../src/model/messages";
 import { clusterId, diskId, incarnation, startId } from "../../../src/model/types";
-import { helloOf } from "../../codec/greeting-fixture";
+import { helloOf } from "../../codec/hello-fixture";
 import { Node, pair, world } from "./world";
 
 describe("handshakes", () => {

@@ -89,7 +89,7 @@ class MemoryEnd implements ByteStream {
   remote = "memory";
   handlers: StreamHandlers | null = null;
   /** Data in flight to the other end. */
-  private underWay: Uint8Array[] = [];
+  private inFlight: Uint8Array[] = [];
   private bytesUnderWay = 0;
   private wantsDrain = false;
   private ended = false;
@@ -105,7 +105,7 @@ class MemoryEnd implements ByteStream {
     if (line.dead || this.ended) return 0;
     const room = line.behaviour.capacity - this.bytesUnderWay;
     const taken = Math.min(bytes.length, room, 1 + line.random.below(line.behaviour.pieceMax));
-    if (taken > 0) this.underWay.push(bytes.slice(0, taken));
+    if (taken > 0) this.inFlight.push(bytes.slice(0, taken));
     this.bytesUnderWay += taken;
     if (taken < bytes.length) this.wantsDrain = true;
     this.carry();
@@ -133,14 +133,14 @@ class MemoryEnd implements ByteStream {
   private deliver(): void {
     const { line } = this;
     if (line.dead || line.mute) return;
-    const waiting = this.underWay[0];
+    const waiting = this.inFlight[0];
     if (waiting === undefined) {
       if (this.ended) line.breakOff("closed by the peer");
       return;
     }
     const chunk = waiting.slice(0, 1 + line.random.below(line.behaviour.pieceMax));
-    if (chunk.length === waiting.length) this.underWay.shift();
-    else this.underWay[0] = waiting.slice(chunk.length);
+    if (chunk.length === waiting.length) this.inFlight.shift();
+    else this.inFlight[0] = waiting.slice(chunk.length);
     this.bytesUnderWay -= chunk.length;
     line.other(this).handlers?.onData(chunk);
     if (this.wantsDrain && !line.dead) {

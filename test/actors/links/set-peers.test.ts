@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import type { StreamHandlers } from "../../../src/actors/links/stream";
 import type { Refusal } from "../../../src/model/messages";
-import { helloOf } from "../../codec/greeting-fixture";
+import { helloOf } from "../../codec/hello-fixture";
 import type { LineBehaviour, MemoryNetwork } from "./memory-network";
 import { addressOf, Node, pair, world } from "./world";
 

@@ -6,9 +6,9 @@ import type { TransportHandlers } from "../../../src/actors/links/transport";
 import { FrameWriter } from "../../../src/codec/frames";
 import type { Hello, Refusal } from "../../../src/model/messages";
 import { nodeId } from "../../../src/model/types";
-import { helloOf } from "../../codec/greeting-fixture";
+import { helloOf } from "../../codec/hello-fixture";
+import { FakeClock } from "../../fake-clock";
 import { seededRandom } from "../../seeded-random";
-import { FakeClock } from "../../still-clock";
 import { MemoryNetwork } from "./memory-network";
 
 const { below } = seededRandom("peer links");

@@ -3,11 +3,11 @@ import { defaultLimits } from "../../../src/actors/limits";
 import { bytesAfterSnapshot } from "../../../src/actors/raft-input";
 import { Snapshotter } from "../../../src/actors/snapshots/snapshotter";
 import { TURN_MS_MAX } from "../../../src/actors/snapshots/writing-pace";
-import { dueIndexAfter, entriesBetween } from "../../../src/machines/snapshots/compaction-setup";
+import { dueIndexAfter, entriesBetween } from "../../../src/machines/snapshots/snapshotter-setup";
 import { logIndex, type SnapshotInfo, term } from "../../../src/model/types";
 import type { LogStore } from "../../../src/store/ports";
 import type { SnapshotStore, SnapshotWriting } from "../../../src/store/snapshots/snapshot-files";
-import { FakeClock } from "../../still-clock";
+import { FakeClock } from "../../fake-clock";
 import { about, foldOf } from "../../store/snapshots/snapshot-rig";
 
 const infoOf = (lastIndex: number): SnapshotInfo => ({
@@ -119,9 +119,9 @@ describe("the snapshotter", () => {
     const { clock, compaction, projection, events } = compacting();
     compaction.request(() => {});
     // The leader's snapshot arrives before the first slice, and a client requests another.
-    projection.adopt(foldOf(20));
+    projection.replaceState(foldOf(20));
     compaction.onInstalled(infoOf(20), projection);
-    projection.adopt(foldOf(30));
+    projection.replaceState(foldOf(30));
     compaction.onApplied();
     compaction.request(() => {});
     clock.advance(25);
@@ -140,7 +140,7 @@ describe("the snapshotter", () => {
       entries: 40,
       snapshotEntries: 2,
     });
-    const parts = projection.size + projection.answerCount;
+    const parts = projection.size + projection.cachedResultCount;
     clock.advance(25);
     const taken = events.length;
     expect(events.at(-1)).toBe("log: 0 of 40");
@@ -161,18 +161,18 @@ describe("the snapshotter", () => {
     compaction.request(() => {});
     log.roll = () => events.push(`log: turned at ${log.lastIndex}`);
     log.bytesWritten += defaultLimits.snapshotLogBytesMax;
-    projection.adopt(foldOf(12));
+    projection.replaceState(foldOf(12));
     log.lastIndex = logIndex(12);
     compaction.onApplied();
     // Appended, and not applied yet, when the next one is due.
     log.lastIndex = logIndex(14);
     clock.advance(25);
     expect(events.slice(-2)).toEqual(["log: 0 of 10", "log: turned at 14"]);
-    projection.adopt(foldOf(13));
+    projection.replaceState(foldOf(13));
     compaction.onApplied();
     clock.advance(25);
     expect(events.at(-1)).toBe("log: turned at 14");
-    projection.adopt(foldOf(14));
+    projection.replaceState(foldOf(14));
     compaction.onApplied();
     clock.advance(25);
     expect(events.at(-1)).toBe("log: 10 of 14");

@@ -1,7 +1,7 @@
 /** Watches yield to the event loop, and closing one does not affect the others. */
 import { describe, expect, test } from "bun:test";
 import { WatchIndex } from "../../../src/actors/watches/watch-index";
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import { isWithin } from "../../../src/model/txn";
 import { randomFrom, seededRandom } from "../../seeded-random";
 import { below, one, watching } from "./watching";
@@ -13,7 +13,7 @@ const fill = (log, count, value = "x") => {
 /** Sets all keys in one revision. */
 function putAll(names) {
   const put = { op: "put", value: { kind: "text", text: "" }, lease: 0, wantsPrevious: false };
-  const success = names.map((name) => ({ ...put, key: keyOfText(name) }));
+  const success = names.map((name) => ({ ...put, key: textToKey(name) }));
   return { op: "txn", idempotencyKey: null, compares: [], success, failure: [] };
 }
 
@@ -150,7 +150,7 @@ test("the watch index finds exactly the watchers of a key as watches are added a
   const { below: upTo, pick } = randomFrom(seededRandom("index").below(2 ** 31));
   const index = new WatchIndex();
   const watchers = new Map();
-  const range = { key: keyOfText("ab"), end: keyOfText("b") };
+  const range = { key: textToKey("ab"), end: textToKey("b") };
   for (let step = 0; step < 500; step++) {
     const spans = pick([[one("a")], [below("a"), one("ab")], [below("ab")], [range], [below("")]]);
     if (upTo(2) === 0) {
@@ -162,7 +162,7 @@ test("the watch index finds exactly the watchers of a key as watches are added a
       watchers.delete(gone);
     }
     for (const name of ["a", "ab", "abc", "b"]) {
-      const key = keyOfText(name);
+      const key = textToKey(name);
       const expected = [...watchers].filter(([, own]) => own.some((span) => isWithin(key, span)));
       const found = new Set();
       index.find(key, (watcher) => found.add(watcher));

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
 import { randomFrom, seededRandom } from "../../seeded-random";
@@ -10,7 +10,7 @@ import { below, formatMessage, one, watching } from "./watching";
 const compactTo = (revision) => ({ op: "compact", idempotencyKey: null, revision });
 const put = (key, value) => ({
   op: "put",
-  key: keyOfText(key),
+  key: textToKey(key),
   value: text(value),
   lease: 0,
   wantsPrevious: false,
@@ -29,7 +29,7 @@ describe("a watch", () => {
     const { log, watch } = watching();
     const key = watch([one("a")]);
     const prefix = watch([below("a")], { wantsPrevious: true });
-    const range = watch([{ key: keyOfText("b"), end: keyOfText("d") }, one("c")]);
+    const range = watch([{ key: textToKey("b"), end: textToKey("d") }, one("c")]);
     for (const each of [key, prefix, range]) expect(each.drain()).toEqual(["progress 0"]);
     log.set("a", "1");
     log.set("x", "1");
@@ -187,7 +187,7 @@ test("delivers each change once and in order under backpressure and compaction",
       if (upTo(60) === 0) {
         const makeProjection = () => new KvProjection();
         const file = sourceOf(snapshotOf(projection).bytes);
-        projection.adopt(loadSnapshot({ file, expected: {}, makeProjection }).state);
+        projection.replaceState(loadSnapshot({ file, expected: {}, makeProjection }).state);
         watches.onReplaced();
       }
     }

@@ -1,16 +1,16 @@
 /** Test helpers that change a store and record the messages of each watch. */
 import { defaultLimits, type NodeLimits } from "../../../src/actors/limits";
 import { Watches } from "../../../src/actors/watches/watches";
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import { type KeySpan, spanOfPrefix } from "../../../src/model/txn";
 import { type LogEntry, revision } from "../../../src/model/types";
 import type { WatchMessage } from "../../../src/model/watch";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { FakeClock } from "../../still-clock";
+import { FakeClock } from "../../fake-clock";
 import { AppliedLog } from "../../store/kv/applied-log";
 
-export const one = (key: string): KeySpan => ({ key: keyOfText(key), end: null });
-export const below = (prefix: string): KeySpan => spanOfPrefix(keyOfText(prefix));
+export const one = (key: string): KeySpan => ({ key: textToKey(key), end: null });
+export const below = (prefix: string): KeySpan => spanOfPrefix(textToKey(prefix));
 
 const textOf = (item: { readonly value: unknown } | null) =>
   (item?.value as { readonly text: string } | undefined)?.text ?? null;

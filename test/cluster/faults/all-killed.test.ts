@@ -2,8 +2,8 @@
 import { test } from "bun:test";
 import { withCluster } from "../harness/cluster";
 import { pause } from "../harness/deadline";
+import { expectLinearizable } from "../harness/linearizability";
 import { underLoad } from "../harness/load";
-import { expectLinearizable } from "../harness/verdict";
 
 const ROUNDS = 4;
 const LOAD_BEFORE_KILL_MS = 700;

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ApiClient, type KeyBody } from "../harness/api-client";
-import { itemsOf, sameContents } from "../harness/bulk";
+import { collectItems, sameContents } from "../harness/bulk";
 import { Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { NodeProcess } from "../harness/node-process";
@@ -107,7 +107,7 @@ test("a restore creates a new cluster with the same keys and higher revisions", 
     await withCluster({ flags: ["--restore", path] }, async (restored) => {
       await restored.caughtUp();
       const { revision: newRevision } = await sameContents(restored);
-      expectState(await itemsOf(restored, restored.node(1)), stateAt(writes, revision));
+      expectState(await collectItems(restored, restored.node(1)), stateAt(writes, revision));
       expect(newRevision).toBeGreaterThanOrEqual(revision + STEP);
       expect((await restored.status(restored.node(1))).cluster_id).not.toBe(oldId);
 

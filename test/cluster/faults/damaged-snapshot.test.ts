@@ -1,7 +1,7 @@
 /** A node detects, reports and recovers from corrupt snapshots (promises 4 and 5). */
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { itemsOf, writeBulk } from "../harness/bulk";
+import { collectItems, writeBulk } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
 import type { NodeProcess } from "../harness/node-process";
 
@@ -53,7 +53,7 @@ for (const [where, part] of [
     withCluster({ size: 1 }, async (cluster) => {
       const node = cluster.node(1);
       await fill(cluster);
-      const held = await itemsOf(cluster, node);
+      const held = await collectItems(cluster, node);
       const before = node.log();
       await node.kill();
       const [newest, older] = snapshotsOf(node);
@@ -65,18 +65,18 @@ for (const [where, part] of [
       const logged = linesSince(node, before);
       expect(logged).toMatch(new RegExp(` warn .*${newest}.*damaged`));
       expect(logged).toContain(` snapshot=${Number(older.match(/snapshot-(\d+)/)?.[1])} `);
-      const now = await itemsOf(cluster, node);
+      const now = await collectItems(cluster, node);
       expect(now.filter(({ key }) => key !== "probe")).toEqual(
         held.filter(({ key }) => key !== "probe"),
       );
 
       // The node works normally: it takes the next snapshot and loads it after a restart.
       expect((await cluster.withClient(node, (client) => client.snapshot())).ok).toBe(true);
-      const settled = await itemsOf(cluster, node);
+      const settled = await collectItems(cluster, node);
       await node.kill();
       node.start();
       await cluster.leader();
-      expect(await itemsOf(cluster, node)).toEqual(settled);
+      expect(await collectItems(cluster, node)).toEqual(settled);
     }));
 }
 

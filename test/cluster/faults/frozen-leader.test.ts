@@ -1,10 +1,10 @@
 /** A paused leader resumes without having noticed that it was replaced (promise 2). */
 import { expect, test } from "bun:test";
-import { EVENT_MS_MAX } from "../../patience";
+import { EVENT_MS_MAX } from "../../timeouts";
 import { withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";
+import { expectLinearizable } from "../harness/linearizability";
 import { underLoad } from "../harness/load";
-import { expectLinearizable } from "../harness/verdict";
 
 const FROZEN_MS = 5_000;
 const READ_TIMEOUT_MS = 10_000;

@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import { timeoutsOf, withCluster } from "../harness/cluster";
 import { pause } from "../harness/deadline";
 import type { FailedOperation } from "../harness/history";
+import { expectLinearizable } from "../harness/linearizability";
 import { underLoad } from "../harness/load";
-import { expectLinearizable } from "../harness/verdict";
 
 const ROUNDS = 3;
 const STOP_MS_MAX = 5_000;

@@ -1,8 +1,8 @@
 /** `kill -9` of the leader under load, again and again (promises 1 to 4 and 6). */
 import { expect, test } from "bun:test";
 import { withCluster } from "../harness/cluster";
+import { expectLinearizable } from "../harness/linearizability";
 import { underLoad } from "../harness/load";
-import { expectLinearizable } from "../harness/verdict";
 
 const ROUNDS = 20;
 const RECOVERY_MS_MAX = 3_000;

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { sameContents } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
+import { expectLinearizable } from "../harness/linearizability";
 import { underLoad } from "../harness/load";
 import {
   expectRemovedExit,
@@ -11,7 +12,6 @@ import {
   votersBy,
 } from "../harness/members";
 import type { NodeProcess } from "../harness/node-process";
-import { expectLinearizable } from "../harness/verdict";
 
 const TIMEOUT_MS = 1_000;
 const NOTICED_MS_MAX = 10_000;

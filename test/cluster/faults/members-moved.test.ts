@@ -5,11 +5,11 @@ import { connect, createServer } from "node:net";
 import { sameContents } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";
+import { expectLinearizable } from "../harness/linearizability";
 import { underLoad } from "../harness/load";
 import { change, membersBy, membershipRequest, peerAddressOf } from "../harness/members";
 import type { NodeProcess } from "../harness/node-process";
 import { freePort } from "../harness/ports";
-import { expectLinearizable } from "../harness/verdict";
 
 const FOUND_MS_MAX = 15_000;
 /** Long enough for a leader to revert the operator's change, if it were going to. */

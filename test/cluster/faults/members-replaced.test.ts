@@ -3,10 +3,10 @@ import { expect, test } from "bun:test";
 import { sameContents } from "../harness/bulk";
 import { withCluster } from "../harness/cluster";
 import { pause } from "../harness/deadline";
+import { expectLinearizable } from "../harness/linearizability";
 import { underLoad } from "../harness/load";
 import { grow, membersBy, shrink, votersBy } from "../harness/members";
 import { isFullSize, sized } from "../harness/size";
-import { expectLinearizable } from "../harness/verdict";
 
 const ROUNDS = sized(1, 4);
 /** In the full suite, the machine has other load. */

@@ -4,11 +4,11 @@ import { sameContents } from "../harness/bulk";
 import { type Cluster, timeoutsOf, withCluster } from "../harness/cluster";
 import { pause } from "../harness/deadline";
 import type { LoadHistory } from "../harness/history";
+import { expectLinearizable } from "../harness/linearizability";
 import { underLoad } from "../harness/load";
 import { grow, shrink, votersBy } from "../harness/members";
 import type { NodeProcess } from "../harness/node-process";
 import { isFullSize, sized } from "../harness/size";
-import { expectLinearizable } from "../harness/verdict";
 
 const ROUNDS = sized(1, 5);
 const SLOWEST_MS_MAX = 2_000;

@@ -1,8 +1,8 @@
 /** A read at a revision returns the same result on every node until that revision is compacted. */
 import { expect, test } from "bun:test";
 import { type Client, createClient } from "../../../src/client";
-import { EVENT_MS_MAX } from "../../patience";
 import { type SeededRandom, seededRandom } from "../../seeded-random";
+import { EVENT_MS_MAX } from "../../timeouts";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { installsOf, leaveBehind } from "../harness/left-behind";
@@ -13,7 +13,7 @@ const KEYS = 30;
 const WRITES = 100;
 const WRITES_BETWEEN_READS = 20;
 
-const clientOf = (nodes: readonly NodeProcess[]): Client =>
+const createClientFor = (nodes: readonly NodeProcess[]): Client =>
   createClient({ endpoints: nodes.map(({ apiPort }) => `127.0.0.1:${apiPort}`) });
 
 /** Reads all keys at a revision, and the history of one of them. */
@@ -35,20 +35,23 @@ class Past {
 
   /** Changes keys and periodically reads them all, rotating through the nodes. */
   async grow(): Promise<void> {
-    const client = clientOf(this.#cluster.running);
+    const client = createClientFor(this.#cluster.running);
     for (let write = 1; write <= WRITES; write++) {
       const key = `key/${this.#random.below(KEYS)}`;
       const isDelete = this.#random.random() < 0.3;
       const { revision } = isDelete ? await client.delete(key) : await client.set(key, write);
       if (write % WRITES_BETWEEN_READS > 0) continue;
-      this.#answers.set(revision, await readAt(clientOf([this.#cluster.inTurn()]), revision));
+      this.#answers.set(
+        revision,
+        await readAt(createClientFor([this.#cluster.inTurn()]), revision),
+      );
     }
   }
 
   async expectSameOn(nodes: readonly NodeProcess[]): Promise<void> {
     for (const node of nodes) {
       for (const [revision, response] of this.#answers) {
-        expect([node.id, revision, await readAt(clientOf([node]), revision)]).toEqual([
+        expect([node.id, revision, await readAt(createClientFor([node]), revision)]).toEqual([
           node.id,
           revision,
           response,
@@ -61,7 +64,7 @@ class Past {
 test("a read at a revision is stable across restarts, snapshots and installs", () =>
   withCluster({ flags: ["--snapshot-entries", "150"] }, async (cluster) => {
     await eventually("history", EVENT_MS_MAX, async () =>
-      (await clientOf(cluster.nodes).status()).level ? true : null,
+      (await createClientFor(cluster.nodes).status()).level ? true : null,
     );
     const past = new Past(cluster, seededRandom("past reads"));
     await past.grow();

@@ -6,10 +6,10 @@ import { eventually } from "../harness/deadline";
 import { type DiskCall, hasStrace, killingAt, lastDiskOperations } from "../harness/failpoints";
 import { foundedWith } from "../harness/founding-data";
 import { installsOf, leaveBehind } from "../harness/left-behind";
+import { expectLinearizable } from "../harness/linearizability";
 import { underLoad } from "../harness/load";
 import type { NodeProcess } from "../harness/node-process";
 import { sized } from "../harness/size";
-import { expectLinearizable } from "../harness/verdict";
 
 const RETURN_MS_MAX = 60_000;
 const KILLED_MS_MAX = 20_000;

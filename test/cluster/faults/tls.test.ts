@@ -4,7 +4,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { CertificateFolder } from "../../../src/cli/certs/folder";
 import { type Client, type ClientOptions, createClient } from "../../../src/client";
-import { EVENT_MS_MAX } from "../../patience";
+import { EVENT_MS_MAX } from "../../timeouts";
 import { enableAccounts } from "../harness/accounts";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";
@@ -35,7 +35,11 @@ const flagsOf = (folder: string, { id }: { readonly id: number }): readonly stri
   ...["--peer-tls-ca", join(folder, "ca.crt")],
 ];
 
-const clientOf = (cluster: Cluster, options: Partial<ClientOptions> = {}, first = 0): Client => {
+const createClientFor = (
+  cluster: Cluster,
+  options: Partial<ClientOptions> = {},
+  first = 0,
+): Client => {
   const endpoints = cluster.nodes.map(({ apiPort }) => `127.0.0.1:${apiPort}`);
   return createClient({
     endpoints: [...endpoints.slice(first), ...endpoints.slice(0, first)],
@@ -51,7 +55,7 @@ async function whileCalling(
 ): Promise<void> {
   const state = { isOver: false, calls: 0 };
   const work = async (at: number) => {
-    const client = clientOf(cluster, options, at % 3);
+    const client = createClientFor(cluster, options, at % 3);
     for (let count = 1; !state.isOver; count++) {
       await client.set(`worker-${at}`, count);
       expect(await client.get(`worker-${at}`)).toMatchObject({ value: count });
@@ -76,7 +80,7 @@ async function restartWith(
 ): Promise<void> {
   expect(await node.stop()).toBe(0);
   cluster.restarted(node, { flags, version: undefined });
-  const client = clientOf(cluster, options);
+  const client = createClientFor(cluster, options);
   await eventually(`node ${node.id} to be back`, EVENT_MS_MAX, async () => {
     const { nodes } = await client.status();
     return nodes.every(({ healthy }) => healthy) ? true : null;
@@ -98,7 +102,7 @@ async function move(cluster: Cluster, account: { token?: string } = {}): Promise
       await restartWith(cluster, node, flagsOf(folder, node), { ...account, ca });
     }
   });
-  const plain = clientOf(cluster, { timeoutMs: 1_000 }).get("worker-0");
+  const plain = createClientFor(cluster, { timeoutMs: 1_000 }).get("worker-0");
   await expect(plain).rejects.toMatchObject({ code: "no_answer" });
 }
 
@@ -130,7 +134,7 @@ test("certificates are renewed under load without a failed call", async () => {
       await node.stop();
       cluster.restarted(node, { flags: flagsOf(folder, node) });
     }
-    await clientOf(cluster, { ca, timeoutMs: EVENT_MS_MAX }).set("probe", 1);
+    await createClientFor(cluster, { ca, timeoutMs: EVENT_MS_MAX }).set("probe", 1);
     await whileCalling(cluster, { ca }, async () => {
       for (let renewals = 1; renewals <= 3; renewals++) {
         new CertificateFolder(folder, Date.now()).renew(30 + renewals);

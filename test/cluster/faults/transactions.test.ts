@@ -3,13 +3,13 @@ import { expect, test } from "bun:test";
 import { createClient, isClientError } from "../../../src/client";
 import { type Cluster, withCluster } from "../harness/cluster";
 
-const clientOf = ({ nodes }: Pick<Cluster, "nodes">) =>
+const createClientFor = ({ nodes }: Pick<Cluster, "nodes">) =>
   createClient({ endpoints: nodes.map(({ apiPort }) => `127.0.0.1:${apiPort}`) });
 
 test("a revision reads the same on every node, through restarts, until it is compacted", () =>
   withCluster({ flags: ["--election-timeout", "2s"] }, async (cluster) => {
-    const client = clientOf(cluster);
-    const each = cluster.nodes.map((node) => clientOf({ nodes: [node] }));
+    const client = createClientFor(cluster);
+    const each = cluster.nodes.map((node) => createClientFor({ nodes: [node] }));
     const first = await client.txn({
       if: [{ prefix: "account/", exists: false }],
       then: [
@@ -69,7 +69,7 @@ test("a revision reads the same on every node, through restarts, until it is com
 
 test("a transaction that fails at its last operation changes nothing", () =>
   withCluster({}, async (cluster) => {
-    const client = clientOf(cluster);
+    const client = createClientFor(cluster);
     const first = await client.txn({ then: [{ set: "account/from", value: 10 }] });
     const refused = await client
       .txn({
@@ -85,7 +85,7 @@ test("a transaction that fails at its last operation changes nothing", () =>
     expect((await client.set("after", 1)).revision).toBe(first.revision + 1);
     await cluster.caughtUp();
     for (const node of cluster.nodes) {
-      const { items } = await clientOf({ nodes: [node] }).page({ prefix: "account/" });
+      const { items } = await createClientFor({ nodes: [node] }).page({ prefix: "account/" });
       expect(items).toMatchObject([
         { key: "account/from", value: 10, mod_revision: first.revision, version: 1 },
       ]);

@@ -8,8 +8,8 @@ import {
   isClientError,
 } from "../../../src/client";
 import { increment } from "../../client/counter";
-import { EVENT_MS_MAX } from "../../patience";
 import { type SeededRandom, seededRandom } from "../../seeded-random";
+import { EVENT_MS_MAX } from "../../timeouts";
 import { sameContents, writeBulk } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { balsa } from "../harness/command";
@@ -134,7 +134,7 @@ class Worker {
   }
 }
 
-const clientOf = (cluster: Cluster, first = 0): Client => {
+const createClientFor = (cluster: Cluster, first = 0): Client => {
   const endpoints = cluster.nodes.map(({ apiPort }) => `127.0.0.1:${apiPort}`);
   return createClient({ endpoints: [...endpoints.slice(first), ...endpoints.slice(0, first)] });
 };
@@ -144,7 +144,7 @@ async function whileServing(cluster: Cluster, scenario: () => Promise<void>): Pr
   const random = seededRandom("upgrade");
   const workers = Array.from(
     { length: WORKERS },
-    (_, at) => new Worker(clientOf(cluster, at % 3), `worker-${at}`, random),
+    (_, at) => new Worker(createClientFor(cluster, at % 3), `worker-${at}`, random),
   );
   const state = { isOver: false };
   const working = Promise.all(workers.map((worker) => worker.live(state)));
@@ -156,7 +156,7 @@ async function whileServing(cluster: Cluster, scenario: () => Promise<void>): Pr
   await working;
   const sum = (of: (worker: Worker) => number) => workers.reduce((all, one) => all + of(one), 0);
   console.log(`${sum(({ calls }) => calls)} times clients acted`);
-  const counter = await clientOf(cluster).get("counter");
+  const counter = await createClientFor(cluster).get("counter");
   expect(counter?.value).toBe(sum(({ increments }) => increments));
 }
 
@@ -203,9 +203,9 @@ test.skipIf(!canRun)("every node is upgraded, the leader too, without a failed c
       await leadFor(cluster, 3);
       await restartAs(cluster, 3);
       await eventually("transactions", EVENT_MS_MAX, async () =>
-        (await clientOf(cluster).status()).level > 0 ? true : null,
+        (await createClientFor(cluster).status()).level > 0 ? true : null,
       );
-      expect(await clientOf(cluster).txn(TXN)).toMatchObject({ succeeded: true });
+      expect(await createClientFor(cluster).txn(TXN)).toMatchObject({ succeeded: true });
       await pause(LOAD_BETWEEN_MS);
     });
     await cluster.caughtUp();
@@ -271,14 +271,14 @@ const LEASE_TTL_MS = 10_000;
  * increments a key with a transaction. A watch must emit every increment once, in order.
  */
 async function whileCoordinating(cluster: Cluster, scenario: () => Promise<void>): Promise<void> {
-  const client = clientOf(cluster);
+  const client = createClientFor(cluster);
   const lease = await client.lease({ ttlMs: LEASE_TTL_MS });
   const { revision } = await client.set("leased", true, { lease: lease.id });
   let isOver = false;
   let turns = 0;
 
   const takeTurns = async (first: number) => {
-    const own = clientOf(cluster, first);
+    const own = createClientFor(cluster, first);
     const work = async (token: number, _signal: AbortSignal, key: string) => {
       const { succeeded } = await own.txn({
         if: [{ key, create_revision: token }],
@@ -316,7 +316,7 @@ async function whileCoordinating(cluster: Cluster, scenario: () => Promise<void>
 
 /** Waits until every node has compared its state hash with the others', and found no difference. */
 async function expectEqualHashes(cluster: Cluster): Promise<void> {
-  const { index } = await clientOf(cluster).set("compare", true);
+  const { index } = await createClientFor(cluster).set("compare", true);
   for (const { apiPort, id } of cluster.nodes) {
     const differing = await eventually(`node ${id} to compare states`, EVENT_MS_MAX, async () => {
       const text = await (await fetch(`http://127.0.0.1:${apiPort}/metrics`)).text();
@@ -338,11 +338,11 @@ test.skipIf(!canRun)(`a cluster of ${WITH_LEASES} is upgraded without a failed c
       await restartAs(cluster, 1);
       await leadFor(cluster, 1);
       await leadFor(cluster, 3);
-      expect((await clientOf(cluster).status()).level).toBe(4);
+      expect((await createClientFor(cluster).status()).level).toBe(4);
       await restartAs(cluster, 3);
       await leadFor(cluster, 3);
       await eventually("level 5", EVENT_MS_MAX, async () =>
-        (await clientOf(cluster).status()).level === 5 ? true : null,
+        (await createClientFor(cluster).status()).level === 5 ? true : null,
       );
     };
     await whileServing(cluster, () => whileCoordinating(cluster, upgrade));
@@ -364,7 +364,7 @@ test.skipIf(!canRun)("a lock request that is retried on the other version keeps 
       [2, 1],
     ]) {
       const name = `from-${ids[0]}`;
-      const { lease } = await clientOf(cluster).leases.grant(EVENT_MS_MAX);
+      const { lease } = await createClientFor(cluster).leases.grant(EVENT_MS_MAX);
       const results = [];
       for (const id of ids) {
         const url = `http://127.0.0.1:${cluster.node(id).apiPort}/v1/locks/${name}?wait=10s`;

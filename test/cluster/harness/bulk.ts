@@ -1,6 +1,6 @@
 /** Bulk writes and full reads of a cluster's data. */
 import { expect } from "bun:test";
-import { EVENT_MS_MAX } from "../../patience";
+import { EVENT_MS_MAX } from "../../timeouts";
 import { ApiClient, type KeyBody, type ListBody } from "./api-client";
 import type { Cluster } from "./cluster";
 import { eventually } from "./deadline";
@@ -59,7 +59,10 @@ async function readAll(cluster: Cluster, node: NodeProcess, take: (page: ListBod
 }
 
 /** Returns every key of `node` with its revisions. */
-export async function itemsOf(cluster: Cluster, node: NodeProcess): Promise<readonly KeyBody[]> {
+export async function collectItems(
+  cluster: Cluster,
+  node: NodeProcess,
+): Promise<readonly KeyBody[]> {
   const items: KeyBody[] = [];
   await readAll(cluster, node, (page) => items.push(...page.items));
   return items;

@@ -42,7 +42,7 @@ function stateOf({ keys, valueBytes }: FoundingData): KvProjection {
 /** Writes a backup with the keys of `writeBulk` to `folder` and returns its path. */
 export function foundingData(folder: string, data: FoundingData): string {
   const path = join(folder, "founding.backup");
-  const cut = stateOf(data).cut();
+  const cut = stateOf(data).openView();
   const configuration = { index: logIndex(0), configuration: initialConfiguration([]) };
   const file = openSync(path, "w");
   for (const piece of encodeSnapshot(cut, { clusterId: clusterId("none"), configuration })) {

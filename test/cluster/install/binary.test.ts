@@ -12,7 +12,7 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { projectRoot } from "../../architecture/source";
-import { EVENT_MS_MAX } from "../../patience";
+import { EVENT_MS_MAX } from "../../timeouts";
 import { eventually, pause } from "../harness/deadline";
 import { cleanEnvironment } from "../harness/node-process";
 import { freePort } from "../harness/ports";

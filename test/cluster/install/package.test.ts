@@ -7,7 +7,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { projectRoot } from "../../architecture/source";
-import { EVENT_MS_MAX } from "../../patience";
+import { EVENT_MS_MAX } from "../../timeouts";
 import { eventually } from "../harness/deadline";
 import { freeDevPort } from "../harness/ports";
 

@@ -1,10 +1,10 @@
 /** Watches, leases and locks in the dashboard, in a real browser on three real nodes. */
 import { expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
-import { TEST_MS_MAX } from "../../patience";
+import { TEST_MS_MAX } from "../../timeouts";
 import { accessibilityViolations, browserPath, openPage, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";
-import { rolesOf, show, urlOf, waitForElement } from "./visit";
+import { rolesOf, show, urlOf, waitForElement } from "./page-actions";
 
 test.if(browserPath !== null)(
   "the dashboard shows live changes, leases with their keys, and lock holders and waiters",
@@ -57,14 +57,14 @@ test.if(browserPath !== null)(
           page,
           '.why[data-condition="down"] >> text=No leader: 2 voters needed',
         );
-        const underWay = new Set<unknown>();
+        const inFlight = new Set<unknown>();
         let underWayMax = 0;
         page.on("request", (request) => {
           if (!request.url().includes("/v1/leases")) return;
-          underWayMax = Math.max(underWayMax, underWay.add(request).size);
+          underWayMax = Math.max(underWayMax, inFlight.add(request).size);
         });
-        page.on("requestfinished", (request) => underWay.delete(request));
-        page.on("requestfailed", (request) => underWay.delete(request));
+        page.on("requestfinished", (request) => inFlight.delete(request));
+        page.on("requestfailed", (request) => inFlight.delete(request));
         await show(page, "Coordination");
         await waitForElement(
           page,

@@ -5,7 +5,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
-import { EVENT_MS_MAX, realMs, TEST_MS_MAX } from "../../patience";
+import { EVENT_MS_MAX, realMs, TEST_MS_MAX } from "../../timeouts";
 import {
   accessibilityViolations,
   browserPath,
@@ -26,7 +26,7 @@ import {
   urlOf,
   waitForElement,
   writeSome,
-} from "./visit";
+} from "./page-actions";
 
 /** The page must show the new leader this soon after the kill, given an idle core. */
 const failoverMsMax = () => realMs(3_000);

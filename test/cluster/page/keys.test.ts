@@ -1,11 +1,11 @@
 /** Keys in the dashboard, in a real browser on three real nodes. */
 import { expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
-import { EVENT_MS_MAX, TEST_MS_MAX } from "../../patience";
+import { EVENT_MS_MAX, TEST_MS_MAX } from "../../timeouts";
 import { accessibilityViolations, browserPath, openPage, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
-import { rolesOf, setsKey, urlOf, waitForElement, waitForElements } from "./visit";
+import { rolesOf, setsKey, urlOf, waitForElement, waitForElements } from "./page-actions";
 
 test.if(browserPath !== null)(
   "five tabs of one browser are live, and each sets a key",

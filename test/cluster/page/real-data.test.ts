@@ -2,15 +2,16 @@
 import { expect, test } from "bun:test";
 import type { Page } from "playwright-core";
 import { createClient } from "../../../src/client";
-import { EVENT_MS_MAX, TEST_MS_MAX } from "../../patience";
+import { EVENT_MS_MAX, TEST_MS_MAX } from "../../timeouts";
 import { enableAccounts, requestAs } from "../harness/accounts";
 import { accessibilityViolations, browserPath, openPage, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import type { NodeProcess } from "../harness/node-process";
-import { rolesOf, show, urlOf, waitForElement, waitForElements } from "./visit";
+import { rolesOf, show, urlOf, waitForElement, waitForElements } from "./page-actions";
 
-const clientOf = (node: NodeProcess) => createClient({ endpoints: [`127.0.0.1:${node.apiPort}`] });
+const createClientFor = (node: NodeProcess) =>
+  createClient({ endpoints: [`127.0.0.1:${node.apiPort}`] });
 
 function testWithNode(title: string, run: (node: NodeProcess, page: Page) => Promise<void>) {
   test.if(browserPath !== null)(
@@ -51,7 +52,7 @@ const overflowOf = (page: Page) =>
 testWithNode(
   "an edit keeps the lease of a key, and warns once the lease is gone",
   async (node, page) => {
-    const client = clientOf(node);
+    const client = createClientFor(node);
     const { lease } = await client.leases.grant(600_000);
     await client.set("sessions/a", "one", { lease });
     await openKey(page, node, "sessions/a");
@@ -66,7 +67,7 @@ testWithNode(
 );
 
 testWithNode("control characters are shown escaped and survive an edit", async (node, page) => {
-  const client = clientOf(node);
+  const client = createClientFor(node);
   await client.set("a\nb\u202e", "one\r\ntwo");
   await openKey(page, node, "a\nb\u202e");
   await edit(page, '"one\\r\\ntwo"', '"one\\r\\nthree"');
@@ -77,7 +78,7 @@ testWithNode("control characters are shown escaped and survive an edit", async (
 testWithNode(
   "locks are found beyond the first page of leases, and long text fits a phone",
   async (node, page) => {
-    const client = clientOf(node);
+    const client = createClientFor(node);
     await Promise.all(Array.from({ length: 120 }, () => client.leases.grant(600_000)));
     const long = "x".repeat(500);
     for (const name of [long, ...Array.from({ length: 24 }, (_, at) => `y/${at}`)]) {
@@ -108,7 +109,7 @@ testWithNode(
   "an account sees its own keys, locks and changes, and what it may not see",
   async (node, page) => {
     for (const key of ["app/mail", "docs/read-only", "other/a"])
-      await clientOf(node).set(key, "text");
+      await createClientFor(node).set(key, "text");
     const body = JSON.stringify({ ttl: "10m", value: "host-1" });
     await requestAs(node, "", "/v1/locks/app%2Fjob", { method: "POST", body });
     const { add, token } = await enableAccounts(node);
@@ -153,7 +154,7 @@ test.if(browserPath !== null)(
       withBrowser(async (browser) => {
         const { leader, one } = await rolesOf(cluster);
         await leader.kill();
-        await clientOf(one).set("elected", true, { timeoutMs: EVENT_MS_MAX });
+        await createClientFor(one).set("elected", true, { timeoutMs: EVENT_MS_MAX });
         await leader.start();
         const { page } = await openPage(browser, urlOf(one));
         await waitForElements(page, '.node[data-presence="live"]', 3);

@@ -1,10 +1,10 @@
 /** With authentication on, the dashboard shows nothing until the user signs in. */
 import { expect, test } from "bun:test";
-import { TEST_MS_MAX } from "../../patience";
+import { TEST_MS_MAX } from "../../timeouts";
 import { enableAccounts } from "../harness/accounts";
 import { browserPath, openPage, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";
-import { expectEveryPanelFilled, rolesOf, urlOf, waitForElement, writeSome } from "./visit";
+import { expectEveryPanelFilled, rolesOf, urlOf, waitForElement, writeSome } from "./page-actions";
 
 test.if(browserPath !== null)(
   "the dashboard requires a token and shows nothing after signing out",

@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
 import {
-  bytes,
-  clockTime,
-  count,
-  duration,
   escapeInvisible,
+  formatBytes,
+  formatClockTime,
+  formatCount,
+  formatDuration,
   formatNameList,
-  rate,
-  shortened,
+  formatRate,
+  truncate,
 } from "../../../src/dashboard/view/formats";
 
 test("formats durations with about two significant digits in a suitable unit", () => {
@@ -26,32 +26,39 @@ test("formats durations with about two significant digits in a suitable unit", (
     [3_600_000, "1 h"],
     [86_400_000, "1 d"],
   ];
-  for (const [ms, text] of cases) expect(duration(ms)).toBe(text);
+  for (const [ms, text] of cases) expect(formatDuration(ms)).toBe(text);
 });
 
 test("groups digits, gives small rates a decimal, and shows null as a dash", () => {
-  expect([count(12_345), count(0), count(null)]).toEqual(["12,345", "0", "–"]);
-  expect([rate(0), rate(0.84), rate(9.96), rate(1_234.5), rate(null)]).toEqual([
-    "0",
-    "0.8",
-    "10",
-    "1,235",
-    "–",
-  ]);
+  expect([formatCount(12_345), formatCount(0), formatCount(null)]).toEqual(["12,345", "0", "–"]);
+  expect([
+    formatRate(0),
+    formatRate(0.84),
+    formatRate(9.96),
+    formatRate(1_234.5),
+    formatRate(null),
+  ]).toEqual(["0", "0.8", "10", "1,235", "–"]);
 });
 
 test("formats byte sizes in the largest unit that fits", () => {
   const cases = [0, 1_023, 1_024, 1_536, 120 * 1_024, 3 * 1_024 ** 3];
-  expect(cases.map(bytes)).toEqual(["0 B", "1023 B", "1.0 KiB", "1.5 KiB", "120 KiB", "3.0 GiB"]);
+  expect(cases.map(formatBytes)).toEqual([
+    "0 B",
+    "1023 B",
+    "1.0 KiB",
+    "1.5 KiB",
+    "120 KiB",
+    "3.0 GiB",
+  ]);
 });
 
 test("formats a time with milliseconds in the given time zone", () => {
-  expect(clockTime(1_700_000_000_123, "UTC")).toBe("22:13:20.123");
-  expect(clockTime(1_700_000_000_123, "Asia/Tokyo")).toBe("07:13:20.123");
+  expect(formatClockTime(1_700_000_000_123, "UTC")).toBe("22:13:20.123");
+  expect(formatClockTime(1_700_000_000_123, "Asia/Tokyo")).toBe("07:13:20.123");
 });
 
 test("truncates text to the given length", () => {
-  expect([shortened("balsa", 5), shortened("balsam", 5)]).toEqual(["balsa", "bals…"]);
+  expect([truncate("balsa", 5), truncate("balsam", 5)]).toEqual(["balsa", "bals…"]);
 });
 
 test("control characters and direction marks are escaped, and other text is not", () => {

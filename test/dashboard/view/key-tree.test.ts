@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import { ancestorFolders, foundRows, treeRows } from "../../../src/dashboard/view/key-tree";
 
-const itemsOf = (...keys: readonly string[]) =>
+const collectItems = (...keys: readonly string[]) =>
   keys.map((key) => ({ key, create_revision: 1, mod_revision: 1, version: 1 }));
 
 /** Rows as lines: indented, folders with their count. */
 const drawn = (keys: readonly string[], isOpen: (folder: string) => boolean) =>
-  treeRows(itemsOf(...keys), isOpen).map((row) => {
+  treeRows(collectItems(...keys), isOpen).map((row) => {
     const indent = "  ".repeat(row.depth);
     return "item" in row ? indent + row.title : `${indent}${row.title} (${row.count})`;
   });
@@ -24,7 +24,7 @@ test("builds a key tree with one level per slash", () => {
 
 test("each key has one row, wherever its slashes are", () => {
   const keys = ["/", "/x", "a", "a-b", "a/", "a//b", "a/b"];
-  const rows = treeRows(itemsOf(...keys), () => true);
+  const rows = treeRows(collectItems(...keys), () => true);
   expect(rows.flatMap((row) => ("item" in row ? row.item.key : []))).toEqual(keys);
   expect(rows.map(({ parent, title }) => parent + title)).toEqual([
     ...["/", "/", "/x", "a", "a-b", "a/", "a/", "a//", "a//b", "a/b"],
@@ -33,7 +33,7 @@ test("each key has one row, wherever its slashes are", () => {
 });
 
 test("a search finds text anywhere in a key, in either case", () => {
-  const items = itemsOf("config/prod/Checkout", "config/prod/mail", "services/checkout/1");
+  const items = collectItems("config/prod/Checkout", "config/prod/mail", "services/checkout/1");
   expect(foundRows(items, "checkout").map(({ title }) => title)).toEqual([
     ...["config/prod/Checkout", "services/checkout/1"],
   ]);

@@ -19,13 +19,13 @@ test("sums the rates of all nodes and reports the latencies of the slowest", () 
     readsPerSecond: null,
     readP99Ms: null,
     syncsPerSecond: 10,
-    underWay: 2,
+    inFlight: 2,
     failed: 1,
   });
 });
 
 test("the load is null if no node reports a value", () => {
-  expect(aggregateLoad([])).toMatchObject({ writesPerSecond: null, writeP50Ms: null, underWay: 0 });
+  expect(aggregateLoad([])).toMatchObject({ writesPerSecond: null, writeP50Ms: null, inFlight: 0 });
 });
 
 test("keeps the newest load samples, with times and values aligned", () => {

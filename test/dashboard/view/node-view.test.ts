@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { findLeader, nodeView, roleOf, roleTitle } from "../../../src/dashboard/view/node-view";
+import { findLeader, nodeView, parseRole, roleTitle } from "../../../src/dashboard/view/node-view";
 import { liveOf, nodeStatus } from "../samples";
 
 const fresh = (state: string, term = 3) =>
@@ -7,7 +7,7 @@ const fresh = (state: string, term = 3) =>
 
 test("prefers a node's own recent frame to the cluster status", () => {
   expect(nodeView(nodeStatus(1), fresh("leader.serving"))).toMatchObject({
-    presence: "live",
+    connectivity: "live",
     role: "leader",
     state: "leader.serving",
     term: 3,
@@ -18,14 +18,14 @@ test("prefers a node's own recent frame to the cluster status", () => {
 test("uses the cluster status for a node that the page has never reached", () => {
   const silent = { live: null, isFresh: false, hasReceivedFrame: false };
   expect(nodeView(nodeStatus(2, { role: "Leader" }), silent)).toMatchObject({
-    presence: "indirect",
+    connectivity: "indirect",
     role: "leader",
     state: null,
     term: 2,
     log: { appliedIndex: 4, commitIndex: 5, lastIndex: 6 },
   });
   expect(nodeView(nodeStatus(2, { healthy: false, role: null }), silent)).toMatchObject({
-    presence: "lost",
+    connectivity: "lost",
     role: "unknown",
   });
   expect(nodeView(nodeStatus(2, { commit_index: null }), silent).log).toBeNull();
@@ -34,7 +34,7 @@ test("uses the cluster status for a node that the page has never reached", () =>
 test("marks a node as lost when its stream ends, even if the status says it is healthy", () => {
   const lost = { ...fresh("leader.serving"), isFresh: false };
   expect(nodeView(nodeStatus(1, { healthy: true }), lost)).toMatchObject({
-    presence: "lost",
+    connectivity: "lost",
     isHealthy: true,
     term: 3,
   });
@@ -50,7 +50,7 @@ test("picks the reachable leader with the highest term", () => {
 
 test("maps state paths to the roles of the Raft paper", () => {
   const paths = ["leader.leaving", "follower.leased", "preCandidate", "candidate", "joining", null];
-  expect(paths.map(roleOf)).toEqual([
+  expect(paths.map(parseRole)).toEqual([
     "leader",
     "follower",
     "candidate",

@@ -1,22 +1,22 @@
 import { expect, test } from "bun:test";
 import { parseResponseJson } from "../../../src/base/json-parts";
 import {
-  editable,
   findJsonError,
   formatPreview,
+  toEditableValue,
   toRequestBody,
 } from "../../../src/dashboard/view/values";
 
 test("edits strings as text and other values as JSON, and does not edit binary values", () => {
-  expect(editable({ value: "plain" })).toEqual({ form: "text", text: "plain" });
-  expect(editable({ value: null })).toEqual({ form: "json", text: "null" });
-  expect(editable({ value: { a: [1] } })?.text).toBe('{\n  "a": [\n    1\n  ]\n}');
-  expect(editable({ value: new Uint8Array([0, 1, 2]) })).toBeNull();
+  expect(toEditableValue({ value: "plain" })).toEqual({ form: "text", text: "plain" });
+  expect(toEditableValue({ value: null })).toEqual({ form: "json", text: "null" });
+  expect(toEditableValue({ value: { a: [1] } })?.text).toBe('{\n  "a": [\n    1\n  ]\n}');
+  expect(toEditableValue({ value: new Uint8Array([0, 1, 2]) })).toBeNull();
 });
 
 test("saves an unedited value unchanged", () => {
   for (const value of ["plain", '"quoted"', 7, null, true, { a: "b" }, [1, "2"]]) {
-    const shown = editable({ value });
+    const shown = toEditableValue({ value });
     expect(shown && JSON.parse(toRequestBody(shown))).toEqual(value);
   }
 });
@@ -26,7 +26,7 @@ test("displays and saves stored JSON without reserializing it", () => {
   const { items } = parseResponseJson(`{"items":[{"key":"k","value":${stored},"version":1}]}`) as {
     readonly items: readonly { readonly value: unknown }[];
   };
-  const shown = editable({ value: items[0]?.value });
+  const shown = toEditableValue({ value: items[0]?.value });
   expect(shown?.text).toStartWith('{\n  "2": [\n    1.0,\n    -0\n  ],\n  "1": {},\n  "a": [],');
   expect(shown && toRequestBody(shown).replaceAll(/\n */g, "").replaceAll('": ', '":')).toBe(
     stored,
@@ -44,12 +44,12 @@ test("reports a JSON syntax error, and null for valid JSON", () => {
 
 test("text that a text area would change or hide is edited as a JSON string", () => {
   for (const value of ["a\r\nb", "\u0000", "\u001b[31m", "a\u202eb", "\u0085"]) {
-    const shown = editable({ value });
+    const shown = toEditableValue({ value });
     expect(shown?.form).toBe("json");
     expect(shown?.text).toMatch(/^[ -~]+$/);
     expect(shown && JSON.parse(toRequestBody(shown))).toBe(value);
   }
-  expect(editable({ value: "a\n\tb" })?.form).toBe("text");
+  expect(toEditableValue({ value: "a\n\tb" })?.form).toBe("text");
 });
 
 test("escapes a preview and marks truncation", () => {

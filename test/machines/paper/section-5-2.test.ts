@@ -128,7 +128,7 @@ describe("§5.2 a candidate", () => {
 
   test("§5.2 does not elect itself as the only voter if it lost acknowledged entries", () => {
     const forgotten = { upTo: logIndex(5), inTerm: term(3) };
-    const node = new MachineDriver({ ...grown, voters: votersUpTo(1), forgotten });
+    const node = new MachineDriver({ ...grown, voters: votersUpTo(1), lostEntries: forgotten });
     expect(node.began).toEqual({ state: "follower.awaiting", effects: [] });
     expect(node.elapse(20 * timing.electionTimeoutMs).state).toBe("follower.awaiting");
   });

@@ -135,13 +135,13 @@ describe("§7 figure 13, steps 6 to 8: installing a snapshot", () => {
 
   test("clears the lost-entries record only if the snapshot covers it", () => {
     const forgotten = (upTo: number) => ({ upTo: logIndex(upTo), inTerm: term(3) });
-    const whole = receiveAll(follower([1], { forgotten: forgotten(6) }));
+    const whole = receiveAll(follower([1], { lostEntries: forgotten(6) }));
     expect(whole.hear(loaded()).effects).toEqual([
       installs(snapshot, true),
       clearsForgotten,
       sends(2, accepted({ term: 3, match: 6 })),
     ]);
-    const partly = receiveAll(follower([1], { forgotten: forgotten(7) }));
+    const partly = receiveAll(follower([1], { lostEntries: forgotten(7) }));
     expect(partly.hear(loaded()).effects).toEqual([
       installs(snapshot, true),
       sends(2, accepted({ term: 3, match: 6, counts: false })),

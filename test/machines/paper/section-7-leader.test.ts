@@ -222,7 +222,7 @@ describe('§7 "the leader must occasionally send snapshots to followers that lag
       chunk(10, 10, 1),
       chunk(20, 5, 1),
     ]);
-    expect([...(node.context.leadership?.heard ?? [])]).toContain(nodeId(2));
+    expect([...(node.context.leadership?.responded ?? [])]).toContain(nodeId(2));
     // The reply does not change `matchIndex`.
     expect(node.context.leadership?.matchIndex.has(nodeId(2))).toBe(false);
   });
@@ -238,10 +238,10 @@ describe('§7 "the leader must occasionally send snapshots to followers that lag
     node.written(6);
     node.receive(2, accepted({ term: 4, match: 6 }));
     node.hear({ type: "client.readRequested", read: 1 });
-    const heard = node.context.leadership?.heard;
+    const heard = node.context.leadership?.responded;
     expect(node.receive(3, received(10, 1))).toEqual({ state: "leader.serving", effects: [] });
-    expect(node.context.leadership).toMatchObject({ quorumRound: 0, answeredRound: new Map() });
-    expect(node.context.leadership?.heard).toEqual(heard ?? new Set());
+    expect(node.context.leadership).toMatchObject({ quorumRound: 0, acknowledgedRound: new Map() });
+    expect(node.context.leadership?.responded).toEqual(heard ?? new Set());
   });
 
   test("a peer that is receiving a snapshot is not a leadership transfer target", () => {

@@ -122,7 +122,7 @@ describe("a node that lost entries it may have acknowledged", () => {
   /** The node may have acknowledged up to index 5 in term 3, but its log ends at 2. */
   const forgotten: LostEntries = { upTo: logIndex(5), inTerm: term(3) };
   const amnesiac = () =>
-    new MachineDriver({ hardState: hardState(3), log: logOf(1, 3), forgotten });
+    new MachineDriver({ hardState: hardState(3), log: logOf(1, 3), lostEntries: forgotten });
 
   test("grants no vote or pre-vote", () => {
     const node = amnesiac();
@@ -155,12 +155,12 @@ describe("a node that lost entries it may have acknowledged", () => {
   test("counts again once its durable log regains its former length", () => {
     const node = amnesiac();
     node.receive(2, appendEntries({ term: 3, prev: [2, 3], entries: entriesFrom(3, 3, 3, 3) }));
-    expect(node.context.forgotten).toEqual(forgotten);
+    expect(node.context.lostEntries).toEqual(forgotten);
     expect(node.written(5).effects).toEqual([
       clearsForgotten,
       sends(2, accepted({ term: 3, match: 5 })),
     ]);
-    expect(node.context.forgotten).toBeNull();
+    expect(node.context.lostEntries).toBeNull();
     expect(node.receive(3, requestVote(4, [5, 3], { transfer: true })).effects).toContainEqual(
       sends(3, requestVoteReply(4, true)),
     );
@@ -173,10 +173,10 @@ describe("a node that lost entries it may have acknowledged", () => {
       clearsForgotten,
       sends(2, accepted({ term: 4, match: 3 })),
     ]);
-    expect(node.context.forgotten).toBeNull();
+    expect(node.context.lostEntries).toBeNull();
   });
 
-  test("emits clearForgotten once, and a healthy node never does", () => {
+  test("emits clearLostEntries once, and a healthy node never does", () => {
     const node = amnesiac();
     node.receive(2, appendEntries({ term: 4, prev: [2, 3], entries: entriesFrom(3, 4) }));
     node.written(3);

@@ -210,7 +210,7 @@ test("removing a member discards its recorded replies", () => {
   expect(node.context.leadership?.matchIndex.has(nodeId(4))).toBe(true);
   requestChange(node, removing(4));
   const { leadership } = node.context;
-  expect([leadership?.matchIndex.has(nodeId(4)), leadership?.heard.has(nodeId(4))]).toEqual([
+  expect([leadership?.matchIndex.has(nodeId(4)), leadership?.responded.has(nodeId(4))]).toEqual([
     false,
     false,
   ]);

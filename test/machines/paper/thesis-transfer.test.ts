@@ -221,7 +221,7 @@ describe("Thesis §3.10 the target's side", () => {
 
   test("a target that may not vote does not campaign", () => {
     const forgotten = { upTo: logOf(1, 1, 1, 1, 1).lastIndex, inTerm: hardState(3).term };
-    const node = new MachineDriver({ ...grown, forgotten });
+    const node = new MachineDriver({ ...grown, lostEntries: forgotten });
     expect(node.receive(2, timeoutNow(3))).toEqual({ state: "follower.awaiting", effects: [] });
   });
 

@@ -1,4 +1,4 @@
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import { type Operation, spanOfPrefix, type Txn } from "../../../src/model/txn";
 import { logIndex, NO_LEASE, type Value } from "../../../src/model/types";
 import { rangeOf, txnOf } from "../key-apis";
@@ -46,7 +46,7 @@ export const apiRequest: ActionKind<Params> = {
 
 function txnFor(run: Run, { call, key: name, limit, onlyIf, valueKind }: Params, id: number): Txn {
   if (typeof call !== "string") return new Translation(run, id).txn(call);
-  const key = keyOfText(name);
+  const key = textToKey(name);
   if (call === "get") return txnOf(rangeOf({ key, end: null }));
   if (call === "list") return txnOf(rangeOf(spanOfPrefix(key), limit));
   const values = {

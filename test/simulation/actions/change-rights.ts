@@ -1,7 +1,7 @@
-import { HOLDERS, type RightsWish } from "../account-holders";
+import { HOLDERS, type RightsChangeOptions } from "../account-holders";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
-interface Params extends RightsWish {
+interface Params extends RightsChangeOptions {
   readonly node: Target;
 }
 

@@ -3,32 +3,31 @@ import type { ActionKind } from "../scenario";
 import { addMember } from "./add-member";
 import { apiQuery } from "./api-query";
 import { apiRequest } from "./api-request";
-import { behind } from "./behind";
-import { changeInVain } from "./change-in-vain";
 import { changeRights } from "./change-rights";
 import { clientFault } from "./client-fault";
 import { clog } from "./clog";
-import { comeBack } from "./come-back";
 import { compactHistory } from "./compact-history";
+import { concurrentChanges } from "./concurrent-changes";
+import { corruptMemory } from "./corrupt-memory";
 import { crash } from "./crash";
 import { crashAll } from "./crash-all";
 import { crashWithin } from "./crash-within";
 import { cutTail } from "./cut-tail";
+import { degradeNetwork } from "./degrade-network";
 import { distrust } from "./distrust";
 import { failedSync } from "./failed-sync";
 import { fullDisk } from "./full-disk";
 import { handOver } from "./hand-over";
 import { hungDisk } from "./hung-disk";
 import { isolateElected } from "./isolate-elected";
+import { lagBehind } from "./lag-behind";
 import { lease } from "./lease";
 import { list } from "./list";
 import { lock } from "./lock";
-import { misuse } from "./misuse";
 import { moveMember } from "./move-member";
 import { partition } from "./partition";
 import { pause } from "./pause";
 import { promoteMember } from "./promote-member";
-import { quarrel } from "./quarrel";
 import { read } from "./read";
 import { readLog } from "./read-log";
 import { readOnlyDisk } from "./read-only-disk";
@@ -38,7 +37,9 @@ import { refusedAppend } from "./refused-append";
 import { removeAtEdge } from "./remove-at-edge";
 import { removeMember } from "./remove-member";
 import { resetLink } from "./reset-link";
+import { restartRemoved } from "./restart-removed";
 import { retry } from "./retry";
+import { reuseIdempotencyKey } from "./reuse-idempotency-key";
 import { rot } from "./rot";
 import { rotNewest } from "./rot-newest";
 import { rotSlot } from "./rot-slot";
@@ -46,15 +47,14 @@ import { rotSnapshot } from "./rot-snapshot";
 import { shortWrites } from "./short-writes";
 import { slowDisk } from "./slow-disk";
 import { snapshot } from "./snapshot";
-import { spoilMemory } from "./spoil-memory";
 import { stop } from "./stop";
-import { stranger } from "./stranger";
 import { transact } from "./transact";
 import { transfer } from "./transfer";
+import { uncommittedChange } from "./uncommitted-change";
+import { unknownPeer } from "./unknown-peer";
 import { upgrade } from "./upgrade";
 import { useAccount } from "./use-account";
 import { watch } from "./watch";
-import { weather } from "./weather";
 import { wipe } from "./wipe";
 import { write } from "./write";
 import { wrongClock } from "./wrong-clock";
@@ -69,7 +69,7 @@ export const actionKinds: readonly ActionKind[] = [
   list,
   readLog,
   readStale,
-  misuse,
+  reuseIdempotencyKey,
   snapshot,
   transfer,
   watch,
@@ -82,7 +82,7 @@ export const actionKinds: readonly ActionKind[] = [
   pause,
   partition,
   isolateElected,
-  weather,
+  degradeNetwork,
   resetLink,
   slowDisk,
   clog,
@@ -94,25 +94,25 @@ export const actionKinds: readonly ActionKind[] = [
   refusedAppend,
   rot,
   rotSnapshot,
-  behind,
+  lagBehind,
   rotNewest,
   rotSlot,
   shortWrites,
   stop,
-  stranger,
+  unknownPeer,
   wipe,
   wrongClock,
-  spoilMemory,
+  corruptMemory,
   distrust,
   addMember,
   removeMember,
   promoteMember,
   moveMember,
-  comeBack,
+  restartRemoved,
   handOver,
-  quarrel,
+  concurrentChanges,
   removeAtEdge,
-  changeInVain,
+  uncommittedChange,
   changeRights,
   useAccount,
   apiRequest,

@@ -1,7 +1,7 @@
-import type { LeaseWish } from "../lease-holders";
+import type { LeaseHolderOptions } from "../lease-holders";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
-interface Params extends LeaseWish {
+interface Params extends LeaseHolderOptions {
   readonly node: Target;
 }
 

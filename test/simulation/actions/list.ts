@@ -1,4 +1,4 @@
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 import { CLIENT_TIMEOUTS_MS } from "./write";
 
@@ -25,8 +25,8 @@ export const list: ActionKind<Params> = {
     timeoutMs: random.pick(CLIENT_TIMEOUTS_MS),
   }),
   perform(run, { node, timeoutMs, ...asked }) {
-    const after = asked.after === null ? null : keyOfText(asked.after);
-    const range = { ...asked, prefix: keyOfText(asked.prefix), after };
+    const after = asked.after === null ? null : textToKey(asked.after);
+    const range = { ...asked, prefix: textToKey(asked.prefix), after };
     run.clients.list(run.target(node), range, timeoutMs);
   },
 };

@@ -1,7 +1,7 @@
-import type { LockWish } from "../lock-clients";
+import type { LockClientOptions } from "../lock-clients";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
-interface Params extends LockWish {
+interface Params extends LockClientOptions {
   readonly node: Target;
   /** Other clients that want the same lock at the same time. */
   readonly rivals?: readonly Pick<Params, "node" | "via" | "waitMs">[];

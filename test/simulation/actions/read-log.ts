@@ -1,7 +1,7 @@
 import { RequestError } from "../../../src/model/errors";
 import type { Done, LogPage } from "../../../src/model/request";
 import { indexPlus, logIndex } from "../../../src/model/types";
-import { chainOf } from "../../../src/simulation/log-tracker";
+import { extendChain } from "../../../src/simulation/log-tracker";
 import { trusted } from "../../../src/simulation/pending-request";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
@@ -49,7 +49,8 @@ export const readLog: ActionKind<Params> = {
       const index = indexPlus(from, position);
       run.order.onOutcome(index, outcomes[position] ?? null);
       const before = ghost.committedChain(indexPlus(index, -1)) ?? Number.NaN;
-      if (entry.index === index && chainOf(before, entry) === ghost.committedChain(index)) return;
+      if (entry.index === index && extendChain(before, entry) === ghost.committedChain(index))
+        return;
       cluster.violate(NAME, `node ${target.id} returns a wrong entry at ${index}`);
     });
   },

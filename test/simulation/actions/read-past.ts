@@ -1,4 +1,4 @@
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 import { CLIENT_TIMEOUTS_MS } from "./write";
 
@@ -25,8 +25,8 @@ export const readPast: ActionKind<Params> = {
     timeoutMs: random.pick(CLIENT_TIMEOUTS_MS),
   }),
   perform(run, { key, limit, node, part, prefix, timeoutMs }) {
-    const range = { prefix: keyOfText(prefix), after: null, limit, bytesMax: 1_000_000 };
+    const range = { prefix: textToKey(prefix), after: null, limit, bytesMax: 1_000_000 };
     const revision = run.past.revisionAt(part);
-    run.past.read(run.target(node), { key: keyOfText(key), range, revision }, timeoutMs);
+    run.past.read(run.target(node), { key: textToKey(key), range, revision }, timeoutMs);
   },
 };

@@ -2,7 +2,7 @@ import { RequestError } from "../../../src/model/errors";
 import type { SnapshotInfo } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { trusted } from "../../../src/simulation/pending-request";
-import { demandAnswer } from "../answered-in-time";
+import { checkResponseTime } from "../response-time";
 import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 import { CLIENT_TIMEOUTS_MS } from "./write";
@@ -38,7 +38,7 @@ export function takeSnapshot({ cluster }: Run, node: SimulatedNode, timeoutMs: n
       cluster.violate("I13 snapshot matches the log", detail);
     },
     (actor, answer) => {
-      demandAnswer(cluster, { node, timeoutMs, isAnswered: () => isAnswered });
+      checkResponseTime(cluster, { node, timeoutMs, isAnswered: () => isAnswered });
       actor.handle.execute({ kind: "snapshot" }, trusted(timeoutMs), answer);
     },
   );

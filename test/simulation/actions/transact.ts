@@ -1,4 +1,4 @@
-import { endOfPrefix, keyOfText } from "../../../src/model/key";
+import { endOfPrefix, textToKey } from "../../../src/model/key";
 import {
   COMPARE_TARGETS,
   type Compare,
@@ -174,7 +174,7 @@ export class Translation {
         const { keepsValue, name } = draft;
         const text = `v${this.#id}.${this.#sets++}`;
         const value = keepsValue ? null : ({ kind: "text", text } as const);
-        return { op: "put", key: keyOfText(name), value, lease: NO_LEASE, wantsPrevious: true };
+        return { op: "put", key: textToKey(name), value, lease: NO_LEASE, wantsPrevious: true };
       }
       case "get":
       case "getPast": {
@@ -192,6 +192,6 @@ export class Translation {
 }
 
 function spanOf({ isPrefix, name }: Names): KeySpan {
-  const key = keyOfText(name);
-  return { key, end: isPrefix ? (endOfPrefix(key) ?? keyOfText("")) : null };
+  const key = textToKey(name);
+  return { key, end: isPrefix ? (endOfPrefix(key) ?? textToKey("")) : null };
 }

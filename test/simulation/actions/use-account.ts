@@ -1,7 +1,7 @@
-import { DEEDS, type Deed, HOLDERS } from "../account-holders";
+import { ACCOUNT_OPERATIONS, type AccountOperation, HOLDERS } from "../account-holders";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
-interface Params extends Deed {
+interface Params extends AccountOperation {
   readonly node: Target;
 }
 
@@ -14,7 +14,7 @@ export const useAccount: ActionKind<Params> = {
   name: "use account",
   group: "access",
   draw(random, plan) {
-    const kind = random.pick(DEEDS);
+    const kind = random.pick(ACCOUNT_OPERATIONS);
     return {
       node: drawTarget(random, plan),
       via: random.pick(["rest", "etcd"] as const),

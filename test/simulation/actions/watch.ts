@@ -1,11 +1,11 @@
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import { spanOfPrefix } from "../../../src/model/txn";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
-import type { WatchWish } from "../watchers";
+import type { WatcherOptions } from "../watchers";
 
 interface Params {
   readonly node: Target;
-  readonly via?: NonNullable<WatchWish["via"]>;
+  readonly via?: NonNullable<WatcherOptions["via"]>;
   readonly names: readonly { readonly name: string; readonly isPrefix: boolean }[];
   /** Of the revisions that are kept: 0 for the oldest, more than 1 for the future. */
   readonly part: number | null;
@@ -39,7 +39,7 @@ export const watch: ActionKind<Params> = {
   },
   perform(run, { names, node, part, ...options }) {
     const spans = names.map(({ isPrefix, name }) => {
-      const key = keyOfText(name);
+      const key = textToKey(name);
       return isPrefix ? spanOfPrefix(key) : { key, end: null };
     });
     const from = part === null ? null : run.past.revisionAt(part);

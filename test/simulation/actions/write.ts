@@ -1,4 +1,4 @@
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import type { Value } from "../../../src/model/types";
 import type { Condition, WriteCall } from "../../../src/simulation/write-call";
 import type { Run } from "../run";
@@ -53,7 +53,7 @@ function commandOf(run: Run, params: Params, id: number): WriteCall {
       : onlyIf === "absent"
         ? { kind: "keyIsAbsent" }
         : { kind: "revisionIs", revision: run.clients.lastRevision(key) };
-  const written = { key: keyOfText(key), condition, idempotencyKey };
+  const written = { key: textToKey(key), condition, idempotencyKey };
   if (op === "delete") return { op, ...written };
   const text = `v${id}`.padEnd(length, ".");
   return { op, value: valueFrom(valueKind, text), ...written };

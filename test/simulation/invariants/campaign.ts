@@ -16,7 +16,7 @@ const isStillVoter = (context: RaftContext, id: NodeId): boolean =>
  * received TimeoutNow (§3.10), or has sent one that had no effect. A node whose removal is not
  * known to be committed may still be a candidate (§4.2.2), but its own vote does not count.
  */
-export const campaignIsWanted: Invariant = {
+export const campaignRequiresPreVote: Invariant = {
   name: "I2 campaign requires a pre-vote",
   watch: (_, violate) => {
     /** The granted pre-votes, by candidate and term. */

@@ -1,7 +1,7 @@
 import { decodeStoredEntryCommand } from "../../../src/codec/entries";
 import type { InstallSnapshot, PeerMessage, RaftMessage } from "../../../src/model/messages";
 import { encodePreamble } from "../../../src/store/directory/data-files";
-import { formatOf } from "../../../src/store/snapshots/snapshot-format";
+import { formatForLevel } from "../../../src/store/snapshots/snapshot-format";
 import type { Invariant } from "../invariant";
 
 /** The message types that 30e57bf supports. */
@@ -10,7 +10,7 @@ const RESULTS: readonly string[] = ["set", "deleted", "preconditionFailed", "ide
 const COMMANDS: readonly string[] = ["set", "delete"];
 const LATER_ERRORS: readonly string[] = ["not_enabled"];
 
-const SNAPSHOT_PREAMBLE = encodePreamble(formatOf(0));
+const SNAPSHOT_PREAMBLE = encodePreamble(formatForLevel(0));
 
 /** Returns the part of a message that would make that version disconnect or stop. */
 function foreignPartOf(sent: PeerMessage): string | null {
@@ -18,7 +18,7 @@ function foreignPartOf(sent: PeerMessage): string | null {
   if (sent.kind === "request") {
     return REQUESTS.includes(sent.request.type) ? null : sent.request.type;
   }
-  const { answer } = sent;
+  const { response: answer } = sent;
   if (answer.type === "proposed") {
     return RESULTS.includes(answer.result.kind) ? null : answer.result.kind;
   }

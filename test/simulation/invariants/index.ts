@@ -1,15 +1,14 @@
 /** All invariants, in the order in which they are checked. */
 import type { Invariant } from "../invariant";
 import { acknowledgedIsDurable } from "./acknowledged-is-durable";
-import { ageOfCopies } from "./age-of-copies";
-import { campaignIsWanted } from "./campaign";
+import { campaignRequiresPreVote } from "./campaign";
+import { closedLinksReported } from "./closed-links-reported";
 import { clusterTime } from "./cluster-time";
 import { commitRule } from "./commit-rule";
 import { configurations } from "./configurations";
 import { configurationsOfLog } from "./configurations-of-log";
 import { confirmedAge } from "./confirmed-age";
 import { durableImage } from "./durable-image";
-import { earlierLives } from "./earlier-lives";
 import { earlierVersion } from "./earlier-version";
 import { electedByMajority } from "./elected-by-majority";
 import { electionRestriction } from "./election-restriction";
@@ -19,12 +18,12 @@ import { indexOrder } from "./index-order";
 import { knownLeader } from "./known-leader";
 import { leaderAppendOnly } from "./leader-append-only";
 import { leaderCompleteness } from "./leader-completeness";
-import { linksKeepWord } from "./links-keep-word";
-import { linksTellTheirEnd } from "./links-tell-their-end";
+import { linkIntegrity } from "./link-integrity";
 import { logMatching } from "./log-matching";
 import { matchIndexIsTrue } from "./match-index";
 import { membersOnly } from "./members-only";
-import { nothingRegresses } from "./nothing-regresses";
+import { monotonicState } from "./monotonic-state";
+import { oldIncarnations } from "./old-incarnations";
 import { olderSnapshot } from "./older-snapshot";
 import { plannedTransfer } from "./planned-transfer";
 import { quarantine } from "./quarantine";
@@ -33,12 +32,13 @@ import { readIndexRule } from "./read-index";
 import { readRounds } from "./read-rounds";
 import { recoveryKeeps } from "./recovery-keeps";
 import { removal } from "./removal";
-import { snapshotIsFold } from "./snapshot-is-fold";
+import { snapshotMatchesLog } from "./snapshot-matches-log";
+import { stalenessBound } from "./staleness-bound";
 import { stateMachineSafety } from "./state-machine-safety";
-import { timeGoesOn } from "./time-goes-on";
+import { timeAdvances } from "./time-advances";
 import { transferTarget } from "./transfer-target";
 import { trustedDisks } from "./trusted-disks";
-import { typedEnd } from "./typed-end";
+import { typedStopReason } from "./typed-stop-reason";
 import { verifiedIndexIsTrue } from "./verified-index";
 import { voteOnce } from "./vote-once";
 
@@ -47,15 +47,15 @@ export const invariants: readonly Invariant[] = [
   electedByMajority,
   knownLeader,
   voteOnce,
-  campaignIsWanted,
-  nothingRegresses,
+  campaignRequiresPreVote,
+  monotonicState,
   logMatching,
   leaderAppendOnly,
   commitRule,
   leaderCompleteness,
   electionRestriction,
   stateMachineSafety,
-  snapshotIsFold,
+  snapshotMatchesLog,
   followerCommit,
   verifiedIndexIsTrue,
   indexOrder,
@@ -71,17 +71,17 @@ export const invariants: readonly Invariant[] = [
   plannedTransfer,
   clusterTime,
   quarantine,
-  earlierLives,
+  oldIncarnations,
   reachedPeers,
   recoveryKeeps,
   olderSnapshot,
   durableImage,
-  typedEnd,
+  typedStopReason,
   membersOnly,
   removal,
-  linksKeepWord,
-  timeGoesOn,
-  linksTellTheirEnd,
-  ageOfCopies,
+  linkIntegrity,
+  timeAdvances,
+  closedLinksReported,
+  stalenessBound,
   earlierVersion,
 ];

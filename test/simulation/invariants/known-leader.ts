@@ -19,7 +19,7 @@ export const knownLeader: Invariant = {
         else inTerm.add(id);
       },
       onChanged(node, after, before) {
-        const { currentTerm, election, lastHandOver, leaderId, leadership } = after;
+        const { currentTerm, election, lastFullDiskTransfer, leaderId, leadership } = after;
         const isSame =
           before?.leaderId === leaderId &&
           before.currentTerm === currentTerm &&
@@ -29,7 +29,7 @@ export const knownLeader: Invariant = {
           violate(`node ${node.id} has leader ID ${leaderId}, which contradicts its state`);
         }
         if (leaderId === null || leaderId === node.id) return;
-        if (election !== null || lastHandOver !== null) {
+        if (election !== null || lastFullDiskTransfer !== null) {
           violate(`node ${node.id} follows ${leaderId} but keeps state from its previous role`);
         }
         if (!senders.get(currentTerm)?.has(leaderId)) {

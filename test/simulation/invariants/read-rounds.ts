@@ -23,8 +23,8 @@ export const readRounds: Invariant = {
     /** The last round sent, and the last one answered, by term and direction. */
     const sentRounds = new Map<number, number>();
     const repliedRounds = new Map<number, number>();
-    const check = (leader: NodeId, term: Term, { answeredRound }: Leadership) => {
-      for (const [peer, round] of answeredRound) {
+    const check = (leader: NodeId, term: Term, { acknowledgedRound }: Leadership) => {
+      for (const [peer, round] of acknowledgedRound) {
         const sent = sentRounds.get(wayOf(term, leader, peer)) ?? 0;
         if (round > sent) {
           violate(
@@ -48,7 +48,7 @@ export const readRounds: Invariant = {
         const { currentTerm, leadership } = after;
         const earlier = before?.leadership;
         if (leadership === null) return;
-        if (leadership.answeredRound !== earlier?.answeredRound) {
+        if (leadership.acknowledgedRound !== earlier?.acknowledgedRound) {
           check(id, currentTerm, leadership);
         }
         const { quorumRound } = leadership;

@@ -55,15 +55,15 @@ export const recoveryKeeps: Invariant = {
         if (!isWhole && !mayForget(node)) {
           violate(`node ${node.id} has lost some of its first ${durableIndex} entries`);
         }
-        if (!isWhole && isSame && (recovered.forgottenUpTo ?? 0) < durableIndex) {
+        if (!isWhole && isSame && (recovered.lostUpTo ?? 0) < durableIndex) {
           violate(`node ${node.id} has lost some of ${durableIndex} entries without detecting it`);
         }
         // An interrupted start may already have discarded the snapshots.
         const newest = before.snapshot?.lastIndex ?? Number.POSITIVE_INFINITY;
-        const isForgotten = (recovered.forgottenUpTo ?? 0) >= newest;
+        const isForgotten = (recovered.lostUpTo ?? 0) >= newest;
         const isDiscarded = (recovered.discarded !== null || isForgotten) && mayForget(node);
         if (isSame && !isDiscarded) checkSnapshots(node, recovered, before);
-        if (recovered.forgottenUpTo !== null && !mayForget(node)) {
+        if (recovered.lostUpTo !== null && !mayForget(node)) {
           violate(`node ${node.id} reports data loss on an intact disk`);
         }
       },

@@ -1,5 +1,5 @@
 import { logIndex } from "../../../src/model/types";
-import { chainOf } from "../../../src/simulation/log-tracker";
+import { extendChain } from "../../../src/simulation/log-tracker";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Invariant } from "../invariant";
 
@@ -29,7 +29,7 @@ export const stateMachineSafety: Invariant = {
         const { witness } = node;
         const chain = witness.chainAt(index);
         const before = witness.chainAt(logIndex(index - 1));
-        if (chain === undefined || before === undefined || chainOf(before, entry) !== chain) {
+        if (chain === undefined || before === undefined || extendChain(before, entry) !== chain) {
           violate(`node ${node.id} applies entry ${index}, which is not in its log`);
         }
         const known = appliedChains[index] ?? ghost.committedChain(index) ?? chain;

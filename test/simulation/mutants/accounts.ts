@@ -11,7 +11,7 @@ import { summarize } from "../../../src/model/txn-summary";
 import { accountId, type LogEntry } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { type DeedKind, RIGHTS, type RightsWish } from "../account-holders";
+import { type AccountOperationKind, RIGHTS, type RightsChangeOptions } from "../account-holders";
 import { leaveBehind } from "./lagging";
 import { type Mutant, replace } from "./mutant";
 import { clockOf } from "./parts";
@@ -23,13 +23,18 @@ const ORDER = "I14 I15";
 const SEEDS_MAX = 20;
 
 /** The administrator gives a client these rights to keys; null for none at all. */
-function allow({ kit, run }: Stage, rights: RightsWish["rights"]): void {
+function allow({ kit, run }: Stage, rights: RightsChangeOptions["rights"]): void {
   kit.until(() => (kit.leader().running?.projection.level ?? 0) >= HISTORY_LEVEL);
   run.cluster.act(() => run.accountHolders.change(kit.leader(), { holder: 0, rights }));
   kit.run(400);
 }
 
-const act = ({ run }: Stage, node: SimulatedNode, kind: DeedKind, other = "acl/b1"): void => {
+const act = (
+  { run }: Stage,
+  node: SimulatedNode,
+  kind: AccountOperationKind,
+  other = "acl/b1",
+): void => {
   run.accountHolders.act(node, { holder: 0, kind, key: "acl/a1", other });
   // Until the request has reached the node.
   run.cluster.run(10);
@@ -39,7 +44,10 @@ const REMEMBERED_MS = 1000;
 const ALL = { read: ["acl/"], write: ["acl/"] };
 
 /** A client sends a request to a node that was paused while the rights changed. */
-const requestOnPausedNode = (kind: DeedKind, after: RightsWish["rights"]): Script => ({
+const requestOnPausedNode = (
+  kind: AccountOperationKind,
+  after: RightsChangeOptions["rights"],
+): Script => ({
   seedsMax: SEEDS_MAX,
   play(stage) {
     const { kit } = stage;
@@ -130,9 +138,9 @@ export const accountMutants: readonly Mutant[] = [
     ports: (countCall) => ({
       makeProjection: (limits) =>
         new (class extends KvProjection {
-          override adopt(other: KvProjection): void {
+          override replaceState(other: KvProjection): void {
             countCall();
-            super.adopt(other);
+            super.replaceState(other);
             this.state.setAccess(NO_ACCESS);
           }
         })(limits),

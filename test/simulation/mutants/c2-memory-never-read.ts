@@ -1,4 +1,4 @@
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import { memoryOf } from "../../store/kv/memory-of";
 import type { Mutant } from "./mutant";
 import { wrongCopy } from "./wrong-copy";
@@ -18,7 +18,7 @@ export const memoryNeverRead: Mutant = {
     },
   }),
   script: wrongCopy(({ projection }) => {
-    const memory = memoryOf(projection, keyOfText("key"));
+    const memory = memoryOf(projection, textToKey("key"));
     if (memory === null) throw new Error("the key is missing");
     memory.bytes[memory.start] = (memory.bytes[memory.start] ?? 0) ^ 1;
   }),

@@ -2,7 +2,12 @@
 import { ReplicationLag } from "../../../src/actors/health/replication-lag";
 import { Calls } from "../../../src/client/calls";
 import { RetryState } from "../../../src/client/retry-state";
-import { demandFailover, LEASE_KEPT, type NodeFailure, WATCH_ADVANCES } from "../client-progress";
+import {
+  checkClientFailover,
+  LEASE_KEPT,
+  type NodeFailure,
+  WATCH_ADVANCES,
+} from "../client-progress";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";
 
@@ -10,7 +15,7 @@ const failingOver = (failure: NodeFailure): Script => ({
   seedsMax: 1,
   play({ kit, run }) {
     kit.until(() => kit.nodes.every((node) => run.past.isKeptOn(node)));
-    demandFailover(run, kit.nodes, failure);
+    checkClientFailover(run, kit.nodes, failure);
   },
 });
 

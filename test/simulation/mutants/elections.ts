@@ -3,7 +3,7 @@ import type { Operation } from "../../../src/model/txn";
 import { NO_LEASE } from "../../../src/model/types";
 import type { Handler } from "../../../src/service/caller";
 import { HANDLERS } from "../../../src/service/handlers";
-import { demandDeadWaitersLeave, WAITERS_LEAVE } from "../client-progress";
+import { checkDeadWaitersLeave, WAITERS_LEAVE } from "../client-progress";
 import { LOCKS } from "../lock-clients";
 import { type Mutant, replace } from "./mutant";
 
@@ -40,7 +40,7 @@ export const electionMutants: readonly Mutant[] = [
         seedsMax: 1,
         play({ kit, run }) {
           kit.until(() => kit.nodes.every((node) => run.past.isKeptOn(node)));
-          demandDeadWaitersLeave(run, kit.nodes, via);
+          checkDeadWaitersLeave(run, kit.nodes, via);
         },
       },
     }),

@@ -29,7 +29,7 @@ export const freedTwice: Mutant = {
     play(stage) {
       transact(stage, [put("first")]);
       const [reader] = stage.kit.others(stage.kit.leader());
-      const cut = reader?.running?.projection.cut();
+      const cut = reader?.running?.projection.openView();
       for (const change of [remove, put("second"), put("third")]) {
         transact(stage, [change]);
         compactHistory(stage);

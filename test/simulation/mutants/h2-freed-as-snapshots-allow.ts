@@ -29,7 +29,7 @@ export const freedAsSnapshotsAllow: Mutant = {
     play(stage) {
       transact(stage, [put("first")]);
       const [reader] = stage.kit.others(stage.kit.leader());
-      const cut = reader?.running?.projection.cut();
+      const cut = reader?.running?.projection.openView();
       for (const text of ["second", "third", "fourth"]) {
         transact(stage, [put(text)]);
         compactHistory(stage);

@@ -10,7 +10,7 @@ export const releasedUnderAPin: Mutant = {
   ports: (countCall) => ({
     makeProjection: (limits) =>
       new (class extends KvProjection {
-        override cut(): StateView {
+        override openView(): StateView {
           countCall();
           const { versions } = this.state;
           const { pin } = Object.getPrototypeOf(versions);
@@ -19,7 +19,7 @@ export const releasedUnderAPin: Mutant = {
             unused.release();
             return unused;
           };
-          return super.cut();
+          return super.openView();
         }
       })(limits),
   }),

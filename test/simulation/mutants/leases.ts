@@ -6,7 +6,7 @@ import type { CommandResult } from "../../../src/model/command";
 import { HISTORY_LEVEL } from "../../../src/model/levels";
 import type { LogEntry } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { LEASES, type LeaseWish, NOT_ENDED } from "../lease-holders";
+import { LEASES, LEASES_EXPIRE, type LeaseHolderOptions } from "../lease-holders";
 import type { Mutant } from "./mutant";
 import { clockOf, partsOf, renewalsOf } from "./parts";
 import type { Stage } from "./script";
@@ -16,7 +16,7 @@ const TTL_MS = 3000;
 const SHORT_TTL_MS = 2000;
 
 /** A client holds a lease at the leader, which it can always reach. */
-function hold({ kit, run }: Stage, overrides: Partial<LeaseWish>): void {
+function hold({ kit, run }: Stage, overrides: Partial<LeaseHolderOptions>): void {
   kit.until(() => (kit.leader().running?.projection.level ?? 0) >= HISTORY_LEVEL);
   const whole = { ttlMs: TTL_MS, keys: 1, renewals: 0, isGivenBack: false };
   run.cluster.act(() => run.leaseHolders.add(kit.leader(), { ...whole, ...overrides }));
@@ -83,7 +83,7 @@ export const leaseMutants: readonly Mutant[] = [
     id: "L4",
     bug: "A new leader resets every lease to its full TTL.",
     source: "etcd: the behavior of its lessor",
-    caughtBy: [NOT_ENDED],
+    caughtBy: [LEASES_EXPIRE],
     ports: (countCall) => ({
       changeActor(actor, { leases }) {
         const { host } = partsOf(actor);

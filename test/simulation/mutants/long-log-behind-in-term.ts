@@ -2,7 +2,7 @@
  * Two nodes remain. One has the longer log and an old term. The other has a shorter log and a
  * higher term from a failed election. Only the first can win, and it must adopt that term first.
  */
-import { demandProgress } from "../liveness";
+import { checkLiveness } from "../liveness";
 import type { Script } from "./script";
 
 const stateOf = (node: {
@@ -31,6 +31,6 @@ export const longLogBehindInTerm: Script = {
     kit.run(200);
     kit.losePower(leader);
     kit.boot(ahead);
-    demandProgress(run, [ahead, behind]);
+    checkLiveness(run, [ahead, behind]);
   },
 };

@@ -11,8 +11,8 @@ export const timeKept: Mutant = {
   ports: (countCall) => ({
     wrapOpened(opened) {
       const { projection } = opened;
-      const { adopt, apply } = projection;
-      projection.adopt = (state) => {
+      const { replaceState: adopt, apply } = projection;
+      projection.replaceState = (state) => {
         countCall();
         adopt.call(projection, state);
         Object.defineProperty(projection, "lastTimeMs", { value: 0, configurable: true });

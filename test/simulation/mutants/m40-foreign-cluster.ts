@@ -1,4 +1,4 @@
-import { stranger } from "../actions/stranger";
+import { unknownPeer } from "../actions/unknown-peer";
 import type { Mutant } from "./mutant";
 
 export const foreignCluster: Mutant = {
@@ -26,7 +26,7 @@ export const foreignCluster: Mutant = {
     play({ kit, run }) {
       const { id } = kit.leader();
       kit.run(1000);
-      run.cluster.act(() => stranger.perform(run, { node: id, who: "ofAnotherCluster" }, 0));
+      run.cluster.act(() => unknownPeer.perform(run, { node: id, who: "ofAnotherCluster" }, 0));
     },
   },
 };

@@ -10,10 +10,10 @@ function applyAgain({ projection, recovered, store }: OpenedStore): boolean {
   const first = indexPlus(base.index, 1);
   const entries = store.read(first, snapshot.info.lastIndex, Number.POSITIVE_INFINITY);
   const twice = new KvProjection(projection.limits);
-  twice.adopt(projection);
+  twice.replaceState(projection);
   twice.rebase({ ...base, revision: twice.revision });
   for (const entry of entries) twice.apply(entry);
-  projection.adopt(twice);
+  projection.replaceState(twice);
   return true;
 }
 

@@ -1,5 +1,5 @@
 import { isAwaited } from "../../../src/machines/raft/snapshots";
-import { demandProgress } from "../liveness";
+import { checkLiveness } from "../liveness";
 import { leaveBehind } from "./lagging";
 import type { Mutant } from "./mutant";
 
@@ -27,7 +27,7 @@ export const installLostInCampaign: Mutant = {
       kit.until(() => laggard.running?.actor.raft.context.receiving !== null);
       kit.isolate(laggard);
       kit.run(SLOW_SYNC_MS * 2);
-      demandProgress(run);
+      checkLiveness(run);
     },
   },
 };

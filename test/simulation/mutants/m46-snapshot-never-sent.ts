@@ -1,6 +1,6 @@
 import { receiveReply } from "../../../src/machines/raft/leader";
 import type { RaftEffect } from "../../../src/machines/raft/types";
-import { demandProgress } from "../liveness";
+import { checkLiveness } from "../liveness";
 import { leaveBehind } from "./lagging";
 import { type Mutant, ruleOn } from "./mutant";
 
@@ -21,7 +21,7 @@ export const snapshotNeverSent: Mutant = {
     seedsMax: 1,
     play({ kit, run }) {
       leaveBehind(kit);
-      demandProgress(run);
+      checkLiveness(run);
     },
   },
 };

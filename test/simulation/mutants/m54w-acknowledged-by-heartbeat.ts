@@ -1,6 +1,6 @@
 import { noteDurable } from "../../../src/machines/raft/follower";
 import { asking } from "../liveness";
-import { demandPromptness } from "../promptness";
+import { checkPromptness } from "../promptness";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const acknowledgedByHeartbeat: Mutant = {
@@ -14,7 +14,7 @@ export const acknowledgedByHeartbeat: Mutant = {
     play({ kit, run }) {
       kit.leader();
       kit.run(1000);
-      demandPromptness(run, asking);
+      checkPromptness(run, asking);
     },
   },
 };

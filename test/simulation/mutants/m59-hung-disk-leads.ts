@@ -10,7 +10,7 @@ export const hungDiskLeads: Mutant = {
     hasHeardQuorum: ({ context }) => {
       const voters = votersOf(context);
       const heard = voters.filter(
-        ({ id }) => id === context.id || context.leadership?.heard.has(id) === true,
+        ({ id }) => id === context.id || context.leadership?.responded.has(id) === true,
       );
       return heard.length >= majority(voters.length);
     },

@@ -1,4 +1,4 @@
-import { demandSuccessor } from "../full-disk-liveness";
+import { checkSuccessorElected } from "../full-disk-liveness";
 import type { Mutant } from "./mutant";
 
 export const fullDiskLeads: Mutant = {
@@ -13,7 +13,7 @@ export const fullDiskLeads: Mutant = {
       kit.leader();
       kit.set("key", "on all disks").wait();
       kit.run(1000);
-      demandSuccessor(run, kit.nodes);
+      checkSuccessorElected(run, kit.nodes);
     },
   },
 };

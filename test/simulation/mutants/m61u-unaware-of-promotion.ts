@@ -1,6 +1,6 @@
 import { mayVote } from "../../../src/machines/raft/context";
 import { answerPreVote, grantsVote } from "../../../src/machines/raft/election";
-import { demandProgress } from "../liveness";
+import { checkLiveness } from "../liveness";
 import { addLearner } from "./growing";
 import { type Mutant, ruleOn } from "./mutant";
 
@@ -38,7 +38,7 @@ export const unawareOfPromotion: Mutant = {
       // The other node must see the promotion committed, or it would use the old voters.
       kit.set("key", "1").wait();
       kit.losePower(leader);
-      demandProgress(run, [second, third]);
+      checkLiveness(run, [second, third]);
     },
   },
 };

@@ -5,8 +5,8 @@
  */
 import { nothing } from "../../../src/machines/raft/context";
 import { calmNetwork } from "../../../src/simulation/network";
-import { demandSuccessor } from "../full-disk-liveness";
-import { demandStepDown } from "../leadership-demands";
+import { checkSuccessorElected } from "../full-disk-liveness";
+import { checkLeaderStepsDown } from "../leadership-liveness";
 import { addLearner } from "./growing";
 import { compact, leaveBehind } from "./lagging";
 import { type Mutant, rule } from "./mutant";
@@ -63,7 +63,7 @@ const steppedDown = detectedByScript("L check-quorum", (stage) => {
   const { leader, near, far } = threeOf(stage);
   stage.kit.isolate(leader);
   stage.kit.run(SETTLING_MS);
-  demandStepDown(stage.run, [near, far]);
+  checkLeaderStepsDown(stage.run, [near, far]);
 });
 
 const progress = detectedBy("L progress");
@@ -127,7 +127,9 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
     stage.demand("L full disk", isRefused, ELECTION_TIMEOUT_MS);
   }),
   noteFreed: detectedBy("L progress", "L full disk"),
-  leaveFullDisk: detectedByScript("L full disk", ({ kit, run }) => demandSuccessor(run, kit.nodes)),
+  leaveFullDisk: detectedByScript("L full disk", ({ kit, run }) =>
+    checkSuccessorElected(run, kit.nodes),
+  ),
   bindNewMembers: detectedBy("L bindings"),
   moveMembers: detectedBy("L addresses"),
   promoteLearners: detectedBy("L promotions"),

@@ -5,7 +5,7 @@ import { OWNER_LEVEL } from "../../../src/model/levels";
 import type { LogEntry } from "../../../src/model/types";
 import type { CachedResult } from "../../../src/store/kv/cached-result";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { type DeedKind, RIGHTS } from "../account-holders";
+import { type AccountOperationKind, RIGHTS } from "../account-holders";
 import type { Mutant } from "./mutant";
 import type { Script } from "./script";
 
@@ -15,7 +15,7 @@ const PREFIXES = { first: "acl/a", related: "acl/a", unrelated: "acl/b" };
 type Who = keyof typeof PREFIXES;
 
 /** Creates the three accounts, which then act one after the other on a key of their own. */
-const inTurn = (...deeds: readonly (readonly [Who, DeedKind])[]): Script => ({
+const inTurn = (...deeds: readonly (readonly [Who, AccountOperationKind])[]): Script => ({
   seedsMax: 1,
   play({ kit, run }) {
     kit.until(() => kit.leader().running?.projection.level === OWNER_LEVEL);
@@ -55,7 +55,7 @@ const distortingAnswers =
     makeProjection: (limits) =>
       new (class extends KvProjection {
         override apply(entry: LogEntry) {
-          const { answers } = this.state;
+          const { cachedResults: answers } = this.state;
           const account =
             entry.kind === "command" ? this.access.get(decodeEntryAccount(entry)) : undefined;
           const original = answers.get.bind(answers);

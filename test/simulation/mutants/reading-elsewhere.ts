@@ -11,8 +11,8 @@ export const readingAt =
   (countCall) => ({
     makeProjection: (limits) =>
       new (class extends KvProjection {
-        override resultOf(txn: Txn, decision: TxnDecision, bytesMax?: number) {
-          const whole = super.resultOf(txn, decision, bytesMax) as TxnResult;
+        override buildTxnResult(txn: Txn, decision: TxnDecision, bytesMax?: number) {
+          const whole = super.buildTxnResult(txn, decision, bytesMax) as TxnResult;
           if (decision.kind !== "txn" || whole.results === null) return whole;
           const at = revision(choose(decision, this.revision));
           if (at === decision.revision) return whole;
@@ -23,7 +23,7 @@ export const readingAt =
             if (step?.op !== "range") return result;
             countCall();
             const read = { compares: [], success: [step], failure: [] };
-            return (super.resultOf(read, elsewhere) as TxnResult).results?.[0] ?? result;
+            return (super.buildTxnResult(read, elsewhere) as TxnResult).results?.[0] ?? result;
           });
           return { ...whole, results };
         }

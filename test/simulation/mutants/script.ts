@@ -1,6 +1,6 @@
 /** Runs a scripted scenario on a healthy cluster, with all invariants. */
 
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import { nodeId } from "../../../src/model/types";
 import { calmNetwork } from "../../../src/simulation/network";
 import type { NodeRecipe, SimulatedNode } from "../../../src/simulation/node";
@@ -65,7 +65,7 @@ export function playScript(script: Script, seed: string, recipe: Partial<NodeRec
     const value = { kind: "text", text } as const;
     const command: WriteCall = {
       op: "set",
-      key: keyOfText("key"),
+      key: textToKey("key"),
       value,
       condition: null,
       idempotencyKey: null,

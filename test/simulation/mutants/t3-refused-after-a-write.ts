@@ -1,6 +1,6 @@
 import { decodeEntryCommand } from "../../../src/codec/entries";
 import type { CommandResult } from "../../../src/model/command";
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import type { LogEntry } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { TxnApplier } from "../../../src/store/kv/txn-applier";
@@ -29,7 +29,7 @@ export const refusedAfterAWrite: Mutant = {
   script: {
     seedsMax: 1,
     play(stage) {
-      transact(stage, [put("first"), put(null, keyOfText("absent"))]);
+      transact(stage, [put("first"), put(null, textToKey("absent"))]);
       stage.read(stage.kit.leader());
       stage.kit.run(100);
     },

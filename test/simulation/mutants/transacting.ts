@@ -1,12 +1,12 @@
 /** Script helpers for sequential transactions on one key. */
 
 import type { Command } from "../../../src/model/command";
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import type { Operation } from "../../../src/model/txn";
 import { type Key, NO_LEASE } from "../../../src/model/types";
 import type { Stage } from "./script";
 
-const KEY = keyOfText("key");
+const KEY = textToKey("key");
 /** How long a client waits. Units: ms. */
 const TIMEOUT_MS = 500;
 

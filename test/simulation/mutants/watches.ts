@@ -1,14 +1,14 @@
 /** Bugs of watches: what etcd's own tests look for, and what its clients rely on. */
 import type { Watches } from "../../../src/actors/watches/watches";
 import { RequestError } from "../../../src/model/errors";
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import { spanOfPrefix } from "../../../src/model/txn";
 import { type Revision, revision } from "../../../src/model/types";
 import type { Watch, WatchSink } from "../../../src/model/watch";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { ChangeReader } from "../../../src/store/kv/change-reader";
 import { WATCHES } from "../watch-check";
-import type { WatchWish } from "../watchers";
+import type { WatcherOptions } from "../watchers";
 import { leaveBehind } from "./lagging";
 import type { Mutant } from "./mutant";
 import { partsOf } from "./parts";
@@ -47,8 +47,8 @@ const withWrappedSink = (
     watches.add = (request, next, sink) => add(request, next, wrap(sink, watching));
   });
 
-const everything: WatchWish = {
-  spans: [spanOfPrefix(keyOfText(""))],
+const everything: WatcherOptions = {
+  spans: [spanOfPrefix(textToKey(""))],
   from: null,
   wantsPrevious: true,
   room: 1_000_000,
@@ -56,7 +56,7 @@ const everything: WatchWish = {
 };
 
 /** Starts a watch on a node, by default the leader, and waits until it is established. */
-function watch({ kit, run }: Stage, options: Partial<WatchWish>, node?: SimulatedNode): void {
+function watch({ kit, run }: Stage, options: Partial<WatcherOptions>, node?: SimulatedNode): void {
   const target = node ?? kit.leader();
   kit.until(() => run.past.isKeptOn(target));
   run.cluster.act(() => run.watchers.add(target, { ...everything, ...options }));
@@ -167,7 +167,7 @@ export const watchMutants: readonly Mutant[] = [
     script: playing(
       (stage) => {
         watch(stage, {});
-        const keys = ["a", "b", "c", "d", "e"].map(keyOfText);
+        const keys = ["a", "b", "c", "d", "e"].map(textToKey);
         transact(
           stage,
           keys.map((key) => put("text", key)),
@@ -263,7 +263,7 @@ export const watchMutants: readonly Mutant[] = [
       };
     }),
     script: playing((stage) => {
-      watch(stage, { spans: [{ key: keyOfText("quiet"), end: null }] });
+      watch(stage, { spans: [{ key: textToKey("quiet"), end: null }] });
       for (const text of ["first", "second", "third"]) transact(stage, [put(text)]);
       compactHistory(stage);
       // Wait for the next progress notification.

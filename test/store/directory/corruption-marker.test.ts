@@ -28,7 +28,7 @@ function distrusted() {
   return { rig };
 }
 
-const blank = { entries: [], snapshot: null, forgottenUpTo: ENTRIES };
+const blank = { entries: [], snapshot: null, lostUpTo: ENTRIES };
 
 describe("a state marked as corrupt", () => {
   test("is discarded with the log, keeping the vote, identity and acknowledged index", () => {

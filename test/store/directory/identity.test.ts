@@ -69,11 +69,11 @@ describe("the identity", () => {
   });
 
   test("keeps the original founders when the flags change", () => {
-    const clusterIdOf = () => clusterId("c");
+    const resolveClusterId = () => clusterId("c");
     const moved = initialConfiguration([
       { id: nodeId(1), peerAddress: "moved:9081", diskId: null },
     ]);
-    const claimed = { clusterId: clusterId("of the moved"), founders: moved, clusterIdOf };
+    const claimed = { clusterId: clusterId("of the moved"), founders: moved, resolveClusterId };
     expect(founded().open(claimed).identity).toMatchObject({ clusterId: "c", founders });
   });
 

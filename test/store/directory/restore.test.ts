@@ -8,14 +8,14 @@ import { RESTORE_STEP } from "../../../src/store/directory/restore";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { randomFrom } from "../../seeded-random";
 import { AppliedLog } from "../kv/applied-log";
-import { foldOf, itemsOf, SnapshotRig, snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
+import { collectItems, foldOf, SnapshotRig, snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
 import { founders } from "../store-rig";
 
 const backup = snapshotOf(foldOf(30), { clusterId: clusterId("old") });
 const restoredClusterId = (checksum: number) => clusterId(`${checksum}`.padStart(32, "c"));
 const options: Partial<StoreOptions> = {
   clusterId: clusterId("c"),
-  clusterIdOf: (_, backup) => (backup === null ? clusterId("c") : restoredClusterId(backup)),
+  resolveClusterId: (_, backup) => (backup === null ? clusterId("c") : restoredClusterId(backup)),
   restoreFrom: sourceOf(backup.bytes),
 };
 
@@ -34,7 +34,7 @@ describe("a directory restored from a backup", () => {
     const rig = new SnapshotRig(options);
     const { identity, projection, recovered } = rig.open();
     const old = foldOf(30);
-    expect(itemsOf(projection)).toEqual(itemsOf(old));
+    expect(collectItems(projection)).toEqual(collectItems(old));
     expect(projection.revision).toBe((old.revision + RESTORE_STEP) as typeof old.revision);
     expect(projection.appliedIndex).toBe(logIndex(1_000_000_030));
     expect(identity).toMatchObject({
@@ -46,7 +46,7 @@ describe("a directory restored from a backup", () => {
       hardState: { term: 1, votedFor: null },
       base: { index: 30 + RESTORE_STEP, term: 1 },
       entries: [],
-      forgottenUpTo: null,
+      lostUpTo: null,
       damagedSnapshots: [],
       discarded: null,
       snapshot: { configuration: { index: 0, configuration: founders }, timeMs: old.lastTimeMs },
@@ -57,11 +57,11 @@ describe("a directory restored from a backup", () => {
     const old = new KvProjection();
     const log = new AppliedLog(old);
     log.command({ op: "raiseLevel", idempotencyKey: null, level: HISTORY_LEVEL });
-    const proof = { kind: "token", hash: "hash", expiresMs: null } as const;
+    const authMethod = { kind: "token", hash: "hash", expiresMs: null } as const;
     const rights = { read: [], write: [], cluster: "administer" } as const;
-    const admin = { id: accountId(1), name: "admin", proof, ...rights };
+    const admin = { id: accountId(1), name: "admin", authMethod, ...rights };
     const access = { isEnabled: true, lastId: admin.id, accounts: [admin] };
-    log.command({ op: "access", idempotencyKey: null, basis: logIndex(0), access });
+    log.command({ op: "access", idempotencyKey: null, expectedIndex: logIndex(0), access });
     const restoreFrom = sourceOf(snapshotOf(old, { clusterId: clusterId("old") }).bytes);
     const { projection } = new SnapshotRig({ ...options, restoreFrom }).open();
     expect(projection.access.access).toEqual(access);
@@ -99,12 +99,12 @@ describe("a directory restored from a backup", () => {
   test("drops the cached results of the old cluster", () => {
     const rig = new SnapshotRig(options);
     const { projection } = rig.open();
-    expect(projection.answerCount).toBe(0);
+    expect(projection.cachedResultCount).toBe(0);
     const log = new AppliedLog(projection);
     log.lastIndex = projection.appliedIndex;
     const retried = log.set("retried", "1", { idempotencyKey: "retry 3" });
     expect(retried).toMatchObject({ kind: "set", index: 31 + RESTORE_STEP });
-    expect(foldOf(30).answerCount).toBeGreaterThan(0);
+    expect(foldOf(30).cachedResultCount).toBeGreaterThan(0);
   });
 
   test("reopens with or without --restore", () => {
@@ -121,7 +121,7 @@ describe("a directory restored from a backup", () => {
       expect(later.projection.appliedIndex).toBe(logIndex(33 + RESTORE_STEP));
       rig.close();
     }
-    const wrong = startupError(rig, { clusterIdOf: () => clusterId("another token") });
+    const wrong = startupError(rig, { resolveClusterId: () => clusterId("another token") });
     expect(wrong.code).toBe("wrong_cluster");
     rig.open({ clusterId: null, founders: null, restoreFrom: null });
   });
@@ -131,7 +131,7 @@ describe("a directory restored from a backup", () => {
     const again = snapshotOf(rig.open().projection);
     const next = new SnapshotRig({ ...options, restoreFrom: sourceOf(again.bytes) }).open();
     expect(next.projection.appliedIndex).toBe(logIndex(30 + 2 * RESTORE_STEP));
-    expect(itemsOf(next.projection)).toEqual(itemsOf(foldOf(30)));
+    expect(collectItems(next.projection)).toEqual(collectItems(foldOf(30)));
   });
 });
 
@@ -208,7 +208,7 @@ test("a restore completes or can be repeated after a power failure at any operat
     const { identity, projection } = rig.open();
     expect(identity.restoredFrom).toBe(backup.info.checksum);
     expect(projection.appliedIndex).toBe(logIndex(30 + RESTORE_STEP));
-    expect(itemsOf(projection)).toEqual(itemsOf(foldOf(30)));
+    expect(collectItems(projection)).toEqual(collectItems(foldOf(30)));
     expect(rig.names.length).toBe(1);
   }
 });

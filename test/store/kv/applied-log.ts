@@ -3,7 +3,7 @@
 import { encodeCommandWithAccount } from "../../../src/codec/commands";
 import { encodeEntry } from "../../../src/codec/entries";
 import type { Command, CommandResult } from "../../../src/model/command";
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import {
   type AccountId,
   type EntryDraft,
@@ -33,7 +33,7 @@ export const revisionIs = (value: number): Condition => ({
 export const setCommand = (key: string, value: string | Value, options: WriteOptions = {}) =>
   toCommand({
     op: "set",
-    key: keyOfText(key),
+    key: textToKey(key),
     value: typeof value === "string" ? text(value) : value,
     condition: options.condition ?? null,
     idempotencyKey: options.idempotencyKey ?? null,
@@ -42,7 +42,7 @@ export const setCommand = (key: string, value: string | Value, options: WriteOpt
 export const deleteCommand = (key: string, options: WriteOptions = {}) =>
   toCommand({
     op: "delete",
-    key: keyOfText(key),
+    key: textToKey(key),
     condition: options.condition ?? null,
     idempotencyKey: options.idempotencyKey ?? null,
   });

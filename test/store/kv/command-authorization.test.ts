@@ -3,7 +3,7 @@
 import { expect, test } from "bun:test";
 import { OPERATOR } from "../../../src/model/access";
 import type { Account, Rights } from "../../../src/model/account";
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import { HISTORY_LEVEL } from "../../../src/model/levels";
 import type { Operation } from "../../../src/model/txn";
 import { accountId, type LeaseId, logIndex, revision, term } from "../../../src/model/types";
@@ -15,10 +15,10 @@ import { AppliedLog, deleteCommand, keyIsAbsent, setCommand, text } from "./appl
 const ADMIN = accountId(1);
 const WRITER = accountId(2);
 const OUTSIDER = accountId(3);
-const prefixes = (...texts: readonly string[]) => texts.map(keyOfText);
+const prefixes = (...texts: readonly string[]) => texts.map(textToKey);
 const account = (id: number, rights: Partial<Rights>): Account => ({
   ...{ id: accountId(id), name: `account-${id}`, cluster: "none", read: [], write: [], ...rights },
-  proof: { kind: "token", hash: `hash ${id}`, expiresMs: null },
+  authMethod: { kind: "token", hash: `hash ${id}`, expiresMs: null },
 });
 const admin = account(ADMIN, { cluster: "administer", read: prefixes(""), write: prefixes("") });
 const writer = account(WRITER, { read: prefixes("a/"), write: prefixes("a/") });
@@ -28,12 +28,16 @@ function guarded(accounts: readonly Account[] = [admin, writer, outsider]) {
   const kv = new KvProjection();
   const log = new AppliedLog(kv);
   log.command({ op: "raiseLevel", idempotencyKey: null, level: HISTORY_LEVEL });
-  const setAccounts = (next: readonly Account[], isEnabled = true, basis = kv.access.index) =>
+  const setAccounts = (
+    next: readonly Account[],
+    isEnabled = true,
+    expectedIndex = kv.access.index,
+  ) =>
     log.command(
       {
         op: "access",
         idempotencyKey: null,
-        basis,
+        expectedIndex,
         access: { accounts: next, isEnabled, lastId: accountId(next.length) },
       },
       kv.access.isEnabled ? ADMIN : undefined,
@@ -56,7 +60,7 @@ test("rejects a command applied after its right was removed, even if a node acce
   // A new account with the same name has a different ID.
   setAccounts([admin, outsider, { ...writer, id: accountId(4) }]);
   expect(log.command(setCommand("a/1", "3"), WRITER)).toMatchObject(forbidden);
-  expect(kv.get(keyOfText("a/1"))?.value).toEqual(text("1"));
+  expect(kv.get(textToKey("a/1"))?.value).toEqual(text("1"));
 });
 
 test("rejects commands without an account, except internal ones", () => {
@@ -77,10 +81,10 @@ test("rejects commands without an account, except internal ones", () => {
 
 test("lets the operator account disable authentication and nothing else", () => {
   const { kv, log } = guarded();
-  const { access, index: basis } = kv.access;
+  const { access, index: expectedIndex } = kv.access;
   expect(log.command(setCommand("a/1", "1"), OPERATOR)).toMatchObject(forbidden);
   const open = { ...access, isEnabled: false };
-  const command = { op: "access", idempotencyKey: null, basis, access: open } as const;
+  const command = { op: "access", idempotencyKey: null, expectedIndex, access: open } as const;
   expect(log.command(command)).toMatchObject(forbidden);
   expect(log.command(command, OPERATOR).kind).toBe("accessChanged");
   expect(log.command(setCommand("a/1", "1")).kind).toBe("set");
@@ -107,7 +111,7 @@ test("requires read access for conditions and deletes", () => {
 const LEASE = 9 as LeaseId;
 /** Sets a key that is attached to the lease. */
 const attach = (key: string) => {
-  const put = { op: "put", key: keyOfText(key), value: text("1"), lease: LEASE } as const;
+  const put = { op: "put", key: textToKey(key), value: text("1"), lease: LEASE } as const;
   const success: readonly Operation[] = [{ ...put, wantsPrevious: false }];
   return { op: "txn", idempotencyKey: null, compares: [], success, failure: [] } as const;
 };
@@ -140,9 +144,11 @@ test("authorizes lease use identically after loading a snapshot", () => {
 
 test("rejects an account change based on outdated accounts", () => {
   const { kv, setAccounts } = guarded();
-  const basis = kv.access.index;
-  expect(setAccounts([admin], true, basis).kind).toBe("accessChanged");
-  expect(setAccounts([admin, writer], true, basis)).toMatchObject({ reason: "accessChanged" });
+  const expectedIndex = kv.access.index;
+  expect(setAccounts([admin], true, expectedIndex).kind).toBe("accessChanged");
+  expect(setAccounts([admin, writer], true, expectedIndex)).toMatchObject({
+    reason: "accessChanged",
+  });
   expect(kv.access.access.accounts).toEqual([admin]);
 });
 
@@ -170,7 +176,7 @@ test("keeps the cached result of an account change in snapshots", () => {
   const command = {
     op: "access",
     idempotencyKey: "change",
-    basis: kv.access.index,
+    expectedIndex: kv.access.index,
     access: { accounts: [admin], isEnabled: true, lastId: accountId(3) },
   } as const;
   const answer = log.command(command, ADMIN);

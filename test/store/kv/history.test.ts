@@ -3,7 +3,7 @@
  */
 import { describe, expect, test } from "bun:test";
 import { encodeCommand } from "../../../src/codec/commands";
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { encodeSnapshot } from "../../../src/store/snapshots/snapshot-format";
 import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
@@ -26,7 +26,7 @@ function withHistory() {
 const stateAt = (kv, revision) =>
   Object.fromEntries(
     KEYS.flatMap((key) => {
-      const item = kv.get(keyOfText(key), revision);
+      const item = kv.get(textToKey(key), revision);
       return item === undefined ? [] : [[key, item.value.text]];
     }),
   );
@@ -63,12 +63,12 @@ describe("a state with history", () => {
           compacted += below(kv.revision - compacted + 1);
           expect(log.command(compactTo(compacted)).kind).toBe("compacted");
         }
-        if (below(40) === 0) cuts.push({ cut: kv.cut(), state: states.at(-1) });
+        if (below(40) === 0) cuts.push({ cut: kv.openView(), state: states.at(-1) });
         if (cuts.length > 0 && below(60) === 0) cuts.shift().cut.release();
         if (below(60) === 0) {
           const copy = restored(snapshotOf(kv).bytes);
           expect(copy.stateHash).toBe(kv.stateHash);
-          kv.adopt(copy);
+          kv.replaceState(copy);
           cuts.length = 0;
         }
         const at = compacted + below(kv.revision - compacted + 1);
@@ -77,7 +77,7 @@ describe("a state with history", () => {
       for (let at = compacted; at <= kv.revision; at++) expect(stateAt(kv, at)).toEqual(states[at]);
       for (const { cut, state } of cuts) {
         const items = [...cut.items()].map(({ key, value }) => [key, value.text]);
-        const expected = Object.entries(state).map(([key, text]) => [keyOfText(key), text]);
+        const expected = Object.entries(state).map(([key, text]) => [textToKey(key), text]);
         expect(items).toEqual(expected.sort(([one], [other]) => (one < other ? -1 : 1)));
       }
     }
@@ -93,10 +93,10 @@ describe("a state with history", () => {
       if (below(2) === 0) log.set(pick(KEYS), `${step}`);
       else log.delete(pick(KEYS));
       if (below(30) === 0) log.command(compactTo(Math.max(0, one.revision - below(5))));
-      if (below(20) === 0) pins.push(other.cut());
+      if (below(20) === 0) pins.push(other.openView());
       if (below(20) === 0) pins.shift()?.release();
       if (below(200) === 0) {
-        other.adopt(restored(snapshotOf(other).bytes));
+        other.replaceState(restored(snapshotOf(other).bytes));
         pins.length = 0;
       }
       expect(other.stateHash).toBe(one.stateHash);
@@ -114,7 +114,7 @@ describe("a state with history", () => {
       for (let step = below(8); step >= 0; step--) change();
       if (kv.revision > kv.compactedRevision + 300) log.command(compactTo(kv.revision - 20));
       const { stateHash } = kv;
-      const cut = kv.cut();
+      const cut = kv.openView();
       const pieces = [];
       for (const piece of encodeSnapshot(cut, about, 400)) {
         pieces.push(piece.slice());
@@ -141,7 +141,7 @@ describe("a state with history", () => {
     const { kv, log } = withHistory();
     for (let step = 0; step < 9_950; step++) log.set("hot", `${step}`);
     const names = Array.from({ length: 100 }, (_, at) => `${at}`);
-    const put = (name) => ({ op: "put", key: keyOfText(name), value: text(""), lease: 0 });
+    const put = (name) => ({ op: "put", key: textToKey(name), value: text(""), lease: 0 });
     const success = names.map((name) => ({ ...put(name), wantsPrevious: false }));
     log.command({ op: "txn", idempotencyKey: null, compares: [], success, failure: [] });
     for (const name of names) log.set(name, "again");
@@ -153,11 +153,11 @@ describe("a state with history", () => {
   test("restores the later of two versions of a key with the same revision", () => {
     const { kv, log } = withHistory();
     log.set("a", "old");
-    const put = { op: "put", key: keyOfText("a"), value: text("new"), lease: 0 };
+    const put = { op: "put", key: textToKey("a"), value: text("new"), lease: 0 };
     const success = [put, put].map((operation) => ({ ...operation, wantsPrevious: false }));
     log.command({ op: "txn", idempotencyKey: null, compares: [], success, failure: [] });
     const copy = restored(snapshotOf(kv).bytes);
-    expect(copy.get(keyOfText("a"))).toEqual(kv.get(keyOfText("a")));
+    expect(copy.get(textToKey("a"))).toEqual(kv.get(textToKey("a")));
     const both = new AppliedLog(kv, copy);
     both.lastIndex = kv.appliedIndex;
     both.set("a", "newer");
@@ -167,7 +167,7 @@ describe("a state with history", () => {
   test("lists each key of a view once while keys are added and removed", () => {
     const { kv, log } = withHistory();
     for (const key of ["a", "hot"]) log.set(key, "old");
-    const cut = kv.cut();
+    const cut = kv.openView();
     log.set("b", "new");
     const items = cut.items();
     const first = items.next().value;

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { ByteReader, MalformedError } from "../../../src/codec/byte-reader";
 import { ByteWriter } from "../../../src/codec/byte-writer";
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import { type KeyValue, revision } from "../../../src/model/types";
 import { encodeItem, ItemFields, type NewItem } from "../../../src/store/kv/item-bytes";
 import { newItem } from "./new-item";
@@ -35,7 +35,7 @@ describe("item encoding", () => {
         bytes: { kind, bytes: utf8 },
       };
       const revisions = { createRevision: revision(5), modRevision: revision(2 ** 40) };
-      const expected = { key: keyOfText(text), value: value[kind], ...revisions, version: 300 };
+      const expected = { key: textToKey(text), value: value[kind], ...revisions, version: 300 };
       expect(fields.toKeyValue()).toEqual(expected as KeyValue);
       expect(fields).toMatchObject({ start: START, end, byteLength: 2 * utf8.length, kind });
       expect(end).toBeLessThanOrEqual(bytes.length);
@@ -47,7 +47,7 @@ describe("item encoding", () => {
     // The kind is followed by one-byte lengths for the key and the value.
     for (const at of [START + 1, START + 3]) bytes[at] = (bytes[at] ?? 0) | 1;
     const { key, value } = fieldsOf(bytes).toKeyValue();
-    expect({ key, value }).toEqual({ key: keyOfText("k"), value: { kind: "text", text: "value" } });
+    expect({ key, value }).toEqual({ key: textToKey("k"), value: { kind: "text", text: "value" } });
   });
 
   test("copies the bytes when decoding", () => {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { decodeEntryCommand } from "../../../src/codec/entries";
 import type { CommandResult } from "../../../src/model/command";
-import { keyOfText, textOfKey } from "../../../src/model/key";
+import { textOfKey, textToKey } from "../../../src/model/key";
 import {
   type KeyValue,
   type LogEntry,
@@ -23,25 +23,25 @@ import { pageOf } from "./pages";
 class Model implements Fold {
   items: KeyValue[] = [];
   revision = 0;
-  answers: { key: string; request: string; timeMs: number; result: CommandResult }[] = [];
+  cachedResults: { key: string; request: string; timeMs: number; result: CommandResult }[] = [];
   constructor(private readonly limits: IdempotencyLimits) {}
 
   apply(entry: LogEntry): CommandResult | null {
     for (let count = 0; count < this.limits.evictionsPerEntryMax; count++) {
-      const oldest = this.answers[0];
-      if (oldest === undefined || this.answers.length - 1 < this.limits.newerKeysMin) break;
+      const oldest = this.cachedResults[0];
+      if (oldest === undefined || this.cachedResults.length - 1 < this.limits.newerKeysMin) break;
       if (entry.timeMs - oldest.timeMs <= this.limits.ageMsMin) break;
-      this.answers.shift();
+      this.cachedResults.shift();
     }
     if (entry.kind !== "command") return null;
     const command = fromCommand(decodeEntryCommand(entry));
     const key = command.idempotencyKey;
     if (key === null) return this.execute(command, entry);
     const request = JSON.stringify({ ...command, idempotencyKey: "" });
-    const first = this.answers.find((answer) => answer.key === key);
+    const first = this.cachedResults.find((answer) => answer.key === key);
     if (first === undefined) {
       const result = this.execute(command, entry);
-      this.answers.push({ key, request, timeMs: entry.timeMs, result });
+      this.cachedResults.push({ key, request, timeMs: entry.timeMs, result });
       return result;
     }
     if (first.request === request) return first.result;
@@ -88,7 +88,7 @@ class Model implements Fold {
   }
 }
 
-const KEYS = ["a", "a/b", "a/\uFFFD", "a/😀", "é", "__proto__", "constructor", ""].map(keyOfText);
+const KEYS = ["a", "a/b", "a/\uFFFD", "a/😀", "é", "__proto__", "constructor", ""].map(textToKey);
 
 function randomCommand({ below, pick }: SeededRandom, kv: KvProjection): WriteCall {
   const key = pick(KEYS);
@@ -194,7 +194,7 @@ describe("the state hash", () => {
 
   test("detects a value corrupted in memory once its key is written again", () => {
     const [sound, rotten] = [stateWith("abc"), stateWith("abc")];
-    const id = rotten.versions.idOf(keyOfText("a"));
+    const id = rotten.versions.idOf(textToKey("a"));
     const { bytes, valueStart } = rotten.versions.open(rotten.versions.newest(id));
     bytes[valueStart] = 9;
     expect(rotten.digest).toBe(sound.digest);

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { AssertionError } from "../../../src/base/assert";
 import { MalformedError } from "../../../src/codec/byte-reader";
 import { encodeEntry } from "../../../src/codec/entries";
-import { keyOfText, textOfKey } from "../../../src/model/key";
+import { textOfKey, textToKey } from "../../../src/model/key";
 import { spanOfPrefix } from "../../../src/model/txn";
 import { type LogEntry, logIndex, type Revision, term } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
@@ -19,8 +19,8 @@ const keysOf = (kv: KvProjection, range: Partial<KeyRange> = {}) =>
   pageOf(kv, {
     ...everything,
     ...range,
-    prefix: keyOfText(range.prefix ?? ""),
-    after: range.after ? keyOfText(range.after) : (range.after ?? null),
+    prefix: textToKey(range.prefix ?? ""),
+    after: range.after ? textToKey(range.after) : (range.after ?? null),
   }).items.map((item) => textOfKey(item.key));
 
 describe("revisions", () => {
@@ -176,7 +176,7 @@ describe("listing", () => {
     const kv = listed();
     expect(kv.range({ ...spanOfPrefix(""), bytesMax: 24 }).byteLength).toBe(24);
     expect(kv.range(spanOfPrefix("c")).byteLength).toBe(0);
-    const sizeOf = (name: string) => kv.range({ key: keyOfText(name), end: null }).byteLength;
+    const sizeOf = (name: string) => kv.range({ key: textToKey(name), end: null }).byteLength;
     expect(["a/1", "é", "c"].map(sizeOf)).toEqual([13, 12, 0]);
   });
 
@@ -196,15 +196,15 @@ describe("listing", () => {
 describe("byteLength", () => {
   test("counts only the current keys and values", () => {
     const { kv, log } = fresh();
-    expect(kv).toMatchObject({ size: 0, byteLength: 0, answerCount: 0 });
+    expect(kv).toMatchObject({ size: 0, byteLength: 0, cachedResultCount: 0 });
     log.set("key", "a".repeat(100));
     log.set("key", "value", { idempotencyKey: "retry" });
     log.set("k", { kind: "json", json: "null" });
     log.set("é", { kind: "bytes", bytes: new Uint8Array(9) });
-    expect(kv).toMatchObject({ size: 3, byteLength: 8 + 5 + 11, answerCount: 1 });
+    expect(kv).toMatchObject({ size: 3, byteLength: 8 + 5 + 11, cachedResultCount: 1 });
     log.delete("key");
     log.delete("absent");
-    expect(kv).toMatchObject({ size: 2, byteLength: 5 + 11, answerCount: 1 });
+    expect(kv).toMatchObject({ size: 2, byteLength: 5 + 11, cachedResultCount: 1 });
   });
 });
 

@@ -1,12 +1,12 @@
 /** Compares the state with a `Map` while it grows, shrinks, is copied and is restored. */
 import { expect, test } from "bun:test";
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import type { KeyValue } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import type { StateView } from "../../../src/store/kv/state-view";
 import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
 import { randomFrom, type SeededRandom, seededRandom } from "../../seeded-random";
-import { itemsOf, snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
+import { collectItems, snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
 import { AppliedLog } from "./applied-log";
 
 type Model = Map<string, string>;
@@ -37,7 +37,7 @@ const sorted = (model: Model) => [...model].sort(([one], [other]) => (one < othe
 
 function expectState(kv: KvProjection, model: Model): void {
   expect(kv.size).toBe(model.size);
-  const items = itemsOf(kv);
+  const items = collectItems(kv);
   expect(plain(items)).toEqual(sorted(model));
   for (const item of items) expect(kv.get(item.key)).toEqual(item);
 }
@@ -61,7 +61,7 @@ test("the state and all its views match a Map under random writes", () => {
     const range = [40, 400, 4_000][round] ?? 0;
     for (let step = 0; step < STEPS; step++) {
       const text = below(6) === 0 ? pick(ODD_KEYS) : `key ${below(range)}`;
-      const key = keyOfText(text);
+      const key = textToKey(text);
       expect(kv.get(key) !== undefined).toBe(model.has(key));
       const isEbb = Math.floor(step / TIDE_STEPS) % 2 === 1;
       if (below(10) < (isEbb ? 7 : 2)) {
@@ -71,8 +71,8 @@ test("the state and all its views match a Map under random writes", () => {
         log.set(text, value);
         model.set(key, value);
       }
-      if (below(600) === 0) cuts.push({ cut: kv.cut(), items: sorted(model) });
-      if (below(2_000) === 0) kv.adopt(restored(kv));
+      if (below(600) === 0) cuts.push({ cut: kv.openView(), items: sorted(model) });
+      if (below(2_000) === 0) kv.replaceState(restored(kv));
     }
     expectState(kv, model);
     const copy = restored(kv);

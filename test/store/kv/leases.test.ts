@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
 import { randomFrom, seededRandom } from "../../seeded-random";
@@ -18,7 +18,7 @@ const revokeOf = (leases, isExpiry = false) => ({
 });
 const put = (key, lease, value = "1") => ({
   op: "put",
-  key: keyOfText(key),
+  key: textToKey(key),
   value: value === null ? null : text(value),
   lease,
   wantsPrevious: false,
@@ -185,7 +185,7 @@ test("matches the reference model, also after a snapshot", () => {
       if (below(20) !== 0) continue;
       const copy = restored(kv);
       expect(copy.stateHash).toBe(kv.stateHash);
-      kv.adopt(copy);
+      kv.replaceState(copy);
     }
   }
 });

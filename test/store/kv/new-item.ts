@@ -1,4 +1,4 @@
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import { revision, type Value } from "../../../src/model/types";
 import type { NewItem } from "../../../src/store/kv/item-bytes";
 
@@ -15,5 +15,5 @@ export function newItem(
   bytes.set(utf8, 3);
   const value = { kind, bytes, start: 3, end: 3 + utf8.length };
   const at = revision(modRevision);
-  return { key: keyOfText(key), value, createRevision: at, modRevision: at, version: 1, lease: 0 };
+  return { key: textToKey(key), value, createRevision: at, modRevision: at, version: 1, lease: 0 };
 }

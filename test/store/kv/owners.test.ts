@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import type { Account, Rights } from "../../../src/model/account";
 import type { Command } from "../../../src/model/command";
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import { HISTORY_LEVEL, OWNER_LEVEL } from "../../../src/model/levels";
 import { ALWAYS, IF_ABSENT, setTxn } from "../../../src/model/single-key";
 import { accountId, leaseId, NO_LEASE } from "../../../src/model/types";
@@ -13,12 +13,12 @@ import { snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
 import { AppliedLog, text } from "./applied-log";
 
 function account(id: number, name: string, prefix: string | null, rights: Partial<Rights> = {}) {
-  const keys = prefix === null ? [] : [keyOfText(prefix)];
-  const proof = { kind: "certificate" } as const;
+  const keys = prefix === null ? [] : [textToKey(prefix)];
+  const authMethod = { kind: "certificate" } as const;
   return {
     id: accountId(id),
     name,
-    proof,
+    authMethod,
     cluster: "none",
     read: keys,
     write: keys,
@@ -28,7 +28,7 @@ function account(id: number, name: string, prefix: string | null, rights: Partia
 const admin = account(1, "admin", "", { cluster: "administer" });
 const owner = account(2, "owner", "a/");
 const colleague = account(3, "colleague", "a/jobs/");
-const unrelated = account(4, "unrelated", "b/", { read: [keyOfText("")] });
+const unrelated = account(4, "unrelated", "b/", { read: [textToKey("")] });
 const writeOnly = account(5, "write-only", "w/", { read: [] });
 const keylessAdmin = account(6, "keyless", null, { cluster: "administer" });
 const ALL = [admin, owner, colleague, unrelated, writeOnly, keylessAdmin];
@@ -38,7 +38,7 @@ const grant = (idempotencyKey: string | null = null, lease = LEASE) =>
   ({ op: "grant", idempotencyKey, lease, ttlMs: 5000 }) as const;
 const revoke = { op: "revoke", idempotencyKey: null, leases: [LEASE], isExpiry: false } as const;
 const set = (key: string, idempotencyKey: string | null, lease = NO_LEASE, when = ALWAYS) =>
-  ({ op: "txn", idempotencyKey, ...setTxn(keyOfText(key), text("1"), when, lease) }) as const;
+  ({ op: "txn", idempotencyKey, ...setTxn(textToKey(key), text("1"), when, lease) }) as const;
 const attach = (key: string) => set(key, null, LEASE);
 const FORBIDDEN = { kind: "refused", reason: "forbidden" };
 
@@ -49,7 +49,7 @@ function cluster(level = OWNER_LEVEL, limits = IDEMPOTENCY_LIMITS) {
   const raise = (to: number) => log.command({ op: "raiseLevel", idempotencyKey: null, level: to });
   const setAccounts = (accounts: readonly Account[], isEnabled = true) => {
     const access = { accounts, isEnabled, lastId: accountId(100) };
-    as(admin, { op: "access", idempotencyKey: null, basis: kv.access.index, access });
+    as(admin, { op: "access", idempotencyKey: null, expectedIndex: kv.access.index, access });
   };
   raise(level);
   setAccounts(ALL);

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import type { Key } from "../../../src/model/types";
 import { SortedKeys } from "../../../src/store/kv/sorted-keys";
 import { randomFrom, type SeededRandom, seededRandom } from "../../seeded-random";
@@ -12,7 +12,7 @@ const LETTERS = ["a", "b", "\u0000", "é", "\uD7FF", "\uE000", "\uFFFF", "😀",
 const drawing =
   ({ below, pick }: SeededRandom) =>
   () =>
-    keyOfText(Array.from({ length: below(6) }, () => pick(LETTERS)).join(""));
+    textToKey(Array.from({ length: below(6) }, () => pick(LETTERS)).join(""));
 
 /** Assigns a unique ID to each key. */
 const ids = new Map<Key, number>();
@@ -66,7 +66,7 @@ test("SortedKeys appends batches after the existing keys", () => {
   const [first] = keys;
   if (first === undefined) throw new Error("no key was drawn");
   sorted.delete(first);
-  const last = keyOfText("😀😀😀");
+  const last = textToKey("😀😀😀");
   add(sorted, last);
   expect(all(sorted)).toEqual(inOrder(new Set([...keys.slice(1), last])));
 });
@@ -75,11 +75,11 @@ test("SortedKeys collects each batch lazily", () => {
   const sorted = new SortedKeys();
   append(
     sorted,
-    Array.from({ length: 1_000 }, (_, at) => keyOfText(String(at).padStart(4, "0"))),
+    Array.from({ length: 1_000 }, (_, at) => textToKey(String(at).padStart(4, "0"))),
   );
   const runs = sorted.runs();
   expect(runs.next().value?.length).toBe(256);
-  const added = keyOfText("0999+");
+  const added = textToKey("0999+");
   add(sorted, added);
   expect([...runs].flat()).toContain(idOf(added));
   expect(all(new SortedKeys())).toEqual([]);

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { RUN_KEYS, SnapshotLoader } from "../../../src/store/snapshots/snapshot-loader";
-import { itemsOf, snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
+import { collectItems, snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
 import { AppliedLog } from "./applied-log";
 
 const keyOf = (at: number) => `key-${String(at).padStart(7, "0")}`;
@@ -35,14 +35,14 @@ describe("key order in StateBuilder", () => {
     (count) => {
       const grown = filled(count);
       const { state } = loaded(snapshotOf(grown, {}, 4096).bytes);
-      expect(itemsOf(state)).toEqual(itemsOf(grown));
+      expect(collectItems(state)).toEqual(collectItems(grown));
       // Check both ends and the boundaries between bulk-loaded batches.
       const places = [0, RUN_KEYS - 1, RUN_KEYS, 2 * RUN_KEYS, count - 1];
       const log = new AppliedLog(grown, state);
       log.lastIndex = grown.appliedIndex;
       for (const at of places) log.delete(keyOf(Math.max(0, at)));
       for (const at of places) log.set(`${keyOf(Math.max(0, at))}+`, "new");
-      expect(itemsOf(state)).toEqual(itemsOf(grown));
+      expect(collectItems(state)).toEqual(collectItems(grown));
       expect(state.stateHash).toBe(grown.stateHash);
     },
   );

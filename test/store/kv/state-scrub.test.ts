@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import { IDEMPOTENCY_LIMITS } from "../../../src/store/kv/idempotency";
 import { NO_SLOT } from "../../../src/store/kv/item-memory";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
@@ -47,12 +47,12 @@ describe("a scrub", () => {
           const revision = kv.compactedRevision + below(kv.revision - kv.compactedRevision + 1);
           log.command({ op: "compact", idempotencyKey: null, revision });
         }
-        if (below(200) === 0) cuts.push(kv.cut());
+        if (below(200) === 0) cuts.push(kv.openView());
         if (below(200) === 0) cuts.shift()?.release();
         if (below(1000) === 0) {
           const file = sourceOf(snapshotOf(kv, {}, 4096).bytes);
           const makeProjection = () => new KvProjection(kv.limits);
-          kv.adopt(loadSnapshot({ file, expected: {}, makeProjection }).state);
+          kv.replaceState(loadSnapshot({ file, expected: {}, makeProjection }).state);
         }
         const found = kv.scrub(below(5000));
         expect([seeds.seed, round, step, found]).not.toContain("damaged");
@@ -70,13 +70,13 @@ describe("a scrub", () => {
     log.set("b", "é", { idempotencyKey: "1" });
     log.delete("b");
     const slots = ["a", "b"].flatMap((key) => {
-      const newest = state.versions.newest(state.versions.idOf(keyOfText(key)));
+      const newest = state.versions.newest(state.versions.idOf(textToKey(key)));
       return [newest, state.versions.before(newest)];
     });
     expect(slots).not.toContain(NO_SLOT);
     const reported = () =>
       ["a", "b"].map((key) =>
-        kv.history(keyOfText(key), { before: null, limit: 9, bytesMax: 999 }).changes(),
+        kv.history(textToKey(key), { before: null, limit: 9, bytesMax: 999 }).changes(),
       );
     const before = reported();
     let damaged = 0;
@@ -128,7 +128,7 @@ describe("a scrub", () => {
     const { kv, log, state } = openState();
     log.set("a", "a value", { idempotencyKey: "once" });
     expect(scrubbed(kv)).toBe("end");
-    const [answer] = state.answers.get("once");
+    const [answer] = state.cachedResults.get("once");
     Object.assign(answer, { timeMs: answer.timeMs + 1 });
     expect(scrubbed(kv)).toBe("damaged");
   });

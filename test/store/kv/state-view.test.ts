@@ -2,13 +2,21 @@ import { describe, expect, test } from "bun:test";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import type { StateView } from "../../../src/store/kv/state-view";
 import { randomFrom, seededRandom } from "../../seeded-random";
-import { foldOf, itemsOf } from "../snapshots/snapshot-rig";
+import { collectItems, foldOf } from "../snapshots/snapshot-rig";
 import { AppliedLog } from "./applied-log";
 
 /** The contents that a view must preserve. */
 function witnessOf(kv: KvProjection) {
   const { appliedIndex, appliedTerm, lastTimeMs, revision, size, stateHash } = kv;
-  return { appliedIndex, appliedTerm, lastTimeMs, revision, size, stateHash, items: itemsOf(kv) };
+  return {
+    appliedIndex,
+    appliedTerm,
+    lastTimeMs,
+    revision,
+    size,
+    stateHash,
+    items: collectItems(kv),
+  };
 }
 
 function readCut(cut: StateView): ReturnType<typeof witnessOf> {
@@ -41,7 +49,7 @@ describe("a state view", () => {
       for (let step = 0; step < 200; step++) {
         write();
         if (below(20) === 0) {
-          const cut = kv.cut();
+          const cut = kv.openView();
           cuts.push({ cut, seen: [], left: cut.items(), all: witnessOf(kv).items as unknown[] });
         }
         if (cuts.length === 0) continue;
@@ -61,8 +69,8 @@ describe("a state view", () => {
     const kv = new KvProjection();
     const log = new AppliedLog(kv);
     for (let key = 0; key < 1_000; key++) log.set(`${key}`, "old");
-    const all = itemsOf(kv);
-    const cut = kv.cut();
+    const all = collectItems(kv);
+    const cut = kv.openView();
     const seen: unknown[] = [];
     for (const item of cut.items()) {
       seen.push(item);
@@ -78,7 +86,7 @@ describe("a state view", () => {
     for (const count of [0, 1, 50]) {
       const kv = foldOf(count);
       const before = witnessOf(kv);
-      const cut = kv.cut();
+      const cut = kv.openView();
       foldOf(count + 60, kv);
       expect(readCut(cut)).toEqual(before);
       expect(kv.stateHash).toBe(foldOf(count + 60).stateHash);
@@ -94,16 +102,16 @@ describe("a state view", () => {
     };
     remember("one");
     remember("two");
-    const cut = kv.cut();
-    const keys = () => Array.from(cut.answers(), ({ key }) => key);
+    const cut = kv.openView();
+    const keys = () => Array.from(cut.cachedResults(), ({ key }) => key);
     for (const name of ["three", "four", "five"]) remember(name);
-    expect(cut.head.answerCount).toBe(2);
+    expect(cut.head.cachedResultCount).toBe(2);
     expect(keys()).toEqual(["one", "two"]);
-    expect(Array.from(new KvProjection().cut().answers())).toEqual([]);
+    expect(Array.from(new KvProjection().openView().cachedResults())).toEqual([]);
   });
 
   test("cannot be read after its release", () => {
-    const cut = foldOf(9).cut();
+    const cut = foldOf(9).openView();
     cut.release();
     expect(() => [...cut.items()]).toThrow("a view is read before it is released");
   });
@@ -113,7 +121,7 @@ describe("adopting another state", () => {
   test("copies all of it, and later entries apply identically", () => {
     const kv = foldOf(5);
     const other = foldOf(40);
-    kv.adopt(other);
+    kv.replaceState(other);
     expect(witnessOf(kv)).toEqual(witnessOf(foldOf(40)));
     expect(witnessOf(other)).toEqual(witnessOf(new KvProjection()));
     expect(witnessOf(foldOf(70, kv))).toEqual(witnessOf(foldOf(70)));
@@ -121,8 +129,8 @@ describe("adopting another state", () => {
 
   test("leaves open views on their original state", () => {
     const [kv, other] = [foldOf(20), foldOf(40)];
-    const [cut, cutOfOther] = [kv.cut(), other.cut()];
-    kv.adopt(other);
+    const [cut, cutOfOther] = [kv.openView(), other.openView()];
+    kv.replaceState(other);
     foldOf(80, kv);
     expect(readCut(cut)).toEqual(witnessOf(foldOf(20)));
     expect(readCut(cutOfOther)).toEqual(witnessOf(foldOf(40)));

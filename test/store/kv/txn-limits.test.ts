@@ -1,14 +1,14 @@
 /** Tests the limits on keys per transaction, which blocks every node while it is applied. */
 import { expect, test } from "bun:test";
-import { endOfPrefix, keyOfText } from "../../../src/model/key";
+import { endOfPrefix, textToKey } from "../../../src/model/key";
 import type { Compare, Operation } from "../../../src/model/txn";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { DELETED_KEYS_MAX } from "../../../src/store/kv/txn-applier";
 import { AppliedLog, text } from "./applied-log";
 
 const below = (prefix: string) => {
-  const key = keyOfText(prefix);
-  return { key, end: endOfPrefix(key) ?? keyOfText("") };
+  const key = textToKey(prefix);
+  return { key, end: endOfPrefix(key) ?? textToKey("") };
 };
 const remove = (prefix: string): Operation => ({
   op: "delete",
@@ -23,7 +23,7 @@ const exist = (prefix: string): Compare => ({
 });
 const put = (name: string): Operation => ({
   op: "put",
-  key: keyOfText(name),
+  key: textToKey(name),
   value: text(""),
   lease: 0,
   wantsPrevious: false,
@@ -57,7 +57,7 @@ test("a freed key does not count toward the limit while a snapshot pins it", () 
   const log = new AppliedLog(kv);
   log.command({ op: "raiseLevel", idempotencyKey: null, level: 4 });
   log.set("gone", "");
-  const cut = kv.cut();
+  const cut = kv.openView();
   log.delete("gone");
   log.set("here", "");
   log.command({ op: "compact", idempotencyKey: null, revision: kv.revision });

@@ -24,7 +24,7 @@ function store() {
   log.command({ op: "grant", idempotencyKey: null, lease: 9, ttlMs: 5000 });
   log.set("a", "1");
   const apply = (one) => log.command({ op: "txn", idempotencyKey: null, ...one });
-  return { apply, kv, run: (one) => kv.resultOf(one, apply(one)) };
+  return { apply, kv, run: (one) => kv.buildTxnResult(one, apply(one)) };
 }
 
 test.each([
@@ -49,7 +49,7 @@ test("reports nested branches also on a node that has not applied the entry", ()
   const lagging = store().kv;
   const held = { succeeded: true, nested: [] };
   expect(lagging.mustApplyFirst(one, stored)).toBe(true);
-  expect(lagging.resultOf(one, stored)).toMatchObject({
+  expect(lagging.buildTxnResult(one, stored)).toMatchObject({
     succeeded: true,
     nested: [{ succeeded: false, nested: [held] }, held],
     results: null,

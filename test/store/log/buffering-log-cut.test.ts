@@ -44,7 +44,7 @@ test("a prepared reset succeeds on a full disk, and prepareReset reports lack of
 
 test("a cut removes written entries and keeps buffered ones", () => {
   const { log, waiting } = full();
-  log.cut(logIndex(20));
+  log.truncatePrefix(logIndex(20));
   expect([log.isFull, ...numbers(log)]).toEqual([true, 20, 30, 32]);
   expect(() => log.read(logIndex(20), logIndex(32), 1)).toThrow(AssertionError);
   expect(log.read(logIndex(31), logIndex(32), 1)[0]).toBe(waiting[0]);

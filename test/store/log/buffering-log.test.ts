@@ -65,7 +65,7 @@ describe("BufferingLog with free disk space", () => {
     expect(rig.read(2, 4)).toEqual(recordsOf(entries.slice(1, 4)));
     rig.clock.run();
     const { log, store } = rig;
-    expect([log.isFull, log.hasRoom]).toEqual([false, true]);
+    expect([log.isFull, log.hasFreeSpace]).toEqual([false, true]);
     expect([log.lastIndex, log.durableIndex]).toEqual([logIndex(5), logIndex(5)]);
     expect([log.bytesWritten, log.syncs]).toEqual([store.bytesWritten, store.syncs]);
     expect(rig.reports).toEqual([[5, 0]]);
@@ -77,7 +77,7 @@ describe("BufferingLog with free disk space", () => {
     rig.leaveRoom(0);
     rig.bring(2, 1, 1200);
     expect(rig.disk.has(RESERVE_FILE)).toBe(false);
-    expect([rig.log.isFull, rig.log.hasRoom]).toEqual([false, false]);
+    expect([rig.log.isFull, rig.log.hasFreeSpace]).toEqual([false, false]);
     expect(rig.reopened().length).toBe(2);
   });
 
@@ -100,7 +100,7 @@ describe("BufferingLog on a full disk", () => {
     const { rig } = full();
     const { log } = rig;
     expect(rig.disk.has(RESERVE_FILE)).toBe(false);
-    expect([log.isFull, log.hasRoom]).toEqual([true, false]);
+    expect([log.isFull, log.hasFreeSpace]).toEqual([true, false]);
     expect([log.lastIndex, log.durableIndex]).toEqual([logIndex(5), logIndex(3)]);
     rig.clock.run();
     expect(rig.reports).toEqual([[3, 0]]);
@@ -219,10 +219,10 @@ describe("BufferingLog when disk space returns", () => {
     expect(rig.log.isFull).toBe(true);
     rig.disk.capacityBytes = ALL;
     rig.log.restoreReserve();
-    expect([rig.log.isFull, rig.log.hasRoom]).toEqual([false, false]);
+    expect([rig.log.isFull, rig.log.hasFreeSpace]).toEqual([false, false]);
     expect(rig.reports).toEqual([[3, 0]]);
     rig.clock.run();
-    expect([rig.log.isFull, rig.log.hasRoom]).toEqual([false, true]);
+    expect([rig.log.isFull, rig.log.hasFreeSpace]).toEqual([false, true]);
     expect(rig.log.durableIndex).toBe(logIndex(6));
     expect(rig.reports.at(-1)).toEqual([6, 0]);
     expect(rig.reopened()).toEqual(recordsOf([...written, ...waiting, ...short]));
@@ -257,13 +257,13 @@ describe("BufferingLog when disk space returns", () => {
     const { rig, written, waiting } = full();
     rig.disk.capacityBytes = ALL;
     const later = rig.bring(6, 1);
-    expect([rig.log.isFull, rig.log.hasRoom]).toEqual([false, false]);
+    expect([rig.log.isFull, rig.log.hasFreeSpace]).toEqual([false, false]);
     expect(rig.reopened()).toEqual(recordsOf([...written, ...waiting, ...later]));
   });
 });
 
 describe("BufferingLog delegation", () => {
-  test("forwards rewriteDurableMark and clearForgotten to the hard state", () => {
+  test("forwards rewriteDurableMark and clearLostEntries to the hard state", () => {
     const rig = new BufferingRig();
     rig.bring(1, 4);
     rig.clock.run();
@@ -273,10 +273,10 @@ describe("BufferingLog delegation", () => {
     const segment = rig.disk.list().find((name) => name.startsWith("log-")) ?? "";
     rig.disk.cut(segment, 200);
     const opened = rig.open({ onDurable: () => {} });
-    expect(opened.recovered.forgottenUpTo).toBe(logIndex(4));
-    new BufferingLog(opened.store).clearForgotten();
+    expect(opened.recovered.lostUpTo).toBe(logIndex(4));
+    new BufferingLog(opened.store).clearLostEntries();
     rig.clock.run();
     rig.disk.kill();
-    expect(rig.open().recovered.forgottenUpTo).toBe(null);
+    expect(rig.open().recovered.lostUpTo).toBe(null);
   });
 });

@@ -17,7 +17,7 @@ import {
 import type { SnapshotEnd } from "../../../src/store/log/replayed-log";
 import { SegmentedLog } from "../../../src/store/log/segmented-log";
 import type { FileSystem } from "../../../src/store/ports";
-import { CrashRig } from "../mortal-rig";
+import { CrashRig } from "../crash-rig";
 import { ManualClock, tinyLimits } from "../store-rig";
 
 /** An entry in the model. If a snapshot covers it, only its term is known. */
@@ -92,7 +92,7 @@ export class CutLogRig extends CrashRig {
     const found = recoverLog(fileSystem, hardState.slot.mark, this.snapshot);
     const { ends, positions } = found.log;
     const mark = { batch: ends.lastBatch, index: ends.lastIndex };
-    hardState.writeNow({ mark, forgottenUpTo: found.forgottenUpTo });
+    hardState.writeNow({ mark, lostUpTo: found.lostUpTo });
     const reserve = new Reserve(fileSystem, this.#limits.reserveBytes, onFatal);
     reserve.restoreNow();
     this.#store = new SegmentedLog({
@@ -164,7 +164,7 @@ export class CutLogRig extends CrashRig {
     if (index <= (before?.lastIndex ?? 0)) return;
     const lastTerm = term(this.#log[index - 1]?.term ?? expect.unreachable());
     this.snapshots = [...this.snapshots, { lastIndex: logIndex(index), lastTerm }].slice(-2);
-    if (before) this.store.cut(before.lastIndex);
+    if (before) this.store.truncatePrefix(before.lastIndex);
   }
 
   /** Installs a snapshot from another node and resets the log. */
@@ -221,9 +221,9 @@ export class CutLogRig extends CrashRig {
   /**
    * Checks that the log is a state from the model and has all durable entries after the snapshot.
    */
-  #expectPromised({ forgottenUpTo, log }: RecoveredLog): void {
+  #expectPromised({ lostUpTo, log }: RecoveredLog): void {
     const { store, snapshot } = this;
-    expect(forgottenUpTo).toBe(null);
+    expect(lostUpTo).toBe(null);
     expect(log.entries.length).toBe(store.lastIndex - store.baseIndex);
     expect(Number(store.baseIndex)).toBeLessThanOrEqual(snapshot?.lastIndex ?? 0);
     expect(Number(log.commitIndex)).toBeGreaterThanOrEqual(snapshot?.lastIndex ?? 0);

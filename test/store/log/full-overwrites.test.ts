@@ -36,7 +36,7 @@ describe("a full disk on which overwrites and syncs fail", () => {
       fullFor(rig, [kind], kind === "write" ? 2 : 1);
       rig.append(opened, 2);
       rig.clock.run();
-      expect(opened.store.hasRoom).toBe(false);
+      expect(opened.store.hasFreeSpace).toBe(false);
       expect([Number(opened.store.durableIndex), rig.fatal]).toEqual([3, []]);
       rig.disk.crash(() => 0);
       expect(Number(rig.open().store.lastIndex)).toBe(3);

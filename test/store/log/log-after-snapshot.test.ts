@@ -25,10 +25,10 @@ const indexes = (entries: readonly { readonly index: LogIndex }[]) => {
 
 describe("a log recovered with a snapshot", () => {
   test("uses its first entry as the base if the snapshot covers it", () => {
-    const { log, trimmed, forgottenUpTo } = cutAtTen().recover(snapshot(25));
+    const { log, trimmed, lostUpTo } = cutAtTen().recover(snapshot(25));
     expect(log.base).toEqual(snapshotBase(11));
     expect(indexes(log.entries)).toEqual([12, 30]);
-    expect([trimmed, forgottenUpTo, Number(log.commitIndex)]).toEqual([null, null, 25]);
+    expect([trimmed, lostUpTo, Number(log.commitIndex)]).toEqual([null, null, 25]);
   });
 
   test("uses the snapshot's last entry as the base if it starts right after it", () => {
@@ -91,8 +91,8 @@ describe("a log recovered with a snapshot", () => {
       rig.disk.lose(rig.segmentNames[1] ?? "");
       return rig.recover(snapshot(found));
     };
-    expect(Number(lost(29).forgottenUpTo)).toBe(30);
-    expect(lost(30).forgottenUpTo).toBe(null);
+    expect(Number(lost(29).lostUpTo)).toBe(30);
+    expect(lost(30).lostUpTo).toBe(null);
   });
 
   test.each([
@@ -103,8 +103,8 @@ describe("a log recovered with a snapshot", () => {
     const rig = cutAtTen();
     spoil(rig, rig.segmentNames[1] ?? "");
     for (const _ of [1, 2, 3]) {
-      const { forgottenUpTo, log } = rig.recover(snapshot(25));
-      expect([forgottenUpTo, log.lastIndex].map(Number)).toEqual([30, 25]);
+      const { lostUpTo, log } = rig.recover(snapshot(25));
+      expect([lostUpTo, log.lastIndex].map(Number)).toEqual([30, 25]);
     }
   });
 });
@@ -124,7 +124,7 @@ describe("a log that does not connect to the snapshot", () => {
     expect(rig.segmentNames.length).toBe(1);
     rig.disk.crash(() => 0);
     const again = rig.recover(found);
-    expect([again.log.base, again.forgottenUpTo]).toEqual([log.base, null]);
+    expect([again.log.base, again.lostUpTo]).toEqual([log.base, null]);
     expect(rig.segmentNames.length).toBe(1);
   });
 

@@ -56,9 +56,9 @@ describe("cut", () => {
 
   test("keeps a segment with an entry after the base, and never lowers the base", () => {
     const rig = threeSegments();
-    rig.store.cut(logIndex(19));
+    rig.store.truncatePrefix(logIndex(19));
     expect(firstNamed(rig)).toEqual([11, 21]);
-    rig.store.cut(logIndex(12));
+    rig.store.truncatePrefix(logIndex(12));
     expect(Number(rig.store.baseIndex)).toBe(19);
     rig.expectReadable();
   });
@@ -67,7 +67,7 @@ describe("cut", () => {
     const rig = threeSegments();
     rig.append(1, { first: 5 });
     rig.clock.run();
-    rig.store.cut(logIndex(5));
+    rig.store.truncatePrefix(logIndex(5));
     // If they were removed and the last batch were lost, the log would have a gap.
     expect(firstNamed(rig)).toEqual([1, 11, 21]);
   });
@@ -76,7 +76,7 @@ describe("cut", () => {
     const rig = threeSegments();
     rig.compact(29);
     rig.compact(30);
-    rig.store.cut(logIndex(30));
+    rig.store.truncatePrefix(logIndex(30));
     expect(firstNamed(rig)).toEqual([21]);
     expect([rig.store.baseIndex, rig.store.lastIndex]).toEqual([logIndex(30), logIndex(30)]);
     rig.append(2);
@@ -88,18 +88,18 @@ describe("cut", () => {
 
   test("makes entries unreadable, and rejects entries that are not durable", () => {
     const rig = threeSegments();
-    rig.store.cut(logIndex(20));
+    rig.store.truncatePrefix(logIndex(20));
     expect(() => rig.store.read(logIndex(20), logIndex(21), 1)).toThrow(AssertionError);
     expect(rig.store.read(logIndex(21), logIndex(21), 1).length).toBe(1);
     rig.append(1);
-    expect(() => rig.store.cut(logIndex(31))).toThrow(AssertionError);
+    expect(() => rig.store.truncatePrefix(logIndex(31))).toThrow(AssertionError);
   });
 
   test("frees the chunks of Positions", () => {
     const positions = new Positions();
     for (let index = 100_001; index <= 140_000; index++) positions.set(logIndex(index), 7, index);
     const before = positions.chunkCount;
-    positions.cut(logIndex(130_000));
+    positions.truncatePrefix(logIndex(130_000));
     expect([before, positions.chunkCount]).toEqual([40, 11]);
     expect(positions.get(logIndex(130_001))).toEqual({ segment: 7, offset: 130_001 });
     expect(() => positions.get(logIndex(100_001))).toThrow(AssertionError);
@@ -113,7 +113,7 @@ describe("cut", () => {
     rig.append(20_000, { bytes: 4 });
     expect(positions.chunkCount).toBe(20);
     rig.clock.run();
-    rig.store.cut(logIndex(17_000));
+    rig.store.truncatePrefix(logIndex(17_000));
     expect(positions.chunkCount).toBe(4);
     rig.install(30_000);
     expect(positions.chunkCount).toBe(0);
@@ -125,7 +125,7 @@ describe("cut", () => {
   ] as const)("stops the node when the disk refuses to %s: %s", (kind, code) => {
     const rig = threeSegments();
     rig.disk.onOperation = (operation) => (operation.kind === kind ? { kind: "ioError" } : null);
-    expect(() => rig.store.cut(logIndex(20))).toThrow(FatalError);
+    expect(() => rig.store.truncatePrefix(logIndex(20))).toThrow(FatalError);
     expect(rig.fatal.map((error) => error.code)).toEqual([code]);
     expect(() => rig.append(1)).toThrow(FatalError);
   });
@@ -152,8 +152,8 @@ describe("reset", () => {
     rig.install(7);
     expect(Number(rig.store.lastIndex)).toBe(7);
     rig.disk.crash(() => 0);
-    const { forgottenUpTo, log } = rig.open();
-    expect([forgottenUpTo, Number(log.lastIndex)]).toEqual([null, 7]);
+    const { lostUpTo, log } = rig.open();
+    expect([lostUpTo, Number(log.lastIndex)]).toEqual([null, 7]);
     rig.append(2);
     rig.clock.run();
     rig.expectReadable();

@@ -33,36 +33,36 @@ describe("a log that ends below its durable mark", () => {
     rig.disk.cut(SEGMENT, size);
     const { recovered, store } = rig.open();
     expect(store.lastIndex).toBe(logIndex(last));
-    expect(recovered.forgottenUpTo).toBe(logIndex(8));
+    expect(recovered.lostUpTo).toBe(logIndex(8));
   });
 
   test("is detected after truncation at any byte, even within a record header", () => {
     for (let size = 0; size < LOG_BYTES; size++) {
       const rig = closed();
       rig.disk.cut(SEGMENT, size);
-      expect([size, rig.open().recovered.forgottenUpTo]).toEqual([size, logIndex(8)]);
+      expect([size, rig.open().recovered.lostUpTo]).toEqual([size, logIndex(8)]);
     }
   });
 
   test("is detected if the segment file is missing", () => {
     const rig = closed();
     rig.disk.lose(SEGMENT);
-    expect(rig.open().recovered.forgottenUpTo).toBe(logIndex(8));
+    expect(rig.open().recovered.lostUpTo).toBe(logIndex(8));
   });
 
   test("is reported across restarts until the log reaches the mark again", () => {
     const rig = closed();
     rig.disk.cut(SEGMENT, 532);
     const first = rig.open();
-    expect(first.recovered.forgottenUpTo).toBe(logIndex(8));
+    expect(first.recovered.lostUpTo).toBe(logIndex(8));
     const missing = 7 - first.store.lastIndex;
     rig.append(first, missing);
     rig.close(first);
     const second = rig.open();
-    expect(second.recovered.forgottenUpTo).toBe(logIndex(8));
+    expect(second.recovered.lostUpTo).toBe(logIndex(8));
     rig.append(second, 1);
     rig.close(second);
-    expect(rig.open().recovered.forgottenUpTo).toBe(null);
+    expect(rig.open().recovered.lostUpTo).toBe(null);
   });
 
   test("is detected after a kill once the mark was synced", () => {
@@ -71,7 +71,7 @@ describe("a log that ends below its durable mark", () => {
       cut.clock.run();
     });
     rig.disk.cut(SEGMENT, 532);
-    expect(rig.open().recovered.forgottenUpTo).toBe(logIndex(6));
+    expect(rig.open().recovered.lostUpTo).toBe(logIndex(6));
   });
 
   test("is detected after a kill even if only the log was synced", () => {
@@ -82,7 +82,7 @@ describe("a log that ends below its durable mark", () => {
     rig.clock.run();
     rig.disk.kill();
     rig.disk.cut(SEGMENT, FIRST_BATCH_OFFSET);
-    expect(rig.open().recovered.forgottenUpTo).toBe(logIndex(2));
+    expect(rig.open().recovered.lostUpTo).toBe(logIndex(2));
   });
 
   test("is detected again after a power failure during recovery", () => {
@@ -111,7 +111,7 @@ describe("a log that ends below its durable mark", () => {
       expect(rig.survives(() => rig.open())).toBe(false);
       rig.disk.crash(() => 0);
       rig.disk.onOperation = () => null;
-      expect([operation, rig.open().recovered.forgottenUpTo]).toEqual([operation, logIndex(2)]);
+      expect([operation, rig.open().recovered.lostUpTo]).toEqual([operation, logIndex(2)]);
     }
   });
 
@@ -126,7 +126,7 @@ describe("a log that ends below its durable mark", () => {
     rig.disk.crash(() => 0);
     rig.disk.cut(SEGMENT, 332);
     // Batches have 214 bytes. The second exceeds the limit, and the third does not reach it again.
-    expect(rig.open().recovered.forgottenUpTo).toBe(logIndex(4));
+    expect(rig.open().recovered.lostUpTo).toBe(logIndex(4));
   });
 
   test("is detected after the log has rolled to a new segment", () => {
@@ -139,7 +139,7 @@ describe("a log that ends below its durable mark", () => {
     const [first, second] = rig.disk.list().filter((name) => name.startsWith("log-"));
     rig.disk.lose(second ?? "");
     rig.disk.cut(first ?? "", 300);
-    expect(rig.open().recovered.forgottenUpTo).toBe(logIndex(4));
+    expect(rig.open().recovered.lostUpTo).toBe(logIndex(4));
   });
 
   test("is detected if a lost truncation brings replaced entries back", () => {
@@ -157,7 +157,7 @@ describe("a log that ends below its durable mark", () => {
     const { recovered, store } = rig.open();
     // The old entries 2 to 4 are back, although replacements of 2 and 3 may have been acknowledged.
     expect(store.lastIndex).toBe(logIndex(4));
-    expect(recovered.forgottenUpTo).toBe(logIndex(5));
+    expect(recovered.lostUpTo).toBe(logIndex(5));
   });
 
   /** A truncated log plus one durable entry, which Raft considers sufficient. */
@@ -167,42 +167,42 @@ describe("a log that ends below its durable mark", () => {
     const opened = rig.open();
     rig.append(opened, 1);
     rig.clock.run();
-    opened.store.clearForgotten();
+    opened.store.clearLostEntries();
     return { rig, opened };
   }
 
-  test("is no longer reported after clearForgotten", () => {
+  test("is no longer reported after clearLostEntries", () => {
     const { rig, opened } = released();
-    opened.store.clearForgotten();
+    opened.store.clearLostEntries();
     const { syncs } = opened.store;
     rig.clock.run();
     expect(opened.store.syncs - syncs).toBe(1);
     rig.disk.crash(() => 0);
     const again = rig.open();
-    expect(again.recovered.forgottenUpTo).toBe(null);
+    expect(again.recovered.lostUpTo).toBe(null);
     expect(again.store.lastIndex).toBe(opened.store.lastIndex);
   });
 
-  test("is still reported if the power fails before clearForgotten is durable", () => {
+  test("is still reported if the power fails before clearLostEntries is durable", () => {
     const { rig } = released();
     rig.disk.crash(() => 0);
-    expect(rig.open().recovered.forgottenUpTo).toBe(logIndex(8));
+    expect(rig.open().recovered.lostUpTo).toBe(logIndex(8));
   });
 
-  test("is detected again if it is truncated after clearForgotten", () => {
+  test("is detected again if it is truncated after clearLostEntries", () => {
     const { rig, opened } = released();
     rig.clock.run();
     const { lastIndex } = opened.store;
     rig.disk.kill();
     rig.disk.cut(SEGMENT, 332);
-    expect(rig.open().recovered.forgottenUpTo).toBe(lastIndex);
+    expect(rig.open().recovered.lostUpTo).toBe(lastIndex);
   });
 
-  test("clearForgotten writes nothing if no entries were lost", () => {
+  test("clearLostEntries writes nothing if no entries were lost", () => {
     const rig = new StoreRig(largeSegments);
     const { store } = rig.open();
     const { syncs } = store;
-    store.clearForgotten();
+    store.clearLostEntries();
     rig.clock.run();
     expect(store.syncs).toBe(syncs);
   });

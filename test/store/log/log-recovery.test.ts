@@ -27,7 +27,7 @@ describe("recovery", () => {
       byteLength: 83,
       configuration: null,
     });
-    expect(recovered).toMatchObject({ commitIndex: 6, forgottenUpTo: null, trimmed: null });
+    expect(recovered).toMatchObject({ commitIndex: 6, lostUpTo: null, trimmed: null });
   });
 
   test("syncs data that a killed process had only written", () => {
@@ -77,7 +77,7 @@ describe("a torn tail above the durable mark", () => {
     const { recovered, store } = rig.open();
     expect(store.lastIndex).toBe(logIndex(lastIndex));
     expect(recovered.trimmed).toMatch(/trimmed \d+ bytes from byte \d+ on/);
-    expect(recovered.forgottenUpTo).toBe(null);
+    expect(recovered.lostUpTo).toBe(null);
   });
 
   test("is trimmed durably, so later appends survive and nothing reappears", () => {
@@ -189,7 +189,7 @@ describe("corruption at or below the durable mark", () => {
       rig.clock.run();
       rig.disk.flipBit(SEGMENT, byte, byte % 8);
       // A length past the end of the file looks like truncation, so the node must catch up to vote.
-      const outcome = ended(() => rig.open().recovered.forgottenUpTo);
+      const outcome = ended(() => rig.open().recovered.lostUpTo);
       const isNoticed = outcome === "log_corrupted" || outcome === logIndex(2);
       expect([byte, isNoticed]).toEqual([byte, true]);
     }

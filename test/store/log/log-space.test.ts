@@ -45,14 +45,14 @@ describe("a full disk", () => {
   test("the reserve is allocated on the first start", () => {
     const rig = new StoreRig();
     const { store } = rig.open();
-    expect(store.hasRoom).toBe(true);
+    expect(store.hasFreeSpace).toBe(true);
     expect(rig.disk.file(RESERVE_FILE).size).toBe(reserveBytes);
   });
 
-  test("an append that does not fit releases the reserve and clears hasRoom", () => {
+  test("an append that does not fit releases the reserve and clears hasFreeSpace", () => {
     const { rig, opened } = nearlyFull(0);
     rig.append(opened, 1, { bytes: 1200 });
-    expect(opened.store.hasRoom).toBe(false);
+    expect(opened.store.hasFreeSpace).toBe(false);
     expect(rig.disk.list()).not.toContain(RESERVE_FILE);
     rig.clock.run();
     rig.close(opened);
@@ -108,16 +108,16 @@ describe("a full disk", () => {
     rig.append(opened, 1, { bytes: 1200 });
     opened.store.restoreReserve();
     rig.clock.run();
-    expect(opened.store.hasRoom).toBe(false);
+    expect(opened.store.hasFreeSpace).toBe(false);
     rig.disk.capacityBytes += 10_000;
     opened.store.restoreReserve();
     opened.store.restoreReserve();
-    expect(opened.store.hasRoom).toBe(false);
+    expect(opened.store.hasFreeSpace).toBe(false);
     rig.clock.run();
-    expect(opened.store.hasRoom).toBe(true);
+    expect(opened.store.hasFreeSpace).toBe(true);
     rig.disk.crash(() => 0);
     expect(rig.disk.file(RESERVE_FILE).size).toBe(reserveBytes);
-    expect(rig.open().store.hasRoom).toBe(true);
+    expect(rig.open().store.hasFreeSpace).toBe(true);
   });
 
   test("is tolerated when not even a file can be created", () => {
@@ -126,11 +126,11 @@ describe("a full disk", () => {
     rig.disk.onOperation = ({ kind }) =>
       kind === "create" ? { kind: "noSpace", bytesTaken: 0 } : null;
     opened.store.restoreReserve();
-    expect(opened.store.hasRoom).toBe(false);
+    expect(opened.store.hasFreeSpace).toBe(false);
     rig.clock.run();
     rig.disk.kill();
     const reopened = rig.open();
-    expect([Number(reopened.store.lastIndex), reopened.store.hasRoom]).toEqual([2, false]);
+    expect([Number(reopened.store.lastIndex), reopened.store.hasFreeSpace]).toEqual([2, false]);
   });
 
   test.each([
@@ -145,7 +145,7 @@ describe("a full disk", () => {
       operation.kind === "rename" ? { kind, bytesTaken: 0 } : null;
     opened.store.restoreReserve();
     rig.clock.run();
-    expect(opened.store.hasRoom).toBe(false);
+    expect(opened.store.hasFreeSpace).toBe(false);
     expect(rig.fatal.map(({ code }) => code)).toEqual([...fatal]);
   });
 
@@ -156,7 +156,7 @@ describe("a full disk", () => {
     opened.store.restoreReserve();
     expect(refused(() => rig.append(opened, 1, { bytes: 1800 }))).toBe(false);
     rig.clock.run();
-    expect(opened.store.hasRoom).toBe(false);
+    expect(opened.store.hasFreeSpace).toBe(false);
   });
 
   test("does not prevent a node from starting or voting", () => {
@@ -166,7 +166,7 @@ describe("a full disk", () => {
     rig.leaveRoom(0);
     rig.close(opened);
     const reopened = rig.open();
-    expect(reopened.store.hasRoom).toBe(false);
+    expect(reopened.store.hasFreeSpace).toBe(false);
     rig.vote(reopened, 2);
     rig.clock.run();
     rig.disk.crash(() => 0);
@@ -238,7 +238,7 @@ describe("a partial write", () => {
     rig.disk.onOperation = ({ kind }) =>
       kind === "write" && ++writes === 1 ? { kind: "noSpace", bytesTaken: 100 } : null;
     rig.append(opened, 2);
-    expect(opened.store.hasRoom).toBe(false);
+    expect(opened.store.hasFreeSpace).toBe(false);
     rig.close(opened);
     expect(Number(rig.open().store.lastIndex)).toBe(3);
   });

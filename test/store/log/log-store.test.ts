@@ -20,7 +20,7 @@ function reporting() {
 describe("appending", () => {
   test("begins empty", () => {
     const { recovered, store } = new StoreRig().open();
-    expect(recovered).toMatchObject({ entries: [], commitIndex: 0, forgottenUpTo: null });
+    expect(recovered).toMatchObject({ entries: [], commitIndex: 0, lostUpTo: null });
     expect([store.lastIndex, store.durableIndex]).toEqual([logIndex(0), logIndex(0)]);
   });
 

@@ -5,8 +5,8 @@ import { NO_ACCESS } from "../../../src/model/access";
 import { diskId, initialConfiguration, logIndex, nodeId, revision } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import {
-  ANSWERS,
   BLOCK_BYTES_MAX,
+  CACHED_RESULTS,
   decodeBlock,
   END_BYTES,
   ITEMS,
@@ -15,7 +15,7 @@ import {
 import { loadSnapshot, SnapshotLoader } from "../../../src/store/snapshots/snapshot-loader";
 import { randomFrom, seededRandom } from "../../seeded-random";
 import { AppliedLog, deleteCommand, keyIsAbsent, setCommand, text } from "../kv/applied-log";
-import { about, entryAt, foldOf, itemsOf, snapshotOf, sourceOf } from "./snapshot-rig";
+import { about, collectItems, entryAt, foldOf, snapshotOf, sourceOf } from "./snapshot-rig";
 
 const makeProjection = () => new KvProjection();
 const load = (bytes: Uint8Array) =>
@@ -25,10 +25,11 @@ const load = (bytes: Uint8Array) =>
 function through(kv: KvProjection, blockBytes?: number): KvProjection {
   const { state } = load(snapshotOf(kv, {}, blockBytes).bytes);
   expect(state.stateHash).toBe(kv.stateHash);
-  expect(itemsOf(state)).toEqual(itemsOf(kv));
-  const { answerCount, appliedIndex, appliedTerm, byteLength, lastTimeMs, revision, size } = kv;
+  expect(collectItems(state)).toEqual(collectItems(kv));
+  const { cachedResultCount, appliedIndex, appliedTerm, byteLength, lastTimeMs, revision, size } =
+    kv;
   expect(state).toMatchObject({ appliedIndex, appliedTerm, lastTimeMs, revision });
-  expect(state).toMatchObject({ answerCount, byteLength, size });
+  expect(state).toMatchObject({ cachedResultCount, byteLength, size });
   return state;
 }
 
@@ -38,7 +39,7 @@ describe("a snapshot round trip", () => {
       for (const blockBytes of [1, 200, 1e6]) {
         const state = through(foldOf(count), blockBytes);
         expect(foldOf(count + 60, state).stateHash).toBe(foldOf(count + 60).stateHash);
-        expect(itemsOf(state)).toEqual(itemsOf(foldOf(count + 60)));
+        expect(collectItems(state)).toEqual(collectItems(foldOf(count + 60)));
       }
     }
   });
@@ -102,7 +103,7 @@ describe("a snapshot file", () => {
     const configuration = { index: logIndex(3), configuration: initialConfiguration([member]) };
     const kv = foldOf(20);
     const { head } = load(snapshotOf(kv, { configuration }).bytes);
-    const { answerCount, keyCount, stateHash, timeMs } = kv.cut().head;
+    const { cachedResultCount, keyCount, stateHash, timeMs } = kv.openView().head;
     const noHistory = {
       level: 0,
       compactedRevision: kv.revision,
@@ -112,7 +113,7 @@ describe("a snapshot file", () => {
     expect(head).toEqual({
       ...about,
       configuration,
-      ...{ answerCount, keyCount, stateHash, timeMs },
+      ...{ cachedResultCount, keyCount, stateHash, timeMs },
       ...noHistory,
       eventsFrom: revision(kv.revision + 1),
       lastIndex: kv.appliedIndex,
@@ -145,7 +146,7 @@ describe("a snapshot file", () => {
       crypto.getRandomValues(random);
       log.set(`${key}`, { kind: "bytes", bytes: random.slice() });
     }
-    const { bytes, pieces } = snapshotOf(kv, {}, 4096);
+    const { bytes, chunks: pieces } = snapshotOf(kv, {}, 4096);
     expect(pieces.length).toBeGreaterThan(25);
     for (const piece of pieces) expect(piece.length).toBeLessThan(4096 + 250);
     const loader = new SnapshotLoader({ file: sourceOf(bytes), expected: {}, makeProjection });
@@ -167,9 +168,9 @@ describe("a snapshot file", () => {
 
 /** Returns the uncompressed contents of a snapshot's blocks. */
 const blocksOf = (kv: KvProjection, blockBytes: number) =>
-  snapshotOf(kv, {}, blockBytes).pieces.flatMap((piece) => {
+  snapshotOf(kv, {}, blockBytes).chunks.flatMap((piece) => {
     const payload = piece.subarray(RECORD_HEADER_BYTES);
-    return payload[0] === ITEMS || payload[0] === ANSWERS ? [decodeBlock(payload)] : [];
+    return payload[0] === ITEMS || payload[0] === CACHED_RESULTS ? [decodeBlock(payload)] : [];
   });
 
 describe("snapshot block encoding", () => {

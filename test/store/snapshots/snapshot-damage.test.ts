@@ -35,7 +35,7 @@ function damage(bytes: Uint8Array, expected?: ExpectedSnapshot): string {
 }
 
 const sample = snapshotOf(foldOf(60));
-const [preamble, head, ...rest] = sample.pieces as [Uint8Array, Uint8Array, ...Uint8Array[]];
+const [preamble, head, ...rest] = sample.chunks as [Uint8Array, Uint8Array, ...Uint8Array[]];
 const blocks = rest.slice(0, -1);
 
 /** Builds a file from these records with a matching `END` record. */
@@ -132,7 +132,7 @@ describe("a snapshot with valid record checksums", () => {
     log.lastIndex = logIndex(0);
     const same = new KvProjection();
     new AppliedLog(same).set("a", "2");
-    const [, , block] = snapshotOf(same).pieces as [Uint8Array, Uint8Array, Uint8Array];
+    const [, , block] = snapshotOf(same).chunks as [Uint8Array, Uint8Array, Uint8Array];
     expect(damage(fileOf(encodeHead(found), block))).toContain("hash");
   });
 

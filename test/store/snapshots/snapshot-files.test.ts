@@ -3,7 +3,7 @@ import { clusterId, type SnapshotInfo } from "../../../src/model/types";
 import { RESERVE_FILE } from "../../../src/store/directory/reserve";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { NoSpaceError, SnapshotDamagedError } from "../../../src/store/ports";
-import { about, foldOf, itemsOf, SnapshotRig, snapshotOf } from "./snapshot-rig";
+import { about, collectItems, foldOf, SnapshotRig, snapshotOf } from "./snapshot-rig";
 
 /** An open store with the given number of entries. */
 function rigWith(entries: number, options?: ConstructorParameters<typeof SnapshotRig>[0]) {
@@ -36,7 +36,7 @@ describe("writing a snapshot", () => {
     const rig = rigWith(30);
     const { projection, snapshots } = rig.opened;
     const expected = snapshotOf(foldOf(30));
-    const writing = snapshots.write(projection.cut(), about);
+    const writing = snapshots.write(projection.openView(), about);
     rig.append(5);
     for (let slices = 0; !writing.writeSlice(); slices++) if (slices % 2 === 0) rig.append(1);
     expect(writing.byteLength).toBe(expected.info.byteLength);
@@ -60,7 +60,7 @@ describe("writing a snapshot", () => {
     const rig = rigWith(30);
     const { projection, snapshots } = rig.opened;
     for (const slices of [0, 1, 3]) {
-      const cut = projection.cut();
+      const cut = projection.openView();
       const writing = snapshots.write(cut, about);
       expect(rig.names).toEqual([]);
       for (let slice = 0; slice < slices; slice++) writing.writeSlice();
@@ -71,7 +71,7 @@ describe("writing a snapshot", () => {
     }
     // Abandoning also works during the sync.
     rig.write().abandon();
-    const writing = snapshots.write(projection.cut(), about);
+    const writing = snapshots.write(projection.openView(), about);
     while (!writing.writeSlice());
     writing.sync(() => expect.unreachable());
     writing.abandon();
@@ -82,7 +82,7 @@ describe("writing a snapshot", () => {
 
   test("stops the store if a sync fails, even after it was abandoned", () => {
     const rig = rigWith(10);
-    const writing = rig.opened.snapshots.write(rig.opened.projection.cut(), about);
+    const writing = rig.opened.snapshots.write(rig.opened.projection.openView(), about);
     while (!writing.writeSlice());
     rig.disk.onOperation = ({ kind }) => (kind === "sync" ? { kind: "ioError" } : null);
     writing.sync(() => expect.unreachable());
@@ -94,7 +94,7 @@ describe("writing a snapshot", () => {
   test("cannot publish before the sync or after a newer snapshot", () => {
     const rig = rigWith(10);
     const { projection, snapshots } = rig.opened;
-    const writing = snapshots.write(projection.cut(), about);
+    const writing = snapshots.write(projection.openView(), about);
     expect(() => writing.publish()).toThrow("when all of it is written");
     while (!writing.writeSlice());
     expect(() => writing.publish()).toThrow("only a synced file is published");
@@ -137,9 +137,9 @@ describe("writing a snapshot", () => {
     let used = 0;
     for (const name of rig.disk.list()) used += rig.disk.file(name).size;
     rig.disk.capacityBytes = used + 10;
-    const writing = snapshots.write(projection.cut(), about);
+    const writing = snapshots.write(projection.openView(), about);
     writing.writeSlice();
-    expect(store.hasRoom).toBe(false);
+    expect(store.hasFreeSpace).toBe(false);
     expect(rig.disk.list()).not.toContain(RESERVE_FILE);
     rig.disk.capacityBytes = 0;
     expect(() => writing.writeSlice()).toThrow(NoSpaceError);
@@ -188,8 +188,8 @@ describe("receiving a snapshot", () => {
     expect(head.configuration).toEqual(about.configuration);
     expect(() => receiving.loadSlice()).toThrow("loaded once");
     expect(receiving.publish()).toEqual(incoming.info);
-    projection.adopt(state);
-    expect(itemsOf(projection)).toEqual(itemsOf(foldOf(50)));
+    projection.replaceState(state);
+    expect(collectItems(projection)).toEqual(collectItems(foldOf(50)));
     expect(snapshots.published).toEqual([incoming.info]);
     expect(rig.names).toEqual(["snapshot-0000000000000050-0000000000000001.balsa"]);
     expect(snapshots.read(incoming.info, 0, 1e6)).toEqual(incoming.bytes);
@@ -240,7 +240,7 @@ describe("receiving a snapshot", () => {
   test("works while the same snapshot is being written locally", () => {
     const rig = rigWith(50);
     const { projection, snapshots } = rig.opened;
-    const writing = snapshots.write(projection.cut(), about);
+    const writing = snapshots.write(projection.openView(), about);
     writing.writeSlice();
     const receiving = receive(rig, incoming.bytes, incoming.info);
     writing.abandon();

@@ -76,7 +76,7 @@ describe("a restart", () => {
   test("removes temporary files and obsolete snapshots", () => {
     const rig = withTwo();
     rig.open();
-    rig.opened.snapshots.write(rig.opened.projection.cut(), about).writeSlice();
+    rig.opened.snapshots.write(rig.opened.projection.openView(), about).writeSlice();
     rig.opened.snapshots.receive(snapshotOf(foldOf(50)).info).write(0, new Uint8Array(9));
     expect(rig.names.length).toBe(4);
     rig.disk.kill();
@@ -165,7 +165,7 @@ describe("a corrupt snapshot", () => {
       const isOver = rig.survives(() => rig.open());
       rig.disk.kill();
       rig.disk.onOperation = () => null;
-      expect([operation, rig.open().recovered.forgottenUpTo]).toEqual([operation, info.lastIndex]);
+      expect([operation, rig.open().recovered.lostUpTo]).toEqual([operation, info.lastIndex]);
       if (isOver) return;
     }
   });
@@ -203,7 +203,7 @@ describe("a power failure at any operation", () => {
     for (let start = 0; start < 2; start++) {
       const { projection, recovered } = rig.open();
       expect(recovered.damagedSnapshots).toEqual([]);
-      expect(recovered.forgottenUpTo).toBe(null);
+      expect(recovered.lostUpTo).toBe(null);
       expect(projection.appliedIndex).toBeGreaterThanOrEqual(rig.durableIndex);
       expect(projection.stateHash).toBe(foldOf(projection.appliedIndex).stateHash);
       expect(rig.names.every((name) => name.endsWith(".balsa"))).toBe(true);
@@ -259,7 +259,7 @@ describe("a power failure at any operation", () => {
       while (loaded === null) loaded = receiving.loadSlice();
       receiving.publish();
       store.reset({ index: info.lastIndex, term: term(info.lastTerm) });
-      projection.adopt(loaded.state);
+      projection.replaceState(loaded.state);
       rig.append(4);
       rig.takeSnapshot();
       rig.close();

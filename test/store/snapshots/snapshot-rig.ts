@@ -6,7 +6,7 @@ import { encodeCommand } from "../../../src/codec/commands";
 import { encodeEntry } from "../../../src/codec/entries";
 import type { Command } from "../../../src/model/command";
 import type { FatalError } from "../../../src/model/errors";
-import { keyOfText } from "../../../src/model/key";
+import { textToKey } from "../../../src/model/key";
 import {
   clusterId,
   diskId,
@@ -25,9 +25,9 @@ import {
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import type { SnapshotWriting } from "../../../src/store/snapshots/snapshot-files";
 import { encodeSnapshot, type SnapshotOrigin } from "../../../src/store/snapshots/snapshot-format";
+import { CrashRig } from "../crash-rig";
 import { deleteCommand, setCommand, text } from "../kv/applied-log";
 import { pageOf } from "../kv/pages";
-import { CrashRig } from "../mortal-rig";
 import { founders, ManualClock, tinyLimits } from "../store-rig";
 
 /** So small that a few items fill a block. */
@@ -42,15 +42,15 @@ export function snapshotOf(
   kv: KvProjection,
   options: Partial<SnapshotOrigin> = {},
   blockBytes = BLOCK_BYTES,
-): { bytes: Uint8Array; pieces: Uint8Array[]; info: SnapshotInfo } {
-  const cut = kv.cut();
+): { bytes: Uint8Array; chunks: Uint8Array[]; info: SnapshotInfo } {
+  const cut = kv.openView();
   const encoding = encodeSnapshot(cut, { ...about, ...options }, blockBytes);
   const pieces: Uint8Array[] = [];
   for (;;) {
     const next = encoding.next();
     if (next.done) {
       cut.release();
-      return { bytes: new Uint8Array(Buffer.concat(pieces)), pieces, info: next.value };
+      return { bytes: new Uint8Array(Buffer.concat(pieces)), chunks: pieces, info: next.value };
     }
     pieces.push(next.value);
   }
@@ -64,8 +64,8 @@ export const sourceOf = (bytes: Uint8Array) => ({
 });
 
 /** Returns all items of a projection in key order. */
-export const itemsOf = (kv: KvProjection) =>
-  pageOf(kv, { prefix: keyOfText(""), after: null, limit: 1e9, bytesMax: 1e12 }).items;
+export const collectItems = (kv: KvProjection) =>
+  pageOf(kv, { prefix: textToKey(""), after: null, limit: 1e9, bytesMax: 1e12 }).items;
 
 /** Returns the command of entry `index`: a unique set, delete or retry on a small set of keys. */
 export function commandAt(index: number): Command {
@@ -146,7 +146,7 @@ export class SnapshotRig extends CrashRig {
   /** Writes and syncs a snapshot without publishing it. */
   write(): SnapshotWriting {
     const { projection, snapshots } = this.opened;
-    const writing = snapshots.write(projection.cut(), about);
+    const writing = snapshots.write(projection.openView(), about);
     while (!writing.writeSlice());
     writing.sync(() => {});
     this.clock.run();
@@ -158,7 +158,7 @@ export class SnapshotRig extends CrashRig {
     const { snapshots, store } = this.opened;
     store.roll();
     const info = this.write().publish();
-    store.cut(snapshots.published[1]?.lastIndex ?? logIndex(0));
+    store.truncatePrefix(snapshots.published[1]?.lastIndex ?? logIndex(0));
     return info;
   }
 

@@ -4,7 +4,7 @@
  */
 import { parseArgs } from "node:util";
 import { runNodeProgram } from "../../../../src/program/node-program";
-import { EVENT_MS_MAX } from "../../../patience";
+import { EVENT_MS_MAX } from "../../../timeouts";
 import { eventually } from "../../harness/deadline";
 
 const { values } = parseArgs({

@@ -1,0 +1,90 @@
+/** Encoding of the handshake messages: `Hello` opens a connection and `Refusal` rejects it. */
+import type { Hello, Refusal, RefusalCode } from "../model/messages";
+import type {
+  ClusterId,
+  DiskId,
+  Incarnation,
+  LogIndex,
+  NodeId,
+  StartId,
+  Term,
+} from "../model/types";
+import type { Field } from "./byte-writer";
+import {
+  appended,
+  boolean,
+  type FieldType,
+  integer,
+  object,
+  orNull,
+  packFields,
+  positive,
+  text,
+  truncatedText,
+  unpackFields,
+  word,
+} from "./field-types";
+
+/** Maximum length of an ID or address in a handshake, in UTF-16 code units. */
+export const HELLO_TEXT_MAX = 512;
+/** The detail of a refusal is truncated to this many UTF-16 code units. */
+const REFUSAL_DETAIL_MAX = 2_048;
+
+const address = text(HELLO_TEXT_MAX);
+
+const helloType = object<Hello>({
+  protocolVersion: integer(),
+  clusterId: text<ClusterId>(HELLO_TEXT_MAX),
+  nodeId: positive<NodeId>(),
+  diskId: text<DiskId>(HELLO_TEXT_MAX),
+  incarnation: positive<Incarnation>(),
+  apiAddress: address,
+  lastLogIndex: integer<LogIndex>(),
+  lastLogTerm: integer<Term>(),
+  peerAddress: orNull(address),
+  configuredAddress: orNull(address),
+  startId: appended(orNull(positive<StartId>()), null),
+  levelMax: appended(integer(), 0),
+  etcdUrl: appended(orNull(address), null),
+  authorizesOperators: appended(boolean, false),
+  sessionKey: appended(orNull(text(HELLO_TEXT_MAX)), null),
+});
+
+const REFUSAL_CODES: readonly RefusalCode[] = [
+  "protocol_version",
+  "foreign_cluster",
+  "impostor",
+  "wrong_target",
+  "wiped",
+  "removed",
+  "old_incarnation",
+];
+const refusalType = object<Refusal>({
+  code: word(REFUSAL_CODES),
+  detail: truncatedText(REFUSAL_DETAIL_MAX),
+});
+
+function encode<T>(type: FieldType<T>, value: T): Uint8Array {
+  const fields: Field[] = [];
+  type.write(fields, value);
+  return packFields(fields);
+}
+
+export const encodeHello = (hello: Hello): Uint8Array => encode(helloType, hello);
+
+/**
+ * Decodes a hello of any protocol version. Later versions may only append fields, so an unsupported
+ * version can still be read and named in the refusal. Throws `MalformedError`.
+ */
+export const decodeHello = (bytes: Uint8Array): Hello =>
+  helloType.read(unpackFields(bytes, "hello"));
+
+export const encodeRefusal = (refusal: Refusal): Uint8Array => encode(refusalType, refusal);
+
+/** Throws `MalformedError`. */
+export function decodeRefusal(bytes: Uint8Array): Refusal {
+  const reader = unpackFields(bytes, "refusal");
+  const refusal = refusalType.read(reader);
+  reader.end();
+  return refusal;
+}

@@ -1,0 +1,30 @@
+/** A leader stops after a failed sync or a failed assertion (promise 5). */
+import { expect, test } from "bun:test";
+import { EVENT_MS_MAX } from "../../timeouts";
+import { withCluster } from "../harness/cluster";
+import { expectLinearizable } from "../harness/linearizability";
+import { underLoad } from "../harness/load";
+import { faulty } from "../harness/wrappers";
+
+const STOPPED_BY_A_FAULT = 1;
+const faults = [
+  { fault: "sync", reason: "fsync_failed" },
+  { fault: "assertion", reason: "a broken assumption" },
+] as const;
+
+for (const { fault, reason } of faults) {
+  test(`a failed ${fault} stops the leader with a reason, and the others continue`, () =>
+    withCluster({ wrapper: () => faulty(fault) }, async (cluster) => {
+      const leader = await cluster.leader();
+      const history = await underLoad(cluster, async () => {
+        leader.signal("SIGUSR2");
+        expect(await leader.exitCode(EVENT_MS_MAX)).toBe(STOPPED_BY_A_FAULT);
+        await cluster.writable();
+        leader.start();
+        await cluster.catchesUp(leader);
+      });
+      const [errorLine = ""] = /^balsa: .*$/m.exec(leader.log()) ?? [];
+      expect(errorLine).toContain(reason);
+      expectLinearizable(history);
+    }));
+}

@@ -1,0 +1,37 @@
+import { describe, expect, test } from "bun:test";
+import { MalformedError } from "../../src/codec/byte-reader";
+import { decodeHello, decodeRefusal, encodeHello, encodeRefusal } from "../../src/codec/hello";
+import { logIndex, term } from "../../src/model/types";
+import { helloOf } from "./hello-fixture";
+import { foreign } from "./sample-messages";
+
+describe("handshake messages", () => {
+  test("round-trips a hello", () => {
+    const hello = helloOf(3, { lastLogIndex: logIndex(7), lastLogTerm: term(2) });
+    expect(decodeHello(encodeHello(hello))).toEqual(hello);
+  });
+  test("decodes a hello with extra fields from a later version", () => {
+    const hello = helloOf(1, { protocolVersion: 9 });
+    const longer = foreign.pack([...foreign.unpack(encodeHello(hello)), "news", { of: 9 }]);
+    expect(decodeHello(longer)).toEqual(hello);
+  });
+  test("decodes a hello without start ID, level and etcd URL", () => {
+    const fields: unknown[] = foreign.unpack(encodeHello(helloOf(1)));
+    const earlier = foreign.pack(fields.slice(0, -5));
+    const absent = { startId: null, levelMax: 0, authorizesOperators: false };
+    expect(decodeHello(earlier)).toEqual(helloOf(1, absent));
+  });
+  test("a hello without identity is malformed", () => {
+    const fields: unknown[] = foreign.unpack(encodeHello(helloOf(1)));
+    expect(() => decodeHello(foreign.pack(fields.with(3, 0)))).toThrow("a field is 0");
+    expect(() => decodeHello(foreign.pack(fields.with(5, 0)))).toThrow("a field is 0");
+    expect(() => decodeHello(foreign.pack(fields.with(6, "x".repeat(513))))).toThrow("longer");
+  });
+  test("round-trips a refusal and truncates a long detail", () => {
+    const refusal = { code: "foreign_cluster", detail: "cluster a, not b" } as const;
+    expect(decodeRefusal(encodeRefusal(refusal))).toEqual(refusal);
+    const long = decodeRefusal(encodeRefusal({ code: "wiped", detail: "🌲".repeat(5_000) }));
+    expect(long.detail.length).toBe(2_048);
+    expect(() => decodeRefusal(foreign.pack([1, "bored", ""]))).toThrow(MalformedError);
+  });
+});

@@ -1,0 +1,44 @@
+import { configurationAt } from "../../../src/machines/raft/context";
+import { clusterId, nodeId } from "../../../src/model/types";
+import { type ActionKind, drawTarget, type Target } from "../scenario";
+
+interface Params {
+  readonly node: Target;
+  readonly who: "ofAnotherCluster" | "removed" | "itself" | "ofAnotherProtocol";
+}
+
+/** A node from outside the cluster sends a handshake, which must be rejected (I18). */
+export const unknownPeer: ActionKind<Params> = {
+  name: "unknownPeer",
+  group: "fault",
+  draw: (random, plan) => ({
+    node: drawTarget(random, plan),
+    who: random.pick(["ofAnotherCluster", "removed", "itself", "ofAnotherProtocol"] as const),
+  }),
+  perform(run, { node, who }) {
+    const host = run.target(node);
+    const hello = run.cluster.network.helloOf(host.id);
+    const before = host.running?.actor.raft.context;
+    if (hello === null || before === undefined) return;
+    const member = { ...hello, nodeId: nodeId((host.id % run.cluster.nodes.length) + 1) };
+    const { removed: gone } = configurationAt(before, before.commitIndex).configuration;
+    const [removed = null] = gone;
+    const outsiders = {
+      ofAnotherCluster: { ...member, clusterId: clusterId("foreign") },
+      removed: removed && { ...hello, nodeId: removed.id, diskId: removed.diskId ?? hello.diskId },
+      itself: hello,
+      ofAnotherProtocol: { ...member, protocolVersion: hello.protocolVersion + 1 },
+    };
+    const peer = outsiders[who];
+    if (peer === null) return;
+    const isAccepted = () =>
+      run.cluster.violate(
+        "I18 unknown peers are rejected",
+        `node ${host.id} accepts the peer "${who}"`,
+      );
+    run.cluster.network.knock(host.id, peer, (refusal) => {
+      if (refusal === null) isAccepted();
+    });
+    if (host.running?.actor.raft.context !== before) isAccepted();
+  },
+};
