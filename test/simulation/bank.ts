@@ -184,7 +184,6 @@ const putOf = (key: Key, balance: number): Operation => ({
 });
 
 function balanceOf({ value }: KeyValue): number {
-  if (value.kind !== "an account balance must be a number")
-    throw new Error("an account holds a number");
+  if (value.kind !== "json") throw new Error("an account balance must be a number");
   return Number(value.json);
 }
