@@ -9,9 +9,9 @@ import {
   nodeId,
   term,
 } from "../../src/model/types";
-import { Observatory } from "../../src/observe/observatory";
+import { NodeMonitor } from "../../src/observe/observatory";
 
-export const stubObservatory = new Observatory({
+export const stubObservatory = new NodeMonitor({
   identity: {
     nodeId: nodeId(1),
     clusterId: clusterId("micro"),

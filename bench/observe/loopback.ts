@@ -12,7 +12,7 @@ import {
   nodeId,
   startId,
 } from "../../src/model/types";
-import { Observatory } from "../../src/observe/observatory";
+import { NodeMonitor } from "../../src/observe/observatory";
 import { bunClock } from "../../src/platform/clock";
 import { DataDirectory } from "../../src/platform/files";
 import { openStore } from "../../src/store/directory/open-store";
@@ -69,7 +69,7 @@ const openTo = (peer: NodeId): LinkStatus => ({
 export interface LoopbackCluster {
   readonly nodes: readonly NodeActor[];
   /** One per node, or empty if the cluster is not observed. */
-  readonly observatories: readonly Observatory[];
+  readonly observatories: readonly NodeMonitor[];
   stop(): Promise<void>;
 }
 
@@ -105,14 +105,14 @@ function makeNode(id: NodeId, { isObserved, loopback, path }: NodeSetup) {
     nodeId: id,
     clusterId: clusterId("measured"),
     founders,
-    drawDiskId: () => diskId(randomBytes(16).toString("hex")),
+    generateDiskId: () => diskId(randomBytes(16).toString("hex")),
     onDurable: (lastIndex, generation) => node.onLogDurable(lastIndex, generation),
     onFatal: fail,
   });
   const shared = { clock: bunClock, identity, logger: () => {}, recovered };
   const getDiagnostics = () => node.diagnostics();
   const observatory = isObserved
-    ? new Observatory({ ...shared, files: directory, diagnostics: getDiagnostics })
+    ? new NodeMonitor({ ...shared, files: directory, diagnostics: getDiagnostics })
     : null;
   const transport = loopback.transportOf(id);
   const node: NodeActor = new NodeActor({

@@ -71,7 +71,7 @@ export function hostMachine<Machine extends AnyStateMachine>(
       setTimeout: (step: () => void, delayMs: number) =>
         clock.setTimeout(() => {
           step();
-          notifyObserver("a timer");
+          notifyObserver("timer");
           drain();
         }, delayMs),
       clearTimeout: (handle: unknown) => clock.clearTimeout(handle),
@@ -88,7 +88,7 @@ export function hostMachine<Machine extends AnyStateMachine>(
   const notifyObserver = (cause: Cause<EventFromLogic<Machine>>) =>
     watch(actor.getSnapshot() as SnapshotFrom<Machine>, cause);
   actor.start();
-  notifyObserver("the start");
+  notifyObserver("start");
   drain();
   return {
     send(event) {

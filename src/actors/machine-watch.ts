@@ -12,7 +12,7 @@ import type { SnapshotterEvent } from "../machines/snapshots/snapshotter-setup";
 import type { NodeId } from "../model/types";
 
 /** The trigger of a step. */
-export type Cause<Event> = Event | "a timer" | "the start";
+export type Cause<Event> = Event | "timer" | "start";
 
 /** The Raft machine's state value and context. */
 export type RaftState = Pick<SnapshotFrom<typeof raftMachine>, "value" | "context">;

@@ -58,7 +58,7 @@ export class NodeActor {
   /** Returns a snapshot of the node's status. It takes a few microseconds. */
   diagnostics(): Diagnostics {
     return collectDiagnostics(this.#options, this.parts, {
-      unreadiness: this.handle.status.notReadyReason(),
+      notReadyReason: this.handle.status.notReadyReason(),
       isLeaving: this.handle.status.leaving,
       isStopping: this.handle.status.stopping,
     });
@@ -94,7 +94,7 @@ export class NodeActor {
   }
 
   /** Called by the log store when the disk is full and it starts to use the reserve. */
-  onReserveSpent(): void {
+  onDiskReserveExhausted(): void {
     this.parts.diskKeeper.checkSpace();
   }
 

@@ -77,7 +77,7 @@ export class RaftHost {
     const { clock, input, machine } = options;
     this.#fastPath = FastPath.of(machine);
     // Timers fire outside a step, so that each is a step of its own.
-    this.#timers = new RestartableTimers(clock, (run) => this.#enqueue({ run, cause: "a timer" }));
+    this.#timers = new RestartableTimers(clock, (run) => this.#enqueue({ run, cause: "timer" }));
     this.#chart = createActor(this.#wrapLogic(machine), { id: "raft", input, clock: this.#timers });
     this.#chart.on("*", (effect) => this.#effects.push(effect));
     this.#chart.subscribe({ error: (error) => this.#fail(error) });
@@ -113,7 +113,7 @@ export class RaftHost {
   }
 
   start(): void {
-    this.#enqueue({ run: () => this.#chart.start(), cause: "the start" });
+    this.#enqueue({ run: () => this.#chart.start(), cause: "start" });
   }
 
   /** Processes an event and its effects. Events caused by those effects are queued after it. */

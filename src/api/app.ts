@@ -2,7 +2,7 @@
 import { Elysia } from "elysia";
 import { type RequestError, shuttingDown } from "../model/errors";
 import type { Address } from "../model/types";
-import type { Observatory } from "../observe/observatory";
+import type { NodeMonitor } from "../observe/observatory";
 import type { Service } from "../service/service";
 import { accessRoutes } from "./accounts/routes";
 import { clusterRoutes } from "./cluster/routes";
@@ -44,7 +44,7 @@ export interface ApiOptions {
   readonly allowed?: AllowedOrigins;
   /** Called with every expected error that is sent to a client. */
   readonly onRefused?: (error: RequestError, request: Request) => void;
-  readonly observatory: Observatory;
+  readonly observatory: NodeMonitor;
   /** Without these files, the dashboard and the scripts of `/openapi` respond with 404. */
   readonly staticFiles?: StaticFiles;
 }
@@ -110,12 +110,13 @@ export function createApi(service: Service, options: ApiOptions) {
       context.origin = origins.admit(request);
       if (node.status.stopping && urlPath(request.url) !== "/livez") throw shuttingDown();
       assertCluster(request.headers, node);
-      // Only Bun's server replaces invalid bytes. In-process requests keep their URL.
+      // Bun's server replaces invalid UTF-8 in a URL, so check only requests that came through it.
       if (elysia.server !== null) assertUtf8Url(request.url);
       assertUnambiguousQuery(request.url);
       const sent = new RequestCredentials(request, certificateName);
-      const isChecked = node.access.index > 0 && !isPublicRequest(request);
-      const credentials = isChecked ? service.authenticate(sent) : sent;
+      const wasAccessConfigured = node.access.index > 0;
+      const needsAuthentication = wasAccessConfigured && !isPublicRequest(request);
+      const credentials = needsAuthentication ? service.authenticate(sent) : sent;
       // Elysia makes a hook asynchronous if it returns the result of a call, so use a variable.
       let response: Promise<Response> | undefined;
       if (credentials instanceof Promise) {

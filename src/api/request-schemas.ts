@@ -13,7 +13,7 @@ import {
   LOG_ITEMS_DEFAULT,
   LOG_ITEMS_MAX,
 } from "../model/limits";
-import { closed, JsonValue, Key, LEASE_PATTERN } from "./schemas";
+import { JsonValue, Key, LEASE_PATTERN, noExtraProperties } from "./schemas";
 
 interface WholeNumber {
   readonly minimum: number;
@@ -99,13 +99,13 @@ const lease = (name: string, description: string) =>
     examples: ["1204"],
   });
 
-export const NoQuery = t.Object({}, closed);
+export const NoQuery = t.Object({}, noExtraProperties);
 export const SetQuery = t.Object(
   {
     lease: t.Optional(lease("lease", "Attaches the key to this lease.")),
     timeout,
   },
-  closed,
+  noExtraProperties,
 );
 export const WAIT_RULE = "wait must be from 0ms to 10m, such as 30s";
 export const LockQuery = t.Object(
@@ -120,7 +120,7 @@ export const LockQuery = t.Object(
     ),
     timeout,
   },
-  closed,
+  noExtraProperties,
 );
 export const ReleaseQuery = t.Object(
   {
@@ -133,7 +133,7 @@ export const ReleaseQuery = t.Object(
     }),
     timeout,
   },
-  closed,
+  noExtraProperties,
 );
 export const LeasesQuery = t.Object(
   {
@@ -141,10 +141,13 @@ export const LeasesQuery = t.Object(
     limit: limit(LEASES_ITEMS_MAX, LEASES_ITEMS_MAX),
     timeout,
   },
-  closed,
+  noExtraProperties,
 );
-export const TimeoutQuery = t.Object({ timeout }, closed);
-export const ReadQuery = t.Object({ consistency, revision: atRevision, timeout }, closed);
+export const TimeoutQuery = t.Object({ timeout }, noExtraProperties);
+export const ReadQuery = t.Object(
+  { consistency, revision: atRevision, timeout },
+  noExtraProperties,
+);
 export const ListQuery = t.Object(
   {
     prefix: t.Optional(t.String({ description: "Lists only keys with this prefix." })),
@@ -155,7 +158,7 @@ export const ListQuery = t.Object(
     consistency,
     timeout,
   },
-  closed,
+  noExtraProperties,
 );
 const keyEncoding = (description: string) =>
   t.Optional(t.Literal("base64", { error: "key_encoding must be base64, or absent", description }));
@@ -176,7 +179,7 @@ export const HistoryQuery = t.Object(
     consistency,
     timeout,
   },
-  closed,
+  noExtraProperties,
 );
 export const WatchQuery = t.Object(
   {
@@ -201,7 +204,7 @@ export const WatchQuery = t.Object(
     previous: flag("previous", "Includes the previous version of each changed key."),
     timeout,
   },
-  closed,
+  noExtraProperties,
 );
 export const LogQuery = t.Object(
   {
@@ -209,7 +212,7 @@ export const LogQuery = t.Object(
     from: from("an index", "The first index to return. Default: the oldest one in the log."),
     limit: limit(LOG_ITEMS_MAX, LOG_ITEMS_DEFAULT),
   },
-  closed,
+  noExtraProperties,
 );
 export const AddMemberQuery = t.Object(
   {
@@ -217,14 +220,14 @@ export const AddMemberQuery = t.Object(
     wait: flag("wait", "Waits until the member reaches its final state, or until the timeout."),
     timeout,
   },
-  closed,
+  noExtraProperties,
 );
 export const RemoveMemberQuery = t.Object(
   {
     force: flag("force", "Removes it even if the reachable remaining voters are not a quorum."),
     timeout,
   },
-  closed,
+  noExtraProperties,
 );
 
 export const KeyParams = t.Object({
@@ -249,7 +252,7 @@ export const LockParams = t.Object({
 export const LeaseParams = t.Object({ lease: lease("lease", "The lease ID.") });
 export const MemberParams = t.Object({ id: wholeNumber(memberIds) });
 
-export const SetBody = Type.Object({ key: Key, value: JsonValue }, closed);
+export const SetBody = Type.Object({ key: Key, value: JsonValue }, noExtraProperties);
 export const CompactBody = Type.Object(
   {
     revision: Type.Integer({
@@ -259,22 +262,29 @@ export const CompactBody = Type.Object(
       examples: [900],
     }),
   },
-  closed,
+  noExtraProperties,
 );
 const MemberId = Type.Integer(memberIds);
 const PeerAddress = Type.String({
   description: "The `host:port` at which other members reach the node's peer port.",
   examples: ["127.0.0.1:9084"],
 });
-export const AddMemberBody = Type.Object({ id: MemberId, peer_address: PeerAddress }, closed);
+export const AddMemberBody = Type.Object(
+  { id: MemberId, peer_address: PeerAddress },
+  noExtraProperties,
+);
 export const ChangeMemberBody = Type.Object(
   {
     peer_address: Type.Optional(PeerAddress),
     learner: Type.Optional(Type.Boolean({ description: "False promotes a learner immediately." })),
   },
-  closed,
+  noExtraProperties,
 );
 export const TransferBody = Type.Object(
   { to: Type.Optional(MemberId) },
-  { ...closed, default: {}, description: "Optional. Without `to`, the leader picks a voter." },
+  {
+    ...noExtraProperties,
+    default: {},
+    description: "Optional. Without `to`, the leader picks a voter.",
+  },
 );

@@ -14,14 +14,14 @@ import { OUTCOMES } from "../model/errors";
 import { NO_EFFECT_REASONS } from "../model/request";
 import { ROLES } from "../model/types";
 
-export const closed = { additionalProperties: false } as const;
+export const noExtraProperties = { additionalProperties: false } as const;
 /** Creates the schema of a response object. `about` is a description, or schema options. */
 export const responseObject = <Fields extends TProperties>(
   fields: Fields,
   about: string | SchemaOptions = {},
 ): TObject<Fields> =>
   Type.Object(fields, {
-    ...closed,
+    ...noExtraProperties,
     ...(typeof about === "string" ? { description: about } : about),
   });
 
@@ -39,7 +39,7 @@ export const named = <Fields extends TProperties>(
   fields: Fields,
   options: SchemaOptions = {},
 ): TObject<Fields> =>
-  Type.Object(fields, { ...closed, [TYPE_NAME]: name, description, ...options });
+  Type.Object(fields, { ...noExtraProperties, [TYPE_NAME]: name, description, ...options });
 
 type CamelCase<Name> = Name extends `${infer Word}_${infer Rest}`
   ? `${Word}${Capitalize<CamelCase<Rest> & string>}`
@@ -315,7 +315,7 @@ export const Problem = Type.Object(
     limit: Type.Optional(Count),
     actual: Type.Optional(Count),
   },
-  closed,
+  noExtraProperties,
 );
 
 /** The errors that any route may return, by status. */

@@ -26,8 +26,8 @@ export function scanJsonLayout(
   /** The input before this offset has been copied to `text`. */
   let start = 0;
   let members = 0;
-  let open = 0;
   let depth = 0;
+  let depthMax = 0;
   let isList = false;
   for (let at = 0; at < json.length; at++) {
     const outputOffset = text.length + at - start;
@@ -37,21 +37,21 @@ export function scanJsonLayout(
         break;
       case ":":
         members++;
-        if (open === 1) valueOffsets.push(outputOffset + 1);
+        if (depth === 1) valueOffsets.push(outputOffset + 1);
         break;
       case ",":
-        if (open === 1) valueOffsets.push(outputOffset);
-        if (open === 1 && isList) valueOffsets.push(outputOffset + 1);
+        if (depth === 1) valueOffsets.push(outputOffset);
+        if (depth === 1 && isList) valueOffsets.push(outputOffset + 1);
         break;
       case "{":
       case "[":
-        if (open === 0) isList = json[at] === "[";
-        if (open === 0 && isList) valueOffsets.push(outputOffset + 1);
-        depth = Math.max(depth, ++open);
+        if (depth === 0) isList = json[at] === "[";
+        if (depth === 0 && isList) valueOffsets.push(outputOffset + 1);
+        depthMax = Math.max(depthMax, ++depth);
         break;
       case "}":
       case "]":
-        if (--open === 0) valueOffsets.push(outputOffset);
+        if (--depth === 0) valueOffsets.push(outputOffset);
         break;
       case " ":
       case "\t":
@@ -64,7 +64,7 @@ export function scanJsonLayout(
         if (onLiteral !== undefined) at = onLiteral(json, at);
     }
   }
-  return { text: text + json.slice(start), valueOffsets, members, depth };
+  return { text: text + json.slice(start), valueOffsets, members, depth: depthMax };
 }
 
 /** Returns the text of each value in a well-formed object or array, in order. */
@@ -94,7 +94,7 @@ export class JsonText {
 
 /**
  * Parses an API response. A stored value that JavaScript would serialize differently becomes a
- * `JsonText`. **Errors**: `SyntaxError`.
+ * `JsonText`. Throws `SyntaxError` for invalid JSON.
  */
 export function parseResponseJson(json: string): unknown {
   const read: unknown = JSON.parse(json);

@@ -12,9 +12,9 @@ import {
   orNull,
   packFields,
   positive,
+  stringEnum,
   text,
   unpackFields,
-  word,
 } from "./field-types";
 
 /** Maximum length of a token or password hash, in UTF-16 code units. */
@@ -31,7 +31,7 @@ const accessType = object<Access>({
       name: text(ACCOUNT_NAME_MAX),
       read: prefixes,
       write: prefixes,
-      cluster: word(CLUSTER_RIGHTS),
+      cluster: stringEnum(CLUSTER_RIGHTS),
       authMethod: oneOf<AuthMethod>({
         token: { hash, expiresMs: orNull(integer()) },
         password: { hash },

@@ -13,7 +13,7 @@ import { crc32 } from "../base/crc32";
 import type { Key } from "../model/types";
 
 /** A range of bytes from `start` (inclusive) to `end` (exclusive). */
-export interface Extent {
+export interface ByteSlice {
   readonly bytes: Uint8Array;
   readonly start: number;
   readonly end: number;
@@ -88,7 +88,7 @@ export class ByteWriter {
     return taken;
   }
   /** Like `take`, but without copying. The result is valid until the next write. */
-  takeView(): Extent {
+  takeView(): ByteSlice {
     const extent = { bytes: this.#bytes, start: 0, end: this.#length };
     this.discard(this.#length);
     return extent;
@@ -115,7 +115,7 @@ export class ByteWriter {
     this.#view.setFloat64(at, value);
     return this;
   }
-  copy(source: Extent): this {
+  copy(source: ByteSlice): this {
     const at = this.#extend(source.end - source.start);
     copyBytes(source, this.#bytes, at);
     return this;
@@ -266,7 +266,7 @@ export function encodeNumberRecord(numbers: readonly number[]): Uint8Array {
   return writer.endRecord(start).take();
 }
 
-type CopyBytes = (source: Extent, target: Uint8Array, at: number) => void;
+type CopyBytes = (source: ByteSlice, target: Uint8Array, at: number) => void;
 /** The portable implementation. Bun's `Buffer.copy` needs no view and takes half the time. */
 export const copyBytesByView: CopyBytes = ({ bytes, end, start }, target, at) =>
   target.set(bytes.subarray(start, end), at);

@@ -39,7 +39,7 @@ import {
   type Value,
 } from "../model/types";
 import { ByteReader } from "./byte-reader";
-import { ByteWriter, type Extent, MARK } from "./byte-writer";
+import { type ByteSlice, ByteWriter, MARK } from "./byte-writer";
 import { decodeCommandV2, encodeCommandV2, VERSION_2 } from "./commands-v2";
 import { fromLongForm, toLongForm } from "./single-key";
 
@@ -54,14 +54,14 @@ const SET_FIELDS = 7;
 const DELETE_FIELDS = 5;
 
 /** A value stored inside a larger buffer. Text and JSON are in UTF-8. */
-export interface ValueInPlace extends Extent {
+export interface ValueSlice extends ByteSlice {
   readonly kind: Value["kind"];
 }
 
 const encoder = new TextEncoder();
 
 /** Encodes a value as it is stored. */
-export function valueInPlace(value: Value): ValueInPlace {
+export function valueInPlace(value: Value): ValueSlice {
   const bytes =
     value.kind === "bytes"
       ? value.bytes
@@ -74,7 +74,7 @@ interface ShortFields {
   readonly condition: BaseCondition;
   readonly idempotencyKey: string | null;
 }
-export type ShortSet = ShortFields & { readonly op: "set"; readonly value: ValueInPlace };
+export type ShortSet = ShortFields & { readonly op: "set"; readonly value: ValueSlice };
 export type ShortCommand = ShortSet | (ShortFields & { readonly op: "delete" });
 /** A command in its stored form, used only by the store, which applies short commands directly. */
 export type StoredCommand = ShortCommand | Command;
@@ -190,13 +190,13 @@ function writeValue(value: Value): void {
   else writer.text(value.kind === "text" ? value.text : value.json);
 }
 
-function readValue(): ValueInPlace {
+function readValue(): ValueSlice {
   const kind = VALUE_KINDS[reader.integer()] ?? reader.fail("unknown kind of value");
   const start = kind === "bytes" ? reader.skipBytes() : reader.skipText();
   return { kind, bytes: reader.bytes, start, end: reader.position };
 }
 
-function copyValue({ bytes, end, kind, start }: ValueInPlace): Value {
+function copyValue({ bytes, end, kind, start }: ValueSlice): Value {
   if (kind === "bytes") return { kind, bytes: new Uint8Array(bytes.subarray(start, end)) };
   const text = readUtf8(bytes, start, end);
   return kind === "text" ? { kind, text } : { kind, json: text };

@@ -51,7 +51,7 @@ export const text = <T extends string = string>(lengthMax: number) =>
 export const boolean = single((reader) => reader.boolean());
 /** Binary data. Reading returns a view of the input. */
 export const bytes = single((reader) => reader.bytesField());
-export const word = <Word extends string>(words: readonly Word[]) =>
+export const stringEnum = <Word extends string>(words: readonly Word[]) =>
   single((reader) => reader.word(words));
 
 /** A single field, or null. */
@@ -64,7 +64,10 @@ export const optional = <T>(type: FieldType<T>): FieldType<T | undefined> => ({
   write: (fields, value) => (value === undefined ? fields.push(null) : type.write(fields, value)),
   read: (reader) => (reader.nil() ? undefined : type.read(reader)),
 });
-/** A field that earlier versions lack. Only the last may be `undefined`, which is not written. */
+/**
+ * A field that earlier versions lack. `undefined` is omitted, so only a message's last field may be
+ * `undefined`.
+ */
 export const appended = <T, Absent>(type: FieldType<T>, absent: Absent): FieldType<T | Absent> => ({
   write: (fields, value) => value !== undefined && type.write(fields, value as T),
   read: (reader) => (reader.isAtEnd ? absent : type.read(reader)),
@@ -141,17 +144,17 @@ export function oneOf<T extends { readonly kind: string }>(
   };
 }
 
-/** Maps each message type to its numeric kind and its fields. Kinds are never reused. */
+/** Maps each message type to its type code and its fields. Type codes are never reused. */
 export type MessageTable<T extends { readonly type: string }> = {
   readonly [Type in T["type"]]: readonly [
-    kind: number,
+    typeCode: number,
     fields: FieldType<Variant<T, "type", Type>>,
   ];
 };
 
 /** Codec for a set of message types that are identified by numeric kinds. */
 export class MessageTypes<T extends { readonly type: string }> {
-  /** The numeric kind of each message type. */
+  /** The type code of each message type. */
   readonly kinds: Readonly<Record<T["type"], number>>;
   readonly #byType = new Map<string, FieldType<object>>();
   readonly #byKind = new Map<number, T["type"]>();
@@ -163,8 +166,8 @@ export class MessageTypes<T extends { readonly type: string }> {
       number
     >;
     for (const type of types) {
-      const [kind, fields] = table[type];
-      this.#byKind.set(kind, type);
+      const [typeCode, fields] = table[type];
+      this.#byKind.set(typeCode, type);
       this.#byType.set(type, fields);
     }
   }
@@ -173,8 +176,8 @@ export class MessageTypes<T extends { readonly type: string }> {
     this.#byType.get(message.type)?.write(fields, message);
   }
 
-  read(reader: ByteReader, kind: number): T {
-    const type = this.#byKind.get(kind) ?? reader.fail(`unknown kind ${kind}`);
+  read(reader: ByteReader, typeCode: number): T {
+    const type = this.#byKind.get(typeCode) ?? reader.fail(`unknown kind ${typeCode}`);
     return { ...this.#byType.get(type)?.read(reader), type } as T;
   }
 }

@@ -19,10 +19,10 @@ import {
   orNull,
   packFields,
   positive,
+  stringEnum,
   text,
   truncatedText,
   unpackFields,
-  word,
 } from "./field-types";
 
 /** Maximum length of an ID or address in a handshake, in UTF-16 code units. */
@@ -46,7 +46,7 @@ const helloType = object<Hello>({
   startId: appended(orNull(positive<StartId>()), null),
   levelMax: appended(integer(), 0),
   etcdUrl: appended(orNull(address), null),
-  authorizesOperators: appended(boolean, false),
+  checksForwardedAdminRequests: appended(boolean, false),
   sessionKey: appended(orNull(text(HELLO_TEXT_MAX)), null),
 });
 
@@ -60,7 +60,7 @@ const REFUSAL_CODES: readonly RefusalCode[] = [
   "old_incarnation",
 ];
 const refusalType = object<Refusal>({
-  code: word(REFUSAL_CODES),
+  code: stringEnum(REFUSAL_CODES),
   detail: truncatedText(REFUSAL_DETAIL_MAX),
 });
 

@@ -53,9 +53,9 @@ import {
   optional,
   orNull,
   positive,
+  stringEnum,
   text,
   truncatedText,
-  word,
 } from "./field-types";
 import { HELLO_TEXT_MAX } from "./hello";
 import { commandResult } from "./results";
@@ -189,7 +189,7 @@ const installing: FieldType<SnapshotProgress | null> = {
   read: (reader) => (reader.nil() && reader.nil() && reader.nil() ? null : progress.read(reader)),
 };
 const report = object<NodeReport>({
-  role: word(ROLES),
+  role: stringEnum(ROLES),
   term,
   commitIndex: index,
   appliedIndex: index,
@@ -223,7 +223,7 @@ const responses = new MessageTypes<PeerResponse>({
   proposed: [48, object({ result: commandResult })],
   readIndex: [49, object({ index })],
   report: [50, object({ report })],
-  failed: [51, object({ code: word(REQUEST_ERROR_CODES), facts })],
+  failed: [51, object({ code: stringEnum(REQUEST_ERROR_CODES), facts })],
   membersChanged: [52, object({ index, isPending: boolean })],
   transferred: [53, object({ leaderId: nodeId })],
   stateMarks: [54, object({ marks: list(stateMark) })],

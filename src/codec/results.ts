@@ -3,7 +3,7 @@
 import type { CommandResult } from "../model/command";
 import { TXN_REFUSALS } from "../model/txn";
 import type { LogIndex, Revision, Term } from "../model/types";
-import { boolean, integer, lease, list, oneOf, text, word } from "./field-types";
+import { boolean, integer, lease, list, oneOf, stringEnum, text } from "./field-types";
 
 /** Maximum number of transactions in one command, including nested ones. */
 const PATH_MAX = 65_536;
@@ -16,7 +16,7 @@ export const commandResult = oneOf<CommandResult>({
   preconditionFailed: { ...decision, modRevision: revision },
   idempotencyMismatch: decision,
   txn: { ...decision, path: text(PATH_MAX), changes: integer() },
-  refused: { ...decision, reason: word(TXN_REFUSALS) },
+  refused: { ...decision, reason: stringEnum(TXN_REFUSALS) },
   compacted: { ...decision, compactedRevision: revision },
   levelRaised: { ...decision, level: integer() },
   granted: { ...decision, lease },

@@ -74,9 +74,9 @@ const UNAVAILABLE = { status: 503 } as const;
 function health(node: PublicNodeState, query: URLSearchParams): Response {
   const isFull =
     !node.status.storageUsage().hasFreeDiskSpace && !query.getAll("exclude").includes("NOSPACE");
-  const unreadiness = query.get("serializable") === "true" ? null : node.status.notReadyReason();
-  const hasNoLeader = unreadiness !== null && node.status.vitals().leaderId === null;
-  const reason = isFull ? "ALARM NOSPACE" : hasNoLeader ? "RAFT NO LEADER" : (unreadiness ?? "");
+  const notReadyReason = query.get("serializable") === "true" ? null : node.status.notReadyReason();
+  const hasNoLeader = notReadyReason !== null && node.status.vitals().leaderId === null;
+  const reason = isFull ? "ALARM NOSPACE" : hasNoLeader ? "RAFT NO LEADER" : (notReadyReason ?? "");
   const body = { health: String(reason === ""), reason };
   return Response.json(body, reason === "" ? {} : UNAVAILABLE);
 }

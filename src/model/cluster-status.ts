@@ -19,7 +19,7 @@ export interface NodeStatus {
   readonly lastContactMs: number | null;
 }
 export interface ClusterStatus {
-  /** The cluster's command level; see `levels.ts`. */
+  /** The command level, which is the cluster's feature version; see `levels.ts`. */
   readonly level: number;
   /** Members that block the next level because they do not support it. */
   readonly levelHeldBackBy: readonly NodeId[];

@@ -71,7 +71,7 @@ export type Command =
   | AccessCommand;
 
 /** The revision and log position at which a command was first applied. Retries get the same. */
-export interface Decision {
+export interface CommitInfo {
   readonly revision: Revision;
   readonly term: Term;
   readonly index: LogIndex;
@@ -83,7 +83,7 @@ export interface TxnBranch {
 }
 
 /** The result of any write of keys. For a single key, `succeeded` means its condition held. */
-export interface TxnResult extends Decision, TxnBranch {
+export interface TxnResult extends CommitInfo, TxnBranch {
   readonly kind: "txn";
   /** The number of keys that were set or deleted. */
   readonly changes: number;
@@ -105,20 +105,20 @@ export type Rejection = Extract<CommandResult, { kind: "refused" | "idempotencyM
  * node. `set`, `deleted`, `preconditionFailed` and `txn` reach callers as a `TxnResult`.
  */
 export type CommandResult =
-  | ({ readonly kind: "set" } & Decision)
-  | ({ readonly kind: "deleted"; readonly deleted: boolean } & Decision)
-  | ({ readonly kind: "preconditionFailed"; readonly modRevision: Revision } & Decision)
-  | ({ readonly kind: "idempotencyMismatch" } & Decision)
+  | ({ readonly kind: "set" } & CommitInfo)
+  | ({ readonly kind: "deleted"; readonly deleted: boolean } & CommitInfo)
+  | ({ readonly kind: "preconditionFailed"; readonly modRevision: Revision } & CommitInfo)
+  | ({ readonly kind: "idempotencyMismatch" } & CommitInfo)
   /**
    * `path` has one digit per transaction, outermost first: "1" if its conditions held, else "0".
    */
-  | ({ readonly kind: "txn"; readonly path: string; readonly changes: number } & Decision)
-  | ({ readonly kind: "refused"; readonly reason: TxnRefusal } & Decision)
-  | ({ readonly kind: "compacted"; readonly compactedRevision: Revision } & Decision)
-  | ({ readonly kind: "levelRaised"; readonly level: number } & Decision)
-  | ({ readonly kind: "granted"; readonly lease: LeaseId } & Decision)
+  | ({ readonly kind: "txn"; readonly path: string; readonly changes: number } & CommitInfo)
+  | ({ readonly kind: "refused"; readonly reason: TxnRefusal } & CommitInfo)
+  | ({ readonly kind: "compacted"; readonly compactedRevision: Revision } & CommitInfo)
+  | ({ readonly kind: "levelRaised"; readonly level: number } & CommitInfo)
+  | ({ readonly kind: "granted"; readonly lease: LeaseId } & CommitInfo)
   /** The TTL of each lease, or 0 if the lease does not exist. */
-  | ({ readonly kind: "renewed"; readonly ttlsMs: readonly number[] } & Decision)
+  | ({ readonly kind: "renewed"; readonly ttlsMs: readonly number[] } & CommitInfo)
   /** `changes` is the number of deleted keys. */
-  | ({ readonly kind: "revoked"; readonly changes: number } & Decision)
-  | ({ readonly kind: "accessChanged" } & Decision);
+  | ({ readonly kind: "revoked"; readonly changes: number } & CommitInfo)
+  | ({ readonly kind: "accessChanged" } & CommitInfo);

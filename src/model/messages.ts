@@ -72,10 +72,13 @@ export interface AppendEntries extends AppendEntriesHeader {
   readonly entries: readonly LogEntry[];
   /** Time since the leader sent the last round that a quorum confirmed; null before the first. */
   readonly confirmedAgeMs: number | null;
-  /** The timestamp that the leader's next entry would get. Absent until the level allows leases. */
+  /**
+   * The timestamp that the leader's next entry would get. Absent until the cluster's command level
+   * supports leases.
+   */
   readonly timeMs?: number;
 }
-/** AppendEntries as the state machine emits it. The host reads the entries of `range`. */
+/** AppendEntries as the state machine emits it. The node actor loads the entries of `range`. */
 export interface AppendEntriesRange extends AppendEntriesHeader {
   readonly range: IndexRange | null;
 }
@@ -177,8 +180,8 @@ export interface Hello {
    */
   readonly peerAddress: Address | null;
   /**
-   * The sender's peer address according to its own log, or else the one it received when it joined,
-   * or null. It is used by nodes whose log does not contain the sender yet.
+   * The sender's peer address from its log. Falls back to its join address, and is null if it has
+   * neither. It is used by nodes whose log does not contain the sender yet.
    */
   readonly configuredAddress: Address | null;
   /** null if the sender's version predates start IDs. */
@@ -188,7 +191,7 @@ export interface Hello {
   /** The URL of the sender's etcd API, or null if it has none. */
   readonly etcdUrl: string | null;
   /** Whether the sender authorizes forwarded membership changes and leadership transfers. */
-  readonly authorizesOperators: boolean;
+  readonly checksForwardedAdminRequests: boolean;
   /** The public key that verifies the sender's session tokens; null from versions without them. */
   readonly sessionKey: string | null;
 }
@@ -197,8 +200,10 @@ export interface Hello {
 export type RefusalCode =
   | "protocol_version"
   | "foreign_cluster"
+  /** The peer uses a node ID that is not its own. */
   | "impostor"
   | "wrong_target"
+  /** The peer's disk ID differs from the one that the cluster recorded. */
   | "wiped"
   | "removed"
   | "old_incarnation";
@@ -241,7 +246,7 @@ export interface OperatorRequest {
 export type PeerRequest =
   /** Requests that the leader commit and apply this encoded command. */
   | { readonly type: "propose"; readonly command: Uint8Array }
-  /** Requests the index that a linearizable read must wait for from the leader (Thesis §6.4). */
+  /** Requests the leader's read index for a linearizable read (Thesis §6.4). */
   | { readonly type: "readIndex" }
   | { readonly type: "report" }
   /** Requests the receiver's recent state hashes. It is not sent at level 0. */

@@ -17,7 +17,7 @@ export interface RangeQuery extends KeySpan {
   readonly revision?: Revision | null | undefined;
   /** The maximum number of items. The default is all of them. */
   readonly limit?: number;
-  /** Stops before keys and values exceed this size, but not before the first item. */
+  /** Stops before keys and values exceed this size, but always returns at least one item. */
   readonly bytesMax?: number;
   readonly keysOnly?: boolean;
   /** Also counts the keys beyond `limit`, which takes a scan of the whole span. */
@@ -119,12 +119,12 @@ export const TXN_REFUSALS = [
   /** The requested revision was compacted, or does not exist yet. */
   "compacted",
   "futureRevision",
-  /** The command would delete more keys than one entry may. */
+  /** The command would delete more keys than the limit per log entry. */
   "tooManyKeys",
   /** The next three reasons concern leases. */
   "leaseExists",
   "tooManyLeases",
-  /** The lease already has as many keys as one entry may delete. */
+  /** The lease already has the maximum number of keys that one log entry can delete. */
   "leaseIsFull",
   /** The account lacks the required rights. */
   "forbidden",

@@ -26,8 +26,8 @@ export class Relay<Identity> {
     return source?.address === RELAY_HOST ? this.#identities.get(source.port) : undefined;
   }
 
-  /** `onDelivered` is called if the server closes and none of its bytes are left to relay. */
-  open(client: Socket<unknown>, identity: Identity, onDelivered: () => void): Pipe {
+  /** Calls `onServerFlushed` if the server closes and none of its bytes are left to relay. */
+  open(client: Socket<unknown>, identity: Identity, onServerFlushed: () => void): Pipe {
     const toServer = new Flow(client);
     let toClient: Flow | null = null;
     let port = 0;
@@ -51,8 +51,8 @@ export class Relay<Identity> {
           this.#identities.delete(port);
           toClient?.end();
           // A TLS socket stays open until the client confirms the close, which an idle one may
-          // never do. Only a client that has been slow is worth waiting for.
-          if (!toClient?.wasBlocked) onDelivered();
+          // never do. Wait only if a write was blocked, because data may still be buffered.
+          if (!toClient?.wasBlocked) onServerFlushed();
         },
       },
     });

@@ -116,7 +116,7 @@ export class LiveSampler {
       role,
       term: context.currentTerm,
       leader_id: leaderId,
-      ready: diagnostics.unreadiness === null,
+      ready: diagnostics.notReadyReason === null,
       trouble: trouble(),
       log: {
         base_index: context.log.baseIndex,

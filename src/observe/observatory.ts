@@ -23,11 +23,11 @@ import { RequestMetrics } from "./requests";
 import { StallDetector } from "./stall-detector";
 import { RecentTransitions, TransitionCursor, type TransitionFilter } from "./transitions";
 import { type Subscription, Watchers } from "./watchers";
-import type { Evidence } from "./why/evidence";
+import type { HealthInputs } from "./why/evidence";
 import { describeExposure, type Reachability } from "./why/exposure";
-import { explain, type Why } from "./why/why";
+import { explain, type HealthReport } from "./why/why";
 
-export interface ObservatoryOptions {
+export interface NodeMonitorOptions {
   /** Absent if the node has no client ports. */
   readonly reach?: Reachability;
   readonly identity: Identity;
@@ -48,12 +48,12 @@ export interface RenderedChart extends ChartDefinition {
   readonly mermaid: string;
 }
 
-export class Observatory {
+export class NodeMonitor {
   /** Receives the steps of the node's state machines. */
   readonly watch: MachineWatch;
   /** Counts client requests. */
   readonly requests = new RequestMetrics();
-  readonly #options: ObservatoryOptions;
+  readonly #options: NodeMonitorOptions;
   readonly #recent = new RecentTransitions();
   readonly #recorder: Recorder;
   readonly #journal: Journal | null;
@@ -65,7 +65,7 @@ export class Observatory {
   readonly certificates: readonly CertificateStatus[];
   #hasEnded = false;
 
-  constructor(options: ObservatoryOptions) {
+  constructor(options: NodeMonitorOptions) {
     this.#options = options;
     this.certificates = options.certificates ?? [];
     const { clock, files, identity, diagnostics: getDiagnostics, recovered } = options;
@@ -176,13 +176,13 @@ export class Observatory {
     return { chart, ...defineChart(machine), mermaid: drawChart(machine) };
   }
 
-  why(): { readonly why: Why } & Pick<Diagnostics, "id" | "nowMs" | "wallMs"> {
+  why(): { readonly why: HealthReport } & Pick<Diagnostics, "id" | "nowMs" | "wallMs"> {
     const evidence = this.#evidence();
     const { id, nowMs, wallMs } = evidence.diagnostics;
     return { id, nowMs, wallMs, why: explain(evidence) };
   }
 
-  #evidence(): Evidence {
+  #evidence(): HealthInputs {
     const { diagnostics: getDiagnostics, reach } = this.#options;
     const diagnostics = getDiagnostics();
     const { inStateMs, path } = this.#recorder.raftState;

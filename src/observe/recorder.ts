@@ -59,7 +59,7 @@ export class Recorder implements MachineWatch {
     this.#term = recovery.term;
     this.#elections = new Elections(clock, recovery.term);
     const value = recoveryState(recovery.lostUpTo);
-    this.#recovery.observe({ value, context: recovery }, "the start");
+    this.#recovery.observe({ value, context: recovery }, "start");
   }
 
   get lastElection(): Election | null {
@@ -87,7 +87,7 @@ export class Recorder implements MachineWatch {
   /** Records how the node stopped, so that the next run can report it. */
   end(event: ExitEvent, reason: string): void {
     const { state } = this.#raft;
-    if (state !== null) this.#trackRecovery(state.context, "a timer");
+    if (state !== null) this.#trackRecovery(state.context, "timer");
     this.#recovery.end(event, reason);
   }
 

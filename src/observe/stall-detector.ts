@@ -17,7 +17,7 @@ export const WALL_JUMP_MS_MIN = 1_000;
 export interface ClockAnomaly {
   readonly kind: "paused" | "jumped";
   /** Length of the pause or size of the jump. Negative for a backward jump. */
-  readonly byMs: number;
+  readonly amountMs: number;
   /** Monotonic time of detection. */
   readonly atMs: number;
 }
@@ -103,9 +103,9 @@ export class StallDetector {
     const passedMs = nowMs - last.nowMs;
     const lateMs = passedMs - STALL_SAMPLE_MS;
     const jumpMs = wallMs - last.wallMs - passedMs;
-    if (lateMs >= STALL_MS_MIN) this.#anomaly = { kind: "paused", byMs: lateMs, atMs: nowMs };
+    if (lateMs >= STALL_MS_MIN) this.#anomaly = { kind: "paused", amountMs: lateMs, atMs: nowMs };
     else if (Math.abs(jumpMs) >= WALL_JUMP_MS_MIN) {
-      this.#anomaly = { kind: "jumped", byMs: jumpMs, atMs: nowMs };
+      this.#anomaly = { kind: "jumped", amountMs: jumpMs, atMs: nowMs };
     }
   }
 }

@@ -29,7 +29,7 @@ export interface DevOptions {
 /** How long to wait for the remaining output to be flushed. */
 const FINISH_MS = 500;
 const READY_POLL_MS = 100;
-const LEADER_MS_MAX = 2_000;
+const FIND_LEADER_TIMEOUT_MS = 2_000;
 const COLOURS = ["cyan", "magenta", "yellow", "green", "blue"] as const;
 /** Makes the allocator keep freed memory for reuse, as the Procfile does. */
 const ALLOCATOR_ENV = { MIMALLOC_PURGE_DELAY: "-1", MIMALLOC_PURGE_HOLES: "0" };
@@ -68,7 +68,7 @@ export async function runNodes(
   listenForStop();
   runner.start("all");
   void runner.printWhenReady();
-  const exitCode = await runner.ended;
+  const exitCode = await runner.exitCode;
   await control?.stop(true);
   if (control !== null) rmSync(socket, { force: true });
   log.finish(FINISH_MS);
@@ -100,8 +100,8 @@ type Process = Bun.Subprocess<"ignore", "pipe", "pipe">;
 
 class Runner {
   /** Resolves with the exit code when the last node is gone. */
-  readonly ended: Promise<number>;
-  readonly #end: (exitCode: number) => void;
+  readonly exitCode: Promise<number>;
+  readonly #resolveExitCode: (exitCode: number) => void;
   readonly #running = new Map<string, Process>();
   #stopSignal: NodeJS.Signals | null = null;
   #isGraceful = true;
@@ -114,8 +114,8 @@ class Runner {
     private readonly log: LogStream,
   ) {
     const { promise, resolve } = Promise.withResolvers<number>();
-    this.ended = promise;
-    this.#end = resolve;
+    this.exitCode = promise;
+    this.#resolveExitCode = resolve;
   }
 
   /** Starts the node `n2` or `2`, or `all` stopped nodes. Throws if it is unknown or running. */
@@ -152,7 +152,7 @@ class Runner {
     if (this.#stopSignal !== null) return;
     this.#stopSignal = signal;
     for (const child of this.#running.values()) child.kill(signal);
-    if (this.#running.size === 0) this.#end(0);
+    if (this.#running.size === 0) this.#resolveExitCode(0);
   }
 
   /** Prints the dashboard URL once every node is ready. */
@@ -194,7 +194,7 @@ class Runner {
   async #findLeader(): Promise<string> {
     const endpoints = this.nodes.flatMap(({ api }) => api ?? []);
     const ca = this.ca === undefined ? {} : { ca: this.ca };
-    const client = createClient({ endpoints, timeoutMs: LEADER_MS_MAX, ...ca });
+    const client = createClient({ endpoints, timeoutMs: FIND_LEADER_TIMEOUT_MS, ...ca });
     const { leader } = await client.status();
     if (leader === null) throw new Error("there is no leader");
     return `${leader.id}`;
@@ -221,7 +221,7 @@ class Runner {
       this.#printLine(node, `${ended}; ${others}. Start it again with: ${again}`);
     }
     if (this.#running.size > 0 || (this.#hasKilledNode && this.#stopSignal === null)) return;
-    this.#end(this.#stopSignal !== null && this.#isGraceful ? 0 : 1);
+    this.#resolveExitCode(this.#stopSignal !== null && this.#isGraceful ? 0 : 1);
   }
 
   async #relay(node: DevNode, output: ReadableStream<Uint8Array<ArrayBuffer>>): Promise<void> {
@@ -252,7 +252,7 @@ export function shortLine(line: string, columns: number): string {
   const [, time, level, message] = /^(\S+T\S+Z) (\w+) +node=\d+ (.*)$/.exec(line) ?? [];
   if (time === undefined || message === undefined) return line;
   const clock = new Date(time).toTimeString().slice(0, 8);
-  // Warnings are not truncated, because they end with the next step.
+  // Warnings are not truncated, because they end with advice for the operator.
   if (level !== "info") return `${clock} ${level}: ${message}`;
   const text = `${clock} ${message.split(" | ", 1)[0]}`;
   return text.length > columns ? `${text.slice(0, columns - 1)}…` : text;

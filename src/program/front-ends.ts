@@ -20,7 +20,7 @@ import type { Address, NodeId } from "../model/types";
 import type { CertificateFiles } from "../net/certificate-files";
 import { limitConnections } from "../net/client-connections";
 import type { Listener } from "../net/listener";
-import type { Observatory } from "../observe/observatory";
+import type { NodeMonitor } from "../observe/observatory";
 import { describeExposure, type Reachability } from "../observe/why/exposure";
 import { bunClock } from "../platform/clock";
 import { catchUp } from "../service/auth/catch-up";
@@ -57,7 +57,7 @@ interface FrontEndDependencies {
   /** Null if the ports do not use TLS. */
   readonly certificate: CertificateFiles | null;
   readonly logger: Logger;
-  readonly observatory: Observatory;
+  readonly observatory: NodeMonitor;
   readonly cryptography: Cryptography;
 }
 

@@ -20,7 +20,7 @@ import { type NodeCertificates, openCertificates } from "../net/certificate-file
 import { disableDnsCache } from "../net/dns";
 import { tcpNetwork } from "../net/tcp";
 import { logLines } from "../observe/log-lines";
-import { Observatory } from "../observe/observatory";
+import { NodeMonitor } from "../observe/observatory";
 import { logStartup } from "../observe/startup-log";
 import { bunClock } from "../platform/clock";
 import { createCryptography } from "../platform/cryptography";
@@ -119,13 +119,13 @@ interface NodeDependencies {
   readonly onRemoved: (line: string) => void;
 }
 
-interface WatchedNode {
+interface ObservedNode {
   readonly node: NodeActor;
-  readonly observatory: Observatory;
+  readonly observatory: NodeMonitor;
 }
 
 /** Opens the store and creates the node. Throws a `StartupError` or a `FatalError`. */
-function createNode(config: Config, dependencies: NodeDependencies): WatchedNode {
+function createNode(config: Config, dependencies: NodeDependencies): ObservedNode {
   const { joinInfo, certificates, directory, logger, network, onRemoved } = dependencies;
   const { clusterToken, nodeId, restoreFile } = config;
   const opened = openStore(directory, {
@@ -135,19 +135,19 @@ function createNode(config: Config, dependencies: NodeDependencies): WatchedNode
     ...(joinInfo && { peerPort: firstPeerPort(config, joinInfo.peerAddress) }),
     resolveClusterId: ({ voters }, backup) => deriveClusterId(clusterToken, voters, backup),
     restoreFrom: restoreFile === null ? null : backupFile(restoreFile),
-    drawDiskId: () => diskId(randomBytes(16).toString("hex")),
+    generateDiskId: () => diskId(randomBytes(16).toString("hex")),
     onDurable: (lastIndex, generation) => node.onLogDurable(lastIndex, generation),
     onSyncing: () => node.onLogSyncing(),
-    onReserveSpent: () => node.onReserveSpent(),
+    onDiskReserveExhausted: () => node.onDiskReserveExhausted(),
     onFatal: exitWith,
   });
   const { identity, projection, recovered, snapshots, store } = opened;
   logStartup(logger, identity, recovered);
-  const given = givenAddresses(config, identity, recovered);
-  const listen = listenAddress(config, identity, given);
+  const configuredAddresses = givenAddresses(config, identity, recovered);
+  const listen = listenAddress(config, identity, configuredAddresses);
   if (identity.listen !== null && identity.listen !== listen)
     recordAddressChange(directory, identity, listen);
-  const observatory = new Observatory({
+  const observatory = new NodeMonitor({
     reach: clientReachability(config),
     identity,
     recovered,
@@ -178,8 +178,8 @@ function createNode(config: Config, dependencies: NodeDependencies): WatchedNode
     apiAddress: apiAddressOf(config),
     etcdUrl: etcdUrlOf(config),
     sessionKey: dependencies.sessionKey,
-    peerAddress: announcedAddress(listen, identity) ?? given.get(nodeId) ?? null,
-    givenAddresses: given,
+    peerAddress: announcedAddress(listen, identity) ?? configuredAddresses.get(nodeId) ?? null,
+    givenAddresses: configuredAddresses,
     onFailure: exitWith,
     onRemoved,
   });
@@ -187,7 +187,7 @@ function createNode(config: Config, dependencies: NodeDependencies): WatchedNode
 }
 
 /** Records why the process exited, so that the next start can report it. */
-function recordExit(observatory: Observatory): void {
+function recordExit(observatory: NodeMonitor): void {
   const reason = exitReason();
   if (reason === null) observatory.end("stopped", "this node shut down cleanly");
   else observatory.end("failed", reason);
@@ -212,7 +212,7 @@ const createLinks = (
 async function runRecovery(command: RecoverCommand): Promise<number> {
   const { dataDirectory } = command;
   if (!existsSync(join(dataDirectory, IDENTITY_FILE))) {
-    const what = `${dataDirectory} has no node data: set --data to that of a surviving node`;
+    const what = `${dataDirectory} has no node data: set --data to a survivor's data directory`;
     throw new StartupError("data_unreadable", what);
   }
   const isDone = await recover(new DataDirectory(dataDirectory), command, {
@@ -225,14 +225,14 @@ async function runRecovery(command: RecoverCommand): Promise<number> {
 
 /**
  * Shuts down once on a stop signal: transfers leadership, drains requests, flushes and exits with
- * 0. Returns a function that logs a message and shuts down after the node was removed.
+ * 0. Returns the shutdown function to call when the node is removed from the cluster.
  */
 function stopOnSignals({
   logger,
   node,
   observatory,
   server,
-}: WatchedNode & { readonly server: FrontEnds; readonly logger: Logger }): (
+}: ObservedNode & { readonly server: FrontEnds; readonly logger: Logger }): (
   removal: string,
 ) => void {
   let isStopping = false;
@@ -248,11 +248,11 @@ function stopOnSignals({
     logger("info", "stopped");
     process.exit(0);
   };
-  const handOver = async () => {
+  const transferLeadership = async () => {
     await node.handOver();
     await Bun.sleep(SHUTDOWN_NOTICE_MS);
   };
-  onStopSignal((signal) => stop({ signal }, handOver));
+  onStopSignal((signal) => stop({ signal }, transferLeadership));
   return (removal) => {
     standardError.write(`balsa: ${removal}\n`);
     // A removed node cannot reach a leader, so fail waiting requests now and let clients fail over.
@@ -268,8 +268,8 @@ export async function runNodeProgram(args: readonly string[]): Promise<number> {
   process.on("unhandledRejection", exitWith);
   // A closed log pipe must not stop the node.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});
-  const given = { folder: process.cwd(), environment: process.env, known: VARIABLES, args };
-  for (const line of describeIgnoredSettings(given)) {
+  const inputs = { folder: process.cwd(), environment: process.env, known: VARIABLES, args };
+  for (const line of describeIgnoredSettings(inputs)) {
     standardError.write(`balsa: warning: ${escapeControls(line)}\n`);
   }
   try {

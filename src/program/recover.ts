@@ -59,7 +59,7 @@ export async function recover(
     nodeId: command.nodeId ?? readIdentity(directory).nodeId,
     clusterId: null,
     founders: null,
-    drawDiskId: () => {
+    generateDiskId: () => {
       throw new AssertionError("a node that survived has its disk id");
     },
     onDurable: () => onDurable(),
@@ -216,8 +216,8 @@ function describeRecovery(
   return [
     `node ${identity.nodeId} of cluster ${identity.clusterId}: its log ends with entry ` +
       `${last.index} of term ${last.term}, known to be committed up to entry ${committed}`,
-    `entry ${index} of term ${term} makes node ${identity.nodeId} at ${voter?.peerAddress} the ` +
-      `only voter, and permanently removes ${lostIds}`,
+    `recovery appends entry ${index} (term ${term}), which makes node ${identity.nodeId} at ` +
+      `${voter?.peerAddress} the only voter and permanently removes ${lostIds}`,
     ...(committed < last.index
       ? [
           `warning: writes from entry ${committed + 1} onward may never have been ` +

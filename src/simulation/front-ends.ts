@@ -3,7 +3,7 @@ import { type Api, createApi } from "../api/app";
 import { assert } from "../base/assert";
 import { Gateway } from "../etcd/gateway";
 import { etcdCalls } from "../etcd/service";
-import { Observatory } from "../observe/observatory";
+import { NodeMonitor } from "../observe/observatory";
 import { type Audit, Service } from "../service/service";
 import { seededCryptography } from "./cryptography";
 import type { SimulatedNode } from "./node";
@@ -14,7 +14,7 @@ export interface FrontEndOptions {
   /** Called with every unexpected error of a request. */
   readonly onInternalError: (error: unknown) => void;
   /** The default reports the node's status but not its statecharts. */
-  readonly observatory?: Observatory;
+  readonly observatory?: NodeMonitor;
 }
 
 export type FrontEnds = ReturnType<typeof createFrontEnds>;
@@ -36,7 +36,7 @@ export function createFrontEnds(node: SimulatedNode, options: FrontEndOptions) {
   const getDiagnostics = () => actor.diagnostics();
   const observatory =
     options.observatory ??
-    new Observatory({
+    new NodeMonitor({
       identity,
       recovered,
       files: null,

@@ -245,10 +245,10 @@ export class SimulatedNode {
       clusterId: options.clusterId,
       founders: options.founders,
       peerPort: { listen: initialAddress(this.id), configured: initialAddress(this.id) },
-      drawDiskId: () => diskId(`disk-${this.#diskSeries}-${this.id}-${++this.#disks}`),
+      generateDiskId: () => diskId(`disk-${this.#diskSeries}-${this.id}-${++this.#disks}`),
       onDurable: (lastIndex, generation) =>
         this.#running?.actor.onLogDurable(lastIndex, generation),
-      onReserveSpent: () => this.#running?.actor.onReserveSpent(),
+      onDiskReserveExhausted: () => this.#running?.actor.onDiskReserveExhausted(),
       onFatal: (reason) => {
         // Ignore errors from a process that was killed while closing its files.
         if (!life.isOver) this.#finish({ kind: "stopped", reason });

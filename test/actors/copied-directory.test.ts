@@ -19,7 +19,7 @@ async function nodeOne() {
     nodeId: nodeId(1),
     clusterId: clusterId("c"),
     founders,
-    drawDiskId: () => diskId("d"),
+    generateDiskId: () => diskId("d"),
     onDurable: () => {},
     onFatal: () => expect.unreachable(),
   });

@@ -16,7 +16,10 @@ function changing() {
   let hasQuorum = true;
   const changes = new MemberChanges({
     ...parts,
-    operators: new OperatorRights({}, { view: { authorizesOperators: (id) => id === LEADER } }),
+    operators: new OperatorRights(
+      {},
+      { view: { checksForwardedAdminRequests: (id) => id === LEADER } },
+    ),
     host: { step: ({ request }) => offered.push(request) },
     view: { reachable: () => [], quorum: () => ({ needed: 2, reachable: hasQuorum ? 2 : 1 }) },
   });

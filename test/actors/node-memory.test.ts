@@ -20,7 +20,7 @@ function open(disk: SimulatedDisk) {
     nodeId: nodeId(1),
     clusterId: clusterId("c"),
     founders,
-    drawDiskId: () => diskId("d"),
+    generateDiskId: () => diskId("d"),
     onDurable: () => {},
     onFatal: () => expect.unreachable(),
   });

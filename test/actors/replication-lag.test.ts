@@ -7,13 +7,13 @@ import { FakeClock } from "../fake-clock";
 import { formatMessage, one } from "./watches/watching";
 
 const { lagMsMax, watchProgressMs } = defaultLimits;
-const unreadiness = (node) => node.running.actor.handle.status.notReadyReason();
+const notReadyReason = (node) => node.running.actor.handle.status.notReadyReason();
 
 function readyCluster(seed: string, options = {}) {
   const sim = simulate({ seed, nodes: 3, ...options });
   const leader = sim.leader();
   sim.until(() => sim.nodes.every((node) => node.running.projection.level > 0));
-  sim.until(() => sim.nodes.every((node) => unreadiness(node) === null));
+  sim.until(() => sim.nodes.every((node) => notReadyReason(node) === null));
   const [follower, other] = sim.others(leader);
   return { sim, leader, follower, other };
 }
@@ -39,7 +39,7 @@ describe("readiness", () => {
       sim.kill(follower);
       for (let n = 0; n < 60; n++) sim.set(`key-${n}`, "x".repeat(100)).wait();
       sim.boot(follower);
-      sim.until(() => unreadiness(follower) === null);
+      sim.until(() => notReadyReason(follower) === null);
       expect(follower.running.projection.revision).toBe(leader.running.projection.revision);
     });
   }
@@ -50,7 +50,7 @@ describe("readiness", () => {
     for (const node of sim.nodes) sim.losePower(node);
     for (const node of sim.nodes) sim.boot(node);
     sim.until(() => {
-      const ready = sim.nodes.filter((node) => unreadiness(node) === null);
+      const ready = sim.nodes.filter((node) => notReadyReason(node) === null);
       for (const node of ready) expect(sim.textAt(node, "a")).toBe("last");
       return ready.length === 3;
     });
@@ -63,7 +63,7 @@ describe("readiness", () => {
     let wasLeaderless = false;
     sim.until(() => {
       wasLeaderless ||= follower.running.actor.handle.status.vitals().leaderId === null;
-      expect([follower, other].map(unreadiness)).toEqual([null, null]);
+      expect([follower, other].map(notReadyReason)).toEqual([null, null]);
       return sim.nowMs >= endMs;
     });
     expect(wasLeaderless).toBeTrue();
@@ -73,10 +73,10 @@ describe("readiness", () => {
     const { sim, leader } = readyCluster("cut off");
     sim.isolate(leader);
     sim.run(1000);
-    expect(unreadiness(leader)).toStartWith("no leader");
+    expect(notReadyReason(leader)).toStartWith("no leader");
     sim.set("a", "missed", { on: sim.leader({ except: [leader] }) }).wait();
     sim.heal();
-    sim.until(() => unreadiness(leader) === null);
+    sim.until(() => notReadyReason(leader) === null);
     expect(sim.textAt(leader, "a")).toBe("missed");
   });
 });
@@ -130,14 +130,14 @@ describe("watches", () => {
     expect(stuck.at(-1)).toBe("lagging");
     expect(healthy).toContain("4 a=new");
     expect(healthy).not.toContain("lagging");
-    expect(unreadiness(follower)).toMatch(/^this node has applied \d+ of the \d+ committed/);
+    expect(notReadyReason(follower)).toMatch(/^this node has applied \d+ of the \d+ committed/);
 
     const late = watchOn(follower, 1);
     sim.run(watchProgressMs + 100);
     expect(late).toEqual(["lagging"]);
 
     follower.disk.capacityBytes = Number.POSITIVE_INFINITY;
-    sim.until(() => unreadiness(follower) === null);
+    sim.until(() => notReadyReason(follower) === null);
     const resumed = watchOn(follower, 1);
     sim.run(100);
     expect(resumed).toEqual(["4 a=new", "progress 4"]);

@@ -89,7 +89,7 @@ describe("/v1/inspect/transitions", () => {
     const { send, observatory } = testApi();
     const link = createActor(acceptanceMachine, { input: defaultAcceptanceTimings }).getSnapshot();
     for (let peer = 1; peer <= TRANSITIONS_MAX; peer++) {
-      observatory.watch.acceptance(nodeId(peer), link, "the start");
+      observatory.watch.acceptance(nodeId(peer), link, "start");
     }
     for (const headers of [{}, { accept: "text/event-stream" }]) {
       const response = await send("GET", "/v1/inspect/transitions?from=1", { headers });

@@ -1,13 +1,13 @@
 import { describe, expect, test } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
 import {
-  LeaseAnswer,
-  LeaseStatusAnswer,
-  LeasesAnswer,
-  LockAnswer,
+  LeaseResponse,
+  LeaseStatusResponse,
+  LeasesResponse,
   LockBody,
-  LockQueueAnswer,
-  RenewedAnswer,
+  LockQueueResponse,
+  LockResponse,
+  RenewedResponse,
 } from "../../src/api/coordination/schemas";
 import { testApi, transact } from "./test-api";
 
@@ -32,18 +32,18 @@ function setup() {
 describe("a lease", () => {
   test("deletes its keys when revoked, regardless of how they were set", async () => {
     const { send, json, node } = setup();
-    const { lease, ttl_ms } = await json(LeaseAnswer, "POST", "/v1/leases", { ttl: "30s" });
+    const { lease, ttl_ms } = await json(LeaseResponse, "POST", "/v1/leases", { ttl: "30s" });
     expect(ttl_ms).toBe(30_000);
     const headers = { "content-type": "text/plain" };
     await send("PUT", `/v1/kv/a?lease=${lease}`, { body: "1", headers });
     await transact(send, { then: [{ set: "b", value: 2, lease }] });
     expect((await send("GET", "/v1/kv/b")).json()).toMatchObject({ value: 2, lease });
     node.run(10_000);
-    const status = await json(LeaseStatusAnswer, "GET", `/v1/leases/${lease}`);
+    const status = await json(LeaseStatusResponse, "GET", `/v1/leases/${lease}`);
     const keys = [{ key: "a" }, { key: "b" }];
     expect(status).toEqual({ lease, ttl_ms, expires_in_ms: about(20_000), key_count: 2, keys });
-    await json(LeaseAnswer, "PUT", `/v1/leases/${lease}`);
-    const all = await json(LeasesAnswer, "GET", "/v1/leases");
+    await json(LeaseResponse, "PUT", `/v1/leases/${lease}`);
+    const all = await json(LeasesResponse, "GET", "/v1/leases");
     expect(all).toMatchObject({
       items: [{ lease, expires_in_ms: about(30_000) }],
       next_after: null,
@@ -65,8 +65,8 @@ describe("a lease", () => {
       await send("PUT", `/v1/kv/${id}?lease=${id}`, { body: "" });
     }
     const keys = [{ key: lease }];
-    expect(await json(LeaseStatusAnswer, "GET", `/v1/leases/${lease}`)).toMatchObject({ keys });
-    const page = await json(LeasesAnswer, "GET", `/v1/leases?after=${lease}`);
+    expect(await json(LeaseStatusResponse, "GET", `/v1/leases/${lease}`)).toMatchObject({ keys });
+    const page = await json(LeasesResponse, "GET", `/v1/leases?after=${lease}`);
     expect(page.items).toMatchObject([{ lease: next }]);
     expect((await send("DELETE", `/v1/leases/${lease}`)).json()).toEqual({ lease, deleted: 1 });
     expect([...node.items.keys()]).toEqual([next]);
@@ -102,22 +102,22 @@ describe("a lease", () => {
 
   test("can be renewed in a batch while it exists", async () => {
     const { json, node } = setup();
-    const grant = () => json(LeaseAnswer, "POST", "/v1/leases", { ttl: "5s" });
+    const grant = () => json(LeaseResponse, "POST", "/v1/leases", { ttl: "5s" });
     const [one, other] = [await grant(), await grant()];
     node.run(4_000);
     const leases = [one.lease, "99", other.lease];
-    const renewed = await json(RenewedAnswer, "POST", "/v1/leases/renew", { leases });
+    const renewed = await json(RenewedResponse, "POST", "/v1/leases/renew", { leases });
     expect(renewed).toEqual({ renewed: [one, other] });
-    const all = await json(LeasesAnswer, "GET", "/v1/leases");
+    const all = await json(LeasesResponse, "GET", "/v1/leases");
     expect(all.items.map((lease) => lease.expires_in_ms)).toEqual([about(5_000), about(5_000)]);
   });
 
   test("is listed with pagination", async () => {
     const { json } = setup();
-    for (const _ of "abc") await json(LeaseAnswer, "POST", "/v1/leases", { ttl: "5s" });
-    const first = await json(LeasesAnswer, "GET", "/v1/leases?limit=2");
+    for (const _ of "abc") await json(LeaseResponse, "POST", "/v1/leases", { ttl: "5s" });
+    const first = await json(LeasesResponse, "GET", "/v1/leases?limit=2");
     expect(first.next_after).toBe(first.items[1].lease);
-    const rest = await json(LeasesAnswer, "GET", `/v1/leases?after=${first.next_after}`);
+    const rest = await json(LeasesResponse, "GET", `/v1/leases?after=${first.next_after}`);
     expect([rest.items.length, rest.next_after]).toEqual([1, null]);
   });
 });
@@ -125,15 +125,17 @@ describe("a lease", () => {
 describe("a lock", () => {
   test("has one holder, queues waiters, and is released by its token", async () => {
     const { send, json } = setup();
-    const held = await json(LockAnswer, "POST", "/v1/locks/jobs/nightly", LockBody.examples[0]);
+    const held = await json(LockResponse, "POST", "/v1/locks/jobs/nightly", LockBody.examples[0]);
     expect(held).toMatchObject({ name: "jobs/nightly", ttl_ms: 10_000 });
     const refused = await send("POST", "/v1/locks/jobs/nightly");
     const { key: holder, token } = held;
     expect(refused.json()).toMatchObject({ status: 409, code: "lock_held", holder, token });
-    const next = json(LockAnswer, "POST", "/v1/locks/jobs/nightly?wait=10s", { value: { n: 1.5 } });
+    const next = json(LockResponse, "POST", "/v1/locks/jobs/nightly?wait=10s", {
+      value: { n: 1.5 },
+    });
     let queue = { waiting: [] };
     while (queue.waiting.length === 0) {
-      queue = await json(LockQueueAnswer, "GET", "/v1/locks/jobs/nightly");
+      queue = await json(LockQueueResponse, "GET", "/v1/locks/jobs/nightly");
     }
     expect(queue).toMatchObject({
       holder: { token, value: "worker-1" },
@@ -160,7 +162,7 @@ describe("a lock", () => {
       }
     };
     expect(await leader()).toBeNull();
-    const { token } = await json(LockAnswer, "POST", "/v1/elections/e", { value: "one" });
+    const { token } = await json(LockResponse, "POST", "/v1/elections/e", { value: "one" });
     expect(await leader()).toMatchObject({ token, value: "one" });
     const body = JSON.stringify({ token, value: "two" });
     expect((await send("PUT", "/v1/elections/e", { body })).status).toBe(200);

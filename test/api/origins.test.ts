@@ -39,9 +39,7 @@ describe("Host", () => {
     test(`${host || "an empty one"} is refused`, async () => {
       const { send, node } = testApi();
       const headers = { Host: host };
-      const detail =
-        `the Host ${host} is not an IP address, localhost or the name of a member, ` +
-        "nor in --allowed-hosts";
+      const detail = `the Host ${host} is not allowed; add it to --allowed-hosts`;
       // It is also rejected after a valid host has been cached.
       await send("GET", "/v1/kv", { headers: { Host: "127.0.0.1:8081" } });
       expect((await send("GET", "/get/k", { headers })).json()).toEqual(forbidden(detail, null));
@@ -114,8 +112,8 @@ describe("Origin", () => {
     test(`${origin || "an empty one"} is refused`, async () => {
       const { send, node } = testApi();
       const headers = { Origin: origin, Host: "127.0.0.1:8081" };
-      const hint = "allow it with --allow-origin";
-      const detail = `the Origin ${origin} is not a member of this cluster; ${hint}`;
+      const hint = "add it with --allow-origin";
+      const detail = `the Origin ${origin} is not allowed; ${hint}`;
       const read = await send("GET", "/get/k", { headers });
       expect(read.json()).toEqual(forbidden(detail, null));
       expect(read.headers.get("access-control-allow-origin")).toBeNull();

@@ -24,7 +24,7 @@ export const helloOf = (id: number, differences: Partial<Hello> = {}): Hello => 
   startId: startId(1),
   levelMax: 1,
   etcdUrl: null,
-  authorizesOperators: true,
+  checksForwardedAdminRequests: true,
   sessionKey: null,
   ...differences,
 });

@@ -18,7 +18,7 @@ describe("handshake messages", () => {
   test("decodes a hello without start ID, level and etcd URL", () => {
     const fields: unknown[] = foreign.unpack(encodeHello(helloOf(1)));
     const earlier = foreign.pack(fields.slice(0, -5));
-    const absent = { startId: null, levelMax: 0, authorizesOperators: false };
+    const absent = { startId: null, levelMax: 0, checksForwardedAdminRequests: false };
     expect(decodeHello(earlier)).toEqual(helloOf(1, absent));
   });
   test("a hello without identity is malformed", () => {

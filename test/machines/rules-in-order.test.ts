@@ -1,6 +1,6 @@
 /** The actions of one transition run in order, each bound under its own name. */
 import { describe, expect, test } from "bun:test";
-import { nothing } from "../../src/machines/raft/context";
+import { NO_UPDATE } from "../../src/machines/raft/context";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
 import { action } from "../../src/machines/raft/setup";
 import { MachineDriver } from "./machine-driver";
@@ -21,7 +21,7 @@ describe("the actions of one transition", () => {
   });
 
   test("can be overridden individually", () => {
-    const machine = raftMachine.provide({ actions: { acknowledge: action(() => nothing) } });
+    const machine = raftMachine.provide({ actions: { acknowledge: action(() => NO_UPDATE) } });
     const node = driverOf(machine);
     expect(node.receive(2, stale).effects).toEqual([]);
     expect(node.context.leaderRound).toBe(5);

@@ -3,14 +3,14 @@ import type { Diagnostics } from "../../src/actors/status/diagnostics";
 import type { Progress } from "../../src/machines/raft/progress";
 import type { RaftContext } from "../../src/machines/raft/types";
 import { logIndex, type NodeId, nodeId } from "../../src/model/types";
-import type { Evidence } from "../../src/observe/why/evidence";
+import type { HealthInputs } from "../../src/observe/why/evidence";
 import { followerContext, healthyDiagnostics } from "./static-diagnostics";
 
 /** Evidence for a healthy follower, with overrides. */
 export const evidence = (
   diagnostics: Partial<Diagnostics>,
-  change: Partial<Evidence> = {},
-): Evidence => ({
+  change: Partial<HealthInputs> = {},
+): HealthInputs => ({
   diagnostics: healthyDiagnostics(diagnostics),
   state: "follower.leased",
   inStateMs: 3_000,

@@ -6,7 +6,7 @@ import { beginProgress, type ProgressState } from "../../src/machines/raft/progr
 import type { RaftContext } from "../../src/machines/raft/types";
 import { logIndex, nodeId, term } from "../../src/model/types";
 import type { TrackedIndex } from "../../src/observe/stall-detector";
-import type { Evidence } from "../../src/observe/why/evidence";
+import type { HealthInputs } from "../../src/observe/why/evidence";
 import { BEHIND_ENTRIES_MIN } from "../../src/observe/why/followers";
 import { CLOCK_ANOMALY_REPORT_MS, explain } from "../../src/observe/why/why";
 import { logOf, votersUpTo } from "../machines/raft-fixtures";
@@ -36,7 +36,7 @@ const knowing = (
 
 describe("why: writes", () => {
   const disk = healthyDiagnostics().disk;
-  const cases: Readonly<Record<string, readonly [Evidence, string]>> = {
+  const cases: Readonly<Record<string, readonly [HealthInputs, string]>> = {
     shutting_down: [
       evidence({ isStopping: true }),
       "this node is shutting down and accepts no writes",
@@ -142,7 +142,7 @@ describe("why: no leader", () => {
 });
 
 describe("why: followers", () => {
-  const codeOf = (found: Evidence) => {
+  const codeOf = (found: HealthInputs) => {
     const [follower] = explain(found).followers;
     return [follower?.code, follower?.says];
   };
@@ -213,14 +213,14 @@ describe("why: a link that works in only one direction", () => {
 describe("why: the clock", () => {
   test("ranks a past pause below current problems", () => {
     const peers = healthyDiagnostics().peers.map((peer) => ({ ...peer, healthy: peer.id !== 3 }));
-    const trouble = { kind: "paused", byMs: 14_000, atMs: 50_000 } as const;
+    const trouble = { kind: "paused", amountMs: 14_000, atMs: 50_000 } as const;
     const { facts, summary } = explain(evidence({ peers }, { clockAnomaly: trouble }));
     expect(facts.filter(({ ok }) => !ok).map(({ about }) => about)).toContain("clock");
     expect(summary).toStartWith("node 3 ");
   });
 
-  const clock = (kind: "paused" | "jumped", byMs: number, agoMs: number) =>
-    explain(evidence({}, { clockAnomaly: { kind, byMs, atMs: 60_000 - agoMs } })).facts.find(
+  const clock = (kind: "paused" | "jumped", amountMs: number, agoMs: number) =>
+    explain(evidence({}, { clockAnomaly: { kind, amountMs, atMs: 60_000 - agoMs } })).facts.find(
       ({ about }) => about === "clock",
     );
 
@@ -228,7 +228,7 @@ describe("why: the clock", () => {
     expect(clock("paused", 14_000, 3_000)).toMatchObject({
       ok: false,
       says:
-        "this node did not run for 14 s, until 3 s ago: its process was paused, or its machine " +
+        "this node stalled for 14 s and resumed 3 s ago: its process was paused, or its machine " +
         "was too busy",
     });
     expect(clock("jumped", 2_000, 3_000)?.says).toStartWith(
@@ -242,7 +242,7 @@ describe("why: the clock", () => {
 test("why lists problems first, in order of severity", () => {
   const found = evidence({
     leaderId: null,
-    unreadiness: "no leader is known",
+    notReadyReason: "no leader is known",
     disk: { ...healthyDiagnostics().disk, hasFreeSpace: false },
   });
   const { facts, ok } = explain(found);

@@ -47,10 +47,10 @@ test("detects a process pause and a wall clock jump", () => {
   expect(pulse.clockAnomaly).toBeNull();
   node.jumpMs = 7_000;
   clock.advance(STALL_SAMPLE_MS);
-  expect(pulse.clockAnomaly).toEqual({ kind: "paused", byMs: 7_000, atMs: 17_500 });
+  expect(pulse.clockAnomaly).toEqual({ kind: "paused", amountMs: 7_000, atMs: 17_500 });
   node.wallOffsetMs = -60_000;
   clock.advance(STALL_SAMPLE_MS);
-  expect(pulse.clockAnomaly).toEqual({ kind: "jumped", byMs: -60_000, atMs: 18_000 });
+  expect(pulse.clockAnomaly).toEqual({ kind: "jumped", amountMs: -60_000, atMs: 18_000 });
 });
 
 test("stops sampling when the node stops", () => {

@@ -12,7 +12,7 @@ import {
   revision,
   term,
 } from "../../src/model/types";
-import { Observatory, type ObservatoryOptions } from "../../src/observe/observatory";
+import { NodeMonitor, type NodeMonitorOptions } from "../../src/observe/observatory";
 import type { Recovered } from "../../src/store/ports";
 import { FakeClock } from "../fake-clock";
 import { diskOf, hardState, logOf, votersUpTo } from "../machines/raft-fixtures";
@@ -66,7 +66,7 @@ export const healthyDiagnostics = (change: Partial<Diagnostics> = {}): Diagnosti
     },
   })),
   appliedIndex: logIndex(5),
-  unreadiness: null,
+  notReadyReason: null,
   isLeaving: false,
   isStopping: false,
   writes: { inFlight: 0, max: 8192 },
@@ -99,10 +99,10 @@ const recovered: Recovered = {
 };
 
 /** An observatory with its own clock that has recorded only the startup. */
-export function stubObservatory(options: Partial<ObservatoryOptions> = {}) {
+export function stubObservatory(options: Partial<NodeMonitorOptions> = {}) {
   const clock = new FakeClock();
   const lines: string[] = [];
-  const observatory = new Observatory({
+  const observatory = new NodeMonitor({
     identity: {
       nodeId: nodeId(1),
       clusterId: clusterId("c0ffee"),

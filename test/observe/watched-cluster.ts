@@ -1,9 +1,9 @@
 /** A simulated cluster with an observatory on each node, as in production. */
 import { assert } from "../../src/base/assert";
 import type { NodeId } from "../../src/model/types";
-import { Observatory } from "../../src/observe/observatory";
+import { NodeMonitor } from "../../src/observe/observatory";
 import type { Transition } from "../../src/observe/transitions";
-import type { Why } from "../../src/observe/why/why";
+import type { HealthReport } from "../../src/observe/why/why";
 import {
   type NodeRef,
   type Simulation,
@@ -14,7 +14,7 @@ import {
 export class WatchedCluster {
   readonly sim: Simulation;
   /** The observatory of each node's current run. */
-  readonly #observatories = new Map<NodeId, Observatory>();
+  readonly #observatories = new Map<NodeId, NodeMonitor>();
   readonly #story: Transition[] = [];
   readonly #lastSeq = new Map<NodeId, number>();
 
@@ -22,7 +22,7 @@ export class WatchedCluster {
     this.sim = simulate({
       ...options,
       watch: (node, { clock, identity, recovered }) => {
-        const observatory = new Observatory({
+        const observatory = new NodeMonitor({
           identity,
           recovered,
           files: node.disk.mount(clock),
@@ -42,13 +42,13 @@ export class WatchedCluster {
     this.sim.cluster.observe({ onEvent: () => this.#listen() });
   }
 
-  observatory(ref: NodeRef): Observatory {
+  observatory(ref: NodeRef): NodeMonitor {
     const observatory = this.#observatories.get(this.sim.node(ref).id);
     assert(observatory !== undefined, "every node is looked at");
     return observatory;
   }
 
-  why(ref: NodeRef): Why {
+  why(ref: NodeRef): HealthReport {
     return this.observatory(ref).why().why;
   }
 

@@ -215,7 +215,7 @@ describe("the log store on a real directory", () => {
       nodeId: nodeId(1),
       clusterId: clusterId("c"),
       founders,
-      drawDiskId: () => diskId("d"),
+      generateDiskId: () => diskId("d"),
       onDurable: (index: number) => reached(index),
       onFatal: (error: Error) => expect.unreachable(error.message),
       limits: tinyLimits,

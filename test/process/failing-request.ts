@@ -1,8 +1,8 @@
 /** A preload script that makes an assertion fail in every request for a node's diagnostics. */
 import { assert } from "../../src/base/assert";
-import { Observatory } from "../../src/observe/observatory";
+import { NodeMonitor } from "../../src/observe/observatory";
 
-Observatory.prototype.why = () => {
+NodeMonitor.prototype.why = () => {
   assert(false, "told to fail");
   throw new Error("unreachable");
 };

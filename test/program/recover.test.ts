@@ -182,8 +182,8 @@ describe("the recovery plan", () => {
     expect(summaryLines).toEqual([
       "node 1 of cluster c: its log ends with entry 5 of term 1, known to be committed up to " +
         "entry 0",
-      "entry 6 of term 5 makes node 1 at 127.0.0.1:9081 the only voter, and permanently " +
-        "removes nodes 2 and 3",
+      "recovery appends entry 6 (term 5), which makes node 1 at 127.0.0.1:9081 the only voter " +
+        "and permanently removes nodes 2 and 3",
       "warning: writes from entry 1 onward may never have been acknowledged, but will become " +
         "permanent",
       "warning: writes that nodes 2 and 3 acknowledged but this node never received are lost",

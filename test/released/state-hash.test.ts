@@ -36,7 +36,7 @@ async function withStore(
     nodeId: nodeId(1),
     clusterId: null,
     founders: null,
-    drawDiskId: () => diskId("disk"),
+    generateDiskId: () => diskId("disk"),
     onDurable: () => {},
     onFatal: (error) => {
       throw error;

@@ -79,7 +79,7 @@ test("the leader authorizes membership and leadership changes from a lagging nod
 
 test("a lagging node forwards no change to a leader of an earlier version", () => {
   const { follower, guarded, leader, settled } = withLaggard({ isEnabled: true });
-  follower.running.actor.parts.view.authorizesOperators = () => false;
+  follower.running.actor.parts.view.checksForwardedAdminRequests = () => false;
   const refusal = { code: "timeout", facts: { outcome: "not_applied", retryable: true } };
   expect(settled(guarded.changeMembers(LEARNER))).toMatchObject(refusal);
   expect(settled(guarded.transferLeadership(null))).toMatchObject(refusal);

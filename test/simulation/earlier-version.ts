@@ -54,7 +54,7 @@ const withoutLevel = (transport: Transport): Transport => ({
         ...handlers.hello(),
         levelMax: 0,
         startId: null,
-        authorizesOperators: false,
+        checksForwardedAdminRequests: false,
       }),
     }),
 });

@@ -1,7 +1,7 @@
 /** The fast path must do exactly what XState does with the same chart. */
 import { describe, expect, test } from "bun:test";
 import { createMachine, transition } from "xstate";
-import { nothing, updated } from "../../src/machines/raft/context";
+import { NO_UPDATE, updated } from "../../src/machines/raft/context";
 import { FastPath } from "../../src/machines/raft/fast-path";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
 import { action, actionOn, findRule } from "../../src/machines/raft/setup";
@@ -116,7 +116,7 @@ describe("a machine with replaced rules", () => {
   });
 
   test.each([
-    ["deliver", { actions: { deliver: action(() => nothing) } }, /AppendEntries/],
+    ["deliver", { actions: { deliver: action(() => NO_UPDATE) } }, /AppendEntries/],
     ["isUntrusted", { guards: { isUntrusted: () => true } }, /AppendEntries/],
     ["isChallenge", { guards: { isChallenge: () => true } }, /AppendEntries/],
     ["hasLeft", { guards: { hasLeft: () => true } }, /^leader/],
@@ -127,7 +127,7 @@ describe("a machine with replaced rules", () => {
   });
 
   test("never gets a rule for an event type that the rule does not accept", () => {
-    const rule = () => nothing;
+    const rule = () => NO_UPDATE;
     expect(findRule(actionOn(["log.durable"], rule), "log.durable")).toBe(rule);
     expect(findRule(actionOn(["log.durable"], rule), "client.proposed")).toBeNull();
   });

@@ -24,7 +24,7 @@ for (const streams of [false, true])
       nodeId: stale.id,
       clusterId: null,
       founders: null,
-      drawDiskId: () => diskId("x"),
+      generateDiskId: () => diskId("x"),
       onDurable: () => onDurable(),
       onFatal: (e) => {
         throw e;

@@ -39,7 +39,7 @@ export const helloOf = (id: number, nodeProcess = 1): Hello => ({
   startId: startId(nodeProcess),
   levelMax: 1,
   etcdUrl: null,
-  authorizesOperators: true,
+  checksForwardedAdminRequests: true,
   sessionKey: null,
 });
 

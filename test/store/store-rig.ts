@@ -108,7 +108,7 @@ export class StoreRig extends CrashRig {
       nodeId: nodeId(1),
       clusterId: clusterId("c"),
       founders,
-      drawDiskId: () => diskId("d"),
+      generateDiskId: () => diskId("d"),
       onDurable: (lastIndex, generation) => this.#onDurable(lastIndex, generation),
       onFatal: (error) => this.fatal.push(error),
       limits: this.limits,

@@ -25,7 +25,7 @@ function openTestStore(files: MemoryFiles): OpenedStore {
     nodeId: nodeId(1),
     clusterId: clusterId("micro"),
     founders,
-    drawDiskId: () => diskId("disk"),
+    generateDiskId: () => diskId("disk"),
     onDurable: () => {},
     onFatal: (error) => {
       throw error;

@@ -67,7 +67,7 @@ export class Handshake {
       startId,
       levelMax: LEVEL_MAX,
       etcdUrl,
-      authorizesOperators: true,
+      checksForwardedAdminRequests: true,
       sessionKey: this.#introduction.sessionKey ?? null,
     };
   }

@@ -25,7 +25,7 @@ interface Contact {
   report: NodeReport | null;
   apiAddress: Address | null;
   etcdUrl: string | null;
-  authorizesOperators?: boolean;
+  checksForwardedAdminRequests?: boolean;
   sessionKey?: string | null;
 }
 
@@ -82,11 +82,11 @@ export class ClusterView implements Module {
   }
 
   onPeerHello(hello: Hello): void {
-    const { apiAddress, etcdUrl, authorizesOperators, sessionKey } = hello;
+    const { apiAddress, etcdUrl, checksForwardedAdminRequests, sessionKey } = hello;
     Object.assign(this.#contact(hello.nodeId), {
       apiAddress,
       etcdUrl,
-      authorizesOperators,
+      checksForwardedAdminRequests,
       sessionKey,
     });
     this.lastContactMs.set(hello.nodeId, this.#options.clock.nowMs());
@@ -100,8 +100,8 @@ export class ClusterView implements Module {
   }
 
   /** Whether the peer advertised that it authorizes membership changes and transfers. */
-  authorizesOperators(id: NodeId): boolean {
-    return this.#contacts.get(id)?.authorizesOperators ?? false;
+  checksForwardedAdminRequests(id: NodeId): boolean {
+    return this.#contacts.get(id)?.checksForwardedAdminRequests ?? false;
   }
 
   onRoleChanged({ leaderId, state }: Pick<RoleStatus, "leaderId" | "state">): void {

@@ -19,7 +19,7 @@ export type OperatorPermission = "allowed" | "not yet" | RequestError;
 interface Parts {
   readonly host: Pick<RaftHost, "context">;
   readonly proposals: Pick<Proposals, "isChangingAccess">;
-  readonly view: Pick<ClusterView, "authorizesOperators">;
+  readonly view: Pick<ClusterView, "checksForwardedAdminRequests">;
 }
 
 export class OperatorRights {
@@ -45,6 +45,6 @@ export class OperatorRights {
    * Returns the account to forward to `leader`. It is omitted for versions that cannot decode it.
    */
   accountFor(leader: NodeId, account: AccountId | undefined): AccountId | undefined {
-    return this.parts.view.authorizesOperators(leader) ? account : undefined;
+    return this.parts.view.checksForwardedAdminRequests(leader) ? account : undefined;
   }
 }

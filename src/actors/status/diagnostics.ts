@@ -21,7 +21,7 @@ export interface Diagnostics {
   readonly peers: readonly PeerReachability[];
   readonly appliedIndex: LogIndex;
   /** Why the node is not ready, or null if it is. */
-  readonly unreadiness: string | null;
+  readonly notReadyReason: string | null;
   readonly isLeaving: boolean;
   readonly isStopping: boolean;
   /** The number of pending writes and its limit. */
@@ -48,7 +48,7 @@ export interface Diagnostics {
 
 /** Status that comes from the node's handle rather than its modules. */
 interface HandleStatus {
-  readonly unreadiness: string | null;
+  readonly notReadyReason: string | null;
   readonly isLeaving: boolean;
   readonly isStopping: boolean;
 }

@@ -47,7 +47,10 @@ export class LocalStatus {
   /** Whether a leader is known that checks the rights of operators. Earlier versions do not. */
   get leaderAuthorizesOperators(): boolean {
     const { id, leaderId } = this.vitals();
-    return leaderId === id || (leaderId !== null && this.#parts.view.authorizesOperators(leaderId));
+    return (
+      leaderId === id ||
+      (leaderId !== null && this.#parts.view.checksForwardedAdminRequests(leaderId))
+    );
   }
 
   /** A timeout for an internal read, which can take three round trips: `msMin` or more. */

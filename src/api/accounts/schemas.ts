@@ -8,7 +8,7 @@ import {
   ACCOUNT_NAME_RULE,
   PASSWORD_RULE,
 } from "../../service/handlers/accounts";
-import { closed, named, OneOf, OrNull } from "../schemas";
+import { named, noExtraProperties, OneOf, OrNull } from "../schemas";
 
 const Name = Type.String({
   pattern: ACCOUNT_NAME_PATTERN,
@@ -44,14 +44,14 @@ const Password = Type.String({
 });
 
 export const AccountParams = t.Object({ account: Name });
-export const RightsBody = Type.Object(rights, closed);
+export const RightsBody = Type.Object(rights, noExtraProperties);
 export const PasswordBody = Type.Object(
   { password: Password },
-  { ...closed, examples: [{ password: "correct horse battery" }] },
+  { ...noExtraProperties, examples: [{ password: "correct horse battery" }] },
 );
 export const EnableBody = Type.Object(
   { administrator: Type.Optional(Name) },
-  { ...closed, default: {}, examples: [{ administrator: "admin" }] },
+  { ...noExtraProperties, default: {}, examples: [{ administrator: "admin" }] },
 );
 export const AccountBody = Type.Object(
   {
@@ -62,7 +62,7 @@ export const AccountBody = Type.Object(
     certificate: Type.Optional(Type.Literal(true)),
   },
   {
-    ...closed,
+    ...noExtraProperties,
     description: "The account gets a token unless `password` or `certificate` is set.",
     examples: [{ name: "worker", read: ["app/"], write: ["app/jobs/"] }],
   },

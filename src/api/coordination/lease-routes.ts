@@ -15,12 +15,12 @@ import { LeaseParams, LeasesQuery, TimeoutQuery } from "../request-schemas";
 import { keyReadProblems, Problem, responseJson, writeProblems } from "../schemas";
 import {
   GrantBody,
-  LeaseAnswer,
-  LeaseStatusAnswer,
-  LeasesAnswer,
+  LeaseResponse,
+  LeaseStatusResponse,
+  LeasesResponse,
   RenewBody,
-  RenewedAnswer,
-  RevokeAnswer,
+  RenewedResponse,
+  RevokeResponse,
 } from "./schemas";
 
 const tags = ["Coordination"];
@@ -41,13 +41,13 @@ export const leaseRoutes = (service: Service, replies: Replies) =>
           { kind: "grant", command },
           callOptions(query),
         );
-        return replies.json(responseJson(LeaseAnswer, grantedLeaseFields(lease)));
+        return replies.json(responseJson(LeaseResponse, grantedLeaseFields(lease)));
       },
       {
         parse: ({ request }) => readJsonBody(request, service.clock),
         body: GrantBody,
         query: TimeoutQuery,
-        response: { 200: LeaseAnswer, ...leaseProblems, 422: mismatch },
+        response: { 200: LeaseResponse, ...leaseProblems, 422: mismatch },
         detail: { summary: "Grant a lease", tags },
       },
     )
@@ -62,11 +62,11 @@ export const leaseRoutes = (service: Service, replies: Replies) =>
         const nextAfter = last === undefined ? null : `${last.id}`;
         const { revision } = page;
         const fields = { items: page.leases.map(leaseStatusFields), nextAfter, revision };
-        return replies.json(responseJson(LeasesAnswer, fields), { revision });
+        return replies.json(responseJson(LeasesResponse, fields), { revision });
       },
       {
         query: LeasesQuery,
-        response: { 200: LeasesAnswer, ...keyReadProblems },
+        response: { 200: LeasesResponse, ...keyReadProblems },
         detail: { summary: "List leases in order of ID", tags },
       },
     )
@@ -75,12 +75,12 @@ export const leaseRoutes = (service: Service, replies: Replies) =>
       async ({ credentials, params, query }) => {
         const read = readRequest(readLease(params.lease));
         const lease = await service.call(credentials, read, callOptions(query));
-        return replies.json(responseJson(LeaseStatusAnswer, leaseStatusFields(lease)));
+        return replies.json(responseJson(LeaseStatusResponse, leaseStatusFields(lease)));
       },
       {
         params: LeaseParams,
         query: TimeoutQuery,
-        response: { 200: LeaseStatusAnswer, 404: Problem, ...keyReadProblems },
+        response: { 200: LeaseStatusResponse, 404: Problem, ...keyReadProblems },
         detail: { summary: "Get a lease with its remaining TTL and its keys", tags },
       },
     )
@@ -92,12 +92,14 @@ export const leaseRoutes = (service: Service, replies: Replies) =>
           revokeRequest(readLease(params.lease)),
           callOptions(query),
         );
-        return replies.json(responseJson(RevokeAnswer, { lease: params.lease, deleted: changes }));
+        return replies.json(
+          responseJson(RevokeResponse, { lease: params.lease, deleted: changes }),
+        );
       },
       {
         params: LeaseParams,
         query: TimeoutQuery,
-        response: { 200: RevokeAnswer, 404: Problem, ...leaseProblems },
+        response: { 200: RevokeResponse, 404: Problem, ...leaseProblems },
         detail: { summary: "Revoke a lease and delete its keys", tags },
       },
     );
@@ -111,13 +113,13 @@ const renewalRoutes = (service: Service, replies: Replies) =>
         const id = readLease(params.lease);
         const [lease] = await service.call(credentials, renewRequest([id]), callOptions(query));
         if (lease === undefined) throw leaseNotFound(id);
-        return replies.json(responseJson(LeaseAnswer, grantedLeaseFields(lease)));
+        return replies.json(responseJson(LeaseResponse, grantedLeaseFields(lease)));
       },
       {
         parse: "none",
         params: LeaseParams,
         query: TimeoutQuery,
-        response: { 200: LeaseAnswer, 404: Problem, ...leaseProblems },
+        response: { 200: LeaseResponse, 404: Problem, ...leaseProblems },
         detail: { summary: "Renew a lease, which resets its TTL", tags },
       },
     )
@@ -127,14 +129,14 @@ const renewalRoutes = (service: Service, replies: Replies) =>
         const ids = body.leases.map(readLease);
         const renewed = await service.call(credentials, renewRequest(ids), callOptions(query));
         return replies.json(
-          responseJson(RenewedAnswer, { renewed: renewed.map(grantedLeaseFields) }),
+          responseJson(RenewedResponse, { renewed: renewed.map(grantedLeaseFields) }),
         );
       },
       {
         parse: ({ request }) => readJsonBody(request, service.clock),
         body: RenewBody,
         query: TimeoutQuery,
-        response: { 200: RenewedAnswer, ...leaseProblems },
+        response: { 200: RenewedResponse, ...leaseProblems },
         detail: { summary: "Renew several leases at once", tags },
       },
     );

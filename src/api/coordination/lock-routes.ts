@@ -16,10 +16,10 @@ import { Problem, readProblems, responseJson, writeProblems } from "../schemas";
 import { encodedMessage, type WatchStreams } from "../watches/streams";
 import { grantedLeaseFields } from "./lease-routes";
 import {
-  LeaderAnswer,
-  LockAnswer,
+  LeaderResponse,
   LockBody,
-  LockQueueAnswer,
+  LockQueueResponse,
+  LockResponse,
   LockTokenResponse,
   ProclaimBody,
 } from "./schemas";
@@ -65,7 +65,7 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
     keepOpen(request);
     const { key, lease, token } = await service.call(credentials, { ...lock, ...body }, options);
     const fields = { name, ...toKeyFields(key), token, ...grantedLeaseFields(lease) };
-    return replies.json(responseJson(LockAnswer, fields));
+    return replies.json(responseJson(LockResponse, fields));
   };
   const release = async ({ credentials, params: { name }, query }: ReleaseContext) => {
     const unlock = {
@@ -96,7 +96,7 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
       {
         params: LockParams,
         query: TimeoutQuery,
-        response: { 200: LockQueueAnswer, ...readProblems },
+        response: { 200: LockQueueResponse, ...readProblems },
         detail: { summary: "Get the holder of a lock and its waiters", tags },
       },
     )
@@ -131,7 +131,7 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
       {
         params: LockParams,
         query: TimeoutQuery,
-        response: { 200: LeaderAnswer, 429: Problem, ...readProblems },
+        response: { 200: LeaderResponse, 429: Problem, ...readProblems },
         detail: {
           summary: "Get the leader of an election",
           description:
@@ -167,7 +167,7 @@ const acquireRoute = (summary: string) => ({
   body: LockBody,
   params: LockParams,
   query: LockQuery,
-  response: { 200: LockAnswer, ...lockProblems },
+  response: { 200: LockResponse, ...lockProblems },
   detail: { summary, description: WAIT_DESCRIPTION, tags },
 });
 const releaseRoute = (summary: string) => ({

@@ -4,13 +4,13 @@ import { DURATION_PATTERN } from "../../base/durations";
 import { LEASES_RENEWED_MAX } from "../../model/limits";
 import {
   Count,
-  closed,
   describedCount,
   Encoding,
   JsonValue,
   keyFields,
   Lease,
   named,
+  noExtraProperties,
   OrNull,
   responseObject,
 } from "../schemas";
@@ -21,10 +21,10 @@ const Ttl = Type.String({
   description: "The TTL: how long the lease lasts without renewal. At least 2s.",
   examples: ["30s"],
 });
-export const GrantBody = Type.Object({ ttl: Ttl }, closed);
+export const GrantBody = Type.Object({ ttl: Ttl }, noExtraProperties);
 export const RenewBody = Type.Object(
   { leases: Type.Array(Lease, { minItems: 1, maxItems: LEASES_RENEWED_MAX }) },
-  { ...closed, examples: [{ leases: ["1204", "1207"] }] },
+  { ...noExtraProperties, examples: [{ leases: ["1204", "1207"] }] },
 );
 
 const Value = Type.Optional(
@@ -35,13 +35,13 @@ const Value = Type.Optional(
 export const LockBody = Type.Object(
   { ttl: Type.Optional(Ttl), lease: Type.Optional(Lease), value: Value, encoding: Encoding },
   {
-    ...closed,
+    ...noExtraProperties,
     default: {},
     description: "Pass either `ttl` to create a lease (default: 10s) or an existing `lease`.",
     examples: [{ ttl: "10s", value: "worker-1" }],
   },
 );
-export const ProclaimBody = Type.Object({ token: Count, value: JsonValue }, closed);
+export const ProclaimBody = Type.Object({ token: Count, value: JsonValue }, noExtraProperties);
 
 const Token = Type.Integer({
   minimum: 0,
@@ -52,18 +52,18 @@ const granted = {
   lease: Lease,
   ttl_ms: describedCount("The TTL, counted from when the request was sent."),
 };
-export const LeaseAnswer = named(
+export const LeaseResponse = named(
   "LeaseAnswer",
   "A lease that was just granted or renewed.",
   granted,
   { examples: [{ lease: "1204", ttl_ms: 30_000 }] },
 );
-export const RenewedAnswer = named(
+export const RenewedResponse = named(
   "RenewedAnswer",
   "The leases that were renewed. The others no longer exist.",
-  { renewed: Type.Array(LeaseAnswer) },
+  { renewed: Type.Array(LeaseResponse) },
 );
-export const LeaseStatusAnswer = named(
+export const LeaseStatusResponse = named(
   "LeaseStatus",
   "A lease with its remaining time and its keys.",
   {
@@ -83,20 +83,20 @@ export const LeaseStatusAnswer = named(
     ],
   },
 );
-export const LeasesAnswer = named("LeasePage", "A page of leases.", {
-  items: Type.Array(LeaseStatusAnswer),
+export const LeasesResponse = named("LeasePage", "A page of leases.", {
+  items: Type.Array(LeaseStatusResponse),
   next_after: OrNull(
     Type.String({ description: "Pass it as `after` to get the next page. Null on the last page." }),
   ),
   revision: Count,
 });
-export const RevokeAnswer = named(
+export const RevokeResponse = named(
   "RevokeAnswer",
   "A revoked lease, and how many keys were deleted with it.",
   { lease: Lease, deleted: Count },
 );
 
-export const LockAnswer = named(
+export const LockResponse = named(
   "LockAnswer",
   "A lock that was acquired.",
   { name: Type.String(), ...keyFields, token: Token, ...granted },
@@ -113,12 +113,12 @@ const Contender = named(
     encoding: Encoding,
   },
 );
-export const LockQueueAnswer = named("LockQueue", "The holder of a lock and its waiters.", {
+export const LockQueueResponse = named("LockQueue", "The holder of a lock and its waiters.", {
   name: Type.String(),
   holder: OrNull(Contender),
   waiting: Type.Array(Contender, { description: "In queue order." }),
 });
-export const LeaderAnswer = named(
+export const LeaderResponse = named(
   "LeaderAnswer",
   "The leader of an election; null while there is none.",
   { name: Type.String(), leader: OrNull(Contender) },

@@ -39,7 +39,7 @@ export class OriginPolicy {
     if (origin !== null && !this.isAllowed(origin) && !isOwnOrigin(origin, host, this.known)) {
       throw refused(
         "forbidden_origin",
-        `the Origin ${origin} is not a member of this cluster; allow it with --allow-origin`,
+        `the Origin ${origin} is not allowed; add it with --allow-origin`,
       );
     }
     return origin;
@@ -64,8 +64,7 @@ export class OriginPolicy {
     if (!isKnown) {
       throw refused(
         "forbidden_origin",
-        `the Host ${text} is not an IP address, localhost or the name of a member, ` +
-          "nor in --allowed-hosts",
+        `the Host ${text} is not allowed; add it to --allowed-hosts`,
       );
     }
   }

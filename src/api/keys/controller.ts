@@ -1,7 +1,7 @@
 /** Translates HTTP requests about keys into calls of the service, and the results into JSON. */
 import type { Clock } from "../../actors/clock";
 import { fromAnyBase64, latin1Bytes, readLatin1, toBase64Url } from "../../base/bytes";
-import type { Decision, TxnResult } from "../../model/command";
+import type { CommitInfo, TxnResult } from "../../model/command";
 import { invalidRequest, RequestError } from "../../model/errors";
 import {
   CHUNK_LENGTH,
@@ -70,12 +70,12 @@ export class KeyController {
     const found = await this.service.call(credentials, range, callOptions(query));
     const { release } = found;
     const item = found.items[0];
-    const facts = replyOptions(found, consistency);
-    if (item === undefined) return this.replies.problem(keyNotFound(params.key), request, facts);
-    if (!withETag) return this.json([keyValueJson(item)], facts, release);
+    const metadata = replyMetadata(found, consistency);
+    if (item === undefined) return this.replies.problem(keyNotFound(params.key), request, metadata);
+    if (!withETag) return this.json([keyValueJson(item)], metadata, release);
 
     const tag = `"${item.modRevision}"`;
-    const tagged = { ...facts, headers: { ...facts.headers, ETag: tag, Vary: "Accept" } };
+    const tagged = { ...metadata, headers: { ...metadata.headers, ETag: tag, Vary: "Accept" } };
     const isUnchanged = hasTag(request, tag);
     const type = wantsType(request, BYTES_TYPE) ? BYTES_TYPE : JSON_TYPE;
     if (type === JSON_TYPE && !isUnchanged) {
@@ -90,7 +90,7 @@ export class KeyController {
 
   async list(credentials: Credentials, query: (typeof ListQuery)["static"]): Promise<Response> {
     const prefix = prefixFromText(query.prefix ?? "");
-    const { after, pagedAt } =
+    const { after, pageRevision } =
       query.cursor === undefined ? FIRST_PAGE : readCursor(query.cursor, prefix);
     const consistency = readConsistency(query);
     const range = {
@@ -105,14 +105,14 @@ export class KeyController {
     const requestedRevision = readRevision(query);
     // Later pages use the revision of the first, as long as this node can read it.
     const page =
-      requestedRevision !== null || pagedAt === null
+      requestedRevision !== null || pageRevision === null
         ? await readAt(requestedRevision)
-        : await readAt(pagedAt).catch((error) =>
+        : await readAt(pageRevision).catch((error) =>
             isUnreadableRevision(error) ? readAt(null) : Promise.reject(error),
           );
     const keysOnly = query.keys_only ?? false;
     const texts = listJson(page, { keysOnly, hasHistory: this.service.node.status.hasHistory });
-    return this.json(texts, replyOptions(page, consistency), page.release);
+    return this.json(texts, replyMetadata(page, consistency), page.release);
   }
 
   async history(
@@ -133,7 +133,7 @@ export class KeyController {
       },
       callOptions(query),
     );
-    return this.json(historyJson(key, page), replyOptions(page, consistency), page.release);
+    return this.json(historyJson(key, page), replyMetadata(page, consistency), page.release);
   }
 
   async compact(credentials: Credentials, at: Revision, options: CallOptions): Promise<Response> {
@@ -145,10 +145,10 @@ export class KeyController {
   /** `readBody` is called only after the write has been admitted. */
   async set(write: WriteRequest, readBody: () => Promise<KeyAndValue>): Promise<Response> {
     const condition = readCondition(write.request.headers);
-    let member = "";
+    let keyJson = "";
     const read = async () => {
       const { key, lease, value } = await readBody();
-      member = keyMember(key);
+      keyJson = keyMember(key);
       return txnRequest(write, setTxn(key, value, condition, lease));
     };
     const result = await this.service.call(
@@ -157,7 +157,7 @@ export class KeyController {
       writeOptions(write),
     );
     assertSucceeded(result);
-    return this.replies.json(`{${member},${decisionMembers(result)}}`, result);
+    return this.replies.json(`{${keyJson},${commitInfoJson(result)}}`, result);
   }
 
   async delete(write: WriteRequest, text: string): Promise<Response> {
@@ -166,7 +166,7 @@ export class KeyController {
     const result = await this.service.call(write.credentials, request, writeOptions(write));
     assertSucceeded(result);
     const members = `${keyMember(key)},"deleted":${result.changes > 0}`;
-    return this.replies.json(`{${members},${decisionMembers(result)}}`, result);
+    return this.replies.json(`{${members},${commitInfoJson(result)}}`, result);
   }
 
   async transact(write: WriteRequest, readBody: () => Promise<Txn>): Promise<Response> {
@@ -186,18 +186,18 @@ export class KeyController {
     const { results, succeeded } = result;
     const resultsText = results === null ? "null" : resultsJson(txn, succeeded, results);
     const members = `"succeeded":${succeeded},"results":${resultsText}`;
-    return this.json([`{${members},${decisionMembers(result)}}`], result, result.release);
+    return this.json([`{${members},${commitInfoJson(result)}}`], result, result.release);
   }
 
-  /** Streams a large response, which has a `release` function, and sends any other all at once. */
+  /** Streams the response if `release` is set, which marks it as large. If not, sends it whole. */
   private json(
     texts: Iterable<string>,
-    facts: ReplyMetadata,
+    metadata: ReplyMetadata,
     release: ReadContext["release"],
   ): Response {
-    if (release === undefined) return this.replies.json([...texts].join(""), facts);
+    if (release === undefined) return this.replies.json([...texts].join(""), metadata);
     const body = chunkStream({ chunks: encodeChunks(texts), release }, this.clock);
-    return this.replies.body(body, { ...facts, type: JSON_TYPE });
+    return this.replies.body(body, { ...metadata, type: JSON_TYPE });
   }
 }
 
@@ -215,7 +215,7 @@ const isUnreadableRevision = (error: unknown): boolean =>
   error instanceof RequestError && (error.code === "compacted" || error.code === "invalid_request");
 
 /** Returns the response metadata. A stale read also reports its maximum age. */
-function replyOptions(
+function replyMetadata(
   { revision, stalenessMs }: ReadContext,
   consistency: Consistency,
 ): ReplyMetadata {
@@ -255,23 +255,23 @@ function* encodeChunks(texts: Iterable<string>): Generator<Uint8Array> {
   yield encoder.encode(`${chunk}\n`);
 }
 
-const decisionMembers = ({ revision, term, index }: Decision): string =>
+const commitInfoJson = ({ revision, term, index }: CommitInfo): string =>
   `"revision":${revision},"term":${term},"index":${index}`;
 
 /** A decoded cursor: the last key of the previous page, and the revision that it was read at. */
 interface Cursor {
   readonly after: Key | null;
-  readonly pagedAt: Revision | null;
+  readonly pageRevision: Revision | null;
 }
-const FIRST_PAGE: Cursor = { after: null, pagedAt: null };
+const FIRST_PAGE: Cursor = { after: null, pageRevision: null };
 
 /** A cursor's first character selects its format: `1<key>` or `2<revision>:<key>`. */
 const KEY_ONLY = "1";
 const WITH_REVISION = "2";
 
 /** Encodes an opaque cursor. Nodes without history understand only the key-only format. */
-function cursorAfter(key: Key, pagedAt: Revision | null): string {
-  const text = pagedAt === null ? KEY_ONLY + key : `${WITH_REVISION}${pagedAt}:${key}`;
+function cursorAfter(key: Key, pageRevision: Revision | null): string {
+  const text = pageRevision === null ? KEY_ONLY + key : `${WITH_REVISION}${pageRevision}:${key}`;
   return toBase64Url(latin1Bytes(text));
 }
 
@@ -279,9 +279,9 @@ function cursorAfter(key: Key, pagedAt: Revision | null): string {
 function readCursor(cursor: string, prefix: Key): Cursor {
   const text = readLatin1(fromAnyBase64(cursor) ?? new Uint8Array());
   const [, digits, key = ""] = /^(?:1|2([0-9]{1,16}):)(.+)$/s.exec(text) ?? [];
-  const pagedAt = digits === undefined ? null : revision(Number(digits));
+  const pageRevision = digits === undefined ? null : revision(Number(digits));
   const after = key as Key;
-  const isCanonical = key !== "" && cursorAfter(after, pagedAt) === cursor;
-  if (isCanonical && after.startsWith(prefix)) return { after, pagedAt };
+  const isCanonical = key !== "" && cursorAfter(after, pageRevision) === cursor;
+  if (isCanonical && after.startsWith(prefix)) return { after, pageRevision };
   throw invalidRequest("the cursor is not a next_cursor for this prefix");
 }

@@ -3,7 +3,6 @@ import { type SchemaOptions, type TSchema, Type } from "@sinclair/typebox";
 import { LIST_ITEMS_MAX, TXN_CONDITIONS_MAX, TXN_OPERATIONS_MAX } from "../../model/limits";
 import {
   Count,
-  closed,
   JsonValue,
   Key,
   KeyEncoding,
@@ -11,6 +10,7 @@ import {
   Lease,
   ListedKey,
   named,
+  noExtraProperties,
   OrNull,
   responseObject,
   TYPE_NAME,
@@ -35,7 +35,7 @@ const comparableFields = {
   ),
 };
 const comparisonSchema = (description: string) =>
-  Type.Optional(Type.Object(comparableFields, { ...closed, description }));
+  Type.Optional(Type.Object(comparableFields, { ...noExtraProperties, description }));
 const Prefix = Type.String({ description: "Matches all keys with this prefix." });
 
 /** A condition on one key, or on every key with a prefix. All of its comparisons must hold. */
@@ -50,7 +50,7 @@ export const ConditionBody = Type.Object(
     lt: comparisonSchema("The key's fields must be less than these values."),
     ne: comparisonSchema("The key's fields must differ from these values."),
   },
-  closed,
+  noExtraProperties,
 );
 
 /** The schema of each operation, by the field that identifies it. */
@@ -63,11 +63,14 @@ export const OPERATION_BODIES = {
       encoding,
       lease: Type.Optional(Lease),
     },
-    closed,
+    noExtraProperties,
   ),
-  delete: Type.Object({ delete: Key, key_encoding: KeyEncoding }, closed),
-  delete_prefix: Type.Object({ delete_prefix: Prefix, key_encoding: KeyEncoding }, closed),
-  get: Type.Object({ get: Key, key_encoding: KeyEncoding }, closed),
+  delete: Type.Object({ delete: Key, key_encoding: KeyEncoding }, noExtraProperties),
+  delete_prefix: Type.Object(
+    { delete_prefix: Prefix, key_encoding: KeyEncoding },
+    noExtraProperties,
+  ),
+  get: Type.Object({ get: Key, key_encoding: KeyEncoding }, noExtraProperties),
   list: Type.Object(
     {
       list: Prefix,
@@ -75,7 +78,7 @@ export const OPERATION_BODIES = {
       limit: Type.Optional(Type.Integer({ minimum: 1, maximum: LIST_ITEMS_MAX })),
       keys_only: Type.Optional(Type.Boolean()),
     },
-    closed,
+    noExtraProperties,
   ),
 };
 
@@ -90,7 +93,7 @@ const txnSchema = <Condition extends TSchema, Operation extends TSchema>(
     then: operations,
     else: operations,
   };
-  return Type.Object(fields, { ...closed, ...options });
+  return Type.Object(fields, { ...noExtraProperties, ...options });
 };
 /** Operations are validated separately, so that an error can name the invalid field. */
 export const TxnBody = txnSchema(Type.Unknown(), Type.Unknown());

@@ -2,7 +2,7 @@
 import { Elysia } from "elysia";
 import { invalidRequest } from "../../model/errors";
 import { TRANSITIONS_ITEMS_DEFAULT } from "../../model/limits";
-import { chartNames, type Observatory } from "../../observe/observatory";
+import { chartNames, type NodeMonitor } from "../../observe/observatory";
 import type { Subscription } from "../../observe/watchers";
 import type { Credentials, Service } from "../../service/service";
 import type { Replies } from "../http/replies";
@@ -30,7 +30,7 @@ interface StreamContext {
   readonly request: Request;
 }
 
-export const inspectionRoutes = (observatory: Observatory, service: Service, replies: Replies) => {
+export const inspectionRoutes = (observatory: NodeMonitor, service: Service, replies: Replies) => {
   // A HEAD response gets no body, because Elysia would read the endless stream to its end.
   const stream = (
     { credentials, request: { method } }: StreamContext,
@@ -111,7 +111,7 @@ export const inspectionRoutes = (observatory: Observatory, service: Service, rep
     });
 };
 
-function chartJson(observatory: Observatory, machine = "raft"): string {
+function chartJson(observatory: NodeMonitor, machine = "raft"): string {
   return responseJson(ChartAnswer, { ...observatory.chart(machine), charts: chartNames });
 }
 
@@ -124,7 +124,7 @@ function readLastEventId(request: Request): number | null {
   throw invalidRequest("Last-Event-ID must be the sequence number of a transition");
 }
 
-function whyJson(observatory: Observatory): string {
+function whyJson(observatory: NodeMonitor): string {
   const { id, nowMs, wallMs, why } = observatory.why();
   const leader = { ...why.leader, ...why.leader.quorum };
   return responseJson(WhyAnswer, {

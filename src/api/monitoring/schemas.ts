@@ -4,7 +4,7 @@ import { t } from "elysia";
 import { TRANSITIONS_ITEMS_DEFAULT, TRANSITIONS_ITEMS_MAX } from "../../model/limits";
 import { ROLES } from "../../model/types";
 import { from, limit } from "../request-schemas";
-import { Count, closed, named, OneOf, OrNull, responseObject } from "../schemas";
+import { Count, named, noExtraProperties, OneOf, OrNull, responseObject } from "../schemas";
 
 const Millis = Type.Number({ description: "In ms." });
 const times = {
@@ -214,9 +214,9 @@ export const TransitionsQuery = t.Object(
     ),
     limit: limit(TRANSITIONS_ITEMS_MAX, TRANSITIONS_ITEMS_DEFAULT),
   },
-  closed,
+  noExtraProperties,
 );
 export const ChartQuery = t.Object(
   { machine: machine("The name of a machine, a kind of machine or a chart. Default: `raft`.") },
-  closed,
+  noExtraProperties,
 );

@@ -24,7 +24,7 @@ import {
 } from "./x509";
 
 /** The node or client that a certificate names. */
-export type Holder = Pick<CertificateOptions, "hosts" | "isServer" | "name">;
+export type CertificateSubject = Pick<CertificateOptions, "hosts" | "isServer" | "name">;
 
 export interface Issued {
   /** The paths of the written files, including the folder. */
@@ -51,7 +51,7 @@ export class CertificateFolder {
    * Writes a certificate and a key for each of `holders`, and creates the CA if there is none.
    * Throws a `UsageError` without writing anything if one of the files exists.
    */
-  add(holders: readonly Holder[], days: number): Issued {
+  add(holders: readonly CertificateSubject[], days: number): Issued {
     const names = holders.map(({ name }) => name);
     const taken = names.flatMap(fileNames).find((file) => existsSync(join(this.folder, file)));
     if (taken !== undefined) {
@@ -172,7 +172,7 @@ const readCommonName = ({ subject }: X509Certificate): string =>
   /^CN=(.*)$/m.exec(subject)?.[1] ?? "";
 
 /** Extracts the holder from a certificate that `issue` created. */
-function readHolder(certificate: X509Certificate): Holder {
+function readHolder(certificate: X509Certificate): CertificateSubject {
   const names = certificate.subjectAltName?.split(", ") ?? [];
   return {
     name: readCommonName(certificate),

@@ -68,17 +68,20 @@ function addPasswd(auth: CommandUnknownOpts, run: Run): void {
 const collect = (prefix: string, before: readonly string[]): string[] => [...before, prefix];
 const none: string[] = [];
 const readRight = () =>
-  new Option("--read <prefix>", "key prefix that it may read; '' for all keys; repeatable")
+  new Option("--read <prefix>", "key prefix that the account may read; '' for all keys; repeatable")
     .argParser(collect)
     .default(none);
 const writeRight = () =>
-  new Option("--write <prefix>", "key prefix that it may write; '' for all keys; repeatable")
+  new Option(
+    "--write <prefix>",
+    "key prefix that the account may write; '' for all keys; repeatable",
+  )
     .argParser(collect)
     .default(none);
 const clusterRight = () =>
   new Option(
     "--cluster <right>",
-    "operate: manage members and snapshots; administer: also accounts",
+    "'operate' manages members and snapshots; 'administer' also manages accounts",
   )
     .choices(["none", "operate", "administer"] as const)
     .default("none" as const);
@@ -129,10 +132,10 @@ interface AddOptions extends Rights {
 }
 
 async function add(context: Context, name: string, options: AddOptions): Promise<undefined> {
-  const { certificate, expires, password: isUser, ...rights } = options;
+  const { certificate, expires, password: usesPassword, ...rights } = options;
   const { client, signal, terminal, wallMs } = context;
   // The password is never an argument, because other users can see the process list.
-  const password = isUser && (await readPassword(terminal, name));
+  const password = usesPassword && (await readPassword(terminal, name));
   const account = {
     name,
     ...rights,

@@ -2,7 +2,7 @@
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { isWildcard, parseHostAndPort } from "../../base/addresses";
 import { readPositive } from "../arguments";
-import { CertificateFolder, type Holder, type Issued } from "../certs/folder";
+import { CertificateFolder, type CertificateSubject, type Issued } from "../certs/folder";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
@@ -40,7 +40,7 @@ async function makeCertificates(
   nodes: readonly string[],
   { client = [], days, out, renew }: CertsOptions,
 ): Promise<undefined> {
-  const holders = [...nodeHolders(nodes), ...client.map(clientHolder)];
+  const holders = [...nodeHolders(nodes), ...client.map(clientSubject)];
   if (renew === undefined && holders.length === 0) {
     throw new UsageError('specify the nodes: balsa certs "1=10.0.0.1,2=10.0.0.2,3=10.0.0.3"');
   }
@@ -67,7 +67,7 @@ function formatIssued({ files, notAfter }: Issued, out: string): string {
 }
 
 /** Parses the `--cluster` syntax, such as `1=a:9080,2=b`. Ports are optional and IDs may repeat. */
-function nodeHolders(nodes: readonly string[]): readonly Holder[] {
+function nodeHolders(nodes: readonly string[]): readonly CertificateSubject[] {
   const hosts = new Map<string, string[]>();
   for (const text of nodes.flatMap((part) => part.split(","))) {
     const [, id, address = ""] = /^\s*([1-9]\d*)=(.+?)\s*$/.exec(text) ?? [];
@@ -83,11 +83,11 @@ function nodeHolders(nodes: readonly string[]): readonly Holder[] {
   });
 }
 
-function clientHolder(name: string): Holder {
+function clientSubject(name: string): CertificateSubject {
   if (!/^[\w@+-][\w.@+-]{0,63}$/.test(name) || /^(ca|node-\d+)$/.test(name)) {
     throw new UsageError(
-      `--client ${name}: a name has up to 64 letters, digits and .@+-_, and is not that of a ` +
-        "node or the authority",
+      `--client ${name}: a name has up to 64 letters, digits and .@+-_, and must not be ` +
+        "ca or node-<id>",
     );
   }
   return { name, hosts: [], isServer: false };

@@ -54,10 +54,10 @@ export class NodeFeed {
     if (this.connection.value === "connecting" || this.connection.value === "open") return;
     this.connection.value = "connecting";
     this.triedAtMs = performance.now();
-    const isFound = await this.loadMachines();
+    const isLoaded = await this.loadMachines();
     // It may have been closed in the meantime.
     if (this.connection.peek() !== "connecting") return;
-    if (!isFound) return this.markLost();
+    if (!isLoaded) return this.markLost();
     this.stopListening();
     this.stopListening = this.streams.listen({ kind: "live", origin: this.origin }, (live) => {
       if (live === null) this.markLost();
@@ -65,7 +65,7 @@ export class NodeFeed {
     });
   }
 
-  /** Reloads the machines' contexts, which can change without a transition. */
+  /** Reloads the state machines' context data, which can change without a transition. */
   async inspect(): Promise<void> {
     if (this.connection.peek() === "open") await this.loadMachines();
   }

@@ -7,7 +7,7 @@ const PageContext = createContext<PageModel | null>(null);
 
 export const PageProvider = PageContext.Provider;
 
-/** **Errors**: the component is not inside a `PageProvider`. */
+/** Returns the page model. Throws outside a `PageProvider`. */
 export function usePage(): PageModel {
   const page = useContext(PageContext);
   if (page === null) throw new Error("usePage must be called inside a PageProvider");

@@ -20,20 +20,20 @@ interface LogScale {
 
 /** Returns a common scale that ends at the last index of the longest log. */
 export function logScale(logs: readonly LogIndexes[], range: LogRange): LogScale {
-  const lastIndex = Math.max(1, ...logs.map((marks) => marks.lastIndex));
+  const lastIndex = Math.max(1, ...logs.map((indexes) => indexes.lastIndex));
   const firstIndex = range === "all" ? 0 : Math.max(0, lastIndex - range);
   return { firstIndex, lastIndex };
 }
 
 /** Maps the indexes of a log onto the scale. */
-export function logBar(marks: LogIndexes, { firstIndex, lastIndex }: LogScale): LogBar {
-  const part = (index: number) =>
+export function logBar(indexes: LogIndexes, { firstIndex, lastIndex }: LogScale): LogBar {
+  const toFraction = (index: number) =>
     Math.min(1, Math.max(0, (index - firstIndex) / (lastIndex - firstIndex)));
   return {
-    snapshot: part(marks.snapshotIndex),
-    applied: part(marks.appliedIndex),
-    committed: part(marks.commitIndex),
-    last: part(marks.lastIndex),
+    snapshot: toFraction(indexes.snapshotIndex),
+    applied: toFraction(indexes.appliedIndex),
+    committed: toFraction(indexes.commitIndex),
+    last: toFraction(indexes.lastIndex),
   };
 }
 
@@ -45,8 +45,10 @@ export function logBar(marks: LogIndexes, { firstIndex, lastIndex }: LogScale): 
 export function entriesBehind(leader: LiveAnswer | null, id: number): number | null {
   const peer = leader?.peers.find((one) => one.id === id);
   const match = peer?.match_index ?? null;
-  const isCompared = match !== 0 || peer?.replicator?.startsWith("probe") !== true;
-  return leader === null || match === null || !isCompared ? null : leader.log.last_index - match;
+  const isMatchIndexKnown = match !== 0 || peer?.replicator?.startsWith("probe") !== true;
+  return leader === null || match === null || !isMatchIndexKnown
+    ? null
+    : leader.log.last_index - match;
 }
 
 const REASONS: Readonly<Record<NonNullable<LogItem["reason"]>, string>> = {

@@ -55,13 +55,13 @@ export class FrameReader {
       if (start + length > bytes.length) break;
       const stream = uint32(bytes, at + 5) & 0x7fff_ffff;
       const payload = bytes.subarray(start, start + length);
-      this.take(bytes[at + 3] ?? 0, bytes[at + 4] ?? 0, stream, payload);
+      this.handleFrame(bytes[at + 3] ?? 0, bytes[at + 4] ?? 0, stream, payload);
       at = start + length;
     }
     this.rest = at === bytes.length ? NO_BYTES : bytes.subarray(at);
   }
 
-  private take(type: number, flags: number, stream: number, payload: Uint8Array): void {
+  private handleFrame(type: number, flags: number, stream: number, payload: Uint8Array): void {
     const { block } = this;
     const isContinuation = type === FRAME.CONTINUATION && block?.stream === stream;
     if (!isContinuation && (block !== null || type === FRAME.CONTINUATION)) {
@@ -69,13 +69,13 @@ export class FrameReader {
     }
     if (type === FRAME.HEADERS && (flags & FLAG.END_HEADERS) === 0) {
       this.block = { flags, stream, parts: [withoutPadding(flags, payload)], bytes: 0 };
-    } else if (block !== null) this.join(block, flags, payload);
+    } else if (block !== null) this.appendContinuation(block, flags, payload);
     else if (type === FRAME.HEADERS) {
       this.onFrame(type, flags, stream, withoutPadding(flags, payload));
     } else this.onFrame(type, flags, stream, payload);
   }
 
-  private join(block: HeaderBlock, flags: number, payload: Uint8Array): void {
+  private appendContinuation(block: HeaderBlock, flags: number, payload: Uint8Array): void {
     block.parts.push(payload);
     block.bytes += FRAME_HEADER_BYTES + payload.length;
     if (block.bytes > HEADER_BLOCK_BYTES_MAX) {

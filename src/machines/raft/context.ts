@@ -49,7 +49,7 @@ export function initialContext({ input }: { input: RaftInput }): RaftContext {
   };
 }
 
-export const nothing: RaftUpdate = {};
+export const NO_UPDATE: RaftUpdate = {};
 
 /**
  * Applies an update to a context. A complete context is returned as is, because merging is slow.

@@ -9,12 +9,12 @@ import {
   isDiskConfirmed,
   majority,
   mayVote,
-  nothing,
+  NO_UPDATE,
   otherVoters,
   voterDisk,
   votersOf,
 } from "./context";
-import { inTerm, nextTerm } from "./terms";
+import { initialTermState, nextTerm } from "./terms";
 import type { On, RaftContext, RaftUpdate } from "./types";
 
 /**
@@ -164,10 +164,10 @@ export function answerPreVote(context: RaftContext, event: On<"PreVote">): RaftU
 /** Counts a pre-vote only if it is for the next term. Other replies are stale. */
 export function recordPreVote(context: RaftContext, event: On<"PreVoteReply">): RaftUpdate {
   const { sender, message } = event;
-  if (!message.granted || message.term !== nextTerm(context.currentTerm)) return nothing;
+  if (!message.granted || message.term !== nextTerm(context.currentTerm)) return NO_UPDATE;
   return countsTowardQuorum(context, sender.from, sender.diskId)
     ? recordGrant(context, sender.from)
-    : nothing;
+    : NO_UPDATE;
 }
 
 /**
@@ -180,7 +180,7 @@ export function beginCampaign(context: RaftContext): RaftUpdate {
   const transfer = context.election?.transfer ?? false;
   return {
     context: {
-      ...inTerm(term),
+      ...initialTermState(term),
       votedFor,
       leaderId: null,
       election: { granted: new Set(), transfer },
@@ -203,19 +203,20 @@ export function beginCampaign(context: RaftContext): RaftUpdate {
 /** Counts this node's own vote once it is durable. Completions of earlier writes are ignored. */
 export function recordOwnVote(context: RaftContext, event: On<"hardState.durable">): RaftUpdate {
   const { term, votedFor } = event.hardState;
-  if (term !== context.currentTerm || votedFor !== context.id) return nothing;
+  if (term !== context.currentTerm || votedFor !== context.id) return NO_UPDATE;
   return recordGrant(context, context.id);
 }
 
 export function recordVote(context: RaftContext, event: On<"RequestVoteReply">): RaftUpdate {
   const { sender, message } = event;
-  if (!message.granted || !countsTowardQuorum(context, sender.from, sender.diskId)) return nothing;
+  if (!message.granted || !countsTowardQuorum(context, sender.from, sender.diskId))
+    return NO_UPDATE;
   return recordGrant(context, sender.from);
 }
 
 /** Records a vote. Votes are stored as a set, so duplicates have no effect. */
 export function recordGrant({ election }: RaftContext, voter: NodeId): RaftUpdate {
-  if (election === null) return nothing;
+  if (election === null) return NO_UPDATE;
   const granted = new Set(election.granted).add(voter);
   return { context: { election: { ...election, granted } } };
 }

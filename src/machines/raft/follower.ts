@@ -3,7 +3,7 @@ import { assert } from "../../base/assert";
 import type { AppendEntries, AppendEntriesReply } from "../../model/messages";
 import type { ConfigurationEntry, LogEntry, LogIndex } from "../../model/types";
 import { indexPlus, logIndex } from "../../model/types";
-import { inOrder, nothing } from "./context";
+import { inOrder, NO_UPDATE } from "./context";
 import { append, firstIndexOfTerm, type SizedEntry, termAt, truncateFrom } from "./log-shape";
 import { abandonObsoleteSnapshot } from "./snapshots";
 import type { LostEntries, On, RaftContext, RaftUpdate } from "./types";
@@ -31,7 +31,7 @@ const isCommitNotification = (context: RaftContext, message: AppendEntries): boo
 /** Acknowledges entries once they are durable. */
 export function acknowledgeDurable(context: RaftContext, event: On<"log.durable">): RaftUpdate {
   // The log was truncated after this write began.
-  if (event.generation !== context.generation) return nothing;
+  if (event.generation !== context.generation) return NO_UPDATE;
   return inOrder(context, event, noteDurable, acknowledge);
 }
 
@@ -79,7 +79,7 @@ function replaceTail(context: RaftContext, { message }: On<"AppendEntries">): Ra
   const isNew = ({ index, term }: LogEntry) =>
     index > baseIndex && termAt(context.log, index) !== term;
   const firstNew = message.entries.findIndex(isNew);
-  if (firstNew < 0) return nothing;
+  if (firstNew < 0) return NO_UPDATE;
   const newEntries = message.entries.slice(firstNew);
   const firstIndex = indexPlus(message.prevLogIndex, firstNew + 1);
   assert(firstIndex > context.commitIndex, "a committed entry is never replaced");
@@ -132,7 +132,7 @@ const getLastIndex = ({ entries, prevLogIndex }: AppendEntries): LogIndex =>
 /** Acknowledges now if the entries are already durable. Otherwise `acknowledgeDurable` does. */
 function acknowledgeIfDurable(context: RaftContext, { message }: On<"AppendEntries">): RaftUpdate {
   const isDurable = context.durableIndex >= getLastIndex(message);
-  return isDurable || message.entries.length === 0 ? acknowledge(context) : nothing;
+  return isDurable || message.entries.length === 0 ? acknowledge(context) : NO_UPDATE;
 }
 
 /** Adds the configurations in new entries. Each takes effect as soon as it is appended. */
@@ -148,7 +148,7 @@ function withConfigurations(
 
 export function noteDurable(context: RaftContext, event: On<"log.durable">): RaftUpdate {
   // The log was truncated after this write began.
-  if (event.generation !== context.generation) return nothing;
+  if (event.generation !== context.generation) return NO_UPDATE;
   return { context: { durableIndex: logIndex(Math.max(context.durableIndex, event.lastIndex)) } };
 }
 
@@ -158,7 +158,7 @@ export function noteDurable(context: RaftContext, event: On<"log.durable">): Raf
  */
 export function acknowledge(context: RaftContext): RaftUpdate {
   const { leaderId, currentTerm, leaderRound } = context;
-  if (leaderId === null) return nothing;
+  if (leaderId === null) return NO_UPDATE;
   const matchIndex = logIndex(Math.min(context.verifiedIndex, context.durableIndex));
   const lostEntries =
     context.lostEntries && remainingLoss(context, context.lostEntries, matchIndex);

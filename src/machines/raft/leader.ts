@@ -4,7 +4,7 @@
  */
 import { assert } from "../../base/assert";
 import { type EntryDraft, indexPlus, logIndex, type NodeId } from "../../model/types";
-import { inOrder, isTrusted, nothing, quorumValue, votersOf } from "./context";
+import { inOrder, isTrusted, NO_UPDATE, quorumValue, votersOf } from "./context";
 import { noteDurable } from "./follower";
 import { append, termAt } from "./log-shape";
 import { stepReplicators } from "./replicator";
@@ -56,7 +56,7 @@ type Reply = On<"AppendEntriesReply" | "InstallSnapshotReply">;
 /** Raises `matchIndex` for a reply that counts toward the quorum. A stale reply never lowers it. */
 function recordReply(context: RaftContext, event: On<"AppendEntriesReply">): RaftUpdate {
   const leadership = recordContact(context, event);
-  if (leadership === null) return nothing;
+  if (leadership === null) return NO_UPDATE;
   const { message, sender } = event;
   if (!message.accepted || !message.counts) return { context: { leadership } };
   assert(message.matchIndex <= context.log.lastIndex, "matchIndex is within the log");
@@ -114,13 +114,13 @@ function sendNext(context: RaftContext, { message, sender }: On<"AppendEntriesRe
  */
 export function advanceCommitIndex(context: RaftContext): RaftUpdate {
   const { leadership } = context;
-  if (leadership === null || context.commitIndex === context.log.lastIndex) return nothing;
+  if (leadership === null || context.commitIndex === context.log.lastIndex) return NO_UPDATE;
   const matchIndexes = votersOf(context).map(({ id }) =>
     id === context.id ? context.durableIndex : (leadership.matchIndex.get(id) ?? 0),
   );
   const commitIndex = logIndex(quorumValue(matchIndexes));
-  if (commitIndex <= context.commitIndex) return nothing;
-  if (termAt(context.log, commitIndex) !== context.currentTerm) return nothing;
+  if (commitIndex <= context.commitIndex) return NO_UPDATE;
+  if (termAt(context.log, commitIndex) !== context.currentTerm) return NO_UPDATE;
   const barriers = [leadership.firstIndex, context.configurations.at(-1)?.index ?? 0];
   const commitsBarrier = barriers.some(
     (index) => context.commitIndex < index && index <= commitIndex,
@@ -191,12 +191,12 @@ function openRound(context: RaftContext, type: "heartbeat.due" | "round.opened")
 /** Confirms the reads whose round a quorum has acknowledged. */
 function confirmReads(context: RaftContext): RaftUpdate {
   const { leadership } = context;
-  if (leadership === null || leadership.quorumRound === leadership.round) return nothing;
+  if (leadership === null || leadership.quorumRound === leadership.round) return NO_UPDATE;
   const acknowledgedRounds = votersOf(context).map(({ id }) =>
     id === context.id ? leadership.round : (leadership.acknowledgedRound.get(id) ?? 0),
   );
   const quorumRound = quorumValue(acknowledgedRounds);
-  if (quorumRound <= leadership.quorumRound) return nothing;
+  if (quorumRound <= leadership.quorumRound) return NO_UPDATE;
   const effects: RaftEffect[] = [];
   // Until an entry of this term is committed, the local state may lack acknowledged writes.
   if (hasCommittedInTerm(context)) effects.push({ type: "confirmRound", round: quorumRound });

@@ -9,7 +9,7 @@ import {
   isParticipating,
   isRemoved,
   majority,
-  nothing,
+  NO_UPDATE,
   otherVoters,
   peersOf,
   votersOf,
@@ -166,10 +166,10 @@ export function sendTimeoutNow(context: RaftContext): RaftUpdate {
   const { currentTerm, leadership, log } = context;
   const to = leadership?.transferTo ?? null;
   // A removed leader sends its only TimeoutNow in `transferOnRemoval`.
-  if (leadership === null || to === null || isRemoved(context, context.id)) return nothing;
+  if (leadership === null || to === null || isRemoved(context, context.id)) return NO_UPDATE;
   // Without a link the message cannot be delivered, so do not record it as sent.
-  if (!context.peers.has(to)) return nothing;
-  if (!isFullyReplicated(context, to) || context.commitIndex < log.lastIndex) return nothing;
+  if (!context.peers.has(to)) return NO_UPDATE;
+  if (!isFullyReplicated(context, to) || context.commitIndex < log.lastIndex) return NO_UPDATE;
   return {
     context: { leadership: { ...leadership, hasSentTimeoutNow: true } },
     effects: [{ type: "send", to, message: { type: "TimeoutNow", term: currentTerm } }],
@@ -182,9 +182,9 @@ export function sendTimeoutNow(context: RaftContext): RaftUpdate {
  * not wait for an election timeout.
  */
 export function transferOnRemoval(context: RaftContext): RaftUpdate {
-  if (!isRemoved(context, context.id)) return nothing;
+  if (!isRemoved(context, context.id)) return NO_UPDATE;
   const to = transferTargets(context).find((id) => isFullyReplicated(context, id));
-  if (to === undefined) return nothing;
+  if (to === undefined) return NO_UPDATE;
   return {
     effects: [{ type: "send", to, message: { type: "TimeoutNow", term: context.currentTerm } }],
   };

@@ -13,7 +13,7 @@ import {
   isConfigurationPending,
   isRemoved,
   majority,
-  nothing,
+  NO_UPDATE,
   peersOf,
   votersOf,
 } from "./context";
@@ -134,10 +134,10 @@ export function bindNext(context: RaftContext): Configuration | null {
 
 /** Binds newly connected members to their disks. The founding members are bound in one entry. */
 export function bindNewMembers(context: RaftContext): RaftUpdate {
-  if (!mayChangeAutomatically(context)) return nothing;
+  if (!mayChangeAutomatically(context)) return NO_UPDATE;
   const isUnbound = !hasBindings(configurationOf(context));
   const configuration = isUnbound ? bindFounders(context) : bindNext(context);
-  return configuration === null ? nothing : appendConfiguration(context, configuration);
+  return configuration === null ? NO_UPDATE : appendConfiguration(context, configuration);
 }
 
 const keepsAddress = (context: RaftContext, id: NodeId, address: Address): boolean =>
@@ -145,7 +145,7 @@ const keepsAddress = (context: RaftContext, id: NodeId, address: Address): boole
 
 /** Updates the address of a member that advertises a new one. */
 export function moveMembers(context: RaftContext): RaftUpdate {
-  if (!mayChangeAutomatically(context)) return nothing;
+  if (!mayChangeAutomatically(context)) return NO_UPDATE;
   const configuration = configurationOf(context);
   const members = membersOf(configuration);
   // An address is free if its owner has moved, which lets two members swap addresses.
@@ -157,7 +157,7 @@ export function moveMembers(context: RaftContext): RaftUpdate {
     const address = advertisedAddress(context, member.id);
     return address !== null && address !== member.peerAddress && !isTaken(address);
   });
-  if (moved === undefined) return nothing;
+  if (moved === undefined) return NO_UPDATE;
   const peerAddress = advertisedAddress(context, moved.id) ?? moved.peerAddress;
   return appendConfiguration(context, withMember(configuration, { ...moved, peerAddress }));
 }
@@ -189,7 +189,7 @@ export function advanceCatchUp(context: RaftContext): ReadonlyMap<NodeId, CatchU
 export function promoteLearners(context: RaftContext): RaftUpdate {
   const { leadership } = context;
   const configuration = configurationOf(context);
-  if (leadership === null || configuration.learners.length === 0) return nothing;
+  if (leadership === null || configuration.learners.length === 0) return NO_UPDATE;
   const catchUp = advanceCatchUp(context);
   const withCatchUp = { ...context, leadership: { ...leadership, catchUp } };
   const ready = configuration.learners.find(

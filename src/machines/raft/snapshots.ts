@@ -6,7 +6,7 @@ import { assert } from "../../base/assert";
 import type { InstallSnapshot } from "../../model/messages";
 import type { ConfigurationEntry, LogIndex, SnapshotInfo } from "../../model/types";
 import { indexPlus, isSameSnapshot, logIndex } from "../../model/types";
-import { nothing } from "./context";
+import { NO_UPDATE } from "./context";
 import { bytesBetween, compact, emptyLogAfter, termAt } from "./log-shape";
 import type { On, RaftContext, RaftEffect, RaftUpdate } from "./types";
 
@@ -18,7 +18,8 @@ import type { On, RaftContext, RaftEffect, RaftUpdate } from "./types";
  */
 export function cutLog(context: RaftContext, event: On<"snapshot.published">): RaftUpdate {
   const { snapshot } = event;
-  if (context.snapshot !== null && snapshot.lastIndex < context.snapshot.lastIndex) return nothing;
+  if (context.snapshot !== null && snapshot.lastIndex < context.snapshot.lastIndex)
+    return NO_UPDATE;
   assert(snapshot.lastIndex <= context.commitIndex, "a snapshot stands for committed entries only");
   const baseIndex = logIndex(Math.min(baseIndexFor(context, event), snapshot.lastIndex));
   const log = compact(context.log, baseIndex);
@@ -80,7 +81,7 @@ export function refuseSnapshot(context: RaftContext, event: On<"InstallSnapshot"
 export function receiveChunk(context: RaftContext, event: On<"InstallSnapshot">): RaftUpdate {
   const { message, sender } = event;
   const { bytes, offset, round, snapshot } = message;
-  if (bytes.length === 0 || offset + bytes.length > snapshot.byteLength) return nothing;
+  if (bytes.length === 0 || offset + bytes.length > snapshot.byteLength) return NO_UPDATE;
   const held = bytesReceived(context, snapshot);
   const isExpected = offset === (held ?? 0) && (held !== null || supersedes(context, message));
   const receivedBytes = isExpected ? offset + bytes.length : (held ?? 0);
@@ -128,10 +129,10 @@ export const forgetReceiving = (
   context: RaftContext,
   { snapshot }: On<"snapshot.failed">,
 ): RaftUpdate =>
-  bytesReceived(context, snapshot) === null ? nothing : { context: { receiving: null } };
+  bytesReceived(context, snapshot) === null ? NO_UPDATE : { context: { receiving: null } };
 
 export function abandonReceiving({ receiving }: RaftContext): RaftUpdate {
-  if (receiving === null) return nothing;
+  if (receiving === null) return NO_UPDATE;
   return {
     context: { receiving: null },
     effects: [{ type: "abandonSnapshot", snapshot: receiving.snapshot }],
@@ -141,7 +142,7 @@ export function abandonReceiving({ receiving }: RaftContext): RaftUpdate {
 /** Aborts an incoming snapshot once the commit index has reached its last entry. */
 export function abandonObsoleteSnapshot(context: RaftContext): RaftUpdate {
   const { commitIndex, receiving } = context;
-  if (receiving === null || receiving.snapshot.lastIndex > commitIndex) return nothing;
+  if (receiving === null || receiving.snapshot.lastIndex > commitIndex) return NO_UPDATE;
   return abandonReceiving(context);
 }
 

@@ -1,7 +1,7 @@
 /** Rules for terms (Raft §5.1), the logical clock that identifies stale messages. */
 import type { OutgoingRaftMessage, RaftMessage } from "../../model/messages";
 import { logIndex, type Term, term } from "../../model/types";
-import { nothing } from "./context";
+import { NO_UPDATE } from "./context";
 import type { Delivered, On, RaftContext, RaftUpdate, Received } from "./types";
 
 /**
@@ -9,12 +9,12 @@ import type { Delivered, On, RaftContext, RaftUpdate, Received } from "./types";
  * `votedFor` is cleared only when the term increases.
  */
 export const adoptTerm = (_: RaftContext, { message }: On<"received">): RaftUpdate => ({
-  context: { ...inTerm(message.term), leaderId: null },
+  context: { ...initialTermState(message.term), leaderId: null },
   effects: [{ type: "persistHardState", hardState: { term: message.term, votedFor: null } }],
 });
 
 /** Returns the fields that are reset at the start of a term. */
-export const inTerm = (currentTerm: Term) =>
+export const initialTermState = (currentTerm: Term) =>
   ({ currentTerm, votedFor: null, verifiedIndex: logIndex(0), leaderRound: 0 }) as const;
 
 export const nextTerm = (current: Term): Term => term(current + 1);
@@ -25,7 +25,7 @@ export const nextTerm = (current: Term): Term => term(current + 1);
  */
 export function answerWithOwnTerm(context: RaftContext, event: On<"received">): RaftUpdate {
   const message = buildRejection(event.message, context.currentTerm);
-  return message === null ? nothing : { effects: [{ type: "send", to: event.from, message }] };
+  return message === null ? NO_UPDATE : { effects: [{ type: "send", to: event.from, message }] };
 }
 
 function buildRejection(message: RaftMessage, currentTerm: Term): OutgoingRaftMessage | null {

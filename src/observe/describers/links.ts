@@ -26,8 +26,8 @@ function triggerName<Event extends { readonly type: string }>({
   cause,
   from,
 }: Pick<StateChange<unknown, Event>, "cause" | "from">): string {
-  if (cause === "the start") return "started";
-  if (cause === "a timer") return timers[from ?? ""] ?? "after silenceTimeout";
+  if (cause === "start") return "started";
+  if (cause === "timer") return timers[from ?? ""] ?? "after silenceTimeout";
   return cause.type;
 }
 
@@ -38,7 +38,7 @@ export const connectionDescriber = (
   displayPath: hideOpenSubstates,
   event: (change) => {
     // The failed retry between the two recorded states was not recorded itself.
-    const isFailedRetry = change.from === "backoff" && change.cause === "a timer";
+    const isFailedRetry = change.from === "backoff" && change.cause === "timer";
     return isFailedRetry ? "after connectTimeout" : triggerName(change);
   },
   reason: (change) => connectionReason(change, `node ${peer}`),

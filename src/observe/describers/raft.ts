@@ -32,8 +32,8 @@ const timers: Readonly<Record<string, string>> = {
 };
 
 function event({ before, cause, from, to }: RaftChange): string {
-  if (cause === "the start") return "started";
-  if (cause === "a timer") {
+  if (cause === "start") return "started";
+  if (cause === "timer") {
     const isTransferAborted = from === "leader.transferring" && !to.startsWith("follower");
     if (isTransferAborted) return "after transferTimeout";
     // The leader's other timers do not change its state.
@@ -140,7 +140,7 @@ function whyFollowing(after: RaftContext, before: RaftContext): string {
 
 function whyAwaiting(change: RaftChange, before: RaftContext): string {
   const { cause, from } = change;
-  if (cause === "a timer" || cause === "the start") {
+  if (cause === "timer" || cause === "start") {
     return from === "follower.leased" ? whyLeaseEnded(before) : whySteppedDown(before);
   }
   const isSuperseded = change.after.currentTerm > before.currentTerm;

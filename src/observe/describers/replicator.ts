@@ -21,8 +21,8 @@ export const replicatorDescriber: MachineDescriber<Progress, RaftEvent> = {
 
 /** Maps a Raft event to the corresponding event of the replicator statechart. */
 function event({ after, cause }: ReplicatorChange): string {
-  if (cause === "a timer") return "heartbeat.due";
-  if (cause === "the start") return "log.grew";
+  if (cause === "timer") return "heartbeat.due";
+  if (cause === "start") return "log.grew";
   switch (cause.type) {
     case "received":
       return cause.from === after.peer ? replyEvent(cause.message) : "log.grew";

@@ -26,8 +26,8 @@ const timers: Readonly<Record<string, string>> = {
 };
 
 function event({ cause, from }: SnapshotterChange): string {
-  if (cause === "the start") return "started";
-  if (cause === "a timer") return timers[from ?? ""] ?? "after interval";
+  if (cause === "start") return "started";
+  if (cause === "timer") return timers[from ?? ""] ?? "after interval";
   return cause.type;
 }
 
@@ -54,8 +54,8 @@ function reason({ after, cause, from, to }: SnapshotterChange): string {
 }
 
 function whyDue(cause: SnapshotterChange["cause"]): string {
-  if (cause === "a timer") return "the snapshot interval has passed";
-  if (cause === "the start") return "the log has reached its size threshold";
+  if (cause === "timer") return "the snapshot interval has passed";
+  if (cause === "start") return "the log has reached its size threshold";
   return cause.type === "snapshot.requested"
     ? "a snapshot was requested"
     : "the log has reached its size threshold";

@@ -4,7 +4,7 @@ import type { CertificateStatus } from "../../base/certificates";
 import type { Election } from "../elections";
 import type { ClockAnomaly, TrackedIndex } from "../stall-detector";
 
-export interface Evidence {
+export interface HealthInputs {
   readonly diagnostics: Diagnostics;
   /** The path of the Raft chart's state. */
   readonly state: string;
@@ -20,7 +20,7 @@ export interface Evidence {
 }
 
 /** One finding, as a sentence and as numbers. */
-export interface Fact {
+export interface HealthCheck {
   /** Such as `leader`, `writes`, `disk`, `peer/2`; docs/monitoring.md lists them. */
   readonly about: string;
   readonly ok: boolean;

@@ -4,7 +4,7 @@ import { type PeerReachability, unreachableMessage } from "../../actors/members/
 import { duration, formatCount } from "../../actors/status/phrases";
 import type { NodeId } from "../../model/types";
 import { formatTransferProgress } from "../describers/replicator";
-import type { Evidence, Fact } from "./evidence";
+import type { HealthCheck, HealthInputs } from "./evidence";
 import { INDEX_STALL_MS_MIN } from "./writes";
 
 export type FollowerCode =
@@ -18,7 +18,7 @@ export type FollowerCode =
   | "disk_full"
   | "not_counted";
 
-export interface FollowerFact extends Fact {
+export interface FollowerFact extends HealthCheck {
   readonly id: NodeId;
   readonly code: FollowerCode;
   readonly matchIndex: number;
@@ -30,7 +30,7 @@ export interface FollowerFact extends Fact {
 export const BEHIND_ENTRIES_MIN = 10_000;
 
 /** Returns one fact for each peer on a leader, and none on other nodes. */
-export function explainFollowers(evidence: Evidence): readonly FollowerFact[] {
+export function explainFollowers(evidence: HealthInputs): readonly FollowerFact[] {
   const { context, peers } = evidence.diagnostics;
   const { leadership, log } = context;
   if (leadership === null) return [];
@@ -61,7 +61,11 @@ interface Lag {
   readonly isKnown: boolean;
 }
 
-function describe(evidence: Evidence, peer: PeerReachability, { behind, isKnown }: Lag): Diagnosis {
+function describe(
+  evidence: HealthInputs,
+  peer: PeerReachability,
+  { behind, isKnown }: Lag,
+): Diagnosis {
   const { diagnostics } = evidence;
   const lag = behind === 0 ? "" : `; ${formatLag(behind, isKnown)} behind`;
   if (peer.link?.state !== "open") {
@@ -76,7 +80,7 @@ const formatLag = (behind: number, isKnown: boolean): string =>
   `${isKnown ? "" : "up to "}${formatCount(behind, "entry", "entries")}`;
 
 /** Describes a follower that is being probed or sent a snapshot. Otherwise returns null. */
-function describeReplication(evidence: Evidence, id: NodeId, lag: string): Diagnosis | null {
+function describeReplication(evidence: HealthInputs, id: NodeId, lag: string): Diagnosis | null {
   const progress = findProgress(evidence, id);
   if (progress === undefined) return null;
   const { nextIndex, state, transfer } = progress;
@@ -95,7 +99,7 @@ function describeReplication(evidence: Evidence, id: NodeId, lag: string): Diagn
   return null;
 }
 
-const findProgress = ({ diagnostics }: Evidence, id: NodeId) =>
+const findProgress = ({ diagnostics }: HealthInputs, id: NodeId) =>
   diagnostics.context.leadership?.progress.get(id);
 
 const snapshotProblems: Readonly<Record<string, string>> = {
@@ -104,7 +108,7 @@ const snapshotProblems: Readonly<Record<string, string>> = {
 };
 
 /** Describes whether a follower in normal replication is making progress. */
-function describeProgress(evidence: Evidence, id: NodeId, behind: number): Diagnosis {
+function describeProgress(evidence: HealthInputs, id: NodeId, behind: number): Diagnosis {
   const stalledMs = evidence.stalledForMs(`match/${id}`);
   if (stalledMs < INDEX_STALL_MS_MIN) {
     if (behind < BEHIND_ENTRIES_MIN) return ["in_step", `node ${id} is up to date`];

@@ -23,17 +23,17 @@ import type { NodeId } from "../../model/types";
 import type { Election } from "../elections";
 import { outermost } from "../machine-tracker";
 import type { ClockAnomaly } from "../stall-detector";
-import type { Evidence, Fact } from "./evidence";
+import type { HealthCheck, HealthInputs } from "./evidence";
 import { explainFollowers, type FollowerFact } from "./followers";
 import { explainWrites, INDEX_STALL_MS_MIN, type WritesFact } from "./writes";
 
-export interface Why {
+export interface HealthReport {
   readonly ok: boolean;
   readonly summary: string;
   /** Problems come first, in order of severity. */
-  readonly facts: readonly Fact[];
+  readonly facts: readonly HealthCheck[];
   readonly leader: LeaderFact;
-  readonly ready: Fact;
+  readonly ready: HealthCheck;
   readonly writes: WritesFact;
   readonly lastElection: Election | null;
   /** Empty unless this node is the leader. */
@@ -43,7 +43,7 @@ export interface Why {
 /** How long a pause or a clock jump is reported after it was detected. */
 export const CLOCK_ANOMALY_REPORT_MS = 60_000;
 
-export function explain(evidence: Evidence): Why {
+export function explain(evidence: HealthInputs): HealthReport {
   const leader = explainLeader(evidence);
   const writes = explainWrites(evidence);
   const ready = explainReadiness(evidence);
@@ -75,21 +75,26 @@ export function explain(evidence: Evidence): Why {
   };
 }
 
-const toFact = ({ about, numbers, ok, says }: Fact): Fact => ({ about, ok, says, numbers });
+const toFact = ({ about, numbers, ok, says }: HealthCheck): HealthCheck => ({
+  about,
+  ok,
+  says,
+  numbers,
+});
 
-/** Exposure is reported but is not a problem, because the network may be private. */
-const explainAccess = ({ exposure }: Evidence): readonly Fact[] =>
+/** An unprotected public listener does not fail the check, because the network may be private. */
+const explainAccess = ({ exposure }: HealthInputs): readonly HealthCheck[] =>
   exposure === null ? [] : [{ about: "access", ok: true, says: exposure, numbers: {} }];
 
-function explainReadiness({ diagnostics }: Evidence): Fact {
-  const { appliedIndex, context, unreadiness } = diagnostics;
+function explainReadiness({ diagnostics }: HealthInputs): HealthCheck {
+  const { appliedIndex, context, notReadyReason } = diagnostics;
   const numbers = { applied_index: appliedIndex, commit_index: context.commitIndex };
-  const says = unreadiness === null ? "this node is ready" : `not ready: ${unreadiness}`;
-  return { about: "ready", ok: unreadiness === null, says, numbers };
+  const says = notReadyReason === null ? "this node is ready" : `not ready: ${notReadyReason}`;
+  return { about: "ready", ok: notReadyReason === null, says, numbers };
 }
 
 /** Reports the result of the last state comparison between members. */
-function explainState({ diagnostics }: Evidence): Fact {
+function explainState({ diagnostics }: HealthInputs): HealthCheck {
   const { comparison } = diagnostics;
   const says =
     comparison === null
@@ -99,7 +104,7 @@ function explainState({ diagnostics }: Evidence): Fact {
   return { about: "state", ok: (comparison?.groups.length ?? 1) === 1, says, numbers };
 }
 
-function explainDisk(evidence: Evidence): Fact {
+function explainDisk(evidence: HealthInputs): HealthCheck {
   const { disk } = evidence.diagnostics;
   const leadershipNote = explainRetainedLeadership(evidence);
   const numbers = { last_log_index: disk.lastIndex, durable_index: disk.durableIndex };
@@ -122,14 +127,14 @@ function explainDisk(evidence: Evidence): Fact {
 }
 
 /** Explains why a leader with a full disk has not transferred leadership. */
-function explainRetainedLeadership({ diagnostics, state }: Evidence): string {
+function explainRetainedLeadership({ diagnostics, state }: HealthInputs): string {
   if (state !== "leader.serving" || diagnostics.disk.hasFreeSpace) return "";
   return successorsWithFreeSpace(diagnostics.context).length > 0
     ? "; it will soon transfer leadership"
     : "; it remains the leader because no voter with free space could replace it";
 }
 
-function explainClock({ clockAnomaly, diagnostics }: Evidence): Fact {
+function explainClock({ clockAnomaly, diagnostics }: HealthInputs): HealthCheck {
   const agoMs = clockAnomaly === null ? null : diagnostics.nowMs - clockAnomaly.atMs;
   const isRecent = agoMs !== null && agoMs <= CLOCK_ANOMALY_REPORT_MS;
   return {
@@ -139,20 +144,20 @@ function explainClock({ clockAnomaly, diagnostics }: Evidence): Fact {
       isRecent && clockAnomaly !== null
         ? describeClock(clockAnomaly, agoMs)
         : "the clock is normal",
-    numbers: { by_ms: isRecent ? Math.round(clockAnomaly?.byMs ?? 0) : 0 },
+    numbers: { by_ms: isRecent ? Math.round(clockAnomaly?.amountMs ?? 0) : 0 },
   };
 }
 
-const describeClock = ({ byMs, kind }: ClockAnomaly, agoMs: number): string =>
+const describeClock = ({ amountMs, kind }: ClockAnomaly, agoMs: number): string =>
   kind === "paused"
-    ? `this node did not run for ${duration(byMs)}, until ${duration(agoMs)} ago: its process ` +
-      "was paused, or its machine was too busy"
-    : `the wall clock of this node was set ${byMs < 0 ? "back" : "forward"} by ` +
-      `${duration(Math.abs(byMs))}, ${duration(agoMs)} ago; only timestamps and the expiry of ` +
-      "tokens and certificates depend on it";
+    ? `this node stalled for ${duration(amountMs)} and resumed ${duration(agoMs)} ago: ` +
+      "its process was paused, or its machine was too busy"
+    : `the wall clock of this node was set ${amountMs < 0 ? "back" : "forward"} by ` +
+      `${duration(Math.abs(amountMs))}, ${duration(agoMs)} ago; only timestamps and the ` +
+      "expiry of tokens and certificates depend on it";
 
 /** Reports peer connectivity on a non-leader. A leader reports its followers instead. */
-const explainPeers = ({ diagnostics }: Evidence): readonly Fact[] =>
+const explainPeers = ({ diagnostics }: HealthInputs): readonly HealthCheck[] =>
   diagnostics.context.leadership !== null
     ? []
     : diagnostics.peers.map((peer) => {
@@ -172,7 +177,7 @@ const explainPeers = ({ diagnostics }: Evidence): readonly Fact[] =>
 const describePeerProblem = (peer: PeerReachability, uptimeMs: number): string | null =>
   peer.healthy && peer.link?.hasInbound !== false ? null : unreachableMessage(peer, uptimeMs);
 
-function explainMembership({ diagnostics }: Evidence): readonly Fact[] {
+function explainMembership({ diagnostics }: HealthInputs): readonly HealthCheck[] {
   const { context } = diagnostics;
   if (!isConfigurationPending(context)) return [];
   const index = context.configurations.at(-1)?.index ?? 0;
@@ -180,44 +185,45 @@ function explainMembership({ diagnostics }: Evidence): readonly Fact[] {
   return [{ about: "membership", ok: true, says, numbers: { index } }];
 }
 
-const explainCertificates = ({ certificates, diagnostics }: Evidence): readonly Fact[] =>
-  certificates.map((term) => {
-    const end = describeExpiry(term, diagnostics.wallMs);
+const explainCertificates = ({ certificates, diagnostics }: HealthInputs): readonly HealthCheck[] =>
+  certificates.map((certificate) => {
+    const expiryMessage = describeExpiry(certificate, diagnostics.wallMs);
     return {
-      about: `certificate/${term.use}`,
-      ok: term.certError === null && !isExpiring(term, diagnostics.wallMs),
+      about: `certificate/${certificate.use}`,
+      ok: certificate.certError === null && !isExpiring(certificate, diagnostics.wallMs),
       says:
-        term.certError === null
-          ? end
-          : `${end}; its files contain a new certificate, which cannot be used: ${term.certError}`,
-      numbers: { expiry_ms: term.expiryMs },
+        certificate.certError === null
+          ? expiryMessage
+          : `${expiryMessage}; its files contain a new certificate, ` +
+            `which cannot be used: ${certificate.certError}`,
+      numbers: { expiry_ms: certificate.expiryMs },
     };
   });
 
-interface LeaderFact extends Fact {
+interface LeaderFact extends HealthCheck {
   readonly id: NodeId | null;
-  readonly quorum: Evidence["diagnostics"]["quorum"];
+  readonly quorum: HealthInputs["diagnostics"]["quorum"];
 }
 
 /** Names the leader, or explains why this node sees none. */
-function explainLeader(evidence: Evidence): LeaderFact {
+function explainLeader(evidence: HealthInputs): LeaderFact {
   const { context, leaderId, quorum } = evidence.diagnostics;
   const numbers = { ...quorum, term: context.currentTerm };
   const { ok, says } = describe(evidence);
   return { about: "leader", id: leaderId, ok, says, numbers, quorum };
 }
 
-type Diagnosis = Pick<Fact, "ok" | "says">;
+type Diagnosis = Pick<HealthCheck, "ok" | "says">;
 
-function describe(evidence: Evidence): Diagnosis {
+function describe(evidence: HealthInputs): Diagnosis {
   const { context, id, leaderId, peers, quorum } = evidence.diagnostics;
   if (leaderId === id) return describeOwnLeadership(evidence);
   if (leaderId === null) return { ok: false, says: describeMissingLeader(evidence) };
   const leads = leaderMessage(leaderId, id, context.currentTerm);
   const leader = peers.find((peer) => peer.id === leaderId);
   if (leader !== undefined && !leader.healthy) {
-    const last = unreachableMessage(leader, evidence.diagnostics.uptimeMs);
-    return { ok: false, says: `${leads}, as far as this node knows; ${last}` };
+    const unreachable = unreachableMessage(leader, evidence.diagnostics.uptimeMs);
+    return { ok: false, says: `${leads}, as far as this node knows; ${unreachable}` };
   }
   const lastContact =
     leader?.silenceMs == null ? "" : `, last contact ${duration(leader.silenceMs)} ago`;
@@ -225,7 +231,7 @@ function describe(evidence: Evidence): Diagnosis {
   return { ok: true, says: `${leads}${lastContact}; ${reachable}` };
 }
 
-function describeOwnLeadership({ inStateMs, diagnostics }: Evidence): Diagnosis {
+function describeOwnLeadership({ inStateMs, diagnostics }: HealthInputs): Diagnosis {
   const { context, id, peers, quorum, uptimeMs } = diagnostics;
   const leads = leaderMessage(id, id, context.currentTerm);
   if (quorum.reachable < quorum.needed) {
@@ -241,7 +247,7 @@ function describeOwnLeadership({ inStateMs, diagnostics }: Evidence): Diagnosis 
   };
 }
 
-function describeMissingLeader({ diagnostics, state }: Evidence): string {
+function describeMissingLeader({ diagnostics, state }: HealthInputs): string {
   const says = noLeaderMessage(explainNoLeader({ ...diagnostics, state: outermost(state) }));
   const { context, peers, quorum } = diagnostics;
   if (context.election === null || quorum.reachable < quorum.needed) return says;

@@ -8,7 +8,7 @@ import {
   QUORUM_LOW_ON_SPACE,
   transferMessage,
 } from "../../actors/status/phrases";
-import type { Evidence, Fact } from "./evidence";
+import type { HealthCheck, HealthInputs } from "./evidence";
 
 export type WritesCode =
   | "flowing"
@@ -22,7 +22,7 @@ export type WritesCode =
   | "not_committed"
   | "shutting_down";
 
-export interface WritesFact extends Fact {
+export interface WritesFact extends HealthCheck {
   readonly code: WritesCode;
   readonly underWay: number;
   readonly limit: number;
@@ -31,7 +31,7 @@ export interface WritesFact extends Fact {
 /** A shorter stall is normal for a busy disk. */
 export const INDEX_STALL_MS_MIN = 1_000;
 
-export function explainWrites(evidence: Evidence): WritesFact {
+export function explainWrites(evidence: HealthInputs): WritesFact {
   const { disk, context, writes } = evidence.diagnostics;
   const [code, says] = describe(evidence);
   return {
@@ -51,7 +51,7 @@ export function explainWrites(evidence: Evidence): WritesFact {
   };
 }
 
-function describe(evidence: Evidence): readonly [WritesCode, string] {
+function describe(evidence: HealthInputs): readonly [WritesCode, string] {
   return (
     describeRejection(evidence) ??
     describeUnavailableLeader(evidence) ??
@@ -62,7 +62,7 @@ function describe(evidence: Evidence): readonly [WritesCode, string] {
 type Diagnosis = readonly [WritesCode, string] | null;
 
 /** Conditions under which this node rejects or queues writes on arrival. */
-function describeRejection({ diagnostics, state }: Evidence): Diagnosis {
+function describeRejection({ diagnostics, state }: HealthInputs): Diagnosis {
   const { disk, isStopping, writes } = diagnostics;
   if (isStopping) return ["shutting_down", "this node is shutting down and accepts no writes"];
   // Non-leaders forward writes to the leader or wait for the next one.
@@ -82,7 +82,7 @@ function describeRejection({ diagnostics, state }: Evidence): Diagnosis {
 }
 
 /** Conditions under which no leader can commit writes. */
-function describeUnavailableLeader({ inStateMs, diagnostics, state }: Evidence): Diagnosis {
+function describeUnavailableLeader({ inStateMs, diagnostics, state }: HealthInputs): Diagnosis {
   const { context, disk, id, leaderId, peers, quorum, uptimeMs } = diagnostics;
   if (state === "leader.transferring") {
     const to = context.leadership?.transferTo;
@@ -110,7 +110,7 @@ function describeUnavailableLeader({ inStateMs, diagnostics, state }: Evidence):
 }
 
 /** Conditions under which the leader has appended writes that are not being committed. */
-function describeStall({ diagnostics, stalledForMs }: Evidence): Diagnosis {
+function describeStall({ diagnostics, stalledForMs }: HealthInputs): Diagnosis {
   const { context, disk, id, leaderId } = diagnostics;
   if (leaderId !== id) return null;
   const uncommitted = disk.lastIndex - context.commitIndex;
@@ -123,7 +123,7 @@ function describeStall({ diagnostics, stalledForMs }: Evidence): Diagnosis {
     : ["not_committed", `${waiting}, not yet acknowledged by a majority`];
 }
 
-function describeHealthy({ diagnostics }: Evidence): string {
+function describeHealthy({ diagnostics }: HealthInputs): string {
   const { id, leaderId, writes } = diagnostics;
   const route =
     leaderId === id ? "writes are accepted" : `writes are forwarded to node ${leaderId}`;

@@ -4,7 +4,7 @@
  * A token is an account ID and an expiry time, signed by the node that checked the password. Each
  * node generates a key pair at startup and announces the public key in its handshake. Every member
  * can therefore verify a token, signing in writes nothing to the log, and a backup cannot be used
- * to forge one. A new password revokes tokens, because it changes the account ID.
+ * to forge one. Changing a password assigns a new account ID, which invalidates the old tokens.
  */
 import type { Cryptography } from "../../base/cryptography";
 import { type AccountId, accountId } from "../../model/types";
@@ -54,7 +54,7 @@ export class ActiveSessions {
     this.#sessions.set(token, { id, expiresMs: this.wallMs() + SESSION_TTL_MS });
   }
 
-  /** The account of an unexpired token. */
+  /** Extends an unexpired token and returns its account ID. */
   use(token: string): AccountId | undefined {
     const session = this.#sessions.get(token);
     const nowMs = this.wallMs();

@@ -45,11 +45,11 @@ import { cleanUpSnapshots, type RecoveredState, recoverState } from "./state-rec
 
 export interface StoreOptions extends ClaimedIdentity {
   /** Generates the disk ID. Called only on the first start. */
-  readonly drawDiskId: () => DiskId;
+  readonly generateDiskId: () => DiskId;
   readonly onDurable: DurableListener;
   readonly onSyncing?: SyncListener;
   /** Called when the disk is full and the store has released its reserve. */
-  readonly onReserveSpent?: () => void;
+  readonly onDiskReserveExhausted?: () => void;
   /** Called at most once, and never during `openStore`. The store is unusable afterwards. */
   readonly onFatal: (error: FatalError) => void;
   readonly limits?: Partial<StoreLimits>;
@@ -121,7 +121,12 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
   withReserve(dropReserve, () => hardState.writeNow(start));
   // A closure would retain `found` and all recovered entries for the lifetime of `onFatal`.
   withReserve(dropReserve, cleanUpSnapshots.bind(null, fileSystem, found));
-  const reserve = new Reserve(fileSystem, limits.reserveBytes, onFatal, options.onReserveSpent);
+  const reserve = new Reserve(
+    fileSystem,
+    limits.reserveBytes,
+    onFatal,
+    options.onDiskReserveExhausted,
+  );
   reserve.restoreNow();
   const { segments } = found.log;
   const log = { segments, positions, ends };
@@ -196,7 +201,7 @@ function establishIdentity(
   const stored = {
     nodeId,
     clusterId: restored?.clusterId ?? clusterId,
-    diskId: options.drawDiskId(),
+    diskId: options.generateDiskId(),
     founders,
     restoredFrom: restored?.checksum ?? null,
     listen: peerPort?.listen ?? null,

@@ -7,7 +7,7 @@
  */
 import { viewOf } from "../../codec/byte-reader";
 import { UTF8_BYTES_PER_UNIT_MAX } from "../../codec/byte-writer";
-import type { ValueInPlace } from "../../codec/commands";
+import type { ValueSlice } from "../../codec/commands";
 import { keyToBytes } from "../../model/key";
 import { type Key, VALUE_KINDS, type Value } from "../../model/types";
 
@@ -72,7 +72,7 @@ export class Hash128 {
   }
 
   /** Adds a value and its kind. */
-  value({ bytes, end, kind, start }: ValueInPlace): this {
+  value({ bytes, end, kind, start }: ValueSlice): this {
     return this.valueWithin(kind, viewOf(bytes), start, end);
   }
 

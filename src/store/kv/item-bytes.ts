@@ -13,8 +13,8 @@
 
 import { readLatin1, readUtf8 } from "../../base/bytes";
 import type { ByteReader } from "../../codec/byte-reader";
-import { ByteWriter, type Extent } from "../../codec/byte-writer";
-import type { ValueInPlace } from "../../codec/commands";
+import { type ByteSlice, ByteWriter } from "../../codec/byte-writer";
+import type { ValueSlice } from "../../codec/commands";
 import type { Owner } from "../../model/account";
 import { OWNER_LEVEL } from "../../model/levels";
 import {
@@ -44,7 +44,7 @@ const HAS_LEASE = 0x08;
 export interface NewItem {
   readonly key: Key;
   /** null for a tombstone. */
-  readonly value: ValueInPlace | null;
+  readonly value: ValueSlice | null;
   readonly createRevision: Revision;
   readonly modRevision: Revision;
   readonly version: number;
@@ -55,7 +55,7 @@ export interface NewItem {
 const writer = new ByteWriter();
 
 /** Encodes an item. The result is valid until the next call. */
-export function encodeItem(item: NewItem): Extent {
+export function encodeItem(item: NewItem): ByteSlice {
   const { key, lease, value } = item;
   const kind = value === null ? TOMBSTONE : VALUE_KINDS.indexOf(value.kind);
   writer.u8(lease === 0 ? kind : kind | HAS_LEASE);
@@ -70,7 +70,7 @@ export function encodeItem(item: NewItem): Extent {
   return writer.takeView();
 }
 
-function writeValue(writer: ByteWriter, value: ValueInPlace): void {
+function writeValue(writer: ByteWriter, value: ValueSlice): void {
   const length = value.end - value.start;
   writer.varint(value.kind === "bytes" ? length : length * 2).copy(value);
 }
@@ -119,7 +119,7 @@ export class ItemFields {
     const kindByte = reader.u8();
     const kind = kindByte & ~HAS_LEASE;
     this.isTombstone = kind === TOMBSTONE;
-    this.kind = KINDS[kind] ?? reader.fail(`unknown kind ${kindByte} of value`);
+    this.kind = KINDS[kind] ?? reader.fail(`unknown value kind ${kindByte}`);
     this.keyStart = reader.skip(Math.floor(reader.varint() / 2));
     this.keyEnd = reader.position;
     const lengthPrefix = reader.varint();

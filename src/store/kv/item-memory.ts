@@ -8,7 +8,7 @@
  */
 import { assert } from "../../base/assert";
 import { ByteReader } from "../../codec/byte-reader";
-import { ByteWriter, type Extent } from "../../codec/byte-writer";
+import { type ByteSlice, ByteWriter } from "../../codec/byte-writer";
 import { ItemFields } from "./item-bytes";
 import { NumberTable } from "./number-tables";
 
@@ -54,7 +54,7 @@ export class ItemMemory {
   }
 
   /** Adds an item with a copy of its bytes. */
-  add(item: Extent): Slot {
+  add(item: ByteSlice): Slot {
     const slot = this.#freeSlots.pop() ?? ++this.#lastSlot;
     const chunk = this.#chunkWithSpace(item.end - item.start);
     this.#setLocation(slot, chunk, chunk.write(slot, item));
@@ -85,7 +85,7 @@ export class ItemMemory {
   }
 
   /** Returns an item's bytes. They are valid until the next write. */
-  extentOf(slot: Slot): Extent {
+  extentOf(slot: Slot): ByteSlice {
     return this.#chunkAt(slot).extentOf(this.#offsetOf.get(slot));
   }
 
@@ -184,7 +184,7 @@ class MemoryChunk {
   }
 
   /** Writes an item and returns its offset. */
-  write(slot: Slot, item: Extent): number {
+  write(slot: Slot, item: ByteSlice): number {
     const offset = this.#end;
     const itemBytes = item.end - item.start;
     this.#writer.u32(itemBytes).u32(slot).copy(item);
@@ -200,7 +200,7 @@ class MemoryChunk {
   }
 
   /** Returns the bytes of the item at `offset`. */
-  extentOf(offset: number): Extent {
+  extentOf(offset: number): ByteSlice {
     const { bytes, view } = this.#reader;
     const start = offset + HEADER_BYTES;
     return { bytes, start, end: start + view.getUint32(offset) };

@@ -6,7 +6,7 @@
  * applied.
  */
 import { assert } from "../../base/assert";
-import type { Extent } from "../../codec/byte-writer";
+import type { ByteSlice } from "../../codec/byte-writer";
 import type { Key, Revision } from "../../model/types";
 import { encodeItem, type ItemFields, type NewItem } from "./item-bytes";
 import { ItemMemory, NO_SLOT, type Slot } from "./item-memory";
@@ -83,7 +83,7 @@ export class KeyVersions {
     return this.#items.open(slot);
   }
   /** Returns a version's bytes. They are valid until the next change. */
-  extentOf(slot: Slot): Extent {
+  extentOf(slot: Slot): ByteSlice {
     return this.#items.extentOf(slot);
   }
 

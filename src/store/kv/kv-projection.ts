@@ -12,7 +12,7 @@ import { isProvisional } from "../../model/cluster-id";
 import type {
   AccessCommand,
   CommandResult,
-  Decision,
+  CommitInfo,
   FinishRestoreCommand,
   GrantCommand,
   Rejection,
@@ -402,7 +402,7 @@ export class KvProjection {
     return this.state.currentRevision;
   }
 
-  #decision(): Decision {
+  #decision(): CommitInfo {
     const { currentRevision, lastIndex, lastTerm } = this.state;
     return { revision: currentRevision, term: lastTerm, index: lastIndex };
   }

@@ -3,7 +3,7 @@
  * branch as a whole, and then runs its operations in order. Each one sees the effects of earlier
  * ones.
  */
-import { type ValueInPlace, valueInPlace } from "../../codec/commands";
+import { type ValueSlice, valueInPlace } from "../../codec/commands";
 import {
   type Compare,
   isWithin,
@@ -233,7 +233,7 @@ function compareBytes(left: Uint8Array, right: Uint8Array): number {
 }
 
 /** Copies the current value, because writing the next version may move its bytes. */
-function copyCurrentValue(present: ItemFields | null): ValueInPlace | null {
+function copyCurrentValue(present: ItemFields | null): ValueSlice | null {
   if (present === null) return null;
   const bytes = present.bytes.slice(present.valueStart, present.valueEnd);
   return { kind: present.kind, bytes, start: 0, end: bytes.length };

@@ -4,7 +4,13 @@
  */
 
 import { AssertionError } from "../../base/assert";
-import type { CommandResult, Decision, Rejection, TxnBranch, TxnResult } from "../../model/command";
+import type {
+  CommandResult,
+  CommitInfo,
+  Rejection,
+  TxnBranch,
+  TxnResult,
+} from "../../model/command";
 import { findSingleWrite } from "../../model/single-key";
 import type {
   DeleteOperation,
@@ -55,7 +61,7 @@ const hasWritten = ({ path }: TxnDecision): boolean => path.includes("1", 1);
 const NONE: readonly never[] = [];
 
 function singleKeyResult(
-  { index, revision, term }: Decision,
+  { index, revision, term }: CommitInfo,
   succeeded: boolean,
   changes: number,
   modRevision?: Revision,

@@ -48,7 +48,7 @@ export const durableImage: Invariant = {
           nodeId: node.id,
           clusterId,
           founders,
-          drawDiskId: () => diskId("image"),
+          generateDiskId: () => diskId("image"),
           onDurable: () => {},
           onFatal: (error) => violate(`node ${node.id} could not start: ${error}`),
           limits: storeLimits,

@@ -1,4 +1,4 @@
-import { nothing, votersOf } from "../../../src/machines/raft/context";
+import { NO_UPDATE, votersOf } from "../../../src/machines/raft/context";
 import { recordGrant } from "../../../src/machines/raft/election";
 import { type Mutant, ruleOn } from "./mutant";
 
@@ -11,7 +11,7 @@ export const grantsByMessage: Mutant = {
     recordVote: ruleOn(["RequestVoteReply"], (context, { message }) => {
       const granted = context.election?.granted;
       const next = votersOf(context).find(({ id }) => id !== context.id && !granted?.has(id));
-      return message.granted && next ? recordGrant(context, next.id) : nothing;
+      return message.granted && next ? recordGrant(context, next.id) : NO_UPDATE;
     }),
   },
   // Three of five are needed: the candidate's own vote and one that comes again and again.

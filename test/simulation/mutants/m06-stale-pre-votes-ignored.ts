@@ -1,4 +1,4 @@
-import { nothing } from "../../../src/machines/raft/context";
+import { NO_UPDATE } from "../../../src/machines/raft/context";
 import { answerPreVote } from "../../../src/machines/raft/election";
 import { longLogBehindInTerm } from "./long-log-behind-in-term";
 import { type Mutant, ruleOn } from "./mutant";
@@ -10,7 +10,7 @@ export const stalePreVotesIgnored: Mutant = {
   caughtBy: ["L progress"],
   actions: {
     answerPreVote: ruleOn(["PreVote"], (context, event) =>
-      event.message.term <= context.currentTerm ? nothing : answerPreVote(context, event),
+      event.message.term <= context.currentTerm ? NO_UPDATE : answerPreVote(context, event),
     ),
   },
   script: longLogBehindInTerm,

@@ -1,4 +1,4 @@
-import { nothing, quorumValue, votersOf } from "../../../src/machines/raft/context";
+import { NO_UPDATE, quorumValue, votersOf } from "../../../src/machines/raft/context";
 import type { RaftContext } from "../../../src/machines/raft/types";
 import { logIndex } from "../../../src/model/types";
 import { committingBy } from "./commit-rule";
@@ -15,9 +15,9 @@ export const oldTermCommitted: Mutant = {
   source: "logcabin/logcabin#44, canonical/raft#220, bakwc/PySyncObj#169",
   caughtBy: ["I7"],
   actions: committingBy((context) => {
-    if (context.leadership === null) return nothing;
+    if (context.leadership === null) return NO_UPDATE;
     const commitIndex = logIndex(quorumValue(heldBy(context)));
-    if (commitIndex <= context.commitIndex) return nothing;
+    if (commitIndex <= context.commitIndex) return NO_UPDATE;
     return { context: { commitIndex }, effects: [{ type: "applyCommitted", commitIndex }] };
   }),
   // A dead leader leaves more uncommitted entries than fit in one message.

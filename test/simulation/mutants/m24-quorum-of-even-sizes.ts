@@ -1,4 +1,4 @@
-import { nothing } from "../../../src/machines/raft/context";
+import { NO_UPDATE } from "../../../src/machines/raft/context";
 import { termAt } from "../../../src/machines/raft/log-shape";
 import { logIndex } from "../../../src/model/types";
 import { committingBy } from "./commit-rule";
@@ -13,8 +13,8 @@ export const quorumOfEvenSizes: Mutant = {
   actions: committingBy((context) => {
     const held = heldBy(context).sort((a, b) => b - a);
     const commitIndex = logIndex(held[Math.ceil(held.length / 2) - 1] ?? 0);
-    if (context.leadership === null || commitIndex <= context.commitIndex) return nothing;
-    if (termAt(context.log, commitIndex) !== context.currentTerm) return nothing;
+    if (context.leadership === null || commitIndex <= context.commitIndex) return NO_UPDATE;
+    if (termAt(context.log, commitIndex) !== context.currentTerm) return NO_UPDATE;
     return { context: { commitIndex }, effects: [{ type: "applyCommitted", commitIndex }] };
   }),
   // The leader is left with one of three others.

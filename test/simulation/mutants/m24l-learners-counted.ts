@@ -1,4 +1,4 @@
-import { configurationOf, nothing, quorumValue } from "../../../src/machines/raft/context";
+import { configurationOf, NO_UPDATE, quorumValue } from "../../../src/machines/raft/context";
 import { termAt } from "../../../src/machines/raft/log-shape";
 import { logIndex, membersOf } from "../../../src/model/types";
 import { committingBy } from "./commit-rule";
@@ -12,13 +12,13 @@ export const learnersCounted: Mutant = {
   caughtBy: ["I7"],
   actions: committingBy((context) => {
     const { leadership } = context;
-    if (leadership === null) return nothing;
+    if (leadership === null) return NO_UPDATE;
     const held = membersOf(configurationOf(context)).map(({ id }) =>
       id === context.id ? context.durableIndex : (leadership.matchIndex.get(id) ?? 0),
     );
     const commitIndex = logIndex(quorumValue(held));
-    if (commitIndex <= context.commitIndex) return nothing;
-    if (termAt(context.log, commitIndex) !== context.currentTerm) return nothing;
+    if (commitIndex <= context.commitIndex) return NO_UPDATE;
+    if (termAt(context.log, commitIndex) !== context.currentTerm) return NO_UPDATE;
     return { context: { commitIndex }, effects: [{ type: "applyCommitted", commitIndex }] };
   }),
   // The leader is left with its learners.

@@ -1,4 +1,4 @@
-import { configurationOf, hasBindings, nothing } from "../../../src/machines/raft/context";
+import { configurationOf, hasBindings, NO_UPDATE } from "../../../src/machines/raft/context";
 import { appendDrafts } from "../../../src/machines/raft/leader";
 import { bindFounders, bindNext } from "../../../src/machines/raft/membership";
 import { type Mutant, rule } from "./mutant";
@@ -10,10 +10,10 @@ export const changeBeforeCommit: Mutant = {
   caughtBy: ["I12"],
   actions: {
     bindNewMembers: rule((context) => {
-      if (context.leadership === null) return nothing;
+      if (context.leadership === null) return NO_UPDATE;
       const isYoung = !hasBindings(configurationOf(context));
       const configuration = isYoung ? bindFounders(context) : bindNext(context);
-      if (configuration === null) return nothing;
+      if (configuration === null) return NO_UPDATE;
       return appendDrafts(context, [{ kind: "configuration", configuration }]);
     }),
   },

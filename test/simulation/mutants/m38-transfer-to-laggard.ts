@@ -1,4 +1,4 @@
-import { nothing } from "../../../src/machines/raft/context";
+import { NO_UPDATE } from "../../../src/machines/raft/context";
 import { type Mutant, rule } from "./mutant";
 
 export const transferToLaggard: Mutant = {
@@ -9,7 +9,7 @@ export const transferToLaggard: Mutant = {
   actions: {
     sendTimeoutNow: rule(({ currentTerm: term, leadership }) => {
       const to = leadership?.transferTo ?? null;
-      if (to === null) return nothing;
+      if (to === null) return NO_UPDATE;
       return { effects: [{ type: "send", to, message: { type: "TimeoutNow", term } }] };
     }),
   },

@@ -1,4 +1,4 @@
-import { nothing } from "../../../src/machines/raft/context";
+import { NO_UPDATE } from "../../../src/machines/raft/context";
 import { type Mutant, rule } from "./mutant";
 
 export const transferInDoubt: Mutant = {
@@ -9,7 +9,7 @@ export const transferInDoubt: Mutant = {
   actions: {
     sendTimeoutNow: rule(({ currentTerm: term, leadership, log }) => {
       const to = leadership?.transferTo ?? null;
-      if (to === null || leadership?.matchIndex.get(to) !== log.lastIndex) return nothing;
+      if (to === null || leadership?.matchIndex.get(to) !== log.lastIndex) return NO_UPDATE;
       return { effects: [{ type: "send", to, message: { type: "TimeoutNow", term } }] };
     }),
   },

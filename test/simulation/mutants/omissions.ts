@@ -3,7 +3,7 @@
  * none can. Guards are tested by making them constant. Some omissions are caught by any random
  * scenario, and others need a script.
  */
-import { nothing } from "../../../src/machines/raft/context";
+import { NO_UPDATE } from "../../../src/machines/raft/context";
 import { calmNetwork } from "../../../src/simulation/network";
 import { checkSuccessorElected } from "../full-disk-liveness";
 import { checkLeaderStepsDown } from "../leadership-liveness";
@@ -230,7 +230,7 @@ export const omitted: readonly Mutant[] = [
   ...Object.entries(omissions).flatMap(([name, detectedBy]) =>
     typeof detectedBy === "string"
       ? []
-      : [{ ...mutantOf(name, detectedBy), actions: { [name]: rule(() => nothing) } }],
+      : [{ ...mutantOf(name, detectedBy), actions: { [name]: rule(() => NO_UPDATE) } }],
   ),
   ...Object.entries(fixedAnswers).map(([name, { answer, ...detectedBy }]) => ({
     ...mutantOf(`${name} is always ${answer}`, detectedBy),

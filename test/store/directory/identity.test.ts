@@ -36,10 +36,10 @@ function founded(): StoreRig {
 describe("the identity", () => {
   test("is written on the first start and read on later ones", () => {
     const rig = new StoreRig();
-    const first = rig.open({ drawDiskId: () => diskId("drawn") });
+    const first = rig.open({ generateDiskId: () => diskId("drawn") });
     expect(first.identity).toMatchObject({ nodeId: 1, clusterId: "c", diskId: "drawn", founders });
     rig.close(first);
-    const later = rig.open({ clusterId: null, founders: null, drawDiskId: expect.unreachable });
+    const later = rig.open({ clusterId: null, founders: null, generateDiskId: expect.unreachable });
     expect(later.identity).toEqual({ ...first.identity, incarnation: later.identity.incarnation });
     rig.close(later);
     const reversed = initialConfiguration(founders.voters.toReversed());

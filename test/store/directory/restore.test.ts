@@ -83,7 +83,7 @@ describe("a directory restored from a backup", () => {
 
   test("is identical on all founders, also after further writes", () => {
     const rigs = [1, 2].map(
-      (place) => new SnapshotRig({ ...options, drawDiskId: () => diskId(`d${place}`) }),
+      (place) => new SnapshotRig({ ...options, generateDiskId: () => diskId(`d${place}`) }),
     );
     const hashes = rigs.map((rig) => {
       rig.open();

@@ -1,6 +1,6 @@
 /** Tests that the arena finds items after they move, and frees unused memory. */
 import { describe, expect, test } from "bun:test";
-import type { Extent } from "../../../src/codec/byte-writer";
+import type { ByteSlice } from "../../../src/codec/byte-writer";
 import { encodeItem } from "../../../src/store/kv/item-bytes";
 import {
   CHUNK_BYTES_MAX,
@@ -24,7 +24,7 @@ function expectItems(memory: ItemMemory, expected: Expected): void {
 }
 
 /** Replaces the item in `slot`. */
-function replace(memory: ItemMemory, slot: Slot, item: Extent): Slot {
+function replace(memory: ItemMemory, slot: Slot, item: ByteSlice): Slot {
   memory.remove(slot);
   return memory.add(item);
 }

@@ -150,7 +150,7 @@ describe("a snapshot with valid record checksums", () => {
     const saying = (...bytes: number[]) =>
       damage(fileOf(head, encodeBlock(ITEMS, new Uint8Array(bytes))));
     expect(saying(0)).toContain("unexpected end of input");
-    expect(saying(7)).toContain("unknown kind 7 of value");
+    expect(saying(7)).toContain("unknown value kind 7");
   });
 });
 

@@ -114,7 +114,7 @@ export class SnapshotRig extends CrashRig {
       nodeId: nodeId(1),
       clusterId: about.clusterId,
       founders,
-      drawDiskId: () => diskId("d"),
+      generateDiskId: () => diskId("d"),
       onDurable: (lastIndex) => {
         this.durableIndex = Math.max(this.durableIndex, lastIndex);
       },
