@@ -7,6 +7,7 @@
  */
 import { assert } from "../../base/assert";
 import type { ByteSlice } from "../../codec/byte-writer";
+import type { KeySpan } from "../../model/txn";
 import type { Key, Revision } from "../../model/types";
 import { encodeItem, type ItemFields, type NewItem } from "./item-bytes";
 import { ItemMemory, NO_SLOT, type Slot } from "./item-memory";
@@ -19,6 +20,15 @@ export interface Pin {
   readonly from: Revision;
   readonly to: Revision;
   release(): void;
+}
+
+/** The result of counting the first part of a span. */
+export interface PartialCount {
+  readonly count: number;
+  /** The number of keys that were examined one by one. */
+  readonly work: number;
+  /** The part that remains to be counted, or null if the count is complete. */
+  readonly rest: KeySpan | null;
 }
 
 /** Maximum number of held versions that are checked at once when a pin is released. */
@@ -191,6 +201,49 @@ export class KeyVersions {
   from(start: Key): Iterable<readonly [key: Key, id: KeyId]> {
     return this.#order.from(start);
   }
+
+  /**
+   * Yields the keys of a span in order, including deleted keys with retained versions. The state
+   * may change between two steps: the iteration continues after the last key that it yielded.
+   */
+  *retained(span: KeySpan, isDescending = false): Generator<readonly [key: Key, id: KeyId], void> {
+    if (span.end !== null) return yield* this.#order.within(span.key, span.end, isDescending);
+    const id = this.idOf(span.key);
+    if (id !== NO_KEY) yield [span.key, id];
+  }
+
+  /**
+   * Like `retained`, but skips the keys that were deleted at or before `revision` and have not been
+   * set since. With `revision` null, it yields exactly the keys that exist. Otherwise it also yields
+   * keys that changed later, so the caller checks each one with `at`.
+   */
+  *live(
+    span: KeySpan,
+    revision: Revision | null,
+    isDescending = false,
+  ): Generator<readonly [key: Key, id: KeyId], void> {
+    for (const found of this.retained(span, isDescending)) {
+      const item = this.open(this.newest(found[1]));
+      if (!item.isTombstone || (revision !== null && item.modRevision > revision)) yield found;
+    }
+  }
+
+  /**
+   * Counts the keys of a span that exist at `revision`, or now if it is null. It stops after about
+   * `workMax` keys that it had to examine one by one.
+   */
+  count(span: KeySpan, revision: Revision | null, workMax = Infinity): PartialCount {
+    let count = 0;
+    let work = 0;
+    for (const [key, id] of this.live(span, revision)) {
+      if (work > 0 && work >= workMax) return { count, work, rest: { key, end: span.end } };
+      work++;
+      const slot = revision === null ? this.newest(id) : this.at(id, revision);
+      if (slot !== NO_SLOT && !this.open(slot).isTombstone) count++;
+    }
+    return { count, work, rest: null };
+  }
+
   /** Iterates over all key IDs in batches. The state may change between batches. */
   runs(): Iterable<readonly KeyId[]> {
     return this.#order.runs();

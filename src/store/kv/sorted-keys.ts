@@ -37,6 +37,22 @@ export class SortedKeys {
     return this.#tree.entries(start);
   }
 
+  /** Yields the keys in [start, end). An empty `end` is unbounded. The tree may change meanwhile. */
+  *within(start: Key, end: Key | "", isDescending: boolean): Generator<[Key, KeyId], void> {
+    if (isDescending) {
+      let pair = this.#tree.nextLowerPair(end === "" ? undefined : end);
+      for (; pair !== undefined && pair[0] >= start; pair = this.#tree.nextLowerPair(pair[0])) {
+        yield pair;
+      }
+      return;
+    }
+    let pair = this.#tree.getPairOrNextHigher(start);
+    while (pair !== undefined && (end === "" || pair[0] < end)) {
+      yield pair;
+      pair = this.#tree.nextHigherPair(pair[0]);
+    }
+  }
+
   /** Lazily yields the IDs of all keys in batches. Keys may be added or removed between batches. */
   *runs(): Generator<readonly KeyId[], void> {
     for (let first = this.#tree.minKey(); first !== undefined; ) {
