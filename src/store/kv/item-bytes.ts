@@ -92,6 +92,12 @@ export function writeOwner(writer: ByteWriter, owner: Owner, level: number): voi
 export const readOwner = (reader: ByteReader, level: number): Owner =>
   level >= OWNER_LEVEL ? readText(reader) || null : null;
 
+/** Returns the offset of an item's key, which then ends at the reader's position. */
+export function locateKey(reader: ByteReader): number {
+  reader.u8();
+  return reader.skip(Math.floor(reader.varint() / 2));
+}
+
 /** A reusable view of one encoded item. It holds offsets and decodes strings only on demand. */
 export class ItemFields {
   bytes: Uint8Array = EMPTY;

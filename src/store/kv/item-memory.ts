@@ -3,18 +3,24 @@
  * about 500 bytes of heap that the garbage collector scans repeatedly. Snapshots also copy the
  * encoded bytes directly.
  *
- * Written bytes are immutable. When less than half of a full chunk is live, its items move to the
- * newest chunk and it is freed, so the arena is at most about twice the size of the live data.
+ * Items are appended to the current chunk, and a large item gets a chunk of its own. A chunk is
+ * freed with its last item. While the unused space in full chunks exceeds a quarter of the live
+ * data, each change also moves the items of the sparsest chunk to the current one.
  */
 import { assert } from "../../base/assert";
 import { ByteReader } from "../../codec/byte-reader";
 import { type ByteSlice, ByteWriter } from "../../codec/byte-writer";
-import { ItemFields } from "./item-bytes";
-import { NumberTable } from "./number-tables";
+import { ItemFields, locateKey } from "./item-bytes";
+import { RecordTable } from "./record-table";
 
 /** A handle for an item, starting at 1. It stays the same when the item moves. */
 export type Slot = number;
 export const NO_SLOT = 0;
+
+/** The fields of a slot's record. The arena's user may add more after them. */
+const CHUNK = 0;
+const OFFSET = 1;
+export const LOCATION_FIELDS = 2;
 
 /** Hard limit for the size of a chunk, and therefore of an item. */
 const CHUNK_BYTES_LIMIT = 2 ** 24;
@@ -23,30 +29,38 @@ const NO_CHUNK = 0;
 /** Size of the header before each item. */
 const HEADER_BYTES = 8;
 
-/** A finished chunk is shrunk if more than 1/8 of it is unwritten. */
-const UNWRITTEN_SHARE = 8;
-
 /**
- * A new chunk is as large as all existing ones together, within these bounds, so a small state
- * needs little memory. A sparse chunk is evacuated within one apply, which takes up to about 2 ms.
+ * A new chunk is as large as all live items together, within these bounds, so a small state needs
+ * little memory. A chunk is evacuated at once, which takes up to about 2 ms.
  */
 export const CHUNK_BYTES_MIN = 4 * 1024;
 export const CHUNK_BYTES_MAX = 256 * 1024;
+/** An item is large if it would take more than this share of a new chunk. */
+const LARGE_ITEM_SHARE = 1 / 8;
+/** The unused space that is tolerated, as a share of the live data. Less costs more copying. */
+export const UNUSED_SHARE_MAX = 1 / 4;
+/** The number of classes into which full chunks are sorted by their share of live data. */
+const FILL_CLASSES = 16;
 
 export class ItemMemory {
-  /** Indexed by chunk number. */
-  readonly #chunks = new Map<number, MemoryChunk>();
+  readonly #slots: RecordTable;
   /** The chunk that receives new items. */
   #current = new MemoryChunk(NO_CHUNK, 0);
+  /** Indexed by chunk number. */
+  readonly #chunks: (MemoryChunk | null)[] = [null];
+  readonly #freeNumbers: number[] = [];
+  /** All other chunks, by `fillClass`. */
+  readonly #fullChunks = Array.from({ length: FILL_CLASSES + 1 }, () => new Set<MemoryChunk>());
   #chunkBytes = 0;
-  /** The chunk number and offset of each slot. A free slot has `NO_CHUNK`. */
-  readonly #chunkOf = new NumberTable();
-  readonly #offsetOf = new NumberTable();
-  readonly #freeSlots: Slot[] = [];
-  #lastSlot: Slot = NO_SLOT;
-  /** Full chunks that may be sparse. */
-  readonly #compactionCandidates: MemoryChunk[] = [];
+  /** The size of the live items, including their headers. */
+  #usedBytes = 0;
   readonly #fields = new ItemFields();
+  readonly #key = { bytes: this.#fields.bytes, start: 0, end: 0 };
+
+  /** The arena allocates a record in `slots` for each item. */
+  constructor(slots = new RecordTable(LOCATION_FIELDS)) {
+    this.#slots = slots;
+  }
 
   /** The total size of all chunks. */
   get byteLength(): number {
@@ -55,166 +69,206 @@ export class ItemMemory {
 
   /** Adds an item with a copy of its bytes. */
   add(item: ByteSlice): Slot {
-    const slot = this.#freeSlots.pop() ?? ++this.#lastSlot;
-    const chunk = this.#chunkWithSpace(item.end - item.start);
-    this.#setLocation(slot, chunk, chunk.write(slot, item));
+    const slot = this.#slots.allocate();
+    this.#write(slot, item);
     this.#compact();
     return slot;
   }
 
   remove(slot: Slot): void {
     const chunk = this.#chunkAt(slot);
-    chunk.release(this.#offsetOf.get(slot));
-    if (chunk !== this.#current && chunk.isSparse) this.#compactionCandidates.push(chunk);
-    this.#chunkOf.set(slot, NO_CHUNK);
-    this.#freeSlots.push(slot);
+    const { fillClass } = chunk;
+    this.#usedBytes -= chunk.release(this.#slots.get(slot, OFFSET));
+    this.#slots.free(slot);
+    if (chunk !== this.#current && (chunk.fillClass !== fillClass || chunk.usedBytes === 0)) {
+      this.#fullChunks[fillClass]?.delete(chunk);
+      this.#fileChunk(chunk);
+    }
     this.#compact();
   }
 
   /** The highest slot that was ever allocated. */
   get lastSlot(): Slot {
-    return this.#lastSlot;
+    return this.#slots.last;
   }
   has(slot: Slot): boolean {
-    return this.#chunkOf.get(slot) !== NO_CHUNK;
+    return this.#slots.get(slot, CHUNK) !== NO_CHUNK;
   }
 
-  /** Returns an item's fields. They are valid until the next call. */
+  /** Returns an item's fields. They are valid until the next call or change. */
   open(slot: Slot): ItemFields {
-    return this.#chunkAt(slot).open(this.#offsetOf.get(slot), this.#fields);
+    return this.#fields.read(this.#readerAt(slot));
   }
 
-  /** Returns an item's bytes. They are valid until the next write. */
+  /** Returns the bytes of an item's key. They are valid until the next call or change. */
+  keyOf(slot: Slot): ByteSlice {
+    const reader = this.#readerAt(slot);
+    const key = this.#key;
+    key.bytes = reader.bytes;
+    key.start = locateKey(reader);
+    key.end = reader.position;
+    return key;
+  }
+
+  /** Returns an item's bytes. They are valid until the next change. */
   extentOf(slot: Slot): ByteSlice {
-    return this.#chunkAt(slot).extentOf(this.#offsetOf.get(slot));
+    return this.#chunkAt(slot).extentOf(this.#slots.get(slot, OFFSET));
+  }
+
+  #readerAt(slot: Slot): ByteReader {
+    return this.#chunkAt(slot).readerAt(this.#slots.get(slot, OFFSET));
   }
 
   #chunkAt(slot: Slot): MemoryChunk {
-    const chunk = this.#chunks.get(this.#chunkOf.get(slot));
-    assert(chunk !== undefined, "an allocated slot has a chunk");
+    const chunk = this.#chunks[this.#slots.get(slot, CHUNK)] ?? null;
+    assert(chunk !== null, "an allocated slot has a chunk");
     return chunk;
   }
 
-  #setLocation(slot: Slot, chunk: MemoryChunk, offset: number): void {
-    this.#chunkOf.set(slot, chunk.number);
-    this.#offsetOf.set(slot, offset);
+  #write(slot: Slot, item: ByteSlice): void {
+    const bytes = HEADER_BYTES + item.end - item.start;
+    const chunk = this.#chunkWithSpace(bytes);
+    this.#slots.set(slot, CHUNK, chunk.number);
+    this.#slots.set(slot, OFFSET, chunk.write(slot, item));
+    this.#usedBytes += bytes;
+    if (chunk !== this.#current) this.#fileChunk(chunk);
   }
 
-  /** Returns the current chunk, or a new one if the item does not fit. */
-  #chunkWithSpace(itemBytes: number): MemoryChunk {
+  #chunkWithSpace(bytes: number): MemoryChunk {
+    const usual = Math.min(Math.max(this.#usedBytes, CHUNK_BYTES_MIN), CHUNK_BYTES_MAX);
+    if (bytes > usual * LARGE_ITEM_SHARE) return this.#createChunk(bytes);
     const full = this.#current;
-    if (full.hasFreeSpace(itemBytes)) return full;
-    const needed = HEADER_BYTES + itemBytes;
-    assert(needed <= CHUNK_BYTES_LIMIT, "an item is no longer than a chunk may be");
-    this.#chunkBytes -= full.byteLength;
-    full.finish();
-    this.#chunkBytes += full.byteLength;
-    const usual = Math.min(Math.max(this.#chunkBytes, CHUNK_BYTES_MIN), CHUNK_BYTES_MAX);
-    const chunk = new MemoryChunk(full.number + 1, Math.max(needed, usual));
-    this.#chunks.set(chunk.number, chunk);
-    this.#chunkBytes += chunk.byteLength;
-    this.#current = chunk;
-    this.#compactionCandidates.push(full);
+    if (bytes <= full.freeBytes) return full;
+    if (full.number !== NO_CHUNK) this.#fileChunk(full);
+    this.#current = this.#createChunk(usual);
+    return this.#current;
+  }
+
+  #createChunk(byteLength: number): MemoryChunk {
+    assert(byteLength <= CHUNK_BYTES_LIMIT, "an item is no longer than a chunk may be");
+    const chunk = new MemoryChunk(this.#freeNumbers.pop() ?? this.#chunks.length, byteLength);
+    this.#chunks[chunk.number] = chunk;
+    this.#chunkBytes += byteLength;
     return chunk;
   }
 
-  /** Evacuates sparse chunks. This terminates because a chunk of moved items is never sparse. */
+  /** Sorts a chunk that receives no more items into its class, or frees it if it is empty. */
+  #fileChunk(chunk: MemoryChunk): void {
+    if (chunk.usedBytes === 0) this.#freeChunk(chunk);
+    else this.#fullChunks[chunk.fillClass]?.add(chunk);
+  }
+
+  #freeChunk(chunk: MemoryChunk): void {
+    this.#chunkBytes -= chunk.byteLength;
+    this.#chunks[chunk.number] = null;
+    this.#freeNumbers.push(chunk.number);
+    chunk.dispose();
+  }
+
+  /**
+   * Evacuates at most one chunk. That keeps up: it frees about a fifth of a chunk or more, and a
+   * change leaves at most `LARGE_ITEM_SHARE` of one unused.
+   */
   #compact(): void {
-    for (
-      let chunk = this.#compactionCandidates.pop();
-      chunk;
-      chunk = this.#compactionCandidates.pop()
-    ) {
-      if (chunk.isSparse && this.#chunks.has(chunk.number)) this.#evacuate(chunk);
+    const current = this.#current;
+    const unused = this.#chunkBytes - this.#usedBytes - (current.byteLength - current.usedBytes);
+    if (unused <= this.#usedBytes * UNUSED_SHARE_MAX) return;
+    for (const chunks of this.#fullChunks) {
+      for (const chunk of chunks) {
+        chunks.delete(chunk);
+        this.#evacuate(chunk);
+        return;
+      }
     }
   }
 
   #evacuate(chunk: MemoryChunk): void {
-    this.#chunkBytes -= chunk.byteLength;
-    for (const { offset, slot } of chunk.contents()) {
-      if (this.#chunkOf.get(slot) !== chunk.number || this.#offsetOf.get(slot) !== offset) continue;
+    const slots = this.#slots;
+    for (let offset = 0; chunk.usedBytes > 0; ) {
       const extent = chunk.extentOf(offset);
-      const next = this.#chunkWithSpace(extent.end - extent.start);
-      this.#setLocation(slot, next, next.write(slot, extent));
+      const slot = chunk.slotAt(offset);
+      if (slots.get(slot, CHUNK) === chunk.number && slots.get(slot, OFFSET) === offset) {
+        this.#usedBytes -= chunk.release(offset);
+        this.#write(slot, extent);
+      }
+      offset = extent.end;
     }
-    this.#chunks.delete(chunk.number);
+    this.#freeChunk(chunk);
   }
 }
 
 /** A chunk of an `ItemMemory`. It is a sequence of `u32 length | u32 slot | item`. */
 class MemoryChunk {
-  /** Owns the chunk's buffer. It never grows, because callers check for space first. */
-  #writer: ByteWriter;
-  readonly #reader: ByteReader;
-  /** The write offset. */
-  #end = 0;
   /** The size of the live items, including their headers. */
-  #usedBytes = 0;
+  usedBytes = 0;
+  /** Owns the chunk's buffer. It never grows, because callers check for space first. */
+  readonly #writer: ByteWriter;
+  readonly #reader: ByteReader;
 
   constructor(
-    /** Chunk numbers increase monotonically. */
+    /** The number of a freed chunk is reused. */
     readonly number: number,
-    byteLength: number,
+    readonly byteLength: number,
   ) {
     this.#writer = new ByteWriter(byteLength);
     this.#reader = new ByteReader("item", this.#writer.bytes);
   }
 
-  get byteLength(): number {
-    return this.#reader.bytes.length;
+  /** The space that has not been written yet. */
+  get freeBytes(): number {
+    return this.byteLength - this.#writer.length;
   }
-  /** Whether less than half of what was written is in use. */
-  get isSparse(): boolean {
-    return this.#usedBytes * 2 < this.#end;
-  }
-
-  hasFreeSpace(itemBytes: number): boolean {
-    return this.#end + HEADER_BYTES + itemBytes <= this.#reader.bytes.length;
-  }
-
-  /**
-   * Frees the unwritten space of a chunk that receives no more items. It can be nearly empty if the
-   * next item was too large for it.
-   */
-  finish(): void {
-    const unwritten = this.byteLength - this.#end;
-    if (this.isSparse || unwritten * UNWRITTEN_SHARE <= this.byteLength) return;
-    this.#reader.open(this.#writer.take());
-    this.#writer = new ByteWriter(0);
+  /** The share of live data, from 0 to `FILL_CLASSES`. */
+  get fillClass(): number {
+    return Math.floor((this.usedBytes * FILL_CLASSES) / this.byteLength);
   }
 
   /** Writes an item and returns its offset. */
   write(slot: Slot, item: ByteSlice): number {
-    const offset = this.#end;
+    const offset = this.#writer.length;
     const itemBytes = item.end - item.start;
     this.#writer.u32(itemBytes).u32(slot).copy(item);
-    this.#end += HEADER_BYTES + itemBytes;
-    this.#usedBytes += HEADER_BYTES + itemBytes;
+    this.usedBytes += HEADER_BYTES + itemBytes;
     return offset;
   }
 
-  /** Reads the fields of the item at `offset`. */
-  open(offset: number, fields: ItemFields): ItemFields {
+  /** Returns a reader that is positioned at the first field of the item at `offset`. */
+  readerAt(offset: number): ByteReader {
     this.#reader.position = offset + HEADER_BYTES;
-    return fields.read(this.#reader);
+    return this.#reader;
   }
 
   /** Returns the bytes of the item at `offset`. */
   extentOf(offset: number): ByteSlice {
-    const { bytes, view } = this.#reader;
+    const { bytes, view } = this.#writer;
     const start = offset + HEADER_BYTES;
     return { bytes, start, end: start + view.getUint32(offset) };
   }
 
-  /** Marks the bytes of an item as unused. */
-  release(offset: number): void {
-    this.#usedBytes -= HEADER_BYTES + this.#reader.view.getUint32(offset);
+  /** Returns the slot for which the item at `offset` was written. It may have been removed. */
+  slotAt(offset: number): Slot {
+    return this.#writer.view.getUint32(offset + 4);
   }
 
-  /** Yields the offset and slot of every item in the chunk, including removed ones. */
-  *contents(): Generator<{ readonly offset: number; readonly slot: Slot }> {
-    for (let offset = 0; offset < this.#end; offset = this.extentOf(offset).end) {
-      yield { offset, slot: this.#reader.view.getUint32(offset + 4) };
-    }
+  /** Marks the bytes of an item as unused, and returns their number. */
+  release(offset: number): number {
+    const bytes = HEADER_BYTES + this.#writer.view.getUint32(offset);
+    this.usedBytes -= bytes;
+    return bytes;
   }
+
+  /**
+   * Frees the buffer now, where the runtime can. The garbage collector would let freed chunks pile
+   * up to about the size of the live data.
+   */
+  dispose(): void {
+    const buffer: Detachable = this.#writer.bytes.buffer;
+    buffer.transfer?.(0);
+  }
+}
+
+/** Node 20 lacks `ArrayBuffer.prototype.transfer`. */
+interface Detachable {
+  readonly byteLength: number;
+  transfer?(byteLength: number): unknown;
 }

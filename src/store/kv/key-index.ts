@@ -1,118 +1,315 @@
+/**
+ * Maps keys to IDs in byte order: a B+ tree with the IDs in typed arrays. It has no object and no
+ * string per key, because the garbage collector would scan them repeatedly.
+ *
+ * A deleted key stays in the index while any of its versions is retained. Every node knows how many
+ * of its keys are live, and the last revision at which one was created or deleted. A scan therefore
+ * skips nodes that hold only deleted keys, and a count adds up whole nodes, at the current revision
+ * and at any revision after their last change.
+ *
+ * The shape of the tree differs between nodes of a cluster. No result depends on it.
+ */
 import { assert } from "../../base/assert";
-import type { Key } from "../../model/types";
-import { avalanche, rotate } from "./hash-128";
+import type { Key, Revision } from "../../model/types";
+import { Branch, type IndexNode, type KeyId, type KeyReader, Leaf } from "./key-index-nodes";
 
-/** Identifies a key for as long as any of its versions is retained. IDs start at 1. */
-export type KeyId = number;
+export type { KeyId };
 export const NO_KEY = 0;
 
-/** The initial number of buckets. The capacity is always a power of two. */
-const BUCKETS_MIN = 16;
-/** The inverse of the maximum load factor. A lookup then probes one or two buckets. */
-const BUCKETS_PER_KEY = 2;
-/**
- * A random seed per process defends against hash flooding. No result depends on the bucket order,
- * so the replicated state stays deterministic.
- */
-const SEED = crypto.getRandomValues(new Int32Array(1))[0] ?? 0;
-const C1 = 0xcc9e2d51;
-const C2 = 0x1b873593;
+/** The maximum number of keys in a leaf, and of children in a branch. */
+const NODE_CAPACITY = 128;
+/** The number of IDs in a batch of `runs`. */
+const RUN_KEYS = 256;
 
-/**
- * Maps keys to IDs with a hash table in typed arrays, using linear probing.
- *
- * A `Map` would be a single object that references every key, and the garbage collector would
- * rescan it after writes. With a million keys that takes 100 ms, several times a second. Typed
- * arrays are not scanned.
- */
+/** What the index reads from the stored versions of a key. */
+export interface IndexedKeys {
+  readonly readKey: KeyReader;
+  /** The revision of the key's newest version. */
+  revisionOf(id: KeyId): number;
+  existsAt(id: KeyId, revision: number): boolean;
+}
+
+/** The keys from `start` (inclusive) to `end` (exclusive). null is unbounded. */
+export interface Bounds {
+  readonly start: string | null;
+  readonly end: string | null;
+}
+
+/** A count in progress. */
+export interface Tally {
+  count: number;
+  /** The number of keys that were examined one by one. */
+  work: number;
+  /** The first key that was not counted, or null if the count is complete. */
+  next: Key | null;
+}
+
 export class KeyIndex {
-  /** The hash and key ID in each bucket. `NO_KEY` marks a free bucket. */
-  #hashes = new Int32Array(BUCKETS_MIN);
-  #ids = new Uint32Array(BUCKETS_MIN);
-  #size = 0;
-  /** Checks whether an ID belongs to a key. The index does not store the keys themselves. */
-  readonly #hasKey: (id: KeyId, key: Key) => boolean;
-  readonly #seed: number;
+  readonly #keys: IndexedKeys;
+  readonly #capacity: number;
+  #root: IndexNode;
+  /** The number of insertions and removals. Scans use it to notice that positions have moved. */
+  #edits = 0;
+  /**
+   * The leaf of the last search and the next leaf's `low`. Neighboring keys are often accessed in
+   * sequence. null after a split or merge.
+   */
+  #leaf: Leaf | null = null;
+  #leafEnd: string | null = null;
+  /** The last search in `#leaf` and its result. A write looks up its key before it changes it. */
+  #key: Key | null = null;
+  #position = 0;
 
-  constructor(hasKey: (id: KeyId, key: Key) => boolean, seed = SEED) {
-    this.#hasKey = hasKey;
-    this.#seed = seed;
+  constructor(keys: IndexedKeys, capacity = NODE_CAPACITY) {
+    this.#keys = keys;
+    this.#capacity = capacity;
+    this.#root = new Leaf(capacity, keys.readKey);
   }
 
-  get size(): number {
-    return this.#size;
+  /** Returns `NO_KEY` if the key is not in the index. */
+  get(key: Key): KeyId {
+    const leaf = this.#search(key);
+    return this.#position < 0 ? NO_KEY : leaf.idAt(this.#position);
   }
 
-  /** Returns the first ID with the key's hash that `matches`, or `NO_KEY`. */
-  get(key: Key, matches: (id: KeyId, key: Key) => boolean = this.#hasKey): KeyId {
-    const hash = hashKey(key, this.#seed);
-    const mask = this.#ids.length - 1;
-    for (let bucket = hash & mask; ; bucket = (bucket + 1) & mask) {
-      const id = this.#ids[bucket] ?? NO_KEY;
-      if (id === NO_KEY) return NO_KEY;
-      if (this.#hashes[bucket] === hash && matches(id, key)) return id;
+  isLive(key: Key): boolean {
+    const leaf = this.#search(key);
+    return this.#position >= 0 && leaf.isLiveAt(this.#position);
+  }
+
+  /** Adds a new key, whose bytes must already be readable by its ID. */
+  add(key: Key, id: KeyId, isLive: boolean, revision: Revision): void {
+    let leaf = this.#search(key);
+    assert(this.#position < 0, "an added key is not in the index");
+    if (leaf.size === this.#capacity) {
+      this.#split(leaf, ~this.#position === leaf.size);
+      leaf = this.#search(key);
+    }
+    this.#position = ~this.#position;
+    leaf.insert(this.#position, key, id);
+    this.#edits++;
+    if (isLive) leaf.toggle(this.#position);
+    recordChange(leaf, isLive ? 1 : 0, revision);
+  }
+
+  /** Records that a key in the index was set or deleted at `revision`. */
+  update(key: Key, isLive: boolean, revision: Revision): void {
+    const leaf = this.#search(key);
+    assert(this.#position >= 0, "an updated key is in the index");
+    if (leaf.isLiveAt(this.#position) === isLive) return;
+    leaf.toggle(this.#position);
+    recordChange(leaf, isLive ? 1 : -1, revision);
+  }
+
+  /** Removes a deleted key, whose bytes must still be readable. Returns its ID. */
+  remove(key: Key): KeyId {
+    const leaf = this.#search(key);
+    const position = this.#position;
+    assert(
+      position >= 0 && !leaf.isLiveAt(position),
+      "a removed key is a deleted one in the index",
+    );
+    const id = leaf.idAt(position);
+    leaf.remove(position);
+    this.#position = ~position;
+    this.#edits++;
+    this.#mergeIfSparse(leaf);
+    return id;
+  }
+
+  /**
+   * Yields the keys that are live or were deleted after `revision`. The index may change between
+   * two steps: the scan continues after the last key that it yielded.
+   */
+  *scan(
+    bounds: Bounds,
+    revision: number,
+    isDescending: boolean,
+  ): Generator<readonly [key: Key, id: KeyId], void> {
+    const step = isDescending ? -1 : 1;
+    for (let rest: Bounds | null = bounds; rest !== null; ) {
+      const current: Bounds = rest;
+      const edits = this.#edits;
+      rest = null;
+      for (const leaf of leavesIn(this.#root, current, revision, isDescending)) {
+        const [from, to] = positionsIn(leaf, current);
+        for (let at = isDescending ? to - 1 : from; at >= from && at < to; at += step) {
+          if (!leaf.isLiveAt(at) && !this.#hasChanged(leaf, at, revision)) continue;
+          const key = leaf.keyAt(at);
+          yield [key, leaf.idAt(at)];
+          if (edits === this.#edits) continue;
+          rest = isDescending ? { ...current, end: key } : { ...current, start: successor(key) };
+          break;
+        }
+        if (rest !== null) break;
+      }
     }
   }
 
-  /** Adds a key, which must not be in the index. */
-  add(key: Key, id: KeyId): void {
-    if ((this.#size + 1) * BUCKETS_PER_KEY > this.#ids.length) this.#grow();
-    this.#put(hashKey(key, this.#seed), id);
-    this.#size++;
-  }
-
-  /** Removes a key, which must be in the index. Its items may already be freed. */
-  delete(key: Key, id: KeyId): void {
-    const mask = this.#ids.length - 1;
-    let gap = hashKey(key, this.#seed) & mask;
-    while (this.#ids[gap] !== id) {
-      assert(this.#ids[gap] !== NO_KEY, "a deleted key is in the index");
-      gap = (gap + 1) & mask;
+  /** Lazily yields the IDs of all keys in batches. The index may change between batches. */
+  *runs(): Generator<readonly KeyId[], void> {
+    for (let start: string | null = null; ; ) {
+      const bounds: Bounds = { start, end: null };
+      const run: KeyId[] = [];
+      for (const leaf of leavesIn(this.#root, bounds, -1, false)) {
+        const [from, size] = positionsIn(leaf, bounds);
+        const to = Math.min(size, from + RUN_KEYS - run.length);
+        for (let at = from; at < to; at++) run.push(leaf.idAt(at));
+        if (to > from) start = successor(leaf.keyAt(to - 1));
+        if (run.length === RUN_KEYS) break;
+      }
+      if (run.length === 0) return;
+      yield run;
     }
-    // Backward-shift deletion: moves later entries of the probe chain into the gap.
-    for (
-      let bucket = (gap + 1) & mask;
-      this.#ids[bucket] !== NO_KEY;
-      bucket = (bucket + 1) & mask
-    ) {
-      const first = (this.#hashes[bucket] ?? 0) & mask;
-      const canMove = ((bucket - first) & mask) >= ((bucket - gap) & mask);
-      if (!canMove) continue;
-      this.#hashes[gap] = this.#hashes[bucket] ?? 0;
-      this.#ids[gap] = this.#ids[bucket] ?? NO_KEY;
-      gap = bucket;
+  }
+
+  /**
+   * Counts the keys that exist at `revision`. Keys are examined one by one only in leaves that have
+   * changed since, and the count stops after `workMax` of those.
+   */
+  count(bounds: Bounds, revision: number, workMax: number): Tally {
+    const tally: Tally = { count: 0, work: 0, next: null };
+    const visit = (node: IndexNode, { end, start }: Bounds): void => {
+      if (start === null && end === null && node.changedAt <= revision) {
+        tally.count += node.liveCount;
+      } else if (node instanceof Leaf) {
+        this.#countLeaf(node, { start, end }, revision, workMax, tally);
+      } else {
+        const [first, last] = childrenIn(node, { start, end });
+        for (let at = first; at <= last && tally.next === null; at++) {
+          const inner = { start: at === first ? start : null, end: at === last ? end : null };
+          visit(node.childAt(at), inner);
+        }
+      }
+    };
+    visit(this.#root, bounds);
+    return tally;
+  }
+
+  #countLeaf(leaf: Leaf, bounds: Bounds, revision: number, workMax: number, tally: Tally): void {
+    const [from, to] = positionsIn(leaf, bounds);
+    if (leaf.changedAt <= revision) {
+      tally.count += leaf.countLive(from, to);
+      return;
     }
-    this.#ids[gap] = NO_KEY;
-    this.#size--;
+    for (let at = from; at < to; at++) {
+      if (tally.work > 0 && tally.work >= workMax) {
+        tally.next = leaf.keyAt(at);
+        return;
+      }
+      tally.work++;
+      const exists = this.#hasChanged(leaf, at, revision)
+        ? this.#keys.existsAt(leaf.idAt(at), revision)
+        : leaf.isLiveAt(at);
+      if (exists) tally.count++;
+    }
   }
 
-  #put(hash: number, id: KeyId): void {
-    const mask = this.#ids.length - 1;
-    let bucket = hash & mask;
-    while (this.#ids[bucket] !== NO_KEY) bucket = (bucket + 1) & mask;
-    this.#hashes[bucket] = hash;
-    this.#ids[bucket] = id;
+  /** Whether a key may have been created or deleted after `revision`. */
+  #hasChanged(leaf: Leaf, position: number, revision: number): boolean {
+    return leaf.changedAt > revision && this.#keys.revisionOf(leaf.idAt(position)) > revision;
   }
 
-  /** Doubles the table, using the stored hashes instead of rehashing the keys. */
-  #grow(): void {
-    const hashes = this.#hashes;
-    const ids = this.#ids;
-    this.#hashes = new Int32Array(hashes.length * 2);
-    this.#ids = new Uint32Array(ids.length * 2);
-    for (let bucket = 0; bucket < ids.length; bucket++) {
-      const id = ids[bucket] ?? NO_KEY;
-      if (id !== NO_KEY) this.#put(hashes[bucket] ?? 0, id);
+  /** Returns the leaf to which a key belongs, and sets `#position` as `Leaf.search` defines it. */
+  #search(key: Key): Leaf {
+    let leaf = this.#leaf;
+    if (leaf !== null && key === this.#key) return leaf;
+    if (leaf === null || key < leaf.low || (this.#leafEnd !== null && key >= this.#leafEnd)) {
+      leaf = this.#descend(key);
+    }
+    // If the search throws because memory is corrupt, the previous result must not be reused.
+    this.#key = null;
+    this.#position = leaf.search(key);
+    this.#key = key;
+    return leaf;
+  }
+
+  #descend(key: Key): Leaf {
+    let node = this.#root;
+    this.#leafEnd = null;
+    while (node instanceof Branch) {
+      const position = node.positionOf(key);
+      if (position + 1 < node.size) this.#leafEnd = node.childAt(position + 1).low;
+      node = node.childAt(position);
+    }
+    this.#leaf = node;
+    return node;
+  }
+
+  /** Splits a full node. Keys that arrive in ascending order leave it mostly full. */
+  #split(node: IndexNode, isAppending: boolean): void {
+    this.#leaf = null;
+    const parent = node.parent ?? new Branch([node]);
+    if (node === this.#root) this.#root = parent;
+    const right = node.split(Math.floor(node.size * (isAppending ? 7 / 8 : 1 / 2)));
+    const position = parent.children.indexOf(node) + 1;
+    parent.children.splice(position, 0, right);
+    right.parent = parent;
+    if (parent.size > this.#capacity) this.#split(parent, position === parent.size - 1);
+  }
+
+  /** Merges a node that is at most a quarter full with a sibling, if one has enough space. */
+  #mergeIfSparse(node: IndexNode): void {
+    const { parent } = node;
+    if (parent === null || node.size > this.#capacity / 4) return;
+    // The merged node keeps some free space, so that the next insertion does not split it again.
+    const sizeMax = node.size === 0 ? this.#capacity : (this.#capacity * 3) / 4;
+    const position = parent.children.indexOf(node);
+    for (let at = Math.max(position, 1); at <= position + 1 && at < parent.size; at++) {
+      const left = parent.childAt(at - 1);
+      const right = parent.childAt(at);
+      if (left.size + right.size > sizeMax) continue;
+      left.merge(right);
+      parent.children.splice(at, 1);
+      this.#leaf = null;
+      break;
+    }
+    this.#mergeIfSparse(parent);
+    while (this.#root instanceof Branch && this.#root.size === 1) {
+      this.#root = this.#root.childAt(0);
+      this.#root.parent = null;
     }
   }
 }
 
-/** MurmurHash3 x86_32 (Austin Appleby, public domain), with one byte of the key per block. */
-function hashKey(key: Key, seed: number): number {
-  let hash = seed;
-  for (let at = 0; at < key.length; at++) {
-    hash ^= Math.imul(rotate(Math.imul(key.charCodeAt(at), C1), 15), C2);
-    hash = (Math.imul(rotate(hash, 13), 5) + 0xe6546b64) | 0;
+/** Updates a leaf and its ancestors after a key was created or deleted. */
+function recordChange(leaf: Leaf, liveChange: number, revision: Revision): void {
+  for (let node: IndexNode | null = leaf; node !== null; node = node.parent) {
+    node.liveCount += liveChange;
+    if (revision > node.changedAt) node.changedAt = revision;
   }
-  return avalanche(hash ^ key.length);
 }
+
+/** Yields the leaves that overlap the bounds, except those deleted entirely since `revision`. */
+function* leavesIn(
+  node: IndexNode,
+  bounds: Bounds,
+  revision: number,
+  isDescending: boolean,
+): Generator<Leaf, void> {
+  if (node instanceof Leaf) {
+    yield node;
+    return;
+  }
+  const [first, last] = childrenIn(node, bounds);
+  const step = isDescending ? -1 : 1;
+  for (let at = isDescending ? last : first; at >= first && at <= last; at += step) {
+    const child = node.childAt(at);
+    if (!child.isDeletedSince(revision)) yield* leavesIn(child, bounds, revision, isDescending);
+  }
+}
+
+/** Returns the first and the last child that overlap the bounds. */
+const childrenIn = (branch: Branch, { end, start }: Bounds): [first: number, last: number] => [
+  start === null ? 0 : branch.positionOf(start),
+  end === null ? branch.size - 1 : branch.positionOf(end),
+];
+
+/** Returns the positions [from, to) of a leaf's keys within the bounds. */
+const positionsIn = (leaf: Leaf, { end, start }: Bounds): [from: number, to: number] => [
+  start === null ? 0 : leaf.rankOf(start),
+  end === null ? leaf.size : leaf.rankOf(end),
+];
+
+/** The lowest key that is higher than `key`. */
+const successor = (key: Key): string => `${key}\0`;

@@ -10,10 +10,9 @@ import type { ByteSlice } from "../../codec/byte-writer";
 import type { KeySpan } from "../../model/txn";
 import type { Key, Revision } from "../../model/types";
 import { encodeItem, type ItemFields, type NewItem } from "./item-bytes";
-import { ItemMemory, NO_SLOT, type Slot } from "./item-memory";
-import { type KeyId, KeyIndex, NO_KEY } from "./key-index";
-import { LargeNumberTable, NumberTable } from "./number-tables";
-import { SortedKeys } from "./sorted-keys";
+import { ItemMemory, LOCATION_FIELDS, NO_SLOT, type Slot } from "./item-memory";
+import { type Bounds, type KeyId, KeyIndex, NO_KEY } from "./key-index";
+import { RecordTable } from "./record-table";
 
 /** Keeps a range of revisions readable until it is released. */
 export interface Pin {
@@ -34,19 +33,26 @@ export interface PartialCount {
 /** Maximum number of held versions that are checked at once when a pin is released. */
 const SWEEP_MAX = 2048;
 
+/** The fields of a version's record: the previous version, the next one, and its revision. */
+const OLDER = LOCATION_FIELDS;
+const NEWER = OLDER + 1;
+const REVISION_LOW = NEWER + 1;
+const REVISION_HIGH = REVISION_LOW + 1;
+const VERSION_FIELDS = REVISION_HIGH + 1;
+/** The only field of a key's record: its newest version. */
+const NEWEST = 0;
+
 export class KeyVersions {
-  readonly #items = new ItemMemory();
-  readonly #index = new KeyIndex((id, key) => this.#items.open(this.newest(id)).key() === key);
-  /** Updated only when a key is added or removed, because a tree lookup is expensive. */
-  readonly #order = new SortedKeys();
-  /** By key id: the slot of its newest version. */
-  readonly #newest = new NumberTable();
-  /** By slot: the previous version, the next version and the revision. */
-  readonly #older = new NumberTable();
-  readonly #newer = new NumberTable();
-  readonly #revisions = new LargeNumberTable();
-  readonly #freeIds: KeyId[] = [];
-  #lastId: KeyId = NO_KEY;
+  /** By slot. */
+  readonly #versions = new RecordTable(VERSION_FIELDS);
+  /** By key ID. */
+  readonly #keys = new RecordTable(1);
+  readonly #items = new ItemMemory(this.#versions);
+  readonly #index = new KeyIndex({
+    readKey: (id) => this.#items.keyOf(this.newest(id)),
+    revisionOf: (id) => this.revisionOf(this.newest(id)),
+    existsAt: (id, revision) => this.#existsAt(id, revision as Revision),
+  });
   readonly #pins = new Set<Pin>();
   /** Freed versions that a pin still needed. Those of one key are ordered oldest first. */
   readonly #held = new Set<Slot>();
@@ -67,18 +73,19 @@ export class KeyVersions {
 
   /** The newest version of a key, which may be a tombstone. */
   newest(id: KeyId): Slot {
-    return this.#newest.get(id);
+    return this.#keys.get(id, NEWEST);
   }
   /** The previous version, or `NO_SLOT` if none is retained. */
   before(slot: Slot): Slot {
-    return this.#older.get(slot);
+    return this.#versions.get(slot, OLDER);
   }
   /** The next version, or `NO_SLOT` if this is the newest. */
   after(slot: Slot): Slot {
-    return this.#newer.get(slot);
+    return this.#versions.get(slot, NEWER);
   }
   revisionOf(slot: Slot): Revision {
-    return this.#revisions.get(slot) as Revision;
+    const high = this.#versions.get(slot, REVISION_HIGH);
+    return (high * 2 ** 32 + this.#versions.get(slot, REVISION_LOW)) as Revision;
   }
 
   /** The version that was current at `revision`, or `NO_SLOT` if the key did not exist yet. */
@@ -88,7 +95,7 @@ export class KeyVersions {
     return slot;
   }
 
-  /** Returns a version's fields. They are valid until the next call. */
+  /** Returns a version's fields. They are valid until the next call or change. */
   open(slot: Slot): ItemFields {
     return this.#items.open(slot);
   }
@@ -114,29 +121,25 @@ export class KeyVersions {
     if (item.modRevision !== this.revisionOf(slot)) return false;
     const newer = this.after(slot);
     if (newer !== NO_SLOT) return this.before(newer) === slot;
-    return this.#index.get(item.key(), (id) => this.newest(id) === slot) !== NO_KEY;
+    const key = item.key();
+    return this.newest(this.idOf(key)) === slot && this.#index.isLive(key) !== item.isTombstone;
   }
 
   /** Adds a key's newest version; `id` is `NO_KEY` for a new key. */
   add(id: KeyId, item: NewItem): Slot {
-    const slot = this.#items.add(encodeItem(item));
-    if (id === NO_KEY) this.#order.add(item.key, this.#addKey(item.key, slot));
-    else this.#appendVersion(this.newest(id), slot, id);
-    this.#revisions.set(slot, item.modRevision);
+    const slot = this.#store(encodeItem(item), item.modRevision);
+    if (id === NO_KEY) this.#addKey(item.key, slot, item.value !== null);
+    else this.#appendVersion(id, item.key, slot, item.value !== null);
     return slot;
   }
 
-  /** Adds a key from a snapshot. The caller must later pass it to `appendOrder`. */
+  /** Adds a key's current version from a snapshot. */
   take(key: Key, item: ItemFields): KeyId {
-    const slot = this.#items.add(item);
-    this.#revisions.set(slot, item.modRevision);
-    return this.#addKey(key, slot);
+    return this.#addKey(key, this.#store(item, item.modRevision), true);
   }
 
-  /** Appends loaded keys to the sorted order. They must sort after all existing keys. */
-  appendOrder(keys: Key[], ids: KeyId[]): void {
-    this.#order.append(keys, ids);
-  }
+  /** @deprecated `take` already adds a key to the order. */
+  appendOrder(_keys: Key[], _ids: KeyId[]): void {}
 
   /**
    * Adds a historical version from a snapshot. It is linked after the key's older versions and
@@ -145,10 +148,9 @@ export class KeyVersions {
   loadOlder(item: ItemFields): Slot {
     const key = item.key();
     const id = this.idOf(key);
-    const slot = this.#items.add(item);
-    this.#revisions.set(slot, item.modRevision);
+    const slot = this.#store(item, item.modRevision);
     if (id === NO_KEY) {
-      this.#order.add(key, this.#addKey(key, slot));
+      this.#addKey(key, slot, !item.isTombstone);
       return slot;
     }
     const newest = this.newest(id);
@@ -158,7 +160,7 @@ export class KeyVersions {
           this.open(newest).version < item.version
         : this.revisionOf(newest) < item.modRevision;
     if (isNewest) {
-      this.#appendVersion(newest, slot, id);
+      this.#appendVersion(id, key, slot, !item.isTombstone);
     } else {
       this.#link(this.before(newest), slot);
       this.#link(slot, newest);
@@ -199,33 +201,28 @@ export class KeyVersions {
    * Iterates over the keys from `start` in order, including deleted keys with retained versions.
    */
   from(start: Key): Iterable<readonly [key: Key, id: KeyId]> {
-    return this.#order.from(start);
+    return this.retained({ key: start, end: "" as Key });
   }
 
   /**
    * Yields the keys of a span in order, including deleted keys with retained versions. The state
    * may change between two steps: the iteration continues after the last key that it yielded.
    */
-  *retained(span: KeySpan, isDescending = false): Generator<readonly [key: Key, id: KeyId], void> {
-    if (span.end !== null) return yield* this.#order.within(span.key, span.end, isDescending);
-    const id = this.idOf(span.key);
-    if (id !== NO_KEY) yield [span.key, id];
+  retained(span: KeySpan, isDescending = false): Generator<readonly [key: Key, id: KeyId], void> {
+    return this.#index.scan(boundsOf(span), -1, isDescending);
   }
 
   /**
    * Like `retained`, but skips the keys that were deleted at or before `revision` and have not been
-   * set since. With `revision` null, it yields exactly the keys that exist. Otherwise it also yields
-   * keys that changed later, so the caller checks each one with `at`.
+   * set since. With `revision` null, it yields exactly the keys that exist. Otherwise it also
+   * yields keys that changed later, so the caller checks each one with `at`.
    */
-  *live(
+  live(
     span: KeySpan,
     revision: Revision | null,
     isDescending = false,
   ): Generator<readonly [key: Key, id: KeyId], void> {
-    for (const found of this.retained(span, isDescending)) {
-      const item = this.open(this.newest(found[1]));
-      if (!item.isTombstone || (revision !== null && item.modRevision > revision)) yield found;
-    }
+    return this.#index.scan(boundsOf(span), revision ?? Infinity, isDescending);
   }
 
   /**
@@ -233,40 +230,44 @@ export class KeyVersions {
    * `workMax` keys that it had to examine one by one.
    */
   count(span: KeySpan, revision: Revision | null, workMax = Infinity): PartialCount {
-    let count = 0;
-    let work = 0;
-    for (const [key, id] of this.live(span, revision)) {
-      if (work > 0 && work >= workMax) return { count, work, rest: { key, end: span.end } };
-      work++;
-      const slot = revision === null ? this.newest(id) : this.at(id, revision);
-      if (slot !== NO_SLOT && !this.open(slot).isTombstone) count++;
-    }
-    return { count, work, rest: null };
+    const { count, next, work } = this.#index.count(boundsOf(span), revision ?? Infinity, workMax);
+    return { count, work, rest: next === null ? null : { key: next, end: span.end } };
   }
 
   /** Iterates over all key IDs in batches. The state may change between batches. */
   runs(): Iterable<readonly KeyId[]> {
-    return this.#order.runs();
+    return this.#index.runs();
   }
 
-  #addKey(key: Key, slot: Slot): KeyId {
-    const id = this.#freeIds.pop() ?? ++this.#lastId;
-    this.#newest.set(id, slot);
-    this.#older.set(slot, NO_SLOT);
-    this.#newer.set(slot, NO_SLOT);
-    this.#index.add(key, id);
+  #existsAt(id: KeyId, revision: Revision): boolean {
+    const slot = this.at(id, revision);
+    return slot !== NO_SLOT && !this.open(slot).isTombstone;
+  }
+
+  /** Stores a version that is not linked to its key yet. */
+  #store(item: ByteSlice, revision: Revision): Slot {
+    const slot = this.#items.add(item);
+    this.#versions.set(slot, REVISION_LOW, revision >>> 0);
+    this.#versions.set(slot, REVISION_HIGH, Math.floor(revision / 2 ** 32));
+    return slot;
+  }
+
+  #addKey(key: Key, slot: Slot, isLive: boolean): KeyId {
+    const id = this.#keys.allocate();
+    this.#keys.set(id, NEWEST, slot);
+    this.#index.add(key, id, isLive, this.revisionOf(slot));
     return id;
   }
 
-  #appendVersion(older: Slot, slot: Slot, id: KeyId): void {
-    this.#link(older, slot);
-    this.#newer.set(slot, NO_SLOT);
-    this.#newest.set(id, slot);
+  #appendVersion(id: KeyId, key: Key, slot: Slot, isLive: boolean): void {
+    this.#link(this.newest(id), slot);
+    this.#keys.set(id, NEWEST, slot);
+    this.#index.update(key, isLive, this.revisionOf(slot));
   }
 
   #link(older: Slot, newer: Slot): void {
-    if (older !== NO_SLOT) this.#newer.set(older, newer);
-    if (newer !== NO_SLOT) this.#older.set(newer, older);
+    if (older !== NO_SLOT) this.#versions.set(older, NEWER, newer);
+    if (newer !== NO_SLOT) this.#versions.set(newer, OLDER, older);
   }
 
   #isNeeded(slot: Slot): boolean {
@@ -274,14 +275,14 @@ export class KeyVersions {
     if (this.before(slot) !== NO_SLOT && this.open(slot).isTombstone) return true;
     if (this.#pins.size === 0) return false;
     const since = this.revisionOf(slot);
-    const newer = this.#newer.get(slot);
+    const newer = this.after(slot);
     const until = newer === NO_SLOT ? Number.POSITIVE_INFINITY : this.revisionOf(newer);
     for (const { from, to } of this.#pins) if (since <= to && until > from) return true;
     return false;
   }
 
   #release(slot: Slot): void {
-    const newer = this.#newer.get(slot);
+    const newer = this.after(slot);
     if (newer === NO_SLOT) this.#removeKey(slot);
     else this.#link(this.before(slot), newer);
     this.#items.remove(slot);
@@ -290,13 +291,8 @@ export class KeyVersions {
   /** Removes a key together with its last version. */
   #removeKey(slot: Slot): void {
     assert(this.before(slot) === NO_SLOT, "a key is removed only with its last version");
-    const key = this.open(slot).key();
-    const id = this.idOf(key);
-    this.#index.delete(key, id);
-    this.#order.delete(key);
-    // A batch from `runs` may still contain this ID.
-    this.#newest.set(id, NO_SLOT);
-    this.#freeIds.push(id);
+    // A batch from `runs` may still contain the ID, which then has no newest version.
+    this.#keys.free(this.#index.remove(this.open(slot).key()));
   }
 
   /** Checks up to `count` held versions and releases those that no pin needs. */
@@ -312,4 +308,9 @@ export class KeyVersions {
       this.#release(next.value);
     }
   }
+}
+
+function boundsOf({ end, key }: KeySpan): Bounds {
+  if (end === null) return { start: key, end: `${key}\0` };
+  return { start: key, end: end === "" ? null : end };
 }

@@ -69,7 +69,7 @@ describe("ItemMemory", () => {
     expect(memory.open(copied).toKeyValue()).toEqual(other.open(slot).toKeyValue());
   });
 
-  test("uses a few KiB for a few items, and at most about twice the live size for many", () => {
+  test("uses a few KiB for a few items, and at most 1.25 times the live size for many", () => {
     const memory = new ItemMemory();
     const slots = [memory.add(encoded("k", "v"))];
     expect(memory.byteLength).toBe(CHUNK_BYTES_MIN);
@@ -82,7 +82,7 @@ describe("ItemMemory", () => {
       slots[at] = replace(memory, slots[at] ?? 0, encoded(`${write}`, text));
       largest = Math.max(largest, memory.byteLength);
     }
-    expect(largest).toBeLessThan(2 * 4_000 * 1_000 + 2 * CHUNK_BYTES_MAX);
+    expect(largest).toBeLessThan(1.25 * 4_000 * 1_005 + CHUNK_BYTES_MAX);
     for (const slot of slots) memory.remove(slot);
     // The current chunk is retained.
     expect(memory.byteLength).toBeLessThanOrEqual(CHUNK_BYTES_MAX);
@@ -120,6 +120,31 @@ describe("ItemMemory", () => {
       );
       expect(memory.open(slot).key()).toBe("long");
     }
+  });
+
+  test("moves nothing when items are removed in the order of their creation", () => {
+    const memory = new ItemMemory();
+    const add = () => {
+      const slot = memory.add(encoded("key", "x".repeat(400)));
+      return { slot, bytes: memory.extentOf(slot).bytes };
+    };
+    const queue = Array.from({ length: 5_000 }, add);
+    for (let at = 0; at < 10_000; at++) {
+      expect(memory.extentOf(queue[at].slot).bytes === queue[at].bytes).toBe(true);
+      memory.remove(queue[at].slot);
+      queue.push(add());
+    }
+  });
+
+  test("makes the space of scattered small items available to large ones", () => {
+    const memory = new ItemMemory();
+    const slots = Array.from({ length: 40_000 }, () => memory.add(encoded("key", "x".repeat(80))));
+    const full = memory.byteLength;
+    for (const slot of slots) if (slot % 10 !== 0) memory.remove(slot);
+    for (let added = 0; added < 0.7 * full; added += 100_000) {
+      memory.add(encoded("large", "x".repeat(100_000)));
+    }
+    expect(memory.byteLength).toBeLessThan(full + CHUNK_BYTES_MAX);
   });
 
   test("reuses freed slots", () => {

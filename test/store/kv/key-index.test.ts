@@ -1,129 +1,183 @@
-import { expect, test } from "bun:test";
+/** Compares the index with a plain model. Tiny nodes make the tree deep and change it often. */
+import { describe, expect, test } from "bun:test";
+import { latin1Bytes } from "../../../src/base/bytes";
 import { KeyIndex, NO_KEY } from "../../../src/store/kv/key-index";
-import { seededRandom } from "../../seeded-random";
+import { randomFrom, seededRandom } from "../../seeded-random";
 
-/** The seed for which the keys below collide. */
-const SEED = 0x9747b28c;
-const TWINS = [
-  ["6at7jq", "8tcqzj"],
-  ["zds0d9", "0nh5wm"],
-  ["gc0l3t", "s5awfy"],
-  ["ieuv4l", "m1kumf"],
-  ["yn2pfk", "98dore"],
-] as const;
-/** Pairs of colliding blocks. Concatenating one block of each pair always gives the same hash. */
-const KEYS_OF_ONE_HASH = Array.from({ length: 2 ** TWINS.length }, (_, number) =>
-  TWINS.map((twins, at) => twins[(number >> at) & 1]).join(""),
-);
+/** An index, and for each key the list of its changes. */
+class Modelled {
+  keys = new Map();
+  #byId = [null];
+  revision = 0;
+  /** How often the index has read a key or its versions. */
+  reads = 0;
 
-/** An index over an array of keys. IDs start at 1 and are reused. */
-function indexOver(seed?: number) {
-  const keys: (string | null)[] = [null];
-  const free: number[] = [];
-  const lookups: string[] = [];
-  const index = new KeyIndex((id, key) => {
-    lookups.push(key);
-    return keys[id] === key;
-  }, seed);
-  const add = (key: string): number => {
-    const id = free.pop() ?? keys.length;
-    keys[id] = key;
-    index.add(key, id);
-    return id;
-  };
-  /** Frees the item before the index entry, as the store does. */
-  const remove = (key: string, id: number) => {
-    keys[id] = null;
-    index.delete(key, id);
-    free.push(id);
-  };
-  return { add, lookups, index, remove };
+  constructor(capacity?: number) {
+    const read = (id) => {
+      this.reads++;
+      return this.#byId[id];
+    };
+    this.index = new KeyIndex(
+      {
+        readKey: (id) => read(id).slice,
+        revisionOf: (id) => read(id).changes.at(-1).revision,
+        existsAt: (id, revision) => existsAt(read(id), revision),
+      },
+      capacity,
+    );
+  }
+
+  write(key, isLive) {
+    const revision = ++this.revision;
+    const known = this.keys.get(key);
+    if (known !== undefined) {
+      known.changes.push({ revision, isLive });
+      return this.index.update(key, isLive, revision);
+    }
+    // The bytes around the key must be ignored.
+    const slice = { bytes: latin1Bytes(`\xff${key}\xff`), start: 1, end: 1 + key.length };
+    const entry = { key, id: this.#byId.length, slice, changes: [{ revision, isLive }] };
+    this.#byId.push(entry);
+    this.keys.set(key, entry);
+    this.index.add(key, entry.id, isLive, revision);
+  }
+
+  /** Removes a key as a compaction would: it was deleted before every readable revision. */
+  remove(key) {
+    const { id } = this.keys.get(key);
+    this.write(key, false);
+    this.oldest = this.revision;
+    expect(this.index.remove(key)).toBe(id);
+    this.keys.delete(key);
+    this.#byId[id] = null;
+  }
+  oldest = 0;
+
+  within({ start, end }) {
+    return [...this.keys.keys()]
+      .filter((key) => (start === null || key >= start) && (end === null || key < end))
+      .sort()
+      .map((key) => this.keys.get(key));
+  }
 }
 
-test("KeyIndex matches a Map under random adds and deletes", () => {
-  const { below, pick } = seededRandom("id index");
-  const letters = ["a", "b", "é", "ÿ", "\u0000", "__proto__"];
-  for (let round = 0; round < 20; round++) {
-    const { add, index, remove } = indexOver(below(2 ** 32));
-    const model = new Map<string, number>();
-    const longest = 1 + below(5);
-    for (let step = 0; step < 1_000; step++) {
-      const key = Array.from({ length: below(longest) }, () => pick(letters)).join("");
-      const id = model.get(key);
-      expect(index.get(key)).toBe(id ?? NO_KEY);
-      if (id === undefined) model.set(key, add(key));
-      else if (below(2) === 0) {
-        remove(key, id);
-        model.delete(key);
-      }
-      expect(index.size).toBe(model.size);
+const existsAt = ({ changes }, revision) =>
+  changes.findLast((change) => change.revision <= revision)?.isLive ?? false;
+
+const ALL = { start: null, end: null };
+const numbered = (at) => `key/${String(at).padStart(6, "0")}`;
+
+/** Keys that are prefixes of each other, have equal heads, or contain the extreme bytes. */
+function randomKey({ below, pick }) {
+  const parts = ["\0", "a", "b", "\x7f", "\x80", "\xff", "shared/", "\0\0\0\0\0"];
+  return Array.from({ length: 1 + below(5) }, () => pick(parts)).join("");
+}
+
+function checkReads(model, random) {
+  const { below } = random;
+  const bound = () => (below(4) === 0 ? null : randomKey(random));
+  const bounds = { start: bound(), end: bound() };
+  const revision = model.oldest + below(model.revision - model.oldest + 1);
+  const within = model.within(bounds);
+  const scanned = (at, isDescending) => [...model.index.scan(bounds, at, isDescending)];
+  const pairs = (entries) => entries.map(({ key, id }) => [key, id]);
+
+  expect(scanned(-1, false)).toEqual(pairs(within));
+  const live = within.filter((entry) => existsAt(entry, Infinity));
+  expect(scanned(Infinity, true)).toEqual(pairs(live).reverse());
+  expect(model.index.count(bounds, Infinity, 0).count).toBe(live.length);
+
+  const existed = within.filter((entry) => existsAt(entry, revision));
+  const candidates = scanned(revision, false).map(([key]) => model.keys.get(key));
+  expect(pairs(candidates.filter((entry) => existsAt(entry, revision)))).toEqual(pairs(existed));
+  let count = 0;
+  for (let { start } = bounds; ; ) {
+    const workMax = 1 + below(20);
+    const tally = model.index.count({ ...bounds, start }, revision, workMax);
+    expect(tally.work).toBeLessThanOrEqual(workMax);
+    count += tally.count;
+    if (tally.next === null) break;
+    start = tally.next;
+  }
+  expect(count).toBe(existed.length);
+}
+
+describe("KeyIndex", () => {
+  test.each([4, 7, 16])("matches a model as it grows and shrinks, with nodes of %d", (capacity) => {
+    const random = seededRandom(`key index ${capacity}`);
+    const { below, pick } = random;
+    const model = new Modelled(capacity);
+    for (let step = 0; step < 3000; step++) {
+      const known = model.keys.size > 0 ? pick([...model.keys.keys()]) : null;
+      const isShrinking = step % 1000 >= 600;
+      if (known !== null && below(100) < (isShrinking ? 95 : 2)) model.remove(known);
+      else if (known !== null && below(3) === 0) model.write(known, below(3) === 0);
+      else model.write(randomKey(random), below(8) > 0);
+      const key = below(2) === 0 ? (known ?? "a") : randomKey(random);
+      const entry = model.keys.get(key);
+      expect(model.index.get(key)).toBe(entry?.id ?? NO_KEY);
+      expect(model.index.isLive(key)).toBe(entry !== undefined && existsAt(entry, Infinity));
+      if (step % 15 === 0) checkReads(model, random);
     }
-    for (const [key, id] of model) expect(index.get(key)).toBe(id);
-  }
-});
+    expect([...model.index.runs()].flat()).toEqual(model.within(ALL).map(({ id }) => id));
+  });
 
-test("KeyIndex keeps all keys when it grows", () => {
-  const { add, lookups, index } = indexOver();
-  for (let key = 0; key < 50_000; key++) add(`${key}`);
-  lookups.length = 0;
-  for (let key = 0; key < 50_000; key++) expect(index.get(`${key}`)).toBe(key + 1);
-  expect(index.get("50000")).toBe(NO_KEY);
-  // Keys are compared only on a hash collision, which is rare.
-  expect(lookups.length).toBeLessThan(50_010);
-});
-
-test("KeyIndex distinguishes two keys with the same hash", () => {
-  const [one, other] = ["key-33498", "key-81222"];
-  for (const goes of [0, 1]) {
-    const { add, lookups, index, remove } = indexOver(SEED);
-    const ids = [add(one), add(other)];
-    expect([index.get(one), index.get(other)]).toEqual(ids);
-    expect(lookups).toEqual([one, other, other]);
-    const [gone = "", stays = ""] = goes === 0 ? [one, other] : [other, one];
-    remove(gone, ids[goes] ?? 0);
-    expect(index.get(gone)).toBe(NO_KEY);
-    expect(index.get(stays)).toBe(ids[1 - goes]);
-  }
-});
-
-test("KeyIndex matches a Map when many keys collide", () => {
-  const { below, pick } = seededRandom("id index, one hash");
-  const keys = [...KEYS_OF_ONE_HASH, ...Array.from({ length: 32 }, (_, at) => `other ${at}`)];
-  for (let round = 0; round < 20; round++) {
-    const { add, index, remove } = indexOver(SEED);
-    const model = new Map<string, number>();
-    for (let step = 0; step < 500; step++) {
-      const key = pick(keys);
-      const id = model.get(key);
-      if (id === undefined) model.set(key, add(key));
-      else if (below(3) > 0) {
-        remove(key, id);
-        model.delete(key);
+  test.each([false, true])("continues a scan after any change (descending: %p)", (isDescending) => {
+    const seeds = seededRandom("key index scans");
+    for (let round = 0; round < 5; round++) {
+      const random = randomFrom(seeds.below(2 ** 31));
+      const { below, pick } = random;
+      const model = new Modelled(4);
+      for (let count = 0; count < 100; count++) model.write(randomKey(random), below(3) > 0);
+      const scan = model.index.scan(ALL, Infinity, isDescending);
+      for (let rest = ALL; ; ) {
+        const live = model.within(rest).filter((entry) => existsAt(entry, Infinity));
+        const key = live.at(isDescending ? -1 : 0)?.key;
+        expect(scan.next().value?.[0]).toBe(key);
+        if (key === undefined) break;
+        rest = isDescending ? { start: null, end: key } : { start: `${key}\0`, end: null };
+        if (below(3) === 0) model.remove(key);
+        if (below(2) === 0) model.write(randomKey(random), true);
+        if (below(2) === 0) model.write(pick([...model.keys.keys()]), below(2) === 0);
+        if (below(3) === 0) model.remove(pick([...model.keys.keys()]));
       }
-      if (step % 10 === 0)
-        for (const each of keys) expect(index.get(each)).toBe(model.get(each) ?? NO_KEY);
     }
-    for (const [key, id] of model) remove(key, id);
-    expect(index.size).toBe(0);
-    for (const key of keys) expect(index.get(key)).toBe(NO_KEY);
-  }
-});
+  });
 
-test("KeyIndex collisions depend on the seed", () => {
-  const countLookups = (seed?: number): number => {
-    const { add, lookups, index } = indexOver(seed);
-    for (const key of KEYS_OF_ONE_HASH) add(key);
-    for (const key of KEYS_OF_ONE_HASH) index.get(key);
-    return lookups.length;
-  };
-  const count = KEYS_OF_ONE_HASH.length;
-  expect(countLookups(SEED)).toBe((count * (count + 1)) / 2);
-  expect(countLookups()).toBeLessThan(count + 5);
-});
+  test("collects each batch of IDs lazily", () => {
+    const model = new Modelled();
+    expect([...model.index.runs()]).toEqual([]);
+    for (let at = 0; at < 600; at++) model.write(numbered(at), true);
+    const runs = model.index.runs();
+    const first = runs.next().value;
+    for (let at = 0; at < 400; at++) model.remove(numbered(at));
+    model.write(numbered(600), true);
+    expect(first).toEqual(Array.from({ length: 256 }, (_, at) => at + 1));
+    expect([...runs].flat()).toEqual(model.within(ALL).map(({ id }) => id));
+  });
 
-test("KeyIndex fails an assertion instead of looping when a missing key is deleted", () => {
-  const { add, index } = indexOver();
-  for (const key of KEYS_OF_ONE_HASH) add(key);
-  const id = index.size + 1;
-  expect(() => index.delete("absent", id)).toThrow("a deleted key is in the index");
+  test("counts and skips deleted keys without reading them", () => {
+    const model = new Modelled();
+    for (let at = 0; at < 20_000; at++) model.write(numbered(at), true);
+    const beforeDeletes = model.revision;
+    for (let at = 10; at < 15_000; at++) model.write(numbered(at), false);
+    const afterDeletes = model.revision;
+    model.write(numbered(17_000), false);
+    const bounds = { start: numbered(5), end: numbered(19_000) };
+    model.reads = 0;
+    expect(model.index.count(bounds, Infinity, Infinity)).toMatchObject({ count: 4004, work: 0 });
+    expect(model.index.count(bounds, afterDeletes, Infinity).count).toBe(4005);
+    const deleted = { start: numbered(10), end: numbered(15_001) };
+    expect([...model.index.scan(deleted, afterDeletes, false)]).toHaveLength(1);
+    expect(model.reads).toBeLessThan(200);
+    expect(model.index.count(bounds, beforeDeletes, Infinity).count).toBe(18_995);
+  });
+
+  test("fails an assertion for a duplicate, a missing key, or the removal of a live key", () => {
+    const model = new Modelled();
+    model.write("a", true);
+    expect(() => model.index.add("a", 2, true, 2)).toThrow("an added key is not in the index");
+    expect(() => model.index.update("b", true, 2)).toThrow("an updated key is in the index");
+    for (const key of ["a", "b"]) expect(() => model.index.remove(key)).toThrow("a removed key");
+  });
 });

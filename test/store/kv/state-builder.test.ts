@@ -1,9 +1,12 @@
 /** Tests that a state is built from a snapshot correctly and in short steps. */
 import { describe, expect, test } from "bun:test";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { RUN_KEYS, SnapshotLoader } from "../../../src/store/snapshots/snapshot-loader";
+import { SnapshotLoader } from "../../../src/store/snapshots/snapshot-loader";
 import { collectItems, snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
 import { AppliedLog } from "./applied-log";
+
+/** Enough keys for many leaves of the index. */
+const MANY_KEYS = 4096;
 
 const keyOf = (at: number) => `key-${String(at).padStart(7, "0")}`;
 
@@ -30,14 +33,14 @@ function loaded(bytes: Uint8Array): { state: KvProjection; slicesUs: readonly nu
 }
 
 describe("key order in StateBuilder", () => {
-  test.each([0, 1, RUN_KEYS - 1, RUN_KEYS, RUN_KEYS + 1, 2 * RUN_KEYS + 17])(
+  test.each([0, 1, 128, 129, 2 * MANY_KEYS + 17])(
     "is complete for %d keys and accepts further writes",
     (count) => {
       const grown = filled(count);
       const { state } = loaded(snapshotOf(grown, {}, 4096).bytes);
       expect(collectItems(state)).toEqual(collectItems(grown));
-      // Check both ends and the boundaries between bulk-loaded batches.
-      const places = [0, RUN_KEYS - 1, RUN_KEYS, 2 * RUN_KEYS, count - 1];
+      // Check both ends and some keys in between.
+      const places = [0, MANY_KEYS - 1, MANY_KEYS, 2 * MANY_KEYS, count - 1];
       const log = new AppliedLog(grown, state);
       log.lastIndex = grown.appliedIndex;
       for (const at of places) log.delete(keyOf(Math.max(0, at)));
@@ -49,7 +52,7 @@ describe("key order in StateBuilder", () => {
 });
 
 test("does a bounded amount of work in the last step for any number of keys", () => {
-  const { bytes } = snapshotOf(filled(6 * RUN_KEYS), {}, 64 * 1024);
+  const { bytes } = snapshotOf(filled(6 * MANY_KEYS), {}, 64 * 1024);
   // Take the best of three, because garbage collection adds noise.
   const shares = [1, 2, 3].map(() => {
     const { slicesUs } = loaded(bytes);
