@@ -176,6 +176,7 @@ function outcomeAt(index: LogIndex, result: CommandResult): EntryOutcome {
     case "set":
     case "compacted":
     case "levelRaised":
+    case "sessionOpened":
     case "granted":
     case "renewed":
     case "revoked":

@@ -111,6 +111,7 @@ export class NodeHandle {
   readonly #handlers: Handlers = {
     txn: (request, context, done) => this.#txn(request, context, done),
     compact: (request, context, done) => this.#compact(request, context, done),
+    openSession: (request, context, done) => this.#commit(request, context, done),
     grant: (request, context, done) => this.#commit(request, context, done),
     revoke: (request, context, done) => this.#commit(request, context, done),
     access: (request, context, done) => this.#commit(request, context, done),

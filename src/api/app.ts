@@ -27,6 +27,7 @@ import { basicRoutes } from "./keys/basic-routes";
 import { KeyController } from "./keys/controller";
 import { historyRoutes } from "./keys/history-routes";
 import { kvRoutes } from "./keys/routes";
+import { sessionRoutes } from "./keys/session-routes";
 import { txnRoutes } from "./keys/txn-routes";
 import { healthRoutes } from "./monitoring/health-routes";
 import { HttpMetrics } from "./monitoring/http-metrics";
@@ -147,6 +148,7 @@ export function createApi(service: Service, options: ApiOptions) {
     .use(basicRoutes(service, keys, replies))
     .use(kvRoutes(keys))
     .use(txnRoutes(keys))
+    .use(sessionRoutes(service, replies))
     .use(historyRoutes(keys))
     .use(leaseRoutes(service, replies))
     .use(lockRoutes({ service, keepOpen, replies, streams }))

@@ -475,6 +475,17 @@ export const isWatchEvent: is.Shape<WatchEvent> = is.shape(
   }),
 );
 
+/** A new session. Its writes have the idempotency key `<session>.<slot>.<sequence>`. */
+export interface SessionAnswer {
+  /** The session ID. */
+  session: string;
+  /** The number of slots, counted from 0. */
+  slots: number;
+}
+export const isSessionAnswer: is.Shape<SessionAnswer> = is.shape(
+  is.object({ session: is.string, slots: is.number }),
+);
+
 /** The result of an operation. Only the fields of its kind are present. */
 export interface OperationAnswer<Value = StoredValue> {
   /** 1 to 1,024 bytes of well-formed UTF-8. */
@@ -614,6 +625,21 @@ export const isLeasePage: is.Shape<LeasePage> = is.shape(
   }),
 );
 
+/** The holder of a lock and its waiters. */
+export interface LockQueue<Value = StoredValue> {
+  name: string;
+  holder: Leader<Value> | null;
+  /** In queue order. */
+  waiting: readonly Leader<Value>[];
+}
+export const isLockQueue: is.Shape<LockQueue> = is.shape(
+  is.object({
+    name: is.string,
+    holder: is.anyOf(isLeader, is.equal(null)),
+    waiting: is.listOf(isLeader),
+  }),
+);
+
 /** A lock that was acquired. */
 export interface LockAnswer {
   name: string;
@@ -636,21 +662,6 @@ export const isLockAnswer: is.Shape<LockAnswer> = is.shape(
     token: is.number,
     lease: is.string,
     ttl_ms: is.number,
-  }),
-);
-
-/** The holder of a lock and its waiters. */
-export interface LockQueue<Value = StoredValue> {
-  name: string;
-  holder: Leader<Value> | null;
-  /** In queue order. */
-  waiting: readonly Leader<Value>[];
-}
-export const isLockQueue: is.Shape<LockQueue> = is.shape(
-  is.object({
-    name: is.string,
-    holder: is.anyOf(isLeader, is.equal(null)),
-    waiting: is.listOf(isLeader),
   }),
 );
 

@@ -11,6 +11,7 @@
  *     [2, 6, idempotencyKey | nil, basis, accounts]                       replace the accounts
  *     [2, 7, clusterId, revision]                                         finish a restore
  *     [2, 8, level]                                                       raise it beyond 4
+ *     [2, 9, nonce]                                                       open a client session
  *
  *     compare    [target, relation, key, end | nil, operand]
  *     operation  [0, key, end | nil, limit, revision, keysOnly, countOnly]     range
@@ -61,8 +62,9 @@ const FINISH_RESTORE = 7;
  * A level 4 release accepts any level in `RAISE_LEVEL`. This opcode stops it before it diverges.
  */
 const RAISE_FURTHER = 8;
+const OPEN_SESSION = 9;
 /** Number of fields by opcode, including the version and the opcode. */
-const COMMAND_FIELDS = [3, 4, 5, 4, 3, 4, 5, 4, 3];
+const COMMAND_FIELDS = [3, 4, 5, 4, 3, 4, 5, 4, 3, 3];
 
 const RANGE = 0;
 const PUT = 1;
@@ -89,6 +91,8 @@ function commandFields(command: Command): Field {
       ];
     case "finishRestore":
       return [VERSION_2, FINISH_RESTORE, command.clusterId, command.revision];
+    case "openSession":
+      return [VERSION_2, OPEN_SESSION, command.nonce];
     case "txn":
       return [VERSION_2, TXN, command.idempotencyKey, txnFields(command)];
     case "grant":
@@ -193,6 +197,8 @@ function readCommand(reader: ByteReader, fields: number): Command {
         access: decodeAccess(reader.bytesField()),
       };
     }
+    case OPEN_SESSION:
+      return { op: "openSession", idempotencyKey: null, nonce: reader.text() };
     case FINISH_RESTORE: {
       const fields = { clusterId: clusterId(reader.text()), revision: revision(reader.integer()) };
       return { op: "finishRestore", idempotencyKey: null, ...fields };

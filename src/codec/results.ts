@@ -23,4 +23,5 @@ export const commandResult = oneOf<CommandResult>({
   renewed: { ...decision, ttlsMs: list(integer()) },
   revoked: { ...decision, changes: integer() },
   accessChanged: decision,
+  sessionOpened: decision,
 });

@@ -46,6 +46,13 @@ export interface RevokeCommand {
   /** If true, only expired leases are revoked, because a renewal may have been applied first. */
   readonly isExpiry: boolean;
 }
+/** Opens a client session; see `session.ts`. */
+export interface OpenSessionCommand {
+  readonly op: "openSession";
+  readonly idempotencyKey: null;
+  /** The random part of the session ID. */
+  readonly nonce: string;
+}
 /** Raises the command level. The leader proposes it once all members support the level. */
 export interface LevelCommand {
   readonly op: "raiseLevel";
@@ -68,6 +75,7 @@ export type Command =
   | GrantCommand
   | RenewCommand
   | RevokeCommand
+  | OpenSessionCommand
   | AccessCommand;
 
 /** The revision and log position at which a command was first applied. Retries get the same. */
@@ -121,4 +129,5 @@ export type CommandResult =
   | ({ readonly kind: "renewed"; readonly ttlsMs: readonly number[] } & CommitInfo)
   /** `changes` is the number of deleted keys. */
   | ({ readonly kind: "revoked"; readonly changes: number } & CommitInfo)
+  | ({ readonly kind: "sessionOpened" } & CommitInfo)
   | ({ readonly kind: "accessChanged" } & CommitInfo);

@@ -25,6 +25,7 @@ export const REQUEST_ERROR_CODES = [
   "too_large",
   "unsupported_encoding",
   "idempotency_mismatch",
+  "session_expired",
   "membership_conflict",
   "access_conflict",
   "overloaded",

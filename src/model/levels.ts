@@ -10,6 +10,8 @@ export const BASE_LEVEL = 0;
 export const HISTORY_LEVEL = 4;
 /** Adds owners of leases and idempotency keys, and a cluster ID that a restore can replace. */
 export const OWNER_LEVEL = 5;
+/** The same level adds client sessions. */
+export const SESSION_LEVEL = OWNER_LEVEL;
 
 /** The highest level that this version can apply. The handshake reports it to other members. */
 export const LEVEL_MAX = OWNER_LEVEL;

@@ -8,6 +8,12 @@ export const VALUE_BYTES_MAX = 1024 * 1024;
 export const KEY_BYTES_MAX = 1024;
 /** Maximum size of an idempotency key. It cannot be empty. */
 export const IDEMPOTENCY_KEY_BYTES_MAX = 128;
+/** The slots of a client session, which limit its concurrent writes. Equal on all nodes. */
+export const SESSION_SLOTS = 1_024;
+/** Maximum number of client sessions in a cluster. */
+export const SESSIONS_MAX = 100_000;
+/** A session is retained at least this long after its last write. */
+export const SESSION_IDLE_MS_MIN = 15 * 60_000;
 /** The `detail` of an error response is truncated to this many UTF-16 code units. */
 export const DETAIL_LENGTH_MAX = 2_000;
 /** Maximum nesting of arrays and objects. It protects recursive code from stack overflow. */

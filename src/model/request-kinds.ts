@@ -4,7 +4,7 @@ import type { Rights } from "./account";
 import type { Command, TxnCommand, TxnResult } from "./command";
 import type { Outcome } from "./errors";
 import { textOfKey } from "./key";
-import { BASE_LEVEL, HISTORY_LEVEL } from "./levels";
+import { BASE_LEVEL, HISTORY_LEVEL, SESSION_LEVEL } from "./levels";
 import type { CommandRequest } from "./request";
 import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "./service-request";
 import { findSingleWrite, toBaseCondition } from "./single-key";
@@ -141,6 +141,14 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
       of: [command.revision],
       revision: response?.revision,
     }),
+    isAllowedOnFullDisk: always,
+  },
+  openSession: {
+    ...COMMAND,
+    level: () => SESSION_LEVEL,
+    right: anyAccount,
+    audit: unaudited,
+    // Deletes in a session retain less than deletes with ordinary idempotency keys.
     isAllowedOnFullDisk: always,
   },
 

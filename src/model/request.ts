@@ -9,6 +9,7 @@ import type {
   CommandResult,
   CompactCommand,
   GrantCommand,
+  OpenSessionCommand,
   Rejection,
   RenewCommand,
   RevokeCommand,
@@ -128,6 +129,7 @@ export interface Backup {
 export type CommandRequest =
   | TxnRequest
   | { readonly kind: "compact"; readonly command: CompactCommand }
+  | { readonly kind: "openSession"; readonly command: OpenSessionCommand }
   | { readonly kind: "grant"; readonly command: GrantCommand }
   | { readonly kind: "revoke"; readonly command: RevokeCommand }
   /**
@@ -174,6 +176,7 @@ export type NodeRequest =
 export interface Responses {
   txn: TxnResponse;
   compact: CommandResult;
+  openSession: CommandResult;
   grant: CommandResult;
   revoke: CommandResult;
   /** The TTL of each lease in ms, or 0 if the lease does not exist. */

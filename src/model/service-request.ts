@@ -139,6 +139,8 @@ type Changed<Members = unknown> = Members & { readonly revision: Revision };
 interface OwnResponses {
   txn: TxnResult & Pick<ReadContext, "release">;
   compact: Applied<"compacted">;
+  /** The session ID. */
+  openSession: string;
   grant: Changed<GrantedLease>;
   revoke: Applied<"revoked">;
   /** Omits the leases that do not exist. */

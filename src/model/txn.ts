@@ -130,6 +130,9 @@ export const TXN_REFUSALS = [
   "forbidden",
   /** The accounts were changed concurrently. */
   "accessChanged",
+  /** The key's session does not exist, or its slot has carried a later write. */
+  "sessionExpired",
+  "tooManySessions",
 ] as const;
 export type TxnRefusal = (typeof TXN_REFUSALS)[number];
 

@@ -66,6 +66,15 @@ function errorForReason(reason: TxnRefusal): RequestError {
       return refused("too_large", "the lease has the maximum number of keys");
     case "tooManyLeases":
       return overloaded("the cluster has the maximum number of leases");
+    case "tooManySessions":
+      return overloaded("the cluster has the maximum number of sessions");
+    case "sessionExpired":
+      return refused(
+        "session_expired",
+        "this Idempotency-Key belongs to a session that has expired or moved on to a later " +
+          "write; an earlier request with the key may have been applied",
+        { outcome: "unknown" },
+      );
     case "forbidden":
       return forbidden();
     case "accessChanged":

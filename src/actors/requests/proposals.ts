@@ -8,6 +8,7 @@ import { WRITES_IN_FLIGHT_MAX } from "../../model/limits";
 import type { PeerRequest, PeerResponse } from "../../model/messages";
 import type { RequestContext } from "../../model/request";
 import { getCommandRules } from "../../model/request-kinds";
+import type { TxnRefusal } from "../../model/txn";
 import type { LogIndex, Term } from "../../model/types";
 import { indexPlus, NO_ACCOUNT } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
@@ -41,10 +42,13 @@ export interface ProposalsOptions extends QueueParts {
   readonly diskKeeper: Pick<DiskMonitor, "refuse">;
 }
 
-/** An earlier attempt may have been applied before the permission was revoked. */
-const LATE_REFUSAL = outcomeUnknown("the permission was revoked during the request");
-const isForbidden = (result: CommandResult | RequestError): boolean =>
-  "kind" in result && result.kind === "refused" && result.reason === "forbidden";
+/** These refusals precede the check for a retry, so an earlier attempt may have been applied. */
+const LATE_REFUSALS: Partial<Record<TxnRefusal, RequestError>> = {
+  forbidden: outcomeUnknown("the permission was revoked during the request"),
+  sessionExpired: outcomeUnknown("the session expired during the request"),
+};
+const findLateRefusal = (result: CommandResult | RequestError): RequestError | undefined =>
+  "kind" in result && result.kind === "refused" ? LATE_REFUSALS[result.reason] : undefined;
 
 export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   /** Front ends must acquire admission before reading a large body, or when `isOpen` is false. */
@@ -158,7 +162,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   }
 
   protected override settle(write: Pending<Proposal>, result: CommandResult | RequestError): void {
-    super.settle(write, write.isInDoubt && isForbidden(result) ? LATE_REFUSAL : result);
+    super.settle(write, (write.isInDoubt && findLateRefusal(result)) || result);
   }
 
   protected toPeer({ command }: Proposal): PeerRequest {

@@ -146,6 +146,7 @@ const COMMAND_NAMES = {
   compact: "COMPACT",
   raiseLevel: "LEVEL",
   finishRestore: "RESTORE",
+  openSession: "OPEN SESSION",
   grant: "GRANT LEASE",
   renew: "RENEW LEASES",
   revoke: "REVOKE LEASES",

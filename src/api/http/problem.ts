@@ -27,6 +27,7 @@ const KINDS: Readonly<Record<RequestErrorCode, ProblemKind>> = {
   membership_conflict: { status: 409, title: "Membership conflict" },
   access_conflict: { status: 409, title: "Conflict with other accounts" },
   idempotency_mismatch: { status: 422, title: "Idempotency key used for another request" },
+  session_expired: { status: 422, title: "Session expired" },
   overloaded: { status: 429, title: "Overloaded" },
   internal: { status: 500, title: "Internal error" },
   no_leader: { status: 503, title: "No leader" },

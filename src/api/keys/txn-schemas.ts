@@ -170,3 +170,13 @@ export const TxnAnswer = named(
     ],
   },
 );
+
+export const SessionResponse = named(
+  "SessionAnswer",
+  "A new session. Its writes have the idempotency key `<session>.<slot>.<sequence>`.",
+  {
+    session: Type.String({ description: "The session ID." }),
+    slots: Type.Integer({ minimum: 1, description: "The number of slots, counted from 0." }),
+  },
+  { examples: [{ session: "bs1-1204-q3Jx0Zk_9aM", slots: 1024 }] },
+);

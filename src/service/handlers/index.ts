@@ -6,6 +6,7 @@ import { keyHandlers } from "./keys";
 import { leaseHandlers } from "./leases";
 import { lockHandlers } from "./locks";
 import { memberHandlers } from "./members";
+import { sessionHandlers } from "./sessions";
 
 const passToNode = <Kind extends RequestKind>(
   caller: Caller,
@@ -15,6 +16,7 @@ const passToNode = <Kind extends RequestKind>(
 
 export const HANDLERS: Handlers = {
   ...keyHandlers,
+  ...sessionHandlers,
   ...leaseHandlers,
   ...lockHandlers,
   ...memberHandlers,

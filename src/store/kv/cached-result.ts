@@ -22,3 +22,19 @@ export interface CachedResult {
   readonly timeMs: number;
   readonly result: CommandResult;
 }
+
+/** The last result of a session's slot. */
+export interface SlotResult extends CachedResult {
+  readonly sequence: number;
+}
+
+/** A client session; see `model/session.ts`. */
+export interface Session {
+  readonly id: string;
+  readonly owner: Owner;
+  /** The timestamp of the entry that opened it or held its last new write. */
+  readonly usedAtMs: number;
+  /** The position of that entry among the uses of all sessions. */
+  readonly useNumber: number;
+  readonly slots: ReadonlyMap<number, SlotResult>;
+}

@@ -46,6 +46,7 @@ export function isAllowed(state: KvState, id: AccountId, command: StoredCommand)
     }
     case "revoke":
       return command.leases.every((lease) => mayRevoke(state, account, lease));
+    case "openSession":
     case "grant":
     case "renew":
       return true;

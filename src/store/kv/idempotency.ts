@@ -27,6 +27,17 @@ export interface IdempotencyLimits {
    * exceed the one result that an entry can add, so that the table shrinks.
    */
   readonly evictionsPerEntryMax: number;
+  /** The default is `SESSION_LIMITS`. */
+  readonly sessions?: SessionLimits;
+}
+
+/** A session expires only when it exceeds both `idleMsMin` and `newerUsesMin`. */
+export interface SessionLimits {
+  /** Minimum retention after its last use, measured with the timestamps of log entries. */
+  readonly idleMsMin: number;
+  /** It is retained until other sessions have been opened or written to this many times. */
+  readonly newerUsesMin: number;
+  readonly sessionsMax: number;
 }
 
 /** These are not configurable, because they must be equal on all nodes. */
@@ -225,6 +236,7 @@ function readResult(reader: ByteReader): CommandResult {
     case "levelRaised":
     case "renewed":
     case "revoked":
+    case "sessionOpened":
       return reader.fail("a cached result of a command that cannot have an idempotency key");
   }
 }

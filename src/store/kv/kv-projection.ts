@@ -15,12 +15,14 @@ import type {
   CommitInfo,
   FinishRestoreCommand,
   GrantCommand,
+  OpenSessionCommand,
   Rejection,
   RevokeCommand,
   TxnResult,
 } from "../../model/command";
-import { HISTORY_LEVEL, OWNER_LEVEL } from "../../model/levels";
+import { HISTORY_LEVEL, OWNER_LEVEL, SESSION_LEVEL } from "../../model/levels";
 import { LIST_BYTES_MAX } from "../../model/limits";
+import { parseSessionKey, sessionId } from "../../model/session";
 import type { BaseCondition } from "../../model/single-key";
 import type { HistoryQuery, RangeQuery, Txn, TxnRefusal } from "../../model/txn";
 import {
@@ -52,6 +54,7 @@ import { KvState } from "./kv-state";
 import { grant, renew, revoke } from "./lease-commands";
 import type { LeaseTable } from "./leases";
 import { type KeyHistory, type KeyRange, readHistory, readRange } from "./reads";
+import { findSessionUse } from "./session-commands";
 import { computeDigest } from "./state-hash";
 import { type ScrubResult, StateScrub } from "./state-scrub";
 import { StateView } from "./state-view";
@@ -83,6 +86,14 @@ export class KvProjection {
   /** The number of cached results. */
   get cachedResultCount(): number {
     return this.state.cachedResults.size;
+  }
+  /** The number of client sessions. */
+  get sessionCount(): number {
+    return this.state.sessions.size;
+  }
+  /** The number of results that sessions retain. `cachedResultCount` does not include them. */
+  get sessionResultCount(): number {
+    return this.state.sessions.resultCount;
   }
   /** The total size of all keys and current values. */
   get byteLength(): number {
@@ -212,6 +223,7 @@ export class KvProjection {
     if (state.cachedResults.size > state.cachedResults.limits.newerKeysMin) {
       state.cachedResults.evict(entry.timeMs, this.#onEvicted);
     }
+    state.sessions.expireOldest(entry.timeMs);
     const { end } = state.events;
     const result = command === null ? null : this.#applyCommand(command, entry);
     if (state.hasHistoryToFree)
@@ -286,12 +298,19 @@ export class KvProjection {
     const { access, cachedResults, lastTimeMs: timeMs } = this.state;
     const fingerprint = computeFingerprint(command);
     const request = { fingerprint, isGrant: command.op === "grant" };
-    const earlier = findEarlierUse(cachedResults.get(key), request, access, account);
+    const sessionKey = this.state.level >= SESSION_LEVEL ? parseSessionKey(key) : null;
+    const earlier =
+      sessionKey === null
+        ? findEarlierUse(cachedResults.get(key), request, access, account)
+        : findSessionUse(this.state, sessionKey, fingerprint, account);
+    if (earlier === "expired") return this.#refuse("sessionExpired");
     if (earlier === "mismatch") return { kind: "idempotencyMismatch", ...this.#decision() };
     if (earlier !== null) return earlier.result;
     const owner = account?.name ?? null;
     const result = this.#execute(command, owner);
-    this.state.remember({ key, owner, fingerprint, timeMs, result });
+    const cached = { key, owner, fingerprint, timeMs, result };
+    if (sessionKey === null) this.state.remember(cached);
+    else this.state.sessions.record(sessionKey, cached);
     return result;
   }
 
@@ -302,6 +321,8 @@ export class KvProjection {
         return this.#transact(command);
       case "compact":
         return this.#compact(command.revision);
+      case "openSession":
+        return this.#openSession(command, owner);
       case "grant":
         return this.#grant(command, owner);
       case "renew":
@@ -341,6 +362,13 @@ export class KvProjection {
     state.currentRevision = revision(Math.max(state.currentRevision, command.revision));
     state.beginHistory();
     return { kind: "compacted", compactedRevision: state.compactedRevision, ...this.#decision() };
+  }
+
+  #openSession({ nonce }: OpenSessionCommand, owner: Owner): CommandResult {
+    const { lastIndex, lastTimeMs, sessions } = this.state;
+    const isOpen = sessions.open(sessionId(lastIndex, nonce), owner, lastTimeMs);
+    if (!isOpen) return this.#refuse("tooManySessions");
+    return { kind: "sessionOpened", ...this.#decision() };
   }
 
   #grant(command: GrantCommand, owner: Owner): CommandResult {

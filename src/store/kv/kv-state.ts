@@ -19,6 +19,7 @@ import { NO_SLOT, type Slot } from "./item-memory";
 import { type KeyId, NO_KEY } from "./key-index";
 import { KeyVersions } from "./key-versions";
 import { type Lease, LeaseTable } from "./leases";
+import { SessionTable } from "./sessions";
 import { computeDigest, type StateCounters, StateHash } from "./state-hash";
 
 /** Memory overhead of a version beyond its key and value. It counts toward the history limit. */
@@ -32,6 +33,7 @@ export class KvState {
   /** All retained versions in the order of their creation. Empty at level 0. */
   readonly events = new EventQueue();
   cachedResults: IdempotencyTable;
+  readonly sessions: SessionTable;
   readonly leases = new LeaseTable();
   /** The accounts and their rights. */
   access: AccessTable = NO_ACCESS;
@@ -58,6 +60,7 @@ export class KvState {
 
   constructor(limits: IdempotencyLimits) {
     this.cachedResults = new IdempotencyTable(limits);
+    this.sessions = new SessionTable(this.hash, limits.sessions);
   }
 
   /** Hash of the whole state. Equal on all nodes at the same index. */
@@ -235,7 +238,9 @@ export class KvState {
     this.hash.addCachedResult(cached);
   }
 
+  /** Discards all cached results and sessions. */
   clearCachedResults(): void {
+    this.sessions.clear();
     for (const cached of this.cachedResults.view()) this.hash.removeCachedResult(cached);
     this.cachedResults = new IdempotencyTable(this.cachedResults.limits);
   }

@@ -1,8 +1,8 @@
 /**
  * An incremental hash of the applied state, which nodes compare to detect divergence.
  *
- * It is the sum of one hash per key version, lease and cached result, plus one for the accounts. A
- * hash chain over the commands would show only that the logs agree, which Raft already guarantees.
+ * It is the sum of one hash per key version, lease, session and cached result, plus one for the
+ * accounts. A hash chain over the commands would show only that the logs agree, as Raft guarantees.
  * This sum covers the stored data itself, and a removed item is rehashed from its stored bytes, so
  * it detects wrong values, wrong revisions, missed deletes and corruption in memory. It does not
  * depend on the order of changes, so it also verifies a state loaded from a snapshot.
@@ -14,7 +14,7 @@ import type { Owner } from "../../model/account";
 import type { CommandResult } from "../../model/command";
 import { TXN_REFUSALS } from "../../model/txn";
 import { type LogIndex, NO_LEASE, type Revision, type Term } from "../../model/types";
-import type { CachedResult } from "./cached-result";
+import type { CachedResult, Session } from "./cached-result";
 import { Hash128 } from "./hash-128";
 import type { ItemFields } from "./item-bytes";
 import type { Slot } from "./item-memory";
@@ -25,6 +25,7 @@ const ITEM = 1;
 const CACHED_RESULT = 2;
 const LEASE = 3;
 const ACCESS = 4;
+const SESSION = 5;
 
 /** Result kinds are stored and hashed as their index in this list. Never reorder it. */
 export const RESULT_KINDS = [
@@ -40,6 +41,7 @@ export const RESULT_KINDS = [
   "renewed",
   "revoked",
   "accessChanged",
+  "sessionOpened",
 ] as const;
 
 /** The counters that the digest covers in addition to the contents. */
@@ -90,7 +92,7 @@ export class HashSum {
 export class StateHash {
   readonly #items = new HashSum();
   readonly cachedResults = new HashSum();
-  /** Covers leases and accounts. */
+  /** Covers leases, sessions and accounts. */
   readonly #others = new HashSum();
   /** The sum of the items that the scrub has read. Slots `#next` to `#last` are still unread. */
   #read = new HashSum();
@@ -115,6 +117,11 @@ export class StateHash {
   }
   removeLease(lease: Lease): void {
     this.#others.add(hashLease(lease), -1);
+  }
+
+  /** Adds a session without its results, or removes it if `sign` is -1. */
+  addSession(session: Session, sign: 1 | -1 = 1): void {
+    this.#others.add(hashSession(session), sign);
   }
 
   replaceAccess(before: AccessTable, after: AccessTable): void {
@@ -176,6 +183,9 @@ const finishOwned = (hash: Hash128, owner: Owner): Hash128 =>
 export const hashLease = ({ deadlineMs, id, owner, ttlMs }: Lease): Hash128 =>
   finishOwned(new Hash128().numbers(LEASE, foldTo53Bits(id)).numbers(ttlMs, deadlineMs), owner);
 
+export const hashSession = ({ id, owner, usedAtMs, useNumber }: Omit<Session, "slots">): Hash128 =>
+  finishOwned(new Hash128().numbers(SESSION, usedAtMs).numbers(useNumber, 0).text(id), owner);
+
 export const hashAccess = ({ access, index }: AccessTable): Hash128 =>
   new Hash128().numbers(ACCESS, index).bytes(encodeAccess(access)).finish();
 
@@ -236,6 +246,7 @@ export function resultDetail(result: CommandResult): number | bigint {
     case "renewed":
     case "revoked":
     case "accessChanged":
+    case "sessionOpened":
       return 0;
   }
 }

@@ -9,6 +9,7 @@ import { MalformedError } from "../../codec/byte-reader";
 import { FatalError } from "../../model/errors";
 import type { CachedResult } from "./cached-result";
 import type { KvState } from "./kv-state";
+import type { SessionRecord } from "./sessions";
 import { HashSum, hashCachedResult } from "./state-hash";
 
 /** Fixed costs, in bytes, charged to each step's budget. */
@@ -51,7 +52,7 @@ export class StateScrub {
   }
 
   #readItems(bytes: number): ScrubResult {
-    const { cachedResults, hash, versions } = this.state;
+    const { hash, versions } = this.state;
     if (hash.isScrubComplete) hash.startScrub(versions.lastSlot);
     for (let left = bytes; left > 0 && !hash.isScrubComplete; ) {
       const slot = hash.nextToRead;
@@ -69,7 +70,7 @@ export class StateScrub {
     if (!hash.isScrubConsistent) return "damaged";
     const expected = hash.cachedResults.copy();
     this.#resultsPhase = {
-      cachedResults: cachedResults.view()[Symbol.iterator](),
+      cachedResults: allResults(this.state.cachedResults.view(), this.state.sessions.view()),
       expected,
       actual: new HashSum(),
     };
@@ -87,4 +88,12 @@ export class StateScrub {
     }
     return "more";
   }
+}
+
+function* allResults(
+  ordinary: Iterable<CachedResult>,
+  sessions: readonly SessionRecord[],
+): Generator<CachedResult, void> {
+  yield* ordinary;
+  for (const { results } of sessions) yield* results;
 }

@@ -14,6 +14,7 @@ import type { KeyId } from "./key-index";
 import type { KeyVersions, Pin } from "./key-versions";
 import type { KvState } from "./kv-state";
 import { type Lease, writeLease } from "./leases";
+import { type SessionRecord, writeSession } from "./sessions";
 import {
   computeDigest,
   HashSum,
@@ -21,6 +22,7 @@ import {
   hashCachedResult,
   hashItem,
   hashLease,
+  hashSession,
   type StateCounters,
 } from "./state-hash";
 
@@ -39,6 +41,7 @@ export class StateView {
   /** See `KvState`. */
   readonly clusterId: ClusterId | null;
   readonly leases: readonly Lease[];
+  readonly sessions: readonly SessionRecord[];
   readonly #versions: KeyVersions;
   readonly #pin: Pin;
   readonly #events: Iterable<Slot>;
@@ -70,6 +73,7 @@ export class StateView {
     if (state.access.index > 0) this.#written.add(hashAccess(state.access));
     this.clusterId = state.clusterId;
     this.leases = state.leases.all();
+    this.sessions = state.sessions.view();
     this.#marks = state.marks;
     this.#versions = state.versions;
     this.#events = state.events.range();
@@ -111,6 +115,12 @@ export class StateView {
   readonly writeLease = (writer: ByteWriter, lease: Lease): void => {
     writeLease(writer, lease, this.head.level);
     this.#written.add(hashLease(lease));
+  };
+
+  readonly writeSession = (writer: ByteWriter, session: SessionRecord): void => {
+    writeSession(writer, session);
+    this.#written.add(hashSession(session));
+    for (const cached of session.results) this.#written.add(hashCachedResult(cached));
   };
 
   /** All retained changes, oldest first. */

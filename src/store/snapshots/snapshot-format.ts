@@ -7,6 +7,7 @@
  *     record: ANSWERS  · u32 length · compressed answers  cached results; repeated, oldest first
  *     record: HISTORY  · u32 length · compressed changes  repeated; from format 5 on
  *     record: LEASES   · u32 length · compressed leases   repeated; from format 5 on
+ *     record: SESSIONS · u32 length · compressed sessions repeated; from format 6 on
  *     record: END      · u32 records before it · u32 CRC-32 of all bytes before it
  *
  * Each record carries its own checksum (see `ByteWriter.beginRecord`). `length` is the block's
@@ -40,7 +41,7 @@ import { compress, decompress } from "./zstd";
 /**
  * The format depends on the state's level, so that every member can read it. Format 1 has keys and
  * cached results, and format 5 adds history, leases and accounts. Format 6 adds the owners of
- * leases and cached results, and its cluster ID is part of the state.
+ * leases and cached results, and client sessions. Its cluster ID is part of the state.
  */
 export const SNAPSHOT_FORMAT = { magic: "BALSASNP", version: 6 } as const;
 /** The formats that earlier releases wrote. */
@@ -57,6 +58,7 @@ export const CACHED_RESULTS = 3;
 export const END = 4;
 export const HISTORY = 5;
 export const LEASES = 6;
+export const SESSIONS = 7;
 
 /** Maximum uncompressed size of a block. */
 export const BLOCK_BYTES_MAX = RECORD_PAYLOAD_BYTES_MAX - 64 * 1024;
@@ -232,6 +234,7 @@ function* encodeRecords(
   yield* encodeBlocks(CACHED_RESULTS, [view.cachedResults()], view.writeCachedResult, blockBytes);
   yield* encodeBlocks(HISTORY, [view.events()], view.writeEvent, blockBytes);
   yield* encodeBlocks(LEASES, [view.leases], view.writeLease, blockBytes);
+  yield* encodeBlocks(SESSIONS, [view.sessions], view.writeSession, blockBytes);
 }
 
 function* encodeBlocks<Part>(

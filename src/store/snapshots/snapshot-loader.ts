@@ -11,13 +11,14 @@ import { isSameCluster } from "../../model/cluster-id";
 import { OWNER_LEVEL } from "../../model/levels";
 import type { ClusterId, Key, LogIndex, SnapshotInfo, Term } from "../../model/types";
 import { hasPreamble, PREAMBLE_BYTES } from "../directory/data-files";
-import type { CachedResult } from "../kv/cached-result";
+import type { CachedResult, Session } from "../kv/cached-result";
 import { type IdempotencyLimits, readCachedResult } from "../kv/idempotency";
 import { ItemFields } from "../kv/item-bytes";
 import type { KeyId } from "../kv/key-index";
 import type { KvProjection } from "../kv/kv-projection";
 import { KvState } from "../kv/kv-state";
 import { type Lease, readLease } from "../kv/leases";
+import { readSession } from "../kv/sessions";
 import { KEPT_VERSION, KEY_EVENT, VERSION_EVENT } from "../kv/state-view";
 import { type File, SnapshotDamagedError, type SnapshotHead } from "../ports";
 import {
@@ -31,6 +32,7 @@ import {
   HISTORY,
   ITEMS,
   LEASES,
+  SESSIONS,
   SNAPSHOT_FORMAT,
 } from "./snapshot-format";
 
@@ -143,6 +145,9 @@ export class SnapshotLoader {
     } else if (kind === LEASES && this.#head !== null) {
       const reader = new ByteReader("snapshot", decodeBlock(payload));
       while (!reader.isAtEnd) this.#builder.addLease(readLease(reader, this.#head.level));
+    } else if (kind === SESSIONS && this.#head !== null) {
+      const reader = new ByteReader("snapshot", decodeBlock(payload));
+      while (!reader.isAtEnd) this.#builder.addSession(readSession(reader));
     } else {
       fail("a record is out of order");
     }
@@ -275,6 +280,12 @@ export class StateBuilder {
   addLease(lease: Lease): void {
     if (this.#state.leases.get(lease.id) !== undefined) fail("duplicate lease");
     this.#state.setLease(lease);
+  }
+
+  /** Adds sessions, least recently used first. Throws `MalformedError` for a duplicate. */
+  addSession(session: Session): void {
+    if (this.#state.sessions.get(session.id) !== undefined) fail("duplicate session");
+    this.#state.sessions.add(session);
   }
 
   /** Returns the state. Throws `MalformedError` if it does not match `head`. */

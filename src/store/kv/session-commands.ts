@@ -1,0 +1,30 @@
+/** Decides whether a write with a session key is new, a retry, or too late. */
+import { mayShareLease } from "../../model/access";
+import type { Account } from "../../model/account";
+import type { SessionKey } from "../../model/session";
+import type { CachedResult, Fingerprint } from "./cached-result";
+import { sameFingerprint } from "./idempotency";
+import type { KvState } from "./kv-state";
+
+/**
+ * Returns the cached result for a retry, "mismatch" for a conflicting use of the key, or null for a
+ * new write. "expired" means that an earlier use cannot be ruled out, so the write must not run.
+ *
+ * A session is shared like a lease. To any other account, it does not exist. `account` is undefined
+ * while authentication is off.
+ */
+export function findSessionUse(
+  { access, sessions }: Pick<KvState, "access" | "sessions">,
+  key: SessionKey,
+  fingerprint: Fingerprint,
+  account: Account | undefined,
+): CachedResult | "mismatch" | "expired" | null {
+  const session = sessions.get(key.session);
+  if (session === undefined) return "expired";
+  const isOwn = account === undefined || account.name === session.owner;
+  if (!isOwn && !mayShareLease(access, account, session.owner)) return "expired";
+  const last = session.slots.get(key.slot);
+  if (last === undefined || last.sequence < key.sequence) return null;
+  if (last.sequence > key.sequence) return "expired";
+  return sameFingerprint(last.fingerprint, fingerprint) ? last : "mismatch";
+}
