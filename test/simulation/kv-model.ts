@@ -17,6 +17,7 @@ import {
 } from "../../src/model/types";
 import { fromCommand, type WriteCall } from "../../src/simulation/write-call";
 import type { IdempotencyLimits } from "../../src/store/kv/idempotency";
+import { SESSION_LIMITS } from "../../src/store/kv/sessions";
 import type { KeyRange } from "../store/kv/pages";
 import { ChangeModel } from "./change-model";
 import { LeaseModel } from "./lease-model";
@@ -27,6 +28,7 @@ import {
   valueText,
 } from "./result-cache-model";
 import { RightsModel } from "./rights-model";
+import { SessionModel, slotWriteOf } from "./session-model";
 import { byBytes, bytesOf, gone, itemText, type Plan, planOf, type Version } from "./txn-model";
 
 export const absent: Version = { index: 0, ...gone };
@@ -64,6 +66,7 @@ export class KvModel {
   readonly rights = new RightsModel();
   readonly #versions = new Map<string, Version[]>();
   readonly #answers: ResultCacheModel;
+  readonly #sessions: SessionModel;
   readonly #expected: Expected[] = [];
   /** The log index of each revision. */
   readonly #indexes: number[] = [0];
@@ -77,6 +80,7 @@ export class KvModel {
 
   constructor(limits: IdempotencyLimits) {
     this.#answers = new ResultCacheModel(limits);
+    this.#sessions = new SessionModel(limits.sessions ?? SESSION_LIMITS);
   }
 
   /** The last applied index. */
@@ -132,6 +136,7 @@ export class KvModel {
     if (entry.timeMs < this.#timeMs) throw new Error(`the time decreases at entry ${entry.index}`);
     this.#timeMs = entry.timeMs;
     this.#answers.evict(entry.timeMs);
+    this.#sessions.expire(entry.timeMs);
     const command = entry.kind === "command" ? modelCommandIn(entry) : null;
     const before = this.#revision;
     this.#txn = null;
@@ -139,7 +144,9 @@ export class KvModel {
     const answer = command === null ? "" : this.#executeOnce(command, entry);
     const isMaintenance =
       answer.includes(`["index",${entry.index}]`) &&
-      /"kind","(compacted|levelRaised|granted|renewed|revoked|accessChanged)"/.test(answer);
+      /"kind","(compacted|levelRaised|granted|renewed|revoked|accessChanged|sessionOpened)"/.test(
+        answer,
+      );
     const tookEffect = command === null || isMaintenance || this.#revision > before;
     if (this.#revision > before) this.#indexes[this.#revision] = entry.index;
     const after = { revision: this.#revision, compacted: this.#compacted };
@@ -162,6 +169,22 @@ export class KvModel {
     const owner = leases.hasOwners ? this.rights.nameOf(account) : null;
     if (idempotencyKey === null) return this.#decide(command, entry, owner);
     const fingerprint = requestFingerprint(command);
+    const write = this.#level >= OWNER_LEVEL ? slotWriteOf(idempotencyKey) : null;
+    if (write !== null) {
+      const session = this.#sessions.get(write.id);
+      const last = session?.writes.findLast(({ slot }) => slot === write.slot);
+      const isUsable = session !== undefined && this.rights.sharesLease(owner, session.owner);
+      if (!isUsable || write.sequence < (last?.sequence ?? 0)) {
+        return this.#refuse("sessionExpired", entry);
+      }
+      if (last?.sequence === write.sequence) {
+        if (last.asked === fingerprint) return last.answer;
+        return this.#answer({ kind: "idempotencyMismatch" }, entry);
+      }
+      const answer = this.#decide(command, entry, owner);
+      this.#sessions.record(session, { ...write, asked: fingerprint, answer }, entry.timeMs);
+      return answer;
+    }
     const earlier = this.#answers.get(idempotencyKey);
     const isOwn = (kept: CachedModelResult) =>
       owner === null || kept.owner === null || kept.owner === owner;
@@ -198,6 +221,10 @@ export class KvModel {
       case "access":
         if (!this.rights.change(command, entry.index)) return this.#refuse("accessChanged", entry);
         return this.#answer({ kind: "accessChanged" }, entry);
+      case "openSession":
+        return this.#sessions.open(`bs1-${entry.index}-${command.nonce}`, owner, entry.timeMs)
+          ? this.#answer({ kind: "sessionOpened" }, entry)
+          : this.#refuse("tooManySessions", entry);
       case "grant": {
         const offset = this.#level >= OWNER_LEVEL ? this.#revision : 0;
         const lease = this.leases.grant(command, entry, { offset, owner });

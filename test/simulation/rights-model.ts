@@ -137,6 +137,7 @@ export function demandOf(command: Command | WriteCall, leases = NO_LEASES): Dema
       const keys = command.leases.flatMap((lease) => leases.keysOf(lease));
       return (rights) => keys.every((key) => changing(one(key))(rights));
     }
+    case "openSession":
     case "grant":
     case "renew":
       return () => true;
