@@ -60,7 +60,8 @@ export class Hash128 {
 
   /** Adds the bytes in [start, end). Only a partial last block is copied. */
   within(view: DataView, start: number, end: number): this {
-    let at = start;
+    // If the runtime holds the offset as a float, reading the view is several times slower.
+    let at = start | 0;
     for (; at + BLOCK_BYTES <= end; at += BLOCK_BYTES) this.#block(view, at);
     if (at < end) {
       paddedBlock.setFloat64(0, 0);

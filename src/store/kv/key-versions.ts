@@ -85,7 +85,7 @@ export class KeyVersions {
   }
   revisionOf(slot: Slot): Revision {
     const high = this.#versions.get(slot, REVISION_HIGH);
-    return (high * 2 ** 32 + this.#versions.get(slot, REVISION_LOW)) as Revision;
+    return (high * 2 ** 32 + (this.#versions.get(slot, REVISION_LOW) >>> 0)) as Revision;
   }
 
   /** The version that was current at `revision`, or `NO_SLOT` if the key did not exist yet. */
@@ -247,7 +247,7 @@ export class KeyVersions {
   /** Stores a version that is not linked to its key yet. */
   #store(item: ByteSlice, revision: Revision): Slot {
     const slot = this.#items.add(item);
-    this.#versions.set(slot, REVISION_LOW, revision >>> 0);
+    this.#versions.set(slot, REVISION_LOW, revision | 0);
     this.#versions.set(slot, REVISION_HIGH, Math.floor(revision / 2 ** 32));
     return slot;
   }

@@ -1,6 +1,6 @@
 /**
- * Records of 32-bit fields in typed arrays, which the garbage collector does not scan. The table
- * consists of small pages, so growing copies nothing, and a page without records is freed.
+ * Records of signed 32-bit integers in typed arrays, which the garbage collector does not scan. The
+ * table consists of small pages, so growing copies nothing, and a page without records is freed.
  */
 
 const PAGE_BITS = 9;
@@ -10,12 +10,12 @@ const WORD_BITS = 32;
 /** A page begins with a bitmap of its allocated records and their number. The records follow. */
 const COUNT_AT = PAGE_RECORDS / WORD_BITS;
 const RECORDS_AT = COUNT_AT + 1;
-const ALL_BITS = 0xffff_ffff;
+const ALL_BITS = -1;
 
 export class RecordTable {
   readonly #fields: number;
   /** null for a freed page. */
-  readonly #pages: (Uint32Array | null)[] = [];
+  readonly #pages: (Int32Array | null)[] = [];
   /** The numbers of the pages that are not full. The last one receives new records. */
   readonly #available: number[] = [];
   #byteLength = 0;
@@ -87,8 +87,8 @@ export class RecordTable {
     return RECORDS_AT + (record & RECORD_MASK) * this.#fields;
   }
 
-  #createPage(number: number): Uint32Array {
-    const page = new Uint32Array(RECORDS_AT + PAGE_RECORDS * this.#fields);
+  #createPage(number: number): Int32Array {
+    const page = new Int32Array(RECORDS_AT + PAGE_RECORDS * this.#fields);
     this.#pages[number] = page;
     this.#byteLength += page.byteLength;
     return page;

@@ -1,5 +1,6 @@
 /** Maps the index of a log entry to its position on disk. */
 import { assert } from "../../base/assert";
+import { asInteger } from "../../codec/byte-reader";
 import type { LogIndex } from "../../model/types";
 
 /** Small enough that a short log takes only 8 KiB. Tests and simulations open thousands of logs. */
@@ -38,7 +39,8 @@ export class Positions {
   get(index: LogIndex): Position {
     const packed = this.#chunks.get(getChunkNumber(index))?.[(index - 1) % CHUNK_ENTRIES];
     assert(packed !== undefined && packed > 0, "an entry of the log has a position");
-    return { segment: Math.floor(packed / OFFSET_LIMIT), offset: packed % OFFSET_LIMIT };
+    const segment = Math.floor(packed / OFFSET_LIMIT);
+    return { segment, offset: asInteger(packed - segment * OFFSET_LIMIT) };
   }
 
   /** Frees the chunks that contain only entries up to `index`. */

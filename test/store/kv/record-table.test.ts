@@ -9,7 +9,7 @@ test("RecordTable keeps records apart, reuses their numbers and frees empty page
   const records: number[] = [];
   const freeOne = () => {
     const [record] = records.splice(below(records.length), 1);
-    expect([table.get(record, 0), table.get(record, 1)]).toEqual([record, 2 ** 32 - record]);
+    expect([table.get(record, 0), table.get(record, 1)]).toEqual([record, -record]);
     table.free(record);
     expect(table.get(record, 0)).toBe(0);
   };
@@ -18,7 +18,7 @@ test("RecordTable keeps records apart, reuses their numbers and frees empty page
       const record = table.allocate();
       expect([record > 0, table.get(record, 0), table.get(record, 1)]).toEqual([true, 0, 0]);
       table.set(record, 0, record);
-      table.set(record, 1, 2 ** 32 - record);
+      table.set(record, 1, -record);
       records.push(record);
       if (below(4) === 0) freeOne();
     }
