@@ -138,9 +138,6 @@ export class KeyVersions {
     return this.#addKey(key, this.#store(item, item.modRevision), true);
   }
 
-  /** @deprecated `take` already adds a key to the order. */
-  appendOrder(_keys: Key[], _ids: KeyId[]): void {}
-
   /**
    * Adds a historical version from a snapshot. It is linked after the key's older versions and
    * before its current one.

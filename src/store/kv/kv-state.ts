@@ -119,10 +119,8 @@ export class KvState {
     this.put(id, { key, value: null, ...marks });
   }
 
-  /**
-   * Loads a key's current version from a snapshot. The key is not yet added to the sorted order.
-   */
-  take(key: Key, item: ItemFields): KeyId {
+  /** Loads a key's current version from a snapshot. */
+  take(key: Key, item: ItemFields): void {
     const id = this.versions.take(key, item);
     const slot = this.versions.newest(id);
     const taken = this.versions.open(slot);
@@ -130,7 +128,6 @@ export class KvState {
     this.byteLength += taken.byteLength;
     this.keyCount++;
     if (taken.lease !== NO_LEASE) this.leases.attach(taken.lease, id);
-    return id;
   }
 
   /**

@@ -14,7 +14,6 @@ import { hasPreamble, PREAMBLE_BYTES } from "../directory/data-files";
 import type { CachedResult, Session } from "../kv/cached-result";
 import { type IdempotencyLimits, readCachedResult } from "../kv/idempotency";
 import { ItemFields } from "../kv/item-bytes";
-import type { KeyId } from "../kv/key-index";
 import type { KvProjection } from "../kv/kv-projection";
 import { KvState } from "../kv/kv-state";
 import { type Lease, readLease } from "../kv/leases";
@@ -229,15 +228,9 @@ function fail(detail: string): never {
   throw new MalformedError("snapshot", detail);
 }
 
-/** Keys are added to the sorted order in batches of this size, which keeps each step short. */
-export const RUN_KEYS = 4096;
-
 /** Builds a state from a snapshot's records and verifies it against the header. */
 export class StateBuilder {
   readonly #state: KvState;
-  /** Loaded keys and their IDs that have not been added to the sorted order yet. */
-  #run: Key[] = [];
-  #runIds: KeyId[] = [];
   #lastKey: Key | null = null;
 
   constructor(limits: IdempotencyLimits) {
@@ -252,9 +245,7 @@ export class StateBuilder {
     const key = item.key();
     if (this.#lastKey !== null && this.#lastKey >= key) fail("keys are out of order");
     this.#lastKey = key;
-    this.#run.push(key);
-    this.#runIds.push(this.#state.take(key, item));
-    if (this.#run.length === RUN_KEYS) this.#flushRun();
+    this.#state.take(key, item);
   }
 
   /** Adds cached results, oldest first. Throws `MalformedError` for a duplicate. */
@@ -266,13 +257,11 @@ export class StateBuilder {
 
   /** Adds a historical version. `isEvent` also adds it to the event queue. */
   addVersion(item: ItemFields, isEvent: boolean): void {
-    this.#flushRun();
     this.#state.loadVersion(item, isEvent);
   }
 
   /** Adds the event of the key's current version. Throws `MalformedError` if the key is missing. */
   addPresent(key: Key): void {
-    this.#flushRun();
     if (!this.#state.addCurrentEvent(key)) fail("a change refers to a missing key");
   }
 
@@ -291,7 +280,6 @@ export class StateBuilder {
   /** Returns the state. Throws `MalformedError` if it does not match `head`. */
   finish(head: SnapshotHead): KvState {
     const state = this.#state;
-    this.#flushRun();
     state.currentRevision = head.revision;
     state.lastIndex = head.lastIndex;
     state.lastTerm = head.lastTerm;
@@ -313,12 +301,5 @@ export class StateBuilder {
     if (!state.leases.isConsistent) fail("a key refers to a missing lease");
     if (state.digest !== head.stateHash) fail("state hash mismatch");
     return state;
-  }
-
-  #flushRun(): void {
-    if (this.#run.length === 0) return;
-    this.#state.versions.appendOrder(this.#run, this.#runIds);
-    this.#run = [];
-    this.#runIds = [];
   }
 }
