@@ -16,7 +16,7 @@ import { parseStaleness } from "./exchange";
 import { Inspection } from "./inspection";
 import { Lease } from "./lease";
 import { Leases } from "./leases";
-import { LEASE_TTL_MS_DEFAULT, REOPEN_MS_MAX } from "./limits";
+import { LEASE_TTL_MS_DEFAULT, REOPEN_MS_MAX, TIMEOUT_MS_DEFAULT } from "./limits";
 import { guardLock } from "./lock-guard";
 import {
   acquire,
@@ -73,6 +73,7 @@ import {
 import type { Acquired, Backup, ListPage, StaleRead, WatchedRevision } from "./results";
 import { pause } from "./runtime";
 import { validated, validatedItem, validatedItems } from "./schema";
+import { Sessions } from "./sessions";
 import { watchState } from "./state-watch";
 import { storable } from "./storable";
 import { checkTxn, decodeResults, type Txn, txnBody, validatedResults } from "./txn";
@@ -105,11 +106,14 @@ export class Client {
   readonly leases: Leases;
   /** @internal */
   private readonly calls: Calls;
+  /** @internal */
+  private readonly sessions: Sessions;
 
   /** @internal */
   constructor(options: ClientOptions) {
     this.calls = createCalls(options);
-    this.leases = new Leases(this.calls);
+    this.sessions = new Sessions(this.calls, options.timeoutMs ?? TIMEOUT_MS_DEFAULT);
+    this.leases = new Leases(this.calls, this.sessions);
     this.members = new Members(this.calls);
     this.accounts = new Accounts(this.calls);
     this.inspection = new Inspection(this.calls);
@@ -360,13 +364,13 @@ export class Client {
     value: NewValue | (Value & Storable<Value>),
     options: LeaseOptions = {},
   ): Promise<Registration> {
-    const { calls } = this;
+    const { calls, sessions } = this;
     calls.checkOptions("register", options);
     // Rejects a key that no URL can hold, because it could not be read or deleted.
     keyPath(key);
     const grant = ({ signal, timeoutMs }: CallOptions) =>
       this.grant({ ttlMs: options.ttlMs, signal, timeoutMs }, { outlastsOutages: true });
-    return new Registration({ calls, grant, key }).begin(value, options);
+    return new Registration({ calls, grant, key, sessions }).begin(value, options);
   }
 
   /**
@@ -551,24 +555,24 @@ export class Client {
   }
 
   /** Sends a write with its condition and idempotency key. */
-  private async write<Data>(
+  private write<Data>(
     shape: Shape<Data>,
     request: ApiRequest,
     options: WriteOptions,
   ): Promise<Data> {
     const { ifRevision } = options;
-    const idempotencyKey = options.idempotencyKey ?? this.calls.runtime.drawIdempotencyKey();
-    const headers = {
-      ...request.headers,
-      "idempotency-key": idempotencyKey,
-      ...(ifRevision === 0 && { "if-none-match": "*" }),
-      // An invalid revision such as NaN is sent too. Dropping it would make the write
-      // unconditional.
-      ...(ifRevision !== undefined && ifRevision !== 0 && { "if-match": `"${ifRevision}"` }),
-    };
-    const send = jsonRequest({ ...request, headers });
-    const call = { retryPolicy: "repeatable", idempotencyKey, shape, send } as const;
-    return (await this.calls.run(call, options)).data;
+    return this.sessions.write((idempotencyKey) => {
+      const headers = {
+        ...request.headers,
+        "idempotency-key": idempotencyKey,
+        ...(ifRevision === 0 && { "if-none-match": "*" }),
+        // An invalid revision such as NaN is sent too. Dropping it would make the write
+        // unconditional.
+        ...(ifRevision !== undefined && ifRevision !== 0 && { "if-match": `"${ifRevision}"` }),
+      };
+      const send = jsonRequest({ ...request, headers });
+      return { retryPolicy: "repeatable", idempotencyKey, shape, send };
+    }, options);
   }
 
   private checkLock(call: string, work: unknown, options: unknown): void {

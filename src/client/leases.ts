@@ -16,6 +16,7 @@ import {
   isRevokeAnswer,
 } from "./responses";
 import { pause } from "./runtime";
+import type { Sessions } from "./sessions";
 
 const PATH = "/v1/leases";
 
@@ -43,7 +44,10 @@ export class Leases {
   private batch: Batch | null = null;
 
   /** @internal */
-  constructor(private readonly calls: Calls) {}
+  constructor(
+    private readonly calls: Calls,
+    private readonly sessions: Sessions,
+  ) {}
 
   /**
    * The id of the cluster that the client uses, once it is known.
@@ -65,10 +69,12 @@ export class Leases {
     this.calls.checkOptions("leases.grant", options);
     if (Number.isNaN(Number(ttlMs)))
       throw invalidRequestError("ttlMs must be a number of milliseconds");
-    const idempotencyKey = this.calls.runtime.drawIdempotencyKey();
-    const headers = { "idempotency-key": idempotencyKey };
     const json = { ttl: formatDuration(ttlMs) };
-    return this.run(isLeaseAnswer, { method: "POST", path: PATH, headers, json }, options);
+    return this.sessions.write((idempotencyKey) => {
+      const headers = { "idempotency-key": idempotencyKey };
+      const send = jsonRequest({ method: "POST", path: PATH, headers, json });
+      return { retryPolicy: "repeatable", shape: isLeaseAnswer, send };
+    }, options);
   }
 
   /**

@@ -8,6 +8,7 @@ import { REOPEN_MS_MAX } from "./limits";
 import { jsonRequest } from "./requests";
 import { isTxnAnswer } from "./responses";
 import { pause } from "./runtime";
+import type { Sessions } from "./sessions";
 import { txnBody } from "./txn";
 import type { NewValue, Storable } from "./values";
 
@@ -17,6 +18,7 @@ const REFUSED_RETRY_MS = 2_000;
 interface RegistrationOptions {
   readonly calls: Calls;
   readonly key: string;
+  readonly sessions: Sessions;
   /** Grants a lease that survives outages. */
   readonly grant: (options: CallOptions) => Promise<Lease>;
 }
@@ -131,13 +133,12 @@ export class Registration {
   }
 
   private async send({ id: lease }: Lease, options: CallOptions): Promise<void> {
-    const { calls } = this.parts;
-    const idempotencyKey = calls.runtime.drawIdempotencyKey();
-    const headers = { "content-type": "application/json", "idempotency-key": idempotencyKey };
     const body = `{"then":[{"lease":"${lease}",${this.operation.slice(1)}]}`;
-    const send = jsonRequest({ method: "POST", path: "/v1/txn", headers, body });
-    const call = { retryPolicy: "repeatable", idempotencyKey, shape: isTxnAnswer, send } as const;
-    await calls.run(call, options);
+    await this.parts.sessions.write((idempotencyKey) => {
+      const headers = { "content-type": "application/json", "idempotency-key": idempotencyKey };
+      const send = jsonRequest({ method: "POST", path: "/v1/txn", headers, body });
+      return { retryPolicy: "repeatable", idempotencyKey, shape: isTxnAnswer, send };
+    }, options);
   }
 
   private async keepRegistered(): Promise<void> {

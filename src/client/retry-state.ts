@@ -7,7 +7,12 @@ import type { ClientError } from "./errors";
 const CACHED_CODES: ReadonlySet<string> = new Set(["precondition_failed", "idempotency_mismatch"]);
 
 /** These errors are never retried. For `lock_held`, the node has already waited for the lock. */
-const FINAL_CODES: ReadonlySet<string> = new Set(["aborted", "wrong_cluster", "lock_held"]);
+const FINAL_CODES: ReadonlySet<string> = new Set([
+  "aborted",
+  "wrong_cluster",
+  "lock_held",
+  "session_expired",
+]);
 
 /**
  * Failures that mean no node was reached: no server, a server other than Balsa, or a CORS error.
@@ -72,7 +77,11 @@ export class RetryState {
   finalError(last: ClientError): ClientError {
     const error = this.lastFailure ?? this.unreachableError(last);
     const { detail, endpoint, outcome, status } = error.facts;
-    if (!this.mayBeApplied || outcome === "unknown" || CACHED_CODES.has(error.code)) return error;
+    // `Sessions` sends the write under a new key after `session_expired`, so that code must never
+    // hide an earlier attempt.
+    const coversAllAttempts =
+      (outcome === "unknown" && error.code !== "session_expired") || CACHED_CODES.has(error.code);
+    if (!this.mayBeApplied || coversAllAttempts) return error;
     const keepsCode = error.code === "aborted" || error.code === "wrong_cluster";
     return clientError(
       keepsCode ? error.code : "outcome_unknown",
