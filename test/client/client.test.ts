@@ -91,7 +91,8 @@ describe("keys", () => {
       await client.set("value", value);
       expect((await client.get("value"))?.value).toEqual(value);
       expect((await client.page()).items[0]?.value).toEqual(value);
-      expect((await client.log()).items.at(-1)?.value).toEqual(value);
+      const { items } = await client.log();
+      expect(items.findLast(({ command }) => command === "SET value")?.value).toEqual(value);
     }
   });
 
