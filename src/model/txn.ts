@@ -119,12 +119,12 @@ export const TXN_REFUSALS = [
   /** The requested revision was compacted, or does not exist yet. */
   "compacted",
   "futureRevision",
-  /** The command would delete more keys than the limit per log entry. */
+  /** Below level 5: the command would delete or compare more keys than one log entry may. */
   "tooManyKeys",
   /** The next three reasons concern leases. */
   "leaseExists",
   "tooManyLeases",
-  /** The lease already has the maximum number of keys that one log entry can delete. */
+  /** Below level 5: the lease already has as many keys as one log entry can delete. */
   "leaseIsFull",
   /** The account lacks the required rights. */
   "forbidden",
@@ -133,6 +133,8 @@ export const TXN_REFUSALS = [
   /** The key's session does not exist, or its slot has carried a later write. */
   "sessionExpired",
   "tooManySessions",
+  /** The chosen branch would give a key two versions at one revision. */
+  "keyWrittenTwice",
 ] as const;
 export type TxnRefusal = (typeof TXN_REFUSALS)[number];
 
@@ -148,6 +150,12 @@ export const spanAfter = (prefix: Key, after: Key | null): KeySpan => ({
 /** Whether a key lies in a span. */
 export const isWithin = (key: Key, { end, key: start }: KeySpan): boolean =>
   end === null ? key === start : key >= start && (end === "" || key < end);
+
+/** Whether some key lies in both spans. */
+export const overlaps = (one: KeySpan, other: KeySpan): boolean =>
+  one.key < other.key
+    ? isWithin(other.key, one) && !isEmptySpan(other)
+    : isWithin(one.key, other) && !isEmptySpan(one);
 
 /** Whether no key can lie in a span. */
 export const isEmptySpan = ({ end, key }: KeySpan): boolean =>

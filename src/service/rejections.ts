@@ -54,6 +54,8 @@ function errorForReason(reason: TxnRefusal): RequestError {
         "too_large",
         "the transaction's deletes or conditions cover too many keys; use longer prefixes",
       );
+    case "keyWrittenTwice":
+      return invalidRequest("the transaction writes a key twice");
     case "compacted":
       return compacted("the revision is compacted");
     case "futureRevision":

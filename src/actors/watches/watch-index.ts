@@ -12,6 +12,11 @@ export class WatchIndex<Watcher> {
   /** Watchers of other ranges, which are scanned linearly. */
   readonly #ranges = new Map<Watcher, readonly KeySpan[]>();
 
+  /** The number of steps that `find` takes for a key without watchers. */
+  get lookupCost(): number {
+    return 1 + this.#byPrefix.size + this.#ranges.size;
+  }
+
   add(watcher: Watcher, spans: readonly KeySpan[]): void {
     for (const span of spans) {
       if (span.end === null) addWatcher(this.#byKey, span.key, watcher);

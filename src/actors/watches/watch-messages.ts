@@ -6,6 +6,18 @@ import type { ChangeReader } from "../../store/kv/change-reader";
 
 export type ChangesMessage = Extract<WatchMessage, { kind: "changes" }>;
 
+export interface SizedMessage {
+  readonly message: ChangesMessage;
+  /** Total size of its keys and values. */
+  readonly bytes: number;
+}
+
+/** Keeps messages for longer than one turn. */
+interface MessageCache {
+  getMessage(id: string): SizedMessage | undefined;
+  addMessage(id: string, message: SizedMessage): void;
+}
+
 interface Part {
   readonly revision: Revision;
   /** Positions of the changes in the history. */
@@ -16,11 +28,11 @@ interface Part {
 }
 
 export class WatchMessages {
-  /** Total size of the keys and values read so far. */
+  /** Total size of the keys and values in the messages returned so far. */
   bytes = 0;
   readonly #changes: ChangeReader;
   readonly #bytesMax: number;
-  readonly #cache = new Map<string, ChangesMessage>();
+  readonly #cache = new Map<string, SizedMessage>();
 
   constructor(changes: ChangeReader, bytesMax: number) {
     this.#changes = changes;
@@ -28,24 +40,32 @@ export class WatchMessages {
   }
 
   /** Returns a message with as many of the changes as fit, starting at the first. */
-  of(part: Part): ChangesMessage {
+  of(part: Part, cache?: MessageCache): ChangesMessage {
     const { isLast, positions, revision, wantsPrevious } = part;
-    const cacheKey = `${revision} ${positions} ${wantsPrevious} ${isLast}`;
-    const message = this.#cache.get(cacheKey) ?? this.#make(part);
-    this.#cache.set(cacheKey, message);
-    return message;
+    const [first = 0] = positions;
+    const isContiguous = positions.at(-1) === first + positions.length - 1;
+    const listed = isContiguous ? `${first}+${positions.length}` : positions;
+    const id = `${revision} ${listed} ${wantsPrevious} ${isLast}`;
+    let sized = this.#cache.get(id) ?? cache?.getMessage(id);
+    if (sized === undefined) {
+      sized = this.#make(part);
+      this.#cache.set(id, sized);
+      cache?.addMessage(id, sized);
+    }
+    this.bytes += sized.bytes;
+    return sized.message;
   }
 
-  #make({ isLast, positions, revision, wantsPrevious }: Part): ChangesMessage {
+  #make({ isLast, positions, revision, wantsPrevious }: Part): SizedMessage {
     const changes = [];
     let bytes = 0;
     for (const position of positions) {
-      bytes += this.#changes.byteLengthAt(position, { wantsPrevious });
-      if (bytes > this.#bytesMax && changes.length > 0) break;
+      const size = this.#changes.byteLengthAt(position, { wantsPrevious });
+      if (bytes + size > this.#bytesMax && changes.length > 0) break;
+      bytes += size;
       changes.push(this.#changes.read(position, { wantsPrevious }));
     }
-    this.bytes += bytes;
     const more = !isLast || changes.length < positions.length;
-    return { kind: "changes", revision, changes, more };
+    return { message: { kind: "changes", revision, changes, more }, bytes };
   }
 }

@@ -1,11 +1,10 @@
 /**
  * Delivers applied changes to watchers. A watch is a cursor into the history and has no queue of
- * its own. An up-to-date watch is scanned up by the key of each change. A slow one reads from the
- * history when its client is writable again.
+ * its own. An up-to-date watch is found by the key of each change. A slow one reads from the history
+ * when its client is writable again, and so does every watch of a large revision.
  */
 import { overloaded, type RequestError } from "../../model/errors";
 import { WATCH_PROGRESS_MS, WATCH_STALL_MS } from "../../model/limits";
-import { isWithin } from "../../model/txn";
 import { type Revision, revision } from "../../model/types";
 import type { Watch, WatchMessage, WatchRequest, WatchSink } from "../../model/watch";
 import type { KvProjection } from "../../store/kv/kv-projection";
@@ -13,6 +12,7 @@ import type { Clock } from "../clock";
 import type { ReplicationLag } from "../health/replication-lag";
 import { every, type Interval, type Module } from "../module";
 import type { RaftHost } from "../raft-host";
+import { findMatches, LargeRevisions } from "./large-revisions";
 import { WatchIndex } from "./watch-index";
 import { WatchMessages } from "./watch-messages";
 
@@ -23,12 +23,17 @@ export const defaultWatchLimits = {
   watchMessageChanges: 1000,
   /** Keys and values in one message. A single change always fits. */
   watchMessageBytes: 1024 * 1024,
-  /** Messages sent, changes scanned and KiB read before other work gets a turn. */
+  /** Changes sent or scanned, and KiB sent, before other work gets a turn. */
   watchWorkPerTurn: 5000,
+  /** Memory for the messages of large revisions, which watchers share. */
+  watchCacheBytes: 16 * 1024 * 1024,
   watchProgressMs: WATCH_PROGRESS_MS,
   watchStallMs: WATCH_STALL_MS,
 };
 export type WatchLimits = Readonly<typeof defaultWatchLimits>;
+
+/** An index lookup costs about a quarter of a change that is sent. */
+const LOOKUPS_PER_UNIT = 4;
 
 export interface WatchesOptions {
   readonly clock: Clock;
@@ -56,6 +61,14 @@ interface Watcher extends Pick<WatchRequest, "spans" | "wantsPrevious"> {
   /** Whether to send a progress notification once the watch has caught up. */
   isProgressDue: boolean;
   fullSinceMs: number;
+  /** Always true while `current`. */
+  isIndexed: boolean;
+}
+
+/** A position in the history, and the work that it took to get there in this turn. */
+interface Cursor {
+  position: number;
+  work: number;
 }
 
 export class Watches implements Module {
@@ -69,15 +82,19 @@ export class Watches implements Module {
   readonly #dispatched = { position: 0, revision: revision(0) };
   /** History positions of the current revision's changes, by watcher. */
   #found = new Map<Watcher, number[]>();
-  /** Number of messages sent to current watchers in this event loop turn. */
-  #sentThisTurn = 0;
+  readonly #large: LargeRevisions;
+  /** The changes matched with current watchers in this event loop turn, and the bytes sent. */
+  #matchedThisTurn = 0;
+  #bytesThisTurn = 0;
   #isScanScheduled = false;
   /** Sends each watcher the current revision regularly, so that a broken connection shows. */
   readonly #interval: Interval;
 
   constructor(options: WatchesOptions) {
     this.#options = options;
+    this.#large = new LargeRevisions(options.projection.changes, options.limits.watchCacheBytes);
     this.#interval = every(options.clock, options.limits.watchProgressMs, () => {
+      this.#large.clear();
       for (const watcher of this.#watchers) this.#checkWatcher(watcher);
     });
   }
@@ -102,13 +119,13 @@ export class Watches implements Module {
       isWithinRevision: false,
       isProgressDue: true,
       fullSinceMs: 0,
+      isIndexed: false,
     };
     if (this.count++ === 0) {
       this.#markDispatched();
       this.#interval.start();
     }
     this.#watchers.add(watcher);
-    this.#index.add(watcher, spans);
     this.#fallBehind(watcher, next);
     return {
       resume: () => {
@@ -121,16 +138,11 @@ export class Watches implements Module {
 
   onEntryApplied(): void {
     if (this.count === 0) return;
-    const { changes, revision } = this.#options.projection;
-    const { end } = changes;
-    for (let { position } = this.#dispatched; position < end; position++) {
-      this.#index.find(changes.keyAt(position), (watcher) => {
-        if (watcher.state !== "current" || revision < watcher.next) return;
-        const found = this.#found.get(watcher);
-        if (found === undefined) this.#found.set(watcher, [position]);
-        else if (found.at(-1) !== position) found.push(position);
-      });
-    }
+    const { limits, projection } = this.#options;
+    const count = projection.changes.end - this.#dispatched.position;
+    const lookupsMax = LOOKUPS_PER_UNIT * limits.watchWorkPerTurn + this.count;
+    if (count > 1 && count * this.#index.lookupCost > lookupsMax) this.#deferAffected();
+    else this.#findWatchers();
     this.#markDispatched();
     if (this.#found.size === 0) return;
     const found = this.#found;
@@ -141,6 +153,7 @@ export class Watches implements Module {
   /** Called after a snapshot replaces the state. Its history may start after a watch's cursor. */
   onReplaced(): void {
     const next = revision(this.#dispatched.revision + 1);
+    this.#large.clear();
     this.#markDispatched();
     for (const watcher of this.#watchers) {
       if (watcher.state === "current") this.#fallBehind(watcher, next);
@@ -150,6 +163,39 @@ export class Watches implements Module {
   stop(): void {
     for (const watcher of this.#watchers) {
       this.#close(watcher, { kind: "end", reason: "shutting_down" });
+    }
+  }
+
+  /** Looks up the watchers of each new change. Those over the turn limit catch up later. */
+  #findWatchers(): void {
+    const { limits, projection } = this.#options;
+    const { changes, revision } = projection;
+    const { end } = changes;
+    for (let { position } = this.#dispatched; position < end; position++) {
+      this.#index.find(changes.keyAt(position), (watcher) => {
+        if (watcher.state !== "current" || revision < watcher.next) {
+          // Otherwise it would be found again for each of the remaining changes.
+          if (watcher.state === "current" && position + 1 < end)
+            this.#fallBehind(watcher, revision);
+          if (position + 1 < end) this.#unindex(watcher);
+        } else if (++this.#matchedThisTurn > limits.watchWorkPerTurn) {
+          this.#fallBehind(watcher, revision);
+        } else {
+          const found = this.#found.get(watcher);
+          if (found === undefined) this.#found.set(watcher, [position]);
+          else if (found.at(-1) !== position) found.push(position);
+        }
+      });
+    }
+  }
+
+  /** For a revision too large to look up: the watches that it may concern read the history. */
+  #deferAffected(): void {
+    const { changes, revision } = this.#options.projection;
+    for (const watcher of this.#watchers) {
+      if (watcher.state !== "current") continue;
+      const isAffected = watcher.spans.some((span) => changes.lastEntryMayTouch(span));
+      if (isAffected) this.#fallBehind(watcher, revision);
     }
   }
 
@@ -169,17 +215,20 @@ export class Watches implements Module {
       if (watcher.state !== "current") continue;
       const { wantsPrevious } = watcher;
       const isShort = positions.length <= limits.watchMessageChanges;
-      const message = isShort
-        ? messages.of({ revision, positions, wantsPrevious, isLast: true })
-        : null;
-      if (message === null || message.more || ++this.#sentThisTurn > limits.watchWorkPerTurn) {
+      const hasBudget = (this.#bytesThisTurn + messages.bytes) / 1024 < limits.watchWorkPerTurn;
+      const message =
+        isShort && hasBudget
+          ? messages.of({ revision, positions, wantsPrevious, isLast: true })
+          : null;
+      if (message === null || message.more) {
         this.#fallBehind(watcher, revision);
       } else {
         watcher.next = nextRevision(revision);
         this.#send(watcher, message);
       }
     }
-    // This also resets the message count for the next turn.
+    this.#bytesThisTurn += messages.bytes;
+    // This also resets the counts for the next turn.
     this.#scanSoon();
   }
 
@@ -202,7 +251,8 @@ export class Watches implements Module {
     this.#isScanScheduled = true;
     this.#options.clock.defer(() => {
       this.#isScanScheduled = false;
-      this.#sentThisTurn = 0;
+      this.#matchedThisTurn = 0;
+      this.#bytesThisTurn = 0;
       this.#scanAll();
     });
   }
@@ -220,7 +270,7 @@ export class Watches implements Module {
     if (this.#behind.size > 0) this.#scanSoon();
   }
 
-  /** Sends one watch some of its missed changes. Returns the number of changes scanned. */
+  /** Sends one watch some of its missed changes. Returns the work done. */
   #scan(watcher: Watcher, messages: WatchMessages): number {
     const { limits, projection } = this.#options;
     const { changes } = projection;
@@ -229,45 +279,49 @@ export class Watches implements Module {
       this.#close(watcher, { kind: "end", reason: "compacted", compactedRevision });
       return 0;
     }
-    const start = changes.find(watcher.next) + watcher.scanned;
-    let position = start;
-    while (watcher.state === "behind" && position - start < limits.watchMessageChanges) {
-      if (position === changes.end) {
+    const cursor = { position: changes.find(watcher.next) + watcher.scanned, work: 0 };
+    while (watcher.state === "behind" && cursor.work < limits.watchMessageChanges) {
+      if (cursor.position === changes.end) {
         this.#catchUp(watcher);
         break;
       }
-      position = this.#sendNextPart(watcher, position, messages);
+      this.#sendNextPart(watcher, cursor, messages);
+      if (messages.bytes / 1024 >= limits.watchWorkPerTurn) break;
     }
-    return position - start;
+    return cursor.work;
   }
 
-  /** Sends the next part of the revision at position `start`. Returns the position after it. */
-  #sendNextPart(watcher: Watcher, start: number, messages: WatchMessages): number {
+  /** Sends the next part of the revision at the cursor, and advances the cursor. */
+  #sendNextPart(watcher: Watcher, cursor: Cursor, messages: WatchMessages): void {
     const { limits, projection } = this.#options;
     const { changes } = projection;
     const { spans, wantsPrevious } = watcher;
+    const start = cursor.position;
     const revision = changes.revisionAt(start);
     const hasRevision = (at: number) => at < changes.end && changes.revisionAt(at) === revision;
-    const positions: number[] = [];
-    let end = start;
-    for (; hasRevision(end) && end - start < limits.watchMessageChanges; end++) {
-      const key = changes.keyAt(end);
-      if (spans.some((span) => isWithin(key, span))) positions.push(end);
-    }
-    const isLast = !hasRevision(end);
-    const message = messages.of({ revision, positions, wantsPrevious, isLast });
-    end = positions[message.changes.length] ?? end;
-    const shouldSend = positions.length > 0 || (watcher.isWithinRevision && !message.more);
-    watcher.isWithinRevision = message.more && (shouldSend || watcher.isWithinRevision);
-    watcher.next = message.more ? revision : nextRevision(revision);
-    watcher.scanned = message.more ? watcher.scanned + end - start : 0;
-    if (shouldSend) this.#send(watcher, message);
-    return end;
+    const isLast = !hasRevision(start + limits.watchMessageChanges);
+    let end = isLast ? start : start + limits.watchMessageChanges;
+    while (isLast && hasRevision(end)) end++;
+    const large = isLast && watcher.scanned === 0 ? undefined : this.#large;
+    const { positions, work } =
+      large?.findMatches(spans, start, end) ?? findMatches(changes, spans, start, end);
+    const shouldSend = positions.length > 0 || (watcher.isWithinRevision && isLast);
+    const part = { revision, positions, wantsPrevious, isLast };
+    const message = shouldSend ? messages.of(part, large) : null;
+    const more = message?.more ?? !isLast;
+    cursor.position = positions[message?.changes.length ?? 0] ?? end;
+    cursor.work += work;
+    watcher.isWithinRevision = more && (shouldSend || watcher.isWithinRevision);
+    watcher.next = more ? revision : nextRevision(revision);
+    watcher.scanned = more ? watcher.scanned + cursor.position - start : 0;
+    if (message !== null) this.#send(watcher, message);
   }
 
   #catchUp(watcher: Watcher): void {
     const { revision } = this.#options.projection;
     watcher.state = "current";
+    if (!watcher.isIndexed) this.#index.add(watcher, watcher.spans);
+    watcher.isIndexed = true;
     this.#behind.delete(watcher);
     // A watch that starts at a future revision gets no progress notification yet.
     if (!watcher.isProgressDue || watcher.next > nextRevision(revision)) return;
@@ -303,8 +357,15 @@ export class Watches implements Module {
     if (!this.#watchers.delete(watcher)) return;
     watcher.state = "over";
     this.#behind.delete(watcher);
-    this.#index.remove(watcher, watcher.spans);
-    if (--this.count === 0) this.#interval.stop();
+    this.#unindex(watcher);
+    if (--this.count > 0) return;
+    this.#interval.stop();
+    this.#large.clear();
+  }
+
+  #unindex(watcher: Watcher): void {
+    if (watcher.isIndexed) this.#index.remove(watcher, watcher.spans);
+    watcher.isIndexed = false;
   }
 
   #makeMessages(): WatchMessages {

@@ -2,6 +2,7 @@
  * Reads the retained changes in order, for watches. The position of a change stays valid until a
  * snapshot replaces the state.
  */
+import type { KeySpan } from "../../model/txn";
 import type { Key, Revision } from "../../model/types";
 import type { WatchedChange } from "../../model/watch";
 import { NO_SLOT, type Slot } from "./item-memory";
@@ -22,16 +23,22 @@ export class ChangeReader {
   get oldestRevision(): Revision {
     return this.#state().eventsFrom;
   }
-  /** The position that the next change will get. */
+  /** The position that the next change will get. The changes of an unfinished entry do not count. */
   get end(): number {
-    return this.#state().events.end;
+    const { events, unfinished } = this.#state();
+    return unfinished?.firstEvent ?? events.end;
+  }
+
+  /** False only if the entry that was just applied changed no key of the span. */
+  lastEntryMayTouch(span: KeySpan): boolean {
+    return this.#state().changedKeys?.touches(span) ?? true;
   }
 
   /** Returns the position of the first change at or after `revision`. */
   find(revision: Revision): number {
     const { events } = this.#state();
     let low = events.first;
-    let high = events.end;
+    let high = this.end;
     while (low < high) {
       const middle = Math.floor((low + high) / 2);
       if (this.revisionAt(middle) < revision) low = middle + 1;

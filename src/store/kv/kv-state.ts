@@ -1,7 +1,10 @@
 /** The data of the replicated state machine. Only committed commands change it. */
 import { assert } from "../../base/assert";
+import type { Sliced } from "../../base/sliced";
 import { type AccessTable, NO_ACCESS } from "../../model/access";
+import type { CommandResult } from "../../model/command";
 import { HISTORY_LEVEL } from "../../model/levels";
+import type { KeySpan } from "../../model/txn";
 import {
   type ClusterId,
   type Key,
@@ -27,6 +30,22 @@ const VERSION_BYTES = 40;
 /** Bounds for the number of compacted events that one entry frees. */
 const EVENTS_FREED_MIN = 64;
 const EVENTS_FREED_MAX = 10_000;
+
+/** The keys that an entry changes. */
+export interface ChangedKeys {
+  /** False only if the entry changes no key of the span. */
+  touches(span: KeySpan): boolean;
+}
+
+/**
+ * An entry that is applied over several turns. The versions that it has added so far have the
+ * revision after `currentRevision`, so the state at `currentRevision` is still readable.
+ */
+export interface UnfinishedEntry {
+  readonly work: Sliced<CommandResult>;
+  /** The position of its first event. */
+  readonly firstEvent: number;
+}
 
 export class KvState {
   readonly versions = new KeyVersions();
@@ -57,6 +76,13 @@ export class KvState {
   lastIndex = logIndex(0);
   lastTerm = term(0);
   lastTimeMs = 0;
+  /** The entry after `lastIndex`, while it is partly applied. */
+  unfinished: UnfinishedEntry | null = null;
+  /**
+   * Set by the unfinished or last entry if it deletes a range or revokes leases, as soon as it is
+   * certain to create a revision.
+   */
+  changedKeys: ChangedKeys | null = null;
 
   constructor(limits: IdempotencyLimits) {
     this.cachedResults = new IdempotencyTable(limits);
@@ -65,6 +91,7 @@ export class KvState {
 
   /** Hash of the whole state. Equal on all nodes at the same index. */
   get digest(): string {
+    assert(this.unfinished === null, "only whole entries are hashed");
     return computeDigest(this.hash.sum, this.marks);
   }
 
