@@ -128,6 +128,15 @@ export class Service {
     });
   }
 
+  /**
+   * Reserves memory for a large body that holds several requests, before it is read. Returns a
+   * function that releases it. Each request is still admitted separately by `call`.
+   */
+  async admitBody(options: CallOptions): Promise<() => void> {
+    const isLarge = (options.bodyBytes ?? 0) > SMALL_BODY_BYTES_MAX;
+    return isLarge ? this.#admit(options, this.clock.nowMs()) : () => {};
+  }
+
   /** Checks the right to make a request without running it. */
   async authorize<Kind extends ServiceKind>(
     credentials: Credentials,

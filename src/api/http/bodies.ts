@@ -17,7 +17,7 @@ import { SetBody } from "../request-schemas";
 import { schemaError } from "./problem";
 import { readLease } from "./requests";
 import { nextTurn } from "./streams";
-import { parseStrictJson } from "./strict-json";
+import { fieldSource, parseStrictJson, type StrictJson } from "./strict-json";
 
 /** Reads the body as JSON, regardless of its content type. */
 export async function readJsonBody(request: Request, clock: Clock): Promise<unknown> {
@@ -28,6 +28,17 @@ export async function readJsonBody(request: Request, clock: Clock): Promise<unkn
 export async function readOptionalJsonBody(request: Request, clock: Clock): Promise<unknown> {
   const text = decodeJson(await readBytes(request, clock));
   return text === "" ? {} : parseStrictJson(text).parsed;
+}
+
+/** Decodes a body of JSON without parsing it. `assertSize` is called with its size in bytes. */
+export async function readJsonText(
+  request: Request,
+  clock: Clock,
+  assertSize: (bytes: number) => void,
+): Promise<string> {
+  const bytes = await readBytes(request, clock);
+  assertSize(bytes.length);
+  return decodeJson(bytes);
 }
 
 /** Reads the body of `POST /v1/txn`. */
@@ -66,7 +77,8 @@ export async function readLockBody(
   return { lease: { id: readLease(lease) }, value };
 }
 
-function decodeBase64Value(value: Value): Value {
+/** Decodes a `value` field that has `"encoding":"base64"`. */
+export function decodeBase64Value(value: Value): Value {
   if (value.kind !== "text") throw invalidRequest("body value: a base64 value must be a string");
   return { kind: "bytes", bytes: parseBase64(value.text, "body value") };
 }
@@ -86,23 +98,20 @@ function parseWithValue<Schema extends TSchema>(
   check: TypeCheck<Schema>,
   defaultJson = "",
 ) {
-  const json = decodeJson(bytes) || defaultJson;
-  const { valueOffsets, parsed, text } = parseStrictJson(json);
-  const body: unknown = parsed;
+  const json = parseStrictJson(decodeJson(bytes) || defaultJson);
+  const body: unknown = json.parsed;
   if (!check.Check(body)) {
     throw schemaError({ type: "body", valueError: check.Errors(body).First() });
   }
-  // No field name is numeric, so `Object.keys` returns the names in source order.
-  const valueIndex = Object.keys(parsed ?? {}).indexOf("value");
-  const { [valueIndex]: stored = "" } = Object.values(parsed ?? {});
-  const value: Value =
-    typeof stored === "string"
-      ? { kind: "text", text: stored }
-      : {
-          kind: "json",
-          json: text.slice(valueOffsets[2 * valueIndex], valueOffsets[2 * valueIndex + 1]),
-        };
-  return { body, value };
+  return { body, value: valueField(json) };
+}
+
+/** Returns the `value` field of a validated object as it is stored, or else an empty string. */
+export function valueField(json: StrictJson): Value {
+  const { value = "" }: { readonly value?: unknown } = Object(json.parsed);
+  return typeof value === "string"
+    ? { kind: "text", text: value }
+    : { kind: "json", json: fieldSource(json, "value") };
 }
 
 /**

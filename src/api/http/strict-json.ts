@@ -38,6 +38,13 @@ export function parseStrictJson(source: string): StrictJson {
   return { parsed, text, valueOffsets };
 }
 
+/** Returns the source text of a field of an object that has no numeric field names. */
+export function fieldSource({ parsed, text, valueOffsets }: StrictJson, name: string): string {
+  // Without numeric names, `Object.keys` returns the names in source order.
+  const index = Object.keys(parsed ?? {}).indexOf(name);
+  return text.slice(valueOffsets[2 * index], valueOffsets[2 * index + 1]);
+}
+
 function assertDepth(depth: number): void {
   if (depth > JSON_DEPTH_MAX) {
     throw invalidRequest(`the JSON is nested ${depth} deep; at most ${JSON_DEPTH_MAX}`);

@@ -1,7 +1,7 @@
 /** Translates HTTP requests about keys into calls of the service, and the results into JSON. */
 import type { Clock } from "../../actors/clock";
 import { fromAnyBase64, latin1Bytes, readLatin1, toBase64Url } from "../../base/bytes";
-import type { CommitInfo, TxnResult } from "../../model/command";
+import type { TxnResult } from "../../model/command";
 import { invalidRequest, RequestError } from "../../model/errors";
 import {
   CHUNK_LENGTH,
@@ -32,7 +32,7 @@ import {
 import { chunkStream } from "../http/streams";
 import type { HistoryQuery, ListQuery, ReadQuery } from "../request-schemas";
 import { CompactAnswer, responseJson } from "../schemas";
-import { historyJson, keyMember, keyValueJson, rawValue, readKey, resultsJson } from "./json";
+import { deleteJson, historyJson, keyValueJson, rawValue, readKey, setJson, txnJson } from "./json";
 
 interface GetRequest {
   readonly credentials: Credentials;
@@ -145,10 +145,10 @@ export class KeyController {
   /** `readBody` is called only after the write has been admitted. */
   async set(write: WriteRequest, readBody: () => Promise<KeyAndValue>): Promise<Response> {
     const condition = readCondition(write.request.headers);
-    let keyJson = "";
+    let written = "" as Key;
     const read = async () => {
       const { key, lease, value } = await readBody();
-      keyJson = keyMember(key);
+      written = key;
       return txnRequest(write, setTxn(key, value, condition, lease));
     };
     const result = await this.service.call(
@@ -157,7 +157,7 @@ export class KeyController {
       writeOptions(write),
     );
     assertSucceeded(result);
-    return this.replies.json(`{${keyJson},${commitInfoJson(result)}}`, result);
+    return this.replies.json(setJson(written, result), result);
   }
 
   async delete(write: WriteRequest, text: string): Promise<Response> {
@@ -165,8 +165,7 @@ export class KeyController {
     const request = txnRequest(write, deleteTxn(key, readCondition(write.request.headers)));
     const result = await this.service.call(write.credentials, request, writeOptions(write));
     assertSucceeded(result);
-    const members = `${keyMember(key)},"deleted":${result.changes > 0}`;
-    return this.replies.json(`{${members},${commitInfoJson(result)}}`, result);
+    return this.replies.json(deleteJson(key, result), result);
   }
 
   async transact(write: WriteRequest, readBody: () => Promise<Txn>): Promise<Response> {
@@ -183,10 +182,7 @@ export class KeyController {
       { kind: "txn", read },
       writeOptions(write),
     );
-    const { results, succeeded } = result;
-    const resultsText = results === null ? "null" : resultsJson(txn, succeeded, results);
-    const members = `"succeeded":${succeeded},"results":${resultsText}`;
-    return this.json([`{${members},${commitInfoJson(result)}}`], result, result.release);
+    return this.json([txnJson(txn, result)], result, result.release);
   }
 
   /** Streams the response if `release` is set, which marks it as large. If not, sends it whole. */
@@ -206,7 +202,8 @@ const txnRequest = ({ request }: WriteRequest, txn: Txn): TxnRequest => ({
   command: { op: "txn", idempotencyKey: request.headers.get("idempotency-key"), ...txn },
 });
 
-function assertSucceeded({ modRevision, succeeded }: TxnResult): void {
+/** Throws `precondition_failed` if the condition of a single-key write did not hold. */
+export function assertSucceeded({ modRevision, succeeded }: TxnResult): void {
   if (!succeeded) throw preconditionFailed(modRevision);
 }
 
@@ -254,9 +251,6 @@ function* encodeChunks(texts: Iterable<string>): Generator<Uint8Array> {
   }
   yield encoder.encode(`${chunk}\n`);
 }
-
-const commitInfoJson = ({ revision, term, index }: CommitInfo): string =>
-  `"revision":${revision},"term":${term},"index":${index}`;
 
 /** A decoded cursor: the last key of the previous page, and the revision that it was read at. */
 interface Cursor {

@@ -1,6 +1,7 @@
 /** Serializes keys, values, history and transaction results as JSON. */
 
 import { fromBase64, latin1Bytes, toBase64 } from "../../base/bytes";
+import type { CommitInfo, TxnResult } from "../../model/command";
 import { invalidRequest } from "../../model/errors";
 import { bytesToKey, textOfKey } from "../../model/key";
 import type { HistoryResponse } from "../../model/request";
@@ -71,12 +72,26 @@ export function rawValue(value: Value): string | Uint8Array<ArrayBuffer> {
   }
 }
 
+const commitInfoJson = ({ revision, term, index }: CommitInfo): string =>
+  `"revision":${revision},"term":${term},"index":${index}`;
+
+/** Serializes the response to a set. */
+export const setJson = (key: Key, result: TxnResult): string =>
+  `{${keyMember(key)},${commitInfoJson(result)}}`;
+
+/** Serializes the response to a delete. */
+export const deleteJson = (key: Key, result: TxnResult): string =>
+  `{${keyMember(key)},"deleted":${result.changes > 0},${commitInfoJson(result)}}`;
+
+/** Serializes the response to a transaction. */
+export function txnJson(txn: Txn, result: TxnResult): string {
+  const { results, succeeded } = result;
+  const resultsText = results === null ? "null" : resultsJson(txn, succeeded, results);
+  return `{"succeeded":${succeeded},"results":${resultsText},${commitInfoJson(result)}}`;
+}
+
 /** Serializes the results of the branch that ran. */
-export function resultsJson(
-  txn: Txn,
-  succeeded: boolean,
-  results: readonly OperationResult[],
-): string {
+function resultsJson(txn: Txn, succeeded: boolean, results: readonly OperationResult[]): string {
   const operations = succeeded ? txn.success : txn.failure;
   const texts = results.map((result, at) => resultJson(operations[at], result));
   return `[${texts.join(",")}]`;
