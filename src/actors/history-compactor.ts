@@ -1,8 +1,9 @@
-/** Makes the leader compact the history once it exceeds its limit of size or age. */
+/** Makes the leader compact the history once it exceeds its limit of size or age, or the quota. */
 import { HISTORY_LEVEL } from "../model/levels";
 import type { Revision } from "../model/types";
 import type { KvProjection } from "../store/kv/kv-projection";
 import type { Clock } from "./clock";
+import type { MemoryQuota } from "./health/memory-quota";
 import { every, type Interval, type Module } from "./module";
 import type { RaftHost } from "./raft-host";
 import type { Proposals } from "./requests/proposals";
@@ -36,6 +37,7 @@ export interface HistoryCompactorOptions {
   readonly projection: KvProjection;
   readonly host: Pick<RaftHost, "isServing">;
   readonly proposals: Pick<Proposals, "proposeAsLeader">;
+  readonly quota: Pick<MemoryQuota, "historyBytesMax">;
 }
 
 /** How often the current revision is recorded with its time. */
@@ -70,6 +72,12 @@ export class HistoryCompactor implements Module {
     this.#interval.stop();
   }
 
+  /** Near the quota, writes wait for a compaction, so it cannot wait for the next check. */
+  onApplied(): void {
+    const { host, projection, quota } = this.#options;
+    if (host.isServing && projection.historyBytes > quota.historyBytesMax) this.#compact();
+  }
+
   #compact(): void {
     const { host, projection, proposals } = this.#options;
     if (!host.isServing || this.#isProposing) return;
@@ -86,10 +94,11 @@ export class HistoryCompactor implements Module {
 
   /** Returns the oldest revision that must remain readable. */
   #revisionToKeep(): Revision {
-    const { clock, history, limits, projection } = this.#options;
+    const { clock, history, limits, projection, quota } = this.#options;
+    const bytesMax = Math.min(history.historyBytes, quota.historyBytesMax);
     let oldest = projection.compactedRevision;
-    if (projection.historyBytes > history.historyBytes) {
-      const excess = projection.historyBytes - history.historyBytes * RETAINED_FRACTION;
+    if (projection.historyBytes > bytesMax) {
+      const excess = projection.historyBytes - bytesMax * RETAINED_FRACTION;
       oldest = projection.revisionThatFrees(excess, limits.eventsCompactedMax);
     }
     if (history.historyAgeMs === 0) return oldest;

@@ -7,6 +7,7 @@ import { defaultApplierLimits } from "./applier";
 import { defaultOutboxLimits } from "./effect-runner";
 import { defaultDiskLimits } from "./health/disk-monitor";
 import { defaultScrubLimits } from "./health/memory-check";
+import { defaultQuotaLimits } from "./health/memory-quota";
 import { defaultLagLimits } from "./health/replication-lag";
 import { defaultSyncLimits } from "./health/slow-disk-detector";
 import { defaultComparisonLimits } from "./health/state-comparison";
@@ -40,6 +41,7 @@ export const defaultLimits = {
   ...defaultScrubLimits,
   ...defaultDiskLimits,
   ...defaultSyncLimits,
+  ...defaultQuotaLimits,
   ...defaultLevelLimits,
   ...defaultCompactorLimits,
   ...defaultRenewalLimits,

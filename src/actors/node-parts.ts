@@ -10,6 +10,7 @@ import { Applier } from "./applier";
 import { EffectRunner, Outbox } from "./effect-runner";
 import { DiskMonitor } from "./health/disk-monitor";
 import { MemoryCheck } from "./health/memory-check";
+import { MemoryQuota } from "./health/memory-quota";
 import { ReplicationLag } from "./health/replication-lag";
 import { StateComparison } from "./health/state-comparison";
 import { HistoryCompactor } from "./history-compactor";
@@ -35,6 +36,7 @@ import { Proposals } from "./requests/proposals";
 import { Reads } from "./requests/reads";
 import type { QueueParts } from "./requests/request-queue";
 import { RoundClock } from "./requests/round-clock";
+import { ResultEvictor } from "./result-evictor";
 import { SnapshotInstaller } from "./snapshots/snapshot-installer";
 import { Snapshotter } from "./snapshots/snapshotter";
 import { StateReader } from "./state-reader";
@@ -65,6 +67,7 @@ interface ClusterParts {
 interface RequestParts {
   readonly proposals: Proposals;
   readonly reads: Reads;
+  readonly quota: MemoryQuota;
   readonly changes: MemberChanges;
   readonly transfers: Transfers;
   readonly commitNotifier: CommitNotifier;
@@ -119,7 +122,8 @@ export function assembleNode(
   const applyListeners = modules.filter((module) => module.onApplied !== undefined);
   const runner = effectRunner(options, parts);
   const { apiAddress, etcdUrl, identity, peerAddress, projection, sessionKey, startId } = options;
-  const introduction = { apiAddress, etcdUrl, peerAddress, sessionKey, startId };
+  const quotaBytes = Number.isFinite(options.limits.quotaBytes) ? options.limits.quotaBytes : null;
+  const introduction = { apiAddress, etcdUrl, peerAddress, quotaBytes, sessionKey, startId };
   const handshake = new Handshake(identity, introduction, {
     context: () => host.context,
     level: () => projection.level,
@@ -131,7 +135,7 @@ export function assembleNode(
 /** Requests are stopped first, while the modules that they wait for still run. */
 function listModules(options: NodeSettings, parts: CoreParts, events: NodeEvents): Module[] {
   const { clock, history, limits, projection } = options;
-  const { host, proposals, time } = parts;
+  const { host, proposals, quota, time } = parts;
   return [
     parts.deadlines,
     // It reads the size of the recovered state, so it starts before the applier.
@@ -141,13 +145,15 @@ function listModules(options: NodeSettings, parts: CoreParts, events: NodeEvents
     parts.lag,
     parts.levels,
     parts.diskKeeper,
+    quota,
     parts.applier,
     parts.installer,
     parts.requests,
     parts.membership,
     parts.comparison,
     new MemoryCheck({ clock, limits, projection, onFailure: events.onFailure }),
-    new HistoryCompactor({ clock, history, host, limits, projection, proposals }),
+    new HistoryCompactor({ clock, history, host, limits, projection, proposals, quota }),
+    new ResultEvictor({ clock, host, limits, projection, proposals, quota, time }),
     new LeaseExpiry({ clock, host, limits, projection, proposals, time }),
     parts.watches,
     parts.commitNotifier,
@@ -204,7 +210,7 @@ function clusterParts(options: NodeSettings, host: RaftHost, events: NodeEvents)
 }
 
 function requestParts(options: NodeSettings, cluster: ClusterParts): RequestParts {
-  const { clock, identity, limits, projection } = options;
+  const { clock, identity, limits, logger, projection } = options;
   const { deadlines, diskKeeper, host, levels, requests, rounds, time, view } = cluster;
   const queue: QueueParts = {
     clock,
@@ -214,13 +220,23 @@ function requestParts(options: NodeSettings, cluster: ClusterParts): RequestPart
     route: () => host.route,
     describeNoLeader: () => describeNoLeader(host, view),
   };
-  const proposals = new Proposals({ ...queue, diskKeeper, host, levels, limits, projection });
   const reads = new Reads({ ...queue, host, limits, projection });
+  const quota = new MemoryQuota({ clock, host, limits, logger, projection, reads });
+  const proposals = new Proposals({
+    ...queue,
+    diskKeeper,
+    host,
+    levels,
+    limits,
+    projection,
+    quota,
+  });
   const operators = new OperatorRights(projection, { host, proposals, view });
   const reader = new StateReader({ clock, limits, projection, reads, rounds, time });
   return {
     proposals,
     reads,
+    quota,
     reader,
     changes: new MemberChanges({ ...queue, host, limits, operators, view }),
     transfers: new Transfers({ ...queue, host, id: identity.nodeId, limits, operators }),
@@ -277,7 +293,9 @@ function stateParts(
     limits,
     log,
     logger,
+    projection,
     snapshots,
+    snapshotter,
     onInstalled: (info, { state }) => {
       // First, or the snapshotter would count the installed entries as applied since its last one.
       snapshotter.onInstalled(info, state);

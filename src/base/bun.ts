@@ -10,6 +10,7 @@ interface BunGlobal {
     new (algorithm: "sha256", key: Uint8Array): Hasher;
     hash(algorithm: "sha256", text: string, encoding: "base64url"): string;
   };
+  gc(isSynchronous: boolean): void;
   zstdCompressSync(bytes: Uint8Array, options: { level: number }): Uint8Array;
   zstdDecompressSync(bytes: Uint8Array): Uint8Array;
 }

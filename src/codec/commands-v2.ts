@@ -12,6 +12,7 @@
  *     [2, 7, clusterId, revision]                                         finish a restore
  *     [2, 8, level]                                                       raise it beyond 4
  *     [2, 9, nonce]                                                       open a client session
+ *     [2, 10]                                                             evict old cached results
  *
  *     compare    [target, relation, key, end | nil, operand]
  *     operation  [0, key, end | nil, limit, revision, keysOnly, countOnly]     range
@@ -63,8 +64,9 @@ const FINISH_RESTORE = 7;
  */
 const RAISE_FURTHER = 8;
 const OPEN_SESSION = 9;
+const EVICT_RESULTS = 10;
 /** Number of fields by opcode, including the version and the opcode. */
-const COMMAND_FIELDS = [3, 4, 5, 4, 3, 4, 5, 4, 3, 3];
+const COMMAND_FIELDS = [3, 4, 5, 4, 3, 4, 5, 4, 3, 3, 2];
 
 const RANGE = 0;
 const PUT = 1;
@@ -89,6 +91,8 @@ function commandFields(command: Command): Field {
         command.level > HISTORY_LEVEL ? RAISE_FURTHER : RAISE_LEVEL,
         command.level,
       ];
+    case "evictResults":
+      return [VERSION_2, EVICT_RESULTS];
     case "finishRestore":
       return [VERSION_2, FINISH_RESTORE, command.clusterId, command.revision];
     case "openSession":
@@ -199,6 +203,8 @@ function readCommand(reader: ByteReader, fields: number): Command {
     }
     case OPEN_SESSION:
       return { op: "openSession", idempotencyKey: null, nonce: reader.text() };
+    case EVICT_RESULTS:
+      return { op: "evictResults", idempotencyKey: null };
     case FINISH_RESTORE: {
       const fields = { clusterId: clusterId(reader.text()), revision: revision(reader.integer()) };
       return { op: "finishRestore", idempotencyKey: null, ...fields };

@@ -48,6 +48,7 @@ const helloType = object<Hello>({
   etcdUrl: appended(orNull(address), null),
   checksForwardedAdminRequests: appended(boolean, false),
   sessionKey: appended(orNull(text(HELLO_TEXT_MAX)), null),
+  quotaBytes: appended(orNull(positive()), null),
 });
 
 const REFUSAL_CODES: readonly RefusalCode[] = [

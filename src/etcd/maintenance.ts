@@ -21,6 +21,12 @@ export function databaseBytes(node: PublicNodeState): number {
   return liveBytes + historyBytes;
 }
 
+/** Whether etcd's NOSPACE alarm applies, because the disk or the memory quota is full. */
+export function isOutOfSpace(node: PublicNodeState): boolean {
+  const { hasFreeDiskSpace, quota } = node.status.storageUsage();
+  return !hasFreeDiskSpace || quota?.state === "full";
+}
+
 /** For methods that any account may call, and that need nothing else from the service. */
 const AUTHENTICATE = { kind: "ownAccount" } as const;
 
@@ -31,7 +37,7 @@ export const maintenanceHandlers = {
   "/etcdserverpb.Maintenance/Alarm": async ({ action }, call) => {
     await call.send(AUTHENTICATE);
     const { node } = call.service;
-    const isRaised = action === "GET" && !node.status.storageUsage().hasFreeDiskSpace;
+    const isRaised = action === "GET" && isOutOfSpace(node);
     const alarm = { memberID: BigInt(node.status.vitals().id), alarm: "NOSPACE" } as const;
     return { header: call.headers.current(), alarms: isRaised ? [alarm] : [] };
   },

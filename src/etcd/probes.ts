@@ -6,7 +6,7 @@ import { renderMetric } from "../observe/metric-text";
 import type { PublicNodeState, Service } from "../service/service";
 import { sleep } from "../service/sleep";
 import type { Handlers } from "./calls";
-import { databaseBytes, ETCD_VERSION } from "./maintenance";
+import { databaseBytes, ETCD_VERSION, isOutOfSpace } from "./maintenance";
 
 /** How often a health watch checks for a change. */
 const HEALTH_POLL_MS = 250;
@@ -70,10 +70,9 @@ export function handleProbe(
 
 const UNAVAILABLE = { status: 503 } as const;
 
-/** `serializable=true` skips the check for a leader, and `exclude=NOSPACE` the disk check. */
+/** `serializable=true` skips the check for a leader, and `exclude=NOSPACE` the check for space. */
 function health(node: PublicNodeState, query: URLSearchParams): Response {
-  const isFull =
-    !node.status.storageUsage().hasFreeDiskSpace && !query.getAll("exclude").includes("NOSPACE");
+  const isFull = isOutOfSpace(node) && !query.getAll("exclude").includes("NOSPACE");
   const notReadyReason = query.get("serializable") === "true" ? null : node.status.notReadyReason();
   const hasNoLeader = notReadyReason !== null && node.status.vitals().leaderId === null;
   const reason = isFull ? "ALARM NOSPACE" : hasNoLeader ? "RAFT NO LEADER" : (notReadyReason ?? "");

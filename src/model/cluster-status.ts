@@ -82,4 +82,20 @@ export interface StorageUsage {
   readonly historyBytes: number;
   /** False while its disk is full. */
   readonly hasFreeDiskSpace: boolean;
+  /** null if no voter has a memory quota. */
+  readonly quota: QuotaStatus | null;
+}
+
+export const QUOTA_STATES = ["ok", "warning", "full"] as const;
+
+/** How much of the memory quota is in use. */
+export interface QuotaStatus {
+  /** `warning` from 80 % on, and `full` once writes can be rejected. */
+  readonly state: (typeof QUOTA_STATES)[number];
+  /** The smallest quota of a voter, and that voter. */
+  readonly quotaBytes: number;
+  readonly nodeId: NodeId;
+  /** Keys, values, leases and cached results, with their overhead. */
+  readonly dataBytes: number;
+  readonly historyBytes: number;
 }

@@ -66,12 +66,18 @@ export interface FinishRestoreCommand {
   readonly clusterId: ClusterId;
   readonly revision: Revision;
 }
+/** Evicts cached results that have reached their minimum age, however few newer ones exist. */
+export interface EvictResultsCommand {
+  readonly op: "evictResults";
+  readonly idempotencyKey: null;
+}
 /** A change to the replicated state. Raft treats its encoding as opaque bytes. */
 export type Command =
   | TxnCommand
   | CompactCommand
   | LevelCommand
   | FinishRestoreCommand
+  | EvictResultsCommand
   | GrantCommand
   | RenewCommand
   | RevokeCommand

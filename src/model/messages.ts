@@ -194,6 +194,8 @@ export interface Hello {
   readonly checksForwardedAdminRequests: boolean;
   /** The public key that verifies the sender's session tokens; null from versions without them. */
   readonly sessionKey: string | null;
+  /** The sender's memory quota; null if it has none. */
+  readonly quotaBytes: number | null;
 }
 
 /** The reason for refusing a connection. These codes appear in logs and in the status. */

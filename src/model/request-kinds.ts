@@ -253,6 +253,7 @@ const COMMANDS: { readonly [Op in Command["op"]]: CommandRules<Op> } = {
   ...REQUEST_KINDS,
   raiseLevel: LEADER_COMMAND,
   finishRestore: LEADER_COMMAND,
+  evictResults: LEADER_COMMAND,
 };
 const REQUESTS: { readonly [Kind in ServiceKind]: RequestRules<Kind> } = REQUEST_KINDS;
 

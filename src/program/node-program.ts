@@ -6,7 +6,6 @@ import { randomBytes, randomInt } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import packageJson from "../../package.json";
-import { defaultLimits } from "../actors/limits";
 import { linkLimitsFor } from "../actors/links/link-environment";
 import { PeerLinks, type PeerLinksOptions } from "../actors/links/peer-links";
 import type { StreamNetwork } from "../actors/links/stream";
@@ -25,6 +24,7 @@ import { logStartup } from "../observe/startup-log";
 import { bunClock } from "../platform/clock";
 import { createCryptography } from "../platform/cryptography";
 import { backupFile, DataDirectory } from "../platform/files";
+import { collectGarbageNear, detectMemoryLimit } from "../platform/memory";
 import { IDENTITY_FILE, recordAddressChange } from "../store/directory/identity";
 import { openStore } from "../store/directory/open-store";
 import { BufferingLog } from "../store/log/buffering-log";
@@ -42,6 +42,7 @@ import {
   serveClients,
 } from "./front-ends";
 import { awaitMembership, fetchMembers, type JoinInfo } from "./join";
+import { type MemoryPlan, planMemory, warnOfLargeQuota } from "./memory-plan";
 import { announcedAddress, firstPeerPort, givenAddresses, listenAddress } from "./peer-port";
 import { recover } from "./recover";
 import { onStopSignal } from "./stop-signals";
@@ -64,7 +65,11 @@ async function run(config: Config): Promise<void> {
   const removal = Promise.withResolvers<string>();
   const directory = new DataDirectory(config.dataDirectory);
   const cryptography = createCryptography();
+  const memoryLimitBytes = detectMemoryLimit();
+  warnOfLargeQuota(logger, memoryLimitBytes, config.quotaBytes);
+  collectGarbageNear(memoryLimitBytes);
   const { node, observatory } = createNode(config, {
+    memory: planMemory(memoryLimitBytes, config.quotaBytes),
     directory,
     logger,
     network: tcpNetwork(certificates.peer, config),
@@ -110,6 +115,7 @@ async function resolveJoinInfo(
 }
 
 interface NodeDependencies {
+  readonly memory: MemoryPlan;
   readonly directory: DataDirectory;
   readonly logger: Logger;
   readonly network: StreamNetwork;
@@ -126,7 +132,7 @@ interface ObservedNode {
 
 /** Opens the store and creates the node. Throws a `StartupError` or a `FatalError`. */
 function createNode(config: Config, dependencies: NodeDependencies): ObservedNode {
-  const { joinInfo, certificates, directory, logger, network, onRemoved } = dependencies;
+  const { joinInfo, certificates, directory, logger, memory, network, onRemoved } = dependencies;
   const { clusterToken, nodeId, restoreFile } = config;
   const opened = openStore(directory, {
     nodeId,
@@ -164,7 +170,7 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
     identity,
     startId: startId(randomInt(1, START_ID_LIMIT)),
     recovered,
-    log: new BufferingLog(store),
+    log: new BufferingLog(store, memory.storeLimits),
     projection,
     snapshots,
     compaction: config,
@@ -174,7 +180,7 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
     clock: bunClock,
     logger,
     timing: config,
-    limits: defaultLimits,
+    limits: memory.limits,
     apiAddress: apiAddressOf(config),
     etcdUrl: etcdUrlOf(config),
     sessionKey: dependencies.sessionKey,

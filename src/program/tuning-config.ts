@@ -1,6 +1,6 @@
-/** Parses the flags for timeouts, snapshots and history retention. */
+/** Parses the flags for timeouts, snapshots, history retention and the memory quota. */
 import { describeBadDuration, parseDurationMs } from "../base/durations";
-import { badFlag, type Flag, flag } from "./flags";
+import { badFlag, type Flag, flag, optional } from "./flags";
 
 export interface TuningConfig {
   /** The lower bound t of the election timeout, which is randomized in [t, 2t). */
@@ -12,6 +12,8 @@ export interface TuningConfig {
   /** The limits of the history that is retained for reads at a revision. */
   readonly historyBytes: number;
   readonly historyAgeMs: number;
+  /** null derives the quota from the memory limit. */
+  readonly quotaBytes: number | null;
 }
 
 /** Timers overflow at 2^31 ms, and the randomized timeout can be twice the configured one. */
@@ -36,6 +38,7 @@ export const TUNING_FLAGS: readonly Flag[] = [
   flag("snapshot-entries", "100000", "take a snapshot after this many applied entries"),
   flag("history-bytes", "256MiB", "memory limit for old revisions of keys"),
   flag("history-age", "60m", "how long old revisions are kept; 0s: no age limit"),
+  flag("quota-bytes", "from the memory limit", "memory for keys, history, leases and results"),
 ];
 
 type FlagValues = ReadonlyMap<string, string>;
@@ -48,6 +51,7 @@ export const readTuning = (given: FlagValues): TuningConfig => ({
   ...readTimes(given),
   ...readSnapshots(given),
   ...readHistory(given),
+  quotaBytes: optional(given, "quota-bytes", readSize),
 });
 
 function readTimes(given: FlagValues) {
@@ -85,10 +89,14 @@ function readSnapshots(given: FlagValues) {
 function readHistory(given: FlagValues) {
   const historyAgeMs = readDuration(given, "history-age");
   const text = valueOrDefault(given, "history-bytes");
+  return { historyBytes: readSize("--history-bytes", text), historyAgeMs };
+}
+
+function readSize(name: string, text: string): number {
   const [, count, unit] = /^([1-9][0-9]{0,8})(KiB|MiB|GiB)$/.exec(text) ?? [];
-  if (count === undefined) throw badFlag(`--history-bytes ${text} is not a size such as 256MiB`);
+  if (count === undefined) throw badFlag(`${name} ${text} is not a size such as 256MiB`);
   const power = { KiB: 1, MiB: 2, GiB: 3 }[unit ?? ""] ?? Number.NaN;
-  return { historyBytes: Number(count) * 1024 ** power, historyAgeMs };
+  return Math.min(Number(count) * 1024 ** power, Number.MAX_SAFE_INTEGER);
 }
 
 function readDuration(given: FlagValues, name: string): number {

@@ -39,7 +39,8 @@ function leading({ history = defaultHistory, isNew = false, limits = {} } = {}) 
     const shared = { clock, host: role, limits: { ...defaultLimits, ...limits }, projection };
     const levels = new Levels({ ...shared, identity, logger });
     levels.start();
-    compactor = new HistoryCompactor({ ...shared, history, proposals: { proposeAsLeader } });
+    const quota = { historyBytesMax: Number.POSITIVE_INFINITY };
+    compactor = new HistoryCompactor({ ...shared, history, quota, proposals: { proposeAsLeader } });
     compactor.start();
     return levels;
   };

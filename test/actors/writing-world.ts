@@ -36,6 +36,7 @@ export function writing(limits: Partial<NodeLimits> = {}) {
     },
     levels: { prepareForWrites: () => true },
     diskKeeper: { refuse: () => disk.refusal },
+    quota: { beginBatch: () => () => "accept" },
   });
   let lastNumber = 0;
   let lastIndex = 0;

@@ -26,5 +26,6 @@ export const helloOf = (id: number, differences: Partial<Hello> = {}): Hello => 
   etcdUrl: null,
   checksForwardedAdminRequests: true,
   sessionKey: null,
+  quotaBytes: null,
   ...differences,
 });

@@ -17,7 +17,7 @@ describe("handshake messages", () => {
   });
   test("decodes a hello without start ID, level and etcd URL", () => {
     const fields: unknown[] = foreign.unpack(encodeHello(helloOf(1)));
-    const earlier = foreign.pack(fields.slice(0, -5));
+    const earlier = foreign.pack(fields.slice(0, -6));
     const absent = { startId: null, levelMax: 0, checksForwardedAdminRequests: false };
     expect(decodeHello(earlier)).toEqual(helloOf(1, absent));
   });

@@ -81,6 +81,7 @@ export const healthyDiagnostics = (change: Partial<Diagnostics> = {}): Diagnosti
     syncs: 5,
     slowSyncMs: null,
   },
+  quota: null,
   comparison: null,
   store: { keys: 2, revision: revision(4) },
   ...change,

@@ -53,6 +53,7 @@ describe("a command line", () => {
       electionTimeoutMs: 500,
       snapshotIntervalMs: 300_000,
       snapshotEntries: 100_000,
+      quotaBytes: null,
       restoreFile: null,
       heartbeatIntervalMs: 100,
       historyAgeMs: 3_600_000,

@@ -239,6 +239,9 @@ export class KvModel {
         if (this.#level === 0) this.#compacted = this.#revision;
         this.#level = Math.max(this.#level, command.level);
         return this.#answer({ kind: "levelRaised", level: this.#level }, entry);
+      case "evictResults":
+        this.#answers.evictExpired(entry.timeMs);
+        return this.#answer({ kind: "compacted", compactedRevision: this.#compacted }, entry);
       case "finishRestore":
         throw new Error(`entry ${entry.index} finishes a restore, but there was none`);
     }

@@ -1,6 +1,6 @@
 import type { Command } from "../../src/model/command";
 import type { WriteCall } from "../../src/simulation/write-call";
-import type { IdempotencyLimits } from "../../src/store/kv/idempotency";
+import { EXPIRED_EVICTIONS_MAX, type IdempotencyLimits } from "../../src/store/kv/idempotency";
 import { textOf } from "./txn-model";
 
 /** The stored result of a request's first attempt. */
@@ -28,6 +28,13 @@ export class ResultCacheModel {
 
   add(answer: CachedModelResult): void {
     this.#cached.push(answer);
+  }
+
+  /** Evicts results that exceed the age limit. */
+  evictExpired(timeMs: number): void {
+    const { ageMsMin } = this.#limits;
+    const expired = this.#cached.filter((kept) => timeMs - kept.timeMs > ageMsMin).length;
+    this.#cached.splice(0, Math.min(expired, EXPIRED_EVICTIONS_MAX));
   }
 
   /** Evicts results that exceed both the age limit and the count limit. */

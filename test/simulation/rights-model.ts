@@ -88,7 +88,7 @@ export class RightsModel {
   /** Whether the entry at `index` may hold a command of an account; 0 stands for none. */
   admits(account: number, command: Command | WriteCall, index: number, leases: Leases): boolean {
     const isMaintenance =
-      ["compact", "raiseLevel", "renew"].includes(command.op) ||
+      ["compact", "evictResults", "raiseLevel", "renew"].includes(command.op) ||
       (command.op === "revoke" && command.isExpiry);
     if (account === 0 && isMaintenance) return true;
     const name = this.nameOf(account);
@@ -147,6 +147,7 @@ export function demandOf(command: Command | WriteCall, leases = NO_LEASES): Dema
     case "access":
       return ({ cluster }) => cluster === "administer";
     case "finishRestore":
+    case "evictResults":
       return () => false;
   }
 }

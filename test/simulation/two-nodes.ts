@@ -41,6 +41,7 @@ export const helloOf = (id: number, nodeProcess = 1): Hello => ({
   etcdUrl: null,
   checksForwardedAdminRequests: true,
   sessionKey: null,
+  quotaBytes: null,
 });
 
 /** Returns a peer, by default at its initial address. */

@@ -22,6 +22,10 @@ export interface AdvertisedInfo {
   readonly sessionKey?: string | undefined;
 }
 
+interface Introduction extends AdvertisedInfo {
+  readonly quotaBytes?: number | null;
+}
+
 interface HandshakeState {
   context(): RaftContext;
   /** Returns the cluster's current command level. */
@@ -31,14 +35,14 @@ interface HandshakeState {
 
 export class Handshake {
   readonly #identity: Identity;
-  readonly #introduction: AdvertisedInfo;
+  readonly #introduction: Introduction;
   readonly #context: () => RaftContext;
   readonly #level: () => number;
   readonly #clusterId: () => ClusterId;
 
   constructor(
     identity: Identity,
-    introduction: AdvertisedInfo,
+    introduction: Introduction,
     { clusterId, context, level }: HandshakeState,
   ) {
     this.#identity = identity;
@@ -69,6 +73,7 @@ export class Handshake {
       etcdUrl,
       checksForwardedAdminRequests: true,
       sessionKey: this.#introduction.sessionKey ?? null,
+      quotaBytes: this.#introduction.quotaBytes ?? null,
     };
   }
 

@@ -13,6 +13,7 @@ import type { LogIndex, Term } from "../../model/types";
 import { indexPlus, NO_ACCOUNT } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
 import type { DiskMonitor } from "../health/disk-monitor";
+import type { MemoryQuota } from "../health/memory-quota";
 import type { Levels } from "../levels";
 import type { RaftHost } from "../raft-host";
 import { Admission } from "./admission";
@@ -40,6 +41,7 @@ export interface ProposalsOptions extends QueueParts {
   readonly projection: Pick<KvProjection, "level">;
   readonly levels: Pick<Levels, "prepareForWrites">;
   readonly diskKeeper: Pick<DiskMonitor, "refuse">;
+  readonly quota: Pick<MemoryQuota, "beginBatch" | "catchUp">;
 }
 
 /** These refusals precede the check for a retry, so an earlier attempt may have been applied. */
@@ -54,6 +56,8 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   /** Front ends must acquire admission before reading a large body, or when `isOpen` is false. */
   readonly admission: Admission;
   readonly #options: ProposalsOptions;
+  /** Writes that exceed the quota, and whose earlier attempts this node would have applied. */
+  readonly #confirmed = new WeakSet<Pending<Proposal>>();
   #offered: readonly Pending<Proposal>[] = [];
   /** Writes that are appended but not applied. The term detects an entry that was overwritten. */
   readonly #appended = new Map<
@@ -90,7 +94,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   /** Client writes pass admission before their body is read. Other writes pass it here. */
   override submit(proposal: Proposal): void {
     const isAdmitted = proposal.origin === "client" ? this.free > 0 : this.admission.isOpen;
-    if (isAdmitted) super.submit(proposal);
+    if (isAdmitted || proposal.origin === "leader") super.submit(proposal);
     else this.#submitWhenAdmitted(proposal);
   }
 
@@ -216,14 +220,19 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     }
     const { batchBytesMax, batchCommandsMax } = this.#options.limits;
     const batch: Pending<Proposal>[] = [];
+    const checkQuota = this.#options.quota.beginBatch();
     let bytes = 0;
+    let delayed = 0;
     for (const write of this.waiting) {
       const { command } = write.request;
       const isFull = batch.length >= batchCommandsMax || bytes + command.length > batchBytesMax;
       if (isFull && batch.length > 0) break;
-      const refusal = this.#options.diskKeeper.refuse(command);
-      if (refusal !== null) {
-        this.settle(write, refusal);
+      const decision =
+        this.#options.diskKeeper.refuse(command) ?? checkQuota(command, this.#confirmed.has(write));
+      if (decision !== "accept") {
+        if (decision === "wait") delayed++;
+        else if (decision === "confirm") this.#confirm(write);
+        else this.settle(write, decision);
         continue;
       }
       this.waiting.delete(write);
@@ -235,7 +244,20 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     // The chart runs `appendProposals` or `declineProposals` in `machines/raft/leader.ts`.
     // The effects of this step call `onAppended` or `onDeclined`: see `EffectRunner`.
     if (batch.length > 0) this.#options.host.step({ type: "client.proposed", commands });
-    this.flushSoon();
+    if (this.waiting.size > delayed) this.flushSoon();
+    else this.retryLater();
+  }
+
+  /** A retry of an applied write must get its result, so catch up before rejecting it. */
+  #confirm(write: Pending<Proposal>): void {
+    const { clock, quota } = this.#options;
+    this.waiting.delete(write);
+    quota.catchUp(Math.max(1, write.dueMs - clock.nowMs()), (isCaughtUp) => {
+      this.tryAgain(write);
+      if (!isCaughtUp) return;
+      this.#confirmed.add(write);
+      this.flushSoon();
+    });
   }
 
   /**

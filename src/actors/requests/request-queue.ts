@@ -121,7 +121,8 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
 
   /** Returns null if the request was rejected. */
   protected enqueue(request: Request): Pending<Request> | null {
-    if (this.free <= 0) {
+    // The leader's own requests are few, and the others may be waiting for them to free memory.
+    if (request.origin === "leader" ? this.#isStopped : this.free <= 0) {
       request.settle(this.#isStopped ? shuttingDown(this.#unsentOutcome) : this.overloaded);
       return null;
     }

@@ -1,11 +1,16 @@
 /**
  * Receives a snapshot from the leader (Raft §7). It stores the chunks, verifies and loads the file
  * while the current state keeps serving, and installs it when the Raft machine requests that.
+ *
+ * If both states do not fit in memory, it only verifies the file's checksums. On installation it
+ * drops the current state and loads the file in one step, so that no request sees a partial state.
  */
 
+import { bun } from "../../base/bun";
 import type { RaftEffect } from "../../machines/raft/types";
 import { FatalError } from "../../model/errors";
 import { isSameSnapshot, type SnapshotInfo } from "../../model/types";
+import type { KvProjection } from "../../store/kv/kv-projection";
 import { type LogStore, NoSpaceError, SnapshotDamagedError } from "../../store/ports";
 import type { SnapshotReceiving, SnapshotStore } from "../../store/snapshots/snapshot-files";
 import type { LoadedSnapshot } from "../../store/snapshots/snapshot-loader";
@@ -13,10 +18,13 @@ import type { Clock } from "../clock";
 import type { Logger } from "../logger";
 import type { Module } from "../module";
 import type { RaftHost } from "../raft-host";
+import type { Snapshotter } from "./snapshotter";
 
 export const defaultInstallerLimits = {
   /** The pause between two slices of loading, which leaves CPU to other processes. */
   loadRestMs: 2,
+  /** The memory that the current and the incoming state may occupy together. */
+  installBytesMax: Number.POSITIVE_INFINITY,
 };
 export type InstallerLimits = Readonly<typeof defaultInstallerLimits>;
 
@@ -27,17 +35,24 @@ export interface SnapshotInstallerOptions {
   readonly limits: InstallerLimits;
   readonly log: LogStore;
   readonly logger: Logger;
+  readonly projection: Pick<KvProjection, "discardState" | "memoryUsage">;
   readonly snapshots: SnapshotStore;
+  readonly snapshotter: Pick<Snapshotter, "isWriting">;
   readonly host: Pick<RaftHost, "step">;
   /** Replaces the current state with the loaded one. */
   onInstalled(info: SnapshotInfo, loaded: LoadedSnapshot): void;
 }
+
+/** A smaller state is left to the regular garbage collection. */
+const COLLECTED_BYTES_MIN = 1024 * 1024;
 
 const NO_SPACE = "not enough disk space";
 
 interface Incoming {
   readonly receiving: SnapshotReceiving;
   loaded: LoadedSnapshot | null;
+  /** Whether the state did not fit beside the current one, so that `loaded` has only the head. */
+  isDiscarded: boolean;
 }
 
 export class SnapshotInstaller implements Module {
@@ -87,7 +102,7 @@ export class SnapshotInstaller implements Module {
     this.#incoming = null;
     const info = incoming.receiving.publish();
     if (replacesLog) log.reset({ index: info.lastIndex, term: info.lastTerm });
-    onInstalled(info, incoming.loaded);
+    onInstalled(info, incoming.isDiscarded ? this.#loadInPlace(info) : incoming.loaded);
     logger("info", "installed a snapshot from the leader", {
       index: info.lastIndex,
       bytes: info.byteLength,
@@ -95,27 +110,49 @@ export class SnapshotInstaller implements Module {
     });
   }
 
+  #loadInPlace(info: SnapshotInfo): LoadedSnapshot {
+    const { logger, projection, snapshots } = this.#options;
+    logger("warn", "two states do not fit in memory: this node pauses while it loads a snapshot");
+    const isLarge = this.#currentBytes >= COLLECTED_BYTES_MIN;
+    projection.discardState();
+    if (isLarge) bun?.gc(true);
+    return snapshots.load(info);
+  }
+
+  get #currentBytes(): number {
+    const { dataBytes, historyBytes } = this.#options.projection.memoryUsage;
+    return dataBytes + historyBytes;
+  }
+
   #incomingFor(snapshot: SnapshotInfo): Incoming {
     if (this.#incoming && isSameSnapshot(this.#incoming.receiving.info, snapshot))
       return this.#incoming;
     this.#drop();
-    this.#incoming = { receiving: this.#options.snapshots.receive(snapshot), loaded: null };
+    const receiving = this.#options.snapshots.receive(snapshot);
+    this.#incoming = { receiving, loaded: null, isDiscarded: false };
     return this.#incoming;
   }
 
   /** Loads the snapshot in slices, so that the node keeps responding to the leader. */
   #loadSlice(incoming: Incoming): void {
     if (this.#isStopped || incoming !== this.#incoming) return;
-    const { clock, limits, host, log } = this.#options;
+    const { clock, limits, host, log, snapshotter } = this.#options;
     const { receiving } = incoming;
     try {
-      incoming.loaded = receiving.loadSlice();
+      incoming.loaded ??= receiving.loadSlice();
     } catch (error) {
       if (!(error instanceof SnapshotDamagedError)) throw error;
       this.#fail(incoming, error.message);
       return;
     }
-    if (incoming.loaded === null) {
+    if (
+      incoming.loaded === null &&
+      this.#currentBytes + receiving.loadedBytes > limits.installBytesMax
+    ) {
+      receiving.discardState();
+      incoming.isDiscarded = true;
+    }
+    if (incoming.loaded === null || (incoming.isDiscarded && snapshotter.isWriting)) {
       clock.setTimeout(() => this.#loadSlice(incoming), limits.loadRestMs);
       return;
     }

@@ -119,6 +119,11 @@ export class Snapshotter implements Module {
     this.#options = options;
   }
 
+  /** Whether a snapshot is in progress. It keeps the state that it was started on in memory. */
+  get isWriting(): boolean {
+    return this.#writing !== null;
+  }
+
   /** Minimum log growth between snapshots: 1 KiB per entry, clamped to the limits. */
   get #logBytesMin(): number {
     const { limits, settings } = this.#options;

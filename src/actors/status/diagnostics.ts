@@ -1,7 +1,7 @@
 /** Collects a snapshot of a node's status for diagnostics and the dashboard. */
 import { quorumHasFreeSpace } from "../../machines/raft/context";
 import type { RaftContext, RaftTiming } from "../../machines/raft/types";
-import type { ClusterStatus } from "../../model/cluster-status";
+import type { ClusterStatus, QuotaStatus } from "../../model/cluster-status";
 import type { LogIndex, NodeId, Revision, Role } from "../../model/types";
 import type { Comparison } from "../health/state-comparison";
 import { getReachability, type PeerReachability, quorumAmong } from "../members/peer-reachability";
@@ -39,6 +39,7 @@ export interface Diagnostics {
     /** Sync latency if the disk is slow, and null otherwise. */
     readonly slowSyncMs: number | null;
   };
+  readonly quota: QuotaStatus | null;
   /** The latest state hash comparison, or null before the first. */
   readonly comparison: Comparison | null;
   /** Whether authentication is enabled. */
@@ -86,6 +87,7 @@ export function collectDiagnostics(
       syncs: log.syncs,
       slowSyncMs: diskKeeper.syncs.slowMs,
     },
+    quota: parts.quota.status(),
     comparison: parts.comparison.latest,
     needsAccounts: projection.access.isEnabled,
     store: { keys: projection.size, revision: projection.revision },

@@ -11,7 +11,7 @@ import { nodeMetrics } from "./node-facts";
 import { noLeaderMessage } from "./phrases";
 
 type Options = Pick<NodeSettings, "identity" | "log" | "projection" | "timing">;
-type Parts = Pick<NodeParts, "comparison" | "host" | "lag" | "proposals" | "view">;
+type Parts = Pick<NodeParts, "comparison" | "host" | "lag" | "proposals" | "quota" | "view">;
 
 export class LocalStatus {
   /** True once the node intends to stop. It keeps serving, but clients should move elsewhere. */
@@ -69,7 +69,8 @@ export class LocalStatus {
   storageUsage(): StorageUsage {
     const { log, projection } = this.#options;
     const { byteLength: liveBytes, historyBytes } = projection;
-    return { liveBytes, historyBytes, hasFreeDiskSpace: log.hasFreeSpace };
+    const quota = this.#parts.quota.status();
+    return { liveBytes, historyBytes, hasFreeDiskSpace: log.hasFreeSpace, quota };
   }
 
   /** Returns why the node is not ready, or null if it is. A short election does not count. */
@@ -94,6 +95,7 @@ export class LocalStatus {
       report: view.ownReport(),
       revision: projection.revision,
       keys: projection.size,
+      quota: this.#parts.quota.status(),
       log,
       baseIndex: host.context.log.baseIndex,
       links: view.links(),

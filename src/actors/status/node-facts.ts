@@ -1,6 +1,6 @@
 /** Builds log pages, node reports and metrics. */
 
-import type { ClusterStatus } from "../../model/cluster-status";
+import type { ClusterStatus, QuotaStatus } from "../../model/cluster-status";
 import { compacted, type RequestError } from "../../model/errors";
 import type { NodeReport } from "../../model/messages";
 import { gauge, type Metric } from "../../model/metric";
@@ -65,6 +65,7 @@ export interface MetricSources {
   readonly report: NodeReport;
   readonly revision: Revision;
   readonly keys: number;
+  readonly quota: QuotaStatus | null;
   readonly log: LogStore;
   /** Entries up to here are compacted. */
   readonly baseIndex: LogIndex;
@@ -121,6 +122,7 @@ export function nodeMetrics(sources: MetricSources): readonly Metric[] {
       differingStates(sources.comparison),
     ),
     gauge("balsa_disk_has_room", "0 while the disk reserve is in use", log.hasFreeSpace ? 1 : 0),
+    ...(sources.quota === null ? [] : quotaMetrics(sources.quota)),
     {
       name: "balsa_link_open",
       help: "1 while the link to the peer is open",
@@ -131,6 +133,14 @@ export function nodeMetrics(sources: MetricSources): readonly Metric[] {
     counter("balsa_log_syncs_total", "Data syncs of the log", log.syncs),
   ];
 }
+
+const quotaMetrics = ({ dataBytes, historyBytes, quotaBytes, state }: QuotaStatus) => [
+  gauge("balsa_quota_bytes", "Smallest memory quota of a voter", quotaBytes),
+  gauge("balsa_data_bytes", "Memory of keys, leases and cached results", dataBytes),
+  gauge("balsa_history_bytes", "Memory of old revisions", historyBytes),
+  gauge("balsa_quota_warning", "1 while the data uses 80 % of the quota", state === "ok" ? 0 : 1),
+  gauge("balsa_quota_full", "1 while the quota rejects writes", state === "full" ? 1 : 0),
+];
 
 const differingStates = (comparison: Comparison | null): number =>
   comparison === null || comparison.groups.length === 1 ? 0 : comparison.groups.length;

@@ -1,6 +1,7 @@
 /**
  * Status messages and formatting helpers shared by logs, `GET /v1/why`, errors and the dashboard.
  */
+import type { QuotaStatus } from "../../model/cluster-status";
 import type { NodeId, Term } from "../../model/types";
 
 /** Example: "node 2 is the leader of term 3". `own` is this node's id. */
@@ -20,6 +21,24 @@ export const DISK_ON_RESERVE = "the disk of this node is full: the reserved spac
 
 export const slowDiskMessage = (syncMs: number): string =>
   `the disk of this node is slow: syncs take ${duration(syncMs)}`;
+
+export const QUOTA_FULL = "the memory quota is exhausted";
+
+/** Describes the use of the memory quota, and the next step if it is running out. */
+export function quotaMessage({ dataBytes, nodeId, quotaBytes, state }: QuotaStatus): string {
+  const percent = Math.floor((100 * dataBytes) / quotaBytes);
+  const sizes = `${formatBytes(dataBytes)} of ${formatBytes(quotaBytes)} on node ${nodeId}`;
+  const usage = `the data uses ${percent} % of the memory quota (${sizes})`;
+  return state === "ok" ? usage : `${usage}: delete keys or give the nodes more memory`;
+}
+
+const BYTE_UNITS = ["bytes", "KiB", "MiB", "GiB", "TiB"];
+
+/** Formats a rounded size, such as "612 bytes" or "1.5 MiB". */
+export function formatBytes(bytes: number): string {
+  const power = Math.min(Math.floor(Math.log2(Math.max(1, bytes)) / 10), BYTE_UNITS.length - 1);
+  return `${Number((bytes / 1024 ** power).toFixed(1))} ${BYTE_UNITS[power]}`;
+}
 
 const SECOND_MS = 1_000;
 const MINUTE_MS = 60 * SECOND_MS;

@@ -146,6 +146,7 @@ const COMMAND_NAMES = {
   compact: "COMPACT",
   raiseLevel: "LEVEL",
   finishRestore: "RESTORE",
+  evictResults: "EVICT RESULTS",
   openSession: "OPEN SESSION",
   grant: "GRANT LEASE",
   renew: "RENEW LEASES",

@@ -14,6 +14,7 @@ import {
   formatNodes,
   leaderMessage,
   noLeaderMessage,
+  quotaMessage,
   slowDiskMessage,
 } from "../../actors/status/phrases";
 import { describeExpiry, isExpiring } from "../../base/certificates";
@@ -54,6 +55,7 @@ export function explain(evidence: HealthInputs): HealthReport {
     ready,
     explainState(evidence),
     explainDisk(evidence),
+    ...explainMemory(evidence),
     ...followers,
     ...explainPeers(evidence),
     ...explainMembership(evidence),
@@ -124,6 +126,16 @@ function explainDisk(evidence: HealthInputs): HealthCheck {
     says: says ?? "the disk has free space and is responsive",
     numbers,
   };
+}
+
+function explainMemory({ diagnostics: { quota } }: HealthInputs): readonly HealthCheck[] {
+  if (quota === null) return [];
+  const numbers = {
+    quota_bytes: quota.quotaBytes,
+    data_bytes: quota.dataBytes,
+    history_bytes: quota.historyBytes,
+  };
+  return [{ about: "memory", ok: quota.state === "ok", says: quotaMessage(quota), numbers }];
 }
 
 /** Explains why a leader with a full disk has not transferred leadership. */

@@ -6,6 +6,7 @@ import {
   duration,
   formatCount,
   QUORUM_LOW_ON_SPACE,
+  QUOTA_FULL,
   transferMessage,
 } from "../../actors/status/phrases";
 import type { HealthCheck, HealthInputs } from "./evidence";
@@ -16,6 +17,7 @@ export type WritesCode =
   | "no_quorum"
   | "queue_full"
   | "disk_full"
+  | "quota_full"
   | "transferring"
   | "leaving"
   | "not_durable"
@@ -71,6 +73,9 @@ function describeRejection({ diagnostics, state }: HealthInputs): Diagnosis {
   }
   if (!disk.quorumHasFreeSpace) {
     return ["disk_full", `${QUORUM_LOW_ON_SPACE}: sets are rejected, deletes still work`];
+  }
+  if (diagnostics.quota?.state === "full") {
+    return ["quota_full", `${QUOTA_FULL}: writes that add data are rejected, deletes still work`];
   }
   if (writes.inFlight >= writes.max) {
     return [

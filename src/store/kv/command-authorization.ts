@@ -56,6 +56,7 @@ export function isAllowed(state: KvState, id: AccountId, command: StoredCommand)
     case "access":
       return hasClusterRight(account, "administer");
     case "finishRestore":
+    case "evictResults":
       return false;
   }
 }
@@ -64,6 +65,7 @@ export function isAllowed(state: KvState, id: AccountId, command: StoredCommand)
 const isInternalCommand = (command: StoredCommand): boolean =>
   command.op === "raiseLevel" ||
   command.op === "finishRestore" ||
+  command.op === "evictResults" ||
   command.op === "compact" ||
   command.op === "renew" ||
   (command.op === "revoke" && command.isExpiry);

@@ -47,6 +47,9 @@ export const IDEMPOTENCY_LIMITS: IdempotencyLimits = {
   evictionsPerEntryMax: 4,
 };
 
+/** The results that one `evictResults` command evicts. It must be equal on all nodes. */
+export const EXPIRED_EVICTIONS_MAX = 2000;
+
 interface ListNode extends CachedResult {
   newer: ListNode | null;
 }
@@ -85,14 +88,33 @@ export class IdempotencyTable {
     for (let count = 0; count < this.limits.evictionsPerEntryMax; count++) {
       const oldest = this.#oldest;
       if (oldest === null || !this.#mayEvict(oldest, nowMs)) return;
-      this.#oldest = oldest.newer;
-      if (this.#oldest === null) this.#newest = null;
-      const sameKey = this.#byKey.get(oldest.key) ?? [];
-      if (sameKey.length > 1) sameKey.shift();
-      else this.#byKey.delete(oldest.key);
-      this.size--;
+      this.#removeOldest(oldest);
       onEvicted(oldest);
     }
+  }
+
+  /** Whether the oldest result has reached the minimum age. */
+  hasExpired(nowMs: number): boolean {
+    return this.#oldest !== null && nowMs - this.#oldest.timeMs > this.limits.ageMsMin;
+  }
+
+  /** Like `evict`, but by age alone and up to `EXPIRED_EVICTIONS_MAX` results. */
+  evictExpired(nowMs: number, onEvicted: (cached: CachedResult) => void): void {
+    for (let count = 0; count < EXPIRED_EVICTIONS_MAX; count++) {
+      const oldest = this.#oldest;
+      if (oldest === null || !this.hasExpired(nowMs)) return;
+      this.#removeOldest(oldest);
+      onEvicted(oldest);
+    }
+  }
+
+  #removeOldest(oldest: ListNode): void {
+    this.#oldest = oldest.newer;
+    if (this.#oldest === null) this.#newest = null;
+    const sameKey = this.#byKey.get(oldest.key) ?? [];
+    if (sameKey.length > 1) sameKey.shift();
+    else this.#byKey.delete(oldest.key);
+    this.size--;
   }
 
   /**

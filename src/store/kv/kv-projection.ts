@@ -53,6 +53,13 @@ import type { KeyId } from "./key-index";
 import { KvState } from "./kv-state";
 import { grant, renew, revoke } from "./lease-commands";
 import type { LeaseTable } from "./leases";
+import {
+  classifyKey,
+  estimateGrowth,
+  type KeyUse,
+  type MemoryUsage,
+  measureState,
+} from "./memory-usage";
 import { type KeyHistory, type KeyRange, readHistory, readRange } from "./reads";
 import { findSessionUse } from "./session-commands";
 import { computeDigest } from "./state-hash";
@@ -124,6 +131,9 @@ export class KvProjection {
   get historyBytes(): number {
     return this.state.historyBytes;
   }
+  get memoryUsage(): MemoryUsage {
+    return measureState(this.state);
+  }
   /** Whether compacted history is still waiting to be freed by later entries. */
   get hasHistoryToFree(): boolean {
     return this.state.hasHistoryToFree;
@@ -188,6 +198,21 @@ export class KvProjection {
     return this.range({ key, end: null, revision: at }).items()[0];
   }
 
+  /** See `estimateGrowth` in `memory-usage.ts`. */
+  estimateGrowth(command: StoredCommand, scope: "data" | "total"): number {
+    return estimateGrowth(this.state, command, scope);
+  }
+
+  /** See `KeyUse` in `memory-usage.ts`. */
+  classifyKey(idempotencyKey: string): KeyUse {
+    return classifyKey(this.state, idempotencyKey);
+  }
+
+  /** Whether `evictResults` would evict anything at this log time. */
+  hasExpiredResults(timeMs: number): boolean {
+    return this.state.cachedResults.hasExpired(timeMs);
+  }
+
   /** Returns the revision to compact to in order to free `bytes`; see `KvState`. */
   revisionThatFrees(bytes: number, eventsMax: number): Revision {
     return this.state.revisionThatFrees(bytes, eventsMax);
@@ -250,6 +275,12 @@ export class KvProjection {
     assert(other !== this, "a projection adopts another one's state");
     this.state = other.state;
     other.state = new KvState(other.limits);
+    this.#scrub = null;
+  }
+
+  /** Drops the state to free its memory. Another must replace it before anything reads it. */
+  discardState(): void {
+    this.replaceState(new KvProjection(this.limits));
   }
 
   /** Installs a state that was loaded from a snapshot. The store must be empty. */
@@ -331,6 +362,8 @@ export class KvProjection {
         return this.#revoke(command);
       case "access":
         return this.#changeAccess(command);
+      case "evictResults":
+        return this.#evictResults();
       case "finishRestore":
         return this.#finishRestore(command);
       case "raiseLevel":
@@ -352,6 +385,13 @@ export class KvProjection {
     if (at < state.compactedRevision) return this.#refuse("compacted");
     state.compact(revision(at));
     return { kind: "compacted", compactedRevision: revision(at), ...this.#decision() };
+  }
+
+  /** Reports the same result as a compaction that leaves the history unchanged. */
+  #evictResults(): CommandResult {
+    const { cachedResults, compactedRevision, lastTimeMs } = this.state;
+    cachedResults.evictExpired(lastTimeMs, this.#onEvicted);
+    return { kind: "compacted", compactedRevision, ...this.#decision() };
   }
 
   /** Takes effect once. Revisions of other restores of the backup then count as compacted. */

@@ -14,7 +14,7 @@ import type { StateView } from "../kv/state-view";
 import { type FileSystem, SnapshotDamagedError, type SnapshotHead } from "../ports";
 import { keepOnly, SnapshotFile, snapshotName } from "./snapshot-file";
 import { encodeSnapshot } from "./snapshot-format";
-import { type LoadedSnapshot, SnapshotLoader } from "./snapshot-loader";
+import { type LoadedSnapshot, loadSnapshot, SnapshotLoader } from "./snapshot-loader";
 
 export interface SnapshotFilesOptions {
   readonly fileSystem: FileSystem;
@@ -64,6 +64,23 @@ export class SnapshotFiles {
       file,
       publish: (info) => this.#publish(file, info, this.#selectRetained(info)),
     });
+  }
+
+  /** Loads a published snapshot, and blocks meanwhile. Throws `FatalError`. */
+  load(info: SnapshotInfo): LoadedSnapshot {
+    const { clusterId, fileSystem, makeProjection, onFatal } = this.#options;
+    const path = fileSystem.describe(snapshotName(info));
+    const read = (offset: number, byteLength: number) => this.read(info, offset, byteLength);
+    const file = { path, read, size: () => info.byteLength };
+    try {
+      return loadSnapshot({ file, makeProjection, expected: { ...info, clusterId } });
+    } catch (error) {
+      if (!(error instanceof SnapshotDamagedError)) throw error;
+      const nextStep = "check the disk, then start the node again: it skips a corrupt snapshot";
+      const fatal = new FatalError("snapshot_corrupted", error.message, { file: path, nextStep });
+      onFatal(fatal);
+      throw fatal;
+    }
   }
 
   /** Starts receiving a snapshot. Only one transfer runs at a time. */
@@ -269,6 +286,16 @@ class SnapshotReceiver {
       if (error instanceof StartupError) throw new SnapshotDamagedError(error.message);
       throw error;
     }
+  }
+
+  /** See `SnapshotLoader`. */
+  get loadedBytes(): number {
+    return this.#loader?.loadedBytes ?? 0;
+  }
+
+  /** See `SnapshotLoader`. After `publish`, the state can be loaded with `SnapshotFiles.load`. */
+  discardState(): void {
+    this.#loader?.discardState();
   }
 
   /** Publishes the snapshot and removes all others, because the log no longer connects to them. */

@@ -17,6 +17,7 @@ import { ItemFields } from "../kv/item-bytes";
 import type { KvProjection } from "../kv/kv-projection";
 import { KvState } from "../kv/kv-state";
 import { type Lease, readLease } from "../kv/leases";
+import { measureState } from "../kv/memory-usage";
 import { readSession } from "../kv/sessions";
 import { KEPT_VERSION, KEY_EVENT, VERSION_EVENT } from "../kv/state-view";
 import { type File, SnapshotDamagedError, type SnapshotHead } from "../ports";
@@ -64,7 +65,8 @@ export interface SnapshotLoaderOptions {
 export class SnapshotLoader {
   readonly #options: SnapshotLoaderOptions;
   readonly #projection: KvProjection;
-  readonly #builder: StateBuilder;
+  /** null after `discardState`. */
+  #builder: StateBuilder | null;
   readonly #item = new ItemFields();
   readonly #byteLength: number;
   /** Where the next record begins. */
@@ -95,6 +97,16 @@ export class SnapshotLoader {
       if (error instanceof MalformedError) throw this.#damaged(error.detail);
       throw error;
     }
+  }
+
+  /** The estimated memory of what is loaded so far. */
+  get loadedBytes(): number {
+    return this.#builder?.memoryBytes ?? 0;
+  }
+
+  /** Frees what is loaded. Further steps only verify the checksums, and yield an empty state. */
+  discardState(): void {
+    this.#builder = null;
   }
 
   /** Returns the snapshot's metadata. Valid once it is fully loaded. */
@@ -129,35 +141,37 @@ export class SnapshotLoader {
   }
 
   #loadRecord(kind: number | undefined, payload: Uint8Array): void {
+    const builder = this.#builder;
     if (kind === HEAD && this.#head === null) {
       this.#head = this.#check(decodeHead(payload));
+    } else if (builder === null) {
+      return;
     } else if (kind === ITEMS && this.#head !== null && this.#kind <= ITEMS) {
       const reader = new ByteReader("snapshot", decodeBlock(payload));
-      while (!reader.isAtEnd) this.#builder.addItem(this.#item.read(reader));
+      while (!reader.isAtEnd) builder.addItem(this.#item.read(reader));
     } else if (kind === CACHED_RESULTS && this.#head !== null && this.#kind <= CACHED_RESULTS) {
       const reader = new ByteReader("snapshot", decodeBlock(payload));
-      while (!reader.isAtEnd)
-        this.#builder.addCachedResult(readCachedResult(reader, this.#head.level));
+      while (!reader.isAtEnd) builder.addCachedResult(readCachedResult(reader, this.#head.level));
     } else if (kind === HISTORY && this.#head !== null && this.#kind <= HISTORY) {
       const reader = new ByteReader("snapshot", decodeBlock(payload));
-      while (!reader.isAtEnd) this.#addChange(reader);
+      while (!reader.isAtEnd) this.#addChange(builder, reader);
     } else if (kind === LEASES && this.#head !== null) {
       const reader = new ByteReader("snapshot", decodeBlock(payload));
-      while (!reader.isAtEnd) this.#builder.addLease(readLease(reader, this.#head.level));
+      while (!reader.isAtEnd) builder.addLease(readLease(reader, this.#head.level));
     } else if (kind === SESSIONS && this.#head !== null) {
       const reader = new ByteReader("snapshot", decodeBlock(payload));
-      while (!reader.isAtEnd) this.#builder.addSession(readSession(reader));
+      while (!reader.isAtEnd) builder.addSession(readSession(reader));
     } else {
       fail("a record is out of order");
     }
     this.#kind = kind;
   }
 
-  #addChange(reader: ByteReader): void {
+  #addChange(builder: StateBuilder, reader: ByteReader): void {
     const typeByte = reader.u8();
-    if (typeByte === KEY_EVENT) this.#builder.addPresent(readKey(reader));
-    else if (typeByte === VERSION_EVENT) this.#builder.addVersion(this.#item.read(reader), true);
-    else if (typeByte === KEPT_VERSION) this.#builder.addVersion(this.#item.read(reader), false);
+    if (typeByte === KEY_EVENT) builder.addPresent(readKey(reader));
+    else if (typeByte === VERSION_EVENT) builder.addVersion(this.#item.read(reader), true);
+    else if (typeByte === KEPT_VERSION) builder.addVersion(this.#item.read(reader), false);
     else fail(`unknown kind ${typeByte} of change`);
   }
 
@@ -184,7 +198,7 @@ export class SnapshotLoader {
     }
     if (this.#offset + byteLength !== this.#byteLength)
       fail("unexpected bytes after the last record");
-    this.#projection.restore(this.#builder.finish(this.#head));
+    if (this.#builder !== null) this.#projection.restore(this.#builder.finish(this.#head));
     return { head: this.#head, state: this.#projection };
   }
 
@@ -235,6 +249,11 @@ export class StateBuilder {
 
   constructor(limits: IdempotencyLimits) {
     this.#state = new KvState(limits);
+  }
+
+  get memoryBytes(): number {
+    const { dataBytes, historyBytes } = measureState(this.#state);
+    return dataBytes + historyBytes;
   }
 
   /**

@@ -34,6 +34,7 @@ test("a snapshot is loaded in slices, with pauses for other work", () => {
     limits: defaultLimits,
     log: { prepareReset: () => true } as unknown as LogStore,
     logger: () => {},
+    projection: foldOf(1),
     snapshots: { receive: () => receiving } as unknown as SnapshotStore,
     host: { step: ({ type }) => steps.push(type) },
     onInstalled: () => {},

@@ -1,0 +1,78 @@
+/** Finds the memory limit of this process, and keeps garbage from exceeding it. */
+import { readFileSync } from "node:fs";
+import { totalmem } from "node:os";
+import { dirname, join } from "node:path";
+
+/** Returns the contents of a file, or null if it cannot be read. */
+export type ReadText = (path: string) => string | null;
+
+function readText(path: string): string | null {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    // Other systems, and controllers that are not enabled, have no such file.
+    return null;
+  }
+}
+
+/** Returns the lowest limit of the machine, the process and its control groups, in bytes. */
+export function detectMemoryLimit(read: ReadText = readText, machineBytes = totalmem()): number {
+  const processLimits = [
+    ...(read("/proc/self/limits") ?? "").matchAll(/^Max (?:data size|address space) +(\d+)/gm),
+  ].map(([, bytes]) => bytes);
+  const groupLimits = controlGroupFiles(read("/proc/self/cgroup") ?? "").map(read);
+  // "max" and missing files are not positive numbers.
+  const limits = [...processLimits, ...groupLimits].map(Number).filter((bytes) => bytes > 0);
+  return Math.min(machineBytes, ...limits);
+}
+
+/**
+ * Lists the limit files of the process's groups and their ancestors. In a container, the root of
+ * the mounted hierarchy is the container's own group.
+ */
+function controlGroupFiles(membership: string): readonly string[] {
+  const files: string[] = [];
+  for (const [, controllers = "", path = "/"] of membership.matchAll(/^\d+:([^:]*):(\/.*)$/gm)) {
+    const isVersion1 = controllers.split(",").includes("memory");
+    if (!isVersion1 && controllers !== "") continue;
+    const root = isVersion1 ? "/sys/fs/cgroup/memory" : "/sys/fs/cgroup";
+    const names = isVersion1 ? ["memory.limit_in_bytes"] : ["memory.max", "memory.high"];
+    for (let group = path; ; group = dirname(group)) {
+      files.push(...names.map((name) => join(root, group, name)));
+      if (group === "/") break;
+    }
+  }
+  return files;
+}
+
+/** Garbage is collected early above this share of the limit. */
+const COLLECT_FROM_SHARE = 0.7;
+/** The growth between two early collections, as a share of the limit. */
+const COLLECT_EVERY_SHARE = 0.04;
+/** An upper estimate of the allocation rate. It determines how soon to check again. */
+const ALLOCATED_BYTES_PER_MS = 2 * 1024 * 1024;
+const CHECK_MS_MIN = 10;
+const CHECK_MS_MAX = 1000;
+
+/**
+ * Collects garbage when the process nears `limitBytes`. The runtime would let the heap double
+ * first, and the kernel would kill a process whose live data fits easily.
+ */
+export function collectGarbageNear(limitBytes: number): void {
+  let lowestBytes = 0;
+  const check = () => {
+    const residentBytes = process.memoryUsage.rss();
+    lowestBytes = Math.min(lowestBytes, residentBytes);
+    const dueBytes = Math.max(
+      COLLECT_FROM_SHARE * limitBytes,
+      lowestBytes + COLLECT_EVERY_SHARE * limitBytes,
+    );
+    if (residentBytes >= dueBytes) {
+      Bun.gc(true);
+      lowestBytes = process.memoryUsage.rss();
+    }
+    const delayMs = (dueBytes - residentBytes) / ALLOCATED_BYTES_PER_MS;
+    setTimeout(check, Math.min(Math.max(delayMs, CHECK_MS_MIN), CHECK_MS_MAX)).unref();
+  };
+  check();
+}

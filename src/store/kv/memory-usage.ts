@@ -1,0 +1,81 @@
+/**
+ * Estimates the memory that the state occupies and that a command adds to it. The estimates follow
+ * from the replicated state alone, so all nodes agree on them. They never affect how an entry is
+ * applied, so a release may change them.
+ */
+import type { StoredCommand } from "../../codec/commands";
+import { OWNER_LEVEL, SESSION_LEVEL } from "../../model/levels";
+import { parseSessionKey } from "../../model/session";
+import type { Operation } from "../../model/txn";
+import { valueBytes } from "../../model/txn-summary";
+import type { Key } from "../../model/types";
+import type { KvState } from "./kv-state";
+
+/** The memory of a key beyond its name and value. */
+export const KEY_BYTES = 100;
+export const LEASE_BYTES = 400;
+/** The memory of a cached result with its idempotency key, and likewise of a session. */
+export const RESULT_BYTES = 400;
+
+export interface MemoryUsage {
+  /** Keys, current values, leases and cached results. Compaction cannot free them. */
+  readonly dataBytes: number;
+  /** The part of `dataBytes` that cached results occupy. */
+  readonly resultBytes: number;
+  readonly historyBytes: number;
+}
+
+export function measureState(state: KvState): MemoryUsage {
+  const { byteLength, cachedResults, historyBytes, keyCount, leases, level, sessions } = state;
+  // Earlier levels cannot evict these results. Counting them could block writes permanently.
+  const exempt = level < OWNER_LEVEL ? cachedResults.limits.newerKeysMin : 0;
+  const results = Math.max(0, cachedResults.size - exempt) + sessions.size + sessions.resultCount;
+  const resultBytes = results * RESULT_BYTES;
+  const dataBytes = byteLength + keyCount * KEY_BYTES + leases.size * LEASE_BYTES + resultBytes;
+  return { dataBytes, resultBytes, historyBytes };
+}
+
+/**
+ * `known`: a command with this key will not be executed, because it is a retry or its session has
+ * expired. `replaces`: its result replaces an earlier one of its session. `new`: it adds a result.
+ */
+export type KeyUse = "known" | "replaces" | "new";
+
+export function classifyKey(state: KvState, idempotencyKey: string): KeyUse {
+  const key = state.level >= SESSION_LEVEL ? parseSessionKey(idempotencyKey) : null;
+  if (key === null) return state.cachedResults.get(idempotencyKey).length > 0 ? "known" : "new";
+  const session = state.sessions.get(key.session);
+  if (session === undefined) return "known";
+  const last = session.slots.get(key.slot);
+  if (last === undefined) return "new";
+  return last.sequence >= key.sequence ? "known" : "replaces";
+}
+
+/**
+ * Returns the most that a command can add, apart from its cached result. `total` includes the
+ * history, which keeps replaced values. `data` does not, so it is 0 unless a value grows.
+ */
+export function estimateGrowth(
+  state: KvState,
+  command: StoredCommand,
+  scope: "data" | "total",
+): number {
+  const currentBytes = (key: Key) => {
+    const current = state.currentVersion(state.versions.idOf(key));
+    return current === null ? 0 : current.byteLength + KEY_BYTES;
+  };
+  const ofPut = (key: Key, bytes: number) =>
+    Math.max(0, key.length + bytes + KEY_BYTES - (scope === "data" ? currentBytes(key) : 0));
+  const ofOperation = (operation: Operation): number => {
+    if (operation.op === "txn") return ofBranches(operation.success, operation.failure);
+    if (operation.op !== "put") return 0;
+    if (operation.value !== null) return ofPut(operation.key, valueBytes(operation.value));
+    return scope === "data" ? 0 : currentBytes(operation.key);
+  };
+  const ofBranches = (...branches: (readonly Operation[])[]) =>
+    Math.max(...branches.map((branch) => branch.reduce((sum, one) => sum + ofOperation(one), 0)));
+
+  if (command.op === "set") return ofPut(command.key, command.value.end - command.value.start);
+  if (command.op === "txn") return ofBranches(command.success, command.failure);
+  return command.op === "grant" ? LEASE_BYTES : 0;
+}
