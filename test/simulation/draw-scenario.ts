@@ -13,6 +13,7 @@ import { apiQuery } from "./actions/api-query";
 import { apiRequest } from "./actions/api-request";
 import { changeRights } from "./actions/change-rights";
 import { clientFault } from "./actions/client-fault";
+import { sessionWriter } from "./actions/session-writer";
 import { upgrade } from "./actions/upgrade";
 import { useAccount } from "./actions/use-account";
 import { wrongClock } from "./actions/wrong-clock";
@@ -67,6 +68,7 @@ export function drawScenario(seed: string): Scenario {
   const last = { setup, id: rest.id + access.length };
   const clients = drawClients(random.fork("clients"), last, pace);
   const all = [...actions, ...memberChanges, ...upgrades, ...coordination, ...access, ...clients];
+  all.push(drawSessionWriter(random.fork("sessions"), { setup, id: all.length }, pace));
   return {
     seed,
     setup,
@@ -167,6 +169,11 @@ function drawClients(random: Seeded, { id, setup }: Plan, { durationMs }: Pace):
     const params = kind.draw(random, { setup, id: id + position });
     return { id: id + position, atMs, kind: kind.name, params };
   });
+}
+
+function drawSessionWriter(random: Seeded, plan: Plan, { durationMs }: Pace): Action {
+  const atMs = Math.round(random.between(0, durationMs / 3));
+  return { id: plan.id, atMs, kind: sessionWriter.name, params: sessionWriter.draw(random, plan) };
 }
 
 const drawPace = (random: Seeded): Pace =>

@@ -40,6 +40,9 @@ const often = { compareMs: 1000, scrubEveryMs: 1000, watchProgressMs: 1000 } as 
 /** Low retention of cached results. Retries must arrive within it to be deduplicated. */
 const smallCacheLimits = { ageMsMin: 6000, newerKeysMin: 120, evictionsPerEntryMax: 4 } as const;
 
+/** Sessions expire between two writes, and even between two attempts of one. */
+const shortSessions = { idleMsMin: 400, newerUsesMin: 0, sessionsMax: 2 } as const;
+
 type Limits = Pick<
   NodeRecipe,
   "limits" | "storeLimits" | "idempotencyLimits" | "compaction" | "history"
@@ -59,7 +62,10 @@ export function limitsOf({ isCramped, isForgetful, segmentBytesMax, snapshots }:
       ? { snapshotEntries: snapshots.entries, snapshotIntervalMs: snapshots.intervalMs }
       : simulatedSnapshotSettings,
     history: isCramped ? shortHistory : defaultHistory,
-    idempotencyLimits: isForgetful ? smallCacheLimits : IDEMPOTENCY_LIMITS,
+    idempotencyLimits: {
+      ...(isForgetful ? smallCacheLimits : IDEMPOTENCY_LIMITS),
+      ...(isCramped && { sessions: shortSessions }),
+    },
   };
 }
 

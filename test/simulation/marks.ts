@@ -228,6 +228,10 @@ const marks: Readonly<Record<string, Mark>> = {
   "a permission had been revoked": sometimesApplied(
     (result) => result.kind === "refused" && result.reason === "forbidden",
   ),
+  "a session was opened": sometimesApplied(({ kind }) => kind === "sessionOpened"),
+  "a session had expired": sometimesApplied(
+    (result) => result.kind === "refused" && result.reason === "sessionExpired",
+  ),
   "history was compacted": sometimesApplied(({ kind }) => kind === "compacted"),
   "an append failed on a full disk": (reach, { cluster }) => ({
     onEvent() {

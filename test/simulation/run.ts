@@ -26,6 +26,7 @@ import { Past } from "./past";
 import { Programs } from "./programs";
 import { WantedChanges } from "./requested-changes";
 import type { Action, Scenario, Target } from "./scenario";
+import { SessionWriters } from "./session-writers";
 import { FAILS_ON_STEP_DOWN, watchSteppedDown } from "./step-down-responses";
 import { Watchers } from "./watchers";
 import { WrongCopies } from "./wrong-copies";
@@ -45,6 +46,7 @@ export class Run implements World {
   readonly wrongCopies: WrongCopies;
   readonly programs: Programs;
   readonly keyClients = new KeyClients(this);
+  readonly sessionWriters = new SessionWriters(this);
   readonly past = new Past(this);
   readonly operators: Operators;
   readonly watchers = new Watchers(this);
@@ -134,6 +136,7 @@ export class Run implements World {
     checkLiveness(this);
     this.past.checkHistory();
     this.keyClients.checkWrittenOnce();
+    this.sessionWriters.check();
     this.#checkLinearizability();
   }
 

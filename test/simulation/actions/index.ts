@@ -44,6 +44,7 @@ import { rot } from "./rot";
 import { rotNewest } from "./rot-newest";
 import { rotSlot } from "./rot-slot";
 import { rotSnapshot } from "./rot-snapshot";
+import { sessionWriter } from "./session-writer";
 import { shortWrites } from "./short-writes";
 import { slowDisk } from "./slow-disk";
 import { snapshot } from "./snapshot";
@@ -118,4 +119,5 @@ export const actionKinds: readonly ActionKind[] = [
   apiRequest,
   apiQuery,
   clientFault,
+  sessionWriter,
 ];
