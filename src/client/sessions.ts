@@ -130,12 +130,12 @@ export class Sessions {
 
   /**
    * Returns the error to throw. The caller may retry with the key in it, but the slot's next write
-   * would invalidate that key. So a slot whose write may have been applied is never used again, and
-   * a write that was definitely not applied reports a new random key.
+   * would invalidate that key, so the slot is never used again. The exception is a final refusal,
+   * such as a failed condition, which is too common for that. It reports a new random key instead.
    */
   private releaseAfterFailure(slot: Slot, error: unknown): unknown {
     const { session } = slot;
-    if (!isClientError(error) || error.facts.outcome !== "not_applied") {
+    if (!isClientError(error) || error.facts.outcome !== "not_applied" || error.facts.retryable) {
       if (++session.retiredCount === session.slotCount) this.sessions.delete(session);
       return error;
     }

@@ -85,6 +85,7 @@ export function checkLiveness(run: Run, chosen?: Core): void {
   run.watchers.checkDelivered(core);
   run.leaseHolders.checkExpired();
   run.accountHolders.checkRights(core);
+  run.sessionWriters.checkProgress(core);
   // Each of these two leaves the core damaged.
   if (!checkStableTerms(run, core)) checkClientProgress(run, core);
 }

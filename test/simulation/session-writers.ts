@@ -1,5 +1,6 @@
 /** Programs that keep one production client for many writes, so that it uses sessions. */
 import { type Client, createClient, isClientError } from "../../src/client";
+import { SESSION_LEVEL } from "../../src/model/levels";
 import { type ClientHost, endpointOf } from "../../src/simulation/client-network";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { ADMIN_TOKEN } from "./programs";
@@ -7,6 +8,9 @@ import type { Run } from "./run";
 import { slotWriteOf } from "./session-model";
 
 export const EXACTLY_ONCE = "I26 exactly once";
+
+export const SESSION_WORKS = "L a client writes in a session";
+const PROGRESS_MS_MAX = 20_000;
 
 export interface WriterOptions {
   /** How many writes the program starts together, and how often it does so. */
@@ -83,6 +87,30 @@ export class SessionWriters {
         await beforeRetry();
       }
     }
+  }
+
+  /** In a healthy cluster that has sessions, a client must get one and write in it. */
+  checkProgress(core: readonly SimulatedNode[]): void {
+    const { cluster, programs } = this.#run;
+    const leader = cluster.leader();
+    if ((leader?.running?.projection.level ?? 0) < SESSION_LEVEL) return;
+    const earlier = this.#writes.size;
+    let hasWritten = false;
+    const host = programs.start("last-session-writer", async (host) => {
+      const client = this.client(host, host.random.pick(core), 1);
+      while (!hasWritten) {
+        await this.write(client, 3000);
+        const writes = [...this.#writes.values()].slice(earlier);
+        hasWritten = writes.some(({ applications }) =>
+          applications.some(({ key }) => slotWriteOf(key)),
+        );
+        if (!hasWritten) await host.sleep(100);
+      }
+    });
+    if (!cluster.runUntil(() => hasWritten, PROGRESS_MS_MAX)) {
+      cluster.violate(SESSION_WORKS, `not within ${PROGRESS_MS_MAX} ms`);
+    }
+    host.kill();
   }
 
   /** Checks the entries that were applied since the last check. */
