@@ -4,7 +4,7 @@ import type { CommandResult } from "../model/command";
 import { FatalError } from "../model/errors";
 import type { EntryOutcome } from "../model/request";
 import { indexPlus, type LogEntry, type LogIndex, logIndex } from "../model/types";
-import type { KvProjection } from "../store/kv/kv-projection";
+import { type KvProjection, UNFINISHED } from "../store/kv/kv-projection";
 import type { LogStore } from "../store/ports";
 import type { Clock } from "./clock";
 import type { Module } from "./module";
@@ -12,6 +12,10 @@ import type { Module } from "./module";
 export const defaultApplierLimits = {
   /** Entries that are applied before other work gets a turn. */
   applySliceEntries: 2048,
+  /** The same for keys visited and KiB applied. An entry with more work takes several turns. */
+  applySliceUnits: 2048,
+  /** A pause within such an entry. Simulations need one, because their turns take no time. */
+  applyPauseMs: 0,
   /** Maximum bytes per log read, both for applying entries and for listing them. */
   readPageBytes: 1024 * 1024,
 };
@@ -27,14 +31,15 @@ export interface ApplierOptions {
   onEntryApplied(entry: LogEntry, result: CommandResult | null): void;
   /** Called if a committed entry cannot be applied. No later entry is applied. */
   onFailure(error: FatalError): void;
-  /** Called after each slice of entries, and after a snapshot has replaced the state. */
+  /** Called after each slice, and after a snapshot has replaced the state. */
   onApplied(): void;
 }
 
 /**
  * Applies committed entries to the projection, in order and exactly once (Raft §5.3: "once a
  * follower learns that a log entry is committed, it applies the entry to its local state machine").
- * It applies a backlog in slices and yields to the event loop between them.
+ * It applies a backlog, or a single large entry, in slices and yields to the event loop between
+ * them.
  */
 export class Applier implements Module {
   readonly outcomes = new EntryOutcomes();
@@ -43,6 +48,8 @@ export class Applier implements Module {
   readonly #options: ApplierOptions;
   #appliedIndex = logIndex(0);
   #commitIndex = logIndex(0);
+  /** The entry after `appliedIndex`, if it is partly applied. */
+  #unfinished: LogEntry | null = null;
   #isApplying = false;
   #isStopped = false;
 
@@ -73,6 +80,7 @@ export class Applier implements Module {
     const { onApplied, projection } = this.#options;
     assert(state.appliedIndex >= this.#appliedIndex, "a snapshot is never older than the state");
     projection.replaceState(state);
+    this.#unfinished = null;
     // Read the index from the projection, because `adopt` empties `state`.
     this.#appliedIndex = projection.appliedIndex;
     this.#commitIndex = logIndex(Math.max(this.#commitIndex, this.#appliedIndex));
@@ -88,32 +96,48 @@ export class Applier implements Module {
 
   #applySlice(): void {
     if (this.#isStopped) return;
-    const { clock, limits, log } = this.#options;
     this.#isApplying = true;
+    // A large entry ends its slice, so that all who wait for a whole state get their turn.
+    if (this.#unfinished !== null) this.#apply(this.#unfinished);
+    else if (!this.#applyEntries()) return;
+    this.#isApplying = this.#appliedIndex < this.#commitIndex;
+    this.#options.onApplied();
+    if (!this.#isApplying) return;
+    const { clock, limits } = this.#options;
+    const next = () => this.#applySlice();
+    if (this.#unfinished === null || limits.applyPauseMs === 0) clock.defer(next);
+    else clock.setTimeout(next, limits.applyPauseMs);
+  }
+
+  /** Applies the entries of one slice. Returns false after a failure. */
+  #applyEntries(): boolean {
+    const { limits, log, projection } = this.#options;
     const sliceEnd = indexPlus(this.#appliedIndex, limits.applySliceEntries);
     const last = logIndex(Math.min(sliceEnd, this.#commitIndex));
+    const unitsEnd = projection.workUnits + limits.applySliceUnits;
     while (this.#appliedIndex < last) {
       const first = indexPlus(this.#appliedIndex, 1);
       for (const entry of log.read(first, last, limits.readPageBytes)) {
-        if (!this.#apply(entry)) return;
+        if (!this.#apply(entry)) return false;
+        if (this.#unfinished !== null || projection.workUnits >= unitsEnd) return true;
       }
     }
-    this.#isApplying = this.#appliedIndex < this.#commitIndex;
-    this.#options.onApplied();
-    if (this.#isApplying) clock.defer(() => this.#applySlice());
+    return true;
   }
 
   /** Returns false if the entry cannot be decoded, which stops the applier permanently. */
   #apply(entry: LogEntry): boolean {
-    const { onEntryApplied, onFailure, projection } = this.#options;
-    let result: CommandResult | null;
+    const { limits, onEntryApplied, onFailure, projection } = this.#options;
+    let result: CommandResult | null | typeof UNFINISHED;
     try {
-      result = projection.apply(entry);
+      result = projection.apply(entry, limits.applySliceUnits);
     } catch (error) {
       if (!(error instanceof MalformedError)) throw error;
       onFailure(undecodableEntryError(entry, error));
       return false;
     }
+    this.#unfinished = result === UNFINISHED ? entry : null;
+    if (result === UNFINISHED) return true;
     this.#appliedIndex = entry.index;
     // Most entries are sets that take effect.
     const isEffectiveSet = result?.kind === "set" && result.index === entry.index;

@@ -15,6 +15,7 @@ import {
   nodeId,
   type SnapshotInfo,
 } from "../model/types";
+import type { KvProjection } from "../store/kv/kv-projection";
 import { type ClusterOptions, SimulatedCluster, simulatedSnapshotSettings } from "./cluster";
 import type { SimulatedNode } from "./node";
 import { NodeUnavailableError, PendingRequest, trusted } from "./pending-request";
@@ -285,8 +286,8 @@ export class Simulation {
   }
 }
 
-const readStateHash = ({ projection }: { readonly projection: { readonly stateHash: string } }) =>
-  projection.stateHash;
+const readStateHash = ({ projection }: { readonly projection: KvProjection }) =>
+  projection.hasUnfinishedEntry ? "unfinished" : projection.stateHash;
 
 /** The test kit uses text keys in commands and items. */
 type WrittenCommand = WriteCall<string>;

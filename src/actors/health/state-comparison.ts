@@ -97,6 +97,7 @@ export class StateComparison implements Module {
 
   /** Returns the recorded hashes and the current one, which lets an idle cluster compare too. */
   marks(): readonly StateCheckpoint[] {
+    if (this.#options.projection.hasUnfinishedEntry) return [...this.#marks];
     return [...this.#marks, this.#currentMark()];
   }
 

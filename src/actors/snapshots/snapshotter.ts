@@ -111,6 +111,8 @@ export class Snapshotter implements Module {
   #isStopped = false;
   /** Whether a report of applied entries is already scheduled. */
   #isReportDue = false;
+  /** Effects that wait, in order, until the applier has finished an entry. */
+  readonly #postponed: SnapshotterEffect[] = [];
   #waiters: ((result: SnapshotRequestResult) => void)[] = [];
   /** Requests that arrived during a write. They need a later snapshot that includes their data. */
   #nextWaiters: ((result: SnapshotRequestResult) => void)[] = [];
@@ -166,6 +168,9 @@ export class Snapshotter implements Module {
 
   /** Called for every batch. Reports to the machine are delayed and coalesced. */
   onApplied(): void {
+    if (this.#postponed.length > 0 && !this.#options.projection.hasUnfinishedEntry) {
+      for (const effect of this.#postponed.splice(0)) this.#perform(effect);
+    }
     if (this.#isReportDue) return;
     this.#isReportDue = true;
     this.#reportWithin(REPORT_DELAY_MS_MAX);
@@ -216,6 +221,11 @@ export class Snapshotter implements Module {
 
   #perform(effect: SnapshotterEffect): void {
     if (this.#isStopped) return;
+    const mustWait = effect.type === "beginSnapshot" && this.#options.projection.hasUnfinishedEntry;
+    if (mustWait || this.#postponed.length > 0) {
+      this.#postponed.push(effect);
+      return;
+    }
     switch (effect.type) {
       case "rollLog":
         this.#options.log.roll();

@@ -6,6 +6,7 @@
  * an entry, so they may change only with a new level, whereas that table may change at any time.
  */
 
+import type { Sliced } from "../../base/sliced";
 import type { StoredCommand } from "../../codec/commands";
 import { fromLongForm } from "../../codec/single-key";
 import {
@@ -19,11 +20,17 @@ import {
 } from "../../model/access";
 import type { Account } from "../../model/account";
 import { OWNER_LEVEL } from "../../model/levels";
+import { spanOfPrefix } from "../../model/txn";
 import { summarize } from "../../model/txn-summary";
 import { type AccountId, type Key, type LeaseId, NO_ACCOUNT } from "../../model/types";
 import type { KvState } from "./kv-state";
 
-export function isAllowed(state: KvState, id: AccountId, command: StoredCommand): boolean {
+/** The check is sliced if it depends on the keys of leases. */
+export function isAllowed(
+  state: KvState,
+  id: AccountId,
+  command: StoredCommand,
+): boolean | Sliced<boolean> {
   if (id === NO_ACCOUNT) return isInternalCommand(command);
   if (id === OPERATOR) return command.op === "access";
   const account = state.access.get(id);
@@ -39,13 +46,11 @@ export function isAllowed(state: KvState, id: AccountId, command: StoredCommand)
     case "txn": {
       // Level 4 checks the long form as stored, so a set with a lease needs read access there.
       const summary = summarize(state.level >= OWNER_LEVEL ? fromLongForm(command) : command);
-      return (
-        mayTransact(account, summary) &&
-        summary.leases.every((lease) => mayUse(state, account, lease))
-      );
+      if (!mayTransact(account, summary)) return false;
+      return summary.leases.length === 0 || mayUseAll(state, account, summary.leases);
     }
     case "revoke":
-      return command.leases.every((lease) => mayRevoke(state, account, lease));
+      return mayRevokeAll(state, account, command.leases);
     case "openSession":
     case "grant":
     case "renew":
@@ -70,16 +75,31 @@ const isInternalCommand = (command: StoredCommand): boolean =>
   command.op === "renew" ||
   (command.op === "revoke" && command.isExpiry);
 
-function mayUse(state: KvState, account: Account, id: LeaseId): boolean {
-  const owner = state.leases.get(id)?.owner ?? null;
-  return mayUseLease(state.access, account, { owner, keys: keysOfLease(state, id) });
+function* mayUseAll(state: KvState, account: Account, ids: readonly LeaseId[]): Sliced<boolean> {
+  for (const id of new Set(ids)) {
+    const owner = state.leases.get(id)?.owner ?? null;
+    if (!mayShareLease(state.access, account, owner)) return false;
+    let mayUse = true;
+    for (const key of keysOfLease(state, id)) {
+      mayUse = mayUseLease(state.access, account, { owner, keys: [key] });
+      if (mayUse) break;
+      yield 1;
+    }
+    if (!mayUse) return false;
+  }
+  return true;
 }
 
 /** Revoking deletes all keys of the lease, including those that other accounts have attached. */
-function mayRevoke(state: KvState, account: Account, id: LeaseId): boolean {
-  if (!mayShareLease(state.access, account, state.leases.get(id)?.owner ?? null)) return false;
-  for (const key of keysOfLease(state, id)) {
-    if (!mayChange(account, { key, end: null })) return false;
+function* mayRevokeAll(state: KvState, account: Account, ids: readonly LeaseId[]): Sliced<boolean> {
+  const mayChangeAll = mayChange(account, spanOfPrefix("" as Key));
+  for (const id of ids) {
+    if (!mayShareLease(state.access, account, state.leases.get(id)?.owner ?? null)) return false;
+    if (mayChangeAll) continue;
+    for (const key of keysOfLease(state, id)) {
+      if (!mayChange(account, { key, end: null })) return false;
+      yield 1;
+    }
   }
   return true;
 }

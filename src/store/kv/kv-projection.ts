@@ -4,6 +4,7 @@
  */
 
 import { assert } from "../../base/assert";
+import { andThen, isSliced, runSlice, runToEnd, type Sliced } from "../../base/sliced";
 import type { ShortCommand, ShortSet, StoredCommand } from "../../codec/commands";
 import { decodeEntryAccount, decodeStoredEntryCommand } from "../../codec/entries";
 import { AccessTable } from "../../model/access";
@@ -24,7 +25,7 @@ import { HISTORY_LEVEL, OWNER_LEVEL, SESSION_LEVEL } from "../../model/levels";
 import { LIST_BYTES_MAX } from "../../model/limits";
 import { parseSessionKey, sessionId } from "../../model/session";
 import type { BaseCondition } from "../../model/single-key";
-import type { HistoryQuery, RangeQuery, Txn, TxnRefusal } from "../../model/txn";
+import type { HistoryQuery, KeySpan, RangeQuery, Txn, TxnRefusal } from "../../model/txn";
 import {
   type ClusterId,
   type Key,
@@ -71,9 +72,16 @@ import { buildTxnResult, needsState } from "./txn-results";
 /** The revision that results report for a missing key. */
 const ABSENT = revision(0);
 
+/** What `apply` returns for an entry that needs another slice. */
+export const UNFINISHED = Symbol("unfinished");
+
+/** A command's result, or the remaining work that leads to it. */
+type Execution = CommandResult | Sliced<CommandResult>;
+
 export class KvProjection {
   protected state: KvState;
   #scrub: StateScrub | null = null;
+  readonly #meter = { units: 0 };
 
   /** Reads the retained changes in order. */
   readonly changes = new ChangeReader(() => this.state);
@@ -141,6 +149,14 @@ export class KvProjection {
   get appliedIndex(): LogIndex {
     return this.state.lastIndex;
   }
+  /** Whether the entry after `appliedIndex` is partly applied. No hash or view exists meanwhile. */
+  get hasUnfinishedEntry(): boolean {
+    return this.state.unfinished !== null;
+  }
+  /** The total work of `apply` so far, in the units of `Sliced`. */
+  get workUnits(): number {
+    return this.#meter.units;
+  }
   get appliedTerm(): Term {
     return this.state.lastTerm;
   }
@@ -161,6 +177,7 @@ export class KvProjection {
 
   /** Like `stateHash`, but without the log position, so it changes only with the contents. */
   get contentHash(): string {
+    assert(!this.hasUnfinishedEntry, "only whole entries are hashed");
     const { currentRevision, hash } = this.state;
     const marks = { revision: currentRevision, index: logIndex(0), term: term(0), history: null };
     return computeDigest(hash.sum, marks);
@@ -236,24 +253,45 @@ export class KvProjection {
 
   /**
    * Applies the next entry. Returns null if it has no command. Throws `MalformedError` for an
-   * invalid command, without changing the state.
+   * invalid command, without changing the state. If the entry takes more than `unitsMax` of work,
+   * it returns `UNFINISHED` and must be called again with the same entry.
    */
-  apply(entry: LogEntry): CommandResult | null {
+  apply(entry: LogEntry): CommandResult | null;
+  apply(entry: LogEntry, unitsMax: number): CommandResult | null | typeof UNFINISHED;
+  apply(entry: LogEntry, unitsMax = Infinity): CommandResult | null | typeof UNFINISHED {
     const state = this.state;
-    assert(entry.index === state.lastIndex + 1, "entries are applied one after the other");
-    const command = entry.kind === "command" ? decodeStoredEntryCommand(entry) : null;
+    const { events, lastIndex, lastTerm, lastTimeMs, unfinished } = state;
+    assert(entry.index === lastIndex + 1, "entries are applied one after the other");
+    const isNewCommand = unfinished === null && entry.kind === "command";
+    const command = isNewCommand ? decodeStoredEntryCommand(entry) : null;
     state.lastIndex = entry.index;
     state.lastTerm = entry.term;
     state.lastTimeMs = entry.timeMs;
-    if (state.cachedResults.size > state.cachedResults.limits.newerKeysMin) {
-      state.cachedResults.evict(entry.timeMs, this.#onEvicted);
+    const firstEvent = unfinished?.firstEvent ?? events.end;
+    let result = unfinished?.work ?? this.#begin(command, entry);
+    if (isSliced<CommandResult | null>(result)) {
+      const step = runSlice(result, unitsMax, this.#meter);
+      if (!step.done) {
+        // Between two slices, everything else sees the position of the last whole entry.
+        Object.assign(state, { lastIndex, lastTerm, lastTimeMs });
+        state.unfinished ??= { work: result, firstEvent };
+        return UNFINISHED;
+      }
+      state.unfinished = null;
+      result = step.value;
     }
-    state.sessions.expireOldest(entry.timeMs);
-    const { end } = state.events;
-    const result = command === null ? null : this.#applyCommand(command, entry);
-    if (state.hasHistoryToFree)
-      state.freeCompacted(state.events.end - end, command?.op === "compact");
+    if (state.hasHistoryToFree) {
+      const { first } = events;
+      state.freeCompacted(events.end - firstEvent, command?.op === "compact");
+      this.#meter.units += events.first - first;
+    }
     return result;
+  }
+
+  /** Whether the unfinished entry is known to create the next revision outside the span. */
+  isUnaffectedByUnfinished(span: KeySpan): boolean {
+    const { changedKeys, unfinished } = this.state;
+    return unfinished !== null && changedKeys !== null && !changedKeys.touches(span);
   }
 
   /** Verifies about `bytes` more of the state against the state hash. */
@@ -264,7 +302,7 @@ export class KvProjection {
 
   /** Evaluates a read-only transaction on the current state. */
   read(txn: Txn): CommandResult {
-    return this.#transact(txn);
+    return runToEnd(this.#transact(txn));
   }
 
   /**
@@ -311,21 +349,45 @@ export class KvProjection {
     while (state.hasHistoryToFree) state.freeCompacted(0, true);
   }
 
-  #applyCommand(command: StoredCommand, entry: LogEntry): CommandResult {
+  /** Does everything for an entry that precedes its sliced work. */
+  #begin(command: StoredCommand | null, entry: LogEntry): Execution | null {
+    const state = this.state;
+    state.changedKeys = null;
+    if (state.cachedResults.size > state.cachedResults.limits.newerKeysMin) {
+      state.cachedResults.evict(entry.timeMs, this.#onEvicted);
+    }
+    state.sessions.expireOldest(entry.timeMs);
+    this.#meter.units += entry.record.length >> 10;
+    return command === null ? null : this.#applyCommand(command, entry);
+  }
+
+  #applyCommand(command: StoredCommand, entry: LogEntry): Execution {
     const { access, level } = this.state;
     let account: Account | undefined;
     if (access.isEnabled) {
       const id = decodeEntryAccount(entry);
-      if (!isAllowed(this.state, id, command)) return this.#refuse("forbidden");
       if (level >= OWNER_LEVEL) account = access.get(id);
+      const permission = isAllowed(this.state, id, command);
+      if (permission === false) return this.#refuse("forbidden");
+      if (permission !== true) return this.#executeIf(permission, command, account);
     }
+    return this.#executeAs(command, account);
+  }
+
+  #executeIf(permission: Sliced<boolean>, command: StoredCommand, account?: Account): Execution {
+    return andThen(permission, (isPermitted) =>
+      isPermitted ? this.#executeAs(command, account) : this.#refuse("forbidden"),
+    );
+  }
+
+  #executeAs(command: StoredCommand, account?: Account): Execution {
     const key = command.idempotencyKey;
     if (key === null) return this.#execute(command, account?.name ?? null);
     return this.#executeOnce(command, key, account);
   }
 
   /** Executes a command at most once. A retry gets the first result, even a failed condition. */
-  #executeOnce(command: StoredCommand, key: string, account?: Account): CommandResult {
+  #executeOnce(command: StoredCommand, key: string, account?: Account): Execution {
     const { access, cachedResults, lastTimeMs: timeMs } = this.state;
     const fingerprint = computeFingerprint(command);
     const request = { fingerprint, isGrant: command.op === "grant" };
@@ -338,14 +400,17 @@ export class KvProjection {
     if (earlier === "mismatch") return { kind: "idempotencyMismatch", ...this.#decision() };
     if (earlier !== null) return earlier.result;
     const owner = account?.name ?? null;
-    const result = this.#execute(command, owner);
-    const cached = { key, owner, fingerprint, timeMs, result };
-    if (sessionKey === null) this.state.remember(cached);
-    else this.state.sessions.record(sessionKey, cached);
-    return result;
+    const remember = (result: CommandResult) => {
+      const cached = { key, owner, fingerprint, timeMs, result };
+      if (sessionKey === null) this.state.remember(cached);
+      else this.state.sessions.record(sessionKey, cached);
+      return result;
+    };
+    const execution = this.#execute(command, owner);
+    return isSliced(execution) ? andThen(execution, remember) : remember(execution);
   }
 
-  #execute(command: StoredCommand, owner: Owner): CommandResult {
+  #execute(command: StoredCommand, owner: Owner): Execution {
     if (command.op === "set" || command.op === "delete") return this.#write(command);
     switch (command.op) {
       case "txn":
@@ -372,8 +437,8 @@ export class KvProjection {
     }
   }
 
-  #transact(txn: Txn): CommandResult {
-    const { changes, path, refusal } = new TxnApplier(this.state).run(txn);
+  *#transact(txn: Txn): Sliced<CommandResult> {
+    const { changes, path, refusal } = yield* new TxnApplier(this.state).run(txn);
     if (refusal !== null) return this.#refuse(refusal);
     if (changes > 0) this.#nextRevision();
     return { kind: "txn", path, changes, ...this.#decision() };
@@ -417,8 +482,8 @@ export class KvProjection {
     return { kind: "granted", lease, ...this.#decision() };
   }
 
-  #revoke(command: RevokeCommand): CommandResult {
-    const changes = revoke(this.state, command);
+  *#revoke(command: RevokeCommand): Sliced<CommandResult> {
+    const changes = yield* revoke(this.state, command);
     if (changes === null) return this.#refuse("leaseNotFound");
     if (changes > 0) this.#nextRevision();
     return { kind: "revoked", changes, ...this.#decision() };

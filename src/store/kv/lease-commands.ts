@@ -1,10 +1,21 @@
 /** Applies lease commands to the state. */
 
+import { type Sliced, sortInSlices } from "../../base/sliced";
 import type { Owner } from "../../model/account";
 import type { GrantCommand, RenewCommand, RevokeCommand } from "../../model/command";
 import { OWNER_LEVEL } from "../../model/levels";
-import { type LeaseId, leaseId, NO_LEASE, revision } from "../../model/types";
-import type { KvState } from "./kv-state";
+import { type KeySpan, overlaps } from "../../model/txn";
+import {
+  type Key,
+  type LeaseId,
+  leaseId,
+  NO_LEASE,
+  type Revision,
+  revision,
+} from "../../model/types";
+import { NO_SLOT } from "./item-memory";
+import { NO_KEY } from "./key-index";
+import type { ChangedKeys, KvState } from "./kv-state";
 
 /** Maximum number of leases in a cluster. */
 export const LEASES_MAX = 1_000_000;
@@ -42,19 +53,56 @@ export function renew(state: KvState, { leases }: RenewCommand): readonly number
  * Revokes leases and deletes their keys in key order at one revision. Returns the number of deleted
  * keys, or null if no lease was revoked.
  */
-export function revoke(state: KvState, { isExpiry, leases }: RevokeCommand): number | null {
+export function* revoke(
+  state: KvState,
+  { isExpiry, leases }: RevokeCommand,
+): Sliced<number | null> {
   const { lastTimeMs, versions } = state;
   const revoked = [...new Set(leases)]
     .map((id) => state.leases.get(id))
     .filter((lease) => lease !== undefined)
     .filter(({ deadlineMs }) => !isExpiry || deadlineMs <= lastTimeMs);
   if (revoked.length === 0) return null;
-  const keys = revoked
-    .flatMap(({ id }) => [...state.leases.keysOf(id)])
-    .map((keyId) => versions.open(versions.newest(keyId)).key())
-    .sort((one, other) => (one < other ? -1 : 1));
+  const ids = revoked.map(({ id }) => id);
+  const pending = new RevokedKeys(state, new Set(ids));
+  const keys: Key[] = [];
+  for (const id of ids) {
+    for (const keyId of state.leases.keysOf(id)) {
+      keys.push(versions.open(versions.newest(keyId)).key());
+      state.changedKeys = pending;
+      yield 1;
+    }
+  }
+  const sorted = yield* sortInSlices(keys, (one, other) => (one < other ? -1 : 1));
+  const [first] = sorted;
+  if (first !== undefined) pending.bounds = { key: first, end: `${sorted.at(-1)}\0` as Key };
   const at = revision(state.currentRevision + 1);
-  for (const key of keys) state.remove(versions.idOf(key), key, at);
+  for (const key of sorted) {
+    state.remove(versions.idOf(key), key, at);
+    yield 1;
+  }
   for (const lease of revoked) state.removeLease(lease);
-  return keys.length;
+  return sorted.length;
+}
+
+class RevokedKeys implements ChangedKeys {
+  /** From the lowest key through the highest; null until they are sorted. */
+  bounds: KeySpan | null = null;
+  /** The revision before the entry. */
+  readonly #before: Revision;
+
+  constructor(
+    private readonly state: KvState,
+    private readonly leases: ReadonlySet<LeaseId>,
+  ) {
+    this.#before = state.currentRevision;
+  }
+
+  touches(span: KeySpan): boolean {
+    if (span.end !== null) return this.bounds === null || overlaps(span, this.bounds);
+    const { versions } = this.state;
+    const id = versions.idOf(span.key);
+    const slot = id === NO_KEY ? NO_SLOT : versions.at(id, this.#before);
+    return slot !== NO_SLOT && this.leases.has(versions.open(slot).lease);
+  }
 }

@@ -47,7 +47,7 @@ export class StateView {
   readonly #events: Iterable<Slot>;
   /** The revision of the oldest event. */
   readonly #firstRevision: Revision;
-  /** The retained events of that revision. Its other events may already be freed. */
+  /** The puts of that revision that were written so far. Its other events may already be freed. */
   readonly #firstSlots = new Set<Slot>();
   readonly #cachedResults: Iterable<CachedResult>;
   readonly #marks: StateCounters;
@@ -83,11 +83,6 @@ export class StateView {
     const oldest =
       events.length > 0 ? versions.revisionOf(events.at(events.first)) : this.head.revision;
     this.#firstRevision = oldest;
-    for (let at = events.first; at < events.end; at++) {
-      const slot = events.at(at);
-      if (versions.revisionOf(slot) !== oldest) break;
-      this.#firstSlots.add(slot);
-    }
     this.#pin = versions.pin(revision(Math.max(0, oldest - 1)), this.head.revision);
   }
 
@@ -137,6 +132,7 @@ export class StateView {
       if (!item.isTombstone) this.#copy(writer.u8(KEPT_VERSION), item);
     }
     const item = versions.open(slot);
+    if (item.modRevision === this.#firstRevision && !item.isTombstone) this.#firstSlots.add(slot);
     const newer = versions.after(slot);
     const isPresent = newer === NO_SLOT || versions.revisionOf(newer) > this.head.revision;
     if (isPresent && !item.isTombstone) {
@@ -163,7 +159,7 @@ export class StateView {
     return computeDigest(this.#written, this.#marks) === this.head.stateHash;
   }
 
-  /** Whether the event that created a version is retained. */
+  /** Whether the event that created a replaced version is retained. Not valid for tombstones. */
   #hasEvent(slot: Slot): boolean {
     const createdAt = this.#versions.revisionOf(slot);
     return createdAt > this.#firstRevision || this.#firstSlots.has(slot);

@@ -1,31 +1,35 @@
 /**
  * Applies a transaction. It evaluates the conditions on the current state, validates the chosen
  * branch as a whole, and then runs its operations in order. Each one sees the effects of earlier
- * ones.
+ * ones. Conditions and deletes can cover any number of keys, so the work is sliced.
  */
+import type { Sliced } from "../../base/sliced";
 import { type ValueSlice, valueInPlace } from "../../codec/commands";
+import { OWNER_LEVEL } from "../../model/levels";
 import {
   type Compare,
   isWithin,
   type KeySpan,
   type Operation,
+  overlaps,
   type PutOperation,
   type Txn,
   type TxnRefusal,
 } from "../../model/txn";
-import { type Key, type LeaseId, NO_LEASE, type Revision, revision } from "../../model/types";
+import { type LeaseId, NO_LEASE, type Revision, revision } from "../../model/types";
 import type { ItemFields } from "./item-bytes";
-import type { KeyId } from "./key-index";
+import { NO_SLOT } from "./item-memory";
+import { type KeyId, NO_KEY } from "./key-index";
 import type { KvState } from "./kv-state";
 
-/** Maximum number of keys that one entry deletes. This keeps it within an election timeout. */
-export const DELETED_KEYS_MAX = 100_000;
-/** Maximum number of keys that a transaction's conditions scan, for the same reason. */
-export const COMPARED_KEYS_MAX = 100_000;
+/**
+ * Below level 5, the maximum number of keys that one entry deletes, that its conditions scan, and
+ * that one lease has. Nodes of that release apply every entry in one step.
+ */
+export const LEVEL_4_KEYS_MAX = 100_000;
 /** A retained tombstone costs less than a live key, because the scan only skips it. */
 const WEIGHT = { present: 10, deleted: 1 } as const;
-const DELETED_WEIGHT_MAX = DELETED_KEYS_MAX * WEIGHT.present;
-const COMPARED_WEIGHT_MAX = COMPARED_KEYS_MAX * WEIGHT.present;
+const WEIGHT_MAX = LEVEL_4_KEYS_MAX * WEIGHT.present;
 
 export interface TxnOutcome {
   readonly refusal: TxnRefusal | null;
@@ -38,8 +42,13 @@ type Step = Exclude<Operation, { op: "txn" }>;
 
 export class TxnApplier {
   readonly #state: KvState;
+  /** The revision that the conditions read. */
+  readonly #before: Revision;
   /** The revision of all changes that the transaction makes. */
   readonly #at: Revision;
+  /** Whether `LEVEL_4_KEYS_MAX` applies. */
+  readonly #isLimited: boolean;
+  readonly #steps: Step[] = [];
   #path = "";
   #changes = 0;
   /** The total weight of the keys that conditions have scanned and that deletes will remove. */
@@ -48,60 +57,88 @@ export class TxnApplier {
 
   constructor(state: KvState) {
     this.#state = state;
+    this.#before = state.currentRevision;
     this.#at = revision(state.currentRevision + 1);
+    this.#isLimited = state.level < OWNER_LEVEL;
   }
 
-  run(txn: Txn): TxnOutcome {
-    const steps = this.#selectSteps(txn);
-    let refusal: TxnRefusal | null = this.#compared > COMPARED_WEIGHT_MAX ? "tooManyKeys" : null;
-    for (const step of steps) refusal ??= this.#validateStep(step);
-    if (refusal === null) for (const step of steps) this.#execute(step);
+  /** Only a read-only transaction may run beside other entries, and its revision must be pinned. */
+  *run(txn: Txn): Sliced<TxnOutcome> {
+    const steps = this.#steps;
+    yield* this.#selectSteps(txn);
+    let refusal: TxnRefusal | null = this.#compared > WEIGHT_MAX ? "tooManyKeys" : null;
+    if (!this.#isLimited && writesKeyTwice(steps)) refusal = "keyWrittenTwice";
+    for (const step of steps) {
+      if (step.op !== "delete") refusal ??= this.#validateStep(step);
+      else if (this.#isLimited) refusal ??= yield* this.#weighDelete(step);
+    }
+    if (refusal !== null) return { refusal, path: this.#path, changes: 0 };
+    for (const step of steps) {
+      if (step.op === "put") this.#put(step);
+      else if (step.op === "delete") yield* this.#delete(step);
+      else step.op satisfies "range";
+    }
     return { refusal, path: this.#path, changes: this.#changes };
   }
 
-  #selectSteps(txn: Txn): Step[] {
-    const succeeded = txn.compares.every((compare) => this.#holds(compare));
+  *#selectSteps(txn: Txn): Sliced<void> {
+    let succeeded = true;
+    for (const compare of txn.compares) {
+      succeeded =
+        compare.end === null
+          ? satisfiesCompare(this.#read(this.#state.versions.idOf(compare.key)), compare)
+          : yield* this.#holdsForRange(compare);
+      if (!succeeded) break;
+    }
     this.#path += succeeded ? "1" : "0";
-    return (succeeded ? txn.success : txn.failure).flatMap((operation) =>
-      operation.op === "txn" ? this.#selectSteps(operation) : [operation],
-    );
+    for (const operation of succeeded ? txn.success : txn.failure) {
+      if (operation.op === "txn") yield* this.#selectSteps(operation);
+      else this.#steps.push(operation);
+    }
   }
 
-  #holds(compare: Compare): boolean {
-    if (compare.end === null) return satisfiesCompare(this.#present(compare.key), compare);
+  *#holdsForRange(compare: Compare): Sliced<boolean> {
+    const { versions } = this.#state;
+    const { operand } = compare;
+    const units = operand instanceof Uint8Array ? 1 + (operand.length >> 10) : 1;
     let isEmpty = true;
-    for (const [, id] of this.#within(compare)) {
-      this.#compared += this.#computeWeight(id);
-      if (this.#compared > COMPARED_WEIGHT_MAX) return false;
-      const item = this.#state.currentVersion(id);
-      if (item === null) continue;
-      if (!satisfiesCompare(item, compare)) return false;
-      isEmpty = false;
+    const keys = this.#isLimited
+      ? versions.retained(compare)
+      : versions.live(compare, this.#before);
+    for (const [, id] of keys) {
+      if (this.#isLimited) this.#compared += this.#computeWeight(id);
+      if (this.#compared > WEIGHT_MAX) return false;
+      const item = this.#read(id);
+      if (item !== null && !satisfiesCompare(item, compare)) return false;
+      isEmpty &&= item === null;
+      yield units;
     }
     return !isEmpty || satisfiesCompare(null, compare);
   }
 
-  #validateStep(step: Step): TxnRefusal | null {
+  #validateStep(step: Exclude<Step, { op: "delete" }>): TxnRefusal | null {
     switch (step.op) {
       case "put": {
-        const present = this.#present(step.key);
+        const present = this.#read(this.#state.versions.idOf(step.key));
         const keeps = step.value === null || step.lease === null;
         if (keeps && present === null) return "keyNotFound";
         return step.lease && step.lease !== present?.lease ? this.#validateLease(step.lease) : null;
       }
       case "range": {
-        const { compactedRevision, currentRevision } = this.#state;
         const { revision } = step.options;
-        if (revision > currentRevision) return "futureRevision";
-        return revision > 0 && revision < compactedRevision ? "compacted" : null;
+        if (revision > this.#before) return "futureRevision";
+        return revision > 0 && revision < this.#state.compactedRevision ? "compacted" : null;
       }
-      case "delete":
-        for (const [, id] of this.#within(step)) {
-          this.#deleted += this.#computeWeight(id);
-          if (this.#deleted > DELETED_WEIGHT_MAX) return "tooManyKeys";
-        }
-        return null;
     }
+  }
+
+  *#weighDelete(span: KeySpan): Sliced<TxnRefusal | null> {
+    for (const [, id] of this.#state.versions.retained(span)) {
+      this.#deleted += this.#computeWeight(id);
+      if (this.#deleted > WEIGHT_MAX) return "tooManyKeys";
+      yield 1;
+    }
+    return null;
   }
 
   /**
@@ -118,13 +155,7 @@ export class TxnApplier {
   #validateLease(id: LeaseId): TxnRefusal | null {
     const { leases } = this.#state;
     if (leases.get(id) === undefined) return "leaseNotFound";
-    return leases.keysOf(id).size >= DELETED_KEYS_MAX ? "leaseIsFull" : null;
-  }
-
-  #execute(step: Step): void {
-    if (step.op === "put") this.#put(step);
-    else if (step.op === "delete") this.#delete(step);
-    else step.op satisfies "range";
+    return this.#isLimited && leases.keysOf(id).size >= LEVEL_4_KEYS_MAX ? "leaseIsFull" : null;
   }
 
   #put({ key, lease, value }: PutOperation): void {
@@ -143,41 +174,45 @@ export class TxnApplier {
     this.#changes++;
   }
 
-  #delete(span: KeySpan): void {
+  *#delete(span: KeySpan): Sliced<void> {
     const state = this.#state;
-    const keys: Key[] = [];
-    for (const [key, id] of this.#within(span)) if (state.currentVersion(id)) keys.push(key);
-    for (const key of keys) state.remove(state.versions.idOf(key), key, this.#at);
-    this.#changes += keys.length;
+    for (const [key, id] of state.versions.live(span, null)) {
+      state.remove(id, key, this.#at);
+      this.#changes++;
+      state.changedKeys ??= this;
+      yield 1;
+    }
   }
 
-  #present(key: Key): ItemFields | null {
-    return this.#state.currentVersion(this.#state.versions.idOf(key));
+  /** Whether the chosen branch may change a key of the span. */
+  touches(span: KeySpan): boolean {
+    return this.#steps.some((step) =>
+      step.op === "put" ? isWithin(step.key, span) : step.op === "delete" && overlaps(step, span),
+    );
   }
 
-  #within(span: KeySpan): Iterable<readonly [key: Key, id: KeyId]> {
-    return keysWithin(this.#state, span);
+  /** Returns the version of a key before the transaction, or null if it did not exist. */
+  #read(id: KeyId): ItemFields | null {
+    const { versions } = this.#state;
+    const slot = id === NO_KEY ? NO_SLOT : versions.at(id, this.#before);
+    const item = slot === NO_SLOT ? null : versions.open(slot);
+    return item === null || item.isTombstone ? null : item;
   }
 }
 
-/** Yields the keys of a span in order, including deleted keys with retained versions. */
-function* keysWithin(
-  { versions }: KvState,
-  span: KeySpan,
-): Generator<readonly [key: Key, id: KeyId], void> {
-  if (span.end === null) {
-    const id = versions.idOf(span.key);
-    if (id !== 0) yield [span.key, id];
-    return;
-  }
-  for (const found of versions.from(span.key)) {
-    if (!isWithin(found[0], span)) return;
-    yield found;
-  }
+/**
+ * A revision has one version of each key. Requests are validated before they are proposed, but the
+ * store does not depend on that. Deletes may overlap.
+ */
+function writesKeyTwice(steps: readonly Step[]): boolean {
+  if (steps.length < 2) return false;
+  const keys = steps.flatMap((step) => (step.op === "put" ? [step.key] : []));
+  if (keys.length > 1 && new Set(keys).size < keys.length) return true;
+  return steps.some((step) => step.op === "delete" && keys.some((key) => isWithin(key, step)));
 }
 
 /** Whether a key's current version satisfies the comparison. */
-function satisfiesCompare(
+export function satisfiesCompare(
   item: ItemFields | null,
   { operand, relation, target }: Compare,
 ): boolean {

@@ -16,6 +16,7 @@ export const stateMachineSafety: Invariant = {
     const appliedChains: number[] = [];
     const checkState = (node: SimulatedNode) => {
       const { id, running } = node;
+      if (running?.projection.hasUnfinishedEntry) return;
       if (!running || fold.isTrue(running.projection) || wrongCopies.has(node)) return;
       violate(`node ${id} has a wrong state after entry ${running.projection.appliedIndex}`);
     };

@@ -1,3 +1,4 @@
+import type { LogEntry } from "../../../src/model/types";
 import { leaveBehind } from "./lagging";
 import type { Mutant } from "./mutant";
 
@@ -17,10 +18,10 @@ export const timeKept: Mutant = {
         adopt.call(projection, state);
         Object.defineProperty(projection, "lastTimeMs", { value: 0, configurable: true });
       };
-      projection.apply = (entry) => {
+      projection.apply = ((entry: LogEntry, unitsMax: number) => {
         Reflect.deleteProperty(projection, "lastTimeMs");
-        return apply.call(projection, entry);
-      };
+        return apply.call(projection, entry, unitsMax);
+      }) as typeof apply;
       return opened;
     },
   }),

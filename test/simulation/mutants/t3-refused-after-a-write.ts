@@ -1,3 +1,4 @@
+import { runToEnd } from "../../../src/base/sliced";
 import { decodeEntryCommand } from "../../../src/codec/entries";
 import type { CommandResult } from "../../../src/model/command";
 import { textToKey } from "../../../src/model/key";
@@ -21,7 +22,7 @@ export const refusedAfterAWrite: Mutant = {
           const [first] = command?.op === "txn" ? command.success : [];
           if (first?.op !== "put" || first.value === null) return result;
           countCall();
-          new TxnApplier(this.state).run({ compares: [], success: [first], failure: [] });
+          runToEnd(new TxnApplier(this.state).run({ compares: [], success: [first], failure: [] }));
           return result;
         }
       })(limits),

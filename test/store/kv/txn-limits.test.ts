@@ -1,9 +1,9 @@
-/** Tests the limits on keys per transaction, which blocks every node while it is applied. */
+/** Tests the limits on keys per transaction at level 4, which all releases must apply alike. */
 import { expect, test } from "bun:test";
 import { endOfPrefix, textToKey } from "../../../src/model/key";
 import type { Compare, Operation } from "../../../src/model/txn";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { DELETED_KEYS_MAX } from "../../../src/store/kv/txn-applier";
+import { LEVEL_4_KEYS_MAX } from "../../../src/store/kv/txn-applier";
 import { AppliedLog, text } from "./applied-log";
 
 const below = (prefix: string) => {
@@ -35,8 +35,8 @@ test("prefix deletes and conditions are limited to 100,000 keys in total", () =>
   log.command({ op: "raiseLevel", idempotencyKey: null, level: 4 });
   const fold = (compares: readonly Compare[], success: readonly Operation[]) =>
     log.command({ op: "txn", idempotencyKey: null, compares, success, failure: [] });
-  const half = DELETED_KEYS_MAX / 2;
-  const count = DELETED_KEYS_MAX + 1;
+  const half = LEVEL_4_KEYS_MAX / 2;
+  const count = LEVEL_4_KEYS_MAX + 1;
   const names = Array.from({ length: count }, (_, at) => `${at < half ? 0 : 1}/${1e6 + at}`);
   fold([], names.map(put));
 
@@ -63,7 +63,7 @@ test("a freed key does not count toward the limit while a snapshot pins it", () 
   log.command({ op: "compact", idempotencyKey: null, revision: kv.revision });
   const fold = (success: readonly Operation[]) =>
     log.command({ op: "txn", idempotencyKey: null, compares: [], success, failure: [] });
-  fold(Array.from({ length: DELETED_KEYS_MAX - 1 }, (_, at) => put(`${at}`)));
-  expect(fold([remove("")])).toMatchObject({ changes: DELETED_KEYS_MAX });
+  fold(Array.from({ length: LEVEL_4_KEYS_MAX - 1 }, (_, at) => put(`${at}`)));
+  expect(fold([remove("")])).toMatchObject({ changes: LEVEL_4_KEYS_MAX });
   cut.release();
 });
