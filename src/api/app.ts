@@ -35,6 +35,7 @@ import { inspectionRoutes } from "./monitoring/inspection-routes";
 import { openApiRoutes } from "./openapi";
 import { watchRoutes } from "./watches/routes";
 import { WatchStreams } from "./watches/streams";
+import { subscriptionRoutes } from "./watches/subscriptions";
 
 export interface ApiOptions {
   /** The `host:port` addresses of this node's API, in addition to those that members announce. */
@@ -153,6 +154,7 @@ export function createApi(service: Service, options: ApiOptions) {
     .use(leaseRoutes(service, replies))
     .use(lockRoutes({ service, keepOpen, replies, streams }))
     .use(watchRoutes(service, streams, replies))
+    .use(subscriptionRoutes({ service, keepOpen, replies, streams }))
     .use(clusterRoutes(service, replies))
     .use(accessRoutes(service, replies))
     .use(storageRoutes(service, replies))

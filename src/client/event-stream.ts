@@ -2,24 +2,39 @@
 import { createParser, type EventSourceMessage } from "eventsource-parser";
 import type { Attempt, CallOptions } from "./call";
 import type { Calls } from "./calls";
-import { describeDisconnect } from "./error-mapping";
+import { describeDisconnect, invalidRequestError } from "./error-mapping";
 import { type ClientError, isClientError } from "./errors";
 import { REOPEN_MS_MAX, STREAM_IDLE_MS_MAX } from "./limits";
 import { openStream, streamShape } from "./requests";
 import { isNodeFailure } from "./retry-state";
 import { pause } from "./runtime";
-
-const EVENT_STREAM = "text/event-stream";
+import { EVENT_STREAM } from "./streams/connection";
+import { longRequestsOf } from "./streams/shared-streams";
+import { Subscription, type Topic } from "./streams/subscription";
 
 /** The request that opens a stream. */
 export interface EventsRequest {
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
+  /** The same request as a subscription, if it can share a connection. */
+  readonly topic?: Topic;
+  /** Fails with `invalid_request` instead of taking a connection of its own. */
+  readonly mustShare?: boolean;
 }
 
 /** An open stream of server-sent events. */
-export class EventStream {
+export interface EventStream {
+  readonly endpoint: string;
+  readonly node: number;
   /** Why the stream closed. Valid after `events` has finished. */
+  readonly reason: string;
+  /** Yields events until the stream closes or the caller exits the loop. */
+  events(): AsyncGenerator<EventSourceMessage, void, undefined>;
+  close(): void;
+}
+
+/** A stream that has a connection of its own. */
+class DedicatedStream implements EventStream {
   reason = "the stream ended";
 
   constructor(
@@ -29,7 +44,6 @@ export class EventStream {
     private readonly idleTimer: IdleTimer,
   ) {}
 
-  /** Yields events until the stream closes or the caller exits the loop. */
   async *events(): AsyncGenerator<EventSourceMessage, void, undefined> {
     const utf8 = new TextDecoder();
     const pending: EventSourceMessage[] = [];
@@ -69,22 +83,32 @@ export async function openEvents(
   const { runtime } = calls;
   const idleTimer = new IdleTimer((onIdle) => runtime.after(STREAM_IDLE_MS_MAX, onIdle));
   const signals = options.signal === undefined ? [] : [options.signal];
-  const send = (attempt: Attempt) => {
-    const { headers, path } = buildRequest(attempt);
-    return openStream(attempt, {
-      path,
-      headers: { accept: EVENT_STREAM, ...headers },
-      type: EVENT_STREAM,
-      numberHeader: "x-balsa-node",
-    });
+  const send = async (attempt: Attempt) => {
+    const { headers, mustShare, path, topic } = buildRequest(attempt);
+    const sendAlone = () =>
+      openStream(attempt, {
+        path,
+        headers: { accept: EVENT_STREAM, ...headers },
+        type: EVENT_STREAM,
+        numberHeader: "x-balsa-node",
+      });
+    if (topic === undefined) return sendAlone();
+    if (!mustShare) return longRequestsOf(calls).send(attempt, topic, sendAlone);
+    const reply = await longRequestsOf(calls).subscribe(attempt, topic);
+    if (reply !== null) return reply;
+    attempt.exchange.isSent = false;
+    throw invalidRequestError("the endpoint does not support shared streams");
   };
   try {
     const { data } = await calls.run(
       { retryPolicy: "read", shape: streamShape, send },
       { ...options, signal: AbortSignal.any([...signals, idleTimer.signal]) },
     );
-    return new EventStream(data.endpoint, data.number, data.body, idleTimer);
+    if (data instanceof Subscription) return data;
+    return new DedicatedStream(data.endpoint, data.number, data.body, idleTimer);
   } catch (error) {
+    // A stream of another cluster is rejected after it has opened.
+    idleTimer.end();
     if (!isClientError(error) || !(isTransient(error) || error.code === "aborted")) throw error;
     return error;
   }

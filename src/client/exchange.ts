@@ -46,6 +46,16 @@ export class Exchange {
 
   constructor(private readonly options: ExchangeOptions) {}
 
+  /** Aborts when the attempt times out or its caller cancels it, even after the response began. */
+  get signal(): AbortSignal {
+    return this.options.signal;
+  }
+
+  /** Returns an exchange for a request that outlives this attempt. */
+  withSignal(signal: AbortSignal): Exchange {
+    return new Exchange({ ...this.options, signal });
+  }
+
   /** Reads and parses a JSON body. Throws a `SyntaxError` if it is malformed. */
   async read(response: Response): Promise<unknown> {
     return this.options.readJson(await response.text());

@@ -15,8 +15,9 @@ const FIRST_CHECK_MS = 100;
 const RETRY_MS = 1_000;
 const POLL_MS_MAX = 10_000;
 /**
- * How many held locks of one program are watched; the others are polled every third of their TTL.
- * Each watch holds a connection, and renewals must still get one: Bun has 256, a browser 6.
+ * How many held locks of one program may be watched on connections of their own, because renewals
+ * must still get one: Bun has 256, a browser 6. The others need a shared stream. On older nodes,
+ * which have none, they are polled every third of their TTL.
  */
 const WATCHES_MAX = 32;
 const WATCHES_MAX_IN_BROWSER = 2;
@@ -58,16 +59,16 @@ async function untilChanged(calls: Calls, { key, lease }: Guarded, from: number)
   const { runtime } = calls;
   const count = watchCounts.get(runtime.after) ?? { watches: 0 };
   watchCounts.set(runtime.after, count);
-  if (count.watches >= (runtime.pageOrigin ? WATCHES_MAX_IN_BROWSER : WATCHES_MAX)) {
-    return pause(runtime, Math.min(lease.ttlMs / 3, POLL_MS_MAX), lease.signal);
-  }
-  count.watches++;
+  const mustShare = count.watches >= (runtime.pageOrigin ? WATCHES_MAX_IN_BROWSER : WATCHES_MAX);
+  if (!mustShare) count.watches++;
   try {
-    for await (const _ of watch(calls, { key, from, signal: lease.signal })) return;
-  } catch {
+    for await (const _ of watch(calls, { key, from, mustShare, signal: lease.signal })) return;
+  } catch (error) {
+    const isPolled = mustShare && isClientError(error, "invalid_request");
+    const pollMs = Math.min(lease.ttlMs / 3, POLL_MS_MAX);
     // The next check reports a denial, and finds a revision that is not compacted.
-    await pause(runtime, runtime.random() * RETRY_MS, lease.signal);
+    await pause(runtime, isPolled ? pollMs : runtime.random() * RETRY_MS, lease.signal);
   } finally {
-    count.watches--;
+    if (!mustShare) count.watches--;
   }
 }

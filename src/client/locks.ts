@@ -1,7 +1,8 @@
 /** Locks and elections. Waiters acquire a lock one at a time, in arrival order. */
 
-import type { Attempt, CallOptions } from "./call";
+import type { Attempt, Call, CallOptions, Reply } from "./call";
 import type { Calls } from "./calls";
+import { clientError, errorFromReply, isDenial, noResponseError } from "./error-mapping";
 import { isClientError } from "./errors";
 import { type EventStream, type ReconnectOptions, readWithReconnect } from "./event-stream";
 import type { Lease } from "./lease";
@@ -10,6 +11,8 @@ import { jsonRequest } from "./requests";
 import type { Leader } from "./responses";
 import { isLeaderAnswer, isLockAnswer } from "./responses";
 import type { Acquired } from "./results";
+import { longRequestsOf } from "./streams/shared-streams";
+import { Subscription, type Topic } from "./streams/subscription";
 import { type InputValue, txnBody } from "./txn";
 import { decodeItem } from "./values";
 
@@ -43,6 +46,8 @@ export const isRetryableLockError = (error: unknown): boolean =>
 
 /** The extra time allowed for the last response after the wait has expired. */
 const WAIT_MARGIN_MS = 3_000;
+/** Timers overflow after about 24 days. */
+const TIMER_MS_MAX = 86_400_000;
 
 /** Returns the request timeout for a wait that has `remainingMs` left. */
 export const waitRequestTimeoutMs = (remainingMs: number): number =>
@@ -62,26 +67,140 @@ export async function acquire(
     waitMs,
   }: LockOptions & { readonly waitMs: number },
 ): Promise<Acquired> {
-  const combinedSignal =
-    signal === undefined ? lease.signal : AbortSignal.any([signal, lease.signal]);
-  // With an idempotency key, the node keeps the queue position when the request fails.
-  const headers = {
-    "content-type": "application/json",
-    "idempotency-key": calls.runtime.drawIdempotencyKey(),
-  };
-  const body = txnBody({ lease: lease.id, value });
-  const endsAtMs = calls.runtime.nowMs() + waitMs;
-  const send = (attempt: Attempt) => {
-    const remainingMs = Math.max(0, Math.ceil(endsAtMs - calls.runtime.nowMs()));
-    const query = { wait: `${Math.min(remainingMs, LOCK_WAIT_MS_MAX)}ms` };
-    return jsonRequest({ method: "POST", path, query, headers, body })(attempt);
-  };
-  const call = { retryPolicy: "repeatable", isLong: true, shape: isLockAnswer, send } as const;
+  const ended = new AbortController();
+  const signals = [lease.signal, ended.signal, ...(signal === undefined ? [] : [signal])];
+  const options = { timeoutMs, signal: AbortSignal.any(signals) };
+  const request = new LockRequest(calls, {
+    path,
+    body: txnBody({ lease: lease.id, value }),
+    waitMs,
+  });
   try {
-    return (await calls.run(call, { timeoutMs, signal: combinedSignal })).data;
+    for (;;) {
+      const { data } = await calls.run(request.call, options);
+      const acquired =
+        data instanceof Subscription ? await request.wait(data, options.signal) : data;
+      if (acquired !== null) return acquired;
+      options.timeoutMs = waitRequestTimeoutMs(request.remainingMs);
+    }
   } catch (error) {
     lease.signal.throwIfAborted();
     throw error;
+  } finally {
+    ended.abort();
+  }
+}
+
+/** The attempts of one lease to get a lock, by the lock's own route or on a shared stream. */
+class LockRequest {
+  readonly call: Call<Acquired | Subscription> = {
+    retryPolicy: "repeatable",
+    isLong: true,
+    shape: (data): data is Acquired | Subscription =>
+      data instanceof Subscription || isLockAnswer(data),
+    send: (attempt) => this.send(attempt),
+  };
+  /** With an idempotency key, the node keeps the queue position when the request fails. */
+  private readonly idempotencyKey: string;
+  private readonly endsAtMs: number;
+  /** The token of the lease's queue entry, once a shared stream has reported it. */
+  private token: number | null = null;
+
+  constructor(
+    private readonly calls: Calls,
+    private readonly lock: {
+      readonly path: string;
+      readonly body: string;
+      readonly waitMs: number;
+    },
+  ) {
+    this.idempotencyKey = calls.runtime.drawIdempotencyKey();
+    this.endsAtMs = calls.runtime.nowMs() + lock.waitMs;
+  }
+
+  get remainingMs(): number {
+    return Math.max(0, Math.ceil(this.endsAtMs - this.calls.runtime.nowMs()));
+  }
+
+  /** Waits on a shared stream. Returns null if the request has to be sent again. */
+  async wait(subscription: Subscription, signal: AbortSignal): Promise<Acquired | null> {
+    const { calls, remainingMs } = this;
+    const { endpoint } = subscription;
+    // A node cannot time a longer wait, so it is sent without a limit and repeated near its end.
+    const isUnlimited = remainingMs > LOCK_WAIT_MS_MAX;
+    const limitMs = isUnlimited ? remainingMs - LOCK_WAIT_MS_MAX / 2 : remainingMs + WAIT_MARGIN_MS;
+    let isDue = false;
+    const cancelTimer = calls.runtime.after(Math.min(limitMs, TIMER_MS_MAX), () => {
+      isDue = true;
+      subscription.end("the wait has timed out");
+    });
+    try {
+      for await (const { data } of subscription.events()) {
+        const acquired = calls.readJson(data);
+        if (isLockAnswer(acquired)) return acquired;
+      }
+    } finally {
+      cancelTimer();
+    }
+    const tried = { endpoint, isRead: false, idempotencyKey: null, proxy: calls.proxyOf(endpoint) };
+    if (signal.aborted) {
+      const detail = "the caller aborted the call";
+      throw clientError("aborted", tried, { detail, outcome: "unknown", retryable: false });
+    }
+    if (isDue && isUnlimited) return null;
+    const { failure, reason } = subscription;
+    const error =
+      (failure && errorFromReply(failure, isLockAnswer, tried)) ?? noResponseError(tried, reason);
+    if (isDue || error.code === "lease_not_found" || isDenial(error)) throw error;
+    if (!isRetryableLockError(error)) throw error;
+    calls.endpoints.failOver(endpoint);
+    return null;
+  }
+
+  private send(attempt: Attempt): Promise<Reply> {
+    const { body, path } = this.lock;
+    const sendAlone = () => {
+      const headers = {
+        "content-type": "application/json",
+        "idempotency-key": this.idempotencyKey,
+      };
+      const query = { wait: `${Math.min(this.remainingMs, LOCK_WAIT_MS_MAX)}ms` };
+      return jsonRequest({ method: "POST", path, query, headers, body })(attempt);
+    };
+    // Malformed JSON in one value would make the node refuse all subscriptions of the stream.
+    if (this.remainingMs === 0 || !isJson(body)) return sendAlone();
+    const topic: Topic = {
+      from: null,
+      isLock: true,
+      members: () => this.members(),
+      onQueued: (data) => {
+        this.token = JSON.parse(data).token;
+      },
+    };
+    return longRequestsOf(this.calls).send(attempt, topic, sendAlone);
+  }
+
+  private members(): string {
+    const { idempotencyKey, lock, remainingMs, token } = this;
+    const fields = JSON.stringify({
+      lock: nameInPath(lock.path),
+      idempotency_key: idempotencyKey,
+      ...(remainingMs <= LOCK_WAIT_MS_MAX && { wait: `${remainingMs}ms` }),
+      ...(token !== null && { token }),
+    });
+    return `${fields.slice(1, -1)},${lock.body.slice(1, -1)}`;
+  }
+}
+
+const nameInPath = (path: string): string =>
+  decodeURIComponent(path.slice(path.lastIndexOf("/") + 1));
+
+function isJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
   }
 }
 
@@ -111,6 +230,10 @@ export async function* leaders(
     lastEvent = "";
     onLost(reason);
   };
-  const buildRequest = ({ timeout }: Attempt) => ({ path: `${path}?timeout=${timeout}` });
+  const members = () => `"election":${JSON.stringify(nameInPath(path))}`;
+  const buildRequest = ({ timeout }: Attempt) => ({
+    path: `${path}?timeout=${timeout}`,
+    topic: { from: null, isLock: false, members },
+  });
   yield* readWithReconnect(calls, { ...options, onLost: handleDisconnect }, { read, buildRequest });
 }

@@ -58,7 +58,7 @@ function formatQuery(query: ApiRequest["query"] = {}): string {
 }
 
 /** Reads an error body as JSON, or as text if a server other than Balsa sent it. */
-async function readErrorBody(response: Response): Promise<unknown> {
+export async function readErrorBody(response: Response): Promise<unknown> {
   const text = await response.text();
   try {
     return JSON.parse(text);

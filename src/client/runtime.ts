@@ -48,6 +48,12 @@ export interface ClientRuntime extends Timers {
   random(): number;
   /** Parses the JSON of a response. Default: `JSON.parse`. */
   readonly readJson?: (json: string) => unknown;
+  /**
+   * Makes even a lone watch or lock wait use a shared stream, so that simulations exercise those.
+   *
+   * @internal
+   */
+  readonly sharesAllStreams?: boolean;
   /** Returns a globally unique idempotency key. */
   drawIdempotencyKey(): string;
   /**

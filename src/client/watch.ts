@@ -2,12 +2,18 @@
 
 import type { Calls } from "./calls";
 import { clientError, contextWithoutAttempt, invalidRequestError } from "./error-mapping";
-import { type EventStream, type ReconnectOptions, readWithReconnect } from "./event-stream";
+import {
+  type EventStream,
+  type EventsRequest,
+  type ReconnectOptions,
+  readWithReconnect,
+} from "./event-stream";
 import { WATCH_SPANS_MAX } from "./limits";
 import type { WatchedChange } from "./responses";
 import { isWatchEvent, isWatchProgress } from "./responses";
 import type { WatchedRevision } from "./results";
 import { type StandardSchema, validatedItem } from "./schema";
+import type { Topic } from "./streams/subscription";
 import { decodeItem } from "./values";
 
 /** Options of a watch. It needs between 1 and 128 keys and prefixes. */
@@ -36,14 +42,18 @@ export interface WatchOptions extends ReconnectOptions {
  */
 export async function* watch(
   calls: Calls,
-  options: WatchOptions,
+  options: WatchOptions & Pick<EventsRequest, "mustShare">,
   clusterId: string | null = null,
 ): AsyncGenerator<WatchedRevision, void, undefined> {
   const cursor: WatchCursor = { clusterId, next: options.from ?? null };
   yield* readWithReconnect(calls, options, {
     isBoundToCluster: true,
     read: (stream) => readRevisions(calls, stream, cursor, options.progress === true),
-    buildRequest: ({ timeout }) => ({ path: watchPath(options, { from: cursor.next, timeout }) }),
+    buildRequest: ({ timeout }) => ({
+      path: watchPath(options, { from: cursor.next, timeout }),
+      topic: watchTopic(options, cursor.next),
+      mustShare: options.mustShare === true,
+    }),
   });
 }
 
@@ -137,6 +147,16 @@ export function parseWatchTargets({ key = [], prefix = [] }: WatchOptions): {
     throw invalidRequestError("a key or a prefix has an unpaired surrogate");
   }
   return { keys, prefixes };
+}
+
+function watchTopic(options: WatchOptions, from: number | null): Topic {
+  const { keys, prefixes } = parseWatchTargets(options);
+  const members = JSON.stringify({
+    ...(keys.length > 0 && { keys }),
+    ...(prefixes.length > 0 && { prefixes }),
+    ...(options.previous && { previous: true }),
+  }).slice(1, -1);
+  return { from, isLock: false, members: () => members };
 }
 
 function watchPath(

@@ -42,6 +42,11 @@ export const WATCH_STALL_MS = 30_000;
 export const WATCH_STREAMS_MAX = 1_024;
 /** A watch stream applies backpressure when its queue exceeds this size. */
 export const WATCH_STREAM_BYTES_MAX = 64 * 1024;
+/** Maximum number of subscriptions in a shared stream, and maximum size of its request body. */
+export const SUBSCRIPTIONS_MAX = 16_384;
+export const SUBSCRIPTIONS_BYTES_MAX = 1024 * 1024;
+/** A shared stream ends subscriptions with `overflow` while its queue exceeds this size. */
+export const SHARED_STREAM_BYTES_MAX = 2 * 1024 * 1024;
 
 /** A shorter TTL is raised to the minimum. The maximum is the same as etcd's. */
 export const LEASE_TTL_MS_MIN = 2_000;

@@ -28,6 +28,10 @@ export interface LockRequest {
   readonly waitMs: number;
   /** A retry gets the same lease, and so the same position or lock. */
   readonly idempotencyKey: string | null;
+  /** Called once, with the token of the lease's queue entry, if the request has to wait. */
+  readonly onQueued?: (token: Revision) => void;
+  /** The token that `onQueued` reported to an earlier request. This one continues its wait. */
+  readonly queuedToken?: Revision;
 }
 
 export interface HeldLock {
@@ -42,7 +46,7 @@ export interface LockEntry extends KeyValue {
 }
 
 export type LeaderMessage =
-  | { readonly kind: "leader"; readonly leader: LockEntry | null }
+  | { readonly kind: "leader"; readonly leader: LockEntry | null; readonly revision: Revision }
   | Exclude<WatchMessage, { kind: "changes" }>;
 
 export interface Login {
@@ -95,6 +99,8 @@ export type ServiceRequest =
   | {
       readonly kind: "observe";
       readonly name: Key;
+      /** Starts with the leader before this revision, instead of the current one. */
+      readonly from?: Revision;
       readonly sink: (message: LeaderMessage) => boolean;
     }
   | { readonly kind: "member"; readonly id: NodeId }

@@ -179,7 +179,7 @@ const releaseRoute = (summary: string) => ({
 
 const nameMember = (name: string): string => `"name":${JSON.stringify(name)}`;
 
-const leaderJson = (name: string, leader: LockEntry | null): string =>
+export const leaderJson = (name: string, leader: LockEntry | null): string =>
   `{${nameMember(name)},"leader":${entryJson(leader)}}`;
 
 function entryJson(lockEntry: LockEntry | null): string {

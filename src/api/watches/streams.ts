@@ -17,6 +17,15 @@ interface WatchStreamOptions<Message> {
 export class WatchStreams {
   #open = 0;
 
+  /** Counts a new stream, or throws `overloaded`. Call the result once, when the stream ends. */
+  reserve(): () => void {
+    if (this.#open >= WATCH_STREAMS_MAX) {
+      throw overloaded(`${WATCH_STREAMS_MAX} watch streams are already open on this node`, null);
+    }
+    this.#open++;
+    return () => void this.#open--;
+  }
+
   /**
    * Streams the messages of a watch with backpressure. At most `WATCH_STREAM_BYTES_MAX` plus one
    * message is buffered for a slow client, because the watch tracks its own position.
@@ -25,16 +34,13 @@ export class WatchStreams {
     begin,
     encode,
   }: WatchStreamOptions<Message>): Promise<ReadableStream<Uint8Array>> {
-    if (this.#open >= WATCH_STREAMS_MAX) {
-      throw overloaded(`${WATCH_STREAMS_MAX} watch streams are already open on this node`, null);
-    }
-    this.#open++;
+    const release = this.reserve();
     let watch: Watch | null = null;
     const writer = new BodyWriter({
       bufferBytes: WATCH_STREAM_BYTES_MAX,
       pull: () => watch?.resume(),
       release: () => {
-        this.#open--;
+        release();
         watch?.cancel();
       },
     });

@@ -10,7 +10,13 @@ import type { Caller } from "../caller";
 import { sleep } from "../sleep";
 import { assertKeySize } from "../validation";
 import { leaseNotFound } from "./leases";
-import { isLockEntry, type LockQueue, readLockQueue, spanOfLock, writeEntry } from "./lock-queue";
+import {
+  isLockEntry,
+  type LockQueue,
+  readLockQueueTogether,
+  spanOfLock,
+  writeEntry,
+} from "./lock-queue";
 
 /** Errors that a retry cannot fix. */
 const FINAL_ERRORS: readonly RequestErrorCode[] = ["lock_held", "forbidden"];
@@ -25,11 +31,13 @@ export class LockAttempt {
    * Whether the lease has an entry in the queue, and so may get the lock. It is the entry's token
    * if this request created it, or "found" if another request with the same lease did.
    */
-  #entry: "none" | "found" | Revision = "none";
+  #entry: "none" | "found" | Revision;
+  #hasWaited = false;
 
   constructor(caller: Caller, request: LockRequest) {
     this.#caller = caller;
     this.#request = request;
+    this.#entry = request.queuedToken ?? "none";
     this.#signal = (caller.options.connection ?? new AbortController()).signal;
     this.#startMs = caller.environment.clock.nowMs();
   }
@@ -40,7 +48,7 @@ export class LockAttempt {
     const isNew = "ttlMs" in requestedLease;
     const lease = isNew
       ? await this.#grant(requestedLease.ttlMs)
-      : await this.#renew(requestedLease.id, { isUrgent: true });
+      : await this.#useLease(requestedLease.id);
     const key = `${name}/${lease.id.toString(16)}` as Key;
     assertKeySize(key.length);
     try {
@@ -62,17 +70,19 @@ export class LockAttempt {
   }
 
   async #acquire(key: Key, lease: GrantedLease): Promise<Revision> {
-    const { idempotencyKey, name, waitMs } = this.#request;
+    const { idempotencyKey, name, onQueued, queuedToken, waitMs } = this.#request;
     const signal = this.#signal;
     // With a shared key, a retry detects that the first attempt created the entry. With a new
     // lease, the grant uses the key instead.
     const sharedKey = waitMs > 0 && "id" in this.#request.lease ? idempotencyKey : null;
-    const entered = await this.#enqueue(key, lease, sharedKey);
+    const entered = queuedToken === undefined ? await this.#enqueue(key, lease, sharedKey) : null;
     // A cached result may be outdated, because another attempt may have left the queue since.
     let token = sharedKey === null ? entered : null;
     while (token === null && !signal.aborted) {
-      const queue = await readLockQueue(this.#caller, name);
-      const own = queue.entries.find((one) => one.key === key);
+      const queue = await readLockQueueTogether(this.#caller, name);
+      // Another request may have taken over the wait, so a closed one must not change the queue.
+      if (signal.aborted) break;
+      const own = queue.entries[queue.positions.get(key) ?? -1];
       if (own?.token !== this.#entry) this.#entry = own === undefined ? "none" : "found";
       const data = queue.others.find((one) => one.key === key);
       if (data !== undefined) throw blockedBy(data, "has the name of this lease's lock entry");
@@ -93,6 +103,8 @@ export class LockAttempt {
       } else if (this.#remainingMs === 0 || !isLockEntry(before)) {
         if (await this.#stopWaiting({ before, own })) throw lockUnavailable(queue, own);
       } else {
+        if (!this.#hasWaited) onQueued?.(own.token);
+        this.#hasWaited = true;
         await this.#waitForChange([before.key, key], { from: revision(queue.revision + 1), lease });
       }
     }
@@ -212,6 +224,13 @@ export class LockAttempt {
     return { id: granted.id, ttlMs: granted.ttlMs };
   }
 
+  /** Renews an existing lease. A continued wait only reads it, so that it needs no write. */
+  async #useLease(id: LeaseId): Promise<GrantedLease> {
+    if (this.#request.queuedToken === undefined) return this.#renew(id, { isUrgent: true });
+    const read = { kind: "lease", consistency: "linearizable", lease: id, keysMax: 0 } as const;
+    return { id, ttlMs: (await this.#caller.run(read)).ttlMs };
+  }
+
   async #renew(id: LeaseId, { isUrgent }: { readonly isUrgent: boolean }): Promise<GrantedLease> {
     const command = { op: "renew", idempotencyKey: null, leases: [id] } as const;
     const [renewed] = await this.#caller.run({ kind: "renew", command, isUrgent });
@@ -235,8 +254,9 @@ function withUnknownOutcome(error: unknown): unknown {
  * The key that keeps `own` from holding the lock: the entry just before it, or else an older leased
  * key that is not an entry. That may be the lock of an etcd client with a recipe of its own.
  */
-function findPredecessor({ entries, others }: LockQueue, own?: LockEntry): LockEntry | undefined {
-  const entry = own === undefined ? entries.at(-1) : entries[entries.indexOf(own) - 1];
+function findPredecessor(queue: LockQueue, own?: LockEntry): LockEntry | undefined {
+  const { entries, others, positions } = queue;
+  const entry = entries[((own && positions.get(own.key)) ?? entries.length) - 1];
   const newest = own?.token ?? Number.POSITIVE_INFINITY;
   return entry ?? others.find(({ lease, token }) => lease !== undefined && token < newest);
 }

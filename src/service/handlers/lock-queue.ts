@@ -1,7 +1,7 @@
 /** Reads and writes the queue of a lock: the entries under its name, ordered by creation. */
 import type { LockEntry } from "../../model/service-request";
 import { type KeySpan, type Operation, spanOfPrefix, type Txn } from "../../model/txn";
-import type { Key, KeyValue, Revision } from "../../model/types";
+import type { AccountId, Key, KeyValue, Revision } from "../../model/types";
 import type { Caller } from "../caller";
 
 export interface LockQueue {
@@ -10,6 +10,8 @@ export interface LockQueue {
   readonly entries: readonly LockEntry[];
   /** The keys under the name that are not lock entries, oldest first. */
   readonly others: readonly LockEntry[];
+  /** The index in `entries` of each key. */
+  readonly positions: ReadonlyMap<Key, number>;
 }
 
 export const toLockEntry = (item: KeyValue): LockEntry => ({ ...item, token: item.createRevision });
@@ -29,22 +31,65 @@ export function isLockEntry({ key, lease }: KeyValue): boolean {
 }
 
 /** Reads the queue without values, which may be larger than a response. */
-export async function readLockQueue(caller: Caller, name: Key): Promise<LockQueue> {
-  const { items, revision } = await read(caller, [spanOfLock(name)], { keysOnly: true });
-  const others = items.filter((item) => !isLockEntry(item));
-  return { revision, entries: items.filter(isLockEntry), others };
+export async function readLockQueue(
+  caller: Caller,
+  name: Key,
+  at: Revision | null = null,
+): Promise<LockQueue> {
+  const { items, revision } = await read(caller, [spanOfLock(name)], { at, keysOnly: true });
+  const entries: LockEntry[] = [];
+  const others: LockEntry[] = [];
+  const positions = new Map<Key, number>();
+  for (const item of items) {
+    if (isLockEntry(item)) positions.set(item.key, entries.push(item) - 1);
+    else others.push(item);
+  }
+  return { revision, entries, others, positions };
+}
+
+interface SharedRead {
+  readonly account: AccountId;
+  readonly result: Promise<LockQueue>;
+  hasStarted: boolean;
+}
+
+/** The latest unfinished read of each queue, by connection. */
+const sharedReads = new WeakMap<object, Map<Key, SharedRead>>();
+
+/**
+ * Like `readLockQueue`, but the waiters on one connection share their reads, which would otherwise
+ * take quadratic time. A caller joins only a read that has not started, so it stays linearizable.
+ */
+export function readLockQueueTogether(caller: Caller, name: Key): Promise<LockQueue> {
+  const { connection } = caller.options;
+  if (connection === undefined) return readLockQueue(caller, name);
+  const reads = sharedReads.get(connection) ?? new Map<Key, SharedRead>();
+  sharedReads.set(connection, reads);
+  const latest = reads.get(name);
+  if (latest?.hasStarted === false && latest.account === caller.accountId) return latest.result;
+  const start = () => {
+    next.hasStarted = true;
+    return readLockQueue(caller, name).finally(() => {
+      if (reads.get(name) === next) reads.delete(name);
+    });
+  };
+  const result = (latest?.result ?? Promise.resolve()).then(start, start);
+  const next: SharedRead = { account: caller.accountId, result, hasStarted: false };
+  reads.set(name, next);
+  return result;
 }
 
 /** Reads the entries with their values, but not the values of any data under the name. */
 export async function readLockEntries(
   caller: Caller,
   name: Key,
-): Promise<Omit<LockQueue, "others">> {
-  const queue = await readLockQueue(caller, name);
+  at: Revision | null = null,
+): Promise<Pick<LockQueue, "entries" | "revision">> {
+  const queue = await readLockQueue(caller, name, at);
   if (queue.entries.length === 0) return queue;
   const hasData = queue.others.length > 0;
   const spans = hasData ? queue.entries.map(({ key }) => ({ key, end: null })) : [spanOfLock(name)];
-  const { items, revision } = await read(caller, spans, { keysOnly: false });
+  const { items, revision } = await read(caller, spans, { at, keysOnly: false });
   // Reading key by key misses newer entries, so a watch must continue from the first read.
   return { revision: hasData ? queue.revision : revision, entries: items.filter(isLockEntry) };
 }
@@ -52,9 +97,11 @@ export async function readLockEntries(
 async function read(
   caller: Caller,
   spans: readonly KeySpan[],
-  { keysOnly }: { readonly keysOnly: boolean },
+  { at, keysOnly }: { readonly at: Revision | null; readonly keysOnly: boolean },
 ): Promise<{ readonly revision: Revision; readonly items: readonly LockEntry[] }> {
-  const options = { limit: 0, revision: 0, keysOnly, countOnly: false };
+  // The store is empty at revision 0, which a range would take for the current revision.
+  if (at === 0) return { revision: at, items: [] };
+  const options = { limit: 0, revision: at ?? 0, keysOnly, countOnly: false };
   const success = spans.map((span): Operation => ({ op: "range", ...span, options }));
   const command = { op: "txn", idempotencyKey: null, compares: [], success, failure: [] } as const;
   const { release, results, revision } = await caller.run({ kind: "txn", command });
@@ -62,7 +109,7 @@ async function read(
   const items = (results ?? []).flatMap((one) =>
     one.op === "range" ? one.items.map(toLockEntry) : [],
   );
-  return { revision, items: items.sort((one, other) => one.token - other.token) };
+  return { revision: at ?? revision, items: items.sort((one, other) => one.token - other.token) };
 }
 
 /** Changes the queue. The idempotency key lets the node retry after losing its leader. */

@@ -52,29 +52,30 @@ export const lockHandlers: Handlers<
       wantsPrevious: false,
     })),
 
-  async observe(caller, { name, sink }) {
-    const { entries, revision: readAt } = await readLockEntries(caller, name);
+  async observe(caller, { from: resumeFrom, name, sink }) {
+    const at = resumeFrom === undefined ? null : revision(resumeFrom - 1);
+    const { entries, revision: readAt } = await readLockEntries(caller, name, at);
     const candidates = new Map(entries.map((entry) => [entry.key, entry]));
     let sent: LockEntry | null | undefined;
-    const sendLeader = () => {
+    const sendLeader = (revision: Revision) => {
       let leader: LockEntry | null = null;
       for (const one of candidates.values()) {
         if (leader === null || one.token < leader.token) leader = one;
       }
       if (leader === sent) return true;
       sent = leader;
-      return sink({ kind: "leader", leader });
+      return sink({ kind: "leader", leader, revision });
     };
     const onMessage: WatchSink = (message) => {
       if (message.kind !== "changes") {
-        const acceptsMore = message.kind === "end" || sendLeader();
+        const acceptsMore = message.kind === "end" || sendLeader(message.revision);
         return sink(message) && acceptsMore;
       }
       for (const { item, key } of message.changes) {
         if (item === null || !isLockEntry(item)) candidates.delete(key);
         else candidates.set(key, toLockEntry(item));
       }
-      return message.more || sendLeader();
+      return message.more || sendLeader(message.revision);
     };
     const spans = [spanOfLock(name)];
     const from = revision(readAt + 1);

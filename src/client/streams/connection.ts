@@ -1,0 +1,276 @@
+/** One request to `POST /v1/streams`. It passes each event to the subscriptions that it is for. */
+import { createParser, type EventSourceMessage } from "eventsource-parser";
+import type { Reply } from "../call";
+import { describeDisconnect } from "../error-mapping";
+import { type Exchange, UnexpectedServerError } from "../exchange";
+import { LOCK_TRY_MS, STREAM_IDLE_MS_MAX } from "../limits";
+import { readErrorBody } from "../requests";
+import type { ClientRuntime } from "../runtime";
+import type { Slot, Subscription } from "./subscription";
+
+export const EVENT_STREAM = "text/event-stream";
+
+/** Responses of an older node or a proxy after which subscriptions use their own routes. */
+const UNSUPPORTED_STATUSES = [400, 404, 405, 413, 501];
+/** A connection is replaced when it has received this much for subscriptions that have left. */
+const WASTED_LENGTH_MAX = 256 * 1024;
+/** It is also replaced when those that have left outnumber the others by this many. */
+const ABANDONED_MAX = 16;
+
+export interface ConnectionOptions {
+  readonly endpoint: string;
+  readonly runtime: ClientRuntime;
+  /** The exchange of any subscription. The connection uses a copy with its own signal. */
+  readonly exchange: Exchange;
+  /** The cluster ID that the request names. */
+  readonly clusterId: string | null;
+  /** Called whenever connections could be opened or merged that could not before. */
+  readonly onChanged: () => void;
+  readonly onUnsupported: () => void;
+}
+
+interface Member extends Slot {
+  readonly subscription: Subscription;
+  readonly index: number;
+  /** The parts of an incomplete revision. Another connection would resend them. */
+  readonly parts: EventSourceMessage[];
+}
+
+export class Connection {
+  isClosed = false;
+  /** The request size of the subscriptions that it still carries. */
+  bytes = 0;
+  /** How many subscriptions were sent again to build it. See `SharedStreams.choose`. */
+  cost = 0;
+  /** Whether moving its subscriptions has failed since it last reported progress. */
+  isStale = false;
+  private readonly members = new Map<number, Member>();
+  /** The subscriptions that have left, but that the node still serves. */
+  private readonly abandoned = new Set<number>();
+  private wastedLength = 0;
+  private readonly aborter = new AbortController();
+  private readonly idleMs: number;
+  private cancelIdleTimer = () => {};
+  private recipients: readonly number[] = [];
+  /** The subscriptions that received events from the latest chunk. */
+  private readonly served = new Set<Subscription>();
+
+  constructor(
+    private readonly options: ConnectionOptions,
+    subscriptions: readonly Subscription[],
+  ) {
+    const markStale = () => {
+      this.isStale = true;
+    };
+    for (const [index, subscription] of subscriptions.entries()) {
+      const leave = () => this.remove(member);
+      const member: Member = { subscription, index, parts: [], leave, markStale };
+      this.members.set(index, member);
+      this.bytes += subscription.bytes;
+      if (subscription.current === null) subscription.current = member;
+      else subscription.next = member;
+    }
+    this.idleMs = subscriptions.some(({ isLock }) => isLock) ? LOCK_TRY_MS : STREAM_IDLE_MS_MAX;
+    void this.run(`{"subscriptions":[${subscriptions.map((one) => one.toJson())}]}`);
+  }
+
+  get size(): number {
+    return this.members.size;
+  }
+
+  get subscriptions(): readonly Subscription[] {
+    return Array.from(this.members.values(), ({ subscription }) => subscription);
+  }
+
+  /** Whether all of its subscriptions have started, and none is moving. */
+  get isSettled(): boolean {
+    for (const { subscription } of this.members.values()) if (!subscription.isMovable) return false;
+    return true;
+  }
+
+  /** Whether the node does so much for subscriptions that have left that a new request pays. */
+  get isWasteful(): boolean {
+    const { abandoned, bytes, size, wastedLength } = this;
+    return abandoned.size > size + ABANDONED_MAX || wastedLength > bytes + WASTED_LENGTH_MAX;
+  }
+
+  private async run(body: string): Promise<void> {
+    const { endpoint } = this.options;
+    const exchange = this.options.exchange.withSignal(this.aborter.signal);
+    const headers = { accept: EVENT_STREAM, "content-type": "application/json" };
+    let hasResponded = false;
+    this.restartIdleTimer();
+    try {
+      const init = { method: "POST", headers, body };
+      const response = await exchange.send(`${endpoint}/v1/streams`, init, EVENT_STREAM);
+      hasResponded = true;
+      if (response.ok) await this.read(response);
+      else this.refuse({ data: null, error: await readErrorBody(response), response });
+    } catch (thrown) {
+      if (!hasResponded && (await this.isRouteMissing(thrown, exchange))) this.fallBack();
+      else this.close(describeDisconnect(thrown), { thrown });
+    }
+  }
+
+  private async read(response: Reply["response"]): Promise<void> {
+    const utf8 = new TextDecoder();
+    const parser = createParser({
+      onEvent: (event) => this.dispatch(event, response),
+      onComment: () => {
+        this.isStale = false;
+      },
+    });
+    const reader = response.body?.getReader();
+    for (let chunk = await reader?.read(); chunk?.done === false; chunk = await reader?.read()) {
+      if (this.isClosed) return;
+      this.restartIdleTimer();
+      // Consumers have had a chance to read the previous chunk by now.
+      for (const subscription of this.served) subscription.pauseIfSlow();
+      this.served.clear();
+      parser.feed(utf8.decode(chunk.value, { stream: true }));
+      this.options.onChanged();
+    }
+    this.close("the stream ended", { thrown: new Error("the stream ended") });
+  }
+
+  private dispatch(event: EventSourceMessage, response: Reply["response"]): void {
+    if (event.event === "to") {
+      this.recipients = JSON.parse(event.data);
+      return;
+    }
+    if (event.event === "progress") this.isStale = false;
+    const isLast = ["end", "error", "overflow", "acquired"].includes(event.event ?? "");
+    let isWasted = true;
+    for (const index of this.recipients) {
+      const member = this.members.get(index);
+      if (member !== undefined) {
+        isWasted = false;
+        if (isLast) this.forget(member);
+        this.deliver(member, event, response);
+      } else if (isLast) this.abandoned.delete(index);
+    }
+    if (isWasted) this.wastedLength += event.data.length;
+    if (this.size === 0 && this.abandoned.size > 0) this.shutDown();
+  }
+
+  private deliver(member: Member, event: EventSourceMessage, response: Reply["response"]): void {
+    const { parts, subscription } = member;
+    const name = event.event;
+    if (name === "error") {
+      const reply = errorReply(event.data, response);
+      this.lose(member, String(reply.error.detail), { reply });
+    } else if (!subscription.confirm(response)) {
+      this.lose(member, "the endpoint now belongs to another cluster", { reply: null });
+    } else if (name === "opened") {
+      // Only an event proves that the position is still retained, so a move does not end here.
+    } else if (subscription.next === member && (name === "end" || name === "overflow")) {
+      cancelMove(subscription);
+    } else if (name === "overflow") {
+      subscription.pause();
+    } else {
+      if (subscription.next === member) completeMove(subscription);
+      if (name === "change" && event.id === undefined) parts.push(event);
+      else subscription.receive(parts.splice(0), event);
+      this.served.add(subscription);
+      if (name === "end" || name === "acquired") subscription.end("the stream ended");
+    }
+  }
+
+  /** A subscription that was moving here stays where it is. Any other one fails. */
+  private lose(member: Member, ...failure: Parameters<Subscription["fail"]>): void {
+    const { subscription } = member;
+    if (subscription.next === member) cancelMove(subscription);
+    else subscription.fail(...failure);
+  }
+
+  private refuse(reply: Reply): void {
+    const { error, response } = reply;
+    const { clusterId } = this.options;
+    const reported = response.headers.get("x-balsa-cluster");
+    const reason = `the stream was refused with status ${response.status}`;
+    if (clusterId !== null && reported !== null && reported !== clusterId) {
+      // The first subscription reports the new cluster. The others must try again, not fail.
+      this.close(reason, { reply: { ...reply, error: { ...Object(error), retryable: true } } });
+    } else if (UNSUPPORTED_STATUSES.includes(response.status)) this.fallBack();
+    else this.close(reason, { reply });
+  }
+
+  private async isRouteMissing(thrown: unknown, exchange: Exchange): Promise<boolean> {
+    const { endpoint, runtime } = this.options;
+    if (thrown instanceof UnexpectedServerError) return thrown.status <= 501;
+    if (this.isClosed || !runtime.pageOrigin || runtime.pageOrigin === endpoint) return false;
+    // An older node rejects the CORS preflight, which a browser reports like a network failure.
+    const probe = exchange.send(`${endpoint}/livez`, {}).then((response) => response.text());
+    return probe.then(
+      () => true,
+      () => false,
+    );
+  }
+
+  private fallBack(): void {
+    this.options.onUnsupported();
+    this.close("the endpoint does not support shared streams", { reply: null });
+  }
+
+  private close(...failure: Parameters<Subscription["fail"]>): void {
+    for (const member of [...this.members.values()]) this.lose(member, ...failure);
+    this.shutDown();
+  }
+
+  private remove(member: Member): void {
+    if (!this.forget(member)) return;
+    this.abandoned.add(member.index);
+    if (this.size === 0) this.shutDown();
+    else this.options.onChanged();
+  }
+
+  private forget({ index, subscription }: Member): boolean {
+    if (!this.members.delete(index)) return false;
+    this.bytes -= subscription.bytes;
+    return true;
+  }
+
+  private shutDown(): void {
+    if (this.isClosed) return;
+    this.isClosed = true;
+    this.cancelIdleTimer();
+    this.aborter.abort();
+    this.options.onChanged();
+  }
+
+  private restartIdleTimer(): void {
+    this.cancelIdleTimer();
+    this.cancelIdleTimer = this.options.runtime.after(this.idleMs, () => {
+      const reason = `no data was received for ${this.idleMs / 1_000} s`;
+      this.close(reason, { thrown: new Error(reason) });
+    });
+  }
+}
+
+function completeMove(subscription: Subscription): void {
+  const { current, next } = subscription;
+  subscription.current = next;
+  subscription.next = null;
+  current?.leave();
+}
+
+function cancelMove(subscription: Subscription): void {
+  const { current, next } = subscription;
+  subscription.next = null;
+  current?.markStale();
+  next?.leave();
+}
+
+/** Converts an `error` event to the reply that the subscription's own route would have given. */
+function errorReply(data: string, { headers }: Reply["response"]) {
+  const error: { readonly detail?: unknown; readonly status: number } = JSON.parse(data);
+  const clusterId = headers.get("x-balsa-cluster");
+  const response = new Response(null, {
+    status: error.status,
+    headers: {
+      "content-type": "application/problem+json",
+      ...(clusterId !== null && { "x-balsa-cluster": clusterId }),
+    },
+  });
+  return { data: null, error, response };
+}

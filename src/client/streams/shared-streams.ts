@@ -1,0 +1,210 @@
+/**
+ * Keeps the long requests of a client on a few connections, so that they cannot use up those that
+ * other calls need: a browser allows 6 per host, and Bun 256 in total.
+ *
+ * One long request at a time uses its own route. The others become subscriptions of
+ * `POST /v1/streams`. A request cannot be changed once it is sent, so new subscriptions open a new
+ * connection, and take those of the smallest connections along. Nodes keep no state between
+ * requests, so this works through any load balancer.
+ */
+import { utf8Length } from "../../base/bytes";
+import { SUBSCRIPTIONS_BYTES_MAX, SUBSCRIPTIONS_MAX } from "../../model/limits";
+import type { Attempt, Reply } from "../call";
+import type { Calls } from "../calls";
+import type { Exchange } from "../exchange";
+import type { KnownCluster } from "../known-cluster";
+import type { ClientRuntime } from "../runtime";
+import { Connection } from "./connection";
+import { Subscription, type Topic } from "./subscription";
+
+/** Connections per endpoint, not counting full ones. Merging needs one more for a moment. */
+const CONNECTIONS_MAX = 4;
+const CONNECTIONS_MAX_IN_BROWSER = 2;
+/** The size of a request. nginx accepts 1 MiB by default, as nodes do. */
+const REQUEST_BYTES_MAX = SUBSCRIPTIONS_BYTES_MAX - 1_024;
+/** A connection with more is full. Two that are not full always fit in one request. */
+const FULL_BYTES = REQUEST_BYTES_MAX / 2;
+/** Covers `from`, `timeout` and `token`, and keeps a request below `SUBSCRIPTIONS_MAX`. */
+const EXTRA_BYTES = SUBSCRIPTIONS_BYTES_MAX / SUBSCRIPTIONS_MAX;
+/** How long an endpoint is assumed to lack the route before it is tried again. */
+const UNSUPPORTED_MS = 5_000;
+
+/** All forks of a client's `Calls` share one `KnownCluster`. */
+const byClient = new WeakMap<KnownCluster, LongRequests>();
+
+export function longRequestsOf({ cluster, runtime }: Calls): LongRequests {
+  const requests = byClient.get(cluster) ?? new LongRequests(runtime, cluster);
+  byClient.set(cluster, requests);
+  return requests;
+}
+
+export class LongRequests {
+  private readonly byEndpoint = new Map<string, SharedStreams>();
+  /** The signal of the request that uses its own route. That request is over once it aborts. */
+  private dedicated: AbortSignal | null = null;
+
+  constructor(
+    private readonly runtime: ClientRuntime,
+    private readonly cluster: KnownCluster,
+  ) {}
+
+  /**
+   * Makes one attempt of a long request, by `sendAlone` or as a subscription. In the second case
+   * the data of a successful reply is a `Subscription`. The attempt's signal must abort at its end.
+   */
+  async send(attempt: Attempt, topic: Topic, sendAlone: () => Promise<Reply>): Promise<Reply> {
+    if (this.runtime.sharesAllStreams || this.dedicated?.aborted === false) {
+      return (await this.subscribe(attempt, topic)) ?? sendAlone();
+    }
+    const { signal } = attempt.exchange;
+    this.dedicated = signal;
+    let reply: Reply | undefined;
+    try {
+      reply = await sendAlone();
+      return reply;
+    } finally {
+      const isOver = topic.isLock || reply?.response.ok !== true;
+      if (isOver && this.dedicated === signal) this.dedicated = null;
+    }
+  }
+
+  /** Returns null if the endpoint does not support shared streams, or the topic is too large. */
+  subscribe(attempt: Attempt, topic: Topic): Promise<Reply | null> {
+    const { endpoint } = attempt;
+    const streams =
+      this.byEndpoint.get(endpoint) ?? new SharedStreams(endpoint, this.runtime, this.cluster);
+    this.byEndpoint.set(endpoint, streams);
+    return streams.subscribe(attempt, topic);
+  }
+}
+
+/** The connections to one endpoint. */
+class SharedStreams {
+  private connections: Connection[] = [];
+  /** The subscriptions that need a connection. */
+  private readonly waiting = new Set<Subscription>();
+  private exchange: Exchange | null = null;
+  private isPlanScheduled = false;
+  private unsupportedUntilMs = Number.NEGATIVE_INFINITY;
+  private readonly connectionsMax: number;
+
+  constructor(
+    private readonly endpoint: string,
+    private readonly runtime: ClientRuntime,
+    private readonly cluster: KnownCluster,
+  ) {
+    this.connectionsMax = runtime.pageOrigin ? CONNECTIONS_MAX_IN_BROWSER : CONNECTIONS_MAX;
+  }
+
+  async subscribe({ exchange, timeout }: Attempt, topic: Topic): Promise<Reply | null> {
+    const { endpoint, runtime } = this;
+    const bytes = utf8Length(topic.members()) + EXTRA_BYTES;
+    if (bytes > FULL_BYTES || runtime.nowMs() < this.unsupportedUntilMs) return null;
+    const { signal } = exchange;
+    this.exchange = exchange;
+    exchange.isSent = true;
+    return new Promise((resolve, reject) => {
+      const close = () => subscription.close();
+      const subscription = new Subscription({
+        ...{ bytes, endpoint, reject, resolve, timeout, topic },
+        enqueue: (one) => this.enqueue(one),
+        onEnded: (one) => {
+          this.waiting.delete(one);
+          signal.removeEventListener("abort", close);
+        },
+      });
+      const options = runtime.discardSignal && { signal: runtime.discardSignal() };
+      signal.addEventListener("abort", close, options);
+      this.enqueue(subscription);
+    });
+  }
+
+  private enqueue(subscription: Subscription): void {
+    this.waiting.add(subscription);
+    this.onChanged();
+  }
+
+  /** Plans in a later turn of the event loop, so that the subscriptions of this one go together. */
+  private onChanged(): void {
+    if (this.isPlanScheduled) return;
+    this.connections = this.connections.filter(({ isClosed }) => !isClosed);
+    const hasWork = this.waiting.size > 0 || this.connections.some((one) => one.isWasteful);
+    if (!hasWork) return;
+    this.isPlanScheduled = true;
+    this.runtime.after(0, () => {
+      this.isPlanScheduled = false;
+      while (this.openNext());
+    });
+  }
+
+  /** Opens a connection if one is needed and allowed. Returns whether it did. */
+  private openNext(): boolean {
+    const { cluster, endpoint, exchange, runtime } = this;
+    const open = this.connections.filter(({ isClosed, size }) => !isClosed && size > 0);
+    const added: Subscription[] = [];
+    let bytes = 0;
+    for (const subscription of this.waiting) {
+      if (bytes + subscription.bytes > REQUEST_BYTES_MAX) break;
+      bytes += subscription.bytes;
+      added.push(subscription);
+    }
+    const choice = added.length > 0 ? this.choose(open, bytes) : chooseWasteful(open);
+    if (choice === null || exchange === null) return false;
+    for (const subscription of added) this.waiting.delete(subscription);
+    const moved = choice.merged.flatMap(({ subscriptions }) => subscriptions);
+    // Failed moves have left too many connections open, so these close before the new one opens.
+    if (open.filter(isPartial).length > this.connectionsMax + 1) {
+      for (const subscription of moved) subscription.leaveSlots();
+    }
+    const onChanged = () => this.onChanged();
+    const onUnsupported = () => {
+      this.unsupportedUntilMs = runtime.nowMs() + UNSUPPORTED_MS;
+    };
+    const connection = new Connection(
+      { clusterId: cluster.id, endpoint, exchange, onChanged, onUnsupported, runtime },
+      [...moved, ...added],
+    );
+    connection.cost = choice.cost;
+    this.connections.push(connection);
+    return true;
+  }
+
+  /**
+   * Selects the connections to merge with new subscriptions of `addedBytes`, smallest first.
+   * Returns null if these have to wait. Beyond what the limit requires, a connection is merged when
+   * rebuilding the smaller ones has cost as much as moving it, so large ones rarely move.
+   */
+  private choose(open: readonly Connection[], addedBytes: number): Choice | null {
+    const partial = open.filter(isPartial).sort((one, other) => one.size - other.size);
+    const merged: Connection[] = [];
+    let bytes = addedBytes;
+    let size = 0;
+    let cost = 0;
+    const isOverLimit = () =>
+      bytes <= FULL_BYTES && partial.length - merged.length >= this.connectionsMax;
+    for (const connection of partial) {
+      if (!isOverLimit() && cost < connection.size) break;
+      if (connection.isStale) continue;
+      if (bytes + connection.bytes > REQUEST_BYTES_MAX || !connection.isSettled) break;
+      merged.push(connection);
+      bytes += connection.bytes;
+      size += connection.size;
+      cost = connection.cost + size;
+    }
+    return isOverLimit() ? null : { merged, cost };
+  }
+}
+
+interface Choice {
+  readonly merged: readonly Connection[];
+  readonly cost: number;
+}
+
+const isPartial = ({ bytes }: Connection): boolean => bytes <= FULL_BYTES;
+
+/** Selects a connection to replace. Only one is replaced at a time. */
+function chooseWasteful(open: readonly Connection[]): Choice | null {
+  const wasteful = open.find(({ isStale, isWasteful }) => isWasteful && !isStale);
+  if (wasteful === undefined || !open.every(({ isSettled }) => isSettled)) return null;
+  return { merged: [wasteful], cost: wasteful.cost };
+}
