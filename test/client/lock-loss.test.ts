@@ -39,7 +39,13 @@ describe("a holder's signal", () => {
     await until(() => node.watchCount === 0);
   });
 
-  test("aborts even when more locks are held than can be watched", async () => {
+  test.each([
+    ["watches all of them on a shared stream", true, 40],
+    ["polls some of them on an older node", false, 32],
+  ])("aborts when the client holds many locks and %s", async (_, hasRoute, watches) => {
+    const send = (url, init) =>
+      fetch(hasRoute ? url : url.replace("/v1/streams", "/v1/unknown"), init);
+    const client = createClient({ endpoints: [server.url.origin], surroundings: { fetch: send } });
     let holders = 0;
     const work = (_token, signal) => {
       holders++;
@@ -48,9 +54,10 @@ describe("a holder's signal", () => {
     const locks = Array.from({ length: 40 }, (_, n) =>
       client.lock(`many/${n}`, work, { ttlMs: 4_000 }).catch(({ message }) => message),
     );
-    await until(() => holders === 40 && node.watchCount === 32);
+    await until(() => holders === 40 && node.watchCount === watches);
     await client.txn({ then: [{ delete_prefix: "many/" }] });
     for (const message of await Promise.all(locks)) expect(message).toContain("was deleted");
+    await until(() => node.watchCount === 0);
   });
 
   test.each([
