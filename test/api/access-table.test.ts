@@ -63,6 +63,8 @@ const TABLE: Readonly<Record<string, Sample>> = {
   "GET /v1/kv": { needs: "read", path: "/v1/kv?prefix=a/" },
   "GET /v1/history": { needs: "read", path: "/v1/history?key=a/1" },
   "GET /v1/watch": { needs: "read", path: "/v1/watch?prefix=a/" },
+  // Each subscription is authorized on its own.
+  "POST /v1/streams": { needs: "account", body: { subscriptions: [{ keys: ["a/1"] }] } },
   "POST /set": { needs: "write", body: { key: "a/1", value: 1 } },
   "PUT /v1/kv/:key": { needs: "write", path: "/v1/kv/a%2F1", body: "1" },
   "DELETE /v1/kv/:key": { needs: "change", path: "/v1/kv/a%2F1" },

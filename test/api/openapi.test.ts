@@ -96,6 +96,7 @@ describe("the OpenAPI document", () => {
       "post /v1/leases/renew",
       "post /v1/locks/{name}",
       "post /v1/snapshot",
+      "post /v1/streams",
       "post /v1/txn",
       "put /v1/auth/accounts/{account}",
       "put /v1/auth/accounts/{account}/password",
