@@ -17,6 +17,7 @@ import { defaultRenewalLimits } from "./leases/renewals";
 import { defaultLevelLimits } from "./levels";
 import { defaultClusterViewLimits } from "./members/cluster-view";
 import { defaultMemberChangeLimits } from "./members/member-changes";
+import { defaultReadRunnerLimits } from "./read-runner";
 import { defaultAdmissionLimits } from "./requests/admission";
 import { defaultPeerRequestLimits } from "./requests/peer-requests";
 import { defaultProposalLimits } from "./requests/proposals";
@@ -31,6 +32,7 @@ export const defaultLimits = {
   ...defaultQueueLimits,
   ...defaultProposalLimits,
   ...defaultReadLimits,
+  ...defaultReadRunnerLimits,
   ...defaultPeerRequestLimits,
   ...defaultMemberChangeLimits,
   ...defaultClusterViewLimits,

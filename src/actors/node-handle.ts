@@ -150,7 +150,7 @@ export class NodeHandle {
 
   #txn(request: TxnRequest, context: RequestContext, done: Done<TxnResponse>): void {
     const { projection } = this.options;
-    const { command, resultsBytesMax } = request;
+    const { command } = request;
     if (REQUEST_KINDS.txn.isRead(request)) {
       this.parts.reader.txn(request, context.timeoutMs, done);
       return;
@@ -158,9 +158,9 @@ export class NodeHandle {
     this.#commit(request, context, (result) => {
       if (result instanceof RequestError) done(result);
       else if (projection.mustApplyFirst(command, result)) {
-        const respond = () => done(projection.buildTxnResult(command, result, resultsBytesMax));
+        const respond = () => this.parts.reader.txnResults(request, result, done);
         this.#whenApplied(result, context, respond);
-      } else done(projection.buildTxnResult(command, result, resultsBytesMax));
+      } else this.parts.reader.txnResults(request, result, done);
     });
   }
 

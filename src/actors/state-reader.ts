@@ -1,8 +1,11 @@
 /** Serves reads from this node's copy of the state, at the current revision or a retained one. */
 
+import type { Sliced } from "../base/sliced";
+import { mayRead, mayUseKey } from "../model/access";
+import type { CommandResult } from "../model/command";
 import { compacted, invalidRevision, RequestError, shuttingDown } from "../model/errors";
 import type { LeaseStatus } from "../model/lease";
-import { LEASE_KEYS_SHOWN } from "../model/limits";
+import { LEASE_KEYS_SHOWN, LIST_BYTES_MAX } from "../model/limits";
 import type {
   Consistency,
   Done,
@@ -16,28 +19,29 @@ import type {
   TxnRequest,
   TxnResponse,
 } from "../model/request";
-import type { LeaseId, Revision } from "../model/types";
+import type { Key, Revision } from "../model/types";
 import type { KvProjection } from "../store/kv/kv-projection";
+import { findLeaseKeys } from "../store/kv/lease-keys";
+import type { Lease } from "../store/kv/leases";
+import { decideReadOnly } from "../store/kv/read-only-txn";
+import type { ReadView } from "../store/kv/read-view";
+import { findKey, findRange, type KeyRange } from "../store/kv/reads";
+import { findTxnResult, needsState, resultWithoutState } from "../store/kv/txn-results";
 import type { Clock } from "./clock";
 import type { ClusterTime } from "./leases/cluster-time";
 import type { Module } from "./module";
-import type { AdmissionLimits, Release } from "./requests/admission";
+import { type Found, ReadRunner, type ReadRunnerOptions, type Search } from "./read-runner";
+import type { Release } from "./requests/admission";
 import type { Reads } from "./requests/reads";
 import type { RoundClock } from "./requests/round-clock";
 
 export interface StateReaderOptions {
   readonly clock: Clock;
-  readonly limits: Pick<AdmissionLimits, "smallBytesMax">;
+  readonly limits: ReadRunnerOptions["limits"];
   readonly projection: KvProjection;
   readonly reads: Reads;
   readonly rounds: RoundClock;
   readonly time: ClusterTime;
-}
-
-/** A read that has located its data and knows its size. Valid until the next entry is applied. */
-interface Found<Response> {
-  readonly byteLength: number;
-  load(context: ReadContext): Response;
 }
 
 interface ReadOptions {
@@ -45,18 +49,26 @@ interface ReadOptions {
   readonly revision?: Revision | null | undefined;
 }
 
+/** Completes the description of the state that a read was served from. */
+type Describe = (release: Release | undefined) => ReadContext;
+type Find<Response> = (view: ReadView, describe: Describe) => Search<Response>["work"];
+
 const LINEARIZABLE: ReadOptions = { consistency: "linearizable" };
 
 export class StateReader implements Module {
   readonly #options: StateReaderOptions;
+  readonly #runner: ReadRunner;
   #isStopped = false;
 
   constructor(options: StateReaderOptions) {
+    const { clock, limits, reads } = options;
     this.#options = options;
+    this.#runner = new ReadRunner({ clock, limits, responses: reads.responses });
   }
 
   stop(): void {
     this.#isStopped = true;
+    this.#runner.stop();
   }
 
   /** Calls back once this node has applied everything that was acknowledged before the call. */
@@ -69,47 +81,64 @@ export class StateReader implements Module {
   }
 
   range(request: RangeRequest, timeoutMs: number, done: Done<RangeResponse>): void {
-    this.#read(request, timeoutMs, done, () => {
-      const range = this.#options.projection.range(request);
-      const { byteLength, count, more } = range;
+    this.#read(request, timeoutMs, done, (view, describe) =>
+      request.end === null
+        ? foundRange(findKey(view, request), describe)
+        : searchRange(view, request, describe),
+    );
+  }
+
+  history(request: HistoryRequest, timeoutMs: number, done: Done<HistoryResponse>): void {
+    this.#read(request, timeoutMs, done, (_, describe) => {
+      const { byteLength, changes, more } = this.#options.projection.history(request.key, request);
       return {
         byteLength,
-        load: ({ release, revision, stalenessMs }) => {
-          return { items: range.items(), count, more, revision, stalenessMs, release };
-        },
+        itemCount: 0,
+        load: (_, release) => ({ changes: changes(), more, ...describe(release) }),
       };
     });
   }
 
-  history(request: HistoryRequest, timeoutMs: number, done: Done<HistoryResponse>): void {
-    this.#read(request, timeoutMs, done, () => {
-      const { byteLength, changes, more } = this.#options.projection.history(request.key, request);
-      return { byteLength, load: (context) => ({ changes: changes(), more, ...context }) };
-    });
+  /** Runs a transaction that only reads. */
+  txn(request: TxnRequest, timeoutMs: number, done: Done<TxnResponse>): void {
+    this.#read(LINEARIZABLE, timeoutMs, done, (view) => searchTxn(view, request, null));
   }
 
-  /** Runs a transaction that only reads. Its size is known only after it has run. */
-  txn({ command, resultsBytesMax }: TxnRequest, timeoutMs: number, done: Done<TxnResponse>): void {
-    const { projection } = this.#options;
-    this.#read(LINEARIZABLE, timeoutMs, done, () => {
-      const result = projection.buildTxnResult(command, projection.read(command), resultsBytesMax);
-      const byteLength = result.kind === "txn" ? result.resultsBytes : 0;
-      return { byteLength, load: ({ release }) => ({ ...result, release }) };
-    });
+  /** Reads the results of a committed transaction. Those that are unavailable are null. */
+  txnResults(request: TxnRequest, stored: CommandResult, done: Done<TxnResponse>): void {
+    if (!needsState(request.command, stored)) {
+      done(resultWithoutState(request.command, stored));
+      return;
+    }
+    const view = this.#options.projection.openRead();
+    this.#runner.readWriteResults({ view, work: searchTxn(view, request, stored) }, (result) =>
+      done(result instanceof RequestError ? resultWithoutState(request.command, stored) : result),
+    );
   }
 
   lease(request: RequestOf<"lease">, timeoutMs: number, done: Done<ResponseOf<"lease">>): void {
-    this.#read(request, timeoutMs, done, () => {
-      const lease = this.#leaseStatus(request.lease, request.keysMax);
-      return { byteLength: 0, load: (context) => ({ lease, ...context }) };
-    });
+    this.#read(request, timeoutMs, done, (view, describe) =>
+      this.#searchLease(view, request, describe),
+    );
   }
 
   leases(request: RequestOf<"leases">, timeoutMs: number, done: Done<ResponseOf<"leases">>): void {
-    this.#read(request, timeoutMs, done, () => {
-      const { ids, more } = this.#options.projection.leases.list(request);
-      const leases = ids.flatMap((id) => this.#leaseStatus(id, LEASE_KEYS_SHOWN) ?? []);
-      return { byteLength: 0, load: (context) => ({ leases, more, ...context }) };
+    const { projection } = this.#options;
+    this.#read(request, timeoutMs, done, (_, describe) => {
+      const { ids, more } = projection.leases.list(request);
+      let byteLength = 0;
+      const leases = ids.flatMap((id) => {
+        const lease = projection.leases.get(id);
+        if (lease === undefined) return [];
+        const keys = projection.keysOfLease(id, request.keysMax ?? LEASE_KEYS_SHOWN);
+        for (const key of keys) byteLength += key.length;
+        return { ...this.#describeLease(lease), keyCount: projection.leases.keysOf(id).size, keys };
+      });
+      return {
+        byteLength,
+        itemCount: 0,
+        load: (_, release) => ({ leases, more, ...describe(release) }),
+      };
     });
   }
 
@@ -123,62 +152,108 @@ export class StateReader implements Module {
     return compacted(`${detail} ${compactedRevision}`, compactedRevision);
   }
 
-  /**
-   * The one read path: catch up, find the data, and load it. A large response first waits for
-   * memory. It holds no data meanwhile, and finds it again afterwards.
-   */
+  /** The one read path: catch up, find the data at one revision, and load it. */
   #read<Response>(
     options: ReadOptions,
     timeoutMs: number,
     done: Done<Response>,
-    find: () => Found<Response>,
+    find: Find<Response>,
   ): void {
-    const { clock, limits } = this.#options;
-    const dueMs = clock.nowMs() + timeoutMs;
-    const begin: Done<null> = (failure) => {
-      const error = failure ?? this.checkRevision(options.revision ?? null);
-      if (error !== null) return done(error);
-      const found = find();
-      if (found.byteLength > limits.smallBytesMax) this.#readLarge(options, dueMs, done, find);
-      else done(found.load(this.#contextOf(options)));
-    };
+    const dueMs = this.#options.clock.nowMs() + timeoutMs;
+    const start = () => this.#startSearch(options, find);
+    const begin: Done<null> = (error) =>
+      error === null ? this.#runner.read(start, dueMs, done) : done(error);
     if (options.consistency === "linearizable") this.catchUp(timeoutMs, begin);
     else begin(this.#isStopped ? shuttingDown(null) : null);
   }
 
-  #readLarge<Response>(
+  #startSearch<Response>(
     options: ReadOptions,
-    dueMs: number,
-    done: Done<Response>,
-    find: () => Found<Response>,
-  ): void {
-    const byteLength = () => find().byteLength;
-    this.#options.reads.responses.acquire(byteLength, dueMs, (release) => {
-      if (release instanceof RequestError) return done(release);
-      const error = this.checkRevision(options.revision ?? null);
-      if (error !== null) release();
-      done(error ?? find().load(this.#contextOf(options, release)));
+    find: Find<Response>,
+  ): Search<Response> | RequestError {
+    const { clock, projection, rounds } = this.#options;
+    const error = this.checkRevision(options.revision ?? null);
+    if (error !== null) return error;
+    const view = projection.openRead();
+    const revision = options.revision ?? view.revision;
+    view.include(revision);
+    const ageMs =
+      options.consistency === "stale" ? rounds.stalenessMs(projection.appliedIndex) : null;
+    const startMs = ageMs === null ? 0 : clock.nowMs();
+    const describe: Describe = (release) => {
+      const stalenessMs = ageMs === null ? null : ageMs + Math.floor(clock.nowMs() - startMs);
+      return { revision, stalenessMs, release };
+    };
+    return { view, work: find(view, describe) };
+  }
+
+  *#searchLease(
+    view: ReadView,
+    request: RequestOf<"lease">,
+    describe: Describe,
+  ): Sliced<Found<ResponseOf<"lease">>> {
+    const lease = view.state.leases.get(request.lease);
+    const fields = lease === undefined ? null : this.#describeLease(lease);
+    const filter = lease === undefined ? null : this.#keyFilter(request, lease);
+    const { byteLength, count, keys } = yield* findLeaseKeys(view, {
+      lease: request.lease,
+      keysMax: request.keysMax,
+      filter,
+      countsSelected: filter !== null && request.keysFor?.right === "read",
     });
-  }
-
-  #contextOf({ consistency, revision }: ReadOptions, release?: Release): ReadContext {
-    const { projection, rounds } = this.#options;
-    const stalenessMs =
-      consistency === "stale" ? rounds.stalenessMs(projection.appliedIndex) : null;
-    return { revision: revision ?? projection.revision, stalenessMs, release };
-  }
-
-  #leaseStatus(id: LeaseId, keysMax: number): LeaseStatus | null {
-    const { projection, time } = this.#options;
-    const lease = projection.leases.get(id);
-    if (lease === undefined) return null;
     return {
-      id,
-      owner: lease.owner,
-      ttlMs: lease.ttlMs,
-      expiresInMs: Math.max(0, lease.deadlineMs - time.timeMs),
-      keyCount: projection.leases.keysOf(id).size,
-      keys: projection.keysOfLease(id, keysMax),
+      byteLength,
+      itemCount: keys.length,
+      load: (isLazy, release) => ({
+        lease: fields && { ...fields, keyCount: count, keys: isLazy ? keys : [...keys] },
+        ...describe(release),
+      }),
     };
   }
+
+  /** Returns null if the request selects all keys of the lease. */
+  #keyFilter({ keysFor }: RequestOf<"lease">, { owner }: Lease): ((key: Key) => boolean) | null {
+    const { access } = this.#options.projection;
+    if (keysFor === undefined || !access.isEnabled) return null;
+    const account = access.get(keysFor.account);
+    if (account === undefined) return () => false;
+    if (keysFor.right === "use") return (key) => mayUseKey(account, owner, key);
+    return account.read.includes("" as Key) ? null : (key) => mayRead(account, { key, end: null });
+  }
+
+  #describeLease({ deadlineMs, id, owner, ttlMs }: Lease): Omit<LeaseStatus, "keyCount" | "keys"> {
+    return { id, owner, ttlMs, expiresInMs: Math.max(0, deadlineMs - this.#options.time.timeMs) };
+  }
+}
+
+function foundRange(range: KeyRange, describe: Describe): Found<RangeResponse> {
+  const { byteLength, count, more } = range;
+  return {
+    byteLength,
+    itemCount: range.slots.length,
+    load(isLazy, release) {
+      const { revision, stalenessMs } = describe(release);
+      const items = isLazy ? range.lazyItems() : range.items();
+      return { items, count, more, revision, stalenessMs, release };
+    },
+  };
+}
+
+function* searchRange(
+  view: ReadView,
+  request: RangeRequest,
+  describe: Describe,
+): Sliced<Found<RangeResponse>> {
+  return foundRange(yield* findRange(view, request), describe);
+}
+
+/** `stored` is null for a read-only transaction, which has no log entry. */
+function* searchTxn(
+  view: ReadView,
+  { command, resultsBytesMax = LIST_BYTES_MAX }: TxnRequest,
+  stored: CommandResult | null,
+): Sliced<Found<TxnResponse>> {
+  const decision = stored ?? (yield* decideReadOnly(view, command));
+  const found = yield* findTxnResult(view, command, decision, resultsBytesMax);
+  return { ...found, load: (isLazy, release) => ({ ...found.load(isLazy), release }) };
 }

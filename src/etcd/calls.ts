@@ -50,7 +50,7 @@ export class Call {
     return this.service.call<Kind>(this.credentials, request, options);
   }
 
-  /** Keeps the memory of a large response reserved until the client has received it. */
+  /** Sends a large response in chunks, and keeps its memory until the client has received it. */
   holdUntilSent(release: (() => void) | undefined): void {
     if (release === undefined) return;
     const { clock } = this.service;

@@ -2,6 +2,7 @@
  * etcd's API as JSON over HTTP, such as `POST /v3/kv/range`. A streaming call sends each message as
  * one line in its own chunk, because some clients parse chunk by chunk.
  */
+import type { Clock } from "../actors/clock";
 import { concatBytes, utf8Bytes } from "../base/bytes";
 import { BodyWriter } from "../base/streams";
 import { type CallContext, GrpcError, STATUS } from "../grpc/calls";
@@ -12,7 +13,7 @@ import type { Service } from "../service/service";
 import type { Calls } from "./calls";
 import { etcdError } from "./errors";
 import { handleProbe, metricsResponse } from "./probes";
-import { fromJson, type JsonObject, toJson } from "./protocol/json";
+import { fromJson, type JsonObject, toJson, toJsonPieces } from "./protocol/json";
 import { METHODS, type MethodPath } from "./protocol/methods";
 import { admit, isPublicMethod, readCallCredentials, toGrpcStatus } from "./service";
 
@@ -117,8 +118,9 @@ export class Gateway {
         for (const callback of onSent) callback();
       };
       try {
-        const body = toJson(method.response, await (call as AnyUnary)(message, context));
-        return onSent.length === 0 ? json(200, body) : largeJson(body, release);
+        const response = await (call as AnyUnary)(message, context);
+        if (onSent.length === 0) return json(200, toJson(method.response, response));
+        return largeJson(toJsonPieces(method.response, response), release, this.service.clock);
       } catch (error) {
         release();
         throw error;
@@ -213,16 +215,23 @@ const JSON_TYPE = { "content-type": "application/json" };
 const json = (status: number, body: JsonObject): Response =>
   new Response(JSON.stringify(body), { status, headers: JSON_TYPE });
 
-/** Streams the body, and calls `release` after the last chunk or when the client disconnects. */
-function largeJson(body: JsonObject, release: () => void): Response {
-  let rest = utf8Bytes(JSON.stringify(body));
+/**
+ * Streams the body, one chunk per turn of the event loop. Calls `release` after the last chunk or
+ * when the client disconnects.
+ */
+function largeJson(pieces: Iterator<string>, release: () => void, clock: Clock): Response {
   const writer: BodyWriter = new BodyWriter({
     bufferBytes: 1,
-    pull() {
-      if (rest.length === 0) return writer.end();
-      const chunk = rest.subarray(0, CHUNK_LENGTH);
-      rest = rest.subarray(CHUNK_LENGTH);
-      writer.write(chunk);
+    async pull() {
+      await new Promise<void>((resume) => clock.defer(resume));
+      if (writer.isClosed) return;
+      let chunk = "";
+      while (chunk.length < CHUNK_LENGTH) {
+        const piece = pieces.next();
+        if (piece.done) return writer.end(chunk === "" ? undefined : utf8Bytes(chunk));
+        chunk += piece.value;
+      }
+      writer.write(utf8Bytes(chunk));
     },
     release,
   });

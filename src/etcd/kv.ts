@@ -19,8 +19,8 @@ export const keyHandlers = {
   "/etcdserverpb.KV/Compact": compact,
 } satisfies Handlers;
 
-/** Limits the results of a transaction or delete to protect memory. etcd has no such limit. */
-const RESULTS_BYTES_MAX = 64 * 1024 * 1024;
+/** Keeps the results of a transaction or delete within the 2 GiB of a gRPC message. */
+const RESULTS_BYTES_MAX = 1024 * 1024 * 1024;
 
 /** For a read at a revision, `invalid_request` means that the revision is in the future. */
 const FUTURE_REVISION = { invalid_request: "futureRevision" } as const;
@@ -38,11 +38,11 @@ async function range(
 ): Promise<Draft<"RangeResponse">> {
   assertRange(request);
   const { end, key } = toKeySpan(request.key, request.range_end);
-  const { keysOnly, limit } = rangeReadOptions(request);
+  const options = rangeReadOptions(request);
   const revision = request.revision > 0 ? fromEtcdRevision(request.revision) : null;
   const consistency = request.serializable ? "stale" : "linearizable";
   const found = await withErrors(
-    call.send({ kind: "range", key, end, revision, limit, keysOnly, countsAll: true, consistency }),
+    call.send({ kind: "range", key, end, revision, ...options, countsAll: true, consistency }),
     FUTURE_REVISION,
   );
   call.holdUntilSent(found.release);

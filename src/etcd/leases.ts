@@ -1,7 +1,8 @@
 /** Handlers of etcd's Lease service. */
+import { lazyView } from "../base/sequence";
 import { MessageQueue } from "../grpc/message-queue";
 import { LEASE_TTL_MS_MAX, LIST_ITEMS_MAX } from "../model/limits";
-import { NO_LEASE } from "../model/types";
+import { type LeaseId, NO_LEASE } from "../model/types";
 import type { Call, Handlers } from "./calls";
 import { etcdError, nullIfMissing, withErrors } from "./errors";
 import { fromEtcdLease, keyToBytes, toEtcdLease } from "./mapping";
@@ -98,6 +99,7 @@ async function timeToLive(
     call.send({ kind: "lease", lease: fromEtcdLease(ID), keysMax, consistency: "linearizable" }),
   );
   if (lease === null) return { header: call.headers.current(), ID, TTL: -1 };
+  call.holdUntilSent(lease.release);
   return {
     header: call.headers.current(),
     ID,
@@ -108,14 +110,16 @@ async function timeToLive(
 }
 
 async function list(call: Call): Promise<Draft<"LeaseLeasesResponse">> {
-  const leases: Draft<"LeaseStatus">[] = [];
-  let after = NO_LEASE;
-  for (let more = true; more; ) {
-    const limit = LIST_ITEMS_MAX;
-    const page = await call.send({ kind: "leases", after, limit, consistency: "linearizable" });
-    leases.push(...page.leases.map(({ id }) => ({ ID: toEtcdLease(id) })));
-    after = page.leases.at(-1)?.id ?? after;
+  const ids: LeaseId[] = [];
+  const query = { limit: LIST_ITEMS_MAX, keysMax: 0, consistency: "linearizable" } as const;
+  for (let more = true; more && !call.context.signal.aborted; ) {
+    const page = await call.send({ kind: "leases", after: ids.at(-1) ?? NO_LEASE, ...query });
+    page.release?.();
+    ids.push(...page.leases.map(({ id }) => id));
     more = page.more;
   }
+  const isLarge = ids.length > LIST_ITEMS_MAX;
+  if (isLarge) call.holdUntilSent(() => {});
+  const leases = (isLarge ? lazyView(ids) : ids).map((id) => ({ ID: toEtcdLease(id) }));
   return { header: call.headers.current(), leases };
 }

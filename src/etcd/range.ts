@@ -1,19 +1,20 @@
-/** Implements the filtering, sorting and limits of etcd's range requests. */
+/** Translates the filters, sort order and limit of etcd's range requests, and their results. */
 
-import { compareBytes } from "../base/bytes";
 import { UNRECOGNIZED } from "../grpc/schema";
-import type { KeyValue } from "../model/types";
+import type { RangeResponse } from "../model/request";
+import type { Selection } from "../model/txn";
 import { etcdError } from "./errors";
-import { toEtcdKeyValue, toEtcdRevision, valueToBytes } from "./mapping";
+import { fromEtcdRevision, toEtcdKeyValue } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
 
 type Request = Message<"RangeRequest">;
 
-/** Options for reading from the store. A request that filters or sorts reads the whole range. */
+/** Options for reading from the store. */
 export interface RangeReadOptions {
   /** The maximum number of items to read. */
   readonly limit: number;
   readonly keysOnly: boolean;
+  readonly selection: Selection | undefined;
 }
 
 /** Throws etcd's error for an empty key or an invalid sort option. */
@@ -23,67 +24,46 @@ export function assertRange({ key, sort_order, sort_target }: Request): void {
 }
 
 export function rangeReadOptions(request: Request): RangeReadOptions {
-  const { count_only, keys_only, limit, sort_order, sort_target } = request;
-  const isInOrder = sort_target === "KEY" && sort_order !== "DESCEND";
-  const isPlain = isInOrder && !hasFilters(request);
-  const readLimit = isPlain && limit > 0 ? limit : Number.POSITIVE_INFINITY;
-  return { limit: count_only ? 0 : readLimit, keysOnly: keys_only && sort_target !== "VALUE" };
-}
-
-/** Filters, sorts and limits the items that were read. `count` is the total in the range. */
-export function toRangeResponse(
-  request: Request,
-  { count, items }: { readonly count: number; readonly items: readonly KeyValue[] },
-): Draft<"RangeResponse"> {
   const { count_only, keys_only, limit } = request;
-  if (count_only) return { count };
-  const isTruncated = items.length < count;
-  const matching = sortItems(
-    request,
-    hasFilters(request) ? items.filter(revisionFilter(request)) : items,
-  );
-  const kept = limit > 0 ? matching.slice(0, limit) : matching;
-  const kvs = kept.map(toEtcdKeyValue);
-  return {
-    kvs: keys_only ? kvs.map((kv) => ({ ...kv, value: undefined })) : kvs,
-    count,
-    more: isTruncated || kept.length < matching.length,
-  };
+  if (count_only) return { limit: 0, keysOnly: keys_only, selection: undefined };
+  const readLimit = limit > 0 ? limit : Number.POSITIVE_INFINITY;
+  return { limit: readLimit, keysOnly: keys_only, selection: toSelection(request) };
 }
 
-const hasFilters = (request: Request): boolean =>
-  request.min_mod_revision !== 0 ||
-  request.max_mod_revision !== 0 ||
-  request.min_create_revision !== 0 ||
-  request.max_create_revision !== 0;
-
-const revisionFilter =
-  (request: Request) =>
-  ({ createRevision, modRevision }: KeyValue): boolean => {
-    const [created, modified] = [toEtcdRevision(createRevision), toEtcdRevision(modRevision)];
-    const { max_create_revision: createdMax, max_mod_revision: modifiedMax } = request;
-    return (
-      created >= request.min_create_revision &&
-      modified >= request.min_mod_revision &&
-      (createdMax === 0 || created <= createdMax) &&
-      (modifiedMax === 0 || modified <= modifiedMax)
-    );
-  };
-
-/** The sort is stable, so equal items stay in key order. */
-function sortItems({ sort_order, sort_target }: Request, items: readonly KeyValue[]) {
-  const isDescending = sort_order === "DESCEND";
-  if (sort_target === "KEY" || sort_target === UNRECOGNIZED) {
-    return isDescending ? items.toReversed() : items;
-  }
-  const order = ORDERS[sort_target];
-  return items.toSorted((one, other) => (isDescending ? order(other, one) : order(one, other)));
+/** `count` is the number of keys in the range, regardless of filters and limit. */
+export function toRangeResponse(
+  { count_only }: Request,
+  { count, items, more }: Pick<RangeResponse, "count" | "items" | "more">,
+): Draft<"RangeResponse"> {
+  return count_only ? { count } : { kvs: items.map(toEtcdKeyValue), count, more };
 }
 
-type Order = (one: KeyValue, other: KeyValue) => number;
-const ORDERS: Readonly<Record<"VERSION" | "CREATE" | "MOD" | "VALUE", Order>> = {
-  VERSION: (one, other) => one.version - other.version,
-  CREATE: (one, other) => one.createRevision - other.createRevision,
-  MOD: (one, other) => one.modRevision - other.modRevision,
-  VALUE: (one, other) => compareBytes(valueToBytes(one.value), valueToBytes(other.value)),
+const SORT_FIELDS: Readonly<Record<Request["sort_target"], Selection["sortBy"]>> = {
+  KEY: "key",
+  VERSION: "version",
+  CREATE: "create",
+  MOD: "mod",
+  VALUE: "value",
+  [UNRECOGNIZED]: "key",
 };
+
+/** Returns undefined for all keys in ascending order. */
+function toSelection(request: Request): Selection | undefined {
+  const { max_create_revision, max_mod_revision, min_create_revision, min_mod_revision } = request;
+  const sortBy = SORT_FIELDS[request.sort_target];
+  const isDescending = request.sort_order === "DESCEND";
+  const hasFilters =
+    max_create_revision || max_mod_revision || min_create_revision || min_mod_revision;
+  if (sortBy === "key" && !isDescending && !hasFilters) return undefined;
+  return {
+    sortBy,
+    isDescending,
+    createMin: fromEtcdRevision(min_create_revision),
+    createMax: toUpperBound(max_create_revision),
+    modMin: fromEtcdRevision(min_mod_revision),
+    modMax: toUpperBound(max_mod_revision),
+  };
+}
+
+const toUpperBound = (at: number): number =>
+  at === 0 ? Number.POSITIVE_INFINITY : fromEtcdRevision(at);

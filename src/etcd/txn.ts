@@ -69,7 +69,7 @@ function translateOperation(operation: Message<"RequestOp">, operationsMax: numb
 
 function translateRange(request: Message<"RangeRequest">): RangeOperation {
   assertRange(request);
-  const { limit, keysOnly } = rangeReadOptions(request);
+  const { keysOnly, limit, selection } = rangeReadOptions(request);
   // etcd's revision 1 is the empty store.
   const span = request.revision === 1 ? NO_KEYS : toKeySpan(request.key, request.range_end);
   const options = {
@@ -78,7 +78,7 @@ function translateRange(request: Message<"RangeRequest">): RangeOperation {
     countOnly: request.count_only,
     revision: request.revision > 0 ? fromEtcdRevision(request.revision) : 0,
   };
-  return { op: "range", ...span, options };
+  return { op: "range", ...span, options, selection };
 }
 
 /** Throws etcd's errors for an invalid put. */
@@ -187,7 +187,11 @@ export function toEtcdResponses(
         return {
           response_put: {
             header: currentHeader,
-            prev_kv: result.previous && toEtcdKeyValue(result.previous),
+            // A getter, so that a large response copies one previous value at a time.
+            get prev_kv() {
+              const { previous } = result;
+              return previous && toEtcdKeyValue(previous);
+            },
           },
         };
       case "delete": {

@@ -11,7 +11,10 @@ export interface CallContext {
   readonly certificateName: string | null;
   /** Ends the call at once with this status. */
   abort(status: Status): void;
-  /** For a unary call: runs `callback` once the response has been sent, or never will be. */
+  /**
+   * For a unary call: marks the response as large, so that it is encoded and sent in chunks. Runs
+   * `callback` once it has been sent, or never will be.
+   */
   whenSent(callback: () => void): void;
 }
 

@@ -4,6 +4,7 @@
  */
 
 import { crashIfAssertionFailed } from "../base/assert";
+import { runSlice } from "../base/sliced";
 import type { Admit } from "./calls";
 import {
   type CallContext,
@@ -25,12 +26,17 @@ import { DEFAULT_WINDOW } from "./h2/frames";
 import type { RequestFields } from "./h2/request-fields";
 import type { Http2Stream, StreamHandler } from "./h2/stream";
 import { MessageQueue } from "./message-queue";
-import { MessageReader, PREFIX_BYTES, writeLength } from "./message-stream";
+import { MessageReader, PREFIX_BYTES, RESPONSE_BYTES_MAX, writeLength } from "./message-stream";
 import { type Protobuf, TooManyMessages } from "./protobuf";
 import { MalformedMessage } from "./schema";
 
 /** Bounds the cost of decoding. Only a transaction nests many, and far fewer than this. */
 export const NESTED_MESSAGES_MAX = 16_384;
+
+/** The work per turn of the event loop while a large response is measured. */
+const MEASURE_SLICE_UNITS = 2048;
+
+const nextTurn = (): Promise<void> => new Promise((resume) => setImmediate(resume));
 
 /** The names of a method's messages. `streaming` means that either side may send several. */
 export interface MethodSignature {
@@ -176,6 +182,42 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
     this.stream.data(message);
   }
 
+  protected get hasLargeResponse(): boolean {
+    return this.onSent !== null;
+  }
+
+  /** Sends the only response of a call, one chunk per turn and no faster than the client reads. */
+  protected async sendLarge(response: object): Promise<void> {
+    const { stream } = this;
+    const measuring = this.method.service.protobuf.encodeLarge(this.method.response, response);
+    let step = runSlice(measuring, MEASURE_SLICE_UNITS);
+    while (!step.done && !this.isAborted) {
+      await nextTurn();
+      if (!this.isAborted) step = runSlice(measuring, MEASURE_SLICE_UNITS);
+    }
+    if (!step.done || this.isFinished) return;
+    const { byteLength, chunks } = step.value;
+    if (byteLength > RESPONSE_BYTES_MAX) {
+      const sizes = `(${byteLength} vs. ${RESPONSE_BYTES_MAX})`;
+      const message = `grpc: trying to send message larger than max ${sizes}`;
+      throw new GrpcError(STATUS.RESOURCE_EXHAUSTED, message);
+    }
+    const prefix = new Uint8Array(PREFIX_BYTES);
+    writeLength(prefix, byteLength);
+    stream.headers(RESPONSE_HEADERS);
+    this.hasResponded = true;
+    stream.data(prefix);
+    let unsent = byteLength;
+    for (const chunk of chunks) {
+      stream.data(chunk);
+      unsent -= chunk.length;
+      if (unsent === 0) return;
+      await nextTurn();
+      await stream.whenWritable();
+      if (this.isAborted) return;
+    }
+  }
+
   protected fail(error: unknown): void {
     this.finish(errorToStatus(error, this.method.service));
   }
@@ -215,6 +257,7 @@ class UnaryCall extends GrpcCall<UnaryMethod> {
   private respond(): void {
     this.method.call(this.request, this).then(
       (response) => {
+        if (this.hasLargeResponse) return void this.respondInChunks(response);
         this.send(response);
         this.finish(SUCCESS);
         this.awaitSending();
@@ -224,6 +267,16 @@ class UnaryCall extends GrpcCall<UnaryMethod> {
         this.awaitSending();
       },
     );
+  }
+
+  private async respondInChunks(response: object): Promise<void> {
+    try {
+      await this.sendLarge(response);
+      this.finish(this.isAborted ? CANCELLED : SUCCESS);
+    } catch (error) {
+      this.fail(error);
+    }
+    this.awaitSending();
   }
 
   protected receiveCapacity(): number {

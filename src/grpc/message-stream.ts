@@ -5,6 +5,8 @@ import { uint32 } from "./h2/frame-reader";
 
 /** Fits 1.5 MiB of keys and values with the fields around them. */
 export const MESSAGE_BYTES_MAX = 2_097_152;
+/** The largest message that gRPC clients can receive. */
+export const RESPONSE_BYTES_MAX = 2 ** 31 - 1;
 /** Each message is prefixed with a compression flag and a 32-bit length. */
 export const PREFIX_BYTES = 5;
 
@@ -83,8 +85,7 @@ function readLength(body: Uint8Array, at: number): number {
 }
 
 /** Writes the length into the prefix of an uncompressed message. */
-export function writeLength(message: Uint8Array): void {
-  const length = message.length - PREFIX_BYTES;
+export function writeLength(message: Uint8Array, length = message.length - PREFIX_BYTES): void {
   message[1] = length >>> 24;
   message[2] = length >>> 16;
   message[3] = length >>> 8;

@@ -1,5 +1,8 @@
 /** A table-driven codec for protobuf's binary format. Source: protobuf.dev, "Encoding". */
 import { assert } from "../base/assert";
+import { isSequence } from "../base/sequence";
+import type { Sliced } from "../base/sliced";
+import { ChunkWriter } from "./chunk-writer";
 import {
   type EnumTables,
   MalformedMessage,
@@ -132,10 +135,13 @@ class MessageCodec implements Codec {
   private fields: readonly FieldCodec[] = [];
   private readonly byNumber: FieldCodec[] = [];
   private empty: Fields = {};
+  /** Whether it contains other messages or lists, and so can have any size. */
+  private isComposite = false;
 
   /** Sets the fields. This is separate from the constructor because messages are recursive. */
   define(fields: readonly FieldCodec[]): void {
     this.fields = fields;
+    this.isComposite = fields.some((one) => one.isRepeated || one.codec instanceof MessageCodec);
     for (const field of fields) this.byNumber[field.tag >>> 3] = field;
     this.empty = Object.fromEntries(
       fields.map(({ name, isRepeated, codec }) => [name, isRepeated ? NONE : codec.zero]),
@@ -178,6 +184,27 @@ class MessageCodec implements Codec {
       if (field !== undefined) writeField(field, writer, message[field.name]);
     }
   }
+
+  /** Writes the same bytes as `writeFields`, but front to back, and can pause after each value. */
+  *writeInSlices(out: ChunkWriter, message: Fields): Sliced<void> {
+    for (const field of this.fields) {
+      const { codec, tag } = field;
+      const value = message[field.name];
+      if (value === undefined || value === codec.zero) continue;
+      if (value instanceof Uint8Array && value.length === 0) continue;
+      for (const element of isSequence(value) ? value : [value]) {
+        if (codec instanceof MessageCodec && codec.isComposite) {
+          const end = out.beginNested(tag);
+          yield* codec.writeInSlices(out, element as Fields);
+          end();
+        } else {
+          codec.write(out.piece, element);
+          out.piece.number(tag);
+          yield 1 + out.appendPiece() / 1024;
+        }
+      }
+    }
+  }
 }
 
 function readValue({ name, codec }: FieldCodec, wireType: number, reader: Reader): unknown {
@@ -200,15 +227,20 @@ function readElements(field: FieldCodec, wireType: number, reader: Reader, messa
 /** Omits zero values, except as elements of a list. */
 function writeField({ codec, tag }: FieldCodec, writer: Writer, value: unknown): void {
   if (value === undefined || value === codec.zero) return;
-  if (Array.isArray(value)) {
+  if (isSequence(value)) {
     for (let at = value.length - 1; at >= 0; at--) {
-      codec.write(writer, value[at]);
+      codec.write(writer, value.at(at));
       writer.number(tag);
     }
   } else if (!(value instanceof Uint8Array && value.length === 0)) {
     codec.write(writer, value);
     writer.number(tag);
   }
+}
+
+export interface LargeMessage {
+  readonly byteLength: number;
+  readonly chunks: Iterable<Uint8Array>;
 }
 
 /** Encodes and decodes the messages of one set of tables. */
@@ -246,6 +278,17 @@ export class Protobuf {
     this.#writer.clear();
     this.#codecFor(name).writeFields(this.#writer, message as Fields);
     return this.#writer.written(reservedBytes);
+  }
+
+  /**
+   * Measures a message of any size. Returns its length, and its bytes in chunks that are encoded on
+   * demand. The message must not change meanwhile.
+   */
+  *encodeLarge(name: string, message: object): Sliced<LargeMessage> {
+    const write = (out: ChunkWriter) => this.#codecFor(name).writeInSlices(out, message as Fields);
+    const first = new ChunkWriter();
+    yield* write(first);
+    return { byteLength: first.byteLength, chunks: first.chunks(write) };
   }
 
   #codecFor(name: string): MessageCodec {

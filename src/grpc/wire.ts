@@ -133,6 +133,17 @@ export class Writer {
     return copy;
   }
 
+  /** Copies the written bytes to `target`, and resets the writer. It keeps its buffer. */
+  moveTo(target: Uint8Array, offset: number): void {
+    target.set(this.bytes.subarray(this.at), offset);
+    this.discard();
+  }
+
+  /** Resets the writer. It keeps its buffer. */
+  discard(): void {
+    this.at = this.bytes.length;
+  }
+
   /** Resets the writer, and frees the buffer if a large message has grown it. */
   clear(): void {
     if (this.bytes.length > RETAINED_BYTES_MAX) this.bytes = new Uint8Array(INITIAL_BYTES);

@@ -112,12 +112,15 @@ export function mayUseLease(
   if (!mayShareLease(access, account, owner)) return false;
   let isEmpty = true;
   for (const key of keys) {
-    const span = { key, end: null };
-    if (owner === null ? mayChange(account, span) : mayWrite(account, span)) return true;
+    if (mayUseKey(account, owner, key)) return true;
     isEmpty = false;
   }
   return isEmpty;
 }
+
+/** Whether the account's rights to this key let it use a lease that the key is attached to. */
+export const mayUseKey = (account: Account, owner: Owner, key: Key): boolean =>
+  (owner === null ? mayChange : mayWrite)(account, { key, end: null });
 
 /** Checks the keys of all branches, because the choice of a branch reveals something too. */
 export const mayTransact = ({ read, write }: Rights, { reads, writes }: TxnSummary): boolean =>

@@ -1,6 +1,7 @@
 /** Types for reading and renewing leases. */
+import type { Sequence } from "../base/sequence";
 import type { Owner } from "./account";
-import type { Key, LeaseId } from "./types";
+import type { AccountId, Key, LeaseId } from "./types";
 
 export interface LeaseStatus {
   readonly id: LeaseId;
@@ -11,7 +12,17 @@ export interface LeaseStatus {
   readonly expiresInMs: number;
   /** The total number of attached keys. `keys` lists the first ones. */
   readonly keyCount: number;
-  readonly keys: readonly Key[];
+  readonly keys: Sequence<Key>;
+}
+
+/**
+ * Selects the keys of a lease by an account's rights, if authentication is on. With `read`, the
+ * status lists and counts only the keys that the account may read. With `use`, it lists only those
+ * that allow the account to renew the lease, but counts all.
+ */
+export interface LeaseKeyFilter {
+  readonly account: AccountId;
+  readonly right: "read" | "use";
 }
 
 export interface RenewalOptions {
@@ -27,4 +38,6 @@ export interface LeaseRange {
   /** The exclusive lower bound. `NO_LEASE` starts at the first lease. */
   readonly after: LeaseId;
   readonly limit: number;
+  /** How many keys to list for each lease. The default is `LEASE_KEYS_SHOWN`. */
+  readonly keysMax?: number;
 }

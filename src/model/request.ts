@@ -2,6 +2,7 @@
  * Every request that a node executes, and the response to each. `request-kinds.ts` defines each
  * kind's required permission, cluster level, audit record, retries and behavior on a full disk.
  */
+import type { Sequence } from "../base/sequence";
 import type { ReadAccess } from "./account";
 import type { ClusterStatus, Members, MembershipResult } from "./cluster-status";
 import type {
@@ -17,7 +18,7 @@ import type {
   TxnResult,
 } from "./command";
 import type { RequestError } from "./errors";
-import type { LeaseRange, LeaseStatus } from "./lease";
+import type { LeaseKeyFilter, LeaseRange, LeaseStatus } from "./lease";
 import type { HistoryQuery, KeyChange, RangeQuery } from "./txn";
 import type {
   AccountId,
@@ -50,7 +51,10 @@ export interface ReadContext {
   readonly revision: Revision;
   /** For stale reads, an upper bound for the age of the state; otherwise, or if unknown, null. */
   readonly stalenessMs: number | null;
-  /** Present on a large response. Call it once the response is sent or discarded. */
+  /**
+   * Present on a large response. Call it once the response is sent or discarded, and not before its
+   * items are read: the largest responses copy them from the store on demand.
+   */
   readonly release?: (() => void) | undefined;
 }
 
@@ -71,7 +75,7 @@ export interface RangeRequest extends RangeQuery {
   readonly consistency: Consistency;
 }
 export interface RangeResponse extends ReadContext {
-  readonly items: readonly KeyValue[];
+  readonly items: Sequence<KeyValue>;
   readonly more: boolean;
   /** The number of keys in the span. Only meaningful with `countsAll`. */
   readonly count: number;
@@ -148,6 +152,7 @@ export type NodeRequest =
       readonly kind: "lease";
       readonly lease: LeaseId;
       readonly keysMax: number;
+      readonly keysFor?: LeaseKeyFilter;
       readonly consistency: Consistency;
     }
   | ({ readonly kind: "leases"; readonly consistency: Consistency } & LeaseRange)

@@ -152,7 +152,7 @@ interface OwnResponses {
   /** Omits the leases that do not exist. */
   renew: readonly GrantedLease[];
   access: Applied<"accessChanged">;
-  lease: LeaseStatus;
+  lease: LeaseStatus & Pick<ReadContext, "release">;
   accounts: { readonly isEnabled: boolean; readonly accounts: readonly AccountInfo[] };
   watch: Watch;
   lock: HeldLock;

@@ -2,6 +2,7 @@
  * Transactions. Each has conditions, operations that run if they hold, and operations that run
  * otherwise. It is applied atomically at one revision.
  */
+import type { Sequence } from "../base/sequence";
 import { endOfPrefix } from "./key";
 import type { Key, KeyValue, LeaseId, Revision, Value } from "./types";
 
@@ -20,8 +21,22 @@ export interface RangeQuery extends KeySpan {
   /** Stops before keys and values exceed this size, but always returns at least one item. */
   readonly bytesMax?: number;
   readonly keysOnly?: boolean;
-  /** Also counts the keys beyond `limit`, which takes a scan of the whole span. */
+  /** Also counts the keys beyond `limit`. */
   readonly countsAll?: boolean;
+  /** The default is all keys in ascending order. */
+  readonly selection?: Selection | undefined;
+}
+
+/** Filters and sorts the items of a range before its limit applies. The count ignores it. */
+export interface Selection {
+  /** Equal items stay in ascending key order. */
+  readonly sortBy: "key" | "version" | "create" | "mod" | "value";
+  readonly isDescending: boolean;
+  /** Inclusive bounds for the create and mod revisions. */
+  readonly createMin: number;
+  readonly createMax: number;
+  readonly modMin: number;
+  readonly modMax: number;
 }
 
 /** A page of the versions of one key, newest first. */
@@ -65,6 +80,8 @@ export interface RangeOptions {
 export interface RangeOperation extends KeySpan {
   readonly op: "range";
   readonly options: RangeOptions;
+  /** Not stored in the log, because only the node that received the request reads the results. */
+  readonly selection?: Selection | undefined;
 }
 export interface PutOperation {
   readonly op: "put";
@@ -98,13 +115,13 @@ export type Operation = RangeOperation | PutOperation | DeleteOperation | TxnOpe
 export type OperationResult =
   | {
       readonly op: "range";
-      readonly items: readonly KeyValue[];
+      readonly items: Sequence<KeyValue>;
       readonly more: boolean;
       /** The total number of keys in the span. */
       readonly count: number;
     }
   | { readonly op: "put"; readonly version: number; readonly previous: KeyValue | null }
-  | { readonly op: "delete"; readonly deleted: number; readonly previous: readonly KeyValue[] }
+  | { readonly op: "delete"; readonly deleted: number; readonly previous: Sequence<KeyValue> }
   | {
       readonly op: "txn";
       readonly succeeded: boolean;

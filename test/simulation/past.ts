@@ -158,4 +158,4 @@ export class Past {
 }
 
 const collectItems = (result: OperationResult): readonly KeyValue[] =>
-  result.op === "range" ? result.items : [];
+  result.op === "range" ? [...result.items] : [];

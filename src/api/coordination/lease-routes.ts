@@ -3,6 +3,7 @@ import { Elysia } from "elysia";
 import { parseDurationMs } from "../../base/durations";
 import type { LeaseStatus } from "../../model/lease";
 import { LEASE_KEYS_SHOWN, LEASES_ITEMS_MAX } from "../../model/limits";
+import type { ResponseOf } from "../../model/request";
 import type { GrantedLease } from "../../model/service-request";
 import { type LeaseId, NO_LEASE } from "../../model/types";
 import { leaseNotFound } from "../../service/handlers/leases";
@@ -10,6 +11,7 @@ import type { Service } from "../../service/service";
 import { readJsonBody } from "../http/bodies";
 import type { Replies } from "../http/replies";
 import { callOptions, readLease, requestState } from "../http/requests";
+import { chunkStream, encodeChunks } from "../http/streams";
 import { toKeyFields } from "../keys/json";
 import { LeaseParams, LeasesQuery, TimeoutQuery } from "../request-schemas";
 import { keyReadProblems, Problem, responseJson, writeProblems } from "../schemas";
@@ -58,11 +60,10 @@ export const leaseRoutes = (service: Service, replies: Replies) =>
         const after = query.after === undefined ? NO_LEASE : readLease(query.after);
         const range = { kind: "leases", consistency: "linearizable", after, limit } as const;
         const page = await service.call(credentials, range, callOptions(query));
-        const last = page.more ? page.leases.at(-1) : undefined;
-        const nextAfter = last === undefined ? null : `${last.id}`;
-        const { revision } = page;
-        const fields = { items: page.leases.map(leaseStatusFields), nextAfter, revision };
-        return replies.json(responseJson(LeasesResponse, fields), { revision });
+        const { release, revision } = page;
+        if (release === undefined) return replies.json([...pageJson(page)].join(""), { revision });
+        const body = chunkStream({ chunks: encodeChunks(pageJson(page)), release }, service.clock);
+        return replies.body(body, { revision, type: "application/json" });
       },
       {
         query: LeasesQuery,
@@ -75,7 +76,9 @@ export const leaseRoutes = (service: Service, replies: Replies) =>
       async ({ credentials, params, query }) => {
         const read = readRequest(readLease(params.lease));
         const lease = await service.call(credentials, read, callOptions(query));
-        return replies.json(responseJson(LeaseStatusResponse, leaseStatusFields(lease)));
+        const fields = leaseStatusFields(lease);
+        lease.release?.();
+        return replies.json(responseJson(LeaseStatusResponse, fields));
       },
       {
         params: LeaseParams,
@@ -164,5 +167,17 @@ const leaseStatusFields = (lease: LeaseStatus) => ({
   ...grantedLeaseFields(lease),
   expiresInMs: Math.ceil(lease.expiresInMs),
   keyCount: lease.keyCount,
-  keys: lease.keys.map(toKeyFields),
+  keys: Array.from(lease.keys, toKeyFields),
 });
+
+/** Serializes a page of leases incrementally. */
+function* pageJson({ leases, more, revision }: ResponseOf<"leases">): Generator<string> {
+  yield '{"items":[';
+  let separator = "";
+  for (const lease of leases) {
+    yield separator + responseJson(LeaseStatusResponse, leaseStatusFields(lease));
+    separator = ",";
+  }
+  const last = more ? leases.at(-1) : undefined;
+  yield `],"next_after":${last === undefined ? null : `"${last.id}"`},"revision":${revision}}`;
+}

@@ -2,6 +2,7 @@
 import type { Clock } from "../../actors/clock";
 import { utf8Bytes } from "../../base/bytes";
 import { BodyWriter } from "../../base/streams";
+import { CHUNK_LENGTH } from "../../model/limits";
 import type { Subscription, WatcherMessage } from "../../observe/watchers";
 import { endEventText, eventText, HEARTBEAT } from "./server-events";
 
@@ -41,6 +42,19 @@ export function chunkStream(
     release,
   });
   return writer.body;
+}
+
+/** Concatenates the strings and encodes them in chunks of about `CHUNK_LENGTH`. */
+export function* encodeChunks(texts: Iterable<string>): Generator<Uint8Array> {
+  const encoder = new TextEncoder();
+  let chunk = "";
+  for (const text of texts) {
+    chunk += text;
+    if (chunk.length < CHUNK_LENGTH) continue;
+    yield encoder.encode(chunk);
+    chunk = "";
+  }
+  yield encoder.encode(`${chunk}\n`);
 }
 
 const REVOKED = endEventText({ code: "forbidden", says: "the account was removed or has expired" });

@@ -3,12 +3,7 @@ import type { Clock } from "../../actors/clock";
 import { fromAnyBase64, latin1Bytes, readLatin1, toBase64Url } from "../../base/bytes";
 import type { TxnResult } from "../../model/command";
 import { invalidRequest, RequestError } from "../../model/errors";
-import {
-  CHUNK_LENGTH,
-  HISTORY_ITEMS_DEFAULT,
-  LIST_BYTES_MAX,
-  LIST_ITEMS_MAX,
-} from "../../model/limits";
+import { HISTORY_ITEMS_DEFAULT, LIST_BYTES_MAX, LIST_ITEMS_MAX } from "../../model/limits";
 import type { Consistency, RangeResponse, ReadContext, TxnRequest } from "../../model/request";
 import { ALWAYS, deleteTxn, setTxn } from "../../model/single-key";
 import { spanAfter, type Txn } from "../../model/txn";
@@ -29,10 +24,18 @@ import {
   wantsType,
   writeOptions,
 } from "../http/requests";
-import { chunkStream } from "../http/streams";
+import { chunkStream, encodeChunks } from "../http/streams";
 import type { HistoryQuery, ListQuery, ReadQuery } from "../request-schemas";
 import { CompactAnswer, responseJson } from "../schemas";
-import { deleteJson, historyJson, keyValueJson, rawValue, readKey, setJson, txnJson } from "./json";
+import {
+  deleteJson,
+  historyJson,
+  keyValueJson,
+  rawValue,
+  readKey,
+  setJson,
+  txnJsonPieces,
+} from "./json";
 
 interface GetRequest {
   readonly credentials: Credentials;
@@ -69,7 +72,7 @@ export class KeyController {
     } as const;
     const found = await this.service.call(credentials, range, callOptions(query));
     const { release } = found;
-    const item = found.items[0];
+    const item = found.items.at(0);
     const metadata = replyMetadata(found, consistency);
     if (item === undefined) return this.replies.problem(keyNotFound(params.key), request, metadata);
     if (!withETag) return this.json([keyValueJson(item)], metadata, release);
@@ -182,7 +185,7 @@ export class KeyController {
       { kind: "txn", read },
       writeOptions(write),
     );
-    return this.json([txnJson(txn, result)], result, result.release);
+    return this.json(txnJsonPieces(txn, result), result, result.release);
   }
 
   /** Streams the response if `release` is set, which marks it as large. If not, sends it whole. */
@@ -237,19 +240,6 @@ function* listJson(
       ? `"${cursorAfter(last.key, options.hasHistory ? page.revision : null)}"`
       : "null";
   yield `],"next_cursor":${next},"revision":${page.revision}}`;
-}
-
-/** Concatenates the strings and encodes them in chunks of about `CHUNK_LENGTH`. */
-function* encodeChunks(texts: Iterable<string>): Generator<Uint8Array> {
-  const encoder = new TextEncoder();
-  let chunk = "";
-  for (const text of texts) {
-    chunk += text;
-    if (chunk.length < CHUNK_LENGTH) continue;
-    yield encoder.encode(chunk);
-    chunk = "";
-  }
-  yield encoder.encode(`${chunk}\n`);
 }
 
 /** A decoded cursor: the last key of the previous page, and the revision that it was read at. */

@@ -84,39 +84,62 @@ export const deleteJson = (key: Key, result: TxnResult): string =>
   `{${keyMember(key)},"deleted":${result.changes > 0},${commitInfoJson(result)}}`;
 
 /** Serializes the response to a transaction. */
-export function txnJson(txn: Txn, result: TxnResult): string {
+export const txnJson = (txn: Txn, result: TxnResult): string =>
+  [...txnJsonPieces(txn, result)].join("");
+
+/** Like `txnJson`, but incrementally. */
+export function* txnJsonPieces(txn: Txn, result: TxnResult): Generator<string> {
   const { results, succeeded } = result;
-  const resultsText = results === null ? "null" : resultsJson(txn, succeeded, results);
-  return `{"succeeded":${succeeded},"results":${resultsText},${commitInfoJson(result)}}`;
+  yield `{"succeeded":${succeeded},"results":`;
+  yield* results === null ? ["null"] : resultsJson(txn, succeeded, results);
+  yield `,${commitInfoJson(result)}}`;
 }
 
-/** Serializes the results of the branch that ran. */
-function resultsJson(txn: Txn, succeeded: boolean, results: readonly OperationResult[]): string {
+/** Serializes the results of the branch that ran, incrementally. */
+function* resultsJson(
+  txn: Txn,
+  succeeded: boolean,
+  results: readonly OperationResult[],
+): Generator<string> {
   const operations = succeeded ? txn.success : txn.failure;
-  const texts = results.map((result, at) => resultJson(operations[at], result));
-  return `[${texts.join(",")}]`;
+  yield "[";
+  for (const [at, result] of results.entries()) {
+    if (at > 0) yield ",";
+    yield* resultJson(operations[at], result);
+  }
+  yield "]";
 }
 
-function resultJson(operation: Operation | undefined, result: OperationResult): string {
+function* resultJson(operation: Operation | undefined, result: OperationResult): Generator<string> {
   switch (result.op) {
     case "put": {
       const key = operation?.op === "put" ? `${keyMember(operation.key)},` : "";
-      return `{${key}"version":${result.version}}`;
+      return yield `{${key}"version":${result.version}}`;
     }
     case "delete":
-      return `{"deleted":${result.deleted}}`;
+      return yield `{"deleted":${result.deleted}}`;
     case "txn": {
       const { results, succeeded } = result;
-      const inner = operation?.op === "txn" ? resultsJson(operation, succeeded, results) : "[]";
-      return `{"succeeded":${succeeded},"results":${inner}}`;
+      yield `{"succeeded":${succeeded},"results":`;
+      yield* operation?.op === "txn" ? resultsJson(operation, succeeded, results) : ["[]"];
+      return yield "}";
     }
     case "range": {
       const keysOnly = operation?.op === "range" && operation.options.keysOnly;
-      const items = result.items.map((item) => keyValueJson(item, { keysOnly }));
-      return operation?.op === "range" && operation.end === null
-        ? `{"item":${items[0] ?? "null"}}`
-        : `{"items":[${items.join(",")}],"more":${result.more}}`;
+      if (operation?.op === "range" && operation.end === null) {
+        const item = result.items.at(0);
+        return yield `{"item":${item === undefined ? "null" : keyValueJson(item, { keysOnly })}}`;
+      }
+      yield '{"items":[';
+      let separator = "";
+      for (const item of result.items) {
+        yield separator + keyValueJson(item, { keysOnly });
+        separator = ",";
+      }
+      return yield `],"more":${result.more}}`;
     }
+    default:
+      result satisfies never;
   }
 }
 

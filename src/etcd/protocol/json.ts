@@ -6,6 +6,7 @@
 import { assert } from "../../base/assert";
 import { fromAnyBase64, toBase64 } from "../../base/bytes";
 import { describeJsonError } from "../../base/json-errors";
+import { isSequence } from "../../base/sequence";
 import { MalformedMessage, messageFields, UNRECOGNIZED } from "../../grpc/schema";
 import type { Draft, Message, MessageName } from "./messages";
 import { ENUMS, MESSAGES } from "./tables";
@@ -100,6 +101,7 @@ for (const [name, names] of Object.entries(ENUMS)) codecs.set(name, enumCodec(na
 interface JsonField {
   readonly name: string;
   readonly camelCase: string;
+  readonly type: string;
   readonly isRepeated: boolean;
   readonly codec: JsonCodec;
 }
@@ -118,7 +120,7 @@ for (const message of Object.keys(MESSAGES)) {
     const codec = codecs.get(type);
     assert(codec !== undefined, `${message}.${name} has an unknown type: ${type}`);
     const camelCase = name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase());
-    return { name, camelCase, isRepeated, codec };
+    return { name, camelCase, type, isRepeated, codec };
   });
   fields.set(message, jsonFields);
 }
@@ -129,9 +131,7 @@ function writeFields(message: string, value: Fields): JsonObject {
     const field = value[name];
     if (field === undefined || field === codec.zero) continue;
     if (isRepeated) {
-      const elements: readonly unknown[] = Array.isArray(field) ? field : [];
-      if (elements.length > 0)
-        written[name] = elements.map((readElement) => codec.toJson(readElement));
+      if (isSequence(field) && field.length > 0) written[name] = Array.from(field, codec.toJson);
     } else if (!(field instanceof Uint8Array && field.length === 0)) {
       written[name] = codec.toJson(field);
     }
@@ -161,6 +161,34 @@ function readFields(message: string, json: Fields): Fields {
 /** Omits zero values, except as elements of a list. */
 export const toJson = <N extends MessageName>(name: N, message: Draft<N>): JsonObject =>
   writeFields(name, message);
+
+/** The messages that contain other messages or lists, and so can have any size. */
+const COMPOSITE = new Set(
+  [...fields]
+    .filter(([, own]) => own.some(({ isRepeated, type }) => isRepeated || fields.has(type)))
+    .map(([message]) => message),
+);
+
+/** Yields the text of `toJson` in pieces, and reads each element of a list only when it is due. */
+export function* toJsonPieces(message: string, value: object): Generator<string, void> {
+  let separator = "{";
+  for (const { name, type, isRepeated, codec } of fields.get(message) ?? []) {
+    const field = (value as Fields)[name];
+    const isEmpty = (isSequence(field) || field instanceof Uint8Array) && field.length === 0;
+    if (field === undefined || field === codec.zero || isEmpty) continue;
+    let before = `${separator}"${name}":${isRepeated ? "[" : ""}`;
+    separator = ",";
+    for (const element of isSequence(field) ? field : [field]) {
+      if (COMPOSITE.has(type)) {
+        yield before;
+        yield* toJsonPieces(type, element as object);
+      } else yield before + JSON.stringify(codec.toJson(element));
+      before = ",";
+    }
+    if (isRepeated) yield "]";
+  }
+  yield separator === "{" ? "{}" : "}";
+}
 
 /** A `JSON.parse` reviver that returns a bigint for integers that a double would round. */
 const reviveBigInt = (_: string, value: unknown, { source }: { source?: string } = {}): unknown =>

@@ -1,4 +1,5 @@
 /** The TypeScript types of etcd's messages, derived from the tables in `tables.ts`. */
+import type { Sequence } from "../../base/sequence";
 import type { UNRECOGNIZED } from "../../grpc/schema";
 import type { ENUMS, MESSAGES } from "./tables";
 
@@ -34,9 +35,14 @@ export type Message<N> = N extends MessageName
   ? { readonly [F in keyof Messages[N]]: ReadField<TypeOf<Messages[N][F]>> }
   : never;
 
-type WrittenField<T> = T extends `repeated ${string}`
-  ? readonly Single<ElementType<T>, Draft<ElementType<T>>>[]
-  : Single<T, Draft<T> | null>;
+/** The lists whose length grows with the data. They may compute their elements on demand. */
+type LongList = "repeated KeyValue" | "repeated LeaseStatus" | "repeated bytes";
+type WrittenElement<T> = Single<ElementType<T>, Draft<ElementType<T>>>;
+type WrittenField<T> = T extends LongList
+  ? Sequence<WrittenElement<T>>
+  : T extends `repeated ${string}`
+    ? readonly WrittenElement<T>[]
+    : Single<T, Draft<T> | null>;
 /** A message to encode. Omitted fields have their zero value. */
 export type Draft<N> = N extends MessageName
   ? { readonly [F in keyof Messages[N]]?: WrittenField<TypeOf<Messages[N][F]>> | undefined }

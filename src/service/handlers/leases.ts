@@ -2,14 +2,12 @@
 import { ANONYMOUS, mayRead, mayUseLease } from "../../model/access";
 import { refused } from "../../model/errors";
 import type { LeaseStatus } from "../../model/lease";
-import { LEASE_KEYS_SHOWN, LEASE_TTL_MS_MIN } from "../../model/limits";
+import { LEASE_TTL_MS_MIN } from "../../model/limits";
 import type { RequestOf } from "../../model/request";
 import { spanOfPrefix } from "../../model/txn";
 import type { Key, LeaseId } from "../../model/types";
 import type { Caller, Handlers } from "../caller";
 import { unwrapResult } from "../rejections";
-
-const ALL_KEYS = Number.POSITIVE_INFINITY;
 
 export const leaseHandlers: Handlers<"grant" | "revoke" | "renew" | "lease" | "leases"> = {
   /** A retry with the same idempotency key gets the same lease, which may have expired since. */
@@ -31,18 +29,17 @@ export const leaseHandlers: Handlers<"grant" | "revoke" | "renew" | "lease" | "l
   },
 
   async lease(caller, request, timeoutMs) {
-    // To count the keys that the account may read, all of them are needed.
-    const keysMax = readsAll(caller) ? request.keysMax : ALL_KEYS;
-    const { lease } = await caller.execute({ ...request, keysMax }, timeoutMs);
+    const keysFor = { account: caller.accountId, right: "read" } as const;
+    const { lease, release } = await caller.execute({ ...request, keysFor }, timeoutMs);
     const refusal = caller.refusal(request);
-    if (refusal !== null) throw refusal;
-    if (lease === null) throw leaseNotFound(request.lease);
-    return withVisibleKeys(caller, lease, request.keysMax);
+    if (refusal === null && lease !== null) return { ...lease, release };
+    release?.();
+    throw refusal ?? leaseNotFound(request.lease);
   },
 
   async leases(caller, request, timeoutMs) {
     const page = await caller.execute(request, timeoutMs);
-    const leases = page.leases.map((lease) => withVisibleKeys(caller, lease, LEASE_KEYS_SHOWN));
+    const leases = page.leases.map((lease) => withVisibleKeys(caller, lease));
     return { ...page, leases };
   },
 };
@@ -62,13 +59,25 @@ async function renew(
     const ttlsMs = await caller.execute(request, timeoutMs, ANONYMOUS);
     if (ttlsMs.length === leases.length) return ttlsMs;
   }
-  const read = { kind: "lease", consistency: "linearizable", keysMax: ALL_KEYS } as const;
+  // One key that permits the renewal is enough.
+  const keysFor = { account: caller.accountId, right: "use" } as const;
+  const read = { kind: "lease", consistency: "linearizable", keysMax: 1, keysFor } as const;
   const found = await Promise.all(
-    leases.map((lease) => caller.execute({ ...read, lease }, timeoutMs)),
+    leases.map(async (id) => {
+      const { lease, release } = await caller.execute({ ...read, lease: id }, timeoutMs);
+      const keys = [...(lease?.keys ?? [])];
+      release?.();
+      return lease && { ...lease, keys };
+    }),
   );
   const { access } = caller.environment.node;
   const refusal = caller.checkPermission((account) =>
-    found.every(({ lease }) => lease === null || mayUseLease(access, account, lease)),
+    found.every((lease) => {
+      if (lease === null) return true;
+      return (
+        lease.keys.length === Math.min(1, lease.keyCount) && mayUseLease(access, account, lease)
+      );
+    }),
   );
   if (refusal !== null) throw refusal;
   return caller.execute(request, timeoutMs);
@@ -78,11 +87,11 @@ const readsAll = (caller: Caller): boolean =>
   caller.checkPermission((account) => mayRead(account, spanOfPrefix("" as Key))) === null;
 
 /** Lists and counts only the keys that the account may read. */
-function withVisibleKeys(caller: Caller, lease: LeaseStatus, keysMax: number): LeaseStatus {
+function withVisibleKeys(caller: Caller, lease: LeaseStatus): LeaseStatus {
   if (readsAll(caller)) return lease;
   const { account } = caller;
-  const keys = lease.keys.filter(
+  const keys = [...lease.keys].filter(
     (key) => account !== undefined && mayRead(account, { key, end: null }),
   );
-  return { ...lease, keys: keys.slice(0, keysMax), keyCount: keys.length };
+  return { ...lease, keys, keyCount: keys.length };
 }

@@ -105,10 +105,10 @@ async function read(
   const success = spans.map((span): Operation => ({ op: "range", ...span, options }));
   const command = { op: "txn", idempotencyKey: null, compares: [], success, failure: [] } as const;
   const { release, results, revision } = await caller.run({ kind: "txn", command });
-  release?.();
   const items = (results ?? []).flatMap((one) =>
-    one.op === "range" ? one.items.map(toLockEntry) : [],
+    one.op === "range" ? Array.from(one.items, toLockEntry) : [],
   );
+  release?.();
   return { revision: at ?? revision, items: items.sort((one, other) => one.token - other.token) };
 }
 

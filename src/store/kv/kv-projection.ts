@@ -61,13 +61,14 @@ import {
   type MemoryUsage,
   measureState,
 } from "./memory-usage";
-import { type KeyHistory, type KeyRange, readHistory, readRange } from "./reads";
+import { ReadView } from "./read-view";
+import { findRange, type KeyHistory, type KeyRange, readHistory } from "./reads";
 import { findSessionUse } from "./session-commands";
 import { computeDigest } from "./state-hash";
 import { type ScrubResult, StateScrub } from "./state-scrub";
 import { StateView } from "./state-view";
 import { TxnApplier } from "./txn-applier";
-import { buildTxnResult, needsState } from "./txn-results";
+import { findTxnResult, needsState } from "./txn-results";
 
 /** The revision that results report for a missing key. */
 const ABSENT = revision(0);
@@ -183,9 +184,15 @@ export class KvProjection {
     return computeDigest(hash.sum, marks);
   }
 
-  /** Finds the keys of a span, at the current revision or at one from `compactedRevision` on. */
+  /** Opens a view for one read at the current revision. */
+  openRead(): ReadView {
+    return new ReadView(this.#currentState);
+  }
+  readonly #currentState = (): KvState => this.state;
+
+  /** Finds the keys of a span without pausing, at any retained revision. For tests and tools. */
   range(query: RangeQuery): KeyRange {
-    return readRange(this.state, query);
+    return runToEnd(findRange(this.openRead(), query));
   }
 
   /** Finds the retained changes of a key, newest first. */
@@ -195,14 +202,14 @@ export class KvProjection {
 
   /**
    * Builds a transaction's result from the stored result, which may come from another node.
-   * `results` is null if it would exceed `bytesMax`.
+   * `results` is null if it would exceed `bytesMax`. For tests and tools: it does not pause.
    */
   buildTxnResult(
     txn: Txn,
     stored: CommandResult,
     bytesMax = LIST_BYTES_MAX,
   ): TxnResult | Rejection {
-    return buildTxnResult(this.state, txn, stored, bytesMax);
+    return runToEnd(findTxnResult(this.openRead(), txn, stored, bytesMax)).load(false);
   }
 
   /** Whether `resultOf` would be incomplete until this node has applied the entry. */

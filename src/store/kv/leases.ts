@@ -10,6 +10,7 @@ import type { LeaseRange } from "../../model/lease";
 import { type LeaseId, leaseId } from "../../model/types";
 import { readOwner, writeOwner } from "./item-bytes";
 import type { KeyId } from "./key-index";
+import { SortedLeaseIds } from "./sorted-lease-ids";
 
 /** Immutable, because a snapshot in progress may reference it. */
 export interface Lease {
@@ -38,7 +39,10 @@ const RETRY_MS = 1000;
 
 export class LeaseTable {
   readonly #leases = new Map<LeaseId, Lease>();
+  readonly #sortedIds = new SortedLeaseIds();
   readonly #keys = new Map<LeaseId, Set<KeyId>>();
+  /** See `recordDetached`. */
+  readonly #recordings = new Set<{ readonly id: LeaseId; readonly keys: KeyId[] }>();
   /**
    * Lease IDs by the tick of their next expiry check. A renewal does not reschedule the check. This
    * is not replicated state.
@@ -60,14 +64,7 @@ export class LeaseTable {
 
   /** Returns a page of lease IDs in ascending order. */
   list({ after, limit }: LeaseRange): { readonly ids: readonly LeaseId[]; readonly more: boolean } {
-    const ids: LeaseId[] = [];
-    for (const id of this.#leases.keys()) {
-      if (id <= after || (ids.length > limit && id > (ids[limit] ?? 0))) continue;
-      // This is usually the end of the list, because IDs tend to increase.
-      const position = ids.findLastIndex((before) => before < id) + 1;
-      ids.splice(position, 0, id);
-      ids.length = Math.min(ids.length, limit + 1);
-    }
+    const ids = this.#sortedIds.above(after, limit + 1);
     return { ids: ids.slice(0, limit), more: ids.length > limit };
   }
 
@@ -78,13 +75,16 @@ export class LeaseTable {
 
   /** Adds a lease, or replaces the one with the same ID. */
   set(lease: Lease): void {
-    if (!this.#leases.has(lease.id)) this.#schedule(lease.id, lease.deadlineMs);
+    if (!this.#leases.has(lease.id)) {
+      this.#schedule(lease.id, lease.deadlineMs);
+      this.#sortedIds.add(lease.id);
+    }
     this.#leases.set(lease.id, lease);
   }
 
   /** Its keys must have been detached. */
   delete(id: LeaseId): void {
-    this.#leases.delete(id);
+    if (this.#leases.delete(id)) this.#sortedIds.delete(id);
   }
 
   attach(id: LeaseId, key: KeyId): void {
@@ -97,6 +97,15 @@ export class LeaseTable {
     const keys = this.#keys.get(id);
     keys?.delete(key);
     if (keys?.size === 0) this.#keys.delete(id);
+    if (this.#recordings.size === 0) return;
+    for (const recording of this.#recordings) if (recording.id === id) recording.keys.push(key);
+  }
+
+  /** Appends each key that is detached from the lease to `keys`. Returns a function that stops. */
+  recordDetached(id: LeaseId, keys: KeyId[]): () => void {
+    const recording = { id, keys };
+    this.#recordings.add(recording);
+    return () => void this.#recordings.delete(recording);
   }
 
   /** Whether every attached key refers to an existing lease. */

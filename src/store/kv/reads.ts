@@ -1,25 +1,63 @@
 /**
- * The two reads of the store: a range of keys at a revision, and the history of one key. Each finds
- * the positions of versions and adds up their size, so that the caller can reserve memory before it
- * copies them. Positions are valid only until the next entry is applied.
+ * The reads of the store: a range of keys at a revision, and the history of one key. Each finds the
+ * slots of versions and adds up their size, so that the caller can reserve memory before it copies
+ * them. Slots are valid until the next entry is applied, or while their `ReadView` is pinned.
  */
-import type { HistoryQuery, KeyChange, RangeQuery } from "../../model/txn";
-import type { Key, KeyValue, Revision } from "../../model/types";
+import { LazySequence, type Sequence } from "../../base/sequence";
+import type { Sliced } from "../../base/sliced";
+import type { HistoryQuery, KeyChange, KeySpan, RangeQuery, Selection } from "../../model/txn";
+import { type Key, type KeyValue, type Revision, revision } from "../../model/types";
+import type { ItemFields } from "./item-bytes";
 import { NO_SLOT, type Slot } from "./item-memory";
 import { type KeyId, NO_KEY } from "./key-index";
-import type { KeyVersions } from "./key-versions";
 import type { KvState } from "./kv-state";
+import type { ReadView } from "./read-view";
+import { sortSlots } from "./sort-slots";
 
-export interface KeyRange {
-  /** The keys within the limits, in byte order. */
-  readonly keys: readonly Key[];
-  /** The size of the keys and values that `items` returns. */
-  readonly byteLength: number;
-  /** The number of keys in the whole span, if the query has `countsAll` and no `bytesMax`. */
-  readonly count: number;
-  /** Whether the span has keys beyond the limits. */
-  readonly more: boolean;
-  items(): KeyValue[];
+/** The keys that a range query has found. */
+export class KeyRange {
+  slots: Slot[] = [];
+  /** The size of the keys and values of the items. */
+  byteLength = 0;
+  /** The number of keys in the whole span, if the query has `countsAll`. */
+  count = 0;
+  /** Whether the limits have excluded any keys. */
+  more = false;
+
+  constructor(
+    private readonly view: ReadView,
+    private readonly keysOnly: boolean,
+  ) {}
+
+  /** Copies all items. */
+  items(): KeyValue[] {
+    return this.slots.map((slot) => this.#copy(slot));
+  }
+
+  /** Copies each item when it is accessed. */
+  lazyItems(): Sequence<KeyValue> {
+    return new LazySequence(this.slots.length, (at) => this.#copy(this.slots[at] ?? NO_SLOT));
+  }
+
+  sizeOf(item: ItemFields): number {
+    return this.keysOnly ? item.keyEnd - item.keyStart : item.byteLength;
+  }
+
+  /** Adds an item. Returns false instead if it exceeds the limits of the query. */
+  add(slot: Slot, item: ItemFields, { bytesMax, limit }: RangeQuery): boolean {
+    const { length } = this.slots;
+    const bytes = this.byteLength + this.sizeOf(item);
+    this.more = length >= (limit ?? Infinity) || (length > 0 && bytes > (bytesMax ?? Infinity));
+    if (this.more) return false;
+    this.byteLength = bytes;
+    this.slots.push(slot);
+    return true;
+  }
+
+  #copy(slot: Slot): KeyValue {
+    const item = this.view.state.versions.open(slot);
+    return this.keysOnly ? item.toKeyOnly(item.key()) : item.toKeyValue();
+  }
 }
 
 export interface KeyHistory {
@@ -29,83 +67,142 @@ export interface KeyHistory {
   changes(): KeyChange[];
 }
 
-/** `revisionOf` replaces the query's revision for a transaction that reads its own writes. */
-export function readRange(
-  { versions }: KvState,
-  query: RangeQuery,
-  revisionOf?: (key: Key) => Revision,
-): KeyRange {
-  const { end, revision = null } = query;
-  const scan = new RangeScan(versions, query);
-  if (end === null) {
-    const id = versions.idOf(query.key);
-    if (id !== NO_KEY) scan.add(query.key, id, revisionOf?.(query.key) ?? revision);
-    return scan;
-  }
-  for (const [key, id] of versions.from(query.key)) {
-    if (end !== "" && key >= end) break;
-    if (!scan.add(key, id, revisionOf?.(key) ?? revision)) break;
-  }
-  return scan;
+/** How many keys a count examines between two possible pauses. */
+const COUNT_STEP_KEYS = 256;
+/** How many versions `versionAt` follows in the time that it takes to check one event. */
+const VERSIONS_PER_EVENT = 16;
+
+/** Reads the single key `query.key`. */
+export function findKey(view: ReadView, query: RangeQuery): KeyRange {
+  const { state } = view;
+  const range = new KeyRange(view, query.keysOnly === true);
+  const at = query.revision ?? view.revision;
+  const slot = versionAt(state, query.key, state.versions.idOf(query.key), at);
+  const item = slot === NO_SLOT ? null : state.versions.open(slot);
+  if (item === null || item.isTombstone) return range;
+  range.count = 1;
+  if (isSelected(item, query.selection)) range.add(slot, item, query);
+  return range;
 }
 
-class RangeScan implements KeyRange {
-  readonly keys: Key[] = [];
-  byteLength = 0;
-  count = 0;
-  readonly #slots: Slot[] = [];
-
-  constructor(
-    private readonly versions: KeyVersions,
-    private readonly query: RangeQuery,
-  ) {}
-
-  get more(): boolean {
-    return this.count > this.keys.length;
+/**
+ * Reads any span. For a transaction that reads its own writes, `revisionOf` returns the revision of
+ * each key, which is never below that of the query.
+ */
+export function* findRange(
+  view: ReadView,
+  query: RangeQuery,
+  revisionOf?: (key: Key) => Revision,
+): Sliced<KeyRange> {
+  const { countsAll = false, selection } = query;
+  const at = query.revision ?? view.revision;
+  if (query.end === null) {
+    yield 1;
+    return findKey(view, { ...query, revision: revisionOf?.(query.key) ?? at });
   }
-
-  /** Adds the key if it exists at the revision. Returns whether the scan continues. */
-  add(key: Key, id: KeyId, at: Revision | null): boolean {
-    const { query, versions } = this;
-    const slot = at === null ? versions.newest(id) : versions.at(id, at);
-    if (slot === NO_SLOT) return true;
-    const item = versions.open(slot);
-    if (item.isTombstone) return true;
-    if (++this.count > (query.limit ?? Number.POSITIVE_INFINITY)) return query.countsAll === true;
-    const bytes = this.byteLength + (query.keysOnly ? key.length : item.byteLength);
-    if (this.count > 1 && bytes > (query.bytesMax ?? Number.POSITIVE_INFINITY)) return false;
-    this.byteLength = bytes;
-    this.keys.push(key);
-    this.#slots.push(slot);
-    return true;
+  const { state } = view;
+  const range = new KeyRange(view, query.keysOnly === true);
+  const needsSort = selection !== undefined && selection.sortBy !== "key";
+  const isDescending = !needsSort && selection?.isDescending === true;
+  const unsorted: Slot[] = [];
+  for (const [key, id] of state.versions.live(query, at, isDescending)) {
+    const slot = versionAt(state, key, id, revisionOf?.(key) ?? at);
+    const item = slot === NO_SLOT ? null : state.versions.open(slot);
+    if (item !== null && !item.isTombstone) {
+      range.count++;
+      if (!range.more && isSelected(item, selection)) {
+        if (needsSort) unsorted.push(slot);
+        else range.add(slot, item, query);
+      }
+    }
+    // The index can count only at a single revision.
+    if (range.more && !(countsAll && revisionOf !== undefined)) {
+      if (countsAll) range.count = yield* countKeys(state, query, at);
+      break;
+    }
+    yield 1;
   }
-
-  items(): KeyValue[] {
-    return this.keys.map((key, at) => {
-      const item = this.versions.open(this.#slots[at] ?? NO_SLOT);
-      return this.query.keysOnly ? item.toKeyOnly(key) : item.toKeyValue(key);
-    });
+  if (!needsSort) return range;
+  // One item beyond the limit sets `more`.
+  const sortedMax = (query.limit ?? Infinity) + 1;
+  for (const slot of yield* sortSlots(state.versions, unsorted, selection, sortedMax)) {
+    if (!range.add(slot, state.versions.open(slot), query)) break;
+    yield 1;
   }
+  return range;
+}
+
+function* countKeys({ versions }: KvState, span: KeySpan, at: Revision): Sliced<number> {
+  let total = 0;
+  for (let rest: KeySpan | null = span; rest !== null; ) {
+    const part = versions.count(rest, at, COUNT_STEP_KEYS);
+    total += part.count;
+    rest = part.rest;
+    yield part.work + 1;
+  }
+  return total;
+}
+
+const isSelected = ({ createRevision, modRevision }: ItemFields, selection?: Selection): boolean =>
+  selection === undefined ||
+  (createRevision >= selection.createMin &&
+    createRevision <= selection.createMax &&
+    modRevision >= selection.modMin &&
+    modRevision <= selection.modMax);
+
+/**
+ * Returns the version of a key that was current at a revision, or `NO_SLOT`. It follows the key's
+ * versions backward and, in turns, the events forward from that revision, because a key with many
+ * later versions soon appears among the events.
+ */
+export function versionAt(state: KvState, key: Key, id: KeyId, at: Revision): Slot {
+  if (id === NO_KEY) return NO_SLOT;
+  const { events, versions } = state;
+  let slot = versions.newest(id);
+  let position: number | null = null;
+  for (let steps = 1; slot !== NO_SLOT && versions.revisionOf(slot) > at; steps++) {
+    slot = versions.before(slot);
+    // A pinned revision can be older than the retained events.
+    if (steps % VERSIONS_PER_EVENT !== 0 || at + 1 < state.eventsFrom) continue;
+    position ??= firstEventAfter(state, at);
+    if (position >= events.end) continue;
+    const event = events.at(position++);
+    if (versions.open(event).key() === key) return versions.before(event);
+  }
+  return slot;
+}
+
+/** Returns the position of the first event whose revision is above `at`. */
+export function firstEventAfter({ events, versions }: KvState, at: Revision): number {
+  let low = events.first;
+  let high = events.end;
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2);
+    if (versions.revisionOf(events.at(middle)) <= at) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
 
 export function readHistory(
-  { compactedRevision, versions }: KvState,
+  state: KvState,
   key: Key,
   { before, bytesMax, limit }: HistoryQuery,
 ): KeyHistory {
+  const { compactedRevision, currentRevision, versions } = state;
   const slots: Slot[] = [];
   let byteLength = 0;
   let more = false;
   let isOldest = false;
-  const id = versions.idOf(key);
-  const newest = id === NO_KEY ? NO_SLOT : versions.newest(id);
-  for (let slot = newest; slot !== NO_SLOT && !isOldest; slot = versions.before(slot)) {
-    const revision = versions.revisionOf(slot);
+  const latest = Math.min(currentRevision, Math.max(compactedRevision, (before ?? Infinity) - 1));
+  const first = versionAt(state, key, versions.idOf(key), revision(latest));
+  for (let slot = first; slot !== NO_SLOT && !isOldest; slot = versions.before(slot)) {
+    const changedAt = versions.revisionOf(slot);
     // Of the compacted versions, only the one that was current at the compaction is readable.
-    isOldest = revision <= compactedRevision;
+    isOldest = changedAt <= compactedRevision;
     const item = versions.open(slot);
     if (isOldest && item.isTombstone) break;
-    if (before !== null && revision >= before) continue;
+    if (before !== null && changedAt >= before) continue;
     more = slots.length >= limit || (slots.length > 0 && byteLength + item.byteLength > bytesMax);
     if (more) break;
     byteLength += item.byteLength;

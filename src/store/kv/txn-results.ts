@@ -4,6 +4,7 @@
  */
 
 import { AssertionError } from "../../base/assert";
+import type { Sliced } from "../../base/sliced";
 import type {
   CommandResult,
   CommitInfo,
@@ -12,28 +13,37 @@ import type {
   TxnResult,
 } from "../../model/command";
 import { findSingleWrite } from "../../model/single-key";
-import type {
-  DeleteOperation,
-  Operation,
-  OperationResult,
-  PutOperation,
-  RangeOperation,
-  RangeQuery,
-  Txn,
+import {
+  type DeleteOperation,
+  isWithin,
+  type KeySpan,
+  type Operation,
+  type OperationResult,
+  overlaps,
+  type PutOperation,
+  type RangeOperation,
+  type RangeQuery,
+  type Txn,
 } from "../../model/txn";
-import { type Key, type KeyValue, type Revision, revision } from "../../model/types";
-import type { KvState } from "./kv-state";
-import { type KeyRange, readRange } from "./reads";
+import { type Key, type Revision, revision } from "../../model/types";
+import type { ReadView } from "./read-view";
+import { findKey, findRange, type KeyRange, versionAt } from "./reads";
 
 export type TxnDecision = Extract<CommandResult, { kind: "txn" }>;
 
-/** Turns the stored result of a transaction into the one that its caller gets. */
-export function buildTxnResult(
-  state: KvState,
-  txn: Txn,
-  stored: CommandResult,
-  bytesMax: number,
-): TxnResult | Rejection {
+/** Maximum number of keys in the results of a transaction, in addition to those that it changed. */
+const RESULT_KEYS_MAX = 2_000_000;
+
+/** A transaction's result whose items have not been copied yet. */
+export interface FoundTxn {
+  readonly byteLength: number;
+  readonly itemCount: number;
+  /** With `isLazy`, each item is copied when it is accessed. */
+  load(isLazy: boolean): TxnResult | Rejection;
+}
+
+/** Returns the result of a transaction without reading the state. Its `results` may be null. */
+export function resultWithoutState(txn: Txn, stored: CommandResult): TxnResult | Rejection {
   switch (stored.kind) {
     case "refused":
     case "idempotencyMismatch":
@@ -45,15 +55,65 @@ export function buildTxnResult(
     case "preconditionFailed":
       return singleKeyResult(stored, false, 0, stored.modRevision);
     case "txn":
-      return longResult(state, txn, stored, bytesMax);
+      if (findSingleWrite(txn) === null) return longResult(txn, stored, null, 0);
+      return singleKeyResult(stored, hasWritten(stored), stored.changes);
     default:
       throw new AssertionError(`a transaction has the result ${stored.kind}`);
   }
 }
 
-/** Whether `resultOf` reads the state, so that the entry should be applied on this node first. */
+/** Whether the result depends on the state, so that this node should apply the entry first. */
 export const needsState = (txn: Txn, stored: CommandResult): boolean =>
   stored.kind === "txn" && !(txn.isSingleKey === true && hasWritten(stored));
+
+/**
+ * Turns the stored result of a transaction, which may come from another node, into the one that its
+ * caller gets. `results` is null if they exceed `bytesMax`, or if the view lacks their revisions.
+ */
+export function* findTxnResult(
+  view: ReadView,
+  txn: Txn,
+  stored: CommandResult,
+  bytesMax: number,
+  keysMax = RESULT_KEYS_MAX,
+): Sliced<FoundTxn> {
+  const bare = () => withoutItems(resultWithoutState(txn, stored));
+  if (stored.kind !== "txn" || view.state.lastIndex < stored.index) return bare();
+  const before = revision(stored.revision - (stored.changes > 0 ? 1 : 0));
+  if (stored.revision > view.revision || !view.include(before)) return bare();
+  const write = findSingleWrite(txn);
+  if (write !== null) {
+    if (hasWritten(stored)) return bare();
+    const query = { key: write.key, end: null, revision: stored.revision, keysOnly: true };
+    const [item] = findKey(view, query).items();
+    return withoutItems(singleKeyResult(stored, false, 0, item?.modRevision ?? revision(0)));
+  }
+  const steps = stepsOf(txn, parseBranch(txn, stored.path[Symbol.iterator]()));
+  const isReadable = (step: Step) =>
+    step.op !== "range" ||
+    step.options.revision === 0 ||
+    view.include(revision(step.options.revision));
+  if (!steps.every(isReadable)) return bare();
+  const reader = new StepReader(view, stored, before, steps);
+  const loaders: Loader[] = [];
+  for (const step of steps) {
+    loaders.push(yield* reader.read(step));
+    if (reader.bytes > bytesMax || reader.items > keysMax + stored.changes) return bare();
+  }
+  const { bytes, items } = reader;
+  const load = (isLazy: boolean) => {
+    const flat = loaders.map((loader) => loader(isLazy));
+    const { results } = nestResults(txn, stored.path[Symbol.iterator](), flat.values());
+    return longResult(txn, stored, results, bytes);
+  };
+  return { byteLength: bytes, itemCount: items, load };
+}
+
+const withoutItems = (result: TxnResult | Rejection): FoundTxn => ({
+  byteLength: 0,
+  itemCount: 0,
+  load: () => result,
+});
 
 /** The long form of a single-key write has one nested transaction for each alternative. */
 const hasWritten = ({ path }: TxnDecision): boolean => path.includes("1", 1);
@@ -81,33 +141,20 @@ function singleKeyResult(
   };
 }
 
-function longResult(state: KvState, txn: Txn, stored: TxnDecision, bytesMax: number): TxnResult {
-  const { changes, index, path, revision: at, term } = stored;
-  const isApplied = state.lastIndex >= index;
-  const write = findSingleWrite(txn);
-  if (write !== null) {
-    if (hasWritten(stored)) return singleKeyResult(stored, true, changes);
-    if (!isApplied || at < state.compactedRevision) return singleKeyResult(stored, false, 0);
-    const [item] = readRange(state, {
-      key: write.key,
-      end: null,
-      revision: at,
-      keysOnly: true,
-    }).items();
-    return singleKeyResult(stored, false, 0, item?.modRevision ?? revision(0));
-  }
+function longResult(
+  txn: Txn,
+  { changes, index, path, revision: at, term }: TxnDecision,
+  results: TxnResult["results"],
+  resultsBytes: number,
+): TxnResult {
   const { nested, succeeded } = parseBranch(txn, path[Symbol.iterator]());
-  const before = revision(at - (changes > 0 ? 1 : 0));
-  const reader = new TxnResultReader(state, stored, before, bytesMax);
-  const read = isApplied && before >= state.compactedRevision ? reader.read(txn) : null;
-  const results = read !== null && reader.isComplete ? read.results : null;
   return {
     kind: "txn",
     succeeded,
     nested,
     changes,
     results,
-    resultsBytes: results === null ? 0 : reader.bytes,
+    resultsBytes,
     modRevision: undefined,
     revision: at,
     term,
@@ -115,93 +162,132 @@ function longResult(state: KvState, txn: Txn, stored: TxnDecision, bytesMax: num
   };
 }
 
+/** `path` has one digit per transaction, outermost first: "1" if its conditions held. */
 function parseBranch({ failure, success }: Txn, path: Iterator<string>): TxnBranch {
   const succeeded = path.next().value === "1";
   const inner = (succeeded ? success : failure).filter((operation) => operation.op === "txn");
   return { succeeded, nested: inner.map((txn) => parseBranch(txn, path)) };
 }
 
-class TxnResultReader {
-  readonly #state: KvState;
-  /** One digit per transaction, outermost first: "1" if its conditions held. */
-  readonly #path: string;
+/** An operation that ran, other than a nested transaction. */
+type Step = Exclude<Operation, { op: "txn" }>;
+type Loader = (isLazy: boolean) => OperationResult;
+
+function stepsOf({ failure, success }: Txn, { nested, succeeded }: TxnBranch): Step[] {
+  const branches = nested.values();
+  return (succeeded ? success : failure).flatMap((operation) =>
+    operation.op === "txn" ? stepsOf(operation, take(branches)) : [operation],
+  );
+}
+
+/** Arranges the results of the steps like the operations of the transaction. */
+function nestResults(
+  { failure, success }: Txn,
+  path: Iterator<string>,
+  flat: Iterator<OperationResult>,
+): Extract<OperationResult, { op: "txn" }> {
+  const succeeded = take(path) === "1";
+  const results = (succeeded ? success : failure).map((operation) =>
+    operation.op === "txn" ? nestResults(operation, path, flat) : take(flat),
+  );
+  return { op: "txn", succeeded, results };
+}
+
+function take<Element>(elements: Iterator<Element>): Element {
+  const next = elements.next();
+  if (next.done) throw new AssertionError("the stored path matches the transaction");
+  return next.value;
+}
+
+const itemsOf = (range: KeyRange, isLazy: boolean) => (isLazy ? range.lazyItems() : range.items());
+
+/** Finds the results of the steps, in their order. */
+class StepReader {
+  /** The size and number of the items found so far. */
+  bytes = 0;
+  items = 0;
+  readonly #view: ReadView;
   readonly #before: Revision;
   readonly #at: Revision;
-  readonly #bytesMax: number;
-  #pathIndex = 0;
-  bytes = 0;
-  /** False once an operation reads a compacted revision or the results exceed the size limit. */
-  isComplete = true;
-  /** Keys that earlier operations of the transaction changed. */
-  readonly #changed = new Set<Key>();
+  /** The spans of the earlier writes. No key is written twice, so they are final. */
+  readonly #written: KeySpan[] = [];
+  /** The deletes that have not been read yet, and the number of keys that they removed. */
+  #deletesLeft: number;
+  #deletedLeft: number;
 
-  constructor(
-    state: KvState,
-    { path, revision: at }: TxnDecision,
-    before: Revision,
-    bytesMax: number,
-  ) {
-    this.#state = state;
-    this.#path = path;
-    this.#at = at;
+  constructor(view: ReadView, stored: TxnDecision, before: Revision, steps: readonly Step[]) {
+    this.#view = view;
+    this.#at = stored.revision;
     this.#before = before;
-    this.#bytesMax = bytesMax;
+    this.#deletesLeft = steps.filter(({ op }) => op === "delete").length;
+    this.#deletedLeft = stored.changes - steps.filter(({ op }) => op === "put").length;
   }
 
-  read({ failure, success }: Txn): Extract<OperationResult, { op: "txn" }> {
-    const succeeded = this.#path[this.#pathIndex++] === "1";
-    const results = (succeeded ? success : failure).map((operation) => this.#operation(operation));
-    return { op: "txn", succeeded, results };
-  }
-
-  #operation(operation: Operation): OperationResult {
-    switch (operation.op) {
-      case "txn":
-        return this.read(operation);
+  read(step: Step): Sliced<Loader> {
+    switch (step.op) {
       case "range":
-        return this.#range(operation);
+        return this.#range(step);
       case "put":
-        return this.#put(operation);
+        return this.#put(step);
       case "delete":
-        return this.#delete(operation);
+        return this.#delete(step);
     }
   }
 
-  #range({ end, key, options }: RangeOperation): OperationResult {
+  *#range({ end, key, options, selection }: RangeOperation): Sliced<Loader> {
     const { countOnly, keysOnly, revision: at } = options;
-    if (at > 0 && at < this.#state.compactedRevision) this.isComplete = false;
     const limit = countOnly ? 0 : options.limit || Number.POSITIVE_INFINITY;
-    const found = this.#find({ key, end, limit, keysOnly, countsAll: true }, revision(at));
-    const items = this.#collectItems(found);
-    return { op: "range", items, more: !countOnly && found.more, count: found.count };
+    const query = { key, end, limit, keysOnly, selection, countsAll: true };
+    const found = yield* this.#find(query, revision(at));
+    const more = !countOnly && found.more;
+    return (isLazy) => ({ op: "range", items: itemsOf(found, isLazy), more, count: found.count });
   }
 
-  #put({ key, wantsPrevious }: PutOperation): OperationResult {
-    const [previous = null] = wantsPrevious
-      ? this.#collectItems(this.#find({ key, end: null }))
-      : [];
-    this.#changed.add(key);
-    const { versions } = this.#state;
-    const { version } = versions.open(versions.at(versions.idOf(key), this.#at));
-    return { op: "put", version, previous };
+  *#put({ key, wantsPrevious }: PutOperation): Sliced<Loader> {
+    const found = wantsPrevious ? yield* this.#find({ key, end: null }) : null;
+    this.#written.push({ key, end: null });
+    const { state } = this.#view;
+    const slot = versionAt(state, key, state.versions.idOf(key), this.#at);
+    const { version } = state.versions.open(slot);
+    return (isLazy) => {
+      const previous = found === null ? NONE : itemsOf(found, isLazy);
+      if (!isLazy) return { op: "put", version, previous: previous.at(0) ?? null };
+      return {
+        op: "put",
+        version,
+        get previous() {
+          return previous.at(0) ?? null;
+        },
+      };
+    };
   }
 
-  #delete({ end, key, wantsPrevious }: DeleteOperation): OperationResult {
-    const found = this.#find({ key, end });
-    const previous = wantsPrevious ? this.#collectItems(found) : [];
-    for (const deleted of found.keys) this.#changed.add(deleted);
-    return { op: "delete", deleted: found.count, previous };
+  *#delete({ end, key, wantsPrevious }: DeleteOperation): Sliced<Loader> {
+    // The last delete accounts for all remaining changes, so its keys need not be counted.
+    const isLast = --this.#deletesLeft === 0;
+    const limit = wantsPrevious ? Number.POSITIVE_INFINITY : 0;
+    const found =
+      isLast && !wantsPrevious ? null : yield* this.#find({ key, end, limit, countsAll: true });
+    const deleted = found?.count ?? this.#deletedLeft;
+    this.#deletedLeft -= deleted;
+    this.#written.push({ key, end });
+    return (isLazy) => {
+      return { op: "delete", deleted, previous: found === null ? [] : itemsOf(found, isLazy) };
+    };
   }
 
   /** Reads at revision `at`, or by default the state after the preceding operations. */
-  #find(query: RangeQuery, at = revision(0)): KeyRange {
-    const revisionOf = (key: Key) => at || (this.#changed.has(key) ? this.#at : this.#before);
-    return readRange(this.#state, query, revisionOf);
-  }
-
-  #collectItems(found: KeyRange): readonly KeyValue[] {
+  *#find(query: RangeQuery, at = revision(0)): Sliced<KeyRange> {
+    const written = at > 0 ? NONE : this.#written.filter((span) => overlaps(span, query));
+    const revisionOf = (key: Key) =>
+      written.some((span) => isWithin(key, span)) ? this.#at : this.#before;
+    const found = yield* findRange(
+      this.#view,
+      { ...query, revision: at || this.#before },
+      written.length > 0 ? revisionOf : undefined,
+    );
     this.bytes += found.byteLength;
-    if (this.bytes > this.#bytesMax) this.isComplete = false;
-    return this.isComplete ? found.items() : [];
+    this.items += found.slots.length;
+    return found;
   }
 }

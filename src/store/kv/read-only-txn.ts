@@ -1,0 +1,66 @@
+/** Runs a transaction without writes at the revision of a view, while later entries are applied. */
+import type { Sliced } from "../../base/sliced";
+import type { CommandResult } from "../../model/command";
+import type { Compare, Operation, Txn, TxnRefusal } from "../../model/txn";
+import { revision } from "../../model/types";
+import { NO_SLOT } from "./item-memory";
+import type { ReadView } from "./read-view";
+import { versionAt } from "./reads";
+import { satisfiesCompare } from "./txn-applier";
+
+/** Returns the result that the store would record for the transaction. */
+export function* decideReadOnly(view: ReadView, txn: Txn): Sliced<CommandResult> {
+  const { lastIndex: index, lastTerm: term } = view.state;
+  const info = { revision: view.revision, term, index };
+  // The branch is not known before the first pause, so the view must cover all of them.
+  includeRevisions(view, txn);
+  const decision: Decision = { path: "", refusal: null };
+  yield* decide(view, txn, decision);
+  const { path, refusal } = decision;
+  if (refusal !== null) return { kind: "refused", reason: refusal, ...info };
+  return { kind: "txn", path, changes: 0, ...info };
+}
+
+interface Decision {
+  path: string;
+  refusal: TxnRefusal | null;
+}
+
+function includeRevisions(view: ReadView, { failure, success }: Txn): void {
+  for (const operation of [...success, ...failure]) {
+    if (operation.op === "txn") includeRevisions(view, operation);
+    else checkRevision(view, operation);
+  }
+}
+
+function checkRevision(view: ReadView, operation: Operation): TxnRefusal | null {
+  if (operation.op !== "range" || operation.options.revision === 0) return null;
+  const at = revision(operation.options.revision);
+  if (at > view.revision) return "futureRevision";
+  return view.include(at) ? null : "compacted";
+}
+
+function* decide(view: ReadView, txn: Txn, decision: Decision): Sliced<void> {
+  let succeeded = true;
+  for (const compare of txn.compares) succeeded &&= yield* holds(view, compare);
+  decision.path += succeeded ? "1" : "0";
+  for (const operation of succeeded ? txn.success : txn.failure) {
+    if (operation.op === "txn") yield* decide(view, operation, decision);
+    else decision.refusal ??= checkRevision(view, operation);
+  }
+}
+
+function* holds({ revision: at, state }: ReadView, compare: Compare): Sliced<boolean> {
+  const units = compare.operand instanceof Uint8Array ? 1 + compare.operand.length / 1024 : 1;
+  let isEmpty = true;
+  for (const [key, id] of state.versions.live(compare, at)) {
+    const slot = versionAt(state, key, id, at);
+    const item = slot === NO_SLOT ? null : state.versions.open(slot);
+    if (item !== null && !item.isTombstone) {
+      if (!satisfiesCompare(item, compare)) return false;
+      isEmpty = false;
+    }
+    yield units;
+  }
+  return !isEmpty || satisfiesCompare(null, compare);
+}
