@@ -70,6 +70,7 @@ const TABLE: Readonly<Record<string, Sample>> = {
   "DELETE /v1/kv/:key": { needs: "change", path: "/v1/kv/a%2F1" },
   "POST /v1/txn": { needs: "change", body: { then: [put] } },
   "POST /v1/compact": { needs: "operate", body: { revision: 1 } },
+  "POST /v1/sessions": { needs: "account" },
   "POST /v1/leases": { needs: "account", body: { ttl: "30s" } },
   "POST /v1/leases/renew": { needs: "account", body: { leases: ["99"] } },
   "GET /v1/leases": { needs: "operate" },

@@ -95,6 +95,7 @@ describe("the OpenAPI document", () => {
       "post /v1/leases",
       "post /v1/leases/renew",
       "post /v1/locks/{name}",
+      "post /v1/sessions",
       "post /v1/snapshot",
       "post /v1/streams",
       "post /v1/txn",
