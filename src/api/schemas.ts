@@ -2,6 +2,7 @@
  * The schemas of responses. The OpenAPI document and the client's types and checks are derived from
  * them. The schemas of requests are in `request-schemas.ts`.
  */
+import { QUOTA_STATES } from "../model/cluster-status";
 import {
   type SchemaOptions,
   type Static,
@@ -243,6 +244,15 @@ export const StatusAnswer = named(
     ),
     level_held_back_by: Type.Optional(
       Type.Array(Count, { description: "Members whose version does not support the next level." }),
+    ),
+    quota: Type.Optional(
+      responseObject({
+        state: OneOf(QUOTA_STATES, {
+          description: "`warning` from 80 % of the quota on; `full` if writes can be rejected.",
+        }),
+        bytes: describedCount("The smallest memory quota of a voter."),
+        node_id: describedCount("The voter that has this quota."),
+      }),
     ),
   },
 );

@@ -313,6 +313,14 @@ export interface StatusAnswer {
   level?: number;
   /** Members whose version does not support the next level. */
   level_held_back_by?: number[];
+  quota?: {
+    /** `warning` from 80 % of the quota on; `full` if writes can be rejected. */
+    state: "ok" | "warning" | "full";
+    /** The smallest memory quota of a voter. */
+    bytes: number;
+    /** The voter that has this quota. */
+    node_id: number;
+  };
 }
 export const isStatusAnswer: is.Shape<StatusAnswer> = is.shape(
   is.object({
@@ -326,6 +334,7 @@ export const isStatusAnswer: is.Shape<StatusAnswer> = is.shape(
     nodes: is.listOf(isNodeStatus),
     level: is.optional(is.number),
     level_held_back_by: is.optional(is.listOf(is.number)),
+    quota: is.optional(is.object({ state: is.string, bytes: is.number, node_id: is.number })),
   }),
 );
 

@@ -28,7 +28,7 @@ export const deriveQuota = (limitBytes: number): number =>
 export function planMemory(limitBytes: number, quotaBytes: number | null): MemoryPlan {
   const scale = (usual: number, divisor: number) =>
     Math.min(usual, Math.ceil(limitBytes / divisor));
-  const { largeBytesMax, proposalsMax, snapshotLogBytesMax, window } = defaultLimits;
+  const { largeBytesMax, proposalsMax, snapshotLogBytesMax, watchCacheBytes, window } = defaultLimits;
   return {
     limits: {
       ...defaultLimits,
@@ -39,6 +39,7 @@ export function planMemory(limitBytes: number, quotaBytes: number | null): Memor
       proposalsMax: scale(proposalsMax, MiB / 2),
       // Versions that are replaced during a snapshot stay in memory until it is written.
       snapshotLogBytesMax: scale(snapshotLogBytesMax, 8),
+      watchCacheBytes: scale(watchCacheBytes, 64),
       window: { ...window, bytesMax: scale(window.bytesMax, 128) },
     },
     storeLimits: { recentBytesMax: scale(defaultStoreLimits.recentBytesMax, 64) },

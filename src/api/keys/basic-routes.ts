@@ -1,6 +1,6 @@
 /** The three basic routes: get a key, set a key, and the state of the cluster. */
 import { Elysia } from "elysia";
-import type { ClusterStatus } from "../../model/cluster-status";
+import type { ClusterStatus, QuotaStatus } from "../../model/cluster-status";
 import type { CallOptions, Credentials, Service } from "../../service/service";
 import { readSetBody } from "../http/bodies";
 import type { Replies } from "../http/replies";
@@ -23,7 +23,10 @@ export const basicRoutes = (service: Service, keys: KeyController, replies: Repl
     replies.json(
       responseJson(
         StatusAnswer,
-        statusFields(await service.call(credentials, { kind: "clusterStatus" }, options)),
+        statusFields(
+          await service.call(credentials, { kind: "clusterStatus" }, options),
+          service.node.status.storageUsage().quota,
+        ),
       ),
     );
   return new Elysia({ normalize: false })
@@ -60,10 +63,12 @@ export const basicRoutes = (service: Service, keys: KeyController, replies: Repl
     });
 };
 
-function statusFields({ leaderId, nodes, ...status }: ClusterStatus) {
+function statusFields({ leaderId, nodes, ...status }: ClusterStatus, quota: QuotaStatus | null) {
   const leader = nodes.find(({ id }) => id === leaderId);
   return {
     ...status,
+    // Any account may read the status, and the exact usage could reveal whether a key exists.
+    ...(quota && { quota: { state: quota.state, bytes: quota.quotaBytes, nodeId: quota.nodeId } }),
     leader: leaderId === null ? null : { id: leaderId, address: leader?.apiAddress ?? null },
     nodes: nodes.map(({ installing, ...node }) => ({
       ...node,

@@ -95,7 +95,16 @@ function renderStatus(status: StatusAnswer, output: Pick<Context, "paint" | "ter
   const counted = hasQuorum ? voters : paint("red", voters);
   const head = `${leaderText}; ${counted}; cluster ${cluster_id.slice(0, 8)}\n\n`;
   const table = renderTable(nodes, columnsFor(paint, leader?.id ?? null), output);
-  return head + table + describeUpgrade(status);
+  return head + table + describeQuota(status, paint) + describeUpgrade(status);
+}
+
+function describeQuota({ quota }: StatusAnswer, paint: Paint): string {
+  if (quota === undefined || quota.state === "ok") return "";
+  const warning =
+    quota.state === "full"
+      ? `The memory quota of node ${quota.node_id} is exhausted: writes that add data are rejected.`
+      : `The data uses over 80 % of the memory quota of node ${quota.node_id}.`;
+  return `\n${paint("red", warning)}\nDelete keys or give the nodes more memory.\n`;
 }
 
 /** During an upgrade, lists the nodes on the older version and notes that rollback is possible. */
