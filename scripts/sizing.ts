@@ -40,7 +40,11 @@ async function measure(keys: number, valueBytes: number): Promise<readonly strin
     await cluster.node(1).stop();
     const node = cluster.restarted(cluster.node(1), { flags: [], wrapper: DEFAULT_ALLOCATOR });
     const url = `http://127.0.0.1:${node.apiPort}`;
-    await eventually("a start", START_MS_MAX, async () => (await fetch(`${url}/readyz`)).ok || null);
+    await eventually(
+      "a start",
+      START_MS_MAX,
+      async () => (await fetch(`${url}/readyz`)).ok || null,
+    );
     const startSeconds = cpuSeconds(node.pid);
     await Bun.sleep(SETTLE_MS);
     const status = readFileSync(`/proc/${node.pid}/status`, "utf8");

@@ -2,7 +2,7 @@
  * The schemas of responses. The OpenAPI document and the client's types and checks are derived from
  * them. The schemas of requests are in `request-schemas.ts`.
  */
-import { QUOTA_STATES } from "../model/cluster-status";
+
 import {
   type SchemaOptions,
   type Static,
@@ -11,6 +11,7 @@ import {
   type TSchema,
   Type,
 } from "@sinclair/typebox";
+import { QUOTA_STATES } from "../model/cluster-status";
 import { OUTCOMES } from "../model/errors";
 import { NO_EFFECT_REASONS } from "../model/request";
 import { ROLES } from "../model/types";

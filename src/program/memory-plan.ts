@@ -28,7 +28,8 @@ export const deriveQuota = (limitBytes: number): number =>
 export function planMemory(limitBytes: number, quotaBytes: number | null): MemoryPlan {
   const scale = (usual: number, divisor: number) =>
     Math.min(usual, Math.ceil(limitBytes / divisor));
-  const { largeBytesMax, proposalsMax, snapshotLogBytesMax, watchCacheBytes, window } = defaultLimits;
+  const { largeBytesMax, proposalsMax, snapshotLogBytesMax, watchCacheBytes, window } =
+    defaultLimits;
   return {
     limits: {
       ...defaultLimits,

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { TestCli } from "../cli/command-line";
 import { testEtcd } from "../etcd/test-calls";
+import { healthyDiagnostics, stubObservatory } from "../observe/static-diagnostics";
 import { testApi } from "./test-api";
 
 const options = { limits: { quotaBytes: 100_000 } };
@@ -43,4 +44,16 @@ test("`balsa status` warns from 80 % on", async () => {
   expect((await cli.run(["status"])).out).toContain("over 80 % of the memory quota of node 1");
   await cli.run(["set", "c", text(10)]);
   expect((await cli.run(["status"])).out).toContain("writes that add data are rejected");
+});
+
+test.each([
+  ["ok", /^all is well/, "flowing"],
+  ["warning", /^the data uses 85 % of the memory quota \(85 MiB of 100 MiB on node 2\)/, "flowing"],
+  ["full", /^the memory quota is exhausted/, "quota_full"],
+])("the diagnosis, which the dashboard shows, reports the state %s", (state, summary, code) => {
+  const quota = { state, quotaBytes: 100 << 20, nodeId: 2, dataBytes: 85 << 20, historyBytes: 0 };
+  const { observatory } = stubObservatory({ diagnostics: () => healthyDiagnostics({ quota }) });
+  const { why } = observatory.why();
+  expect(why.summary).toMatch(summary);
+  expect(why.writes.code).toBe(code);
 });

@@ -49,7 +49,8 @@ export function drawScenario(seed: string): Scenario {
   const network = { ...drawn.network, ...(pace === LONG && LONG_REPEATS) };
   const churn = drawChurn(random.fork("churn"), pace);
   const isEarlier = random.fork("version").chance(EARLIER_CHANCE);
-  const setup = { ...drawn, network, isEarlier, ...(churn && { churn }) };
+  const quota = isEarlier ? {} : drawQuota(random.fork("quota"));
+  const setup = { ...drawn, network, isEarlier, ...quota, ...(churn && { churn }) };
   const actions = drawActions(random.fork("actions"), setup, pace);
   const memberChanges = drawMemberChanges(
     random.fork("wishes"),
@@ -77,6 +78,12 @@ export function drawScenario(seed: string): Scenario {
     core: drawCore(random.fork("core"), setup),
   };
 }
+
+/** Fraction of runs with a memory quota, among those without an upgrade. */
+const QUOTA_CHANCE = 0.15;
+
+const drawQuota = (random: Seeded): Pick<Setup, "quotaBytes"> =>
+  random.chance(QUOTA_CHANCE) ? { quotaBytes: random.pick([8_000, 25_000, 60_000]) } : {};
 
 /** Fraction of runs with membership changes. */
 const CHURN_CHANCE = 0.3;

@@ -69,6 +69,12 @@ export function limitsOf({ isCramped, isForgetful, segmentBytesMax, snapshots }:
   };
 }
 
+/** Above half of the quota, a snapshot is installed in place of the current state. */
+export const quotaLimitsOf = ({ quotaBytes }: Setup): Partial<NodeLimits> =>
+  quotaBytes === undefined
+    ? {}
+    : { quotaBytes, installBytesMax: quotaBytes / 2, quotaCheckMs: 200 };
+
 const smallChunks = (limits: NodeLimits, snapshots: SnapshotSetup): NodeLimits => ({
   ...limits,
   snapshotLogBytesMin: snapshots.logBytesMin,

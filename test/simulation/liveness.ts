@@ -131,6 +131,8 @@ function healCore(run: Run, core: Core): void {
       node.disk.capacityBytes = Number.POSITIVE_INFINITY;
       run.cutPower(node);
       if (run.wrongCopies.has(node)) node.kill();
+      // A restart lifts the quota.
+      if (run.scenario.setup.quotaBytes !== undefined) node.kill();
       // It would resume with membership requests that expired long ago.
       if (run.scenario.setup.churn && node.isPaused) node.kill();
       node.resume();

@@ -17,7 +17,7 @@ import type { World } from "./invariant";
 import { invariants } from "./invariants";
 import { KeyClients } from "./key-clients";
 import { LeaseHolders } from "./lease-holders";
-import { limitsOf } from "./limits-of";
+import { limitsOf, quotaLimitsOf } from "./limits-of";
 import { checkLiveness } from "./liveness";
 import { LockClients } from "./lock-clients";
 import { LogOrder } from "./log-order";
@@ -81,7 +81,9 @@ export class Run implements World {
       streams: setup.streams,
       timing: setup.timing,
       ...limitsOf(setup),
-      ...this.earlier.recipe(withAccounts(recipe)),
+      ...this.earlier.recipe(
+        withAccounts({ limitsOf: () => (this.#isCalm ? {} : quotaLimitsOf(setup)), ...recipe }),
+      ),
     });
     this.#diskRandom = this.cluster.random.fork("disks");
     this.ghost = new Ghost(this.cluster);

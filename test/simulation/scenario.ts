@@ -26,6 +26,8 @@ export interface Setup {
   readonly isCramped?: boolean;
   /** Whether cached results are retained only as long as clients retry. */
   readonly isForgetful?: boolean;
+  /** The memory quota of every node. The operator lifts it for the liveness phase. */
+  readonly quotaBytes?: number;
   /** Settings for membership changes. Without them, the membership is fixed. */
   readonly churn?: ChurnSetup;
   /** Whether its founders are of an earlier version until they are upgraded. */

@@ -41,6 +41,7 @@ import { trustedDisks } from "./trusted-disks";
 import { typedStopReason } from "./typed-stop-reason";
 import { verifiedIndexIsTrue } from "./verified-index";
 import { voteOnce } from "./vote-once";
+import { withinQuota } from "./within-quota";
 
 export const invariants: readonly Invariant[] = [
   electionSafety,
@@ -84,4 +85,5 @@ export const invariants: readonly Invariant[] = [
   closedLinksReported,
   stalenessBound,
   earlierVersion,
+  withinQuota,
 ];
