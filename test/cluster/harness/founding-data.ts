@@ -4,6 +4,7 @@ import { closeSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { encodeCommand } from "../../../src/codec/commands";
 import { encodeEntry } from "../../../src/codec/entries";
+import { textToKey } from "../../../src/model/key";
 import { setTxn } from "../../../src/model/single-key";
 import { clusterId, initialConfiguration, logIndex, term } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
@@ -31,7 +32,7 @@ function stateOf({ keys, valueBytes }: FoundingData): KvProjection {
     }
     const bytes = pool.slice(from, from + valueBytes);
     const value = { kind: "bytes", bytes } as const;
-    const key = bulkKey(at);
+    const key = textToKey(bulkKey(at));
     const command = encodeCommand({ op: "txn", idempotencyKey: null, ...setTxn(key, value) });
     const place = { index: logIndex(at + 1), term: term(1), timeMs: TIME_MS };
     projection.apply(encodeEntry({ kind: "command", command }, place));
