@@ -33,3 +33,7 @@ export const lazyView = <Element>(elements: readonly Element[]): Sequence<Elemen
 
 export const isSequence = (value: unknown): value is Sequence<unknown> =>
   Array.isArray(value) || value instanceof LazySequence;
+
+/** Whether a field of the message is a lazy list, so that the message can have any size. */
+export const hasLazyField = (message: object): boolean =>
+  Object.values(message).some((field) => field instanceof LazySequence);

@@ -2,9 +2,12 @@
  * etcd's API as JSON over HTTP, such as `POST /v3/kv/range`. A streaming call sends each message as
  * one line in its own chunk, because some clients parse chunk by chunk.
  */
+
 import type { Clock } from "../actors/clock";
 import { concatBytes, utf8Bytes } from "../base/bytes";
+import { hasLazyField } from "../base/sequence";
 import { BodyWriter } from "../base/streams";
+import { Turns } from "../base/turns";
 import { type CallContext, GrpcError, STATUS } from "../grpc/calls";
 import { MalformedMessage } from "../grpc/schema";
 import { CHUNK_LENGTH, SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../model/limits";
@@ -14,6 +17,7 @@ import type { Calls } from "./calls";
 import { etcdError } from "./errors";
 import { handleProbe, metricsResponse } from "./probes";
 import { fromJson, type JsonObject, toJson, toJsonPieces } from "./protocol/json";
+import type { MessageName } from "./protocol/messages";
 import { METHODS, type MethodPath } from "./protocol/methods";
 import { admit, isPublicMethod, readCallCredentials, toGrpcStatus } from "./service";
 
@@ -49,6 +53,8 @@ for (const [path, method] of Object.entries(METHODS)) {
 }
 
 export class Gateway {
+  readonly #turns = new Turns((callback) => this.service.clock.defer(callback));
+
   constructor(
     private readonly service: Service,
     private readonly calls: Calls,
@@ -127,22 +133,23 @@ export class Gateway {
       }
     }
     const responses = (call as AnyStreaming)(singleItem(message), context);
-    const toLine = (response: object) => ({ result: toJson(method.response, response) });
-    const body = this.#streamLines(responses, { toLine, client });
+    const body = this.#streamLines(responses, { name: method.response, client });
     return new Response(body, { headers: JSON_TYPE });
   }
 
   /** Writes each response in its own turn of the event loop, so that it becomes its own chunk. */
   #streamLines(
     responses: AsyncIterable<object>,
-    { client, toLine }: { toLine(response: object): JsonObject; client: AbortController },
+    { client, name }: { name: MessageName; client: AbortController },
   ): ReadableStream<Uint8Array> {
     const iterator = responses[Symbol.asyncIterator]();
-    const next = async (): Promise<JsonObject | null> => {
+    const next = async (): Promise<JsonObject | Uint8Array | null> => {
       try {
         const { done, value } = await iterator.next();
         if (client.signal.reason instanceof GrpcError) throw client.signal.reason;
-        return done ? null : toLine(value);
+        if (done) return null;
+        if (!hasLazyField(value)) return { result: toJson(name, value) };
+        return await this.#encodeLargeLine(toJsonPieces(name, value), client.signal);
       } catch (error) {
         return { error: streamError(this.#toGrpcError(error)) };
       }
@@ -153,7 +160,7 @@ export class Gateway {
       async pull() {
         const line = await next();
         if (line === null) return writer.end();
-        const bytes = utf8Bytes(`${JSON.stringify(line)}\n`);
+        const bytes = line instanceof Uint8Array ? line : utf8Bytes(`${JSON.stringify(line)}\n`);
         if ("error" in line) writer.end(bytes);
         else writer.write(bytes);
         await new Promise<void>((resume) => clock.defer(resume));
@@ -165,6 +172,22 @@ export class Gateway {
       },
     });
     return writer.body;
+  }
+
+  /** Encodes over several turns. Some clients need each line in one chunk, so it is sent whole. */
+  async #encodeLargeLine(
+    pieces: Iterator<string>,
+    signal: AbortSignal,
+  ): Promise<Uint8Array | null> {
+    const parts = [utf8Bytes('{"result":')];
+    for (;;) {
+      await this.#turns.next();
+      if (signal.reason instanceof GrpcError) throw signal.reason;
+      if (signal.aborted) return null;
+      const { chunk, isLast } = takeChunk(pieces);
+      parts.push(utf8Bytes(isLast ? `${chunk}}\n` : chunk));
+      if (isLast) return concatBytes(parts);
+    }
   }
 
   #toGrpcError(error: unknown): GrpcError {
@@ -225,17 +248,23 @@ function largeJson(pieces: Iterator<string>, release: () => void, clock: Clock):
     async pull() {
       await new Promise<void>((resume) => clock.defer(resume));
       if (writer.isClosed) return;
-      let chunk = "";
-      while (chunk.length < CHUNK_LENGTH) {
-        const piece = pieces.next();
-        if (piece.done) return writer.end(chunk === "" ? undefined : utf8Bytes(chunk));
-        chunk += piece.value;
-      }
-      writer.write(utf8Bytes(chunk));
+      const { chunk, isLast } = takeChunk(pieces);
+      if (isLast) writer.end(chunk === "" ? undefined : utf8Bytes(chunk));
+      else writer.write(utf8Bytes(chunk));
     },
     release,
   });
   return new Response(writer.body, { headers: JSON_TYPE });
+}
+
+function takeChunk(pieces: Iterator<string>): { readonly chunk: string; readonly isLast: boolean } {
+  let chunk = "";
+  while (chunk.length < CHUNK_LENGTH) {
+    const piece = pieces.next();
+    if (piece.done) return { chunk, isLast: true };
+    chunk += piece.value;
+  }
+  return { chunk, isLast: false };
 }
 
 const unimplementedError = (path: string) =>

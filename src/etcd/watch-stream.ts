@@ -12,13 +12,13 @@ import type { Call } from "./calls";
 import { etcdError, toEtcdError } from "./errors";
 import { fromEtcdRevision, type Headers, toEtcdRevision } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
-import { revisionAfter, valueBytes, WatchedKeys, watchedSpan } from "./watched-keys";
+import { responseBytes, revisionAfter, WatchedKeys, watchedSpan } from "./watched-keys";
 
 type WatchResponse = Draft<"WatchResponse">;
 
 /** Watches pause while this many responses are queued. */
 const QUEUE_MAX = 64;
-/** Watches also pause at this many bytes of values, because a client may have many streams. */
+/** Watches also pause at this many bytes of events, because a client may have many streams. */
 const QUEUE_BYTES_MAX = 65_536;
 /** The stream stops reading requests at this many queued responses, because each adds one. */
 export const UNREAD_RESPONSES_MAX = 10_000;
@@ -33,7 +33,7 @@ export class WatchStream {
   readonly #headers: Headers;
   readonly #watches = new Map<number, WatchedKeys>();
   readonly #queue: WatchResponse[] = [];
-  /** Bytes of values queued since the queue was last empty. */
+  /** Bytes of events queued since the queue was last empty. */
   #queuedBytes = 0;
   /** Watches that are paused until the client has read the queue. */
   readonly #paused = new Set<WatchedKeys>();
@@ -227,7 +227,7 @@ export class WatchStream {
       case "changes": {
         const response = watched.toResponse(message);
         if (response !== null) {
-          this.#queuedBytes += valueBytes(response);
+          this.#queuedBytes += responseBytes(response);
           this.#send(response, message.revision);
         }
         break;

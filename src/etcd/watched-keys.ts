@@ -1,4 +1,6 @@
 /** The state of one watch on a stream, and the conversion of its changes to etcd events. */
+import { assert } from "../base/assert";
+import { LazySequence, type Sequence } from "../base/sequence";
 import type { KeySpan } from "../model/txn";
 import { type Key, type Revision, revision } from "../model/types";
 import type { Watch, WatchedChange, WatchMessage } from "../model/watch";
@@ -8,6 +10,7 @@ import type { Draft, Message } from "./protocol/messages";
 export type ChangesMessage = Extract<WatchMessage, { kind: "changes" }>;
 type WatchResponse = Draft<"WatchResponse">;
 type Event = Draft<"Event">;
+type Changes = readonly WatchedChange[];
 
 const ZERO = new Uint8Array(1);
 
@@ -25,8 +28,8 @@ export class WatchedKeys {
   needsRestart = false;
   /** Whether the watch has caught up with the store at least once. */
   hasCaughtUp = false;
-  /** Collects the events of a revision that arrives in several messages. */
-  readonly #events: Event[] = [];
+  /** Collects a revision that arrives in several messages. Other watches share the arrays. */
+  readonly #parts: Changes[] = [];
   #isWithinFragments = false;
   /** How many events of `next` were sent as fragments, and how many to skip after a restart. */
   #sent = 0;
@@ -47,17 +50,16 @@ export class WatchedKeys {
    */
   toResponse(message: ChangesMessage): WatchResponse | null {
     const { fragment, filters } = this.request;
-    const { changes, more, revision: at } = message;
-    for (const change of changes) {
-      if (filters.includes(change.item === null ? "NODELETE" : "NOPUT")) continue;
-      if (this.#toSkip > 0) this.#toSkip--;
-      else this.#events.push(toEvent(change, at));
-    }
+    const { more, revision: at } = message;
+    const wanted = filterChanges(message.changes, filters);
+    const changes = this.#toSkip > 0 ? wanted.slice(this.#toSkip) : wanted;
+    this.#toSkip -= wanted.length - changes.length;
+    if (changes.length > 0) this.#parts.push(changes);
     if (!more) this.next = revisionAfter(at);
     if (more && !fragment) return null;
-    if (this.#events.length === 0 && (more || !this.#isWithinFragments)) return null;
+    if (this.#parts.length === 0 && (more || !this.#isWithinFragments)) return null;
     this.#isWithinFragments = more;
-    const events = this.#events.splice(0);
+    const events = toEvents(this.#parts.splice(0), at);
     this.#sent = more ? this.#sent + events.length : 0;
     return { watch_id: this.id, events, fragment: more };
   }
@@ -65,9 +67,40 @@ export class WatchedKeys {
   /** Prepares for a restart, after which the node repeats revision `next` from its first change. */
   restart(): void {
     this.needsRestart = false;
-    this.#events.length = 0;
+    this.#parts.length = 0;
     this.#toSkip = this.#sent;
   }
+}
+
+function filterChanges(
+  changes: Changes,
+  filters: Message<"WatchCreateRequest">["filters"],
+): Changes {
+  if (filters.length === 0) return changes;
+  const kept = changes.filter(
+    ({ item }) => !filters.includes(item === null ? "NODELETE" : "NOPUT"),
+  );
+  return kept.length === changes.length ? changes : kept;
+}
+
+/** The events of several parts are converted only while they are sent. */
+function toEvents(parts: readonly Changes[], at: Revision): Sequence<Event> {
+  if (parts.length <= 1) return (parts[0] ?? []).map((change) => toEvent(change, at));
+  const length = parts.reduce((sum, part) => sum + part.length, 0);
+  // Access is sequential, so the search continues from the previous part.
+  let partIndex = 0;
+  let start = 0;
+  return new LazySequence(length, (index) => {
+    if (index < start) [partIndex, start] = [0, 0];
+    for (;;) {
+      const part = parts[partIndex];
+      assert(part !== undefined, "the index lies within the parts");
+      const change = part[index - start];
+      if (change !== undefined) return toEvent(change, at);
+      start += part.length;
+      partIndex++;
+    }
+  });
 }
 
 const toEvent = ({ item, key, previous }: WatchedChange, at: Revision): Event => ({
@@ -81,11 +114,19 @@ const tombstone = (key: Key, at: Revision): Draft<"KeyValue"> => ({
   mod_revision: toEtcdRevision(at),
 });
 
-/** Returns the total size of the values in a response. */
-export const valueBytes = ({ events = [] }: WatchResponse): number =>
-  events.reduce((sum, { kv, prev_kv }) => {
-    return sum + (kv?.value?.length ?? 0) + (prev_kv?.value?.length ?? 0);
-  }, 0);
+/** Approximate memory of an event beyond its key and values. */
+const EVENT_BYTES = 64;
+
+/** Returns the approximate memory of a response. A lazy one exceeds every limit. */
+export function responseBytes({ events = [] }: WatchResponse): number {
+  if (events instanceof LazySequence) return Number.POSITIVE_INFINITY;
+  let bytes = 0;
+  for (const { kv, prev_kv } of events) {
+    bytes += EVENT_BYTES + (kv?.key?.length ?? 0) + (kv?.value?.length ?? 0);
+    bytes += prev_kv?.value?.length ?? 0;
+  }
+  return bytes;
+}
 
 /** The revision after `at`. */
 export const revisionAfter = (at: Revision): Revision => revision(at + 1);

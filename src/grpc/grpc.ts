@@ -4,7 +4,9 @@
  */
 
 import { crashIfAssertionFailed } from "../base/assert";
+import { hasLazyField } from "../base/sequence";
 import { runSlice } from "../base/sliced";
+import { Turns } from "../base/turns";
 import type { Admit } from "./calls";
 import {
   type CallContext,
@@ -36,7 +38,9 @@ export const NESTED_MESSAGES_MAX = 16_384;
 /** The work per turn of the event loop while a large response is measured. */
 const MEASURE_SLICE_UNITS = 2048;
 
-const nextTurn = (): Promise<void> => new Promise((resume) => setImmediate(resume));
+/** Shared by all large responses, because one change can cause a response on every stream. */
+const turns = new Turns(setImmediate);
+const nextTurn = (): Promise<void> => turns.next();
 
 /** The names of a method's messages. `streaming` means that either side may send several. */
 export interface MethodSignature {
@@ -186,7 +190,7 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
     return this.onSent !== null;
   }
 
-  /** Sends the only response of a call, one chunk per turn and no faster than the client reads. */
+  /** Sends a response of any size, one chunk per turn and no faster than the client reads. */
   protected async sendLarge(response: object): Promise<void> {
     const { stream } = this;
     const measuring = this.method.service.protobuf.encodeLarge(this.method.response, response);
@@ -204,7 +208,7 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
     }
     const prefix = new Uint8Array(PREFIX_BYTES);
     writeLength(prefix, byteLength);
-    stream.headers(RESPONSE_HEADERS);
+    if (!this.hasResponded) stream.headers(RESPONSE_HEADERS);
     this.hasResponded = true;
     stream.data(prefix);
     let unsent = byteLength;
@@ -322,7 +326,8 @@ class StreamingCall extends GrpcCall<StreamingMethod> {
   private async run(): Promise<void> {
     try {
       for await (const response of this.method.call(this.requests, this)) {
-        this.send(response);
+        if (hasLazyField(response)) await this.sendLarge(response);
+        else this.send(response);
         const writable = this.stream.whenWritable();
         if (writable !== null) await writable;
         if (this.stream.isClosed) break;

@@ -245,7 +245,7 @@ test("a fragmented revision is sent once, even if the watch restarts in the midd
     if (part === null) watched.restart();
     const response = part ? watched.toResponse(part) : null;
     if (response === null) continue;
-    const keys = response.events?.map(({ kv }) => textOf(kv?.key)).join("");
+    const keys = Array.from(response.events ?? [], ({ kv }) => textOf(kv?.key)).join("");
     received.push(`${keys}${response.fragment ? "…" : ""}`);
   }
   expect(received).toEqual(["ab…", "cd…", "e"]);

@@ -36,7 +36,7 @@ export type Message<N> = N extends MessageName
   : never;
 
 /** The lists whose length grows with the data. They may compute their elements on demand. */
-type LongList = "repeated KeyValue" | "repeated LeaseStatus" | "repeated bytes";
+type LongList = "repeated Event" | "repeated KeyValue" | "repeated LeaseStatus" | "repeated bytes";
 type WrittenElement<T> = Single<ElementType<T>, Draft<ElementType<T>>>;
 type WrittenField<T> = T extends LongList
   ? Sequence<WrittenElement<T>>
