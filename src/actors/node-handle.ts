@@ -128,9 +128,18 @@ export class NodeHandle {
       this.parts.reader.catchUp(timeoutMs, (error) =>
         done(error ?? { ...this.access.access, expectedIndex: this.access.index }),
       ),
-    backup: (_, { timeoutMs }, done) =>
-      this.parts.reader.catchUp(timeoutMs, (error) => done(error ?? this.#backup())),
-    hash: (_, __, done) => done(this.options.projection.contentHash),
+    backup: (_, { timeoutMs }, done) => {
+      const { reader } = this.parts;
+      const dueMs = this.options.clock.nowMs() + timeoutMs;
+      const respond: Done<null> = (error) => done(error ?? this.#backup());
+      reader.catchUp(timeoutMs, (error) =>
+        error === null ? reader.betweenEntries(dueMs, respond) : done(error),
+      );
+    },
+    hash: (_, { timeoutMs }, done) =>
+      this.parts.reader.betweenEntries(this.options.clock.nowMs() + timeoutMs, (error) =>
+        done(error ?? this.options.projection.contentHash),
+      ),
     log: ({ from, limit }, _, done) => done(this.#logPage(from, limit)),
     snapshot: (_, { timeoutMs }, done) => this.#snapshot(timeoutMs, done),
     clusterStatus: (_, { timeoutMs }, done) => this.parts.view.status(timeoutMs, done),

@@ -2,6 +2,7 @@
  * Builds the modules of a node and lists them. Each module is built after those that it calls, and
  * references them directly. Only the events of the Raft host and the applier go the other way.
  */
+import { decodeStored } from "../codec/commands";
 import { configurationAt } from "../machines/raft/context";
 import { raftMachine } from "../machines/raft/raft.machine";
 import type { FatalError } from "../model/errors";
@@ -222,7 +223,10 @@ function requestParts(options: NodeSettings, cluster: ClusterParts): RequestPart
   };
   const reads = new Reads({ ...queue, host, limits, projection });
   const quota = new MemoryQuota({ clock, host, limits, logger, projection, reads });
+  const isLarge = (command: Uint8Array) =>
+    projection.estimateDeletedKeys(decodeStored(command)) > limits.applySliceUnits;
   const proposals = new Proposals({
+    isLarge,
     ...queue,
     diskKeeper,
     host,

@@ -3,7 +3,7 @@
 import type { Sliced } from "../base/sliced";
 import { mayRead, mayUseKey } from "../model/access";
 import type { CommandResult } from "../model/command";
-import { compacted, invalidRevision, RequestError, shuttingDown } from "../model/errors";
+import { compacted, invalidRevision, RequestError, shuttingDown, timedOut } from "../model/errors";
 import type { LeaseStatus } from "../model/lease";
 import { LEASE_KEYS_SHOWN, LIST_BYTES_MAX } from "../model/limits";
 import type {
@@ -19,7 +19,8 @@ import type {
   TxnRequest,
   TxnResponse,
 } from "../model/request";
-import type { Key, Revision } from "../model/types";
+import type { KeySpan } from "../model/txn";
+import { indexPlus, type Key, type LogIndex, type Revision } from "../model/types";
 import type { KvProjection } from "../store/kv/kv-projection";
 import { findLeaseKeys } from "../store/kv/lease-keys";
 import type { Lease } from "../store/kv/leases";
@@ -53,6 +54,9 @@ interface ReadOptions {
 type Describe = (release: Release | undefined) => ReadContext;
 type Find<Response> = (view: ReadView, describe: Describe) => Search<Response>["work"];
 
+/** Makes a read of leases start again. It never reaches a client. */
+const ENTRY_UNFINISHED = timedOut("an entry is partly applied", null);
+
 const LINEARIZABLE: ReadOptions = { consistency: "linearizable" };
 
 export class StateReader implements Module {
@@ -80,12 +84,27 @@ export class StateReader implements Module {
     });
   }
 
+  /** Calls back when no entry is partly applied, which is normally at once. */
+  betweenEntries(dueMs: number, done: Done<null>): void {
+    const { clock, projection, reads } = this.#options;
+    if (!projection.hasUnfinishedEntry) {
+      done(null);
+      return;
+    }
+    const timeoutMs = Math.max(1, dueMs - clock.nowMs());
+    reads.awaitApplied(indexPlus(projection.appliedIndex, 1), timeoutMs, (result) =>
+      result instanceof RequestError ? done(result) : this.betweenEntries(dueMs, done),
+    );
+  }
+
   range(request: RangeRequest, timeoutMs: number, done: Done<RangeResponse>): void {
-    this.#read(request, timeoutMs, done, (view, describe) =>
+    const find: Find<RangeResponse> = (view, describe) =>
       request.end === null
         ? foundRange(findKey(view, request), describe)
-        : searchRange(view, request, describe),
-    );
+        : searchRange(view, request, describe);
+    // A read at an explicit revision may name the one that the unfinished entry creates.
+    const span = (request.revision ?? 0) <= this.#options.projection.revision ? request : undefined;
+    this.#read(request, timeoutMs, done, find, span);
   }
 
   history(request: HistoryRequest, timeoutMs: number, done: Done<HistoryResponse>): void {
@@ -117,14 +136,14 @@ export class StateReader implements Module {
   }
 
   lease(request: RequestOf<"lease">, timeoutMs: number, done: Done<ResponseOf<"lease">>): void {
-    this.#read(request, timeoutMs, done, (view, describe) =>
+    this.#readLeases(request, timeoutMs, done, (view, describe) =>
       this.#searchLease(view, request, describe),
     );
   }
 
   leases(request: RequestOf<"leases">, timeoutMs: number, done: Done<ResponseOf<"leases">>): void {
     const { projection } = this.#options;
-    this.#read(request, timeoutMs, done, (_, describe) => {
+    this.#readLeases(request, timeoutMs, done, (_, describe) => {
       const { ids, more } = projection.leases.list(request);
       let byteLength = 0;
       const leases = ids.flatMap((id) => {
@@ -152,17 +171,45 @@ export class StateReader implements Module {
     return compacted(`${detail} ${compactedRevision}`, compactedRevision);
   }
 
-  /** The one read path: catch up, find the data at one revision, and load it. */
+  /**
+   * The one read path: catch up, find the data at one revision, and load it. A read of only `span`
+   * may overtake an unfinished entry; see `ReadRequest`.
+   */
   #read<Response>(
     options: ReadOptions,
     timeoutMs: number,
     done: Done<Response>,
     find: Find<Response>,
+    span?: KeySpan,
   ): void {
-    const dueMs = this.#options.clock.nowMs() + timeoutMs;
-    const start = () => this.#startSearch(options, find);
+    const { clock, projection, reads } = this.#options;
+    const dueMs = clock.nowMs() + timeoutMs;
+    const settle: Done<LogIndex> = (readIndex) => {
+      if (readIndex instanceof RequestError) return done(readIndex);
+      const revisionMin = readIndex > projection.appliedIndex ? projection.revision + 1 : 0;
+      this.#runner.read(() => this.#startSearch(options, find, revisionMin), dueMs, done);
+    };
+    if (options.consistency === "linearizable") {
+      const request = { timeoutMs, origin: "client", span, settle } as const;
+      reads.submit(request);
+    } else settle(this.#isStopped ? shuttingDown(null) : projection.appliedIndex);
+  }
+
+  /** The keys of leases have no versions, so this read cannot start within an entry. */
+  #readLeases<Response>(
+    options: ReadOptions,
+    timeoutMs: number,
+    done: Done<Response>,
+    find: Find<Response>,
+  ): void {
+    const { clock, projection } = this.#options;
+    const dueMs = clock.nowMs() + timeoutMs;
+    const start = () =>
+      projection.hasUnfinishedEntry ? ENTRY_UNFINISHED : this.#startSearch(options, find);
+    const finish: Done<Response> = (result) =>
+      result === ENTRY_UNFINISHED ? this.betweenEntries(dueMs, begin) : done(result);
     const begin: Done<null> = (error) =>
-      error === null ? this.#runner.read(start, dueMs, done) : done(error);
+      error === null ? this.#runner.read(start, dueMs, finish) : done(error);
     if (options.consistency === "linearizable") this.catchUp(timeoutMs, begin);
     else begin(this.#isStopped ? shuttingDown(null) : null);
   }
@@ -170,6 +217,7 @@ export class StateReader implements Module {
   #startSearch<Response>(
     options: ReadOptions,
     find: Find<Response>,
+    revisionMin = 0,
   ): Search<Response> | RequestError {
     const { clock, projection, rounds } = this.#options;
     const error = this.checkRevision(options.revision ?? null);
@@ -177,12 +225,13 @@ export class StateReader implements Module {
     const view = projection.openRead();
     const revision = options.revision ?? view.revision;
     view.include(revision);
+    const reported = options.revision ?? (Math.max(revision, revisionMin) as Revision);
     const ageMs =
       options.consistency === "stale" ? rounds.stalenessMs(projection.appliedIndex) : null;
     const startMs = ageMs === null ? 0 : clock.nowMs();
     const describe: Describe = (release) => {
       const stalenessMs = ageMs === null ? null : ageMs + Math.floor(clock.nowMs() - startMs);
-      return { revision, stalenessMs, release };
+      return { revision: reported, stalenessMs, release };
     };
     return { view, work: find(view, describe) };
   }

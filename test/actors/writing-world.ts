@@ -34,6 +34,7 @@ export function writing(limits: Partial<NodeLimits> = {}) {
         decide(commands.length);
       },
     },
+    isLarge: () => false,
     levels: { prepareForWrites: () => true },
     diskKeeper: { refuse: () => disk.refusal },
     quota: { beginBatch: () => () => "accept" },

@@ -39,6 +39,8 @@ export interface ProposalsOptions extends QueueParts {
   readonly limits: QueueParts["limits"] & ProposalLimits;
   readonly host: Pick<RaftHost, "context" | "step">;
   readonly projection: Pick<KvProjection, "level">;
+  /** Whether applying the command will probably take several turns. */
+  isLarge(command: Uint8Array): boolean;
   readonly levels: Pick<Levels, "prepareForWrites">;
   readonly diskKeeper: Pick<DiskMonitor, "refuse">;
   readonly quota: Pick<MemoryQuota, "beginBatch" | "catchUp">;
@@ -58,6 +60,11 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   readonly #options: ProposalsOptions;
   /** Writes that exceed the quota, and whose earlier attempts this node would have applied. */
   readonly #confirmed = new WeakSet<Pending<Proposal>>();
+  /**
+   * The last large write. Nothing is appended behind it until it is applied: later writes must wait
+   * for it anyway, and reads can overtake it only while it is the last committed entry.
+   */
+  #large: { readonly write: Pending<Proposal>; index: LogIndex | null } | null = null;
   #offered: readonly Pending<Proposal>[] = [];
   /** Writes that are appended but not applied. The term detects an entry that was overwritten. */
   readonly #appended = new Map<
@@ -125,7 +132,9 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   /** Records the log positions of the batch that this leader has just appended. */
   onAppended(firstIndex: LogIndex, term: Term): void {
     for (const [offset, write] of this.#offered.entries()) {
-      this.#appended.set(indexPlus(firstIndex, offset), { write, term });
+      const index = indexPlus(firstIndex, offset);
+      this.#appended.set(index, { write, term });
+      if (write === this.#large?.write) this.#large.index = index;
     }
     this.#offered = [];
   }
@@ -141,6 +150,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     const appended = this.#appended.get(index);
     if (appended === undefined) return;
     this.#appended.delete(index);
+    if (index === this.#large?.index) this.flushSoon();
     if (appended.term === term) this.settle(appended.write, result);
     else this.#onReplaced(appended.write);
   }
@@ -180,6 +190,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   }
 
   protected runHere(): void {
+    if (this.#isLargeWritePending()) return;
     const { commitIndex, log } = this.#options.host.context;
     if (this.batcher.isDue(this.inFlight, commitIndex < log.lastIndex)) this.#append();
   }
@@ -212,6 +223,14 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     });
   }
 
+  #isLargeWritePending(): boolean {
+    const large = this.#large;
+    if (large === null) return false;
+    if (large.index !== null && this.#appended.get(large.index)?.write === large.write) return true;
+    this.#large = null;
+    return false;
+  }
+
   /** Offers one batch to the machine; the rest follows in the next turn. */
   #append(): void {
     if (!this.#options.levels.prepareForWrites()) {
@@ -238,6 +257,9 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
       this.waiting.delete(write);
       batch.push(write);
       bytes += command.length;
+      if (!this.#options.isLarge(command)) continue;
+      this.#large = { write, index: null };
+      break;
     }
     this.#offered = batch;
     const commands = batch.map(({ request }) => request.command);

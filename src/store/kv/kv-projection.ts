@@ -43,6 +43,7 @@ import {
 import type { CachedResult } from "./cached-result";
 import { ChangeReader } from "./change-reader";
 import { isAllowed } from "./command-authorization";
+import { estimateDeletedKeys } from "./deleted-keys";
 import {
   computeFingerprint,
   findEarlierUse,
@@ -293,6 +294,11 @@ export class KvProjection {
       this.#meter.units += events.first - first;
     }
     return result;
+  }
+
+  /** Estimates how many keys a command would delete through ranges and leases. */
+  estimateDeletedKeys(command: StoredCommand): number {
+    return estimateDeletedKeys(this.state, command);
   }
 
   /** Whether the unfinished entry is known to create the next revision outside the span. */
