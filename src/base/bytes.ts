@@ -108,3 +108,13 @@ export function concatBytes(parts: readonly Uint8Array[]): Bytes {
   }
   return all;
 }
+
+/**
+ * Frees an array's memory now, and empties all views of it. The garbage collector would let unused
+ * buffers pile up to about the size of the live ones. This does nothing for a part of a larger
+ * buffer, or on Node 20, which lacks `transfer`.
+ */
+export function freeBuffer(bytes: Uint8Array): void {
+  const buffer: { byteLength: number; transfer?(byteLength: number): unknown } = bytes.buffer;
+  if (buffer.byteLength === bytes.length) buffer.transfer?.(0);
+}

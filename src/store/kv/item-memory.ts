@@ -8,6 +8,7 @@
  * data, each change also moves the items of the sparsest chunk to the current one.
  */
 import { assert } from "../../base/assert";
+import { freeBuffer } from "../../base/bytes";
 import { ByteReader } from "../../codec/byte-reader";
 import { type ByteSlice, ByteWriter } from "../../codec/byte-writer";
 import { ItemFields, locateKey } from "./item-bytes";
@@ -257,18 +258,7 @@ class MemoryChunk {
     return bytes;
   }
 
-  /**
-   * Frees the buffer now, where the runtime can. The garbage collector would let freed chunks pile
-   * up to about the size of the live data.
-   */
   dispose(): void {
-    const buffer: Detachable = this.#writer.bytes.buffer;
-    buffer.transfer?.(0);
+    freeBuffer(this.#writer.bytes);
   }
-}
-
-/** Node 20 lacks `ArrayBuffer.prototype.transfer`. */
-interface Detachable {
-  readonly byteLength: number;
-  transfer?(byteLength: number): unknown;
 }

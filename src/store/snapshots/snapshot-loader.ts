@@ -3,7 +3,7 @@
  * only after it is fully loaded and its hash is verified.
  */
 
-import { readLatin1 } from "../../base/bytes";
+import { freeBuffer, readLatin1 } from "../../base/bytes";
 import { crc32 } from "../../base/crc32";
 import { ByteReader, MalformedError } from "../../codec/byte-reader";
 import { RECORD_HEADER_BYTES } from "../../codec/byte-writer";
@@ -142,25 +142,21 @@ export class SnapshotLoader {
 
   #loadRecord(kind: number | undefined, payload: Uint8Array): void {
     const builder = this.#builder;
-    if (kind === HEAD && this.#head === null) {
+    const head = this.#head;
+    if (kind === HEAD && head === null) {
       this.#head = this.#check(decodeHead(payload));
     } else if (builder === null) {
       return;
-    } else if (kind === ITEMS && this.#head !== null && this.#kind <= ITEMS) {
-      const reader = new ByteReader("snapshot", decodeBlock(payload));
-      while (!reader.isAtEnd) builder.addItem(this.#item.read(reader));
-    } else if (kind === CACHED_RESULTS && this.#head !== null && this.#kind <= CACHED_RESULTS) {
-      const reader = new ByteReader("snapshot", decodeBlock(payload));
-      while (!reader.isAtEnd) builder.addCachedResult(readCachedResult(reader, this.#head.level));
-    } else if (kind === HISTORY && this.#head !== null && this.#kind <= HISTORY) {
-      const reader = new ByteReader("snapshot", decodeBlock(payload));
-      while (!reader.isAtEnd) this.#addChange(builder, reader);
-    } else if (kind === LEASES && this.#head !== null) {
-      const reader = new ByteReader("snapshot", decodeBlock(payload));
-      while (!reader.isAtEnd) builder.addLease(readLease(reader, this.#head.level));
-    } else if (kind === SESSIONS && this.#head !== null) {
-      const reader = new ByteReader("snapshot", decodeBlock(payload));
-      while (!reader.isAtEnd) builder.addSession(readSession(reader));
+    } else if (kind === ITEMS && head !== null && this.#kind <= ITEMS) {
+      readBlock(payload, (reader) => builder.addItem(this.#item.read(reader)));
+    } else if (kind === CACHED_RESULTS && head !== null && this.#kind <= CACHED_RESULTS) {
+      readBlock(payload, (reader) => builder.addCachedResult(readCachedResult(reader, head.level)));
+    } else if (kind === HISTORY && head !== null && this.#kind <= HISTORY) {
+      readBlock(payload, (reader) => this.#addChange(builder, reader));
+    } else if (kind === LEASES && head !== null) {
+      readBlock(payload, (reader) => builder.addLease(readLease(reader, head.level)));
+    } else if (kind === SESSIONS && head !== null) {
+      readBlock(payload, (reader) => builder.addSession(readSession(reader)));
     } else {
       fail("a record is out of order");
     }
@@ -231,6 +227,13 @@ export function loadSnapshot(
     const loaded = loader.step();
     if (loaded !== null) return { ...loaded, info: loader.toSnapshotInfo(loaded.head) };
   }
+}
+
+/** Calls `readNext` until a block is exhausted. It must not keep a view of the block's bytes. */
+function readBlock(payload: Uint8Array, readNext: (reader: ByteReader) => void): void {
+  const reader = new ByteReader("snapshot", decodeBlock(payload));
+  while (!reader.isAtEnd) readNext(reader);
+  freeBuffer(reader.bytes);
 }
 
 function readKey(reader: ByteReader): Key {
