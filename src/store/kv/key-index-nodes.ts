@@ -28,9 +28,12 @@ abstract class Subtree {
   }
 }
 
+/** Like a leaf, a branch searches heads: those of each child's `low`, except the first one's. */
 export class Branch extends Subtree {
   /** In key order, never empty. All have the same height. */
-  readonly children: IndexNode[] = [];
+  readonly #children: IndexNode[] = [];
+  #prefix = "";
+  #heads: number[] = [];
 
   constructor(children: readonly IndexNode[]) {
     super();
@@ -39,48 +42,89 @@ export class Branch extends Subtree {
   }
 
   get size(): number {
-    return this.children.length;
+    return this.#children.length;
   }
 
   childAt(position: number): IndexNode {
-    const child = this.children[position];
+    const child = this.#children[position];
     assert(child !== undefined, "a position in a branch has a child");
     return child;
   }
 
   /** Returns the position of the child to which the key belongs. */
   positionOf(key: string): number {
+    const prefix = this.#prefix;
+    if (!key.startsWith(prefix)) return key < prefix ? 0 : this.size - 1;
+    const head = headOfKey(key, prefix.length);
     let low = 0;
-    for (let high = this.children.length - 1; low < high; ) {
+    for (let high = this.size - 1; low < high; ) {
       const middle = (low + high + 1) >>> 1;
-      if (key < this.childAt(middle).low) high = middle - 1;
+      const other = this.#heads[middle] ?? 0;
+      if (head === other ? key < this.childAt(middle).low : head < other) high = middle - 1;
       else low = middle;
     }
     return low;
   }
 
+  indexOf(child: IndexNode): number {
+    return this.#children.indexOf(child);
+  }
+
+  /** Inserts a node that was split off the child before `position`. */
+  insert(position: number, child: IndexNode): void {
+    this.#children.splice(position, 0, child);
+    child.parent = this;
+    this.#updateHeads();
+  }
+
+  /** Removes a child that was merged into the one before it. */
+  remove(position: number): void {
+    this.#children.splice(position, 1);
+    this.#heads.splice(position, 1);
+  }
+
   /** Moves the children from `position` on to a new branch. */
   split(position: number): Branch {
-    const right = new Branch(this.children.splice(position));
+    const right = new Branch(this.#children.splice(position));
     this.liveCount -= right.liveCount;
+    this.#updateHeads();
     return right;
   }
 
   /** Takes over the children of the next branch. */
   merge(right: IndexNode): void {
     assert(right instanceof Branch, "siblings have the same height");
-    this.#adopt(right.children);
+    this.#adopt(right.#children);
   }
 
   #adopt(children: readonly IndexNode[]): void {
     for (const child of children) {
       child.parent = this;
-      this.children.push(child);
+      this.#children.push(child);
       this.liveCount += child.liveCount;
       this.changedAt = Math.max(this.changedAt, child.changedAt);
     }
+    this.#updateHeads();
+  }
+
+  #updateHeads(): void {
+    const first = this.#children[1]?.low ?? "";
+    const last = this.childAt(this.size - 1).low;
+    let length = 0;
+    while (length < first.length && first.charCodeAt(length) === last.charCodeAt(length)) length++;
+    this.#prefix = first.slice(0, length);
+    this.#heads = this.#children.map(({ low }) => headOfKey(low, length));
   }
 }
+
+/**
+ * The fields of a leaf's entry: the key's head, `id << 1 | isLive`, and the low 32 bits of the
+ * revision at which the key was last created or deleted.
+ */
+const HEAD = 0;
+const ID = 1;
+const CHANGED_AT = 2;
+const FIELDS = 3;
 
 const HEAD_BYTES = 4;
 /** Flipping this bit makes signed integers sort like their bytes. */
@@ -94,21 +138,27 @@ const SIGN_BIT = 1 << 31;
 export class Leaf extends Subtree {
   size = 0;
   #prefix = "";
-  /** Two numbers per key: its head, and `id << 1 | isLive`. */
   readonly #entries: Int32Array;
   readonly #readKey: KeyReader;
 
   constructor(capacity: number, readKey: KeyReader) {
     super();
-    this.#entries = new Int32Array(2 * capacity);
+    this.#entries = new Int32Array(FIELDS * capacity);
     this.#readKey = readKey;
   }
 
   idAt(position: number): KeyId {
-    return (this.#entries[2 * position + 1] ?? 0) >>> 1;
+    return (this.#entries[FIELDS * position + ID] ?? 0) >>> 1;
   }
   isLiveAt(position: number): boolean {
-    return ((this.#entries[2 * position + 1] ?? 0) & 1) === 1;
+    return ((this.#entries[FIELDS * position + ID] ?? 0) & 1) === 1;
+  }
+  /** Whether a key may have been created or deleted after `revision`. There are no false negatives. */
+  mayHaveChanged(position: number, revision: number): boolean {
+    if (this.changedAt <= revision) return false;
+    // The low bits show the order of two revisions only if they are less than 2^31 apart.
+    if (this.changedAt - revision >= 2 ** 31) return true;
+    return (((this.#entries[FIELDS * position + CHANGED_AT] ?? 0) - (revision | 0)) | 0) > 0;
   }
   keyAt(position: number): Key {
     const { bytes, end, start } = this.#readKey(this.idAt(position));
@@ -123,7 +173,7 @@ export class Leaf extends Subtree {
     let low = 0;
     for (let high = this.size - 1; low <= high; ) {
       const middle = (low + high) >>> 1;
-      const other = this.#entries[2 * middle] ?? 0;
+      const other = this.#entries[FIELDS * middle + HEAD] ?? 0;
       let order = other < head ? -1 : 1;
       if (other === head) order = compareKey(this.#readKey(this.idAt(middle)), key, prefix.length);
       if (order === 0) return middle;
@@ -139,32 +189,39 @@ export class Leaf extends Subtree {
     return position < 0 ? ~position : position;
   }
 
-  /** Inserts a key as deleted. The leaf must have space for it. */
+  /** Inserts a key, for which the leaf must have space. The caller then calls `mark`. */
   insert(position: number, key: Key, id: KeyId): void {
     const entries = this.#entries;
-    if (position < this.size) entries.copyWithin(2 * position + 2, 2 * position, 2 * this.size);
-    entries[2 * position] = headOfKey(key, this.#prefix.length);
-    entries[2 * position + 1] = id << 1;
+    if (position < this.size)
+      entries.copyWithin(FIELDS * (position + 1), FIELDS * position, FIELDS * this.size);
+    entries[FIELDS * position + HEAD] = headOfKey(key, this.#prefix.length);
+    entries[FIELDS * position + ID] = id << 1;
     this.size++;
     const isOutermost = position === 0 || position === this.size - 1;
     if (isOutermost && !key.startsWith(this.#prefix)) this.#updatePrefix();
   }
 
-  /** Flips whether a key is live. The caller updates `liveCount`. */
-  toggle(position: number): void {
-    this.#entries[2 * position + 1] = (this.#entries[2 * position + 1] ?? 0) ^ 1;
+  /** Records that a key was created or deleted, here and in all ancestors. */
+  mark(position: number, isLive: boolean, revision: number): void {
+    const liveChange = Number(isLive) - Number(this.isLiveAt(position));
+    this.#entries[FIELDS * position + ID] = (this.idAt(position) << 1) | Number(isLive);
+    this.#entries[FIELDS * position + CHANGED_AT] = revision | 0;
+    for (let node: IndexNode | null = this; node !== null; node = node.parent) {
+      node.liveCount += liveChange;
+      if (revision > node.changedAt) node.changedAt = revision;
+    }
   }
 
   /** Removes a key, which must be deleted. */
   remove(position: number): void {
-    this.#entries.copyWithin(2 * position, 2 * position + 2, 2 * this.size);
+    this.#entries.copyWithin(FIELDS * position, FIELDS * (position + 1), FIELDS * this.size);
     this.size--;
   }
 
   /** Moves the keys from `position` on to a new leaf. */
   split(position: number): Leaf {
-    const right = new Leaf(this.#entries.length / 2, this.#readKey);
-    right.#entries.set(this.#entries.subarray(2 * position, 2 * this.size));
+    const right = new Leaf(this.#entries.length / FIELDS, this.#readKey);
+    right.#entries.set(this.#entries.subarray(FIELDS * position, FIELDS * this.size));
     right.size = this.size - position;
     right.#prefix = this.#prefix;
     right.low = right.keyAt(0);
@@ -181,7 +238,7 @@ export class Leaf extends Subtree {
   merge(right: IndexNode): void {
     assert(right instanceof Leaf, "siblings have the same height");
     const { size } = this;
-    this.#entries.set(right.#entries.subarray(0, 2 * right.size), 2 * size);
+    this.#entries.set(right.#entries.subarray(0, FIELDS * right.size), FIELDS * size);
     this.size += right.size;
     this.liveCount += right.liveCount;
     this.changedAt = Math.max(this.changedAt, right.changedAt);
@@ -210,7 +267,7 @@ export class Leaf extends Subtree {
   #updateHeads(from: number): void {
     for (let position = from; position < this.size; position++) {
       const key = this.#readKey(this.idAt(position));
-      this.#entries[2 * position] = headOfBytes(key, this.#prefix.length);
+      this.#entries[FIELDS * position + HEAD] = headOfBytes(key, this.#prefix.length);
     }
   }
 }

@@ -24,8 +24,6 @@ const RUN_KEYS = 256;
 /** What the index reads from the stored versions of a key. */
 export interface IndexedKeys {
   readonly readKey: KeyReader;
-  /** The revision of the key's newest version. */
-  revisionOf(id: KeyId): number;
   existsAt(id: KeyId, revision: number): boolean;
 }
 
@@ -38,7 +36,7 @@ export interface Bounds {
 /** A count in progress. */
 export interface Tally {
   count: number;
-  /** The number of keys that were examined one by one. */
+  /** The number of keys whose versions were read. */
   work: number;
   /** The first key that was not counted, or null if the count is complete. */
   next: Key | null;
@@ -88,17 +86,14 @@ export class KeyIndex {
     this.#position = ~this.#position;
     leaf.insert(this.#position, key, id);
     this.#edits++;
-    if (isLive) leaf.toggle(this.#position);
-    recordChange(leaf, isLive ? 1 : 0, revision);
+    leaf.mark(this.#position, isLive, revision);
   }
 
   /** Records that a key in the index was set or deleted at `revision`. */
   update(key: Key, isLive: boolean, revision: Revision): void {
     const leaf = this.#search(key);
     assert(this.#position >= 0, "an updated key is in the index");
-    if (leaf.isLiveAt(this.#position) === isLive) return;
-    leaf.toggle(this.#position);
-    recordChange(leaf, isLive ? 1 : -1, revision);
+    if (leaf.isLiveAt(this.#position) !== isLive) leaf.mark(this.#position, isLive, revision);
   }
 
   /** Removes a deleted key, whose bytes must still be readable. Returns its ID. */
@@ -134,7 +129,7 @@ export class KeyIndex {
       for (const leaf of leavesIn(this.#root, current, revision, isDescending)) {
         const [from, to] = positionsIn(leaf, current);
         for (let at = isDescending ? to - 1 : from; at >= from && at < to; at += step) {
-          if (!leaf.isLiveAt(at) && !this.#hasChanged(leaf, at, revision)) continue;
+          if (!leaf.isLiveAt(at) && !leaf.mayHaveChanged(at, revision)) continue;
           const key = leaf.keyAt(at);
           yield [key, leaf.idAt(at)];
           if (edits === this.#edits) continue;
@@ -164,8 +159,8 @@ export class KeyIndex {
   }
 
   /**
-   * Counts the keys that exist at `revision`. Keys are examined one by one only in leaves that have
-   * changed since, and the count stops after `workMax` of those.
+   * Counts the keys that exist at `revision`. The versions of a key are read only if it was created or
+   * deleted since, and the count stops after `workMax` such keys.
    */
   count(bounds: Bounds, revision: number, workMax: number): Tally {
     const tally: Tally = { count: 0, work: 0, next: null };
@@ -188,26 +183,17 @@ export class KeyIndex {
 
   #countLeaf(leaf: Leaf, bounds: Bounds, revision: number, workMax: number, tally: Tally): void {
     const [from, to] = positionsIn(leaf, bounds);
-    if (leaf.changedAt <= revision) {
-      tally.count += leaf.countLive(from, to);
-      return;
-    }
     for (let at = from; at < to; at++) {
-      if (tally.work > 0 && tally.work >= workMax) {
+      if (!leaf.mayHaveChanged(at, revision)) {
+        if (leaf.isLiveAt(at)) tally.count++;
+      } else if (tally.work > 0 && tally.work >= workMax) {
         tally.next = leaf.keyAt(at);
         return;
+      } else {
+        tally.work++;
+        if (this.#keys.existsAt(leaf.idAt(at), revision)) tally.count++;
       }
-      tally.work++;
-      const exists = this.#hasChanged(leaf, at, revision)
-        ? this.#keys.existsAt(leaf.idAt(at), revision)
-        : leaf.isLiveAt(at);
-      if (exists) tally.count++;
     }
-  }
-
-  /** Whether a key may have been created or deleted after `revision`. */
-  #hasChanged(leaf: Leaf, position: number, revision: number): boolean {
-    return leaf.changedAt > revision && this.#keys.revisionOf(leaf.idAt(position)) > revision;
   }
 
   /** Returns the leaf to which a key belongs, and sets `#position` as `Leaf.search` defines it. */
@@ -242,9 +228,8 @@ export class KeyIndex {
     const parent = node.parent ?? new Branch([node]);
     if (node === this.#root) this.#root = parent;
     const right = node.split(Math.floor(node.size * (isAppending ? 7 / 8 : 1 / 2)));
-    const position = parent.children.indexOf(node) + 1;
-    parent.children.splice(position, 0, right);
-    right.parent = parent;
+    const position = parent.indexOf(node) + 1;
+    parent.insert(position, right);
     if (parent.size > this.#capacity) this.#split(parent, position === parent.size - 1);
   }
 
@@ -254,13 +239,13 @@ export class KeyIndex {
     if (parent === null || node.size > this.#capacity / 4) return;
     // The merged node keeps some free space, so that the next insertion does not split it again.
     const sizeMax = node.size === 0 ? this.#capacity : (this.#capacity * 3) / 4;
-    const position = parent.children.indexOf(node);
+    const position = parent.indexOf(node);
     for (let at = Math.max(position, 1); at <= position + 1 && at < parent.size; at++) {
       const left = parent.childAt(at - 1);
       const right = parent.childAt(at);
       if (left.size + right.size > sizeMax) continue;
       left.merge(right);
-      parent.children.splice(at, 1);
+      parent.remove(at);
       this.#leaf = null;
       break;
     }
@@ -269,14 +254,6 @@ export class KeyIndex {
       this.#root = this.#root.childAt(0);
       this.#root.parent = null;
     }
-  }
-}
-
-/** Updates a leaf and its ancestors after a key was created or deleted. */
-function recordChange(leaf: Leaf, liveChange: number, revision: Revision): void {
-  for (let node: IndexNode | null = leaf; node !== null; node = node.parent) {
-    node.liveCount += liveChange;
-    if (revision > node.changedAt) node.changedAt = revision;
   }
 }
 

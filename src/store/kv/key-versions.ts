@@ -50,7 +50,6 @@ export class KeyVersions {
   readonly #items = new ItemMemory(this.#versions);
   readonly #index = new KeyIndex({
     readKey: (id) => this.#items.keyOf(this.newest(id)),
-    revisionOf: (id) => this.revisionOf(this.newest(id)),
     existsAt: (id, revision) => this.#existsAt(id, revision as Revision),
   });
   readonly #pins = new Set<Pin>();

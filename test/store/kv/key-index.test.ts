@@ -20,7 +20,6 @@ class Modelled {
     this.index = new KeyIndex(
       {
         readKey: (id) => read(id).slice,
-        revisionOf: (id) => read(id).changes.at(-1).revision,
         existsAt: (id, revision) => existsAt(read(id), revision),
       },
       capacity,
@@ -166,11 +165,23 @@ describe("KeyIndex", () => {
     const bounds = { start: numbered(5), end: numbered(19_000) };
     model.reads = 0;
     expect(model.index.count(bounds, Infinity, Infinity)).toMatchObject({ count: 4004, work: 0 });
-    expect(model.index.count(bounds, afterDeletes, Infinity).count).toBe(4005);
+    expect(model.index.count(bounds, afterDeletes, 1)).toMatchObject({ count: 4005, work: 1 });
     const deleted = { start: numbered(10), end: numbered(15_001) };
     expect([...model.index.scan(deleted, afterDeletes, false)]).toHaveLength(1);
     expect(model.reads).toBeLessThan(200);
     expect(model.index.count(bounds, beforeDeletes, Infinity).count).toBe(18_995);
+  });
+
+  test("reads revisions that differ by more than 32 bits", () => {
+    const model = new Modelled();
+    for (const [at, gap] of [1, 2 ** 31, 2 ** 32, 3, 2 ** 31 - 2, 2 ** 40, 1].entries()) {
+      model.revision += gap - 1;
+      model.write(numbered(at), true);
+      for (const [before, { changes }] of model.within(ALL).entries()) {
+        expect(model.index.count(ALL, changes[0].revision - 1, Infinity).count).toBe(before);
+        expect(model.index.count(ALL, changes[0].revision, Infinity).count).toBe(before + 1);
+      }
+    }
   });
 
   test("fails an assertion for a duplicate, a missing key, or the removal of a live key", () => {
