@@ -76,6 +76,7 @@ import { validated, validatedItem, validatedItems } from "./schema";
 import { Sessions } from "./sessions";
 import { watchState } from "./state-watch";
 import { storable } from "./storable";
+import { longRequestsOf } from "./streams/shared-streams";
 import { checkTxn, decodeResults, type Txn, txnBody, validatedResults } from "./txn";
 import { decodeItem, JsonText, type NewValue, type Storable, type StoredValue } from "./values";
 import { validatedRevision, type WatchOptions, watch } from "./watch";
@@ -633,7 +634,8 @@ export class Client {
         const timeoutMs = () =>
           waitMs === 0 ? options.timeoutMs : waitRequestTimeoutMs(remainingMs());
         const bounded = hasWaited ? { ...options, timeoutMs: timeoutMs() } : options;
-        lease ??= await this.grant(bounded, { outlastsOutages: true });
+        const grant = () => this.grant(bounded, { outlastsOutages: true });
+        lease ??= await longRequestsOf(this.calls).lockGrants.run(grant, signal);
         hasWaited = true;
         const request = { ...options, timeoutMs: timeoutMs(), waitMs: remainingMs() };
         // Starts at the node that granted the lease, because it is known to respond.

@@ -100,10 +100,12 @@ export async function openEvents(
     throw invalidRequestError("the endpoint does not support shared streams");
   };
   try {
-    const { data } = await calls.run(
-      { retryPolicy: "read", shape: streamShape, send },
-      { ...options, signal: AbortSignal.any([...signals, idleTimer.signal]) },
-    );
+    const start = () =>
+      calls.run(
+        { retryPolicy: "read", shape: streamShape, send },
+        { ...options, signal: AbortSignal.any([...signals, idleTimer.signal]) },
+      );
+    const { data } = await longRequestsOf(calls).streamStarts.run(start, options.signal);
     if (data instanceof Subscription) return data;
     return new DedicatedStream(data.endpoint, data.number, data.body, idleTimer);
   } catch (error) {

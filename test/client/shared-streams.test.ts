@@ -11,7 +11,7 @@ afterEach(() => {
 });
 
 async function until(isSo) {
-  for (const endMs = Date.now() + 4_000; !(await isSo()); await Bun.sleep(1)) {
+  for (const endMs = Date.now() + 20_000; !(await isSo()); await Bun.sleep(1)) {
     if (Date.now() > endMs) throw new Error(`timed out waiting for ${isSo}`);
   }
 }
@@ -74,7 +74,7 @@ async function started(client, options) {
 const numbers = (length) => Array.from({ length }, (_, n) => n);
 
 describe("watches", () => {
-  test("that start together use one request, and each gets only its own changes", async () => {
+  test("that start together share requests, and each gets only its own changes", async () => {
     const { client, node, seen } = setUp();
     const watches = numbers(600).map((n) => collect(client, { key: [`k/${n}`, "all"] }));
     await until(() => watches.every(({ hasStarted }) => hasStarted));
@@ -82,7 +82,9 @@ describe("watches", () => {
     await client.set("all", "everyone");
     await until(() => watches.every(({ values }) => values.at(-1) === "everyone"));
     expect(watches.flatMap(({ values }, n) => (values.length > 1 ? [n] : []))).toEqual([7]);
-    expect(seen.streams).toHaveLength(1);
+    // At most 512 start at a time.
+    expect(seen.streams[0]).toHaveLength(512);
+    expect(seen.openMax).toBeLessThanOrEqual(5);
     stop.abort();
     await until(() => node.watchCount === 0 && seen.open.size === 0);
   });

@@ -15,6 +15,7 @@ import type { Exchange } from "../exchange";
 import type { KnownCluster } from "../known-cluster";
 import type { ClientRuntime } from "../runtime";
 import { Connection } from "./connection";
+import { StartQueue } from "./start-queue";
 import { Subscription, type Topic } from "./subscription";
 
 /** Connections per endpoint, not counting full ones. Merging needs one more for a moment. */
@@ -28,6 +29,10 @@ const FULL_BYTES = REQUEST_BYTES_MAX / 2;
 const EXTRA_BYTES = SUBSCRIPTIONS_BYTES_MAX / SUBSCRIPTIONS_MAX;
 /** How long an endpoint is assumed to lack the route before it is tried again. */
 const UNSUPPORTED_MS = 5_000;
+const STREAM_STARTS_MAX = 512;
+/** Each grant takes a connection for a moment. */
+const GRANTS_MAX = 64;
+const GRANTS_MAX_IN_BROWSER = 8;
 
 /** All forks of a client's `Calls` share one `KnownCluster`. */
 const byClient = new WeakMap<KnownCluster, LongRequests>();
@@ -39,6 +44,9 @@ export function longRequestsOf({ cluster, runtime }: Calls): LongRequests {
 }
 
 export class LongRequests {
+  /** Paces the starts of event streams, and the lease grants of lock waiters. */
+  readonly streamStarts: StartQueue;
+  readonly lockGrants: StartQueue;
   private readonly byEndpoint = new Map<string, SharedStreams>();
   /** The signal of the request that uses its own route. That request is over once it aborts. */
   private dedicated: AbortSignal | null = null;
@@ -46,7 +54,13 @@ export class LongRequests {
   constructor(
     private readonly runtime: ClientRuntime,
     private readonly cluster: KnownCluster,
-  ) {}
+  ) {
+    this.streamStarts = new StartQueue(runtime, STREAM_STARTS_MAX);
+    this.lockGrants = new StartQueue(
+      runtime,
+      runtime.pageOrigin ? GRANTS_MAX_IN_BROWSER : GRANTS_MAX,
+    );
+  }
 
   /**
    * Makes one attempt of a long request, by `sendAlone` or as a subscription. In the second case
