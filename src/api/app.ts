@@ -5,6 +5,7 @@ import type { Address } from "../model/types";
 import type { NodeMonitor } from "../observe/observatory";
 import type { Service } from "../service/service";
 import { accessRoutes } from "./accounts/routes";
+import { batchRoutes } from "./batch/routes";
 import { clusterRoutes } from "./cluster/routes";
 import { storageRoutes } from "./cluster/storage-routes";
 import { leaseRoutes } from "./coordination/lease-routes";
@@ -90,11 +91,13 @@ export function createApi(service: Service, options: ApiOptions) {
     return origin === null ? response : allowOrigin(response, origin);
   };
 
-  const refuse = (context: RequestContext, request: Request, error: unknown): Response => {
+  const toRefusal = (error: unknown, request: Request): RequestError => {
     const refusal = service.toClientError(error);
     if (refusal.code !== "internal") options.onRefused?.(refusal, request);
-    return finish(context, replies.problem(refusal, request));
+    return refusal;
   };
+  const refuse = (context: RequestContext, request: Request, error: unknown): Response =>
+    finish(context, replies.problem(toRefusal(error, request), request));
 
   /** Handles the request again after authentication. This is safe because its body is unread. */
   const resume = (context: RequestContext, request: Request, authenticated: Promise<unknown>) =>
@@ -150,6 +153,7 @@ export function createApi(service: Service, options: ApiOptions) {
     .use(kvRoutes(keys))
     .use(txnRoutes(keys))
     .use(sessionRoutes(service, replies))
+    .use(batchRoutes(service, replies, toRefusal))
     .use(historyRoutes(keys))
     .use(leaseRoutes(service, replies))
     .use(lockRoutes({ service, keepOpen, replies, streams }))

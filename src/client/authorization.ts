@@ -1,5 +1,5 @@
 /** Adds the client's credentials to requests. */
-import type { Fetch } from "./runtime";
+import type { Transport } from "./transport";
 
 /**
  * Returns the `Authorization` header for a token (RFC 6750) or for `name:password` (RFC 7617).
@@ -15,17 +15,14 @@ const base64 = (text: string): string =>
   btoa(String.fromCharCode(...new TextEncoder().encode(text)));
 
 /**
- * Wraps `fetch` so that every request carries `token`. Throws a `TypeError` if the token is not a
+ * Makes every request of `transport` carry `token`. Throws a `TypeError` if the token is not a
  * valid header value, because every request would fail and the runtime's error could expose it.
  */
-export function fetchWithToken(token: string, fetch: Fetch): Fetch {
+export function withToken(token: string, transport: Transport): Transport {
   const authorization = authorizationHeader(token);
   if (!/^[\t\x20-\x7e\x80-\xff]*$/.test(authorization)) {
     throw new TypeError("the token has several lines or characters that are invalid in a header");
   }
-  return (url, init) => {
-    const headers = new Headers(init.headers);
-    headers.set("authorization", authorization);
-    return fetch(url, { ...init, headers });
-  };
+  return (url, request) =>
+    transport(url, { ...request, headers: { ...request.headers, authorization } });
 }

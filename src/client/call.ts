@@ -2,6 +2,7 @@
 
 import type { Shape } from "./checks";
 import type { Exchange } from "./exchange";
+import type { ResponseHead } from "./transport";
 
 /** Options that every call accepts. */
 export interface CallOptions {
@@ -31,7 +32,15 @@ export interface Reply {
   readonly data: unknown;
   /** The body of an error response, as parsed JSON or else as text. */
   readonly error: unknown;
-  readonly response: Response;
+  readonly response: ResponseHead;
+}
+
+/** A call as an operation of `POST /v1/batch`. See `batch-operations.ts`. */
+export interface Batched {
+  /** Only calls of one lane share a batch, because the lanes differ in how long they take. */
+  readonly lane: "write" | "linearizable" | "stale";
+  /** Returns the operation's JSON without its braces, or null if the call must go alone. */
+  encode(): string | null;
 }
 
 /** An API call, independent of the endpoint that serves it. */
@@ -47,11 +56,13 @@ export interface Call<Data> {
   readonly confirmsDenial?: boolean;
   /** Validates the response, because a server other than Balsa can also return status 200. */
   readonly shape: Shape<Data>;
+  /** Lets the call share a request with concurrent ones. `send` is used if it is alone. */
+  readonly batched?: Batched;
   readonly send: (attempt: Attempt) => Promise<Reply>;
 }
 
 /** The result of a successful call. */
 export interface CallResult<Data> {
   readonly data: Data;
-  readonly response: Response;
+  readonly response: ResponseHead;
 }

@@ -3,29 +3,19 @@
  * round, and stops at the deadline or when a retry would be unsafe.
  */
 
-import { fetchWithToken } from "./authorization";
+import { type AttemptResult, Attempts, afterRunning, type Deadline } from "./attempts";
+import { Batches } from "./batches";
 import type { Call, CallOptions, CallResult } from "./call";
-import { fetchWithCertificates, parseTlsOptions } from "./certificates";
+import { parseTlsOptions } from "./certificates";
 import { isObject } from "./checks";
+import { chooseTransport } from "./choose-transport";
 import { Endpoints } from "./endpoints";
-import {
-  type AttemptContext,
-  clientError,
-  errorFromException,
-  errorFromReply,
-  invalidRequestError,
-  noResponseError,
-} from "./error-mapping";
+import { type AttemptContext, clientError, invalidRequestError } from "./error-mapping";
 import { type ClientError, isClientError } from "./errors";
-import { Exchange } from "./exchange";
 import { KnownCluster } from "./known-cluster";
 import {
   BACKOFF_MS_MAX,
   BACKOFF_MS_MIN,
-  MARGIN_MS_MIN,
-  RESUME_GRACE_MS,
-  SERVER_TIMEOUT_MS_MAX,
-  SUSPENDED_MS_MIN,
   TIMEOUT_MS_DEFAULT,
   TIMEOUT_MS_MAX,
   TRY_MS_MIN,
@@ -46,16 +36,11 @@ export interface CallLimits {
   readonly unreachableTimeoutMs: number;
 }
 
-/** The deadline and abort signal of a call. */
-interface Deadline {
-  readonly startedAtMs: number;
-  /** The deadline. It is extended by any time that the process was suspended. */
-  endsAtMs: number;
-  /**
-   * The limit of that extension. A retried write must arrive before its idempotency key expires.
-   */
-  readonly endsAtMsMax: number;
-  readonly signal: AbortSignal | undefined;
+/** What a client's calls share with their forks. */
+interface Senders {
+  readonly attempts: Attempts;
+  /** Null if batching is turned off. */
+  readonly batches: Batches | null;
 }
 
 /** Failures in which no node has responded. */
@@ -74,32 +59,38 @@ export function createCalls(options: ClientOptions): Calls {
   const { timeoutMs = TIMEOUT_MS_DEFAULT, tryTimeoutMs = TRY_TIMEOUT_MS_DEFAULT } = options;
   const { unreachableTimeoutMs = TIMEOUT_MS_MAX } = options;
   const certificates = parseTlsOptions(options);
-  const base = {
-    ...defaultRuntime,
-    ...(certificates !== null && { fetch: fetchWithCertificates(certificates) }),
-    ...options.surroundings,
-  };
-  const { token } = options;
-  const runtime = token ? { ...base, fetch: fetchWithToken(token, base.fetch) } : base;
+  const { surroundings } = options;
+  // The real event loop must not be mixed with the timers of a virtual clock.
+  const { defer } = surroundings?.after === undefined ? defaultRuntime : { defer: undefined };
+  const runtime = { ...defaultRuntime, defer, ...surroundings };
+  const attempts = new Attempts(
+    runtime,
+    chooseTransport(options, certificates),
+    new KnownCluster(),
+  );
+  const batches = (options.batching ?? true) ? new Batches(attempts) : null;
   const endpoints = new Endpoints(options.endpoints, certificates === null ? "http" : "https");
   const limits = { timeoutMs, tryTimeoutMs, unreachableTimeoutMs };
   const findOptionError = (call: string, given: unknown) =>
     describeInvalidOptions(call, given, options);
-  return new Calls(endpoints, runtime, limits, findOptionError);
+  return new Calls(endpoints, { attempts, batches }, limits, findOptionError);
 }
 
 export class Calls {
+  readonly runtime: ClientRuntime;
+  readonly cluster: KnownCluster;
   private readonly proxies: ReadonlyMap<string, string | null>;
 
   constructor(
     readonly endpoints: Endpoints,
-    readonly runtime: ClientRuntime,
+    private readonly senders: Senders,
     private readonly limits: CallLimits,
     private readonly findOptionError: (call: string, options: unknown) => string | null,
-    readonly cluster = new KnownCluster(),
   ) {
     for (const limitMs of Object.values(limits)) assertTimeout(limitMs);
-    const { proxyOf = () => null } = runtime;
+    this.runtime = senders.attempts.runtime;
+    this.cluster = senders.attempts.cluster;
+    const { proxyOf = () => null } = this.runtime;
     this.proxies = new Map(endpoints.all.map((endpoint) => [endpoint, proxyOf(endpoint)]));
   }
 
@@ -114,7 +105,7 @@ export class Calls {
 
   /** Parses JSON from a node. Throws a `SyntaxError` if it is malformed. */
   readJson(json: string): unknown {
-    return (this.runtime.readJson ?? JSON.parse)(json);
+    return this.senders.attempts.readJson(json);
   }
 
   /** Returns the HTTP proxy that is used for `endpoint`, or null. */
@@ -124,14 +115,8 @@ export class Calls {
 
   /** Returns a copy with its own endpoint rotation, whose failovers do not affect other calls. */
   fork(): Calls {
-    const { cluster, endpoints, limits, runtime } = this;
-    return new Calls(
-      new Endpoints(endpoints.inOrder),
-      runtime,
-      limits,
-      this.findOptionError,
-      cluster,
-    );
+    const { endpoints, limits, senders } = this;
+    return new Calls(new Endpoints(endpoints.inOrder), senders, limits, this.findOptionError);
   }
 
   /** Runs a call. Throws a `ClientError`, or a `RangeError` for an invalid timeout. */
@@ -155,7 +140,8 @@ export class Calls {
       if (!isClientError(result)) return result;
       if (NO_NODE_CODES.has(result.code)) this.cluster.markUnreachable(current);
       // Even if this call cannot be repeated, the next one starts at another endpoint.
-      if (isNodeFailure(result) || this.wasAbortedAsSlow(result, sentAtMs, deadline)) {
+      const isUnusable = isNodeFailure(result) || result.code === "wrong_cluster";
+      if (isUnusable || this.wasAbortedAsSlow(result, sentAtMs, deadline)) {
         this.endpoints.failOver(current);
       }
       if (!retries.recordFailure(result)) throw retries.finalError(result);
@@ -187,6 +173,7 @@ export class Calls {
       if (!isClientError(result)) return endpoints.moveTo(endpoint);
       if (result.code === "aborted") return;
       if (result.code === "wrong_cluster") {
+        endpoints.failOver(endpoint);
         const unsent = clientError(result.code, tried, {
           ...NOT_SENT,
           detail: result.facts.detail,
@@ -207,58 +194,16 @@ export class Calls {
     return isSlow || signal?.reason?.name === "TimeoutError";
   }
 
-  private async attempt<Data>(
+  private attempt<Data>(
     call: Call<Data>,
     tried: AttemptContext,
     deadline: Deadline,
-  ): Promise<CallResult<Data> | ClientError> {
-    const { cluster, runtime } = this;
-    const { endpoint } = tried;
-    const { endsAtMs, signal } = deadline;
-    if (signal?.aborted) return abortedError(tried, false);
-    const remainingMs = Math.max(1, endsAtMs - runtime.nowMs());
+  ): Promise<AttemptResult<Data>> {
+    const { attempts, batches } = this.senders;
+    const remainingMs = Math.max(1, deadline.endsAtMs - this.runtime.nowMs());
     const attemptMs = call.isLong ? remainingMs : this.attemptTimeoutMs(remainingMs);
-    const attemptTimeout = new AbortController();
-    const cancelTimer = this.after(attemptMs, deadline, () => attemptTimeout.abort());
-    const signals =
-      signal === undefined ? [attemptTimeout.signal] : [signal, attemptTimeout.signal];
-    const exchange = new Exchange({
-      cluster,
-      fetch: runtime.fetch,
-      isOnce: call.retryPolicy === "once",
-      isRead: call.retryPolicy === "read",
-      pageOrigin: runtime.pageOrigin ?? null,
-      readJson: (json) => this.readJson(json),
-      signal: AbortSignal.any(signals),
-    });
-    const toClientError = (thrown: unknown): ClientError => {
-      if (signal?.aborted) return abortedError(tried, exchange.isSent);
-      if (attemptTimeout.signal.aborted)
-        return noResponseError(tried, `timed out after ${Math.round(attemptMs)} ms`);
-      if (exchange.isSent) return errorFromException(thrown, tried);
-      return invalidRequestError(
-        `the request cannot be sent: ${thrown instanceof Error ? thrown.message : thrown}`,
-      );
-    };
-    try {
-      const reply = await call.send({
-        endpoint,
-        exchange,
-        timeout: formatServerTimeout(attemptMs),
-      });
-      const failure = errorFromReply(reply, call.shape, tried);
-      if (failure?.code === "unexpected_answer") return failure;
-      const otherCluster = cluster.checkResponse(reply.response, endpoint);
-      if (otherCluster !== null) {
-        this.endpoints.failOver(endpoint);
-        return wrongCluster(tried, otherCluster, failure);
-      }
-      return failure ?? { data: reply.data as Data, response: reply.response };
-    } catch (thrown) {
-      return toClientError(thrown);
-    } finally {
-      cancelTimer();
-    }
+    const sender = call.batched === undefined ? attempts : (batches ?? attempts);
+    return sender.send({ attemptMs, call, deadline, tried });
   }
 
   /** Returns the timeout of one attempt, leaving time for another endpoint if there is one. */
@@ -289,53 +234,11 @@ export class Calls {
       ? Math.min(deadline.endsAtMs, deadline.startedAtMs + limits.unreachableTimeoutMs)
       : deadline.endsAtMs;
     if (runtime.nowMs() + delayMs + TRY_MS_MIN > endsAtMs) return false;
-    const after = (waitMs: number, end: () => void) => this.after(waitMs, deadline, end);
+    const after = (waitMs: number, end: () => void) =>
+      afterRunning(runtime, waitMs, [deadline], end);
     if (delayMs > 0) await pause({ ...runtime, after }, delayMs, deadline.signal);
     return true;
   }
-
-  /**
-   * Runs `callback` after `delayMs`. After the process was suspended, as on a sleeping laptop,
-   * timers fire before pending responses are read. In that case this waits briefly for those
-   * responses and extends the deadline by the time suspended.
-   */
-  private after(delayMs: number, deadline: Deadline, callback: () => void): () => void {
-    const { runtime } = this;
-    const dueAtMs = runtime.nowMs() + delayMs;
-    let cancelTimer = runtime.after(delayMs, () => {
-      const suspendedMs = runtime.nowMs() - dueAtMs;
-      if (suspendedMs < SUSPENDED_MS_MIN) {
-        callback();
-        return;
-      }
-      deadline.endsAtMs = Math.min(deadline.endsAtMs + suspendedMs, deadline.endsAtMsMax);
-      cancelTimer = runtime.after(RESUME_GRACE_MS, callback);
-    });
-    return () => cancelTimer();
-  }
-}
-
-/** Builds the error for an aborted call. A write that was already sent has an unknown outcome. */
-function abortedError(tried: AttemptContext, isSent: boolean): ClientError {
-  const outcome = isSent ? "unknown" : "not_applied";
-  const detail = "the caller aborted the call";
-  return clientError("aborted", tried, { detail, outcome, retryable: false });
-}
-
-/** `failed` is the node's own error, if it rejected the request. */
-function wrongCluster(
-  tried: AttemptContext,
-  detail: string,
-  failure: ClientError | null,
-): ClientError {
-  const outcome = failure?.facts.outcome ?? "unknown";
-  return clientError("wrong_cluster", tried, { detail, outcome, retryable: false });
-}
-
-/** Formats the timeout to send to the node, leaving a margin for the response to arrive. */
-function formatServerTimeout(attemptMs: number): string {
-  const marginMs = Math.min(attemptMs / 2, Math.max(MARGIN_MS_MIN, attemptMs / 10));
-  return `${Math.max(1, Math.min(SERVER_TIMEOUT_MS_MAX, Math.floor(attemptMs - marginMs)))}ms`;
 }
 
 function assertTimeout(timeoutMs: number): number {

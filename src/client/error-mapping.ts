@@ -6,6 +6,7 @@ import type { SchemaIssue } from "./errors";
 import { BalsaError, type ClientError, type ClientErrorCode, isClientError } from "./errors";
 import { CorsError, parseStaleness, UnexpectedServerError } from "./exchange";
 import type { Staleness } from "./results";
+import type { ResponseHead } from "./transport";
 import { quotable } from "./unexpected-server";
 
 /** The details of an attempt that its error reports. */
@@ -212,7 +213,7 @@ export function errorFromReply(
 
 /** Converts an error response. */
 function errorFromResponse(
-  response: Response,
+  response: ResponseHead,
   body: unknown,
   attempt: AttemptContext,
 ): ClientError {
@@ -240,7 +241,7 @@ function errorFromResponse(
 }
 
 /** Parses `Retry-After` in seconds, as nodes send it. A date from a proxy is ignored. */
-function parseRetryAfter({ headers }: Response): number {
+function parseRetryAfter({ headers }: ResponseHead): number {
   const seconds = Number(headers.get("retry-after") ?? 0);
   return Number.isFinite(seconds) ? Math.max(0, 1_000 * seconds) : 0;
 }
@@ -275,7 +276,7 @@ function unexpectedResponseError(
 
 const unexpectedJson = (
   attempt: AttemptContext,
-  { status }: Response,
+  { status }: ResponseHead,
   value: unknown,
 ): ClientError =>
   unexpectedResponseError(

@@ -3,6 +3,7 @@
 import type { KnownCluster } from "./known-cluster";
 import type { Staleness } from "./results";
 import type { Fetch } from "./runtime";
+import type { HttpResponse, ResponseHead, Transport } from "./transport";
 import { describeResponse } from "./unexpected-server";
 
 /** The media types of a node's non-streaming responses. */
@@ -27,7 +28,18 @@ export class CorsError extends Error {
   }
 }
 
+export interface ExchangeRequest {
+  /** Default: GET. */
+  readonly method?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: string | Uint8Array<ArrayBuffer>;
+  /** Whether the request changes nothing. By default, that is true only of a GET. */
+  readonly isSafe?: boolean;
+}
+
 export interface ExchangeOptions {
+  readonly transport: Transport;
+  /** Used only in browsers, to find out whether CORS caused a failure. */
   readonly fetch: Fetch;
   readonly readJson: (json: string) => unknown;
   /** The origin of the web page that the client runs in, or null outside a browser. */
@@ -57,7 +69,7 @@ export class Exchange {
   }
 
   /** Reads and parses a JSON body. Throws a `SyntaxError` if it is malformed. */
-  async read(response: Response): Promise<unknown> {
+  async read(response: HttpResponse): Promise<unknown> {
     return this.options.readJson(await response.text());
   }
 
@@ -66,28 +78,16 @@ export class Exchange {
    * Throws `UnexpectedServerError`, `CorsError` or any error of `fetch`. An invalid header throws a
    * `TypeError` and leaves `isSent` false.
    */
-  async send(url: string, init: RequestInit, type?: string): Promise<Response> {
-    const { cluster, fetch, isOnce, isRead, signal } = this.options;
-    const headers = new Headers(init.headers);
-    const isGet = (init.method ?? "GET") === "GET";
+  async send(url: string, request: ExchangeRequest, type?: string): Promise<HttpResponse> {
+    const { cluster, isOnce, isRead, signal, transport } = this.options;
+    const { body, method = "GET", isSafe = method === "GET" } = request;
+    const headers = { ...request.headers };
     // A node of another cluster then refuses a write before it is applied there.
-    if (!isGet && cluster.id !== null) headers.set("x-balsa-cluster", cluster.id);
-    // When a reused connection breaks, Bun resends GET, PUT and DELETE and reports only the second
-    // attempt, which hides the outcome of the first. On a dedicated connection a request is sent
-    // once.
-    const needsOwnConnection = isOnce || !(isRead || isGet || init.method === "POST");
-    // The node should close first, because the side that does holds its port in TIME_WAIT.
-    if (needsOwnConnection) headers.set("connection", "close");
-    this.isSent = true;
+    if (!isSafe && cluster.id !== null) headers["x-balsa-cluster"] = cluster.id;
     // Nodes reject an uppercase %EF%BF%BD (U+FFFD), because it can also stand for invalid UTF-8.
-    const sent = fetch(url.replaceAll("%EF%BF%BD", "%ef%bf%bd"), {
-      ...init,
-      headers,
-      signal,
-      // Nodes never redirect, and a write must not follow another server's redirect.
-      redirect: "manual",
-      ...(needsOwnConnection && { keepalive: false }),
-    });
+    const target = url.replaceAll("%EF%BF%BD", "%ef%bf%bd");
+    const sent = transport(target, { body, headers, isOnce, isRead, method, signal });
+    this.isSent = true;
     const response = await sent.catch((thrown) => this.explain(thrown, new URL(url).origin));
     if (isNodeResponse(response, type)) return response;
     throw new UnexpectedServerError(await describeResponse(response), response.status);
@@ -111,7 +111,7 @@ export class Exchange {
   }
 }
 
-function isNodeResponse({ headers, ok, status }: Response, type: string | undefined): boolean {
+function isNodeResponse({ headers, ok, status }: ResponseHead, type: string | undefined): boolean {
   const contentType = headers.get("content-type");
   // Bun rejects an oversized request with an empty response before the node sees it.
   if (contentType === null) return status === 413 || status === 431;
@@ -121,7 +121,7 @@ function isNodeResponse({ headers, ok, status }: Response, type: string | undefi
 }
 
 /** Parses the staleness header. Returns null for a linearizable read. */
-export function parseStaleness({ headers }: Response): Staleness {
+export function parseStaleness({ headers }: ResponseHead): Staleness {
   const header = headers.get("x-balsa-staleness-ms");
   if (header === null) return null;
   const ageMs = Number(header);

@@ -1,4 +1,5 @@
 /** Tracks the cluster ID, to detect endpoints that belong to different clusters. */
+import type { ResponseHead } from "./transport";
 
 export class KnownCluster {
   /** The cluster ID from the first response that includes one. Older nodes send none. */
@@ -32,7 +33,7 @@ export class KnownCluster {
    * cluster may have fewer nodes, so unreachable endpoints are ignored once the responding endpoint
    * has itself changed from the old cluster to the new one.
    */
-  checkResponse({ headers }: Response, endpoint: string): string | null {
+  checkResponse({ headers }: ResponseHead, endpoint: string): string | null {
     const reported = headers.get("x-balsa-cluster");
     if (reported === null) return null;
     this.reportedIds.set(endpoint, reported);

@@ -33,6 +33,14 @@ export const STREAM_IDLE_MS_MAX = 15_000;
 /** The maximum delay before a broken stream is reopened. */
 export const REOPEN_MS_MAX = 500;
 
+export { BATCH_OPERATIONS_MAX } from "../model/limits";
+/** The most characters in a batch. Larger bodies wait for a node's memory budget. */
+export const BATCH_LENGTH_MAX = 64 * 1024;
+/** A call with more characters than this is sent alone. */
+export const BATCHED_LENGTH_MAX = 16 * 1024;
+/** How long calls are sent alone to an endpoint that did not accept a batch. */
+export const BATCH_RECHECK_MS = 30_000;
+
 /** The default TTL of a lease. */
 export const LEASE_TTL_MS_DEFAULT = 10_000;
 /** How long a renewal waits for others to join its batch. */

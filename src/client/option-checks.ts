@@ -18,7 +18,7 @@ const POSITIONS = ["revision", "from", "before", "after", "cursor"];
 const CONDITIONS = ["ifRevision", "revision"];
 /** Options that decide which cluster a client calls, and as which account. */
 const IDENTITY = ["endpoints", "token", "ca", "cert", "key"] as const;
-const TUNING = ["tryTimeoutMs", "unreachableTimeoutMs", "surroundings"];
+const TUNING = ["tryTimeoutMs", "unreachableTimeoutMs", "batching", "surroundings"];
 
 const GET: Rule = { own: ["revision", "schema"], rejected: ["prefix", ...POSITIONS] };
 const LIST: Rule = {
@@ -117,6 +117,7 @@ const TYPE_CHECKS: ReadonlyMap<string, TypeCheck> = new Map([
   ["prefix", ["a string", (value) => typeof value !== "object" && typeof value !== "boolean"]],
   ["watch.key", TEXTS],
   ["watch.prefix", TEXTS],
+  ["batching", FLAG],
   ["initial", FLAG],
   ["previous", FLAG],
   ["progress", FLAG],

@@ -22,6 +22,8 @@ export interface ClientOptions extends Certificates {
    * it survives a cluster restart.
    */
   readonly unreachableTimeoutMs?: number | undefined;
+  /** Whether concurrent calls on keys share requests to `POST /v1/batch`. Default: true. */
+  readonly batching?: boolean | undefined;
   /** Overrides the runtime's `fetch`, timers and randomness, for example in tests. */
   readonly surroundings?: Partial<ClientRuntime> | undefined;
 }

@@ -3,6 +3,7 @@ import type { Attempt, Reply } from "./call";
 import { isObject, shape } from "./checks";
 import { invalidRequestError } from "./error-mapping";
 import { UnexpectedServerError } from "./exchange";
+import type { HttpResponse } from "./transport";
 
 export interface ApiRequest {
   /** Default: GET. */
@@ -58,7 +59,7 @@ function formatQuery(query: ApiRequest["query"] = {}): string {
 }
 
 /** Reads an error body as JSON, or as text if a server other than Balsa sent it. */
-export async function readErrorBody(response: Response): Promise<unknown> {
+export async function readErrorBody(response: HttpResponse): Promise<unknown> {
   const text = await response.text();
   try {
     return JSON.parse(text);

@@ -44,6 +44,11 @@ export interface ClientRuntime extends Timers {
   readonly proxyOf?: (endpoint: string) => string | null;
   /** The origin of the web page that the client runs in, if any. */
   readonly pageOrigin?: string | null;
+  /**
+   * Runs `callback` at the end of this turn of the event loop. Without it, a batch has only the
+   * calls that were made before the next microtask.
+   */
+  readonly defer?: ((callback: () => void) => void) | undefined;
   /** Returns a number from 0 (inclusive) to 1 (exclusive). */
   random(): number;
   /** Parses the JSON of a response. Default: `JSON.parse`. */
@@ -67,7 +72,10 @@ export interface ClientRuntime extends Timers {
 /** @deprecated Use `ClientRuntime`. */
 export type Surroundings = ClientRuntime;
 
-const { location } = globalThis as { readonly location?: { readonly origin: string } };
+const { location, setImmediate } = globalThis as {
+  readonly location?: { readonly origin: string };
+  readonly setImmediate?: (callback: () => void) => void;
+};
 
 /** An option of Bun's `fetch`, which others ignore. */
 const NO_PROXY = { proxy: false } as const;
@@ -85,9 +93,11 @@ export const defaultRuntime: ClientRuntime = {
     const timer = setTimeout(callback, delayMs);
     return () => clearTimeout(timer);
   },
+  defer: setImmediate && ((callback) => void setImmediate(callback)),
   random: () => Math.random(),
-  // Avoids `randomUUID`, which browsers do not provide to pages served over plain HTTP.
+  // Browsers do not provide the faster `randomUUID` to pages served over plain HTTP.
   drawIdempotencyKey: () =>
+    crypto.randomUUID?.().replaceAll("-", "") ??
     Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) =>
       byte.toString(16).padStart(2, "0"),
     ).join(""),

@@ -1,4 +1,5 @@
 /** Describes a response from a server other than Balsa, so that the user can identify it. */
+import type { HttpResponse } from "./transport";
 
 /** How much of the body is read. The title of a web page is near its start. */
 const READ_BYTES_MAX = 16_384;
@@ -6,18 +7,22 @@ const READ_BYTES_MAX = 16_384;
 const QUOTE_LENGTH_MAX = 80;
 
 /** Returns a description such as `200 with the web page "Log in", from nginx`. */
-export async function describeResponse(response: Response): Promise<string> {
+export async function describeResponse(response: HttpResponse): Promise<string> {
   const { headers, status, type } = response;
   // Browsers hide where a redirect leads.
   if (type === "opaqueredirect") return "a redirect";
   const server = headers.get("server");
   const from = server === null ? "" : `, from ${quotable(server)}`;
   const location = status >= 300 && status < 400 ? headers.get("location") : null;
-  if (location !== null) return `${status}, a redirect to ${quotable(location)}${from}`;
-  return `${status} with ${describeBody(await readStart(response), headers)}${from}`;
+  if (location === null) {
+    return `${status} with ${describeBody(await readStart(response), headers)}${from}`;
+  }
+  // An unread body would keep its connection open.
+  response.body?.cancel().catch(() => {});
+  return `${status}, a redirect to ${quotable(location)}${from}`;
 }
 
-function describeBody(start: string, headers: Headers): string {
+function describeBody(start: string, headers: HttpResponse["headers"]): string {
   if (start.trim() === "") return "no content";
   const type = headers.get("content-type") ?? "";
   const title = /<title[^>]*>([^<]*)/i.exec(start)?.[1]?.trim() ?? "";
@@ -34,7 +39,7 @@ export function quotable(text: string): string {
   return `${line.slice(0, QUOTE_LENGTH_MAX).toWellFormed()}…`;
 }
 
-async function readStart({ body }: Response): Promise<string> {
+async function readStart({ body }: HttpResponse): Promise<string> {
   if (body === null) return "";
   const utf8 = new TextDecoder();
   let text = "";

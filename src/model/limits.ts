@@ -32,6 +32,10 @@ export const TXN_DEPTH_MAX = 4;
 /** Maximum total size of the keys and values in a transaction. */
 export const TXN_BYTES_MAX = 1.5 * 1024 * 1024;
 
+/** The most operations in one `POST /v1/batch`, and the maximum size of its body. */
+export const BATCH_OPERATIONS_MAX = 128;
+export const BATCH_BYTES_MAX = 2 * 1024 * 1024;
+
 /** Maximum number of keys and prefixes in one watch. */
 export const WATCH_SPANS_MAX = 128;
 /** How often a watch receives a progress notification. */

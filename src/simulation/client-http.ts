@@ -33,7 +33,7 @@ export function exchange(
       const request = new Request(url, { ...init, signal: connection.signal });
       const response = await api.handle(readInMicrotasks(request));
       const { body, headers, status } = response;
-      if (body !== null && headers.get("content-type")?.startsWith("text/event-stream")) {
+      if (body !== null && isStreamed(headers)) {
         const relayed = relay(connection, body, finish);
         connection.toClient(() => {
           fail = relayed.fail;
@@ -56,6 +56,10 @@ export function exchange(
     signal?.addEventListener("abort", abort, { signal: discarded });
   });
 }
+
+/** Event streams and the outcomes of a batch arrive in parts, which proxies must not buffer. */
+const isStreamed = (headers: Headers): boolean =>
+  headers.has("x-accel-buffering") || headers.get("content-type") === "text/event-stream";
 
 /**
  * Browsers settle `bytes()` and `text()` in a later task, so virtual time would pass meanwhile.

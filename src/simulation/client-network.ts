@@ -102,6 +102,7 @@ export class ClientHost {
         const timer = clock.setTimeout(callback, delayMs);
         return () => clock.clearTimeout(timer);
       },
+      defer: (callback) => clock.defer(callback),
       discardSignal: () => this.#discardSignal(),
       random: this.random.next,
       drawIdempotencyKey: () => `${name}-${++keys}`,

@@ -69,6 +69,8 @@ const TABLE: Readonly<Record<string, Sample>> = {
   "PUT /v1/kv/:key": { needs: "write", path: "/v1/kv/a%2F1", body: "1" },
   "DELETE /v1/kv/:key": { needs: "change", path: "/v1/kv/a%2F1" },
   "POST /v1/txn": { needs: "change", body: { then: [put] } },
+  // Each operation is authorized separately, which `batch.test.ts` covers.
+  "POST /v1/batch": { needs: "account", body: { get: "a/1" } },
   "POST /v1/compact": { needs: "operate", body: { revision: 1 } },
   "POST /v1/sessions": { needs: "account" },
   "POST /v1/leases": { needs: "account", body: { ttl: "30s" } },

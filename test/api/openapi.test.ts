@@ -88,6 +88,7 @@ describe("the OpenAPI document", () => {
       "post /v1/auth/accounts",
       "post /v1/auth/disable",
       "post /v1/auth/enable",
+      "post /v1/batch",
       "post /v1/cluster/members",
       "post /v1/cluster/transfer-leadership",
       "post /v1/compact",

@@ -6,6 +6,7 @@ import { type Exchange, UnexpectedServerError } from "../exchange";
 import { LOCK_TRY_MS, STREAM_IDLE_MS_MAX } from "../limits";
 import { readErrorBody } from "../requests";
 import type { ClientRuntime } from "../runtime";
+import type { HttpResponse } from "../transport";
 import type { Slot, Subscription } from "./subscription";
 
 export const EVENT_STREAM = "text/event-stream";
@@ -112,7 +113,7 @@ export class Connection {
     }
   }
 
-  private async read(response: Reply["response"]): Promise<void> {
+  private async read(response: HttpResponse): Promise<void> {
     const utf8 = new TextDecoder();
     const parser = createParser({
       onEvent: (event) => this.dispatch(event, response),

@@ -1,0 +1,57 @@
+/** The interface through which the client sends HTTP requests, and its adapter for `fetch`. */
+import type { Fetch } from "./runtime";
+
+export interface HttpRequest {
+  readonly method: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string | Uint8Array<ArrayBuffer> | undefined;
+  /** Aborts the request, and later the body of its response. */
+  readonly signal: AbortSignal;
+  /** Whether the request must never be sent twice. It then gets a connection of its own. */
+  readonly isOnce: boolean;
+  /** Whether the outcome of a failed request does not matter. */
+  readonly isRead: boolean;
+}
+
+/** The status and headers of a response, or of one outcome in a batch. */
+export interface ResponseHead {
+  readonly ok: boolean;
+  readonly status: number;
+  /** Names must be passed in lower case. */
+  readonly headers: { get(name: string): string | null };
+}
+
+/** The part of `Response` that the client uses. Read either `body` or `text`, not both. */
+export interface HttpResponse extends ResponseHead {
+  readonly type?: string;
+  readonly body: ReadableStream<Uint8Array<ArrayBuffer>> | null;
+  text(): Promise<string>;
+}
+
+/**
+ * Sends a request once, and follows no redirect. It throws synchronously only if nothing was sent,
+ * as for an invalid header.
+ */
+export type Transport = (url: string, request: HttpRequest) => Promise<HttpResponse>;
+
+export function fetchTransport(fetch: Fetch): Transport {
+  const send: Fetch = async (url, init) => fetch(url, init);
+  return (url, { body, isOnce, isRead, method, signal, ...request }) => {
+    const headers = new Headers(request.headers);
+    // When a reused connection breaks, Bun resends GET, PUT and DELETE and reports only the second
+    // attempt, which hides the outcome of the first. On a dedicated connection a request is sent
+    // once.
+    const needsOwnConnection = isOnce || !(isRead || method === "GET" || method === "POST");
+    // The node should close first, because the side that does holds its port in TIME_WAIT.
+    if (needsOwnConnection) headers.set("connection", "close");
+    return send(url, {
+      method,
+      headers,
+      signal,
+      // Nodes never redirect, and a write must not follow another server's redirect.
+      redirect: "manual",
+      ...(body !== undefined && { body }),
+      ...(needsOwnConnection && { keepalive: false }),
+    });
+  };
+}

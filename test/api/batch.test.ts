@@ -1,0 +1,246 @@
+import { describe, expect, test } from "bun:test";
+import { Value } from "@sinclair/typebox/value";
+import { BatchOutcome } from "../../src/api/batch/schemas";
+import { overloaded } from "../../src/model/errors";
+import { BATCH_BYTES_MAX, BATCH_OPERATIONS_MAX, VALUE_BYTES_MAX } from "../../src/model/limits";
+import { type Send, testApi } from "./test-api";
+
+const bodyOf = (operations: readonly unknown[]) =>
+  operations.map((one) => (typeof one === "string" ? one : JSON.stringify(one))).join("\n");
+const parseLines = (text: string) =>
+  text
+    .trimEnd()
+    .split("\n")
+    .map((line) => JSON.parse(line));
+
+/** Sends a batch, checks its outcomes against the schema, and returns them in request order. */
+async function batch(send: Send, operations: readonly unknown[], headers = {}) {
+  const response = await send("POST", "/v1/batch", { body: bodyOf(operations), headers });
+  expect(response.headers.get("content-type")).toBe("application/x-ndjson");
+  const outcomes = parseLines(response.text).sort((a, b) => a.position - b.position);
+  for (const outcome of outcomes) expect([...Value.Errors(BatchOutcome, outcome)]).toEqual([]);
+  expect(outcomes.map(({ position }) => position)).toEqual(operations.map((_, at) => at));
+  return outcomes;
+}
+
+/** Opens a batch, and returns a reader of the outcomes in each chunk of the response. */
+async function open({ api }: ReturnType<typeof testApi>, operations: readonly unknown[]) {
+  const init = { method: "POST", body: bodyOf(operations) };
+  const response = await api.handle(new Request("http://localhost/v1/batch", init));
+  const reader = response.body.getReader();
+  const next = async () => {
+    const { done, value } = await reader.read();
+    return done ? null : parseLines(new TextDecoder().decode(value));
+  };
+  return { next, reader, response };
+}
+
+describe("POST /v1/batch", () => {
+  test("gives each operation the response of its own route", async () => {
+    const { send } = testApi();
+    const written = await batch(send, [
+      { set: "text", value: "a\nb" },
+      '{"set":"json", "value": {"2": 1.0, "1": [-0]}}',
+      { set: "bytes", value: "/wA=", encoding: "base64" },
+      { delete: "absent" },
+      { txn: { then: [{ set: "both", value: 1 }, { get: "both" }] } },
+    ]);
+    expect(written).toMatchObject([
+      { status: 200, body: { key: "text", revision: 1 } },
+      { status: 200, body: { key: "json", revision: 2 } },
+      { status: 200, body: { key: "bytes", revision: 3 } },
+      { status: 200, body: { key: "absent", deleted: false } },
+      { status: 200, body: { succeeded: true, results: [{ version: 1 }, { item: { value: 1 } }] } },
+    ]);
+    const keys = ["text", "json", "bytes", "absent"];
+    const read = await batch(send, [...keys.map((get) => ({ get }))]);
+    for (const [position, key] of keys.entries()) {
+      const alone = await send("GET", `/v1/kv/${key}`);
+      expect(read[position]).toEqual({
+        position,
+        status: alone.status,
+        revision: 4,
+        body: alone.json(),
+      });
+    }
+    expect((await send("GET", "/get/json")).text).toContain('{"2":1.0,"1":[-0]}');
+  });
+
+  test("supports conditions, leases, past revisions and stale reads", async () => {
+    const { send } = testApi();
+    const { lease } = (await send("POST", "/v1/leases", { body: '{"ttl":"30s"}' })).json();
+    await batch(send, [{ set: "a", value: 1, if_revision: 0 }]);
+    await batch(send, [{ set: "a", value: 2, if_revision: 1, lease }]);
+    const outcomes = await batch(send, [
+      { set: "a", value: 3, if_revision: 0 },
+      { delete: "a", if_revision: 1 },
+      { get: "a", revision: 1 },
+      { get: "a", consistency: "stale" },
+      { set: "b", value: 1, lease: "999" },
+    ]);
+    expect(outcomes).toMatchObject([
+      { status: 412, body: { current_revision: 2, outcome: "not_applied" } },
+      { status: 412 },
+      { revision: 1, body: { value: 1 } },
+      { staleness_ms: expect.anything(), body: { value: 2, lease } },
+      { status: 404, body: { code: "lease_not_found" } },
+    ]);
+  });
+
+  test("deduplicates a write that is retried on its own route", async () => {
+    const { send } = testApi();
+    const json = { "content-type": "application/json" };
+    const txn = { then: [{ set: "t", value: [1] }] };
+    const pairs = [
+      [{ set: "a", value: { n: 1 } }, "POST /set", '{"key":"a","value":{"n":1}}', {}],
+      [{ set: "a", value: "x", if_revision: 1 }, "PUT /v1/kv/a", '"x"', { "if-match": '"1"' }],
+      [{ set: "b", value: 1, if_revision: 0 }, "PUT /v1/kv/b", "1", { "if-none-match": "*" }],
+      [
+        { set: "c", value: "eA==", encoding: "base64" },
+        "PUT /v1/kv/c",
+        "x",
+        { "content-type": "" },
+      ],
+      [{ delete: "a" }, "DELETE /v1/kv/a", undefined, {}],
+      [{ txn }, "POST /v1/txn", JSON.stringify(txn), {}],
+    ] as const;
+    for (const [at, [operation, route, body, more]] of pairs.entries()) {
+      const [first] = await batch(send, [{ ...operation, idempotency_key: `k${at}` }]);
+      const [method, path] = route.split(" ");
+      const headers = { ...json, ...more, "idempotency-key": `k${at}` };
+      expect(first.status).toBe(200);
+      expect((await send(method, path, { body, headers })).json()).toEqual(first.body);
+    }
+  });
+
+  test("an invalid operation fails alone", async () => {
+    const { send, internalErrors } = testApi();
+    const invalid = [
+      "{not json",
+      "null",
+      '"get"',
+      "[]",
+      '{"get":"a","get":"b"}',
+      '{"set":"a","value":12345678901234567890}',
+      { get: "" },
+      { get: "a", set: "a", value: 1 },
+      { get: "a", timeout: "2h" },
+      { set: "a" },
+      { set: "a", value: 1, ifRevision: 1 },
+      { set: "a", value: 1, encoding: "base64" },
+      { set: "a", value: 1, idempotency_key: "" },
+      { delete: "a", if_revision: -1 },
+      { txn: { then: [{ put: "a" }] } },
+      { txn: 1 },
+    ];
+    const tooLarge = { set: "a", value: "x".repeat(VALUE_BYTES_MAX + 1) };
+    const outcomes = await batch(send, [...invalid, tooLarge, { set: "b", value: 1 }]);
+    expect(outcomes.map(({ status }) => status)).toEqual([...invalid.map(() => 400), 413, 200]);
+    expect(outcomes[10].body.detail).toBe("set ifRevision: unexpected property");
+    expect([outcomes[6].body.outcome, outcomes[9].body.outcome]).toEqual([null, "not_applied"]);
+    expect((await send("GET", "/get/a")).status).toBe(404);
+    expect(internalErrors).toEqual([]);
+  });
+
+  test("skips blank lines, and accepts CRLF and a byte order mark", async () => {
+    const body = '\uFEFF{"set":"a","value":1}\r\n\r\n  \n{"set":"b","value":1}\r\n';
+    const { text } = await testApi().send("POST", "/v1/batch", { body });
+    expect(parseLines(text)).toMatchObject([0, 1].map((position) => ({ position, status: 200 })));
+  });
+
+  test("refuses a batch beyond its limits as a whole", async () => {
+    const { send } = testApi();
+    const sets = (length: number) => Array.from({ length }, () => ({ set: "a", value: 1 }));
+    const refusals = [
+      ["\n", 400],
+      [bodyOf(sets(BATCH_OPERATIONS_MAX + 1)), 400],
+      [bodyOf(sets(1)).padEnd(BATCH_BYTES_MAX + 1), 413],
+    ] as const;
+    for (const [body, status] of refusals) {
+      const response = await send("POST", "/v1/batch", { body });
+      expect(response.json()).toMatchObject({ status, outcome: "not_applied" });
+    }
+    expect((await send("GET", "/get/a")).status).toBe(404);
+    await batch(send, sets(BATCH_OPERATIONS_MAX));
+    expect((await send("GET", "/get/a")).json()).toMatchObject({ version: BATCH_OPERATIONS_MAX });
+  });
+
+  test("authorizes, audits and reports each operation separately", async () => {
+    const audited = [];
+    const { send, refused } = testApi({ audit: (record) => audited.push(record) });
+    const { administrator } = (await send("POST", "/v1/auth/enable")).json();
+    const as = ({ token }) => ({ authorization: `Bearer ${token}` });
+    const body = JSON.stringify({ name: "app", read: ["app/"], write: ["app/"] });
+    const app = await send("POST", "/v1/auth/accounts", { body, headers: as(administrator) });
+    const operations = [{ set: "app/a", value: 1 }, { set: "other", value: 1 }, { get: "other" }];
+    audited.length = 0;
+    const outcomes = await batch(send, operations, as(app.json()));
+    expect(outcomes.map(({ status }) => status)).toEqual([200, 403, 403]);
+    expect(refused).toEqual(["forbidden", "forbidden"]);
+    expect(audited.filter(({ outcome }) => outcome === "applied")).toMatchObject([
+      { account: "app" },
+    ]);
+    expect((await send("POST", "/v1/batch", { body: bodyOf(operations) })).status).toBe(401);
+  });
+
+  test("passes on each operation's timeout and the delay before a retry", async () => {
+    const { node, send } = testApi();
+    node.on("txn", () => Promise.reject(overloaded("busy", "not_applied")));
+    const [outcome] = await batch(send, [{ set: "a", value: 1, timeout: "1s" }]);
+    expect(outcome).toMatchObject({ status: 429, retry_after_ms: 1_000 });
+  });
+
+  test("a slow operation does not hold up the others", async () => {
+    const made = testApi();
+    const gate = Promise.withResolvers<void>();
+    made.node.on("txn", (_, proceed) => gate.promise.then(proceed));
+    const { next, response } = await open(made, [{ set: "a", value: 1 }, { get: "b" }]);
+    expect(response.headers.get("x-accel-buffering")).toBe("no");
+    expect(await next()).toMatchObject([{ position: 1, status: 404 }]);
+    gate.resolve();
+    expect(await next()).toMatchObject([{ position: 0, status: 200 }]);
+    expect(await next()).toBeNull();
+  });
+
+  describe("large results", () => {
+    const gets = [{ get: "large" }, { get: "large" }, { get: "large" }, { get: "small" }];
+    async function withLargeValue() {
+      const made = testApi();
+      const value = "x".repeat(100_000);
+      await batch(made.send, [{ set: "large", value }]);
+      const held = new Set();
+      made.node.on("range", async (_, proceed) => {
+        const found = await proceed();
+        if (found.release === undefined) return found;
+        held.add(found);
+        const release = () => {
+          held.delete(found);
+          found.release();
+        };
+        return { ...found, release };
+      });
+      return { ...made, held, value };
+    }
+
+    test("follow the small ones, one per chunk, and free their memory", async () => {
+      const made = await withLargeValue();
+      const { next } = await open(made, gets);
+      expect(await next()).toMatchObject([{ position: 3 }]);
+      for (let count = 0; count < 3; count++) {
+        expect(await next()).toMatchObject([{ body: { value: made.value } }]);
+      }
+      expect(await next()).toBeNull();
+      expect(made.held.size).toBe(0);
+    });
+
+    test("free their memory if the client disconnects", async () => {
+      const made = await withLargeValue();
+      const { next, reader } = await open(made, gets);
+      await next();
+      await batch(made.send, [{ get: "small" }]);
+      expect(made.held.size).toBeGreaterThan(0);
+      await reader.cancel();
+      expect(made.held.size).toBe(0);
+    });
+  });
+});
