@@ -241,6 +241,7 @@ export class KvModel {
         return this.#answer({ kind: "levelRaised", level: this.#level }, entry);
       case "evictResults":
         this.#answers.evictExpired(entry.timeMs);
+        this.#sessions.evictIdle(entry.timeMs);
         return this.#answer({ kind: "compacted", compactedRevision: this.#compacted }, entry);
       case "finishRestore":
         throw new Error(`entry ${entry.index} finishes a restore, but there was none`);

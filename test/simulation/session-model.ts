@@ -49,6 +49,12 @@ export class SessionModel {
     this.#sessions = [...this.#sessions.filter((other) => other !== session), session];
   }
 
+  /** A simulation never has more sessions than one command evicts. */
+  evictIdle(timeMs: number): void {
+    const { idleMsMin } = this.#limits;
+    this.#sessions = this.#sessions.filter(({ usedAtMs }) => timeMs - usedAtMs <= idleMsMin);
+  }
+
   /** Each entry expires at most one session. */
   expire(timeMs: number): void {
     const [oldest] = this.#sessions;

@@ -63,7 +63,7 @@ export class SessionWriters {
     return createClient({ endpoints: nodes.map(endpointOf), token: ADMIN_TOKEN, surroundings });
   }
 
-  /** Sets a new value. After a failure, waits for `beforeRetry` and retries with the reported key. */
+  /** Sets a new value. After a failure, awaits `beforeRetry` and retries with the reported key. */
   async write(client: Client, timeoutMs: number, beforeRetry = async () => {}): Promise<void> {
     const value = `w${this.#writes.size}`;
     const write: Write = { timesMax: 1, applications: [] };

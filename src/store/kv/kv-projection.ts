@@ -235,7 +235,7 @@ export class KvProjection {
 
   /** Whether `evictResults` would evict anything at this log time. */
   hasExpiredResults(timeMs: number): boolean {
-    return this.state.cachedResults.hasExpired(timeMs);
+    return this.state.cachedResults.hasExpired(timeMs) || this.state.sessions.hasIdle(timeMs);
   }
 
   /** Returns the revision to compact to in order to free `bytes`; see `KvState`. */
@@ -469,6 +469,7 @@ export class KvProjection {
   #evictResults(): CommandResult {
     const { cachedResults, compactedRevision, lastTimeMs } = this.state;
     cachedResults.evictExpired(lastTimeMs, this.#onEvicted);
+    this.state.sessions.evictIdle(lastTimeMs);
     return { kind: "compacted", compactedRevision, ...this.#decision() };
   }
 

@@ -10,6 +10,7 @@ import { SESSION_IDLE_MS_MIN, SESSIONS_MAX } from "../../model/limits";
 import { parseSessionKey, type SessionKey } from "../../model/session";
 import type { CachedResult, Session, SlotResult } from "./cached-result";
 import {
+  EXPIRED_EVICTIONS_MAX,
   IDEMPOTENCY_LIMITS,
   readCachedResult,
   type SessionLimits,
@@ -96,8 +97,23 @@ export class SessionTable {
   /** Removes the least recently used session if it has expired. Every entry calls this once. */
   expireOldest(nowMs: number): void {
     const oldest = this.#oldest;
-    if (oldest === null || nowMs - oldest.usedAtMs <= this.limits.idleMsMin) return;
+    if (oldest === null || !this.hasIdle(nowMs)) return;
     if (this.#lastUse - oldest.useNumber >= this.limits.newerUsesMin) this.#remove(oldest);
+  }
+
+  /** Whether a session has exceeded `idleMsMin`. */
+  hasIdle(nowMs: number): boolean {
+    return this.#oldest !== null && nowMs - this.#oldest.usedAtMs > this.limits.idleMsMin;
+  }
+
+  /** Removes sessions by idle time alone, with about `EXPIRED_EVICTIONS_MAX` results in total. */
+  evictIdle(nowMs: number): void {
+    for (let left = EXPIRED_EVICTIONS_MAX; left > 0; ) {
+      const oldest = this.#oldest;
+      if (oldest === null || !this.hasIdle(nowMs)) return;
+      left -= 1 + oldest.slots.size;
+      this.#remove(oldest);
+    }
   }
 
   clear(): void {

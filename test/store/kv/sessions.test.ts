@@ -119,6 +119,22 @@ describe("a session", () => {
     expect(set(`${idle}.0.1`)).toMatchObject(EXPIRED);
   });
 
+  test("is evicted by idle time alone when memory is short, in bounded steps", () => {
+    const { kv, log, open, set } = start();
+    for (const id of [open(), open(), open()]) {
+      for (let slot = 0; slot < SESSION_SLOTS; slot++) set(`${id}.${slot}.1`);
+    }
+    const evict = () => log.command({ op: "evictResults", idempotencyKey: null });
+    evict();
+    expect([kv.sessionCount, kv.hasExpiredResults(log.timeMs)]).toEqual([3, false]);
+    log.timeMs += 1001;
+    expect(kv.hasExpiredResults(log.timeMs)).toBe(true);
+    kv.state.sessions.evictIdle(log.timeMs);
+    expect(kv.sessionCount).toBe(1);
+    evict();
+    expect([kv.sessionCount, kv.sessionResultCount]).toEqual([0, 0]);
+  });
+
   test("is refused while the table is full", () => {
     const { log, open } = start();
     for (let count = 0; count < 3; count++) open();
