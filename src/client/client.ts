@@ -5,6 +5,14 @@
 
 import { Accounts } from "./accounts";
 import { openBackup } from "./backup";
+import {
+  batchedGet,
+  batchedWrite,
+  deleteFields,
+  setFields,
+  txnFields,
+  type WriteFields,
+} from "./batch-operations";
 import type { CallOptions } from "./call";
 import { type Calls, createCalls } from "./calls";
 import { cancellable, withSchema } from "./cancellable";
@@ -191,7 +199,12 @@ export class Client {
           : lease !== undefined
             ? put("application/json", JSON.stringify(stored))
             : ({ method: "POST", path: "/set", json: { key, value: stored } } as const);
-    return this.write(aboutKey(key, isSetAnswer), request, options);
+    return this.write(
+      aboutKey(key, isSetAnswer),
+      request,
+      setFields(key, stored, options),
+      options,
+    );
   }
 
   /**
@@ -205,6 +218,7 @@ export class Client {
     return this.write(
       aboutKey(key, isDeleteAnswer),
       { method: "DELETE", path: keyPath(key) },
+      deleteFields(key, options),
       options,
     );
   }
@@ -227,8 +241,9 @@ export class Client {
     this.calls.checkOptions("txn", options);
     checkTxn(txn);
     const headers = { "content-type": "application/json" };
-    const request = { method: "POST", path: "/v1/txn", headers, body: txnBody(txn) } as const;
-    const response = await this.write(isTxnAnswer, request, options);
+    const body = txnBody(txn);
+    const request = { method: "POST", path: "/v1/txn", headers, body } as const;
+    const response = await this.write(isTxnAnswer, request, txnFields(txn, body), options);
     const results =
       response.results && (await validatedResults(decodeResults(response.results), options.schema));
     return { ...response, results: results as TxnAnswer<Value>["results"] };
@@ -543,7 +558,8 @@ export class Client {
   ): Promise<StaleRead<Value>> {
     const { revision } = options;
     const send = jsonRequest({ path: keyPath(key), query: { consistency, revision } });
-    const call = { retryPolicy: "read", shape: aboutKey(key, isKeyValue), send } as const;
+    const batched = batchedGet(key, consistency, revision);
+    const call = { retryPolicy: "read", shape: aboutKey(key, isKeyValue), batched, send } as const;
     try {
       const { data, response } = await this.calls.run(call, options);
       const item = decodeItem(data);
@@ -559,6 +575,7 @@ export class Client {
   private write<Data>(
     shape: Shape<Data>,
     request: ApiRequest,
+    fields: WriteFields,
     options: WriteOptions,
   ): Promise<Data> {
     const { ifRevision } = options;
@@ -572,7 +589,8 @@ export class Client {
         ...(ifRevision !== undefined && ifRevision !== 0 && { "if-match": `"${ifRevision}"` }),
       };
       const send = jsonRequest({ ...request, headers });
-      return { retryPolicy: "repeatable", idempotencyKey, shape, send };
+      const batched = batchedWrite(fields, idempotencyKey);
+      return { retryPolicy: "repeatable", idempotencyKey, shape, batched, send };
     }, options);
   }
 
