@@ -3,6 +3,7 @@
  * continues in slices, between heartbeats, entries and other requests.
  */
 import { runSlice, type Sliced } from "../base/sliced";
+import { Turns } from "../base/turns";
 import { RequestError, shuttingDown } from "../model/errors";
 import { LIST_BYTES_MAX, LIST_ITEMS_MAX } from "../model/limits";
 import type { Done } from "../model/request";
@@ -12,8 +13,8 @@ import type { Admission, AdmissionLimits, Release } from "./requests/admission";
 import { runInSlices } from "./slices";
 
 export const defaultReadRunnerLimits = {
-  /** The work that one read does per turn of the event loop. */
-  readSliceUnits: 4096,
+  /** The work of long reads per turn of the event loop. */
+  readSliceUnits: 2048,
   /** A response with more items, or above `LIST_BYTES_MAX`, is copied while it is being sent. */
   readCopyItemsMax: 4096,
   /** How long such a response pins its revision. Afterwards, a compaction can abort it. */
@@ -46,6 +47,7 @@ const releaseNothing: Release = () => {};
 
 export class ReadRunner {
   readonly #options: ReadRunnerOptions;
+  readonly #turns: Turns;
   /** Ends each search in progress, and releases each pinned response. */
   readonly #onStop = new Set<() => void>();
   /** Unfinished searches for the results of writes. Only the first one runs. */
@@ -54,6 +56,7 @@ export class ReadRunner {
 
   constructor(options: ReadRunnerOptions) {
     this.#options = options;
+    this.#turns = new Turns((callback) => options.clock.defer(callback));
   }
 
   stop(): void {
@@ -129,7 +132,7 @@ export class ReadRunner {
   #defer(callback: () => void): void {
     const once = () => void (this.#onStop.delete(once) && callback());
     this.#onStop.add(once);
-    this.#options.clock.defer(once);
+    this.#turns.defer(once);
   }
 
   #begin<Response>(search: Search<Response> | RequestError): Search<Response> | RequestError {
@@ -148,7 +151,7 @@ export class ReadRunner {
       done(this.#load(view, work, free, false));
       return;
     }
-    const { clock, limits } = this.#options;
+    const { readSliceUnits } = this.#options.limits;
     let cancelSlices = () => {};
     const stop = () => {
       this.#onStop.delete(stop);
@@ -164,7 +167,7 @@ export class ReadRunner {
     }
     view.pin();
     this.#onStop.add(stop);
-    cancelSlices = runInSlices(clock, limits.readSliceUnits, work, (found) => {
+    cancelSlices = runInSlices(this.#turns, readSliceUnits, work, (found) => {
       this.#onStop.delete(stop);
       done(this.#load(view, found, free, true));
     });

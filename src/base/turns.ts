@@ -2,17 +2,31 @@
 export class Turns {
   readonly #waiting: (() => void)[] = [];
 
-  constructor(private readonly defer: (callback: () => void) => void) {}
+  constructor(private readonly schedule: (callback: () => void) => void) {}
 
   /** Resolves in a later turn, after those of earlier callers. */
   next(): Promise<void> {
-    return new Promise((resume) => {
-      if (this.#waiting.push(resume) === 1) this.defer(this.#resumeFirst);
-    });
+    return new Promise((resume) => this.defer(resume));
+  }
+
+  /** Like `next`, but with a callback. */
+  defer(callback: () => void): void {
+    if (this.#waiting.push(callback) === 1) this.schedule(this.#resumeFirst);
   }
 
   readonly #resumeFirst = (): void => {
-    this.#waiting.shift()?.();
-    if (this.#waiting.length > 0) this.defer(this.#resumeFirst);
+    const first = this.#waiting.shift();
+    // Scheduled before the callback runs, because it may add itself again.
+    if (this.#waiting.length > 0) this.schedule(this.#resumeFirst);
+    first?.();
   };
+}
+
+const turnsByClock = new WeakMap<object, Turns>();
+
+/** Resolves in a later turn of the event loop, a separate one for each caller with this clock. */
+export function nextTurn(clock: { defer(callback: () => void): void }): Promise<void> {
+  const turns = turnsByClock.get(clock) ?? new Turns((callback) => clock.defer(callback));
+  turnsByClock.set(clock, turns);
+  return turns.next();
 }

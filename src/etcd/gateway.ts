@@ -3,7 +3,6 @@
  * one line in its own chunk, because some clients parse chunk by chunk.
  */
 
-import type { Clock } from "../actors/clock";
 import { concatBytes, utf8Bytes } from "../base/bytes";
 import { hasLazyField } from "../base/sequence";
 import { BodyWriter } from "../base/streams";
@@ -126,7 +125,7 @@ export class Gateway {
       try {
         const response = await (call as AnyUnary)(message, context);
         if (onSent.length === 0) return json(200, toJson(method.response, response));
-        return largeJson(toJsonPieces(method.response, response), release, this.service.clock);
+        return largeJson(toJsonPieces(method.response, response), release, this.#turns);
       } catch (error) {
         release();
         throw error;
@@ -242,11 +241,11 @@ const json = (status: number, body: JsonObject): Response =>
  * Streams the body, one chunk per turn of the event loop. Calls `release` after the last chunk or
  * when the client disconnects.
  */
-function largeJson(pieces: Iterator<string>, release: () => void, clock: Clock): Response {
+function largeJson(pieces: Iterator<string>, release: () => void, turns: Turns): Response {
   const writer: BodyWriter = new BodyWriter({
     bufferBytes: 1,
     async pull() {
-      await new Promise<void>((resume) => clock.defer(resume));
+      await turns.next();
       if (writer.isClosed) return;
       const { chunk, isLast } = takeChunk(pieces);
       if (isLast) writer.end(chunk === "" ? undefined : utf8Bytes(chunk));

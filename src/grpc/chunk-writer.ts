@@ -8,7 +8,7 @@ import { Writer } from "./wire";
 
 /** A chunk ends at this size, or after `CHUNK_PIECES_MAX` values. */
 const CHUNK_BYTES = 256 * 1024;
-const CHUNK_PIECES_MAX = 2048;
+const CHUNK_PIECES_MAX = 1024;
 /** The first pass keeps up to this many bytes. */
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 

@@ -36,7 +36,7 @@ import { MalformedMessage } from "./schema";
 export const NESTED_MESSAGES_MAX = 16_384;
 
 /** The work per turn of the event loop while a large response is measured. */
-const MEASURE_SLICE_UNITS = 2048;
+const MEASURE_SLICE_UNITS = 1024;
 
 /** Shared by all large responses, because one change can cause a response on every stream. */
 const turns = new Turns(setImmediate);

@@ -2,22 +2,12 @@
 import type { Clock } from "../../actors/clock";
 import { utf8Bytes } from "../../base/bytes";
 import { BodyWriter } from "../../base/streams";
+import { nextTurn } from "../../base/turns";
 import { CHUNK_LENGTH } from "../../model/limits";
 import type { Subscription, WatcherMessage } from "../../observe/watchers";
 import { endEventText, eventText, HEARTBEAT } from "./server-events";
 
-const lastTurns = new WeakMap<Clock, Promise<void>>();
-
-/**
- * Resolves in a later turn of the event loop, a separate one for each caller. This lets I/O and
- * timers, such as heartbeats, run in between.
- */
-export function nextTurn(clock: Clock): Promise<void> {
-  const last = lastTurns.get(clock) ?? Promise.resolve();
-  const turn = last.then(() => new Promise<void>((resume) => clock.defer(resume)));
-  lastTurns.set(clock, turn);
-  return turn;
-}
+export { nextTurn };
 
 export interface ChunkSource {
   readonly chunks: Iterator<Uint8Array>;

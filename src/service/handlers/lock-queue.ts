@@ -1,8 +1,19 @@
 /** Reads and writes the queue of a lock: the entries under its name, ordered by creation. */
+import { runSlice, type Sliced, sortInSlices } from "../../base/sliced";
+import { nextTurn } from "../../base/turns";
 import type { LockEntry } from "../../model/service-request";
-import { type KeySpan, type Operation, spanOfPrefix, type Txn } from "../../model/txn";
+import {
+  type KeySpan,
+  type Operation,
+  type OperationResult,
+  spanOfPrefix,
+  type Txn,
+} from "../../model/txn";
 import type { AccountId, Key, KeyValue, Revision } from "../../model/types";
 import type { Caller } from "../caller";
+
+/** How many keys of a queue are copied or examined per turn of the event loop. */
+const SLICE_UNITS = 2048;
 
 export interface LockQueue {
   readonly revision: Revision;
@@ -37,12 +48,17 @@ export async function readLockQueue(
   at: Revision | null = null,
 ): Promise<LockQueue> {
   const { items, revision } = await read(caller, [spanOfLock(name)], { at, keysOnly: true });
+  return runInTurns(caller, toQueue(items, revision));
+}
+
+function* toQueue(items: readonly LockEntry[], revision: Revision): Sliced<LockQueue> {
   const entries: LockEntry[] = [];
   const others: LockEntry[] = [];
   const positions = new Map<Key, number>();
   for (const item of items) {
     if (isLockEntry(item)) positions.set(item.key, entries.push(item) - 1);
     else others.push(item);
+    yield 1;
   }
   return { revision, entries, others, positions };
 }
@@ -90,8 +106,9 @@ export async function readLockEntries(
   const hasData = queue.others.length > 0;
   const spans = hasData ? queue.entries.map(({ key }) => ({ key, end: null })) : [spanOfLock(name)];
   const { items, revision } = await read(caller, spans, { at, keysOnly: false });
+  const { entries } = await runInTurns(caller, toQueue(items, revision));
   // Reading key by key misses newer entries, so a watch must continue from the first read.
-  return { revision: hasData ? queue.revision : revision, entries: items.filter(isLockEntry) };
+  return { revision: hasData ? queue.revision : revision, entries };
 }
 
 async function read(
@@ -105,11 +122,33 @@ async function read(
   const success = spans.map((span): Operation => ({ op: "range", ...span, options }));
   const command = { op: "txn", idempotencyKey: null, compares: [], success, failure: [] } as const;
   const { release, results, revision } = await caller.run({ kind: "txn", command });
-  const items = (results ?? []).flatMap((one) =>
-    one.op === "range" ? Array.from(one.items, toLockEntry) : [],
-  );
-  release?.();
-  return { revision: at ?? revision, items: items.sort((one, other) => one.token - other.token) };
+  try {
+    return {
+      revision: at ?? revision,
+      items: await runInTurns(caller, sortedItems(results ?? [])),
+    };
+  } finally {
+    release?.();
+  }
+}
+
+function* sortedItems(results: readonly OperationResult[]): Sliced<LockEntry[]> {
+  const items: LockEntry[] = [];
+  for (const result of results) {
+    for (const item of result.op === "range" ? result.items : []) {
+      items.push(toLockEntry(item));
+      yield 1;
+    }
+  }
+  return yield* sortInSlices(items, (one, other) => one.token - other.token);
+}
+
+async function runInTurns<Result>({ environment }: Caller, work: Sliced<Result>): Promise<Result> {
+  for (;;) {
+    const step = runSlice(work, SLICE_UNITS);
+    if (step.done) return step.value;
+    await nextTurn(environment.clock);
+  }
 }
 
 /** Changes the queue. The idempotency key lets the node retry after losing its leader. */
