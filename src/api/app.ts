@@ -158,7 +158,7 @@ export function createApi(service: Service, options: ApiOptions) {
     .use(leaseRoutes(service, replies))
     .use(lockRoutes({ service, keepOpen, replies, streams }))
     .use(watchRoutes(service, streams, replies))
-    .use(subscriptionRoutes({ service, keepOpen, replies, streams }))
+    .use(subscriptionRoutes(service, streams, replies))
     .use(clusterRoutes(service, replies))
     .use(accessRoutes(service, replies))
     .use(storageRoutes(service, replies))

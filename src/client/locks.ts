@@ -6,11 +6,12 @@ import { clientError, errorFromReply, isDenial, noResponseError } from "./error-
 import { isClientError } from "./errors";
 import { type EventStream, type ReconnectOptions, readWithReconnect } from "./event-stream";
 import type { Lease } from "./lease";
-import { LOCK_TRY_MS, LOCK_WAIT_MS_MAX } from "./limits";
+import { LOCK_TRY_MS, LOCK_WAIT_MS_MAX, REOPEN_MS_MAX } from "./limits";
 import { jsonRequest } from "./requests";
 import type { Leader } from "./responses";
 import { isLeaderAnswer, isLockAnswer } from "./responses";
 import type { Acquired } from "./results";
+import { pause } from "./runtime";
 import { longRequestsOf } from "./streams/shared-streams";
 import { Subscription, type Topic } from "./streams/subscription";
 import { type InputValue, txnBody } from "./txn";
@@ -154,6 +155,9 @@ class LockRequest {
     if (isDue || error.code === "lease_not_found" || isDenial(error)) throw error;
     if (!isRetryableLockError(error)) throw error;
     calls.endpoints.failOver(endpoint);
+    // All waiters of the connection come back, so spread them out.
+    const delayMs = Math.min(this.remainingMs, calls.runtime.random() * REOPEN_MS_MAX);
+    await pause(calls.runtime, delayMs, signal);
     return null;
   }
 

@@ -154,7 +154,8 @@ export class SharedStream {
     this.#isFlushScheduled = true;
     this.#options.clock.defer(() => {
       this.#isFlushScheduled = false;
-      if (this.#writer.isWritable) this.#flush();
+      // The last events are written even if the client has stopped reading, which frees its slot.
+      if (this.#writer.isWritable || this.#recipients.size === 0) this.#flush();
     });
   }
 

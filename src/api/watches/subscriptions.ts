@@ -7,15 +7,16 @@ import { revision } from "../../model/types";
 import type { WatchMessage } from "../../model/watch";
 import type { Credentials, Service } from "../../service/service";
 import { keyFromText, prefixFromText } from "../../service/validation";
-import { type LockRouteParts, leaderJson } from "../coordination/lock-routes";
+import { leaderJson } from "../coordination/lock-routes";
 import { toProblem } from "../http/problem";
+import type { Replies } from "../http/replies";
 import { readLease, readTimeoutMs, readWaitMs, requestState } from "../http/requests";
 import { EVENT_STREAM, EVENTS, eventText } from "../http/server-events";
 import { nextTurn } from "../http/streams";
 import { keyMember } from "../keys/json";
 import { NoQuery } from "../request-schemas";
 import { SharedStream } from "./shared-stream";
-import { encodedMessage } from "./streams";
+import { encodedMessage, type WatchStreams } from "./streams";
 import {
   type Listed,
   parseElection,
@@ -28,7 +29,7 @@ import { StreamBody } from "./subscription-schemas";
 /** How many subscriptions of one stream are starting at a time. */
 const STARTS_MAX = 256;
 
-export const subscriptionRoutes = ({ keepOpen, replies, service, streams }: LockRouteParts) =>
+export const subscriptionRoutes = (service: Service, streams: WatchStreams, replies: Replies) =>
   new Elysia({ normalize: false }).decorate(requestState).post(
     "/v1/streams",
     async ({ credentials, request }) => {
@@ -40,7 +41,6 @@ export const subscriptionRoutes = ({ keepOpen, replies, service, streams }: Lock
         hasLeader: () => node.status.vitals().leaderId !== null,
         release: streams.reserve(),
       });
-      keepOpen(request);
       void new Subscriptions(service, credentials, stream).startAll(listed);
       return replies.body(stream.body, EVENTS);
     },

@@ -228,7 +228,9 @@ export class LockAttempt {
   async #useLease(id: LeaseId): Promise<GrantedLease> {
     if (this.#request.queuedToken === undefined) return this.#renew(id, { isUrgent: true });
     const read = { kind: "lease", consistency: "linearizable", lease: id, keysMax: 0 } as const;
-    return { id, ttlMs: (await this.#caller.run(read)).ttlMs };
+    const { release, ttlMs } = await this.#caller.run(read);
+    release?.();
+    return { id, ttlMs };
   }
 
   async #renew(id: LeaseId, { isUrgent }: { readonly isUrgent: boolean }): Promise<GrantedLease> {
