@@ -24,7 +24,7 @@ export interface Pin {
 /** The result of counting the first part of a span. */
 export interface PartialCount {
   readonly count: number;
-  /** The number of keys that were examined one by one. */
+  /** The number of keys whose versions were read. */
   readonly work: number;
   /** The part that remains to be counted, or null if the count is complete. */
   readonly rest: KeySpan | null;
@@ -194,13 +194,6 @@ export class KeyVersions {
   }
 
   /**
-   * Iterates over the keys from `start` in order, including deleted keys with retained versions.
-   */
-  from(start: Key): Iterable<readonly [key: Key, id: KeyId]> {
-    return this.retained({ key: start, end: "" as Key });
-  }
-
-  /**
    * Yields the keys of a span in order, including deleted keys with retained versions. The state
    * may change between two steps: the iteration continues after the last key that it yielded.
    */
@@ -222,8 +215,8 @@ export class KeyVersions {
   }
 
   /**
-   * Counts the keys of a span that exist at `revision`, or now if it is null. It stops after about
-   * `workMax` keys that it had to examine one by one.
+   * Counts the keys of a span that exist at `revision`, or now if it is null. It reads the versions
+   * only of keys that were created or deleted since, and stops after `workMax` of those.
    */
   count(span: KeySpan, revision: Revision | null, workMax = Infinity): PartialCount {
     const { count, next, work } = this.#index.count(boundsOf(span), revision ?? Infinity, workMax);
