@@ -153,7 +153,7 @@ export class Leaf extends Subtree {
   isLiveAt(position: number): boolean {
     return ((this.#entries[FIELDS * position + ID] ?? 0) & 1) === 1;
   }
-  /** Whether a key may have been created or deleted after `revision`. There are no false negatives. */
+  /** Returns false only if the key was neither created nor deleted after `revision`. */
   mayHaveChanged(position: number, revision: number): boolean {
     if (this.changedAt <= revision) return false;
     // The low bits show the order of two revisions only if they are less than 2^31 apart.

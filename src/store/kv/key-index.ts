@@ -159,8 +159,8 @@ export class KeyIndex {
   }
 
   /**
-   * Counts the keys that exist at `revision`. The versions of a key are read only if it was created or
-   * deleted since, and the count stops after `workMax` such keys.
+   * Counts the keys that exist at `revision`. The versions of a key are read only if it was
+   * created or deleted since, and the count stops after `workMax` such keys.
    */
   count(bounds: Bounds, revision: number, workMax: number): Tally {
     const tally: Tally = { count: 0, work: 0, next: null };
