@@ -4,7 +4,7 @@
  */
 import { expect, test } from "bun:test";
 import { Seeded } from "../../../src/simulation/seeded";
-import { type Cluster, withCluster } from "../harness/cluster";
+import { type Cluster, type ClusterOptions, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { installsOf } from "../harness/left-behind";
 import { canLimitMemory, MemoryGroup } from "../harness/memory-groups";
@@ -151,32 +151,66 @@ async function runRound(load: Workload, round: number): Promise<void> {
   await load.verify();
 }
 
-test.skipIf(!canLimitMemory)(
-  "nodes with 256 MiB survive at their quota and keep every acknowledged write",
-  async () => {
-    const groups = [1, 2, 3].map(() => new MemoryGroup(LIMIT_BYTES));
-    let peakBytes = 0;
-    const sampler = setInterval(() => {
-      peakBytes = Math.max(peakBytes, ...groups.map((group) => group.anonymousBytes));
-    }, 20);
-    try {
-      await withCluster({ wrapper: (id) => groups[id - 1].wrapper }, async (cluster) => {
-        const load = new Workload(cluster);
-        const startMs = performance.now();
-        for (let round = 0; round === 0 || performance.now() - startMs < DURATION_MS; round++) {
-          await runRound(load, round);
-          const [written, peak] = [load.writtenBytes, peakBytes].map((n) => Math.round(n / MiB));
-          console.log(`round ${round + 1}: ${written} MiB written, at most ${peak} MiB in use`);
-          expect(groups.map(({ kills }) => kills)).toEqual([0, 0, 0]);
-          expect(cluster.running).toHaveLength(3);
-        }
+/** Runs `task` on nodes that each have a memory limit, and fails if the kernel kills one. */
+async function withLimitedCluster(
+  options: ClusterOptions,
+  task: (load: Workload, describeUse: () => string) => Promise<void>,
+): Promise<void> {
+  const groups = Array.from({ length: options.size ?? 3 }, () => new MemoryGroup(LIMIT_BYTES));
+  let peakBytes = 0;
+  const sampler = setInterval(() => {
+    peakBytes = Math.max(peakBytes, ...groups.map((group) => group.anonymousBytes));
+  }, 20);
+  const countKills = () => groups.reduce((sum, { kills }) => sum + kills, 0);
+  try {
+    await withCluster({ ...options, wrapper: (id) => groups[id - 1].wrapper }, async (cluster) => {
+      const load = new Workload(cluster);
+      await task(load, () => {
+        const [written, peak] = [load.writtenBytes, peakBytes].map((n) => Math.round(n / MiB));
+        return `${written} MiB written, at most ${peak} MiB in use`;
       });
-    } finally {
-      clearInterval(sampler);
-      const kills = groups.map((group) => group.kills);
-      if (kills.some((count) => count > 0)) console.error(`killed for lack of memory: ${kills}`);
-      for (const group of groups) group.remove();
+      expect(countKills()).toBe(0);
+      expect(cluster.running).toHaveLength(groups.length);
+    });
+  } finally {
+    clearInterval(sampler);
+    if (countKills() > 0) console.error("the kernel killed a node for lack of memory");
+    for (const group of groups) group.remove();
+  }
+}
+
+const limitedTest = (title: string, run: () => Promise<void>) =>
+  test.skipIf(!canLimitMemory)(title, run, DURATION_MS + 5 * STEP_MS_MAX);
+
+limitedTest("nodes with 256 MiB survive at their quota and keep every acknowledged write", () =>
+  withLimitedCluster({}, async (load, describeUse) => {
+    const startMs = performance.now();
+    for (let round = 0; round === 0 || performance.now() - startMs < DURATION_MS; round++) {
+      await runRound(load, round);
+      console.log(`round ${round + 1}: ${describeUse()}`);
     }
-  },
-  DURATION_MS + 5 * STEP_MS_MAX,
+  }),
+);
+
+limitedTest("the history of a small value that is overwritten stays within the memory limit", () =>
+  withLimitedCluster({ size: 1 }, async (load, describeUse) => {
+    load.shape = { valueBytes: 1_000_000, keys: 1 };
+    await inParallel(async () => {
+      while (load.writtenBytes < 1.5 * LIMIT_BYTES) expect(await load.write(0)).toBe(true);
+    });
+    console.log(describeUse());
+  }),
+);
+
+limitedTest("a node installs a snapshot that does not fit beside its state", () =>
+  withLimitedCluster({ flags: ["--quota-bytes", "60MiB"] }, async (load, describeUse) => {
+    const { cluster } = load;
+    const [follower] = cluster.others(await cluster.leader());
+    await load.fill();
+    await cluster.catchesUp(follower, STEP_MS_MAX);
+    await installAtQuota(load, follower);
+    await load.verify();
+    expect(follower.log()).toContain("two states do not fit in memory");
+    console.log(describeUse());
+  }),
 );
