@@ -94,7 +94,7 @@ export class NodeActor {
   }
 
   /** Called by the log store when the disk is full and it starts to use the reserve. */
-  onDiskReserveExhausted(): void {
+  onReserveUsed(): void {
     this.parts.diskKeeper.checkSpace();
   }
 

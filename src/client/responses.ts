@@ -614,6 +614,21 @@ export const isLeasePage: is.Shape<LeasePage> = is.shape(
   }),
 );
 
+/** The holder of a lock and its waiters. */
+export interface LockQueue<Value = StoredValue> {
+  name: string;
+  holder: Leader<Value> | null;
+  /** In queue order. */
+  waiting: readonly Leader<Value>[];
+}
+export const isLockQueue: is.Shape<LockQueue> = is.shape(
+  is.object({
+    name: is.string,
+    holder: is.anyOf(isLeader, is.equal(null)),
+    waiting: is.listOf(isLeader),
+  }),
+);
+
 /** A lock that was acquired. */
 export interface LockAnswer {
   name: string;
@@ -636,21 +651,6 @@ export const isLockAnswer: is.Shape<LockAnswer> = is.shape(
     token: is.number,
     lease: is.string,
     ttl_ms: is.number,
-  }),
-);
-
-/** The holder of a lock and its waiters. */
-export interface LockQueue<Value = StoredValue> {
-  name: string;
-  holder: Leader<Value> | null;
-  /** In queue order. */
-  waiting: readonly Leader<Value>[];
-}
-export const isLockQueue: is.Shape<LockQueue> = is.shape(
-  is.object({
-    name: is.string,
-    holder: is.anyOf(isLeader, is.equal(null)),
-    waiting: is.listOf(isLeader),
   }),
 );
 

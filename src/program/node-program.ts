@@ -138,7 +138,7 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
     generateDiskId: () => diskId(randomBytes(16).toString("hex")),
     onDurable: (lastIndex, generation) => node.onLogDurable(lastIndex, generation),
     onSyncing: () => node.onLogSyncing(),
-    onDiskReserveExhausted: () => node.onDiskReserveExhausted(),
+    onReserveUsed: () => node.onReserveUsed(),
     onFatal: exitWith,
   });
   const { identity, projection, recovered, snapshots, store } = opened;

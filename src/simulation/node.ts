@@ -248,7 +248,7 @@ export class SimulatedNode {
       generateDiskId: () => diskId(`disk-${this.#diskSeries}-${this.id}-${++this.#disks}`),
       onDurable: (lastIndex, generation) =>
         this.#running?.actor.onLogDurable(lastIndex, generation),
-      onDiskReserveExhausted: () => this.#running?.actor.onDiskReserveExhausted(),
+      onReserveUsed: () => this.#running?.actor.onReserveUsed(),
       onFatal: (reason) => {
         // Ignore errors from a process that was killed while closing its files.
         if (!life.isOver) this.#finish({ kind: "stopped", reason });

@@ -87,7 +87,7 @@ describe("the machine host", () => {
     host.send({ type: "more" });
     clock.advance(10);
     expect(seen).toEqual([
-      ...["idle by the start", "greet", "idle by more", "count", "idle by a timer", "tick"],
+      ...["idle by start", "greet", "idle by more", "count", "idle by timer", "tick"],
     ]);
   });
 

@@ -77,7 +77,7 @@ test("the fencing recipe lets only the lock holder write the report", async () =
     await client.leases.revoke(`${lease?.lease}`);
     return "late";
   };
-  await expect(run("fence", { makeReport }).ended).rejects.toThrow("another one");
+  await expect(run("fence", { makeReport }).ended).rejects.toThrow("lost the lock");
   expect((await client.get("reports/latest"))?.value).toBe("first");
 });
 

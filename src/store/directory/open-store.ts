@@ -49,7 +49,7 @@ export interface StoreOptions extends ClaimedIdentity {
   readonly onDurable: DurableListener;
   readonly onSyncing?: SyncListener;
   /** Called when the disk is full and the store has released its reserve. */
-  readonly onDiskReserveExhausted?: () => void;
+  readonly onReserveUsed?: () => void;
   /** Called at most once, and never during `openStore`. The store is unusable afterwards. */
   readonly onFatal: (error: FatalError) => void;
   readonly limits?: Partial<StoreLimits>;
@@ -121,12 +121,7 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
   withReserve(dropReserve, () => hardState.writeNow(start));
   // A closure would retain `found` and all recovered entries for the lifetime of `onFatal`.
   withReserve(dropReserve, cleanUpSnapshots.bind(null, fileSystem, found));
-  const reserve = new Reserve(
-    fileSystem,
-    limits.reserveBytes,
-    onFatal,
-    options.onDiskReserveExhausted,
-  );
+  const reserve = new Reserve(fileSystem, limits.reserveBytes, onFatal, options.onReserveUsed);
   reserve.restoreNow();
   const { segments } = found.log;
   const log = { segments, positions, ends };
