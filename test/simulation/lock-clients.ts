@@ -9,6 +9,7 @@ import type { SimulatedNode } from "../../src/simulation/node";
 import { keyBytes, keyOfEtcd, rangeOf, revisionIn, txnOf } from "./key-apis";
 import { ADMIN_TOKEN, type Via } from "./programs";
 import type { Run } from "./run";
+import { maybeShareStreams } from "./shared-streams";
 
 /** Violated by a lock that is given out of turn, or by a holder that loses its position. */
 export const LOCKS = "I23 locks";
@@ -69,7 +70,7 @@ export class LockClients {
   async #byRest(host: ClientHost, node: SimulatedNode, options: LockClientOptions): Promise<void> {
     const { isElection, name, ttlMs, waitMs } = options;
     const { leaseHolders, programs } = this.#run;
-    const client = programs.client(host, node);
+    const client = maybeShareStreams(this.#run, host, () => programs.client(host, node));
     const work: Work<void> = async (token, signal, key, lease) => {
       leaseHolders.relyOn(`0x${key.slice(name.length + 1)}`, () => lease.remainingMs());
       this.#checkLockOrder(name, { key, token });

@@ -12,6 +12,7 @@ import type { Seeded } from "../../src/simulation/seeded";
 import type { SimulatedProcess } from "../../src/simulation/simulated-process";
 import { installs } from "./marks";
 import type { Run } from "./run";
+import { maybeShareStreams } from "./shared-streams";
 import { changeText } from "./txn-model";
 import { WatchCheck, type Watched } from "./watch-check";
 import { mirrorByRest, watchByEtcd, watchByRest } from "./watch-programs";
@@ -86,10 +87,8 @@ export class Watchers {
     const { life } = run.programs.start("watcher", (host) => {
       const watching = { ...watched, run, host, check };
       if (via === "etcd") return watchByEtcd(watching, node);
-      return (via === "rest" ? watchByRest : mirrorByRest)(
-        watching,
-        run.programs.longLivedClient(host, node),
-      );
+      const client = maybeShareStreams(run, host, () => run.programs.longLivedClient(host, node));
+      return (via === "rest" ? watchByRest : mirrorByRest)(watching, client);
     });
     this.#checks.push({ check, life });
   }
