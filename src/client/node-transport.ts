@@ -10,9 +10,6 @@ interface NodeProcess {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly execArgv?: readonly string[];
   getBuiltinModule?(name: "http" | "https"): HttpModule;
-  getBuiltinModule?(name: "stream"): {
-    Readable: { toWeb(message: object, options: object): ReadableStream };
-  };
 }
 interface HttpModule {
   Agent: new (options: object) => object;
@@ -29,10 +26,13 @@ interface IncomingMessage {
   readonly statusCode: number;
   readonly headers: Readonly<Record<string, string | undefined>>;
   readonly errored: unknown;
-  on(event: "data", listener: (text: string) => void): void;
+  /** The parts are strings after `setEncoding`, and bytes otherwise. */
+  on<Part>(event: "data", listener: (part: Part) => void): void;
   on(event: "end" | "error", listener: (error: unknown) => void): void;
   setEncoding(encoding: "utf8"): void;
-  destroy(error: unknown): void;
+  pause(): void;
+  resume(): void;
+  destroy(error?: unknown): void;
 }
 
 const globals = globalThis as unknown as {
@@ -157,9 +157,7 @@ class NodeResponse implements HttpResponse {
   }
 
   get body(): HttpResponse["body"] {
-    const strategy = new ByteLengthQueuingStrategy({ highWaterMark: STREAM_BUFFER_BYTES });
-    const streams = globals.process?.getBuiltinModule?.("stream");
-    this.stream ??= streams?.Readable.toWeb(this.message, { strategy }) ?? null;
+    this.stream ??= toWebStream(this.message);
     return this.stream;
   }
 
@@ -169,11 +167,37 @@ class NodeResponse implements HttpResponse {
       if (message.errored) return reject(message.errored);
       let text = "";
       message.setEncoding("utf8");
-      message.on("data", (part) => {
+      message.on<string>("data", (part) => {
         text += part;
       });
       message.on("end", () => resolve(text));
       message.on("error", reject);
     });
   }
+}
+
+/** Unlike `Readable.toWeb` of Node 20, this ignores data that arrives after a cancellation. */
+function toWebStream(message: IncomingMessage): ReadableStream<Uint8Array<ArrayBuffer>> {
+  let isCancelled = false;
+  return new ReadableStream<Uint8Array<ArrayBuffer>>(
+    {
+      start(controller) {
+        if (message.errored) return controller.error(message.errored);
+        message.on<Uint8Array>("data", (bytes) => {
+          if (isCancelled) return;
+          // Users get a plain `Uint8Array`, as from `fetch`, and not a view of a shared buffer.
+          controller.enqueue(new Uint8Array(bytes));
+          if ((controller.desiredSize ?? 0) <= 0) message.pause();
+        });
+        message.on("end", () => isCancelled || controller.close());
+        message.on("error", (error) => controller.error(error));
+      },
+      pull: () => void message.resume(),
+      cancel() {
+        isCancelled = true;
+        message.destroy();
+      },
+    },
+    new ByteLengthQueuingStrategy({ highWaterMark: STREAM_BUFFER_BYTES }),
+  );
 }

@@ -165,6 +165,12 @@ describe("POST /v1/batch", () => {
     expect((await send("GET", "/get/a")).json()).toMatchObject({ version: BATCH_OPERATIONS_MAX });
   });
 
+  test.each(["Idempotency-Key", "If-Match", "If-None-Match"])("refuses %s", async (name) => {
+    const init = { body: '{"set":"a","value":1}', headers: { [name]: "*" } };
+    const response = await testApi().send("POST", "/v1/batch", init);
+    expect(response.json()).toMatchObject({ status: 400, detail: expect.stringContaining(name) });
+  });
+
   test("authorizes, audits and reports each operation separately", async () => {
     const audited = [];
     const { send, refused } = testApi({ audit: (record) => audited.push(record) });

@@ -23,6 +23,7 @@ export function batchRoutes(service: Service, replies: Replies, refuse: Refuse) 
   const { clock } = service;
   const runBatch = async (write: WriteRequest): Promise<Response> => {
     const { credentials, request } = write;
+    assertNoWriteHeaders(request.headers);
     const options = writeOptions(write);
     assertBodySize(options.bodyBytes ?? 0);
     const dueMs = clock.nowMs() + options.timeoutMs;
@@ -60,6 +61,16 @@ export function batchRoutes(service: Service, replies: Replies, refuse: Refuse) 
       ({ credentials, request, query }) => runBatch({ credentials, request, query }),
       { parse: "none", query: TimeoutQuery, detail: batchDetail },
     );
+}
+
+const WRITE_HEADERS = ["Idempotency-Key", "If-Match", "If-None-Match"];
+
+/** Ignoring these headers would make the writes unconditional, or unsafe to retry. */
+function assertNoWriteHeaders(headers: Headers): void {
+  const name = WRITE_HEADERS.find((header) => headers.has(header));
+  if (name === undefined) return;
+  const hint = "give each operation its own idempotency_key or if_revision";
+  throw invalidRequest(`a batch takes no ${name} header; ${hint}`);
 }
 
 function assertBodySize(actual: number): void {

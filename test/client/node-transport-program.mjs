@@ -1,0 +1,109 @@
+/** Runs on Node. Prints what the bundled client does with a node and with misbehaving servers. */
+import { createServer } from "node:net";
+
+const [bundle, endpoint] = process.argv.slice(2);
+const { createClient } = await import(bundle);
+
+const ITEM = '{"key":"a","value":"é","create_revision":1,"mod_revision":1,"version":1}';
+const head = (status, ...lines) =>
+  [`HTTP/1.1 ${status} Status`, "content-type: application/json", ...lines, "", ""].join("\r\n");
+const FOUND = head(200, `content-length: ${Buffer.byteLength(ITEM)}`) + ITEM;
+const PARTIAL = `${head(200, "content-length: 100")}{`;
+
+const failureOf = (call) =>
+  call.then(
+    () => "no error",
+    (error) => `${error.code} ${error.facts?.outcome}`,
+  );
+
+/** Neither the server nor its sockets keep the process alive, so only the client can. */
+async function scripted(respond, options = {}) {
+  const seen = { connections: 0, requests: [] };
+  const server = createServer((socket) => {
+    seen.connections += 1;
+    socket.unref().on("error", () => {});
+    socket.on("data", (data) => {
+      seen.requests.push(data.toString());
+      respond(socket);
+    });
+  });
+  await new Promise((resolve) => server.unref().listen(0, "127.0.0.1", resolve));
+  const endpoints = [`127.0.0.1:${server.address().port}`];
+  return { client: createClient({ endpoints, ...options }), seen, server };
+}
+
+const checks = {
+  async keepAlive() {
+    const { client, seen } = await scripted((socket) => socket.write(FOUND), { token: "t" });
+    for (let count = 0; count < 3; count++) await client.get("a");
+    const { connections, requests } = seen;
+    const names = requests[0].match(/^[\w-]+(?=:)/gm).map((name) => name.toLowerCase());
+    return { connections, headers: names.sort(), value: (await client.get("a")).value };
+  },
+  async onceOnOwnConnection() {
+    const { client, seen } = await scripted((socket) => socket.write(FOUND));
+    await client.get("a");
+    await failureOf(client.members.remove(4));
+    return seen.connections;
+  },
+  async refused() {
+    const { client, server } = await scripted(() => {}, { unreachableTimeoutMs: 1 });
+    await new Promise((resolve) => server.close(resolve));
+    return failureOf(client.set("a", 1));
+  },
+  async broken() {
+    const scripts = [
+      (socket) => socket.destroy(),
+      (socket) => socket.end(PARTIAL),
+      (socket) => socket.write(PARTIAL),
+      () => {},
+    ];
+    const servers = await Promise.all(scripts.map((script) => scripted(script)));
+    return Promise.all(
+      servers.map(({ client }) => failureOf(client.set("a", 1, { timeoutMs: 250 }))),
+    );
+  },
+  async otherServers() {
+    const redirect = `${head(307, "location: /login", "content-length: 2")}{}`;
+    const failures = [];
+    for (const response of ["-ERR unknown command\r\n", redirect]) {
+      const { client } = await scripted((socket) => socket.write(response));
+      failures.push(await failureOf(client.set("a", 1)));
+    }
+    return failures;
+  },
+  async aborted() {
+    const aborter = new AbortController();
+    const { client } = await scripted(() => aborter.abort());
+    return failureOf(client.set("a", 1, { signal: aborter.signal }));
+  },
+  async node() {
+    const client = createClient({ endpoints: [endpoint] });
+    const large = "é".repeat(200_000);
+    const keys = ["large", "small", "it's ü"];
+    const { revision } = await client.set(keys[2], Uint8Array.of(7));
+    await Promise.all([client.set("large", large), client.set("small", 1), client.delete("none")]);
+    const { signal } = new AbortController();
+    const items = await Promise.all(keys.map((key) => client.get(key, { signal })));
+    const changes = client.watch({ key: "small", from: revision });
+    const { value } = await changes.next();
+    await changes.return();
+    const backup = await client.backup();
+    await backup.stream.cancel();
+    return {
+      values: [items[0].value === large, items[1].value, [...items[2].value]],
+      watched: value.events[0].value,
+      invalidHeader: await failureOf(client.set("a", 1, { idempotencyKey: "a\nb" })),
+    };
+  },
+  async replacedFetch() {
+    const { client } = await scripted((socket) => socket.write(FOUND));
+    const headers = { "content-type": "application/json" };
+    globalThis.fetch = async () => new Response(ITEM.replace("é", "mocked"), { headers });
+    return (await client.get("a")).value;
+  },
+};
+
+const results = {};
+for (const [name, check] of Object.entries(checks)) results[name] = await check();
+console.log(JSON.stringify(results));
