@@ -9,6 +9,7 @@ import { calmNetwork } from "../../src/simulation/network";
 import { Seeded } from "../../src/simulation/seeded";
 import { actionKinds } from "./actions";
 import { addMember } from "./actions/add-member";
+import { apiBatch } from "./actions/api-batch";
 import { apiQuery } from "./actions/api-query";
 import { apiRequest } from "./actions/api-request";
 import { changeRights } from "./actions/change-rights";
@@ -70,6 +71,7 @@ export function drawScenario(seed: string): Scenario {
   const clients = drawClients(random.fork("clients"), last, pace);
   const all = [...actions, ...memberChanges, ...upgrades, ...coordination, ...access, ...clients];
   all.push(drawSessionWriter(random.fork("sessions"), { setup, id: all.length }, pace));
+  all.push(...drawBatches(random.fork("batches"), { setup, id: all.length }, pace));
   return {
     seed,
     setup,
@@ -181,6 +183,15 @@ function drawClients(random: Seeded, { id, setup }: Plan, { durationMs }: Pace):
 function drawSessionWriter(random: Seeded, plan: Plan, { durationMs }: Pace): Action {
   const atMs = Math.round(random.between(0, durationMs / 3));
   return { id: plan.id, atMs, kind: sessionWriter.name, params: sessionWriter.draw(random, plan) };
+}
+
+/** Every run has concurrent calls of the production client, which it sends in batches. */
+function drawBatches(random: Seeded, { id, setup }: Plan, { durationMs }: Pace): Action[] {
+  return Array.from({ length: random.pick([3, 3, 12]) }, (_, position) => {
+    const atMs = Math.round(random.between(0, durationMs));
+    const params = apiBatch.draw(random, { setup, id: id + position });
+    return { id: id + position, atMs, kind: apiBatch.name, params };
+  });
 }
 
 const drawPace = (random: Seeded): Pace =>

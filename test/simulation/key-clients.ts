@@ -54,9 +54,7 @@ export class KeyClients {
     const { order, programs } = this.#run;
     const isRest = via === "rest" && fitsRest(drawn);
     const txn = isRest ? drawn : withIdentity(drawn, id);
-    const known = this.#hosts[id % HOSTS];
-    const host = known && !known.life.isOver ? known : programs.network.addHost(`keys-${id}`);
-    this.#hosts[id % HOSTS] = host;
+    const host = this.hostFor(id);
     programs.runOn(host, async () => {
       await this.check(`client-${id}`, txn, () =>
         isRest
@@ -64,6 +62,31 @@ export class KeyClients {
           : sendByEtcd(order.model, { host, node, timeoutMs, token: ADMIN_TOKEN }, txn),
       );
     });
+  }
+
+  /** Starts the requests in one turn through one REST client, which gathers them into batches. */
+  sendTogether(
+    host: ClientHost,
+    node: SimulatedNode,
+    requests: readonly (Pick<Request, "timeoutMs" | "txn"> & { readonly id: number })[],
+  ): void {
+    const { programs } = this.#run;
+    programs.runOn(host, async () => {
+      const client = programs.client(host, node);
+      for (const { id, timeoutMs, txn } of requests) {
+        const send = () => sendByRest(client, txn, timeoutMs);
+        this.check(`client-${id}`, txn, send).catch(programs.tolerate);
+      }
+    });
+  }
+
+  /** Returns the host for the action `id`, and replaces it if it has died. */
+  hostFor(id: number): ClientHost {
+    const known = this.#hosts[id % HOSTS];
+    const { network } = this.#run.programs;
+    const host = known && !known.life.isOver ? known : network.addHost(`keys-${id}`);
+    this.#hosts[id % HOSTS] = host;
+    return host;
   }
 
   /** Calls `send`, records the call in the history, and checks its response. Rethrows its error. */

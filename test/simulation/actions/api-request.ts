@@ -7,7 +7,7 @@ import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 import { Translation, type TxnDraft, transact } from "./transact";
 
-interface Params {
+export interface ApiRequestParams {
   readonly via: Via;
   readonly node: Target;
   readonly call: "get" | "list" | "set" | "delete" | TxnDraft;
@@ -19,7 +19,7 @@ interface Params {
 }
 
 /** A client reads or writes keys through the REST client or etcd's API. */
-export const apiRequest: ActionKind<Params> = {
+export const apiRequest: ActionKind<ApiRequestParams> = {
   name: "API request",
   group: "client",
   draw: (random, plan) => ({
@@ -44,7 +44,11 @@ export const apiRequest: ActionKind<Params> = {
   },
 };
 
-function txnFor(run: Run, { call, key: name, limit, onlyIf, valueKind }: Params, id: number): Txn {
+export function txnFor(
+  run: Run,
+  { call, key: name, limit, onlyIf, valueKind }: Omit<ApiRequestParams, "node" | "via">,
+  id: number,
+): Txn {
   if (typeof call !== "string") return new Translation(run, id).txn(call);
   const key = textToKey(name);
   if (call === "get") return txnOf(rangeOf({ key, end: null }));

@@ -1,6 +1,7 @@
 /** Every kind of action. A new fault or command is a file and a line here. */
 import type { ActionKind } from "../scenario";
 import { addMember } from "./add-member";
+import { apiBatch } from "./api-batch";
 import { apiQuery } from "./api-query";
 import { apiRequest } from "./api-request";
 import { changeRights } from "./change-rights";
@@ -118,6 +119,7 @@ export const actionKinds: readonly ActionKind[] = [
   useAccount,
   apiRequest,
   apiQuery,
+  apiBatch,
   clientFault,
   sessionWriter,
 ];
