@@ -40,8 +40,8 @@ export class Batches {
   }
 
   /**
-   * An idle client sends in a microtask, so a lone call is not delayed. A busy one waits for the end
-   * of the turn, to include the calls that other events cause, such as the requests to a server.
+   * An idle client sends in a microtask, so a lone call is not delayed. A busy one waits for the
+   * end of the turn, to include the calls that other events cause, such as a server's requests.
    */
   private scheduleFlush(): void {
     const { defer } = this.attempts.runtime;

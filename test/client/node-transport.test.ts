@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { serve } from "../api/test-server";
 import { projectRoot } from "../architecture/source";
 
-test("the client on Node reuses connections, classifies failures and lets the process exit", async () => {
+test("on Node, reuses connections, classifies failures and lets the process exit", async () => {
   const folder = mkdtempSync(join(tmpdir(), "balsa-transport-"));
   using _ = { [Symbol.dispose]: () => rmSync(folder, { recursive: true }) };
   const entrypoints = [join(projectRoot, "src/client/index.ts")];
