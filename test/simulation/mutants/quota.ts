@@ -1,0 +1,133 @@
+import { MemoryQuota } from "../../../src/actors/health/memory-quota";
+import { textToKey } from "../../../src/model/key";
+import type { SimulatedNode } from "../../../src/simulation/node";
+import { trusted } from "../../../src/simulation/pending-request";
+import { toCommand } from "../../../src/simulation/write-call";
+import { type Mutant, replace } from "./mutant";
+import type { Stage } from "./script";
+
+const setup = { quotaBytes: 10_000 };
+const RETRY = "Q2 a retry gets its result";
+
+/** Sends a set. The returned list receives its result. */
+function set({ run }: Stage, node: SimulatedNode, key: string, bytes: number): unknown[] {
+  const value = { kind: "text", text: "x".repeat(bytes) } as const;
+  const write = { op: "set", key: textToKey(key), value, condition: null } as const;
+  const command = toCommand({ ...write, idempotencyKey: key });
+  const ends: unknown[] = [];
+  run.cluster.act(() =>
+    node.ask(
+      (end) => ends.push(end),
+      (actor, done) => actor.parts.proposals.propose(command, trusted(2000), done),
+    ),
+  );
+  return ends;
+}
+
+function expectNoRejection({ kit, run }: Stage, ends: readonly unknown[]): void {
+  kit.run(2500);
+  if (ends.some((end) => (end as { code?: string }).code === "out_of_space")) {
+    run.cluster.violate(RETRY, "an applied write was reported as not applied");
+  }
+}
+
+const patch = <Member>(name: string, wrap: (original: Member) => Member) => [
+  replace(MemoryQuota.prototype, name, wrap),
+];
+
+const writesInFlightIgnored: Mutant = {
+  id: "Q1",
+  bug: "The quota is checked against the applied state, without the other writes of a batch.",
+  source: "ours: writes in flight count",
+  caughtBy: ["Q1"],
+  patches: (countCall) =>
+    patch<MemoryQuota["beginBatch"]>(
+      "beginBatch",
+      (original) =>
+        function (this: MemoryQuota) {
+          countCall();
+          // Each check gets a batch of its own, whose reservation lies beyond the log.
+          return (command, isConfirmed) => original.call(this)(command, isConfirmed);
+        },
+    ),
+  script: {
+    setup,
+    seedsMax: 1,
+    play(stage) {
+      stage.kit.run(2000);
+      for (const key of ["a", "b", "c", "d"]) set(stage, stage.kit.leader(), key, 4000);
+      stage.kit.run(500);
+    },
+  },
+};
+
+const retryRejected: Mutant = {
+  id: "Q2",
+  bug: "The quota rejects the retry of a write that was applied.",
+  source: "ours: outcomes are accurate",
+  caughtBy: [RETRY],
+  ports: (countCall) => ({
+    changeActor(_, projection) {
+      projection.classifyKey = () => {
+        countCall();
+        return "new";
+      };
+    },
+  }),
+  script: {
+    setup,
+    seedsMax: 1,
+    play(stage) {
+      const leader = stage.kit.leader();
+      set(stage, leader, "retried", 6000);
+      stage.kit.run(500);
+      stage.run.cluster.act(() => deleteKey(leader, "retried"));
+      set(stage, leader, "filler", 6000);
+      stage.kit.run(500);
+      expectNoRejection(stage, set(stage, leader, "retried", 6000));
+    },
+  },
+};
+
+function deleteKey(node: SimulatedNode, key: string): void {
+  const write = { op: "delete", key: textToKey(key), condition: null } as const;
+  const command = toCommand({ ...write, idempotencyKey: null });
+  node.ask(
+    () => {},
+    (actor, done) => actor.parts.proposals.propose(command, trusted(2000), done),
+  );
+}
+
+const deposedLeaderRejects: Mutant = {
+  id: "Q3",
+  bug: "A deposed leader rejects a retry by its outdated state, although its successor applied it.",
+  source: "ours: outcomes are accurate",
+  caughtBy: [RETRY],
+  patches: (countCall) =>
+    patch<MemoryQuota["catchUp"]>("catchUp", () => (_, done) => {
+      countCall();
+      done(true);
+    }),
+  script: {
+    setup,
+    seedsMax: 3,
+    play(stage) {
+      const { kit, run } = stage;
+      const deposed = kit.leader();
+      set(stage, deposed, "filler", 6000);
+      kit.run(500);
+      const others = kit.others(deposed);
+      run.cluster.network.partition([[deposed.id], others.map(({ id }) => id)]);
+      run.cluster.act(() => deposed.pause());
+      kit.run(2000);
+      run.cluster.act(() => deleteKey(others[0], "filler"));
+      kit.run(200);
+      set(stage, others[0], "retried", 6000);
+      kit.run(200);
+      run.cluster.act(() => deposed.resume());
+      expectNoRejection(stage, set(stage, deposed, "retried", 6000));
+    },
+  },
+};
+
+export const quotaMutants = [writesInFlightIgnored, retryRejected, deposedLeaderRejects];
