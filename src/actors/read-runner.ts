@@ -43,6 +43,9 @@ export interface ReadRunnerOptions {
   readonly responses: Admission;
 }
 
+/** A search with less work than this never waits for another turn. */
+const TRIVIAL_UNITS = 32;
+
 const releaseNothing: Release = () => {};
 
 export class ReadRunner {
@@ -52,6 +55,8 @@ export class ReadRunner {
   readonly #onStop = new Set<() => void>();
   /** Unfinished searches for the results of writes. Only the first one runs. */
   readonly #writeResults: (() => void)[] = [];
+  /** The work of the first slices in this turn of the event loop. */
+  #unitsThisTurn = 0;
   #isStopped = false;
 
   constructor(options: ReadRunnerOptions) {
@@ -74,14 +79,24 @@ export class ReadRunner {
     dueMs: number,
     done: Done<Response>,
   ): void {
-    const first = this.#begin(start());
+    this.#attempt(start, dueMs, done, this.#firstSliceUnits);
+  }
+
+  #attempt<Response>(
+    start: () => Search<Response> | RequestError,
+    dueMs: number,
+    done: Done<Response>,
+    unitsMax: number,
+  ): void {
+    const { readSliceUnits } = this.#options.limits;
+    const first = this.#begin(start(), unitsMax);
     if (first instanceof RequestError) done(first);
-    else if ("load" in first.work && !this.#isLarge(first.work)) {
-      done(first.work.load(false, undefined));
-    } else {
-      if (!("load" in first.work)) cancel(first.work);
-      this.#readLarge(start, dueMs, done);
-    }
+    else if (!("load" in first.work)) {
+      cancel(first.work);
+      if (unitsMax >= readSliceUnits) this.#readLarge(start, dueMs, done);
+      else this.#defer(() => this.#attempt(start, dueMs, done, readSliceUnits));
+    } else if (this.#isLarge(first.work)) this.#readLarge(start, dueMs, done);
+    else done(first.work.load(false, undefined));
   }
 
   #readLarge<Response>(
@@ -91,7 +106,7 @@ export class ReadRunner {
   ): void {
     let search: Search<Response> | RequestError = shuttingDown(null);
     const byteLength = () => {
-      search = this.#begin(start());
+      search = this.#begin(start(), this.#options.limits.readSliceUnits);
       if (search instanceof RequestError) return 0;
       const { work } = search;
       // A longer response holds only its slots and the chunk that is being sent.
@@ -109,7 +124,7 @@ export class ReadRunner {
    * searches take turns instead. It fails only if the node stops.
    */
   readWriteResults<Response>(unstarted: Search<Response>, done: Done<Response>): void {
-    const search = this.#advance(unstarted);
+    const search = this.#advance(unstarted, this.#firstSliceUnits);
     if ("load" in search.work) {
       this.#finish(search, releaseNothing, done);
       return;
@@ -135,16 +150,32 @@ export class ReadRunner {
     this.#turns.defer(once);
   }
 
-  #begin<Response>(search: Search<Response> | RequestError): Search<Response> | RequestError {
-    return search instanceof RequestError ? search : this.#advance(search);
+  /** Once this turn has done a slice of work, only trivial searches still complete in it. */
+  get #firstSliceUnits(): number {
+    const { readSliceUnits } = this.#options.limits;
+    const isBusy = this.#unitsThisTurn >= readSliceUnits && !this.#isStopped;
+    return isBusy ? Math.min(TRIVIAL_UNITS, readSliceUnits) : readSliceUnits;
+  }
+
+  #begin<Response>(search: Search<Response> | RequestError, unitsMax: number) {
+    return search instanceof RequestError ? search : this.#advance(search, unitsMax);
   }
 
   /** Runs the first slice. */
-  #advance<Response>(search: Search<Response>): Search<Response> {
+  #advance<Response>(search: Search<Response>, unitsMax: number): Search<Response> {
     if ("load" in search.work) return search;
-    const step = runSlice(search.work, this.#options.limits.readSliceUnits);
+    const meter = { units: 0 };
+    const step = runSlice(search.work, unitsMax, meter);
+    if (meter.units > TRIVIAL_UNITS) {
+      if (this.#unitsThisTurn === 0) this.#options.clock.defer(this.#endTurn);
+      this.#unitsThisTurn += meter.units;
+    }
     return step.done ? { view: search.view, work: step.value } : search;
   }
+
+  readonly #endTurn = (): void => {
+    this.#unitsThisTurn = 0;
+  };
 
   #finish<Response>({ view, work }: Search<Response>, free: Release, done: Done<Response>): void {
     if ("load" in work) {

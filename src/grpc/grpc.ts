@@ -38,6 +38,12 @@ export const NESTED_MESSAGES_MAX = 16_384;
 /** The work per turn of the event loop while a large response is measured. */
 const MEASURE_SLICE_UNITS = 1024;
 
+/**
+ * How much of a large response is queued before its client reads. It is about the memory that the
+ * call holds, so the connection's limit for unread responses also bounds that of stalled calls.
+ */
+const RESPONSE_AHEAD_BYTES = 4 * 1024 * 1024;
+
 /** Shared by all large responses, because one change can cause a response on every stream. */
 const turns = new Turns(setImmediate);
 const nextTurn = (): Promise<void> => turns.next();
@@ -190,8 +196,8 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
     return this.onSent !== null;
   }
 
-  /** Sends a response of any size, one chunk per turn and no faster than the client reads. */
-  protected async sendLarge(response: object): Promise<void> {
+  /** Sends a response of any size, one chunk per turn and up to `aheadBytes` before the client. */
+  protected async sendLarge(response: object, aheadBytes = 0): Promise<void> {
     const { stream } = this;
     const measuring = this.method.service.protobuf.encodeLarge(this.method.response, response);
     let step = runSlice(measuring, MEASURE_SLICE_UNITS);
@@ -212,12 +218,16 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
     this.hasResponded = true;
     stream.data(prefix);
     let unsent = byteLength;
+    let waitsBelow = unsent - aheadBytes;
     for (const chunk of chunks) {
       stream.data(chunk);
       unsent -= chunk.length;
       if (unsent === 0) return;
       await nextTurn();
-      await stream.whenWritable();
+      if (unsent < waitsBelow) {
+        await stream.whenWritable();
+        waitsBelow = unsent - aheadBytes;
+      }
       if (this.isAborted) return;
     }
   }
@@ -275,7 +285,7 @@ class UnaryCall extends GrpcCall<UnaryMethod> {
 
   private async respondInChunks(response: object): Promise<void> {
     try {
-      await this.sendLarge(response);
+      await this.sendLarge(response, RESPONSE_AHEAD_BYTES);
       this.finish(this.isAborted ? CANCELLED : SUCCESS);
     } catch (error) {
       this.fail(error);

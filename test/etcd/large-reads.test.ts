@@ -111,7 +111,7 @@ test("lists more leases than fit on a page", async () => {
 });
 
 test("a slow client gets the whole response, although its keys are deleted and compacted", async () => {
-  const etcd = await filled(TINY, 20_000);
+  const etcd = await filled(TINY, 150_000);
   const expected = await overGrpc(etcd, "KV/Range", ALL);
   const client = new FrameClient(etcd.calls);
   client.call(1, "KV/Txn", encode("TxnRequest", { success: [{ request_range: ALL }] }));
@@ -121,13 +121,15 @@ test("a slow client gets the whole response, although its keys are deleted and c
   const { body, status } = await receive(client);
   expect(status).toBe("0");
   const [{ response_range: sent }] = protobuf.decode("TxnResponse", body.subarray(5)).responses;
-  expect(sent.kvs).toEqual(protobuf.decode("RangeResponse", expected.body.subarray(5)).kvs);
+  const { kvs } = protobuf.decode("RangeResponse", expected.body.subarray(5));
+  const [actual, wanted] = [sent.kvs, kvs].map((list) => encode("RangeResponse", { kvs: list }));
+  expect([sent.kvs.length, Buffer.compare(actual, wanted)]).toEqual([KEYS, 0]);
   await settle();
   expect(etcd.heldVersions()).toBe(0);
 });
 
 test("a cancelled call releases its revision", async () => {
-  const etcd = await filled(TINY, 20_000);
+  const etcd = await filled(TINY, 150_000);
   const client = new FrameClient(etcd.calls);
   client.call(1, "KV/Range", encode("RangeRequest", ALL));
   await settle();
@@ -139,7 +141,7 @@ test("a cancelled call releases its revision", async () => {
 });
 
 test("a stalled client loses its revision after the time limit, and gets an error", async () => {
-  const etcd = await filled(TINY, 20_000);
+  const etcd = await filled(TINY, 150_000);
   const client = new FrameClient(etcd.calls);
   client.call(1, "KV/Txn", encode("TxnRequest", { success: [{ request_range: ALL }] }));
   await settle();
@@ -170,6 +172,35 @@ test("a long read leaves turns to other events, and fails if the node stops", as
   expect(results).toMatchObject([{ items: [{ key: "k1" }] }]);
   actor.parts.reader.stop();
   expect(results[1].code).toBe("shutting_down");
+});
+
+test("a burst of reads is spread over several turns, but trivial ones complete at once", async () => {
+  const { node } = await filled({ readSliceUnits: 2 * KEYS });
+  const { reader } = node.simulated.running.actor.parts;
+  const counts = [];
+  const read = (end) =>
+    reader.range({ key: "k", end, consistency: "stale" }, 1000, ({ count }) => counts.push(count));
+  for (const end of ["l", "l", "l", "l", "k1"]) read(end);
+  expect(counts).toEqual([KEYS, KEYS, 1]);
+  node.cluster.run(10);
+  expect(counts).toEqual([KEYS, KEYS, 1, KEYS, KEYS]);
+});
+
+test("stalled large responses count toward the limit of their connection", async () => {
+  const value = new Uint8Array(1_000_000);
+  let started = 0;
+  const client = new FrameClient({
+    "/etcdserverpb.KV/Range": async (_, context) => {
+      started++;
+      context.whenSent(() => {});
+      return { kvs: new LazySequence(7, () => ({ value })) };
+    },
+  });
+  for (const stream of [1, 3, 5, 7]) client.call(stream, "KV/Range", encode("RangeRequest", ALL));
+  for (let turn = 0; turn < 60; turn++) await settle();
+  client.call(9, "KV/Range", encode("RangeRequest", ALL));
+  await settle();
+  expect(started).toBe(4);
 });
 
 test("a long list is encoded in bounded chunks, and each element only when it is due", () => {

@@ -21,6 +21,8 @@ const smallLimits = {
   applySliceUnits: 1,
   applyPauseMs: 2,
   readPageBytes: 500,
+  readSliceUnits: 2,
+  readCopyItemsMax: 2,
   historyCheckMs: 100,
   levelCheckMs: 100,
   historyFreeIntervalMs: 20,

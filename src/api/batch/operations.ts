@@ -18,7 +18,7 @@ import { keyNotFound, schemaError, toProblem } from "../http/problem";
 import { readLease, readTimeoutMs } from "../http/requests";
 import { fieldSource, parseStrictJson, type StrictJson } from "../http/strict-json";
 import { assertSucceeded } from "../keys/controller";
-import { deleteJson, keyValueJson, setJson, txnJson } from "../keys/json";
+import { deleteJson, keyValueJson, setJson, txnJson, txnJsonPieces } from "../keys/json";
 import { readTxn } from "../keys/txn-body";
 import { BATCH_OPERATIONS } from "./schemas";
 
@@ -29,6 +29,8 @@ export interface Outcome {
   readonly fields?: string;
   /** Serializes the body. It is called when the outcome is about to be sent. */
   readonly body: () => string;
+  /** Like `body`, but incremental. It is used for a large result. */
+  readonly pieces?: () => Iterable<string>;
   /** Set if the result is large. Call it when the outcome has been sent or dropped. */
   readonly release?: (() => void) | undefined;
 }
@@ -85,7 +87,8 @@ const RUNNERS: { readonly [Name in Kind]: Runner<Name> } = {
   async txn(batch, body, json) {
     const txn = readTxn(parseStrictJson(fieldSource(json, "txn")));
     const result = await write(batch, body, txn);
-    return { status: 200, body: () => txnJson(txn, result), release: result.release };
+    const pieces = () => txnJsonPieces(txn, result);
+    return { status: 200, body: () => txnJson(txn, result), pieces, release: result.release };
   },
 };
 

@@ -19,6 +19,8 @@ export class OutcomeWriter {
   #running: number;
   /** Frees the memory of the large outcome that was written last. */
   #releaseWritten: (() => void) | undefined;
+  /** The rest of the first large outcome, once a part of it has been written. */
+  #unfinishedLine: Iterator<string, string> | null = null;
   #isClosed = false;
   #onCompleted: (() => void) | null = null;
 
@@ -79,7 +81,8 @@ export class OutcomeWriter {
     this.#releaseWritten = undefined;
     await (this.#hasUnsent ? nextTurn(this.#clock) : this.#whenReady());
     if (writer.isClosed) return;
-    const bytes = utf8Bytes(this.#takeSmall() || this.#takeLarge());
+    const small = this.#unfinishedLine === null ? this.#takeSmall() : "";
+    const bytes = utf8Bytes(small || this.#takeLarge());
     if (this.#isDone) writer.end(bytes);
     else writer.write(bytes);
   }
@@ -96,10 +99,21 @@ export class OutcomeWriter {
     return text;
   }
 
+  /** Returns the next chunk of the first large outcome. */
   #takeLarge(): string {
-    const completed = this.#large.shift();
-    this.#releaseWritten = completed?.outcome.release;
-    return completed === undefined ? "" : lineOf(completed);
+    const [completed] = this.#large;
+    if (completed === undefined) return "";
+    this.#unfinishedLine ??= piecesOf(completed);
+    let text = "";
+    while (text.length < CHUNK_LENGTH) {
+      const piece = this.#unfinishedLine.next();
+      text += piece.value;
+      if (!piece.done) continue;
+      this.#unfinishedLine = null;
+      this.#releaseWritten = this.#large.shift()?.outcome.release;
+      break;
+    }
+    return text;
   }
 
   #close(): void {
@@ -109,5 +123,17 @@ export class OutcomeWriter {
   }
 }
 
-const lineOf = ({ position, outcome: { body, fields = "", status } }: Completed): string =>
-  `{"position":${position},"status":${status},${fields}"body":${body()}}\n`;
+const lineStart = ({ position, outcome: { fields = "", status } }: Completed): string =>
+  `{"position":${position},"status":${status},${fields}"body":`;
+
+const lineOf = (completed: Completed): string =>
+  `${lineStart(completed)}${completed.outcome.body()}}\n`;
+
+/** Yields the pieces of a line, and returns the last one. */
+function* piecesOf(completed: Completed): Generator<string, string> {
+  const { pieces } = completed.outcome;
+  if (pieces === undefined) return lineOf(completed);
+  yield lineStart(completed);
+  yield* pieces();
+  return "}\n";
+}
