@@ -13,7 +13,7 @@ export const defaultApplierLimits = {
   /** Entries that are applied before other work gets a turn. */
   applySliceEntries: 2048,
   /** The same for keys visited and KiB applied. An entry with more work takes several turns. */
-  applySliceUnits: 2048,
+  applySliceUnits: 512,
   /** A pause within such an entry. Simulations need one, because their turns take no time. */
   applyPauseMs: 0,
   /** Maximum bytes per log read, both for applying entries and for listing them. */
