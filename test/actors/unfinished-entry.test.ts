@@ -1,0 +1,74 @@
+/** What a cluster does while one entry is applied over many turns. */
+import { expect, test } from "bun:test";
+import { defaultLimits } from "../../src/actors/limits";
+import { spanOfPrefix } from "../../src/model/txn";
+import { NO_ACCOUNT } from "../../src/model/types";
+import { simulate } from "../../src/simulation";
+
+const limits = { ...defaultLimits, applySliceUnits: 2, applyPauseMs: 10 };
+const value = { kind: "text", text: "" };
+const put = (key, lease = 0) => ({ op: "put", key, value, lease, wantsPrevious: false });
+const txn = (success) => ({
+  kind: "txn",
+  command: { op: "txn", idempotencyKey: null, compares: [], success, failure: [] },
+});
+const DELETE = txn([{ op: "delete", ...spanOfPrefix("d/"), wantsPrevious: false }]);
+
+/** Starts to remove 100 keys of lease 7, which takes every node at least half a second. */
+function removing(request) {
+  const sim = simulate({ seed: "unfinished", nodes: 3, limits });
+  const leader = sim.leader();
+  const send = (node, sent) => {
+    const call = { result: undefined };
+    node.running.actor.handle.execute(sent, { account: NO_ACCOUNT, timeoutMs: 9000 }, (result) => {
+      call.result = result;
+    });
+    return call;
+  };
+  const wait = (call) => {
+    sim.until(() => call.result !== undefined);
+    return call.result;
+  };
+  const grant = { op: "grant", idempotencyKey: null, lease: 7, ttlMs: 60_000 };
+  wait(send(leader, { kind: "grant", command: grant }));
+  const puts = Array.from({ length: 100 }, (_, at) => put(`d/${at}`, 7));
+  const { revision } = wait(send(leader, txn([...puts, put("other")])));
+  const removal = send(leader, request);
+  const laterWrite = send(leader, txn([put("later")]));
+  const isUnfinished = () =>
+    sim.nodes.every(({ running }) => running.projection.hasUnfinishedEntry);
+  sim.until(isUnfinished);
+  return { sim, leader, send, wait, revision, removal, laterWrite, isUnfinished };
+}
+
+test("hashes, backups, snapshots and reads of leases see whole entries", () => {
+  const { leader, revision, send, sim, wait } = removing(DELETE);
+  sim.run(100);
+  const lease = { kind: "lease", lease: 7, keysMax: 100, consistency: "stale" };
+  const [hash, backup, snapshot, status] = [
+    { kind: "hash" },
+    { kind: "backup" },
+    { kind: "snapshot" },
+    lease,
+  ].map((request) => send(leader, request));
+  expect(wait(status).lease.keyCount).toBe(0);
+  expect(wait(hash)).toBeString();
+  expect(wait(backup).revision).toBe(revision + 1);
+  backup.result.release();
+  expect(wait(snapshot).lastIndex).toBeGreaterThanOrEqual(backup.result.lastIndex);
+  sim.kill(leader);
+  sim.boot(leader);
+  sim.until(() => sim.isAgreed);
+  expect(leader.running.projection.size).toBe(2);
+});
+
+test("a node that crashes within an entry applies it again from the start", () => {
+  const { leader, removal, sim, wait } = removing(DELETE);
+  const [follower] = sim.others(leader);
+  sim.run(100);
+  sim.kill(follower);
+  sim.boot(follower);
+  wait(removal);
+  sim.until(() => sim.isAgreed);
+  expect(follower.running.projection.size).toBe(2);
+});
