@@ -110,7 +110,7 @@ test("lists more leases than fit on a page", async () => {
   expect(etcd.node.seen("leases")).toHaveLength(2);
 });
 
-test("a slow client gets the whole response, although its keys are deleted and compacted", async () => {
+test("a slow client gets the whole response despite a delete and a compaction", async () => {
   const etcd = await filled(TINY, 150_000);
   const expected = await overGrpc(etcd, "KV/Range", ALL);
   const client = new FrameClient(etcd.calls);
@@ -174,7 +174,7 @@ test("a long read leaves turns to other events, and fails if the node stops", as
   expect(results[1].code).toBe("shutting_down");
 });
 
-test("a burst of reads is spread over several turns, but trivial ones complete at once", async () => {
+test("a burst of reads takes several turns, but trivial ones complete at once", async () => {
   const { node } = await filled({ readSliceUnits: 2 * KEYS });
   const { reader } = node.simulated.running.actor.parts;
   const counts = [];
