@@ -112,6 +112,13 @@ test("a retry gets its first result at the quota", async () => {
   expect(await propose(keyed(write, "another"))).toMatchObject(REJECTED);
 });
 
+test("writes with idempotency keys are rejected although the read queue is full", async () => {
+  const { fill, proposeAll } = start({ limitsOf: () => ({ quotaBytes: QUOTA, readsMax: 2 }) });
+  await fill();
+  const writes = Array.from({ length: 10 }, (_, at) => keyed(setCommand("new", VALUE), `${at}`));
+  for (const end of await proposeAll(writes)) expect(end).toMatchObject(REJECTED);
+});
+
 test("cached results fill the quota only until they reach their minimum age", async () => {
   const idempotencyLimits = { ...IDEMPOTENCY_LIMITS, ageMsMin: 5_000 };
   const { propose, proposeAll, quota, sim } = start({ idempotencyLimits });

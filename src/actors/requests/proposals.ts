@@ -242,6 +242,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     const checkQuota = this.#options.quota.beginBatch();
     let bytes = 0;
     let delayed = 0;
+    const unconfirmed: Pending<Proposal>[] = [];
     for (const write of this.waiting) {
       const { command } = write.request;
       const isFull = batch.length >= batchCommandsMax || bytes + command.length > batchBytesMax;
@@ -250,7 +251,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
         this.#options.diskKeeper.refuse(command) ?? checkQuota(command, this.#confirmed.has(write));
       if (decision !== "accept") {
         if (decision === "wait") delayed++;
-        else if (decision === "confirm") this.#confirm(write);
+        else if (decision === "confirm") unconfirmed.push(write);
         else this.settle(write, decision);
         continue;
       }
@@ -266,8 +267,10 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     // The chart runs `appendProposals` or `declineProposals` in `machines/raft/leader.ts`.
     // The effects of this step call `onAppended` or `onDeclined`: see `EffectRunner`.
     if (batch.length > 0) this.#options.host.step({ type: "client.proposed", commands });
-    if (this.waiting.size > delayed) this.flushSoon();
+    if (this.waiting.size > delayed + unconfirmed.length) this.flushSoon();
     else this.retryLater();
+    // This can requeue a write at once, so it must not run while the queue is iterated.
+    for (const write of unconfirmed) this.#confirm(write);
   }
 
   /** A retry of an applied write must get its result, so catch up before rejecting it. */
