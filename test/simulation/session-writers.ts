@@ -97,9 +97,10 @@ export class SessionWriters {
     const earlier = this.#writes.size;
     let hasWritten = false;
     const host = programs.start("last-session-writer", async (host) => {
-      const client = this.client(host, host.random.pick(core), 1);
+      const client = this.client(host, host.random.pick(core), 2);
       while (!hasWritten) {
-        await this.write(client, 3000);
+        // Concurrent writes share a batch.
+        await Promise.all([this.write(client, 3000), this.write(client, 3000)]);
         const writes = [...this.#writes.values()].slice(earlier);
         hasWritten = writes.some(({ applications }) =>
           applications.some(({ key }) => slotWriteOf(key)),

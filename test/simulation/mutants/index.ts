@@ -75,6 +75,7 @@ import { unawareOfPromotion } from "./m61u-unaware-of-promotion";
 import { transferAfterGivingUp } from "./m62-transfer-after-giving-up";
 import type { Mutant } from "./mutant";
 import { ownerMutants } from "./owners";
+import { sessionMutants } from "./sessions";
 import { readsBeforeTheTransaction } from "./t1-reads-before-the-transaction";
 import { revisionWithoutAChange } from "./t2-revision-without-a-change";
 import { refusedAfterAWrite } from "./t3-refused-after-a-write";
@@ -153,6 +154,7 @@ export const mutants: readonly Mutant[] = [
   ...ownerMutants,
   ...electionMutants,
   ...clientMutants,
+  ...sessionMutants,
   readsBeforeTheTransaction,
   revisionWithoutAChange,
   refusedAfterAWrite,
