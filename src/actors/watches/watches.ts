@@ -1,7 +1,7 @@
 /**
  * Delivers applied changes to watchers. A watch is a cursor into the history and has no queue of
- * its own. An up-to-date watch is found by the key of each change. A slow one reads from the history
- * when its client is writable again, and so does every watch of a large revision.
+ * its own. An up-to-date watch is found by the key of each change. A slow one reads from the
+ * history when its client is writable again, and so does every watch of a large revision.
  */
 import { overloaded, type RequestError } from "../../model/errors";
 import { WATCH_PROGRESS_MS, WATCH_STALL_MS } from "../../model/limits";

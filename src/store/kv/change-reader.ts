@@ -23,7 +23,7 @@ export class ChangeReader {
   get oldestRevision(): Revision {
     return this.#state().eventsFrom;
   }
-  /** The position that the next change will get. The changes of an unfinished entry do not count. */
+  /** The position that the next change will get. An unfinished entry does not count. */
   get end(): number {
     const { events, unfinished } = this.#state();
     return unfinished?.firstEvent ?? events.end;

@@ -1,4 +1,4 @@
-/** An entry that is applied over several turns has the same effect, and is invisible until it ends. */
+/** An entry that is applied in slices has the same effect, and is invisible until it ends. */
 import { expect, test } from "bun:test";
 import { runToEnd, sortInSlices } from "../../../src/base/sliced";
 import { spanOfPrefix } from "../../../src/model/txn";
