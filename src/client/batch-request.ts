@@ -167,7 +167,8 @@ export class BatchRequest {
   }
 
   private receive(outcome: unknown): void {
-    const { body, position, status, ...facts } = isObject(outcome) ? outcome : NO_FIELDS;
+    const facts = isObject(outcome) ? outcome : NO_FIELDS;
+    const { body, position, status } = facts;
     if (typeof position !== "number" || typeof status !== "number") {
       throw new UnexpectedServerError(`200 with unexpected ${JSON_LINES} content`, 200);
     }
