@@ -1,5 +1,6 @@
 /** Bugs of watches: what etcd's own tests look for, and what its clients rely on. */
 import type { Watches } from "../../../src/actors/watches/watches";
+import { Subscription } from "../../../src/client/streams/subscription";
 import { RequestError } from "../../../src/model/errors";
 import { textToKey } from "../../../src/model/key";
 import { spanOfPrefix } from "../../../src/model/txn";
@@ -7,10 +8,12 @@ import { type Revision, revision } from "../../../src/model/types";
 import type { Watch, WatchSink } from "../../../src/model/watch";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { ChangeReader } from "../../../src/store/kv/change-reader";
-import { WATCHES } from "../watch-check";
+import { shareStreams } from "../shared-streams";
+import { WATCHES, WatchCheck } from "../watch-check";
+import { watchByRest } from "../watch-programs";
 import type { WatcherOptions } from "../watchers";
 import { leaveBehind } from "./lagging";
-import type { Mutant } from "./mutant";
+import { type Mutant, replace } from "./mutant";
 import { partsOf } from "./parts";
 import type { Script, Stage } from "./script";
 import { compactHistory, put, remove, transact } from "./transacting";
@@ -67,6 +70,23 @@ const playing = (play: (stage: Stage) => void, setup: Script["setup"] = {}): Scr
   setup,
   seedsMax: 1,
   play,
+});
+
+/** Keeps writing while the watch of a REST client moves between shared streams. */
+const movingWatch = playing((stage) => {
+  const { kit, run } = stage;
+  kit.until(() => kit.nodes.every((node) => run.past.isKeptOn(node)));
+  const leader = kit.leader();
+  const check = new WatchCheck(run, everything, "moving watcher");
+  run.programs.start("watcher", (host) => {
+    const client = shareStreams(run, host, () => run.programs.client(host, leader), 6);
+    return watchByRest({ ...everything, run, host, check }, client);
+  });
+  for (let count = 0; count < 60; count++) {
+    stage.write(leader, `${count}`);
+    kit.run(1);
+  }
+  kit.run(50);
 });
 const caughtBy = [WATCHES];
 
@@ -269,5 +289,24 @@ export const watchMutants: readonly Mutant[] = [
       // Wait for the next progress notification.
       stage.kit.run(2000);
     }),
+  },
+  {
+    id: "W9",
+    bug: "A watch that moves to another connection repeats what the old one has delivered.",
+    source: "ours: both connections are open during a move",
+    caughtBy,
+    patches: (countCall) => [
+      replace<Subscription["receive"]>(
+        Subscription.prototype,
+        "receive",
+        (receive) =>
+          function (this: Subscription, parts, last) {
+            countCall();
+            Object.assign(this, { position: null });
+            receive.call(this, parts, last);
+          },
+      ),
+    ],
+    script: movingWatch,
   },
 ];
