@@ -190,8 +190,7 @@ export class StateReader implements Module {
       this.#runner.read(() => this.#startSearch(options, find, revisionMin), dueMs, done);
     };
     if (options.consistency === "linearizable") {
-      const request = { timeoutMs, origin: "client", span, settle } as const;
-      reads.submit(request);
+      reads.submit({ timeoutMs, origin: "client", span, settle });
     } else settle(this.#isStopped ? shuttingDown(null) : projection.appliedIndex);
   }
 

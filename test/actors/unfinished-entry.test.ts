@@ -12,7 +12,13 @@ const txn = (success) => ({
   kind: "txn",
   command: { op: "txn", idempotencyKey: null, compares: [], success, failure: [] },
 });
+const read = (span, consistency = "linearizable") => ({ kind: "range", ...span, consistency });
+const one = (key) => ({ key, end: null });
 const DELETE = txn([{ op: "delete", ...spanOfPrefix("d/"), wantsPrevious: false }]);
+const REVOKE = {
+  kind: "revoke",
+  command: { op: "revoke", idempotencyKey: null, leases: [7], isExpiry: false },
+};
 
 /** Starts to remove 100 keys of lease 7, which takes every node at least half a second. */
 function removing(request) {
@@ -40,6 +46,24 @@ function removing(request) {
   sim.until(isUnfinished);
   return { sim, leader, send, wait, revision, removal, laterWrite, isUnfinished };
 }
+
+test.each([
+  ["a prefix delete", DELETE],
+  ["a revocation", REVOKE],
+])("only linearizable reads of other keys overtake %s", (_, request) => {
+  const { isUnfinished, laterWrite, removal, revision, send, sim, wait } = removing(request);
+  const affected = sim.nodes.map((node) => send(node, read(one("d/99"))));
+  for (const node of sim.nodes) {
+    const other = wait(send(node, read(one("other"))));
+    expect(other).toMatchObject({ items: [{ key: "other" }], revision: revision + 1 });
+    const stale = wait(send(node, read(spanOfPrefix("d/"), "stale")));
+    expect([stale.items.length, stale.revision]).toEqual([100, revision]);
+  }
+  expect(isUnfinished()).toBe(true);
+  for (const call of affected) expect(wait(call).items).toHaveLength(0);
+  expect(wait(removal)).toMatchObject({ changes: 100, revision: revision + 1 });
+  expect(wait(laterWrite)).toMatchObject({ revision: revision + 2 });
+});
 
 test("hashes, backups, snapshots and reads of leases see whole entries", () => {
   const { leader, revision, send, sim, wait } = removing(DELETE);

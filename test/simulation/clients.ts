@@ -102,8 +102,12 @@ export class Clients extends RequestTracker {
     const floor = this.#floor();
     const invocation = { ...this.#invocation(id), key, call: { kind: "get" } } as const;
     const operation = this.history.begin(invocation);
-    this.whenReadable(node, timeoutMs, ({ projection, appliedIndex }) =>
-      this.#onRead(key, projection.get(key) ?? null, appliedIndex, { floor, operation }),
+    this.whenReadable(
+      node,
+      timeoutMs,
+      ({ projection, appliedIndex }) =>
+        this.#onRead(key, projection.get(key) ?? null, appliedIndex, { floor, operation }),
+      { key, end: null },
     );
   }
 

@@ -39,6 +39,8 @@ export class LogOrder {
   readonly #applied = new Map<string, LogIndex>();
   readonly #rejected = new Set<string>();
   #acknowledged = logIndex(0);
+  /** Checks of reads that were served before any node had finished applying their entry. */
+  readonly #readsAhead: (() => void)[] = [];
 
   constructor(limits: IdempotencyLimits, violate: (detail: string) => never) {
     this.model = new KvModel(limits);
@@ -92,7 +94,9 @@ export class LogOrder {
   /** Checks a read from a node that had applied the log up to `index`. */
   onRead(key: string, item: KeyValue | null, index: LogIndex, floor: Floor): void {
     this.#onSeen(index, floor);
-    this.onStaleRead(key, item, index, logIndex(0));
+    const check = () => this.onStaleRead(key, item, index, logIndex(0));
+    if (index > this.model.lastIndex) this.#readsAhead.push(check);
+    else check();
   }
 
   /** Checks a stale read, which must reflect the log at least up to `owed`. */
@@ -177,7 +181,10 @@ export class LogOrder {
 
   #onApplied(node: SimulatedNode, entry: LogEntry, result: CommandResult | null): void {
     const { index } = entry;
-    if (index === this.model.lastIndex + 1) this.#fold(entry);
+    if (index === this.model.lastIndex + 1) {
+      this.#fold(entry);
+      for (const check of this.#readsAhead.splice(0)) check();
+    }
     const answer = this.model.expected(index)?.answer ?? "";
     const given = result === null ? "" : canonicalResult(result);
     if (given !== answer) this.#violate(`node ${node.id} returns ${given}, not ${answer}`);

@@ -2,11 +2,12 @@
 
 import type { Command } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
+import type { KeySpan } from "../../src/model/txn";
 import type { LeaseId, LogIndex } from "../../src/model/types";
+import { indexPlus } from "../../src/model/types";
 import type { Watch, WatchRequest, WatchSink } from "../../src/model/watch";
 import type { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
-import { trusted } from "../../src/simulation/pending-request";
 import type { WriteCall } from "../../src/simulation/write-call";
 import type { KvProjection } from "../../src/store/kv/kv-projection";
 import { commandIdentity } from "./log-order";
@@ -75,8 +76,16 @@ export class RequestTracker {
     );
   }
 
-  /** Waits until a linearizable read is safe, then calls `onReadable` in the same event. */
-  whenReadable(node: SimulatedNode, timeoutMs: number, onReadable: (copy: Copy) => void): void {
+  /**
+   * Waits until a linearizable read is safe, then calls `onReadable` in the same event.
+   * A read of only `span` may be served ahead of an unfinished entry.
+   */
+  whenReadable(
+    node: SimulatedNode,
+    timeoutMs: number,
+    onReadable: (copy: Copy) => void,
+    span?: KeySpan,
+  ): void {
     this.ask<RequestError | Copy>({
       node,
       logicalWrite: null,
@@ -90,10 +99,24 @@ export class RequestTracker {
         }
       },
       send: (actor, answer) =>
-        actor.handle.execute({ kind: "catchUp" }, trusted(timeoutMs), (error) => {
-          const { projection } = node.running ?? {};
-          if (error !== null) answer(error);
-          else if (projection) answer({ projection, appliedIndex: projection.appliedIndex });
+        actor.parts.reads.submit({
+          origin: "client",
+          span,
+          timeoutMs,
+          settle(readIndex) {
+            const { projection } = node.running ?? {};
+            if (readIndex instanceof RequestError) answer(readIndex);
+            else if (projection) {
+              const isAhead =
+                span !== undefined &&
+                projection.hasUnfinishedEntry &&
+                readIndex > projection.appliedIndex;
+              answer({
+                projection,
+                appliedIndex: indexPlus(projection.appliedIndex, Number(isAhead)),
+              });
+            }
+          },
         }),
     });
   }

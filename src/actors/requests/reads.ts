@@ -5,6 +5,7 @@
  */
 import { type RequestError, timedOut } from "../../model/errors";
 import type { PeerResponse } from "../../model/messages";
+import type { KeySpan } from "../../model/txn";
 import type { LogIndex, NodeId } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
 import type { RaftHost } from "../raft-host";
@@ -26,7 +27,14 @@ export const defaultReadLimits = {
 export type ReadLimits = Readonly<typeof defaultReadLimits>;
 
 /** Completes with the read index, once the local state includes all writes before the request. */
-export type ReadRequest = QueuedRequest<LogIndex>;
+export interface ReadRequest extends QueuedRequest<LogIndex> {
+  /**
+   * If it reads only these keys, it may complete while the entry at its read index is still partly
+   * applied. That entry then leaves the keys unchanged and creates the next revision, so the
+   * result is the same as after the entry, provided that the read reports that revision.
+   */
+  readonly span?: KeySpan | undefined;
+}
 
 /** How far the timeout of a request for a read index grows, as a multiple of the first one. */
 const BACKOFF_FACTOR_MAX = 8;
@@ -42,7 +50,10 @@ interface Round {
 export interface ReadsOptions extends QueueParts {
   readonly limits: QueueParts["limits"] & ReadLimits;
   readonly host: Pick<RaftHost, "step">;
-  readonly projection: Pick<KvProjection, "appliedIndex" | "isRestoring">;
+  readonly projection: Pick<
+    KvProjection,
+    "appliedIndex" | "hasUnfinishedEntry" | "isRestoring" | "isUnaffectedByUnfinished"
+  >;
 }
 
 export class Reads extends RequestQueue<ReadRequest, LogIndex> {
@@ -104,7 +115,7 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
   onConfirmed(read: number, readIndex: LogIndex): void {
     const isApplied = readIndex <= this.#readableIndex;
     for (const pending of this.#endRound(read)) {
-      if (isApplied) this.settle(pending, readIndex);
+      if (isApplied || this.#canReadAhead(pending, readIndex)) this.settle(pending, readIndex);
       else if (this.isPending(pending)) this.#confirmed.set(pending, readIndex);
     }
     this.flushSoon();
@@ -126,9 +137,19 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
     if (this.#confirmed.size === 0) return;
     const appliedIndex = this.#readableIndex;
     for (const [pending, readIndex] of this.#confirmed) {
-      if (readIndex > appliedIndex) break;
-      this.settle(pending, readIndex);
+      if (readIndex > appliedIndex + 1) break;
+      const isReady = readIndex <= appliedIndex || this.#canReadAhead(pending, readIndex);
+      if (isReady) this.settle(pending, readIndex);
     }
+  }
+
+  /** Later entries could change the keys or the revision, so only the next one may be missing. */
+  #canReadAhead({ request }: Pending<ReadRequest>, readIndex: LogIndex): boolean {
+    const { projection } = this.#options;
+    if (!projection.hasUnfinishedEntry || readIndex !== this.#readableIndex + 1) return false;
+    // A follower only needs the read index, and applies this rule to its own state.
+    if (request.origin === "peer") return true;
+    return request.span !== undefined && projection.isUnaffectedByUnfinished(request.span);
   }
 
   protected runHere(): void {

@@ -81,6 +81,7 @@ import { revisionWithoutAChange } from "./t2-revision-without-a-change";
 import { refusedAfterAWrite } from "./t3-refused-after-a-write";
 import { replayReadsThePresent } from "./t4-replay-reads-the-present";
 import { raisedTooEarly } from "./u1-raised-too-early";
+import { unfinishedEntryMutants } from "./unfinished-entries";
 import { watchMutants } from "./watches";
 
 export const mutants: readonly Mutant[] = [
@@ -150,6 +151,7 @@ export const mutants: readonly Mutant[] = [
   entriesByWallClock,
   ...leaseMutants,
   ...watchMutants,
+  ...unfinishedEntryMutants,
   ...accountMutants,
   ...ownerMutants,
   ...electionMutants,
