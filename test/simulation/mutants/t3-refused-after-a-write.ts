@@ -31,6 +31,8 @@ export const refusedAfterAWrite: Mutant = {
     seedsMax: 1,
     play(stage) {
       transact(stage, [put("first"), put(null, textToKey("absent"))]);
+      // The stray version belongs to the next revision, so only a later write makes it readable.
+      transact(stage, [put("second", textToKey("other"))]);
       stage.read(stage.kit.leader());
       stage.kit.run(100);
     },
