@@ -40,9 +40,9 @@ describe("a holder's signal", () => {
   });
 
   test.each([
-    ["watches all of them on a shared stream", true, 40],
-    ["polls some of them on an older node", false, 32],
-  ])("aborts when the client holds many locks and %s", async (_, hasRoute, watches) => {
+    ["watches all of them on a shared stream", true, 40, HOUR_MS],
+    ["polls some of them on an older node", false, 32, 4_000],
+  ])("aborts when the client holds many locks and %s", async (_, hasRoute, watches, ttlMs) => {
     const send = (url, init) =>
       fetch(hasRoute ? url : url.replace("/v1/streams", "/v1/unknown"), init);
     const client = createClient({ endpoints: [server.url.origin], surroundings: { fetch: send } });
@@ -52,7 +52,7 @@ describe("a holder's signal", () => {
       return aborted(signal);
     };
     const locks = Array.from({ length: 40 }, (_, n) =>
-      client.lock(`many/${n}`, work, { ttlMs: 4_000 }).catch(({ message }) => message),
+      client.lock(`many/${n}`, work, { ttlMs }).catch(({ message }) => message),
     );
     await until(() => holders === 40 && node.watchCount === watches);
     await client.txn({ then: [{ delete_prefix: "many/" }] });
