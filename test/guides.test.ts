@@ -97,7 +97,9 @@ async function startCluster(hasLearner: boolean) {
 }
 
 describe("the client's JSDoc", () => {
-  const files = readdirSync(`${import.meta.dir}/../src/client`).toSorted();
+  const files = readdirSync(`${import.meta.dir}/../src/client`, { recursive: true })
+    .filter((file) => file.endsWith(".ts"))
+    .toSorted();
   const examples = files.flatMap(readDeclarations).filter(({ code }) => code !== undefined);
 
   test("has an example for every call of the client and its sub-APIs", () => {

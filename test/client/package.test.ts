@@ -54,11 +54,13 @@ describe("the client bundle", () => {
       new Set([
         "src/client",
         "src/base/bun.ts",
+        "src/base/bytes.ts",
         "src/base/certificates.ts",
         "src/base/crc32.ts",
         "src/model/errors.ts",
         "src/base/json-parts.ts",
         "src/model/limits.ts",
+        "src/model/session.ts",
         "node_modules/eventsource-parser",
       ]),
     );
