@@ -102,8 +102,9 @@ export class StateReader implements Module {
       request.end === null
         ? foundRange(findKey(view, request), describe)
         : searchRange(view, request, describe);
-    // A read at an explicit revision may name the one that the unfinished entry creates.
-    const span = (request.revision ?? 0) <= this.#options.projection.revision ? request : undefined;
+    // A read at an explicit revision cannot overtake an entry: it may name the entry's revision,
+    // and etcd's header reports the current one, which must include all acknowledged writes.
+    const span = (request.revision ?? null) === null ? request : undefined;
     this.#read(request, timeoutMs, done, find, span);
   }
 

@@ -21,8 +21,8 @@ const REVOKE = {
 };
 
 /** Starts to remove 100 keys of lease 7, which takes every node at least half a second. */
-function removing(request) {
-  const sim = simulate({ seed: "unfinished", nodes: 3, limits });
+function removing(request, limitsOf = () => ({})) {
+  const sim = simulate({ seed: "unfinished", nodes: 3, limits, limitsOf });
   const leader = sim.leader();
   const send = (node, sent) => {
     const call = { result: undefined };
@@ -95,4 +95,37 @@ test("a node that crashes within an entry applies it again from the start", () =
   wait(removal);
   sim.until(() => sim.isAgreed);
   expect(follower.running.projection.size).toBe(2);
+});
+
+test("a read at an earlier revision waits, because etcd's header has the current one", () => {
+  const { leader, revision, send, wait } = removing(DELETE);
+  expect(wait(send(leader, read(one("other")))).revision).toBe(revision + 1);
+  expect(wait(send(leader, { ...read(one("other")), revision })).items).toHaveLength(1);
+  expect(leader.running.projection.revision).toBeGreaterThan(revision);
+});
+
+test.each([
+  ["beside", Number.POSITIVE_INFINITY],
+  ["in place of", 1],
+])("a snapshot is loaded %s a state with an unfinished entry", (_, installBytesMax) => {
+  const limitsOf = ({ id }) => ({ installBytesMax, applyPauseMs: id === 3 ? 500 : 10 });
+  const { laterWrite, leader, send, sim, wait } = removing(DELETE, limitsOf);
+  const slow = sim.node(3);
+  const ownSnapshot = send(slow, { kind: "snapshot" });
+  sim.isolate(slow);
+  wait(laterWrite);
+  for (const key of ["a", "b", "c"]) {
+    wait(send(leader, txn([put(key)])));
+    for (const node of sim.others(slow)) wait(send(node, { kind: "snapshot" }));
+    sim.run(500);
+  }
+  expect(slow.running.projection.hasUnfinishedEntry).toBe(true);
+  sim.heal();
+  sim.until(() => sim.isAgreed, 3000);
+  expect(wait(ownSnapshot).lastIndex).toBeGreaterThan(laterWrite.result.index);
+  wait(send(sim.leader(), txn([put("d")])));
+  sim.losePower(slow);
+  sim.boot(slow);
+  sim.until(() => sim.isAgreed);
+  expect(slow.running.projection.size).toBe(6);
 });
