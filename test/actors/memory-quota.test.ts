@@ -170,3 +170,21 @@ test("a snapshot replaces the state in place if both do not fit in memory", asyn
   expect(projection.get(textToKey("0")).value).toMatchObject({ text: "three" });
   expect(projection.stateHash).toBe(sim.leader().running.projection.stateHash);
 });
+
+test("a retry is not rejected while its first attempt waits for slow disks", async () => {
+  const { fill, propose, sim } = start();
+  await propose(setCommand("first", "x"));
+  await propose(setCommand("large", VALUE));
+  await fill();
+  // Results of deletes take the data above the share at which new keys are rejected.
+  for (let at = 0; at < 12; at++) await propose(keyed(deleteCommand("absent"), `${at}`));
+  const leader = sim.leader();
+  for (const { disk } of sim.others(leader)) disk.syncDelayMs = () => 200;
+  // The write is accepted as an overwrite, but its retry finds the key deleted.
+  const write = keyed(setCommand("first", "y"), "retried");
+  const removal = proposed(leader, deleteCommand("first"));
+  sim.run(50);
+  const first = proposed(leader, write);
+  await awaited(sim, removal);
+  expect(await propose(write)).toEqual(await awaited(sim, first));
+});

@@ -17,6 +17,7 @@ import type { Logger } from "../logger";
 import { every, type Interval, type Module } from "../module";
 import type { RaftHost } from "../raft-host";
 import type { Reads } from "../requests/reads";
+import type { QueueLimits } from "../requests/request-queue";
 import { formatBytes, quotaMessage } from "../status/phrases";
 
 export const defaultQuotaLimits = {
@@ -75,11 +76,11 @@ interface Batch {
 
 export interface MemoryQuotaOptions {
   readonly clock: Clock;
-  readonly limits: QuotaLimits;
+  readonly limits: QuotaLimits & Pick<QueueLimits, "retryDelayMs">;
   readonly logger: Logger;
   readonly projection: KvProjection;
   readonly host: Pick<RaftHost, "configuration" | "context">;
-  readonly reads: Pick<Reads, "awaitApplied" | "submit">;
+  readonly reads: Pick<Reads, "submit">;
 }
 
 const acceptAll: QuotaCheck = () => "accept";
@@ -166,12 +167,20 @@ export class MemoryQuota implements Module {
    * and those that a later leader has committed without this node's knowledge.
    */
   catchUp(timeoutMs: number, done: (isCaughtUp: boolean) => void): void {
-    const { host, reads } = this.#options;
-    const settle = (result: unknown) => done(!(result instanceof RequestError));
-    reads.awaitApplied(host.context.log.lastIndex, timeoutMs, (result) => {
-      if (result instanceof RequestError) done(false);
-      else reads.submit({ origin: "client", timeoutMs, settle });
-    });
+    const { clock, host, limits, projection, reads } = this.#options;
+    const { currentTerm, log } = host.context;
+    const { lastIndex } = log;
+    const dueMs = clock.nowMs() + timeoutMs;
+    const read = () =>
+      reads.submit({ origin: "client", timeoutMs: Math.max(1, dueMs - clock.nowMs()), settle });
+    const settle = (result: LogIndex | RequestError): void => {
+      const isOver = host.context.currentTerm !== currentTerm || clock.nowMs() >= dueMs;
+      if (result instanceof RequestError || isOver) done(false);
+      else if (projection.appliedIndex >= lastIndex) done(true);
+      // A read covers only committed entries, and slow disks delay a commit but not the read.
+      else clock.setTimeout(read, limits.retryDelayMs);
+    };
+    read();
   }
 
   /** Returns the memory to reserve if the command is accepted. */
