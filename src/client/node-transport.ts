@@ -66,11 +66,28 @@ const usesProxyVariables =
       "--use-env-proxy",
     ));
 
-/** Whether the program has replaced `fetch` or given it a proxy, which `node:http` would bypass. */
+/** Whether the program has replaced or configured `fetch`, which `node:http` would bypass. */
 export function isFetchCustomized(): boolean {
   if (usesProxyVariables || globals.fetch !== originalFetch) return true;
   const dispatcher: object | undefined = Reflect.get(globalThis, GLOBAL_DISPATCHER);
-  return dispatcher !== undefined && /Proxy|Mock/.test(dispatcher.constructor.name);
+  if (dispatcher === undefined) return false;
+  if (dispatcher !== lastSeen?.dispatcher)
+    lastSeen = { dispatcher, isCustom: isCustom(dispatcher) };
+  return lastSeen.isCustom;
+}
+
+/** Caches the check of the global dispatcher, which would otherwise run for every request. */
+let lastSeen: { readonly dispatcher: object; readonly isCustom: boolean } | undefined;
+
+/**
+ * Detects undici's proxy and mock agents, and an `Agent` with `connect` options such as a CA or a
+ * DNS lookup. An agent has no public accessor for its options.
+ */
+function isCustom(dispatcher: object): boolean {
+  if (/Proxy|Mock/.test(dispatcher.constructor.name)) return true;
+  return Object.getOwnPropertySymbols(dispatcher).some(
+    (symbol) => symbol.description === "options" && Reflect.get(dispatcher, symbol)?.connect,
+  );
 }
 
 /** Where and how to connect for one origin. */

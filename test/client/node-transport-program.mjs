@@ -96,6 +96,23 @@ const checks = {
       invalidHeader: await failureOf(client.set("a", 1, { idempotencyKey: "a\nb" })),
     };
   },
+  /** Counts the requests that `fetch` sent, which only it marks with `sec-fetch-mode`. */
+  async configuredAgent() {
+    const { client, seen } = await scripted((socket) => socket.write(FOUND));
+    const viaFetch = async () => {
+      await client.get("a");
+      return seen.requests.filter((request) => request.includes("sec-fetch-mode")).length;
+    };
+    // Node installs its default agent when a part of `fetch` is first used.
+    new Headers();
+    const name = Symbol.for("undici.globalDispatcher.1");
+    const standard = globalThis[name];
+    const byDefault = await viaFetch();
+    globalThis[name] = new standard.constructor({ connect: { servername: "balsa" } });
+    const withConnect = await viaFetch();
+    globalThis[name] = standard;
+    return { byDefault, withConnect };
+  },
   async replacedFetch() {
     const { client } = await scripted((socket) => socket.write(FOUND));
     const headers = { "content-type": "application/json" };

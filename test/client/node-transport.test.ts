@@ -26,6 +26,7 @@ test("on Node, reuses connections, classifies failures and lets the process exit
     otherServers: Array(2).fill("unexpected_answer unknown"),
     aborted: "aborted unknown",
     node: { values: [true, 1, [7]], watched: 1, invalidHeader: "invalid_request not_applied" },
+    configuredAgent: { byDefault: 0, withConnect: 1 },
     replacedFetch: "mocked",
   });
   expect(await child.exited).toBe(0);
