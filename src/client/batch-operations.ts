@@ -57,11 +57,11 @@ export const deleteFields =
       ? `"delete":${JSON.stringify(key)}${field("if_revision", ifRevision)}`
       : null;
 
-/** `body` is the transaction as JSON. */
-export const txnFields =
-  (txn: Txn | JsonText, body: string): WriteFields =>
-  () =>
-    body.length > BATCHED_LENGTH_MAX || hasJsonText(txn) ? null : `"txn":${body}`;
+/** `body` is the transaction as JSON. `txn` is read at once, because its caller may reuse it. */
+export function txnFields(txn: Txn | JsonText, body: string): WriteFields {
+  const goesAlone = body.length > BATCHED_LENGTH_MAX || hasJsonText(txn);
+  return () => (goesAlone ? null : `"txn":${body}`);
+}
 
 /** The text of a `JsonText` is unchecked, so it could end the line or add fields to it. */
 const hasJsonText = (part: unknown): boolean =>

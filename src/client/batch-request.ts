@@ -78,13 +78,15 @@ export class BatchRequest {
   async send(): Promise<void> {
     const [{ attempt: first }] = this.entries;
     const { endpoint } = first.tried;
-    const url = `${endpoint}/v1/batch?timeout=${serverTimeout(first.attemptMs)}`;
+    // The node must receive the whole batch within this time, so a short one would fail them all.
+    const batchMs = Math.max(...this.entries.map(({ attempt }) => attempt.attemptMs));
+    const url = `${endpoint}/v1/batch?timeout=${serverTimeout(batchMs)}`;
     const headers = { "content-type": JSON_LINES };
     this.startTimers();
     this.listenToSignals();
     try {
       const exchange = this.attempts.createExchange(first.call, this.aborter.signal);
-      const init = { method: "POST", headers, body: this.encode(first.attemptMs) };
+      const init = { method: "POST", headers, body: this.encode(batchMs) };
       const response = await exchange.send(
         url,
         { ...init, isSafe: first.tried.isRead },
@@ -101,11 +103,11 @@ export class BatchRequest {
   }
 
   private encode(batchMs: number): string {
+    const batchTimeout = serverTimeout(batchMs);
     let body = "";
     for (const { attempt, fields } of this.entries) {
-      const { attemptMs } = attempt;
-      const timeout = attemptMs === batchMs ? "" : `,"timeout":"${serverTimeout(attemptMs)}"`;
-      body += `{${fields}${timeout}}\n`;
+      const timeout = serverTimeout(attempt.attemptMs);
+      body += timeout === batchTimeout ? `{${fields}}\n` : `{${fields},"timeout":"${timeout}"}\n`;
     }
     return body;
   }

@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { type ClientOptions, createClient, JsonText } from "../../src/client";
 import { BATCH_OPERATIONS_MAX, BATCH_RECHECK_MS } from "../../src/client/limits";
 import { noLeader } from "../../src/model/errors";
+import { JSON_DEPTH_MAX } from "../../src/model/limits";
 import { FakeNetwork, failure, fakeResponse, problem } from "./fake-network";
 
 const [A, B] = ["http://a:1", "http://b:1"];
@@ -117,6 +118,28 @@ describe("gathering", () => {
     ]);
   });
 
+  test("sends unchecked JSON alone, even if the caller then reuses the transaction", async () => {
+    const { all, client } = setUp();
+    const then = [{ set: "text", value: new JsonText("[\n1\n]") }];
+    const calls = [client.txn({ then }), ...["a", "b", "c"].map((key) => client.set(key, 1))];
+    then.length = 0;
+    const results = [{ succeeded: true }, { key: "a" }, { key: "b" }, { key: "c" }];
+    expect(await all(calls)).toMatchObject(results);
+  });
+
+  test("accepts values that are as deep as their own routes allow", async () => {
+    const { all, client, routes } = setUp();
+    const nested = (depth: number) => JSON.parse("[".repeat(depth) + "]".repeat(depth));
+    const txn = (depth: number) => client.txn({ then: [{ set: "a", value: nested(depth - 3) }] });
+    const results = await all([
+      txn(JSON_DEPTH_MAX),
+      txn(JSON_DEPTH_MAX + 1),
+      client.set("b", nested(JSON_DEPTH_MAX)),
+    ]);
+    expect(results).toMatchObject([{ succeeded: true }, { code: "invalid_request" }, { key: "b" }]);
+    expect(routes()).toEqual(["a POST /v1/batch"]);
+  });
+
   test("can be turned off", async () => {
     const { all, client, routes } = setUp({ batching: false });
     await all([client.get("a"), client.get("b")]);
@@ -205,6 +228,12 @@ describe("each call of a batch", () => {
     const failedAt = (timeoutMs: number) => client.get("a", { timeoutMs }).catch(() => network.now);
     expect(await all([failedAt(1_000), failedAt(400)])).toEqual([1_000, 400]);
     expect(bodies).toEqual(['{"get":"a"}\n{"get":"a","timeout":"300ms"}\n']);
+  });
+
+  test("is not limited by the short timeout of an earlier call", async () => {
+    const { all, client, network } = setUp({ endpoints: [A] });
+    await all([client.get("a", { timeoutMs: 2 }), client.get("b", { timeoutMs: 1_000 })]);
+    expect(network.requests).toEqual([`${A} POST /v1/batch?timeout=900ms`]);
   });
 
   test("keeps its own signal, and the last abort closes the request", async () => {

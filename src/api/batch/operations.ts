@@ -111,7 +111,8 @@ const OPERATIONS = KINDS.map(withCheck);
 export async function runOperation(batch: Batch, line: string): Promise<Outcome> {
   let isRead = false;
   try {
-    const json = parseStrictJson(line);
+    // A line nests the body of the operation's own route one level deeper.
+    const json = parseStrictJson(line, 1);
     const fields: object = Object(json.parsed);
     const operation = OPERATIONS.find(({ kind }) => kind in fields);
     if (operation === undefined) {

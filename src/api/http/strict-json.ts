@@ -25,12 +25,15 @@ export const JSON_STRUCTURE_MAX = TXN_BYTES_MAX + 256 * 1024;
 /** A string counts as at most this long, because escapes can make a valid one six times longer. */
 const STRING_WEIGHT_MAX = 16;
 
-/** Throws `invalid_request` for malformed or ambiguous JSON, or `too_large`. */
-export function parseStrictJson(source: string): StrictJson {
+/**
+ * Throws `invalid_request` for malformed or ambiguous JSON, or `too_large`. The outermost
+ * `envelopeDepth` levels do not count toward the depth limit.
+ */
+export function parseStrictJson(source: string, envelopeDepth = 0): StrictJson {
   if (source.length > JSON_STRUCTURE_MAX) assertSmallStructure(source);
   const parsed = parse(source);
   const { depth, valueOffsets, members, text } = scanJsonLayout(source, scanLiteral);
-  assertDepth(depth);
+  assertDepth(depth - envelopeDepth);
   if (countMembers(parsed) !== members) {
     const position = describePosition(source, findRepeatedName(source) ?? 0);
     throw invalidRequest(`an object in the JSON has two members of the same name (${position})`);
