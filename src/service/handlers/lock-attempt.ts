@@ -10,13 +10,8 @@ import type { Caller } from "../caller";
 import { sleep } from "../sleep";
 import { assertKeySize } from "../validation";
 import { leaseNotFound } from "./leases";
-import {
-  isLockEntry,
-  type LockQueue,
-  readLockQueueTogether,
-  spanOfLock,
-  writeEntry,
-} from "./lock-queue";
+import { isLockEntry, type LockQueue, spanOfLock, writeEntry } from "./lock-queue";
+import { currentLockQueue } from "./lock-queue-cache";
 
 /** Errors that a retry cannot fix. */
 const FINAL_ERRORS: readonly RequestErrorCode[] = ["lock_held", "forbidden"];
@@ -79,12 +74,12 @@ export class LockAttempt {
     // A cached result may be outdated, because another attempt may have left the queue since.
     let token = sharedKey === null ? entered : null;
     while (token === null && !signal.aborted) {
-      const queue = await readLockQueueTogether(this.#caller, name);
+      const queue = await currentLockQueue(this.#caller, name);
       // Another request may have taken over the wait, so a closed one must not change the queue.
       if (signal.aborted) break;
-      const own = queue.entries[queue.positions.get(key) ?? -1];
+      const own = queue.get(key);
       if (own?.token !== this.#entry) this.#entry = own === undefined ? "none" : "found";
-      const data = queue.others.find((one) => one.key === key);
+      const data = queue.others.get(key);
       if (data !== undefined) throw blockedBy(data, "has the name of this lease's lock entry");
       const before = findPredecessor(queue, own);
       if (own === undefined && (before === undefined || sharedKey !== null)) {
@@ -101,11 +96,13 @@ export class LockAttempt {
         }
         token = own.token;
       } else if (this.#remainingMs === 0 || !isLockEntry(before)) {
-        if (await this.#stopWaiting({ before, own })) throw lockUnavailable(queue, own);
+        const error = lockUnavailable(queue, own);
+        if (await this.#stopWaiting({ before, own })) throw error;
       } else {
+        const from = revision(queue.revision + 1);
         if (!this.#hasWaited) onQueued?.(own.token);
         this.#hasWaited = true;
-        await this.#waitForChange([before.key, key], { from: revision(queue.revision + 1), lease });
+        await this.#waitForChange([before.key, key], { from, lease });
       }
     }
     if (token !== null && !signal.aborted) return token;
@@ -257,15 +254,18 @@ function withUnknownOutcome(error: unknown): unknown {
  * key that is not an entry. That may be the lock of an etcd client with a recipe of its own.
  */
 function findPredecessor(queue: LockQueue, own?: LockEntry): LockEntry | undefined {
-  const { entries, others, positions } = queue;
-  const entry = entries[((own && positions.get(own.key)) ?? entries.length) - 1];
+  const entry = queue.before(own);
+  if (entry !== undefined) return entry;
   const newest = own?.token ?? Number.POSITIVE_INFINITY;
-  return entry ?? others.find(({ lease, token }) => lease !== undefined && token < newest);
+  for (const other of queue.others.values()) {
+    if (other.lease !== undefined && other.token < newest) return other;
+  }
+  return undefined;
 }
 
 /** The error for a lock that is not free. */
 function lockUnavailable(queue: LockQueue, own?: LockEntry): RequestError {
-  const [first] = queue.entries;
+  const { first } = queue;
   if (first !== undefined && first !== own) return heldBy(first);
   const leased = findPredecessor(queue, own);
   assert(leased !== undefined, "a held lock has an earlier key in its queue");

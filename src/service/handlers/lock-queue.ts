@@ -9,20 +9,111 @@ import {
   spanOfPrefix,
   type Txn,
 } from "../../model/txn";
-import type { AccountId, Key, KeyValue, Revision } from "../../model/types";
+import type { Key, KeyValue, Revision } from "../../model/types";
+import type { WatchedChange } from "../../model/watch";
 import type { Caller } from "../caller";
 
 /** How many keys of a queue are copied or examined per turn of the event loop. */
 const SLICE_UNITS = 2048;
 
-export interface LockQueue {
-  readonly revision: Revision;
-  /** The holder, then the waiters, in order. */
-  readonly entries: readonly LockEntry[];
-  /** The keys under the name that are not lock entries, oldest first. */
-  readonly others: readonly LockEntry[];
-  /** The index in `entries` of each key. */
-  readonly positions: ReadonlyMap<Key, number>;
+const NO_VALUE = { kind: "text", text: "" } as const;
+
+interface Link {
+  entry: LockEntry;
+  previous: Link | undefined;
+  next: Link | undefined;
+}
+
+/** The keys under a lock's name at one revision. The entries form a list, the holder first. */
+export class LockQueue {
+  /** The keys under the name that are not lock entries. */
+  readonly others = new Map<Key, LockEntry>();
+  /** In the order of the list. */
+  readonly #byKey = new Map<Key, Link>();
+  /** The first entry with each token. Entries share one if a transaction created them together. */
+  readonly #byToken = new Map<Revision, Link>();
+  #first: Link | undefined;
+  #last: Link | undefined;
+
+  constructor(public revision: Revision) {}
+
+  get length(): number {
+    return this.#byKey.size;
+  }
+
+  get first(): LockEntry | undefined {
+    return this.#first?.entry;
+  }
+
+  get(key: Key): LockEntry | undefined {
+    return this.#byKey.get(key)?.entry;
+  }
+
+  withToken(token: Revision): LockEntry | undefined {
+    return this.#byToken.get(token)?.entry;
+  }
+
+  /** The entry just before `entry`. Without an argument, the last entry. */
+  before(entry?: LockEntry): LockEntry | undefined {
+    return (entry === undefined ? this.#last : this.#byKey.get(entry.key)?.previous)?.entry;
+  }
+
+  toArray(): LockEntry[] {
+    return Array.from(this.#byKey.values(), ({ entry }) => entry);
+  }
+
+  /** Adds a key. A new entry goes to the end of the list. */
+  set(entry: LockEntry): void {
+    const { key, token } = entry;
+    const known = this.#byKey.get(key);
+    if (!isLockEntry(entry)) {
+      this.others.set(key, entry);
+    } else if (known !== undefined) {
+      known.entry = entry;
+    } else {
+      const link: Link = { entry, previous: this.#last, next: undefined };
+      if (this.#last === undefined) this.#first = link;
+      else this.#last.next = link;
+      this.#last = link;
+      this.#byKey.set(key, link);
+      if (!this.#byToken.has(token)) this.#byToken.set(token, link);
+    }
+  }
+
+  /**
+   * Applies all changes of a later revision, without their values. Returns false and changes
+   * nothing unless they simply append, update or remove entries, so that the order stays known.
+   */
+  advance(revision: Revision, changes: readonly WatchedChange[]): boolean {
+    let appended = 0;
+    for (const { item, key } of changes) {
+      if (item === null) continue;
+      const known = this.get(key);
+      if (known !== undefined) {
+        if (known.token !== item.createRevision || !isLockEntry(item)) return false;
+      } else if (isLockEntry(item) && (item.version > 1 || ++appended > 1)) return false;
+    }
+    for (const { item, key } of changes) {
+      if (item !== null) this.set(toLockEntry({ ...item, value: NO_VALUE }));
+      else if (!this.others.delete(key)) this.#unlink(key);
+    }
+    this.revision = revision;
+    return true;
+  }
+
+  #unlink(key: Key): void {
+    const link = this.#byKey.get(key);
+    if (link === undefined) return;
+    const { entry, next, previous } = link;
+    if (previous === undefined) this.#first = next;
+    else previous.next = next;
+    if (next === undefined) this.#last = previous;
+    else next.previous = previous;
+    this.#byKey.delete(key);
+    if (this.#byToken.get(entry.token) !== link) return;
+    if (next?.entry.token === entry.token) this.#byToken.set(entry.token, next);
+    else this.#byToken.delete(entry.token);
+  }
 }
 
 export const toLockEntry = (item: KeyValue): LockEntry => ({ ...item, token: item.createRevision });
@@ -52,47 +143,12 @@ export async function readLockQueue(
 }
 
 function* toQueue(items: readonly LockEntry[], revision: Revision): Sliced<LockQueue> {
-  const entries: LockEntry[] = [];
-  const others: LockEntry[] = [];
-  const positions = new Map<Key, number>();
+  const queue = new LockQueue(revision);
   for (const item of items) {
-    if (isLockEntry(item)) positions.set(item.key, entries.push(item) - 1);
-    else others.push(item);
+    queue.set(item);
     yield 1;
   }
-  return { revision, entries, others, positions };
-}
-
-interface SharedRead {
-  readonly account: AccountId;
-  readonly result: Promise<LockQueue>;
-  hasStarted: boolean;
-}
-
-/** The latest unfinished read of each queue, by connection. */
-const sharedReads = new WeakMap<object, Map<Key, SharedRead>>();
-
-/**
- * Like `readLockQueue`, but the waiters on one connection share their reads, which would otherwise
- * take quadratic time. A caller joins only a read that has not started, so it stays linearizable.
- */
-export function readLockQueueTogether(caller: Caller, name: Key): Promise<LockQueue> {
-  const { connection } = caller.options;
-  if (connection === undefined) return readLockQueue(caller, name);
-  const reads = sharedReads.get(connection) ?? new Map<Key, SharedRead>();
-  sharedReads.set(connection, reads);
-  const latest = reads.get(name);
-  if (latest?.hasStarted === false && latest.account === caller.accountId) return latest.result;
-  const start = () => {
-    next.hasStarted = true;
-    return readLockQueue(caller, name).finally(() => {
-      if (reads.get(name) === next) reads.delete(name);
-    });
-  };
-  const result = (latest?.result ?? Promise.resolve()).then(start, start);
-  const next: SharedRead = { account: caller.accountId, result, hasStarted: false };
-  reads.set(name, next);
-  return result;
+  return queue;
 }
 
 /** Reads the entries with their values, but not the values of any data under the name. */
@@ -100,13 +156,15 @@ export async function readLockEntries(
   caller: Caller,
   name: Key,
   at: Revision | null = null,
-): Promise<Pick<LockQueue, "entries" | "revision">> {
+): Promise<{ readonly entries: readonly LockEntry[]; readonly revision: Revision }> {
   const queue = await readLockQueue(caller, name, at);
-  if (queue.entries.length === 0) return queue;
-  const hasData = queue.others.length > 0;
-  const spans = hasData ? queue.entries.map(({ key }) => ({ key, end: null })) : [spanOfLock(name)];
+  if (queue.length === 0) return { revision: queue.revision, entries: [] };
+  const hasData = queue.others.size > 0;
+  const spans = hasData
+    ? queue.toArray().map(({ key }) => ({ key, end: null }))
+    : [spanOfLock(name)];
   const { items, revision } = await read(caller, spans, { at, keysOnly: false });
-  const { entries } = await runInTurns(caller, toQueue(items, revision));
+  const entries = (await runInTurns(caller, toQueue(items, revision))).toArray();
   // Reading key by key misses newer entries, so a watch must continue from the first read.
   return { revision: hasData ? queue.revision : revision, entries };
 }

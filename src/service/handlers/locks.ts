@@ -12,14 +12,8 @@ import { type Key, leaseId, NO_LEASE, type Revision, revision } from "../../mode
 import type { WatchSink } from "../../model/watch";
 import type { Caller, Handlers } from "../caller";
 import { LockAttempt } from "./lock-attempt";
-import {
-  isLockEntry,
-  readLockEntries,
-  readLockQueue,
-  spanOfLock,
-  toLockEntry,
-  writeEntry,
-} from "./lock-queue";
+import { isLockEntry, readLockEntries, spanOfLock, toLockEntry, writeEntry } from "./lock-queue";
+import { currentLockQueue } from "./lock-queue-cache";
 
 export const lockHandlers: Handlers<
   "lock" | "lockQueue" | "unlock" | "unlockKey" | "proclaim" | "observe"
@@ -96,8 +90,7 @@ async function changeEntry(
   { name, token }: { readonly name: Key; readonly token: Revision },
   operationOn: (key: Key) => Operation,
 ): Promise<Revision> {
-  const { entries } = await readLockQueue(caller, name);
-  const entry = entries.find((one) => one.token === token);
+  const entry = (await currentLockQueue(caller, name)).withToken(token);
   if (entry === undefined) throw noSuchToken(token);
   const { key, lease = NO_LEASE } = entry;
   const result = await writeEntry(caller, {
