@@ -27,6 +27,8 @@ try {
     const file = join(root, "dist", target === null ? "balsa" : `balsa-${target}`);
     const child = Bun.spawnSync([
       ...[process.execPath, "build", "--compile", "--minify-syntax", "--asset-naming=[name].[ext]"],
+      // Precompiled bytecode halves the startup time. Top-level `await` requires the ESM format.
+      ...["--bytecode", "--format=esm"],
       // Do not load settings from the working directory, which belongs to another project.
       ...["--no-compile-autoload-dotenv", "--no-compile-autoload-bunfig"],
       ...(target === null ? [] : [`--target=bun-${target}`]),
