@@ -43,7 +43,8 @@ class Loopback {
         const from = this.#handlers.get(id)?.hello();
         const receiver = this.#handlers.get(to);
         if (from === undefined || receiver === undefined) return false;
-        setImmediate(() => this.#handlers.get(to)?.onMessage(from, message));
+        const copy = new Uint8Array(message);
+        setImmediate(() => this.#handlers.get(to)?.onMessage(from, copy));
         return true;
       },
       disconnect: () => {},

@@ -1,7 +1,7 @@
 /** Executes the Raft machine's effects in order. */
 
 import { encodeEntry } from "../codec/entries";
-import { encodePeerMessage } from "../codec/messages";
+import { encodePeerMessageView } from "../codec/messages";
 import type { RaftEffect } from "../machines/raft/types";
 import { HISTORY_LEVEL } from "../model/levels";
 import type { OutgoingRaftMessage, RaftMessage } from "../model/messages";
@@ -138,7 +138,8 @@ export class EffectRunner {
     const { fullDisks, id } = host.context;
     if (outgoing.type === "AppendEntries") commitNotifier.onSent(to, outgoing.leaderCommit);
     const message = this.#attachPayload(outgoing);
-    outbox.send(to, encodePeerMessage({ kind: "raft", hasFreeSpace: !fullDisks.has(id), message }));
+    const hasFreeSpace = !fullDisks.has(id);
+    outbox.send(to, encodePeerMessageView({ kind: "raft", hasFreeSpace, message }));
   }
 
   #attachPayload(outgoing: OutgoingRaftMessage): RaftMessage {
@@ -210,8 +211,9 @@ export class Outbox {
     this.#held.clear();
   }
 
+  /** The caller may reuse `message` afterwards. */
   send(to: NodeId, message: Uint8Array): void {
-    if (this.#hardStatesPending > 0) this.#hold(to, message);
+    if (this.#hardStatesPending > 0) this.#hold(to, new Uint8Array(message));
     else this.#transport.send(to, message);
   }
 

@@ -54,6 +54,8 @@ export const UTF8_BYTES_PER_UNIT_MAX = 3;
 /** Initial buffer size in bytes. A buffer above `CAPACITY_KEPT` shrinks to it when emptied. */
 const CAPACITY_MIN = 4 * 1024;
 const CAPACITY_KEPT = 1024 * 1024;
+/** From this length on, measuring a text is cheaper than encoding it to a temporary array. */
+const LONG_TEXT_UNITS = 1024;
 
 const encoder = new TextEncoder();
 
@@ -92,6 +94,11 @@ export class ByteWriter {
     const extent = { bytes: this.#bytes, start: 0, end: this.#length };
     this.discard(this.#length);
     return extent;
+  }
+  /** Like `takeView`, but returns an array. */
+  takeSubarray(): Uint8Array {
+    const { bytes, end } = this.takeView();
+    return bytes.subarray(0, end);
   }
   /** Drops the first `count` bytes and moves the rest to the front. */
   discard(count: number): void {
@@ -177,6 +184,13 @@ export class ByteWriter {
   }
   /** Writes a string, which must be well-formed Unicode. */
   text(text: string): this {
+    if (bunBuffer && text.length >= LONG_TEXT_UNITS) {
+      const length = bunBuffer.byteLength(text);
+      const at = this.#sized(MARK.text, length).#extend(length);
+      const { written } = encoder.encodeInto(text, this.#bytes.subarray(at, at + length));
+      assert(written === length, "a text fills its field");
+      return this;
+    }
     const bytes = encoder.encode(text);
     this.#textHead(bytes.length);
     return this.append(bytes);
@@ -239,8 +253,13 @@ export class ByteWriter {
   #extend(count: number): number {
     const start = this.#length;
     this.#length += count;
-    if (this.#length > this.#bytes.length) this.#resize(this.#length * 2);
+    if (this.#length > this.#bytes.length) this.#grow();
     return start;
+  }
+  /** Doubles the buffer, but stops at `CAPACITY_KEPT` if that suffices, so that it is reused. */
+  #grow(): void {
+    const doubled = this.#length * 2;
+    this.#resize(this.#length <= CAPACITY_KEPT ? Math.min(doubled, CAPACITY_KEPT) : doubled);
   }
   #resize(capacity: number): void {
     const before = this.#bytes.subarray(0, this.#length);

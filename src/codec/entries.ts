@@ -74,10 +74,10 @@ export const decodeStoredEntryCommand = ({ record }: LogEntry): StoredCommand =>
 export const decodeEntryAccount = ({ record }: LogEntry): AccountId =>
   decodeAccountId(record, COMMAND_OVERHEAD_BYTES);
 
-/** Concatenates the records of consecutive entries. */
+/** Concatenates the records of consecutive entries. Valid until the next call in this file. */
 export function joinRecords(entries: readonly LogEntry[]): Uint8Array {
   for (const { record } of entries) writer.append(record);
-  return writer.take();
+  return writer.takeSubarray();
 }
 
 /**

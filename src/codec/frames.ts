@@ -112,6 +112,9 @@ export class FrameWriter {
   }
 }
 
+/** The buffer of a partial frame is at most this many times as large as the bytes received. */
+const GATHER_GROWTH = 4;
+
 /**
  * Splits a stream of chunks into frames. A frame within a single chunk is a view of that chunk. A
  * frame that spans chunks is copied into a buffer, which grows with the bytes received, never with
@@ -143,7 +146,10 @@ export class FrameReader {
     while (rest.length >= frameHeaderBytes) {
       const header = this.header(rest);
       const frameBytes = frameHeaderBytes + header.bodyBytes;
-      if (rest.length < frameBytes) break;
+      if (rest.length < frameBytes) {
+        this.keep(rest, frameBytes);
+        return;
+      }
       if (!deliver(header, rest, onFrame) || rest.length === frameBytes) return;
       rest = rest.subarray(frameBytes);
     }
@@ -162,14 +168,15 @@ export class FrameReader {
     const frameBytes = frameHeaderBytes + this.header(this.gathered).bodyBytes;
     const missing = frameBytes - this.gatheredBytes;
     const more = Math.min(missing, chunk.length - taken);
-    this.keep(chunk.subarray(taken, taken + more));
+    this.keep(chunk.subarray(taken, taken + more), frameBytes);
     return more < missing ? null : taken + more;
   }
 
-  private keep(bytes: Uint8Array): void {
+  /** The buffer never exceeds `frameBytes`, so a listener that keeps the body wastes no memory. */
+  private keep(bytes: Uint8Array, frameBytes = frameHeaderBytes): void {
     const needed = this.gatheredBytes + bytes.length;
     if (needed > this.gathered.length) {
-      const grown = new Uint8Array(Math.max(needed, this.gathered.length * 2, 256));
+      const grown = new Uint8Array(Math.min(needed * GATHER_GROWTH, frameBytes));
       grown.set(this.gathered.subarray(0, this.gatheredBytes));
       this.gathered = grown;
     }

@@ -84,6 +84,12 @@ const snapshot = object<SnapshotInfo>({
   checksum: integer(),
 });
 
+/** The log keeps entries, and a view retains its whole buffer. It must use this share of it. */
+const VIEW_SHARE_MIN = 7 / 8;
+
+const copyIfSparse = (view: Uint8Array): Uint8Array =>
+  view.length >= view.buffer.byteLength * VIEW_SHARE_MIN ? view : new Uint8Array(view);
+
 /** AppendEntries and its reply have handwritten codecs, because tables are too slow for them. */
 const appendEntries: MessageTable<RaftMessage>["AppendEntries"][1] = {
   write(fields, message) {
@@ -101,8 +107,7 @@ const appendEntries: MessageTable<RaftMessage>["AppendEntries"][1] = {
       leaderCommit: index.read(reader),
       round: reader.integer(),
       confirmedAgeMs: reader.nil() ? null : reader.integer(),
-      // Copy the entries, because the log keeps them and views would retain the whole chunk.
-      entries: decodeEntries(new Uint8Array(reader.bytesField())),
+      entries: decodeEntries(copyIfSparse(reader.bytesField())),
     };
     // The entries must follow `prevLogIndex`, or the consistency check (§5.3) is void.
     const first = message.entries[0]?.index;
@@ -255,7 +260,11 @@ const reader = new ByteReader("peer message");
 const packr = new Packr({ useRecords: false, variableMapSize: true });
 const writer = new ByteWriter();
 
-export function encodePeerMessage(peerMessage: PeerMessage): Uint8Array {
+export const encodePeerMessage = (peerMessage: PeerMessage): Uint8Array =>
+  new Uint8Array(encodePeerMessageView(peerMessage));
+
+/** Like `encodePeerMessage`, but without copying. The result is valid until the next call. */
+export function encodePeerMessageView(peerMessage: PeerMessage): Uint8Array {
   const fields: Field[] = [FIELDS_VERSION];
   if (peerMessage.kind === "raft") {
     const { hasFreeSpace, message } = peerMessage;
@@ -273,7 +282,7 @@ export function encodePeerMessage(peerMessage: PeerMessage): Uint8Array {
   // msgpackr writes a `bigint` below 2^63 as a signed integer, which earlier versions cannot read.
   if (fields.some((field) => typeof field === "bigint")) return writer.value(fields).take();
   // Without the reset, msgpackr keeps allocating new buffers of its largest size so far.
-  return new Uint8Array(packr.pack(fields, RESET_BUFFER_MODE));
+  return packr.pack(fields, RESET_BUFFER_MODE);
 }
 
 /** Decodes one message. Binary fields are views of `bytes`. Throws `MalformedError`. */

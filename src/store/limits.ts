@@ -6,6 +6,8 @@ export interface StoreLimits {
    * Segments grow in zero-filled steps, because a sync is cheaper if the file size is unchanged.
    */
   readonly preallocateBytes: number;
+  /** A batch of this size extends the file itself, because zeros would cost more than they save. */
+  readonly largeBatchBytes: number;
   /** The size of the newest entries that are cached in memory for replication and applying. */
   readonly recentBytesMax: number;
   /** Disk space reserved for deletes, no-ops and configuration entries on a full disk. */
@@ -25,6 +27,7 @@ const MiB = 1024 * 1024;
 export const defaultStoreLimits: StoreLimits = {
   segmentBytesMax: 16 * MiB,
   preallocateBytes: MiB,
+  largeBatchBytes: 128 * 1024,
   recentBytesMax: 8 * MiB,
   reserveBytes: 16 * MiB,
   markEveryBytes: 4 * MiB,

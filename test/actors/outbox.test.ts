@@ -20,6 +20,16 @@ describe("the outbox", () => {
     expect(sent).toEqual([1]);
   });
 
+  test("holds a copy, so that the caller can reuse its buffer", () => {
+    const { outbox, sent } = sending();
+    const buffer = Buffer.of(1);
+    outbox.hardStateRequested();
+    outbox.send(LEADER, buffer);
+    buffer[0] = 2;
+    outbox.hardStateDurable();
+    expect(sent).toEqual([1]);
+  });
+
   test("holds messages in order until the last hard state is durable", () => {
     const { outbox, post, sent } = sending();
     outbox.hardStateRequested();

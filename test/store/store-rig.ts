@@ -25,6 +25,7 @@ import { CrashRig } from "./crash-rig";
 export const tinyLimits: Partial<StoreLimits> = {
   segmentBytesMax: 4096,
   preallocateBytes: 1024,
+  largeBatchBytes: 1500,
   reserveBytes: 2048,
   markEveryBytes: 3000,
 };

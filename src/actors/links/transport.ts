@@ -62,8 +62,8 @@ export interface Transport {
    */
   setPeers(peers: readonly Peer[]): void;
   /**
-   * Queues one encoded peer message. False when it was dropped because the link is not open or its
-   * queue is full.
+   * Queues a copy of one encoded peer message. False when it was dropped because the link is not
+   * open or its queue is full.
    */
   send(to: NodeId, message: Uint8Array): boolean;
   /** Closes the inbound link from `peer`, which forces a new handshake. `reason` is logged. */

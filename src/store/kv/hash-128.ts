@@ -17,10 +17,11 @@ const BLOCK_BYTES = 16;
 const SCRATCH_BYTES = 16 * 1024;
 const SHORT_TEXT_UNITS = Math.floor(SCRATCH_BYTES / UTF8_BYTES_PER_UNIT_MAX);
 
+// The constants are signed, because the runtime holds larger numbers as floats.
 const C1 = 0x239b961b;
-const C2 = 0xab0e9789;
+const C2 = 0xab0e9789 | 0;
 const C3 = 0x38b34ae5;
-const C4 = 0xa1e38b93;
+const C4 = 0xa1e38b93 | 0;
 
 const encoder = new TextEncoder();
 const scratch = new Uint8Array(SCRATCH_BYTES);
@@ -61,13 +62,12 @@ export class Hash128 {
   /** Adds the bytes in [start, end). Only a partial last block is copied. */
   within(view: DataView, start: number, end: number): this {
     // If the runtime holds the offset as a float, reading the view is several times slower.
-    let at = start | 0;
-    for (; at + BLOCK_BYTES <= end; at += BLOCK_BYTES) this.#block(view, at);
+    let at = this.#mixBlocks(view, start | 0, end | 0);
     if (at < end) {
       paddedBlock.setFloat64(0, 0);
       paddedBlock.setFloat64(8, 0);
       for (let offset = 0; at < end; at++) paddedBlock.setUint8(offset++, view.getUint8(at));
-      this.#block(paddedBlock, 0);
+      this.#mixBlocks(paddedBlock, 0, BLOCK_BYTES);
     }
     return this.numbers(end - start, 0);
   }
@@ -95,13 +95,32 @@ export class Hash128 {
     return this;
   }
 
-  #block(view: DataView, at: number): this {
-    return this.#mix(
-      view.getInt32(at, true),
-      view.getInt32(at + 4, true),
-      view.getInt32(at + 8, true),
-      view.getInt32(at + 12, true),
-    );
+  /**
+   * Mixes in all whole blocks and returns the offset after them. It repeats the rounds of `#mix`
+   * on local variables, which stay in registers.
+   */
+  #mixBlocks(view: DataView, start: number, end: number): number {
+    let a = this.a | 0;
+    let b = this.b | 0;
+    let c = this.c | 0;
+    let d = this.d | 0;
+    let at = start;
+    for (const last = end - BLOCK_BYTES; at <= last; at += BLOCK_BYTES) {
+      a ^= Math.imul(rotate(Math.imul(view.getInt32(at, true), C1), 15), C2);
+      a = (Math.imul((rotate(a, 19) + b) | 0, 5) + 0x561ccd1b) | 0;
+      b ^= Math.imul(rotate(Math.imul(view.getInt32(at + 4, true), C2), 16), C3);
+      b = (Math.imul((rotate(b, 17) + c) | 0, 5) + 0x0bcaa747) | 0;
+      c ^= Math.imul(rotate(Math.imul(view.getInt32(at + 8, true), C3), 17), C4);
+      c = (Math.imul((rotate(c, 15) + d) | 0, 5) + (0x96cd1c35 | 0)) | 0;
+      d ^= Math.imul(rotate(Math.imul(view.getInt32(at + 12, true), C4), 18), C1);
+      d = (Math.imul((rotate(d, 13) + a) | 0, 5) + 0x32ac3b17) | 0;
+    }
+    this.a = a;
+    this.b = b;
+    this.c = c;
+    this.d = d;
+    this.#blocks += (at - start) / BLOCK_BYTES;
+    return at;
   }
 
   /** Mixes in one block of four words. */
@@ -111,7 +130,7 @@ export class Hash128 {
     this.b ^= Math.imul(rotate(Math.imul(second, C2), 16), C3);
     this.b = (Math.imul((rotate(this.b, 17) + this.c) | 0, 5) + 0x0bcaa747) | 0;
     this.c ^= Math.imul(rotate(Math.imul(third, C3), 17), C4);
-    this.c = (Math.imul((rotate(this.c, 15) + this.d) | 0, 5) + 0x96cd1c35) | 0;
+    this.c = (Math.imul((rotate(this.c, 15) + this.d) | 0, 5) + (0x96cd1c35 | 0)) | 0;
     this.d ^= Math.imul(rotate(Math.imul(fourth, C4), 18), C1);
     this.d = (Math.imul((rotate(this.d, 13) + this.a) | 0, 5) + 0x32ac3b17) | 0;
     this.#blocks++;

@@ -84,7 +84,15 @@ export interface OpenBatch {
   taken: number;
 }
 
-/** Encodes a batch header followed by the records of `entries`. */
+export interface Batch {
+  readonly header: BatchHeader;
+  readonly entries: readonly LogEntry[];
+}
+
+/**
+ * Encodes a batch header followed by the records of `entries`. The result is valid until the next
+ * call in this file.
+ */
 export function encodeBatch(header: BatchHeader, entries: readonly LogEntry[] = []): Uint8Array {
   const start = writer.beginRecord();
   writer
@@ -96,7 +104,7 @@ export function encodeBatch(header: BatchHeader, entries: readonly LogEntry[] = 
     .f64(header.commitIndex)
     .endRecord(start);
   for (const { record } of entries) writer.append(record);
-  return writer.take();
+  return writer.takeSubarray();
 }
 
 /** Decodes the intact record at `offset` as a batch header. Returns null for any other record. */

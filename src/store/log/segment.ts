@@ -3,6 +3,7 @@ import { assert } from "../../base/assert";
 import { syncFailed, writeFailed, writeZeros } from "../directory/data-files";
 import { type File, type FileSystem, NoSpaceError } from "../ports";
 import {
+  type Batch,
   decodeSegmentHead,
   encodeBatch,
   encodeSegmentHead,
@@ -12,9 +13,8 @@ import {
 } from "./segment-format";
 
 /** A batch and its offset in the file. */
-interface WrittenBatch {
+interface WrittenBatch extends Batch {
   readonly offset: number;
-  readonly bytes: Uint8Array;
 }
 
 const NAME = /^log-(\d{8,})-\d{16}\.balsa$/;
@@ -171,7 +171,8 @@ export class Segment {
   rewriteLost(): void {
     if (!this.needsRewrite) return;
     try {
-      for (const { bytes, offset } of this.#unsynced) this.file.write(offset, bytes);
+      for (const { entries, header, offset } of this.#unsynced)
+        this.file.write(offset, encodeBatch(header, entries));
       writeZeros(this.file, this.end, this.#allocated);
     } catch (error) {
       throw error instanceof NoSpaceError ? error : writeFailed(this.path, error);
@@ -200,16 +201,17 @@ export class Segment {
 
   /**
    * Writes a batch and returns its offset. If necessary, the file first grows by at least `growth`
-   * zero bytes. On `NoSpaceError` the partial write is durably erased, unless that needs space too;
-   * see `erasePartialWrite`.
+   * zero bytes. If `growth` is null, the batch itself extends the file. On `NoSpaceError` the
+   * partial write is durably erased, unless that needs space too; see `erasePartialWrite`.
    */
-  append(batch: Uint8Array, growth: number): number {
+  append({ entries, header }: Batch, growth: number | null): number {
     if (this.#hasPartialWrite) this.erasePartialWrite();
+    const bytes = encodeBatch(header, entries);
     const start = this.end;
-    const end = start + batch.length;
-    if (end > this.#allocated) this.#allocate(end, growth);
+    const end = start + bytes.length;
+    if (end > this.#allocated && growth !== null) this.#allocate(end, growth);
     try {
-      this.file.write(start, batch);
+      this.file.write(start, bytes);
     } catch (error) {
       if (error instanceof NoSpaceError) {
         this.#hasPartialWrite = true;
@@ -218,7 +220,8 @@ export class Segment {
       throw error;
     }
     this.end = end;
-    this.#unsynced.push({ offset: start, bytes: batch });
+    this.#allocated = Math.max(this.#allocated, end);
+    this.#unsynced.push({ offset: start, header, entries: [...entries] });
     return start;
   }
 

@@ -21,7 +21,7 @@ import { LogReader } from "./log-reader";
 import type { Positions } from "./positions";
 import type { LogEnds } from "./replayed-log";
 import type { Segment } from "./segment";
-import { BATCH_HEADER_BYTES, encodeBatch } from "./segment-format";
+import { BATCH_HEADER_BYTES } from "./segment-format";
 import type { SegmentList } from "./segment-list";
 
 /**
@@ -216,10 +216,12 @@ export class SegmentedLog implements LogStore {
     const number = before.lastBatch + 1;
     const durableBatch = this.#commit.durable.batch;
     const header = { number, firstIndex, count: entries.length, durableBatch, commitIndex };
-    const bytes = encodeBatch(header, entries);
-    const segment = this.#segmentFor(bytes.length);
-    const growth = Math.min(limits.preallocateBytes, limits.segmentBytesMax - segment.end);
-    let offset = segment.append(bytes, growth) + BATCH_HEADER_BYTES;
+    const length = entries.reduce((sum, { record }) => sum + record.length, BATCH_HEADER_BYTES);
+    const segment = this.#segmentFor(length);
+    const step = Math.min(limits.preallocateBytes, limits.segmentBytesMax - segment.end);
+    // On a full disk, zeros come first: if they do not fit, there is no partial batch to erase.
+    const growth = length >= limits.largeBatchBytes && this.hasFreeSpace ? null : step;
+    let offset = segment.append({ header, entries }, growth) + BATCH_HEADER_BYTES;
 
     // The batch is written. Nothing below can fail.
     if (firstIndex <= before.lastIndex) this.#commit.truncated(firstIndex);
@@ -228,8 +230,8 @@ export class SegmentedLog implements LogStore {
       offset += entry.record.length;
     }
     this.#ends = { ...before, lastIndex, lastBatch: number, commitIndex };
-    this.#bytesWritten += bytes.length;
-    this.#bytesSinceMark += bytes.length;
+    this.#bytesWritten += length;
+    this.#bytesSinceMark += length;
     this.#commit.appended({ ...options, batch: number, index: lastIndex, segment });
   }
 

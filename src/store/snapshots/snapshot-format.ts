@@ -249,8 +249,8 @@ function* encodeBlocks<Part>(
       write(writer, part);
       if (writer.length < blockBytes) continue;
       assert(writer.length <= BLOCK_BYTES_MAX, "a block is within the size limit");
-      yield encodeBlock(kind, writer.take());
+      yield encodeBlock(kind, writer.takeSubarray());
     }
   }
-  if (writer.length > 0) yield encodeBlock(kind, writer.take());
+  if (writer.length > 0) yield encodeBlock(kind, writer.takeSubarray());
 }

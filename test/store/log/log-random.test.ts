@@ -11,6 +11,7 @@ function randomRig({ below, pick }: SeededRandom): StoreRig {
   const rig = new StoreRig({
     segmentBytesMax: 2048 * (1 + below(4)),
     preallocateBytes: pick([0, 512, 1000, 1024]),
+    largeBatchBytes: pick([0, 300, 1500, 100_000]),
     reserveBytes: 2048,
     markEveryBytes: 500 + below(4000),
   });
