@@ -282,7 +282,9 @@ export function encodePeerMessageView(peerMessage: PeerMessage): Uint8Array {
   // msgpackr writes a `bigint` below 2^63 as a signed integer, which earlier versions cannot read.
   if (fields.some((field) => typeof field === "bigint")) return writer.value(fields).take();
   // Without the reset, msgpackr keeps allocating new buffers of its largest size so far.
-  return packr.pack(fields, RESET_BUFFER_MODE);
+  const { buffer, byteOffset, length } = packr.pack(fields, RESET_BUFFER_MODE);
+  // The result is a `Buffer`, whose `slice` would not copy.
+  return new Uint8Array(buffer, byteOffset, length);
 }
 
 /** Decodes one message. Binary fields are views of `bytes`. Throws `MalformedError`. */

@@ -214,7 +214,7 @@ export class SimulatedNode {
       projection,
       snapshots: options.wrapSnapshots?.(snapshots, this) ?? snapshots,
       compaction: options.compaction,
-      transport: options.wrapTransport?.(transport, this) ?? transport,
+      transport: copyingSends(options.wrapTransport?.(transport, this) ?? transport),
       clock: ownClock,
       logger: this.#logger(life),
       timing: options.timing,
@@ -372,3 +372,13 @@ export interface ClusterParts {
 
 /** Hooks that watch the nodes of a simulated cluster. */
 export type ClusterObserver = Observer<SimulatedNode>;
+
+/** A node reuses the buffer of a sent message, but wrappers and observers may keep it. */
+const copyingSends = (transport: Transport): Transport => ({
+  start: (handlers) => transport.start(handlers),
+  setPeers: (peers) => transport.setPeers(peers),
+  send: (to, message) => transport.send(to, message.slice()),
+  disconnect: (peer, reason) => transport.disconnect(peer, reason),
+  links: () => transport.links(),
+  stop: () => transport.stop(),
+});
