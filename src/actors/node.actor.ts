@@ -28,6 +28,8 @@ export class NodeActor {
   readonly #connectedPeers = new Set<NodeId>();
   #onSuccessor: () => void = () => {};
   #hasLeft = false;
+  /** When this node last reconnected to its leader without a backoff. */
+  #redialledAtMs = Number.NEGATIVE_INFINITY;
   /** A peer's report that another process uses this node's id, or null if there is none. */
   #duplicateReport: string | null = null;
 
@@ -74,6 +76,7 @@ export class NodeActor {
       onHandshake: (hello) => this.#onPeerConnected(hello),
       onLost: (peer, reason) => this.#onLost(peer, reason),
       onInboundClosed: (peer) => this.#onInboundClosed(peer),
+      onUnreachable: (peer) => this.#onUnreachable(peer),
       onRefused: (peer, refusal) => this.#onRefused(peer, refusal),
       onFault: (address, fault) =>
         this.#options.logger("warn", "a link failed", { address, fault }),
@@ -173,6 +176,19 @@ export class NodeActor {
     this.#connectedPeers.delete(peer);
     for (const module of this.parts.modules) module.onPeerLost?.(peer);
     this.parts.host.step({ type: "peer.lost", peer });
+    if (peer === this.raft.roleStatus.leaderId) this.#redialLeader(peer);
+  }
+
+  /** Checks at once whether the leader is still running. A flapping link keeps its backoff. */
+  #redialLeader(leader: NodeId): void {
+    const { clock, timing, transport } = this.#options;
+    if (clock.nowMs() - this.#redialledAtMs < timing.electionTimeoutMs) return;
+    this.#redialledAtMs = clock.nowMs();
+    transport.redial(leader);
+  }
+
+  #onUnreachable(peer: NodeId): void {
+    if (peer === this.raft.roleStatus.leaderId) this.raft.step({ type: "peer.unreachable", peer });
   }
 
   /** Logs a refused handshake, and stops the node if the refusal is permanent. */

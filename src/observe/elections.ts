@@ -72,6 +72,6 @@ export class Elections {
 
 /** Adds the subject "this node" to a reason that starts with a verb. */
 const withSubject = (reason: string): string =>
-  /^(accepts|had|received|installed|transfers|voted|won) /.test(reason)
+  /^(accepts|had|received|installed|lost|transfers|voted|won) /.test(reason)
     ? `this node ${reason}`
     : reason;

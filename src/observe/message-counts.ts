@@ -55,6 +55,7 @@ export class MessageCounts {
       },
       setPeers: (peers) => transport.setPeers(peers),
       disconnect: (peer, reason) => transport.disconnect(peer, reason),
+      redial: (peer) => transport.redial(peer),
       links: () => transport.links(),
       stop: () => transport.stop(),
     };

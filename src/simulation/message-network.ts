@@ -79,6 +79,10 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
         const link = this.endpoints.get(peer)?.open.get(id);
         if (link) this.#schedule(link, RESET_DELAY_MS, reason);
       },
+      redial: (to) => {
+        const peer = endpoint.peers.get(to);
+        if (peer) this.clock.schedule(OPEN_DELAY_MS, () => this.#connect(endpoint, peer), life);
+      },
       links: () =>
         [...endpoint.peers.values()].map((peer) => ({
           ...linkStatus(endpoint, peer),
@@ -121,15 +125,24 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
   }
 
   #dial(from: Port, peer: Peer, delayMs: number): void {
-    this.clock.schedule(delayMs, () => this.#connect(from, peer), from.life);
+    const attempt = () => {
+      if (!this.#connect(from, peer)) this.#dial(from, peer, RETRY_DELAY_MS);
+    };
+    this.clock.schedule(delayMs, attempt, from.life);
   }
 
-  /** Performs the handshake or retries later. It needs both directions and both nodes running. */
-  #connect(from: Port, peer: Peer): void {
-    if (from.peers.get(peer.id) !== peer) return;
+  /**
+   * Performs the handshake, which needs both directions and both nodes running. Returns false if
+   * another attempt is needed.
+   */
+  #connect(from: Port, peer: Peer): boolean {
+    if (from.peers.get(peer.id) !== peer || from.open.has(peer.id)) return true;
     const to = this.nodeAt(peer.address) === peer.id ? this.endpoints.get(peer.id) : undefined;
-    const isOpen = to !== undefined && this.#isHealthy(from, to) && this.#handshake(from, to, peer);
-    if (!isOpen) this.#dial(from, peer, RETRY_DELAY_MS);
+    if (to !== undefined && this.#isHealthy(from, to)) return this.#handshake(from, to, peer);
+    if (this.linkOf(peer.id, from.id) === null || to?.life.isOver) {
+      from.handlers?.onUnreachable?.(peer.id);
+    }
+    return false;
   }
 
   #isHealthy(from: Port, to: Port): boolean {

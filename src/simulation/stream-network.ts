@@ -113,6 +113,7 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
       },
       send: (to, message) => this.#send(port, links, { to, message }),
       disconnect: (peer, reason) => links.disconnect(peer, reason),
+      redial: (peer) => links.redial(peer),
       links: () => links.links(),
       stop: () => links.stop(),
     };

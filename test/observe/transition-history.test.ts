@@ -10,6 +10,7 @@ test("records the transitions from startup through a failover", () => {
   sim.kill(first);
   sim.leader({ except: [first] });
   sim.run(500);
+  const lost = "lost its connections to the leader, node 2, and cannot reconnect";
   expect(cluster.story("raft")).toEqual([
     "node 1 raft: · → follower.awaiting, a node starts as a follower, in term 0",
     "node 2 raft: · → follower.awaiting, a node starts as a follower, in term 0",
@@ -19,10 +20,11 @@ test("records the transitions from startup through a failover", () => {
     "node 2 raft: candidate → leader.serving, won term 1 with 2 of 3 votes (nodes 1 and 2)",
     "node 3 raft: follower.awaiting → follower.leased, node 2 is the leader of term 1",
     "node 1 raft: follower.awaiting → follower.leased, node 2 is the leader of term 1",
-    "node 1 raft: follower.leased → follower.awaiting, received no message from node 2 for 150 ms",
-    "node 3 raft: follower.leased → follower.awaiting, received no message from node 2 for 150 ms",
-    "node 1 raft: follower.awaiting → preCandidate, had no contact with a leader for 160 ms",
+    `node 1 raft: follower.leased → follower.disconnected, ${lost}`,
+    `node 3 raft: follower.leased → follower.disconnected, ${lost}`,
+    "node 1 raft: follower.disconnected → preCandidate, had no connection to a leader for 2 ms",
     "node 1 raft: preCandidate → candidate, 2 of 3 voters (nodes 1 and 3) would elect this node",
+    "node 3 raft: follower.disconnected → follower.awaiting, voted for node 1 in term 2",
     "node 1 raft: candidate → leader.serving, won term 2 with 2 of 3 votes (nodes 1 and 3)",
     "node 3 raft: follower.awaiting → follower.leased, node 1 is the leader of term 2",
   ]);

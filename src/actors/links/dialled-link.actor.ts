@@ -20,6 +20,8 @@ export interface DialledLinkHandlers {
   onOpen(hello: Hello): void;
   /** Called once for each `onOpen`, whatever closed the link. */
   onLost(reason: string): void;
+  /** Called when a connection fails to open, or closes before the end of its handshake. */
+  onDialFailed(): void;
   onRefusedByPeer(refusal: Refusal): void;
   onRefusedByUs(refusal: Refusal): void;
   onStopped(): void;
@@ -30,6 +32,8 @@ export class DialledLink implements FrameHandlers {
   private stream: FramedStream | null = null;
   private open = false;
   private aliveMs: number | null = null;
+  /** Whether an attempt to connect has failed since the link was last open. */
+  hasDialFailed = false;
 
   constructor(
     readonly peer: Peer,
@@ -53,6 +57,11 @@ export class DialledLink implements FrameHandlers {
   /** Skips the remaining backoff, because the peer has connected to this node. */
   skipBackoff(): void {
     this.machine.send({ type: "peer.met" });
+  }
+
+  /** Skips the remaining backoff, to find out whether the peer is still running. */
+  redial(): void {
+    this.machine.send({ type: "redial.requested" });
   }
 
   /** Flushes queued messages, closes the link and calls `onStopped`. */
@@ -105,7 +114,12 @@ export class DialledLink implements FrameHandlers {
   onClosed(reason: string): void {
     if (this.open) this.recordActivity();
     this.open = false;
+    const snapshot = this.machine.snapshot();
+    const wasDialling = snapshot.matches("connecting") || snapshot.matches("handshaking");
     this.machine.send({ type: "stream.closed", reason });
+    if (!wasDialling) return;
+    this.hasDialFailed = true;
+    this.handlers.onDialFailed();
   }
 
   onFault(reason: string): void {
@@ -147,6 +161,7 @@ export class DialledLink implements FrameHandlers {
         break;
       case "reportOpen":
         this.open = true;
+        this.hasDialFailed = false;
         this.recordActivity();
         this.handlers.onOpen(effect.hello);
         break;

@@ -14,7 +14,7 @@ import type {
   PeerResponse,
   RaftMessage,
 } from "../../model/messages";
-import type { NodeId } from "../../model/types";
+import type { LogIndex, NodeId } from "../../model/types";
 import type { LogStore } from "../../store/ports";
 import type { Applier } from "../applier";
 import type { Clock } from "../clock";
@@ -136,9 +136,15 @@ export class Inbox {
         proposals.submit({ ...caller, command, isRepeatable: false });
         break;
       }
-      case "readIndex":
-        reads.submit(forwarded((index) => ({ type: "readIndex", index })));
+      case "readIndex": {
+        const caller = forwarded<LogIndex>((index) => {
+          // The follower must apply this index, and the round may have skipped it.
+          this.#options.commitNotifier.notify(from);
+          return { type: "readIndex", index };
+        });
+        reads.submit(caller);
         break;
+      }
       case "report":
         respond({ type: "report", report: view.ownReport() });
         break;

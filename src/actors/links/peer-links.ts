@@ -97,6 +97,10 @@ export class PeerLinks implements Transport {
     this.inbound.get(peer)?.onFault(reason);
   }
 
+  redial(peer: NodeId): void {
+    this.dialled.get(peer)?.redial();
+  }
+
   links(): readonly LinkStatus[] {
     return [...this.dialled.values()].map((link) => ({
       ...link.status(),
@@ -121,6 +125,7 @@ export class PeerLinks implements Transport {
       onOpen: (hello) => this.onHandshake(hello, handlers),
       onLost: (reason) =>
         handlers.onLost(peer.id, this.closing.has(link) ? this.closeReason(peer) : reason),
+      onDialFailed: () => this.reportIfUnreachable(peer.id, handlers),
       onRefusedByPeer: (refusal) => handlers.onRefused(peer.id, refusal),
       onRefusedByUs: ({ detail }) => handlers.onFault?.(peer.address, `refused: ${detail}`),
       onStopped: () => {
@@ -179,8 +184,15 @@ export class PeerLinks implements Transport {
       if (inbound !== link) continue;
       this.inbound.delete(peer);
       handlers.onInboundClosed?.(peer);
+      this.reportIfUnreachable(peer, handlers);
     }
     this.settleStop();
+  }
+
+  /** The failed dial and the close of the inbound link can occur in either order. */
+  private reportIfUnreachable(peer: NodeId, handlers: TransportHandlers): void {
+    if (this.stopping !== null || this.inbound.has(peer)) return;
+    if (this.dialled.get(peer)?.hasDialFailed) handlers.onUnreachable?.(peer);
   }
 
   /**

@@ -42,6 +42,8 @@ export interface TransportHandlers {
   onLost(peer: NodeId, reason: string): void;
   /** The inbound link closed or was replaced, so messages from the peer may have been lost. */
   onInboundClosed?(peer: NodeId): void;
+  /** An attempt to connect to the peer failed, and there is no inbound link from it either. */
+  onUnreachable?(peer: NodeId): void;
   /** A peer refused this node. */
   onRefused(peer: NodeId, refusal: Refusal): void;
   /** Delivers one encoded message (`codec/messages`) from a peer that completed the handshake. */
@@ -68,6 +70,8 @@ export interface Transport {
   send(to: NodeId, message: Uint8Array): boolean;
   /** Closes the inbound link from `peer`, which forces a new handshake. `reason` is logged. */
   disconnect(peer: NodeId, reason: string): void;
+  /** Reconnects to `peer` without waiting for the backoff, if its outbound link is closed. */
+  redial(peer: NodeId): void;
   links(): readonly LinkStatus[];
   /** Flushes queued messages on a best-effort basis and closes all links. */
   stop(): Promise<void>;

@@ -23,6 +23,8 @@ export const defaultReadLimits = {
   readsMax: 65_536,
   /** How long a follower first waits for a read index. It doubles after a timeout. */
   readIndexTimeoutMs: 500,
+  /** How long a leader waits for the fastest majority before it sends a round to all peers. */
+  readRoundWidenMs: 3,
 };
 export type ReadLimits = Readonly<typeof defaultReadLimits>;
 
@@ -65,6 +67,8 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
   /** Reads that wait for this node to apply a committed index. They are served in this order. */
   readonly #confirmed = new Map<Pending<ReadRequest>, LogIndex>();
   #lastRead = 0;
+  /** Runs while a round of this leader is in flight. */
+  #widenTimer: unknown = null;
   /** How long the last request for a read index took. */
   #lastWait: { readonly leader: NodeId; readonly ms: number } | null = null;
 
@@ -100,6 +104,7 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
   override stop(): void {
     super.stop();
     this.responses.stop();
+    this.#cancelWidenTimer();
   }
 
   /** Retries the current round on a new leader, because the former one may never respond. */
@@ -154,8 +159,11 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
 
   protected runHere(): void {
     if (!this.#isRoundDue()) return;
+    const { clock, host, limits } = this.#options;
+    const widen = () => host.step({ type: "readRound.overdue" });
+    this.#widenTimer = clock.setTimeout(widen, limits.readRoundWidenMs);
     // The machine eventually calls `onConfirmed` or `onDeclined` for this round.
-    this.#options.host.step({ type: "client.readRequested", read: this.#beginRound("here") });
+    host.step({ type: "client.readRequested", read: this.#beginRound("here") });
   }
 
   /** Requests one read index for all waiting reads. */
@@ -209,6 +217,13 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
     if (this.#round?.read !== read) return [];
     const { reads } = this.#round;
     this.#round = null;
+    this.#cancelWidenTimer();
     return reads;
+  }
+
+  #cancelWidenTimer(): void {
+    if (this.#widenTimer === null) return;
+    this.parts.clock.clearTimeout(this.#widenTimer);
+    this.#widenTimer = null;
   }
 }

@@ -72,6 +72,8 @@ export type ConnectionEvent =
   | { readonly type: "pong.received" }
   /** The peer connected to this node, which shows that it is running. */
   | { readonly type: "peer.met" }
+  /** The node must know now whether the peer is still running. */
+  | { readonly type: "redial.requested" }
   | { readonly type: "stop.requested" };
 
 export type ConnectionEffect =
@@ -169,6 +171,7 @@ export const connectionMachine = connectionSetup.createMachine({
     refusal: null,
   }),
   initial: "connecting",
+  on: ignoring("redial.requested"),
   states: {
     connecting: {
       entry: "dial",
@@ -229,6 +232,7 @@ export const connectionMachine = connectionSetup.createMachine({
       after: { retryDelay: "connecting" },
       on: {
         "peer.met": "connecting",
+        "redial.requested": "connecting",
         "stop.requested": "stopped",
         ...ignoring("stream.opened", "stream.closed", "stream.drained"),
         ...ignoring("greeting.accepted", "greeting.refused", "pong.received"),

@@ -28,6 +28,7 @@ export function initialContext({ input }: { input: RaftInput }): RaftContext {
     window: input.window,
     random: seedRandom(input.seed),
     electionDelayMs: input.timing.electionTimeoutMs,
+    timeoutDivisor: 1,
     currentTerm: input.hardState.term,
     votedFor: input.hardState.votedFor,
     configurations: input.configurations,

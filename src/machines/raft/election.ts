@@ -26,17 +26,44 @@ import type { On, RaftContext, RaftUpdate } from "./types";
  * to become leader, which might not be the most preferred one" (Thesis §3.10).
  */
 export function drawElectionTimeout(context: RaftContext): RaftUpdate {
-  const { electionTimeoutMs } = context.timing;
+  const electionTimeoutMs = Math.ceil(context.timing.electionTimeoutMs / context.timeoutDivisor);
+  const timeoutDivisor = Math.max(1, context.timeoutDivisor / 2);
   const [draw, random] = drawRandom(context.random);
   const minimumMs = context.leaderId === null ? electionTimeoutMs : 0;
   const fullDiskPenaltyMs = context.fullDisks.has(context.id) ? electionTimeoutMs : 0;
   const electionDelayMs = minimumMs + fullDiskPenaltyMs + Math.floor(draw * electionTimeoutMs);
-  return { context: { random, electionDelayMs } };
+  return { context: { random, electionDelayMs, timeoutDivisor } };
+}
+
+/** A failover proceeds in steps of this fraction of the election timeout: 31 ms by default. */
+const FAILOVER_DIVISOR = 16;
+/** The first voter waits this part of a step, so that the others notice the failure too. */
+const FIRST_TURN_STEPS = 0.125;
+
+/**
+ * Sets the delay before a follower campaigns to replace an unreachable leader.
+ *
+ * Deviation: all followers notice a closed connection at the same time, so they take turns in the
+ * order of their ids instead of drawing a timeout. Raft's safety does not depend on timing. Tested
+ * in `test/simulation/failover.test.ts`.
+ */
+export function awaitFailoverTurn(context: RaftContext): RaftUpdate {
+  const { fullDisks, id, leaderId, timing } = context;
+  const rank = otherVoters(context).filter((other) => other < id && other !== leaderId).length;
+  const turnMs = ((rank + FIRST_TURN_STEPS) * timing.electionTimeoutMs) / FAILOVER_DIVISOR;
+  const fullDiskPenaltyMs = fullDisks.has(id) ? timing.electionTimeoutMs : 0;
+  return { context: { electionDelayMs: Math.ceil(turnMs) + fullDiskPenaltyMs } };
 }
 
 /**
- * Clears the leader after an election timeout on a node that cannot campaign, such as a learner.
+ * Makes a failover repeat a failed round soon, because a voter that had not noticed the failure yet
+ * ignored the request. The timeout doubles with each round until it is back at its normal length.
  */
+export const shortenTimeouts = (): RaftUpdate => ({
+  context: { timeoutDivisor: FAILOVER_DIVISOR },
+});
+
+/** Clears the leader if it is unreachable, or after a timeout on a node that cannot campaign. */
 export const forgetLeader = (): RaftUpdate => ({ context: { leaderId: null } });
 
 /**
@@ -236,5 +263,5 @@ export const campaignAtOnce = (): RaftUpdate => ({
 
 /** Clears the election and hand-over state when the node becomes a follower. */
 export const endCampaign = (): RaftUpdate => ({
-  context: { election: null, lastFullDiskTransfer: null },
+  context: { election: null, lastFullDiskTransfer: null, timeoutDivisor: 1 },
 });

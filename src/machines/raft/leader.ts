@@ -4,11 +4,13 @@
  */
 import { assert } from "../../base/assert";
 import { type EntryDraft, indexPlus, logIndex, type NodeId } from "../../model/types";
-import { inOrder, isTrusted, NO_UPDATE, quorumValue, votersOf } from "./context";
+import { inOrder, isTrusted, NO_UPDATE, otherVoters, quorumValue, votersOf } from "./context";
 import { noteDurable } from "./follower";
 import { append, termAt } from "./log-shape";
 import { stepReplicators } from "./replicator";
 import type { Leadership, On, RaftContext, RaftEffect, RaftUpdate, WaitingRead } from "./types";
+
+type Recipients = Leadership["roundRecipients"];
 
 /** Estimated size of a record's header. Used only for flow control. */
 const RECORD_OVERHEAD_BYTES = 32;
@@ -140,17 +142,33 @@ export const hasCommittedInTerm = (context: RaftContext): boolean =>
  * Starts a linearizable read: "the leader saves its current commitIndex in a local variable
  * readIndex", then "issues a new round of heartbeats and waits for their acknowledgments from a
  * majority" (Thesis §6.4). A reply confirms the reads of its own round and of earlier rounds only.
+ *
+ * The round goes only to the peers that formed the last quorum, which halves its cost. Any majority
+ * confirms a read, so this choice affects only latency. See `widenReadRound`.
  */
 export function requestRead(context: RaftContext, event: On<"client.readRequested">): RaftUpdate {
   const { leadership } = context;
   assert(leadership !== null, "only a leader takes a read index");
   const waiting: WaitingRead = { read: event.read, token: null };
   const waitingReads = [...leadership.waitingReads, waiting];
-  return startReads({ ...context, leadership: { ...leadership, waitingReads } });
+  const withRead = { ...context, leadership: { ...leadership, waitingReads } };
+  return openReadRound(withRead, leadership.fastestPeers);
 }
 
-/** Starts a heartbeat round for new reads, once an entry of this term is committed. */
-export function startReads(context: RaftContext): RaftUpdate {
+/** Sends the current round to the peers that it skipped, because a recipient is slow or down. */
+export function widenReadRound(context: RaftContext): RaftUpdate {
+  const { leadership } = context;
+  if (!leadership?.roundRecipients) return NO_UPDATE;
+  const { progress, roundRecipients } = leadership;
+  const skipped = [...progress.keys()].filter((peer) => !roundRecipients.includes(peer));
+  const widened = { ...context, leadership: { ...leadership, roundRecipients: null } };
+  return stepReplicators(widened, "round.opened", null, skipped);
+}
+
+/** Starts a heartbeat round for the reads that waited for an entry of this term to commit. */
+export const startReads = (context: RaftContext): RaftUpdate => openReadRound(context, null);
+
+function openReadRound(context: RaftContext, recipients: Recipients): RaftUpdate {
   const { leadership } = context;
   const isWaiting = leadership?.waitingReads.some(({ token }) => token === null);
   if (leadership === null || !isWaiting || !hasCommittedInTerm(context)) return { context };
@@ -158,12 +176,13 @@ export function startReads(context: RaftContext): RaftUpdate {
   const waitingReads = leadership.waitingReads.map((waiting) =>
     waiting.token === null ? { ...waiting, token } : waiting,
   );
-  return openRound({ ...context, leadership: { ...leadership, waitingReads } }, "round.opened");
+  const withTokens = { ...context, leadership: { ...leadership, waitingReads } };
+  return openRound(withTokens, "round.opened", recipients);
 }
 
 /** Sends heartbeats as a new round, so that the replies bound the staleness of local reads. */
 export const sendHeartbeats = (context: RaftContext): RaftUpdate =>
-  openRound(context, "heartbeat.due");
+  openRound(context, "heartbeat.due", null);
 
 /** Sends `commitIndex` in an empty AppendEntries. It opens no round, so it needs no response. */
 export const notifyCommit = (
@@ -171,7 +190,11 @@ export const notifyCommit = (
   { peer }: On<"commitNotification.due">,
 ): RaftUpdate => stepReplicators(context, "commitNotification.due", null, peer);
 
-function openRound(context: RaftContext, type: "heartbeat.due" | "round.opened"): RaftUpdate {
+function openRound(
+  context: RaftContext,
+  type: "heartbeat.due" | "round.opened",
+  roundRecipients: Recipients,
+): RaftUpdate {
   const { leadership } = context;
   assert(leadership !== null, "only a leader starts a round");
   const round = leadership.round + 1;
@@ -179,10 +202,10 @@ function openRound(context: RaftContext, type: "heartbeat.due" | "round.opened")
     context,
     null,
     () => ({
-      context: { leadership: { ...leadership, round } },
+      context: { leadership: { ...leadership, round, roundRecipients } },
       effects: [{ type: "openRound", round }],
     }),
-    (current) => stepReplicators(current, type, null),
+    (current) => stepReplicators(current, type, null, roundRecipients),
     // A single voter is its own quorum.
     confirmReads,
   );
@@ -205,7 +228,11 @@ function confirmReads(context: RaftContext): RaftUpdate {
     effects.push({ type: "confirmRead", read, readIndex: token.readIndex });
     return false;
   });
-  return { context: { leadership: { ...leadership, quorumRound, waitingReads } }, effects };
+  const fastestPeers = otherVoters(context).filter(
+    (id) => (leadership.acknowledgedRound.get(id) ?? 0) >= quorumRound,
+  );
+  const confirmed = { ...leadership, quorumRound, fastestPeers, waitingReads };
+  return { context: { leadership: confirmed }, effects };
 }
 
 export const declineRead = (_: RaftContext, event: On<"client.readRequested">): RaftUpdate => ({

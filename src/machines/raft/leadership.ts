@@ -32,6 +32,7 @@ export function becomeLeader(context: RaftContext): RaftUpdate {
       ...abandoned,
       leaderId: context.id,
       election: null,
+      timeoutDivisor: 1,
       leadership: {
         firstIndex,
         progress: new Map(peersOf(context).map((id) => [id, beginProgress(id, context.log)])),
@@ -39,6 +40,8 @@ export function becomeLeader(context: RaftContext): RaftUpdate {
         round: 0,
         acknowledgedRound: new Map(),
         quorumRound: 0,
+        fastestPeers: null,
+        roundRecipients: null,
         waitingReads: [],
         responded: new Set(),
         respondedBefore: new Set(),

@@ -40,6 +40,7 @@ const ignoreLeaderEvents = ignoring(
   "InstallSnapshotReply",
   "heartbeat.due",
   "commitNotification.due",
+  "readRound.overdue",
   "quorumCheck.due",
   "transfer.requested",
   "barrier.committed",
@@ -56,7 +57,22 @@ const follower = raftSetup.createStateConfig({
     // The leader made contact within the last election timeout, so candidates are ignored.
     leased: {
       after: { leaderLease: "awaiting" },
-      // A new term invalidates the previous leader's lease.
+      on: {
+        // A new term invalidates the previous leader's lease.
+        "term.superseded": "awaiting",
+        "peer.unreachable": { guard: "isAboutLeader", target: "disconnected" },
+      },
+    },
+    // The leader's process has probably exited, so the node does not wait for an election timeout.
+    // If only this node lost the leader, the others are still `leased` and ignore its pre-vote.
+    disconnected: {
+      entry: ["awaitFailoverTurn", "forgetLeader"],
+      after: {
+        failoverTurn: [
+          { guard: "mayCampaign", target: "#raft.preCandidate", actions: "shortenTimeouts" },
+          { target: "awaiting" },
+        ],
+      },
       on: { "term.superseded": "awaiting" },
     },
     awaiting: {
@@ -224,6 +240,7 @@ const leader = raftSetup.createStateConfig({
       { target: "follower" },
     ],
     "client.readRequested": { actions: "requestRead", ...fastIn("leader.serving") },
+    "readRound.overdue": { actions: "widenReadRound" },
     "term.superseded": "follower",
     RequestVote: { actions: "denyVote" },
     AppendEntries: { actions: "assertSoleLeader" },
@@ -256,6 +273,7 @@ export const raftMachine = raftSetup.createMachine({
     ],
     "peer.met": { actions: ["notePeerMet", ...automaticChanges] },
     "peer.lost": { actions: "notePeerLost" },
+    ...ignoring("peer.unreachable"),
     "disk.filled": { actions: "noteFilled" },
     "disk.freed": { actions: "noteFreed" },
     // Every node takes its own snapshots, in any role: "consensus has already been reached when

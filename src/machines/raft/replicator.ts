@@ -201,21 +201,21 @@ export const transitions: { readonly [State in ProgressState]: Transitions } = {
 };
 
 /**
- * Interprets the table for every peer, or for `only` one: runs the rules of the first transition
+ * Interprets the table for every peer, or for `only` some: runs the rules of the first transition
  * whose condition holds, and returns the new progress and the messages to send.
  */
 export function stepReplicators<Type extends keyof ProgressEvents>(
   context: RaftContext,
   type: Type,
   event: ProgressEvents[Type],
-  only: NodeId | null = null,
+  only: NodeId | readonly NodeId[] | null = null,
 ): Required<Omit<RaftUpdate, "events">> {
   const { leadership } = context;
   if (leadership === null) return { context, effects: [] };
   const peers = new Map<NodeId, Progress>(leadership.progress);
   const effects: RaftEffect[] = [];
   for (const [peer, before] of leadership.progress) {
-    if (only !== null && peer !== only) continue;
+    if (typeof only === "number" ? peer !== only : only?.includes(peer) === false) continue;
     const options: Transitions[Type] = transitions[before.state][type];
     const transition = options?.find((option) => option.if?.(before, context, event) !== false);
     let progress = before;

@@ -98,6 +98,8 @@ const guards = {
     event.type === "InstallSnapshot" && snapshots.isStaleSnapshot(context, event.message),
   isAwaited: ({ context, event }: GuardArgs) =>
     event.type === "snapshot.loaded" && snapshots.isAwaited(context, event.snapshot),
+  isAboutLeader: ({ context, event }: GuardArgs) =>
+    event.type === "peer.unreachable" && event.peer === context.leaderId,
   mayCampaign: ({ context }: GuardArgs) => mayVote(context),
   isLoneVoter: ({ context }: GuardArgs) => election.isLoneVoter(context),
   hasVoteQuorum: ({ context }: GuardArgs) => election.hasVoteQuorum(context),
@@ -125,6 +127,8 @@ export const raftSetup = base.extend({
 
     drawElectionTimeout: action(election.drawElectionTimeout),
     forgetLeader: action(election.forgetLeader),
+    awaitFailoverTurn: action(election.awaitFailoverTurn),
+    shortenTimeouts: action(election.shortenTimeouts),
     beginPreCampaign: action(election.beginPreCampaign),
     answerPreVote: actionOn(["PreVote"], election.answerPreVote),
     recordPreVote: actionOn(["PreVoteReply"], election.recordPreVote),
@@ -170,6 +174,7 @@ export const raftSetup = base.extend({
     requestRead: actionOn(["client.readRequested"], leader.requestRead),
     declineRead: actionOn(["client.readRequested"], leader.declineRead),
     startReads: action(leader.startReads),
+    widenReadRound: action(leader.widenReadRound),
     sendHeartbeats: action(leader.sendHeartbeats),
     notifyCommit: actionOn(["commitNotification.due"], leader.notifyCommit),
     skipCompacted: action(leader.skipCompacted),
@@ -204,6 +209,7 @@ export const raftSetup = base.extend({
   delays: {
     leaderLease: ({ context }) => context.timing.electionTimeoutMs,
     electionTimeout: ({ context }) => context.electionDelayMs,
+    failoverTurn: ({ context }) => context.electionDelayMs,
     transferTimeout: ({ context }) => context.timing.electionTimeoutMs,
   },
 });

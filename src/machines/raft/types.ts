@@ -35,6 +35,8 @@ export interface RaftContext {
   readonly random: RandomState;
   /** The randomized duration of the current election timer. */
   readonly electionDelayMs: number;
+  /** Divides the next election timeout. It is above 1 only in the first rounds of a failover. */
+  readonly timeoutDivisor: number;
 
   readonly currentTerm: Term;
   readonly votedFor: NodeId | null;
@@ -114,6 +116,10 @@ export interface Leadership {
   readonly acknowledgedRound: ReadonlyMap<NodeId, number>;
   /** Highest round that a quorum has acknowledged. Invariant: `quorumRound <= round`. */
   readonly quorumRound: number;
+  /** The peers that formed that quorum first, or null before the first one. */
+  readonly fastestPeers: readonly NodeId[] | null;
+  /** The peers that `round` was sent to, or null if it was sent to all. */
+  readonly roundRecipients: readonly NodeId[] | null;
   readonly waitingReads: readonly WaitingRead[];
   /** Peers that replied since the last quorum check. */
   readonly responded: ReadonlySet<NodeId>;
@@ -200,6 +206,8 @@ export type RaftEvent =
   | { readonly type: "term.superseded" }
   | ({ readonly type: "peer.met"; readonly peer: NodeId } & ConnectedPeer)
   | { readonly type: "peer.lost"; readonly peer: NodeId }
+  /** Both connections to the peer are closed, and an attempt to reconnect has failed. */
+  | { readonly type: "peer.unreachable"; readonly peer: NodeId }
   /** A node's free disk space fell to its reserve. The node can be this one. */
   | { readonly type: "disk.filled"; readonly node: NodeId }
   | { readonly type: "disk.freed"; readonly node: NodeId }
@@ -210,6 +218,8 @@ export type RaftEvent =
   | { readonly type: "client.proposed"; readonly commands: readonly Uint8Array[] }
   /** All reads from one event loop turn share one `read` id. */
   | { readonly type: "client.readRequested"; readonly read: number }
+  /** The fastest peers have not confirmed a read within a few milliseconds. */
+  | { readonly type: "readRound.overdue" }
   | { readonly type: "transfer.requested"; readonly to: NodeId | null }
   /** `reachable` lists the members that the host is in contact with, including itself. */
   | {

@@ -26,6 +26,7 @@ export const raftDescriber: MachineDescriber<RaftContext, RaftEvent> = {
 /** The name of the timer that leaves each state. */
 const timers: Readonly<Record<string, string>> = {
   "follower.leased": "after leaderLease",
+  "follower.disconnected": "after failoverTurn",
   "follower.awaiting": "after electionTimeout",
   preCandidate: "after electionTimeout",
   candidate: "after electionTimeout",
@@ -64,6 +65,9 @@ function reason(change: RaftChange): string {
     case "preCandidate":
       return whyPreCandidate(change, before);
     default:
+      if (to === "follower.disconnected") {
+        return `lost its connections to the leader, node ${before.leaderId}, and cannot reconnect`;
+      }
       return to === "follower.leased" ? whyFollowing(after, before) : whyAwaiting(change, before);
   }
 }
@@ -126,6 +130,9 @@ function whyPreCandidate({ from, timeInStateMs }: RaftChange, before: RaftContex
     );
   }
   if (isLoneVoter(before)) return "this node is the only voter";
+  if (from === "follower.disconnected") {
+    return `had no connection to a leader for ${duration(timeInStateMs)}`;
+  }
   // After a leader lease, `timeInStateMs` covers only the remainder of the election timeout.
   const leaseMs = before.leaderId === null ? 0 : before.timing.electionTimeoutMs;
   return `had no contact with a leader for ${duration(timeInStateMs + leaseMs)}`;
@@ -141,6 +148,7 @@ function whyFollowing(after: RaftContext, before: RaftContext): string {
 function whyAwaiting(change: RaftChange, before: RaftContext): string {
   const { cause, from } = change;
   if (cause === "timer" || cause === "start") {
+    if (from === "follower.disconnected") return "this node cannot start an election";
     return from === "follower.leased" ? whyLeaseEnded(before) : whySteppedDown(before);
   }
   const isSuperseded = change.after.currentTerm > before.currentTerm;

@@ -7,9 +7,11 @@ import { NO_UPDATE } from "../../../src/machines/raft/context";
 import { calmNetwork } from "../../../src/simulation/network";
 import { checkSuccessorElected } from "../full-disk-liveness";
 import { checkLeaderStepsDown } from "../leadership-liveness";
+import { FAILOVER, flappingLink, killedLeader, lateFollower } from "./failover";
 import { addLearner } from "./growing";
 import { compact, leaveBehind } from "./lagging";
 import { type Mutant, rule } from "./mutant";
+import { PROMPT_READS, stalledFastestPeer } from "./read-rounds";
 import type { Script, Stage } from "./script";
 
 /** Name prefixes of the checks that detect the omission. */
@@ -92,6 +94,8 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
     const hasForgotten = () => learner.running?.actor.raft.roleStatus.leaderId === null;
     stage.demand("L no leader", hasForgotten, 5 * ELECTION_TIMEOUT_MS);
   }),
+  awaitFailoverTurn: { caughtBy: [FAILOVER], script: killedLeader },
+  shortenTimeouts: { caughtBy: [FAILOVER], script: lateFollower },
   grantVote: progress,
   denyVote: "a candidate counts only grants, so a rejection has the same effect as no reply",
   beginCampaign: detectedBy("I1"),
@@ -169,6 +173,7 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
 
   requestRead: progress,
   startReads: progress,
+  widenReadRound: { caughtBy: [PROMPT_READS], script: stalledFastestPeer },
   sendHeartbeats: beating,
   declineRead: "a read index is requested only from a leader",
 
@@ -197,6 +202,9 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
 /** Guards that are replaced by a constant. */
 export const fixedAnswers: Readonly<Record<string, Detection & { readonly answer: boolean }>> = {
   hasLeft: { answer: false, ...passedOn, caughtBy: ["I19 removal"] },
+  isAboutLeader: { answer: false, caughtBy: [FAILOVER], script: killedLeader },
+  // The other followers would support a node that lost only its own link to the leader.
+  isWithinLease: { answer: false, caughtBy: ["L stable terms"], script: flappingLink },
   hasHeardQuorum: { answer: true, ...steppedDown },
   // Chunks come again, long after their snapshot was installed.
   isStaleSnapshot: {
