@@ -37,7 +37,7 @@ test("records the transitions from startup through a failover", () => {
       "message from node 2 for 150 ms",
   });
   expect(last(3)?.says).toBe(
-    "node 1 was elected in term 2, because this node received no message from node 2 for 150 ms",
+    "node 1 was elected in term 2, because this node lost its connections to the leader, node 2, and cannot reconnect",
   );
   const lastAfterRestart = () => {
     sim.boot(first);

@@ -1,0 +1,28 @@
+/** After `kill -9` of the leader, the client's next call does not wait for an election timeout. */
+import { expect, test } from "bun:test";
+import { createClient } from "../../../src/client";
+import { withCluster } from "../harness/cluster";
+
+const KILLS = 3;
+/** Far longer than a failover on a busy machine, so that the two cannot be confused. */
+const ELECTION_TIMEOUT_MS = 6_000;
+
+test("the next write succeeds before an election timeout has passed", () =>
+  withCluster({ flags: ["--election-timeout", `${ELECTION_TIMEOUT_MS}ms`] }, async (cluster) => {
+    const failoversMs: number[] = [];
+    for (let kill = 0; kill < KILLS; kill++) {
+      const leader = await cluster.leader();
+      const nodes = [leader, ...cluster.nodes.filter((node) => node !== leader)];
+      const client = createClient({ endpoints: nodes.map((node) => `127.0.0.1:${node.apiPort}`) });
+      await client.set("key", "before");
+      const killedAtMs = performance.now();
+      await leader.kill();
+      await client.set("key", kill);
+      failoversMs.push(performance.now() - killedAtMs);
+      expect(await client.get("key")).toMatchObject({ value: kill, version: 2 * (kill + 1) });
+      leader.start();
+      await cluster.catchesUp(leader);
+    }
+    console.log(`next write after ms: ${failoversMs.map(Math.round).join(" ")}`);
+    expect(Math.max(...failoversMs)).toBeLessThan(ELECTION_TIMEOUT_MS / 2);
+  }));
