@@ -32,13 +32,9 @@ test("records the transitions from startup through a failover", () => {
   expect(last(1)).toMatchObject({
     term: 2,
     leaderId: 1,
-    says:
-      "this node won term 2 with 2 of 3 votes (nodes 1 and 3), because this node received no " +
-      "message from node 2 for 150 ms",
+    says: `this node won term 2 with 2 of 3 votes (nodes 1 and 3), because this node ${lost}`,
   });
-  expect(last(3)?.says).toBe(
-    "node 1 was elected in term 2, because this node lost its connections to the leader, node 2, and cannot reconnect",
-  );
+  expect(last(3)?.says).toBe(`node 1 was elected in term 2, because this node ${lost}`);
   const lastAfterRestart = () => {
     sim.boot(first);
     sim.run(1000);

@@ -205,9 +205,10 @@ export class Cluster {
   }
 }
 
-/** Counts the election timeouts of these nodes. A leadership transfer causes none. */
+/** Counts how often these nodes timed out or lost the leader. A leadership transfer causes none. */
 export const timeoutsOf = (nodes: readonly NodeProcess[]): number =>
-  nodes.flatMap((node) => node.log().match(/had no contact with a leader for/g) ?? []).length;
+  nodes.flatMap((node) => node.log().match(/had no (contact with|connection to) a leader/g) ?? [])
+    .length;
 
 /** Runs `scenario` on a writable cluster; on failure the nodes' logs are shown. */
 export async function withCluster(
