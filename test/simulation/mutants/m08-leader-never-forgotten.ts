@@ -14,4 +14,16 @@ export const leaderNeverForgotten: Mutant = {
     }),
   },
   guards: { isWithinLease: ({ context }) => context.leaderId !== null },
+  // A frozen leader closes no connection, so only the election timeout can clear it.
+  script: {
+    seedsMax: 1,
+    play({ demand, kit }) {
+      const leader = kit.leader();
+      kit.run(500);
+      kit.pause(leader);
+      const hasSuccessor = () =>
+        kit.others(leader).some(({ running }) => running.actor.raft.context.leadership !== null);
+      demand("L progress", hasSuccessor, 3000);
+    },
+  },
 };
