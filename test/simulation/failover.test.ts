@@ -1,6 +1,8 @@
 /** A dead leader is replaced without an election timeout, and a healthy one stays in office. */
 import { describe, expect, test } from "bun:test";
+import { PeerLinks } from "../../src/actors/links/peer-links";
 import { brokenLink, flappingLink, killedLeader, resetConnections } from "./mutants/failover";
+import { replace } from "./mutants/mutant";
 import { playScript } from "./mutants/script";
 
 const cases = [
@@ -19,4 +21,17 @@ describe.each([
     const setup = { ...script.setup, nodes, streams };
     expect(() => playScript({ ...script, setup }, "failover", {})).not.toThrow();
   });
+});
+
+test("detects a follower that gives up on its leader without reconnecting", () => {
+  function reportUnreachable(peer) {
+    this.handlers.onUnreachable(peer);
+  }
+  const restore = replace(PeerLinks.prototype, "redial", () => reportUnreachable);
+  const script = { ...resetConnections, setup: { ...resetConnections.setup, streams: true } };
+  try {
+    expect(() => playScript(script, "failover", {})).toThrow("L stable terms");
+  } finally {
+    restore();
+  }
 });
