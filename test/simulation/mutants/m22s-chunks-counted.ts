@@ -1,5 +1,7 @@
 import { receiveChunkReply } from "../../../src/machines/raft/leader";
+import { leaveBehind } from "./lagging";
 import { type Mutant, ruleOn } from "./mutant";
+import { onRequest } from "./script";
 
 export const chunksCounted: Mutant = {
   id: "M22s",
@@ -18,5 +20,14 @@ export const chunksCounted: Mutant = {
         context: { ...original.context, leadership: { ...leadership, matchIndex } },
       };
     }),
+  },
+  script: {
+    setup: { snapshots: { ...onRequest, chunkBytes: 64 } },
+    seedsMax: 1,
+    play({ kit }) {
+      leaveBehind(kit);
+      kit.heal();
+      kit.run(3000);
+    },
   },
 };

@@ -32,7 +32,7 @@ export interface Script {
 const CLIENT_TIMEOUT_MS = 2000;
 
 /** Takes snapshots only on request, each in one chunk. */
-const onRequest: SnapshotSetup = {
+export const onRequest: SnapshotSetup = {
   entries: 1_000_000,
   intervalMs: 3_600_000,
   logBytesMin: 1_000_000_000,
