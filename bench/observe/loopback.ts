@@ -48,6 +48,7 @@ class Loopback {
         return true;
       },
       disconnect: () => {},
+      redial: () => {},
       links: () => IDS.filter((peer) => peer !== id).map(openTo),
       stop: async () => {
         this.#handlers.delete(id);

@@ -379,6 +379,7 @@ const copyingSends = (transport: Transport): Transport => ({
   setPeers: (peers) => transport.setPeers(peers),
   send: (to, message) => transport.send(to, message.slice()),
   disconnect: (peer, reason) => transport.disconnect(peer, reason),
+  redial: (peer) => transport.redial(peer),
   links: () => transport.links(),
   stop: () => transport.stop(),
 });

@@ -22,7 +22,7 @@ export const leaderNeverForgotten: Mutant = {
       kit.run(500);
       kit.pause(leader);
       const hasSuccessor = () =>
-        kit.others(leader).some(({ running }) => running.actor.raft.context.leadership !== null);
+        kit.others(leader).some(({ running }) => running?.actor.raft.context.leadership);
       demand("L progress", hasSuccessor, 3000);
     },
   },
