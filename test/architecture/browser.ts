@@ -75,7 +75,7 @@ function whyForbidden(source: Source, arrow: ImportArrow): string | null {
 
 function namesAmiss(source: Source): readonly Violation[] {
   const isPure = folderOf(source.path) === "view";
-  return [...walk(source.program)].flatMap(({ node, parent }) => {
+  return walk(source.program).flatMap(({ node, parent }) => {
     const name = String(node.name);
     if (!isReference(node, parent)) return [];
     if (NODE_NAMES.has(name)) return [violationAt(source, node, `${name} is not in a browser`)];

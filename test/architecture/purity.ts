@@ -49,7 +49,7 @@ export const machinesArePure: Rule = (source) => {
     .map(({ node, specifier }) =>
       violationAt(source, node, `imports ${specifier}: machines know xstate and leaves only`),
     );
-  const inside = [...walk(source.program)].flatMap(({ node, parent }) => {
+  const inside = walk(source.program).flatMap(({ node, parent }) => {
     const name = impurity(node, parent);
     const advice = "make it an effect, or an input";
     return name === null ? [] : [violationAt(source, node, `${name} is impure: ${advice}`)];
@@ -65,7 +65,7 @@ const REAL_SOURCES = new Set(["Date.now", "Math.random", "AbortSignal.timeout"])
 /** Real time or unseeded randomness would make a simulated run depend on more than its seed. */
 export const timeIsInjected: Rule = (source) => {
   if (!SIMULATED.test(source.path)) return [];
-  return [...walk(source.program)].flatMap(({ node, parent }) => {
+  return walk(source.program).flatMap(({ node, parent }) => {
     const member = node.type === "MemberExpression" && `${node.object.name}.${node.property.name}`;
     const isReal =
       REAL_SOURCES.has(member) || (isReference(node, parent) && REAL_TIMERS.has(node.name));

@@ -38,7 +38,7 @@ function linesOfNested(node: SyntaxNode): readonly number[] {
 /** Limits the function length. Nested functions are counted separately. */
 export const functionsAreShort: Rule = (source) => {
   if (!isStrict(source)) return [];
-  return [...walk(source.program)].flatMap(({ node }) => {
+  return walk(source.program).flatMap(({ node }) => {
     if (!FUNCTIONS.has(node.type)) return [];
     const { start, end } = node.loc;
     const own = end.line - start.line + 1 - new Set(linesOfNested(node)).size;
@@ -66,7 +66,7 @@ function suppression(text: string): string | null {
 /** Forbids constructs that bypass the type checker. */
 export const noTypeEscapes: Rule = (source) => {
   if (!isStrict(source)) return [];
-  const inCode = [...walk(source.program)].flatMap(({ node }) => {
+  const inCode = walk(source.program).flatMap(({ node }) => {
     const message = wayRound(node);
     return message === null ? [] : [violationAt(source, node, message)];
   });

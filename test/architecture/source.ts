@@ -61,19 +61,30 @@ export function readSources(folders: readonly string[]): readonly Source[] {
 
 /** The nodes directly below `node`. */
 export function childrenOf(node: SyntaxNode): readonly SyntaxNode[] {
-  return Object.entries(node)
-    .filter(([field]) => !field.endsWith("Comments"))
-    .flatMap(([, value]) => (Array.isArray(value) ? value : [value]))
-    .filter(isNode);
+  const children: SyntaxNode[] = [];
+  for (const field of Object.keys(node)) {
+    const value = node[field];
+    if (typeof value !== "object" || field.endsWith("Comments")) continue;
+    if (Array.isArray(value)) children.push(...value.filter(isNode));
+    else if (isNode(value)) children.push(value);
+  }
+  return children;
 }
 
-/** `node` and everything below it, with the parent of each. */
-export function* walk(
-  node: SyntaxNode,
-  parent: SyntaxNode | null = null,
-): Generator<{ readonly node: SyntaxNode; readonly parent: SyntaxNode | null }> {
-  yield { node, parent };
-  for (const child of childrenOf(node)) yield* walk(child, node);
+interface Visit {
+  readonly node: SyntaxNode;
+  readonly parent: SyntaxNode | null;
+}
+
+/** Returns `root` and everything below it, with the parent of each. */
+export function walk(root: SyntaxNode): readonly Visit[] {
+  const visits: Visit[] = [];
+  const visit = (node: SyntaxNode, parent: SyntaxNode | null) => {
+    visits.push({ node, parent });
+    for (const child of childrenOf(node)) visit(child, node);
+  };
+  visit(root, null);
+  return visits;
 }
 
 /** A violation at `node`. */
