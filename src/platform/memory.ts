@@ -45,6 +45,16 @@ function controlGroupFiles(membership: string): readonly string[] {
   return files;
 }
 
+/** Returns the resident memory of this process, or null if it cannot be read right now. */
+export function readResidentBytes(): number | null {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    // On Linux this opens a file, which fails while clients hold all file descriptors.
+    return null;
+  }
+}
+
 /** Garbage is collected early above this share of the limit. */
 const COLLECT_FROM_SHARE = 0.7;
 /** The growth between two early collections, as a share of the limit. */
@@ -61,7 +71,7 @@ const CHECK_MS_MAX = 1000;
 export function collectGarbageNear(limitBytes: number): void {
   let lowestBytes = 0;
   const check = () => {
-    const residentBytes = process.memoryUsage.rss();
+    const residentBytes = readResidentBytes() ?? 0;
     lowestBytes = Math.min(lowestBytes, residentBytes);
     const dueBytes = Math.max(
       COLLECT_FROM_SHARE * limitBytes,
@@ -69,7 +79,7 @@ export function collectGarbageNear(limitBytes: number): void {
     );
     if (residentBytes >= dueBytes) {
       Bun.gc(true);
-      lowestBytes = process.memoryUsage.rss();
+      lowestBytes = readResidentBytes() ?? 0;
     }
     const delayMs = (dueBytes - residentBytes) / ALLOCATED_BYTES_PER_MS;
     setTimeout(check, Math.min(Math.max(delayMs, CHECK_MS_MIN), CHECK_MS_MAX)).unref();

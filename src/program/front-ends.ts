@@ -23,6 +23,7 @@ import type { Listener } from "../net/listener";
 import type { NodeMonitor } from "../observe/observatory";
 import { describeExposure, type Reachability } from "../observe/why/exposure";
 import { bunClock } from "../platform/clock";
+import { readResidentBytes } from "../platform/memory";
 import { catchUp } from "../service/auth/catch-up";
 import { type Audit, Service } from "../service/service";
 import { listenApi, listenEtcd } from "./client-ports";
@@ -156,7 +157,7 @@ function serveEtcd(
   certificate: CertificateFiles | null,
 ): Listener {
   const calls = etcdCalls(service);
-  const gateway = new Gateway(service, calls, process.memoryUsage.rss);
+  const gateway = new Gateway(service, calls, readResidentBytes);
   return listenEtcd({
     at,
     calls,
