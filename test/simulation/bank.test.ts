@@ -7,7 +7,9 @@ import { checkLiveness } from "./liveness";
 import { playScript, type Script } from "./mutants/script";
 
 const SEEDS = 1;
-const ROUNDS = 3;
+/** Elections make the work per round vary, so rounds are added until the minimums are reached. */
+const ROUNDS_MIN = 3;
+const ROUNDS_MAX = 5;
 /** Time between leader kills, and until a killed leader restarts. */
 const LEADER_MS = 600;
 const DOWN_MS = 200;
@@ -38,7 +40,9 @@ describe("bank transfers while leaders are killed", () => {
           const bank = new Bank(run);
           kit.until(() => run.past.isKeptOn(kit.leader()));
           run.cluster.act(() => bank.open());
-          for (let round = 0; round < ROUNDS; round++) {
+          for (let round = 0; round < ROUNDS_MAX; round++) {
+            const isEnough = bank.transfers > TRANSFERS_MIN && bank.audits > AUDITS_MIN;
+            if (round >= ROUNDS_MIN && isEnough) break;
             kit.run(LEADER_MS);
             const leader = kit.leader();
             if (round % 2 === 0) kit.kill(leader);
