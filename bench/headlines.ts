@@ -4,20 +4,26 @@ import { formatMetric, formatRatio } from "./numbers";
 import { markdownTable } from "./tables";
 import {
   type Comparison,
-  get64,
-  set64,
-  set256,
-  singleClient,
-  tail256,
+  clientGets1,
+  clientGets64,
+  clientSets1,
+  clientSets64,
 } from "./verdict/against-peers";
 import { type FigureKey, Figures } from "./verdict/figures";
 
 const HEADLINES: readonly (readonly [title: string, comparison: Comparison])[] = [
-  ["sets per second, 64 connections", set64],
-  ["sets per second, 256 connections", set256],
-  ["linearizable gets per second, 64 connections", get64],
-  ["median latency of a set, 1 connection", singleClient],
-  ["p99 latency of a set, 256 connections", tail256],
+  ["sets per second, 64 callers", clientSets64],
+  ["linearizable gets per second, 64 callers", clientGets64],
+  ["sets per second, 1 caller", clientSets1],
+  ["linearizable gets per second, 1 caller", clientGets1],
+  [
+    "CPU per 1,000 sets of 10 KiB (HTTP)",
+    { scenario: "value-size", variant: "10 KiB", metric: "cpuMsPerThousand" },
+  ],
+  [
+    "failover after `kill -9`, median",
+    { scenario: "failover", variant: "kill -9", metric: "failoverMs" },
+  ],
 ];
 
 /** Formats one row per headline. The ratio is Balsa's value divided by etcd's. */

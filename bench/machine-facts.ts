@@ -17,7 +17,7 @@ export const parseVersion = (line: string) => /\d+(\.\d+)+/.exec(line)?.[0] ?? l
 /** Returns the versions of the installed programs. A scenario may need only some of them. */
 const versions = () =>
   Object.fromEntries(
-    Object.entries({ etcd: "etcd", redis: "redis-server", wrk: "wrk" })
+    Object.entries({ node: "node", etcd: "etcd", redis: "redis-server", wrk: "wrk" })
       .filter(([, program]) => isOnPath(program))
       .map(([name, program]) => [name, parseVersion(firstLine(program, "--version"))]),
   );

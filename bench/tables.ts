@@ -31,9 +31,10 @@ export function markdownTable(
 }
 
 function columnTitle({ metric, quantile }: Column): string {
-  const { title } = METRICS[metric];
+  const { title, unit } = METRICS[metric];
   if (quantile === 0.5) return title;
-  return quantile === 1 ? `${title}, longest` : `${title}, p${quantile * 100}`;
+  if (quantile < 1) return `${title}, p${quantile * 100}`;
+  return `${title}, ${unit === "count" ? "most" : "longest"}`;
 }
 
 /** Formats one row per variant and peer. The last column compares Balsa with that peer. */

@@ -6,17 +6,38 @@ import type { Target } from "./target";
 /** A metric to compare. The peer is specified separately. */
 export type Comparison = Omit<FigureKey, "peer">;
 
-export const set64: Comparison = { scenario: "set", variant: "64", metric: "ratePerSecond" };
-export const set256: Comparison = { scenario: "set", variant: "256", metric: "ratePerSecond" };
-export const singleClient: Comparison = { scenario: "set", variant: "1", metric: "p50Ms" };
-export const get64: Comparison = { scenario: "get", variant: "64", metric: "ratePerSecond" };
-export const tail256: Comparison = { scenario: "set", variant: "256", metric: "p99Ms" };
+const set64: Comparison = { scenario: "set", variant: "64", metric: "ratePerSecond" };
+const set256: Comparison = { scenario: "set", variant: "256", metric: "ratePerSecond" };
+const singleClient: Comparison = { scenario: "set", variant: "1", metric: "p50Ms" };
+const get64: Comparison = { scenario: "get", variant: "64", metric: "ratePerSecond" };
+const tail256: Comparison = { scenario: "set", variant: "256", metric: "p99Ms" };
 const grpc = { scenario: "grpc", metric: "ratePerSecond" } as const;
 const puts: Comparison = { ...grpc, variant: "puts, 1,000 clients" };
 const ranges: Comparison = { ...grpc, variant: "ranges, 1,000 clients" };
 const lonePut: Comparison = { ...grpc, variant: "puts, 1 client", metric: "p50Ms" };
 
+const onNode = (load: string): Comparison => ({
+  scenario: "client",
+  variant: `Node, ${load}`,
+  metric: "ratePerSecond",
+});
+export const clientSets64 = onNode("sets, 64 callers");
+export const clientGets64 = onNode("gets, 64 callers");
+export const clientSets1 = onNode("sets, 1 caller");
+export const clientGets1 = onNode("gets, 1 caller");
+const large = { scenario: "large-requests", metric: "requestCpuMs" } as const;
+const count: Comparison = { ...large, variant: "count" };
+const page: Comparison = { ...large, variant: "page of 500, with count" };
+const memory: Comparison = { ...large, variant: "none", metric: "bytesPerNode" };
+
 const titles = new Map([
+  [clientSets64, "a program's sets, 64 callers"],
+  [clientGets64, "a program's gets, 64 callers"],
+  [clientSets1, "a program's sets, 1 caller"],
+  [clientGets1, "a program's gets, 1 caller"],
+  [count, "CPU for a count of 100,000 keys"],
+  [page, "CPU for a page of 500 with count"],
+  [memory, "memory for a million keys"],
   [set64, "set, 64 connections"],
   [set256, "set, 256 connections"],
   [singleClient, "single-client latency"],
@@ -44,6 +65,17 @@ function comparedWith(
 }
 
 export const againstPeers: readonly Target[] = [
+  ...comparedWith({ peer: "etcd", title: "`etcd3` on Node", isGoal: false }, [
+    [clientSets64, 5],
+    [clientGets64, 8],
+    [clientSets1, 1.5],
+    [clientGets1, 1.5],
+  ]),
+  ...comparedWith({ peer: "etcd", title: "etcd", isGoal: false }, [
+    [count, 0.2],
+    [page, 0.2],
+    [memory, 1],
+  ]),
   ...comparedWith({ peer: "etcd", title: "etcd's JSON gateway", isGoal: false }, [
     [set64, 5],
     [set256, 5],

@@ -25,6 +25,14 @@ export class Figures {
     return summarizeColumn(measurements, { variant: named, peer }, { metric, quantile: 0.5 });
   }
 
+  /** Returns the largest of Balsa's values in a scenario. */
+  largest(scenario: string, metric: MetricName): number | null {
+    const values = this.#measurements(scenario).flatMap(({ metrics, peer }) =>
+      peer === "balsa" ? (metrics[metric] ?? []) : [],
+    );
+    return values.length === 0 ? null : Math.max(...values);
+  }
+
   /** Divides one median by another. */
   ratio(numerator: FigureKey, denominator: FigureKey): number | null {
     const [above, below] = [this.median(numerator), this.median(denominator)];

@@ -74,7 +74,12 @@ export const standaloneTargets: readonly Target[] = [
     times("at most", 1.25),
     recoveryNonlinearity,
   ),
-  target("failover, median", { unit: "ms", wanted: "at most", limit: 1_200 }, (figures) =>
+  target(
+    "longest wait of a read beside a large request",
+    { unit: "ms", wanted: "at most", limit: 50 },
+    (figures) => figures.largest("large-requests", "waitMs"),
+  ),
+  target("failover, median", { unit: "ms", wanted: "at most", limit: 100 }, (figures) =>
     figures.median({ scenario: "failover", variant: "kill -9", metric: "failoverMs" }),
   ),
   target("sets with a slow follower, relative to none", times("at least", 0.95), (figures) =>

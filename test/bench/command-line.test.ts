@@ -94,7 +94,7 @@ describe("measurement order", () => {
 
 test("discovers every scenario in order, with columns and a description", async () => {
   const scenarios = await findScenarios();
-  expect(scenarios.map(({ name }) => name).slice(0, 3)).toEqual(["set", "get", "get-stale"]);
+  expect(scenarios.map(({ name }) => name).slice(0, 3)).toEqual(["client", "set", "get"]);
   for (const { about, columns, plots, title } of scenarios) {
     expect([about, title].every((text) => text.length > 0)).toBe(true);
     expect(Math.min(columns.length, plots.length)).toBeGreaterThan(0);
