@@ -155,6 +155,8 @@ export const LARGE_REQUESTS: readonly LargeRequest[] = [
 export const DELETE_ALL: LargeRequest = {
   name: "delete all keys",
   prepare: withoutPreparation(async (client, keys) => {
-    expectCount((await client.kv.deleteRange(presentSpan(1, keys))).deleted, keys - 1);
+    // After a timeout, `etcd3` repeats the request, which then reports no deleted keys.
+    await client.kv.deleteRange(presentSpan(1, keys));
+    expectCount((await client.kv.range({ ...presentSpan(0, keys), count_only: true })).count, 1);
   }),
 };
