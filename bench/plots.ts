@@ -64,6 +64,16 @@ const axis = (name: string) =>
 const formatLabel = (value: string | number) =>
   typeof value === "number" ? withThousands(value) : value;
 
+/** With more labels than this, ECharts would omit some. */
+const LABELS_PER_LINE_MAX = 6;
+
+/** Shows every label on several lines, which take the place of the axis name. */
+const wrappedLabels = (count: number) =>
+  ({
+    name: "",
+    axisLabel: { interval: 0, fontSize: 10, overflow: "break", width: (0.8 * WIDTH) / count },
+  }) as const;
+
 function byVariant(
   { axis: variants }: Drawn,
   measurements: readonly Measurement[],
@@ -72,7 +82,12 @@ function byVariant(
   const names = listVariants(measurements);
   const isBars = kind === "bars";
   return {
-    xAxis: { ...axis(variants), type: "category", data: [...names] },
+    xAxis: {
+      ...axis(variants),
+      ...(names.length > LABELS_PER_LINE_MAX && wrappedLabels(names.length)),
+      type: "category",
+      data: [...names],
+    },
     yAxis: { ...axis(axisTitle(metric)), nameGap: 60, type: isBars ? "value" : "log" },
     series: listPeers(measurements).map((peer) => ({
       name: PEER_TITLES[peer],

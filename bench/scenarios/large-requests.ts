@@ -101,7 +101,7 @@ const scenario: Scenario = {
     { metric: "elections", quantile: 1 },
     ...medianColumns("requestMs", "requestCpuMs", "bytesPerNode"),
   ],
-  plots: [],
+  plots: [{ kind: "points", metric: "waitMs" }],
   requirements: ETCD,
   async run(lab) {
     await buildClientPrograms();
