@@ -36,6 +36,10 @@ const GETS_64: ComparedLoad = {
     keys: { kind: "present", count: PRESENT_KEYS },
   },
 };
+const LARGE_SETS: ComparedLoad = {
+  name: "sets of 10 KiB, 64 connections",
+  load: { ...setsOfNewKeys, valueBytes: 10 * 1024, keys: { kind: "present", count: 1_000 } },
+};
 const LOADS = [SETS_64, SETS_256, GETS_64, SETS_1];
 
 /** The metrics shown in the table. */
@@ -45,6 +49,7 @@ const FIGURES: readonly { readonly of: ComparedLoad; readonly metric: MetricName
   { of: GETS_64, metric: "ratePerSecond" },
   { of: SETS_1, metric: "p50Ms" },
   { of: SETS_256, metric: "cpuMsPerThousand" },
+  { of: LARGE_SETS, metric: "cpuMsPerThousand" },
 ];
 const TITLES: Readonly<Partial<Record<MetricName, string>>> = {
   ratePerSecond: "per second",
@@ -76,15 +81,21 @@ export async function compareWithRevision(
       { side: "base", cluster: base },
     ] as const;
     for (const { cluster, side } of systems) await warmUp(lab, cluster, side);
-    await runInterleaved({ rounds, variants: LOADS, systems }, async (turn) => {
-      const { system, round, variant } = turn;
-      const { cluster, side } = system;
-      const report = await lab.drive(cluster, { ...variant.load, seconds }, variant.name);
-      const metrics = reportToMetrics(report, cluster);
-      measurements.push({ side, load: variant.name, round, metrics });
-      const rate = formatMetric("ratePerSecond", metrics.ratePerSecond ?? null);
-      lab.log(`round ${round}: ${variant.name}, ${side}: ${rate}/s`);
-    });
+    const measure = (variants: readonly ComparedLoad[]) =>
+      runInterleaved({ rounds, variants, systems }, async (turn) => {
+        const { system, round, variant } = turn;
+        const { cluster, side } = system;
+        const report = await lab.drive(cluster, { ...variant.load, seconds }, variant.name);
+        const metrics = reportToMetrics(report, cluster);
+        measurements.push({ side, load: variant.name, round, metrics });
+        const rate = formatMetric("ratePerSecond", metrics.ratePerSecond ?? null);
+        lab.log(`round ${round}: ${variant.name}, ${side}: ${rate}/s`);
+      });
+    await measure(LOADS);
+    // Large values come last, because they fill the history and enlarge all later snapshots.
+    const fillHistory = { ...LARGE_SETS.load, seconds: Math.ceil(lab.settings.warmUpSeconds / 4) };
+    for (const { cluster } of systems) await lab.drive(cluster, fillHistory, "warm-up");
+    await measure([LARGE_SETS]);
   });
   return measurements;
 }
