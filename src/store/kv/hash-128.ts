@@ -6,7 +6,7 @@
  * boundaries unambiguous. Hashes are persisted, so fields, constants and rounds must never change.
  */
 import { viewOf } from "../../codec/byte-reader";
-import { UTF8_BYTES_PER_UNIT_MAX } from "../../codec/byte-writer";
+import { copyBytes, UTF8_BYTES_PER_UNIT_MAX } from "../../codec/byte-writer";
 import type { ValueSlice } from "../../codec/commands";
 import { keyToBytes } from "../../model/key";
 import { type Key, VALUE_KINDS, type Value } from "../../model/types";
@@ -16,6 +16,8 @@ const BLOCK_BYTES = 16;
 /** Size of the scratch buffer for short strings. */
 const SCRATCH_BYTES = 16 * 1024;
 const SHORT_TEXT_UNITS = Math.floor(SCRATCH_BYTES / UTF8_BYTES_PER_UNIT_MAX);
+/** Up to this length, copying ASCII text in a loop is cheaper than a call of the encoder. */
+const ASCII_LOOP_UNITS_MAX = 64;
 
 // The constants are signed, because the runtime holds larger numbers as floats.
 const C1 = 0x239b961b;
@@ -45,8 +47,8 @@ export class Hash128 {
   /** Adds a string as UTF-8. */
   text(text: string): this {
     if (text.length > SHORT_TEXT_UNITS) return this.bytes(encoder.encode(text));
-    const { written } = encoder.encodeInto(text, scratch);
-    return this.within(scratchView, 0, written);
+    const length = copyShortAscii(text) ? text.length : encoder.encodeInto(text, scratch).written;
+    return this.within(scratchView, 0, length);
   }
 
   key(key: Key): this {
@@ -73,8 +75,12 @@ export class Hash128 {
   }
 
   /** Adds a value and its kind. */
-  value({ bytes, end, kind, start }: ValueSlice): this {
-    return this.valueWithin(kind, viewOf(bytes), start, end);
+  value(value: ValueSlice): this {
+    const { bytes, end, kind, start } = value;
+    if (end - start > SCRATCH_BYTES) return this.valueWithin(kind, viewOf(bytes), start, end);
+    // Creating a view costs more than copying a short value.
+    copyBytes(value, scratch, 0);
+    return this.valueWithin(kind, scratchView, 0, end - start);
   }
 
   /** Like `value`, for a caller that already has a `DataView`. */
@@ -136,6 +142,17 @@ export class Hash128 {
     this.#blocks++;
     return this;
   }
+}
+
+/** Copies `text` to the scratch buffer. Returns false if it is long or not ASCII. */
+function copyShortAscii(text: string): boolean {
+  if (text.length > ASCII_LOOP_UNITS_MAX) return false;
+  for (let at = 0; at < text.length; at++) {
+    const unit = text.charCodeAt(at);
+    if (unit > 0x7f) return false;
+    scratch[at] = unit;
+  }
+  return true;
 }
 
 /** Rotates a 32-bit word left. */

@@ -27,6 +27,23 @@ describe("Hash128", () => {
     }
   });
 
+  test("hashes text as UTF-8 at the limits of the ASCII path", () => {
+    for (const text of ["a".repeat(64), "a".repeat(65), "a\x7f", "a\x80", `${"a".repeat(63)}é`]) {
+      const utf8 = new TextEncoder().encode(text);
+      expect(hashOf((hash) => hash.text(text))).toBe(hashOf((hash) => hash.bytes(utf8)));
+    }
+  });
+
+  test("hashes a value alike whether or not it fits the scratch buffer", () => {
+    const bytes = Uint8Array.from({ length: 20_000 }, (_, at) => at % 251);
+    const view = new DataView(bytes.buffer);
+    for (const length of [0, 17, 16_384, 16_385]) {
+      const value = { kind: "bytes", bytes, start: 3, end: 3 + length };
+      const inPlace = hashOf((hash) => hash.valueWithin("bytes", view, 3, value.end));
+      expect(hashOf((hash) => hash.value(value))).toBe(inPlace);
+    }
+  });
+
   test("distinguishes fields that differ only in boundaries or padding", () => {
     const hashes = [
       hashOf((hash) => hash.text("ab").text("c")),
