@@ -57,7 +57,8 @@ export const toEtcdKeyValue = (item: KeyValue): Draft<"KeyValue"> => ({
 
 /** Lease IDs are signed in etcd and unsigned in Balsa. */
 export const fromEtcdLease = (id: bigint): LeaseId => leaseId(BigInt.asUintN(64, id));
-export const toEtcdLease = (lease: LeaseId): bigint => BigInt.asIntN(64, BigInt(lease));
+export const toEtcdLease = (lease: LeaseId): bigint =>
+  lease === NO_LEASE ? 0n : BigInt.asIntN(64, BigInt(lease));
 
 /** Builds the `ResponseHeader` of every response. */
 export class Headers {

@@ -225,9 +225,9 @@ function readElements(field: FieldCodec, wireType: number, reader: Reader, messa
 }
 
 /** Omits zero values, except as elements of a list. */
-function writeField({ codec, tag }: FieldCodec, writer: Writer, value: unknown): void {
+function writeField({ codec, isRepeated, tag }: FieldCodec, writer: Writer, value: unknown): void {
   if (value === undefined || value === codec.zero) return;
-  if (isSequence(value)) {
+  if (isRepeated && isSequence(value)) {
     for (let at = value.length - 1; at >= 0; at--) {
       codec.write(writer, value.at(at));
       writer.number(tag);

@@ -98,7 +98,8 @@ export class Writer {
 
   /** Writes a safe integer as a varint. A negative one takes 64 bits. */
   number(value: number): void {
-    this.varint(value >>> 0, Math.floor(value / TWO_POW_32) >>> 0);
+    const low = value >>> 0;
+    this.varint(low, low === value ? 0 : Math.floor(value / TWO_POW_32) >>> 0);
   }
 
   varint(lowHalf: number, highHalf: number): void {
@@ -135,7 +136,7 @@ export class Writer {
 
   /** Copies the written bytes to `target`, and resets the writer. It keeps its buffer. */
   moveTo(target: Uint8Array, offset: number): void {
-    target.set(this.bytes.subarray(this.at), offset);
+    Buffer.prototype.copy.call(this.bytes, target, offset, this.at);
     this.discard();
   }
 

@@ -48,12 +48,15 @@ export type ErrorCode = (typeof ERROR)[keyof typeof ERROR];
 
 const INITIAL_BYTES = 1024;
 const RETAINED_BYTES_MAX = 65_536;
+const SPARE_BYTES_MAX = 1_048_576;
 /** Up to this size, a loop copies bytes faster than `Uint8Array.set`. */
 const LOOP_COPY_BYTES_MAX = 64;
 
 /** Buffers frames for the next write on a connection. */
 export class FrameBuffer {
-  private bytes = new Uint8Array(INITIAL_BYTES);
+  /** An unused large array. Reusing it saves growing one for each large response. */
+  private static spare: Uint8Array = NO_BYTES;
+  private bytes: Uint8Array = new Uint8Array(INITIAL_BYTES);
   private start = 0;
   private end = 0;
 
@@ -72,7 +75,9 @@ export class FrameBuffer {
     if (this.start < this.end) return;
     this.start = 0;
     this.end = 0;
-    if (this.bytes.length > RETAINED_BYTES_MAX) this.bytes = new Uint8Array(INITIAL_BYTES);
+    if (this.bytes.length <= RETAINED_BYTES_MAX) return;
+    if (this.bytes.length <= SPARE_BYTES_MAX) FrameBuffer.spare = this.bytes;
+    this.bytes = new Uint8Array(INITIAL_BYTES);
   }
 
   /** Appends a frame whose payload is `payload` followed by `rest`. */
@@ -142,10 +147,20 @@ export class FrameBuffer {
     if (this.end + count <= this.bytes.length) return;
     const { length } = this;
     const enough = length + count <= this.bytes.length;
-    const target = enough ? this.bytes : new Uint8Array(2 * (length + count));
+    const target = enough ? this.bytes : FrameBuffer.allocate(length + count);
     target.set(this.view());
     this.bytes = target;
     this.start = 0;
     this.end = length;
+  }
+
+  /** Returns an array of at least `byteLength` bytes. It can contain old data. */
+  private static allocate(byteLength: number): Uint8Array {
+    if (byteLength < FRAME_BYTES_MAX || byteLength > FrameBuffer.spare.length) {
+      return new Uint8Array(2 * byteLength);
+    }
+    const { spare } = FrameBuffer;
+    FrameBuffer.spare = NO_BYTES;
+    return spare;
   }
 }

@@ -13,7 +13,7 @@
 
 import { readLatin1, readUtf8 } from "../../base/bytes";
 import type { ByteReader } from "../../codec/byte-reader";
-import { type ByteSlice, ByteWriter } from "../../codec/byte-writer";
+import { type ByteSlice, ByteWriter, copyBytes } from "../../codec/byte-writer";
 import type { ValueSlice } from "../../codec/commands";
 import type { Owner } from "../../model/account";
 import { OWNER_LEVEL } from "../../model/levels";
@@ -168,8 +168,11 @@ export class ItemFields {
 
   #readValue(): Value {
     const { bytes, kind, valueEnd, valueStart } = this;
-    if (kind === "bytes")
-      return { kind, bytes: new Uint8Array(bytes.subarray(valueStart, valueEnd)) };
+    if (kind === "bytes") {
+      const copy = new Uint8Array(valueEnd - valueStart);
+      copyBytes({ bytes, start: valueStart, end: valueEnd }, copy, 0);
+      return { kind, bytes: copy };
+    }
     const text = readUtf8(bytes, valueStart, valueEnd);
     return kind === "text" ? { kind, text } : { kind, json: text };
   }
