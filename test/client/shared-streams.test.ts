@@ -268,7 +268,11 @@ describe("lock waiters", () => {
     const options = { signal: stop.signal };
     for (const _ of numbers(100)) client.lock("job", () => {}, options).catch(() => {});
     await until(() => node.watchCount >= 100);
-    const reads = node.seen("txn").filter((one) => JSON.stringify(one).includes('"range"'));
+    // Each waiter also checks its rights with an empty read, whose range never runs.
+    const reads = node
+      .seen("txn")
+      .filter(({ command }) => command.success.some(({ op }) => op === "range"));
+    expect(reads.length).toBeGreaterThan(0);
     expect(reads.length).toBeLessThan(50);
     stop.abort();
     await release();
