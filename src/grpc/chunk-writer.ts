@@ -22,7 +22,7 @@ export class ChunkWriter {
   #nestedCount = 0;
   /** The finished chunks. null if this pass only measures. */
   #chunks: Uint8Array[] | null = [];
-  #buffer: Uint8Array = new Uint8Array(0);
+  #buffer = new Uint8Array(0);
   #bufferedBytes = 0;
   #bufferedPieces = 0;
 
@@ -43,10 +43,7 @@ export class ChunkWriter {
     }
     const isFull = this.#bufferedBytes + length > this.#buffer.length;
     if (isFull || this.#bufferedPieces >= CHUNK_PIECES_MAX) this.#endChunk();
-    if (length > this.#buffer.length) {
-      // A chunk covers only bytes that were written, so the buffer need not be zeroed.
-      this.#buffer = Buffer.allocUnsafeSlow(Math.max(length, CHUNK_BYTES));
-    }
+    if (length > this.#buffer.length) this.#buffer = new Uint8Array(Math.max(length, CHUNK_BYTES));
     this.piece.moveTo(this.#buffer, this.#bufferedBytes);
     this.#bufferedBytes += length;
     this.#bufferedPieces++;

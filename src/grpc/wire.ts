@@ -136,7 +136,7 @@ export class Writer {
 
   /** Copies the written bytes to `target`, and resets the writer. It keeps its buffer. */
   moveTo(target: Uint8Array, offset: number): void {
-    Buffer.prototype.copy.call(this.bytes, target, offset, this.at);
+    target.set(this.bytes.subarray(this.at), offset);
     this.discard();
   }
 
