@@ -20,6 +20,8 @@ const SET_MS_MAX = 4_000;
  * Sets keys until one is rejected. Returns the number accepted, the error and the longest duration.
  */
 async function fill(cluster: Cluster) {
+  // The sets go to all nodes in turn, so every node must have started.
+  await cluster.caughtUp(HEAL_MS_MAX);
   let slowestMs = 0;
   for (let taken = 0; taken < SETS_MAX; taken++) {
     const startMs = performance.now();

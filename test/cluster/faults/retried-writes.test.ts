@@ -26,6 +26,8 @@ async function writeOften(cluster: Cluster, idempotencyKey: string): Promise<voi
 
 test(`each write is sent ${TIMES} times while leaders are killed, and is applied once`, () =>
   withCluster({}, async (cluster) => {
+    // A founding member that starts late counts toward a quorum only once the leader has met it.
+    await cluster.caughtUp();
     let isOver = false;
     const write = async (client: number): Promise<number> => {
       let writes = 0;
