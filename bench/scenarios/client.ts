@@ -85,7 +85,8 @@ const scenario: Scenario = {
     "One program calls Balsa through Balsa's client, and etcd through the npm package `etcd3`, " +
     "both with default options and connected to the leader. Its concurrent callers set or get " +
     "random keys out of 10,000 with 256-byte values. Gets are linearizable, and Balsa's sets " +
-    "are applied exactly once. The program shares the machine with the nodes.",
+    "are applied exactly once. The program shares the machine with the nodes. With 64 " +
+    "callers on Node, `etcd3` uses a full core, so the client limits etcd's rate.",
   axis: "load",
   columns: medianColumns("ratePerSecond", "p50Ms", "p99Ms", "cpuMsPerThousand", "clientCpuShare"),
   plots: [{ kind: "bars", metric: "ratePerSecond" }],

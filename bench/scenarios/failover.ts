@@ -70,7 +70,8 @@ const scenario: Scenario = {
   about:
     "The leader is killed 50 times with `kill -9`. The time is measured until a write succeeds " +
     "on another node. Both systems use their default election timeouts: 500 to 1,000 ms for " +
-    "Balsa and 1,000 to 2,000 ms for etcd.",
+    "Balsa and 1,000 to 2,000 ms for etcd. Balsa does not wait for that timeout when the " +
+    "leader's connections close. It does when a machine stops responding.",
   axis: "leader",
   columns: [0.5, 0.9, 1].map((quantile) => ({ metric: "failoverMs", quantile })),
   plots: [{ kind: "distribution", metric: "failoverMs" }],
