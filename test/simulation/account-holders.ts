@@ -241,8 +241,9 @@ export class AccountHolders {
   ): Promise<void> {
     const { leases } = visit.client;
     if (kind === "watch") return this.#watch(visit, textToKey(key));
+    if (kind === "operate") return this.#operate(visit);
     if (kind === "grant") this.#lease = (await leases.grant(3000)).lease;
-    else if (kind === "history" || kind === "lock" || kind === "operate") {
+    else if (kind === "history" || kind === "lock") {
       await this.#performOther(visit, kind, textToKey(key));
     } else if (kind === "renew" || kind === "end") {
       if (this.#lease === "0") return;
@@ -270,22 +271,18 @@ export class AccountHolders {
     this.#checkPermission(visit, () => true);
   }
 
-  async #performOther(
-    visit: AccessCheck,
-    kind: "history" | "lock" | "operate",
-    key: Key,
-  ): Promise<void> {
+  async #performOther(visit: AccessCheck, kind: "history" | "lock", key: Key): Promise<void> {
     const { client } = visit;
     if (kind === "history") {
       await client.history(key);
       this.#checkPermission(visit, reading({ key, end: null }));
-    } else if (kind === "lock") {
+    } else {
       const mayLock: Demand = ({ write }) => write.some((prefix) => key.startsWith(prefix));
       await client.lock(key, () => this.#checkPermission(visit, mayLock), {
         ttlMs: 2000,
         waitMs: 0,
       });
-    } else await this.#operate(visit);
+    }
   }
 
   /**
