@@ -81,7 +81,7 @@ export class Applier implements Module {
     assert(state.appliedIndex >= this.#appliedIndex, "a snapshot is never older than the state");
     projection.replaceState(state);
     this.#unfinished = null;
-    // Read the index from the projection, because `adopt` empties `state`.
+    // Read the index from the projection, because `replaceState` empties `state`.
     this.#appliedIndex = projection.appliedIndex;
     this.#commitIndex = logIndex(Math.max(this.#commitIndex, this.#appliedIndex));
     this.outcomes.resetAfter(this.#appliedIndex);

@@ -61,7 +61,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   /** Writes that exceed the quota, and whose earlier attempts this node would have applied. */
   readonly #confirmed = new WeakSet<Pending<Proposal>>();
   /**
-   * The last large write. Nothing is appended behind it until it is applied: later writes must wait
+   * The last large write. Nothing is appended after it until it is applied: later writes must wait
    * for it anyway, and reads can overtake it only while it is the last committed entry.
    */
   #large: { readonly write: Pending<Proposal>; index: LogIndex | null } | null = null;
