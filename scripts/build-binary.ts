@@ -32,7 +32,8 @@ try {
       // Do not load settings from the working directory, which belongs to another project.
       ...["--no-compile-autoload-dotenv", "--no-compile-autoload-bunfig"],
       ...(target === null ? [] : [`--target=bun-${target}`]),
-      ...[join(root, "src/balsa.ts"), ...files, "--outfile", file],
+      ...[join(root, "src/balsa.ts"), join(root, "src/program/startup-worker.ts")],
+      ...[...files, "--outfile", file],
     ]);
     if (child.exitCode !== 0) throw new Error(`${child.stdout}${child.stderr}`);
     console.log(file);

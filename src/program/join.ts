@@ -40,6 +40,8 @@ export interface JoinOptions {
   /** Fetches the member list. Its error messages are logged. */
   fetchMembers(address: Address): Promise<MembersView>;
   pause(delayMs: number): Promise<void>;
+  /** Called after each round that did not succeed. */
+  onWaiting?(reason: string): void;
 }
 
 /**
@@ -58,6 +60,7 @@ export async function awaitMembership(options: JoinOptions): Promise<JoinInfo> {
     const reason = reasons.join("; ");
     if (reason !== loggedReason) options.logger("warn", `waiting to join: ${reason}`);
     loggedReason = reason;
+    options.onWaiting?.(`waiting to join: ${reason}`);
     await options.pause(RETRY_MS);
   }
 }

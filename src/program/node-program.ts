@@ -45,6 +45,7 @@ import { awaitMembership, fetchMembers, type JoinInfo } from "./join";
 import { type MemoryPlan, planMemory, warnOfLargeQuota } from "./memory-plan";
 import { announcedAddress, firstPeerPort, givenAddresses, listenAddress } from "./peer-port";
 import { recover } from "./recover";
+import { isSlowToLoad, StartupProbes } from "./startup-probes";
 import { onStopSignal } from "./stop-signals";
 
 /** The time from SIGTERM until the process exits, even if shutdown is incomplete. */
@@ -68,19 +69,25 @@ async function run(config: Config): Promise<void> {
   const memoryLimitBytes = detectMemoryLimit();
   warnOfLargeQuota(logger, memoryLimitBytes, config.quotaBytes);
   collectGarbageNear(memoryLimitBytes);
+  const certificate = certificates.api;
+  const probes = new StartupProbes({ at: config.api, certificate });
+  const joinInfo = await resolveJoinInfo(config, directory, { certificates, logger, probes });
+  if (config.restoreFile !== null || isSlowToLoad(directory)) {
+    await probes.report("loading its data");
+  }
   const { node, observatory } = createNode(config, {
     memory: planMemory(memoryLimitBytes, config.quotaBytes),
     directory,
     logger,
     network: tcpNetwork(certificates.peer, config),
     certificates: Object.values(certificates).filter((one) => one !== null),
-    joinInfo: await resolveJoinInfo(config, directory, { certificates, logger }),
+    joinInfo,
     sessionKey: cryptography.publicKey,
     onRemoved: removal.resolve,
   });
   await node.start();
   observatory.start();
-  const certificate = certificates.api;
+  await probes.close();
   const server = serveClients(config, node.handle, {
     certificate,
     cryptography,
@@ -91,13 +98,19 @@ async function run(config: Config): Promise<void> {
   stop(await removal.promise);
 }
 
+interface JoinDependencies {
+  readonly certificates: NodeCertificates;
+  readonly logger: Logger;
+  readonly probes: StartupProbes;
+}
+
 /**
  * Returns the join information from `--cluster` or, on the first start, `--join`. Otherwise null.
  */
 async function resolveJoinInfo(
   config: Config,
   directory: DataDirectory,
-  { certificates, logger }: { readonly certificates: NodeCertificates; readonly logger: Logger },
+  { certificates, logger, probes }: JoinDependencies,
 ): Promise<JoinInfo | null> {
   const { acceptsPlain, clusterToken, electionTimeoutMs, founders, nodeId } = config;
   const { join: addresses } = config;
@@ -111,7 +124,14 @@ async function resolveJoinInfo(
   const requestOptions = { acceptsPlain, credentials, token: process.env.BALSA_TOKEN };
   const queryMembers = (address: Address) =>
     fetchMembers(address, { ...requestOptions, electionTimeoutMs });
-  return awaitMembership({ nodeId, addresses, logger, fetchMembers: queryMembers, pause });
+  return awaitMembership({
+    nodeId,
+    addresses,
+    logger,
+    fetchMembers: queryMembers,
+    pause,
+    onWaiting: (reason) => probes.report(reason),
+  });
 }
 
 interface NodeDependencies {
