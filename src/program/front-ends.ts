@@ -1,5 +1,6 @@
 /** Starts the client-facing servers: the HTTP API and, if enabled, the etcd API. */
 
+import type { Clock } from "../actors/clock";
 import type { Logger } from "../actors/logger";
 import type { NodeHandle } from "../actors/node-handle";
 import { createApi } from "../api/app";
@@ -34,6 +35,8 @@ import { type LogStream, logStreamAt } from "./log-stream";
 import { staticFiles } from "./static-files";
 
 export interface FrontEnds {
+  /** The bound address of the HTTP API. */
+  readonly apiAddress: Address;
   /** Lets in-flight requests finish for at most `graceMs`, then closes every connection. */
   stop(graceMs: number): Promise<void>;
 }
@@ -60,19 +63,20 @@ interface FrontEndDependencies {
   readonly logger: Logger;
   readonly observatory: NodeMonitor;
   readonly cryptography: Cryptography;
+  readonly host: { readonly clock: Clock; readonly ownsProcess: boolean };
 }
 
 /** Starts the servers. Throws a `StartupError` on failure. */
 export function serveClients(
   config: Config,
   node: NodeHandle,
-  { certificate, cryptography, logger, observatory }: FrontEndDependencies,
+  { certificate, cryptography, host, logger, observatory }: FrontEndDependencies,
 ): FrontEnds {
   const onInternalError = (error: unknown) =>
     logger("error", "a request failed", { error: describeFatalError(error) });
   const audit = config.auditLog === null ? null : openAuditLog(config.auditLog, config.nodeId);
   const service = new Service(node, {
-    clock: bunClock,
+    clock: host.clock,
     cryptography,
     requests: observatory.requests,
     audit,
@@ -90,14 +94,21 @@ export function serveClients(
   });
   const tls = certificate && { certificate, acceptsPlain: config.acceptsPlain };
   const server = listenApi(api, config.api, tls);
-  const etcd = config.etcd && serveEtcd(config.etcd, service, certificate);
-  limitConnections(server, etcd);
+  let etcd: Listener | null;
+  try {
+    etcd = config.etcd && serveEtcd(config.etcd, service, certificate);
+  } catch (error) {
+    void server.stop(0);
+    throw error;
+  }
+  if (host.ownsProcess) limitConnections(server, etcd);
   logger("info", "serving", { api: server.address, ...(etcd && { etcd: etcd.address }) });
   void prepareAccess(config, node, { audit, logger });
   if (config.advertiseApi === null && isWildcard(config.api.host)) {
     logger("warn", "other hosts cannot connect to this API address: set --advertise-api");
   }
   return {
+    apiAddress: server.address,
     async stop(graceMs) {
       await Promise.all([server.stop(graceMs), etcd?.stop(graceMs)]);
     },

@@ -6,6 +6,7 @@ import { randomBytes, randomInt } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import packageJson from "../../package.json";
+import type { Clock } from "../actors/clock";
 import { linkLimitsFor } from "../actors/links/link-environment";
 import { PeerLinks, type PeerLinksOptions } from "../actors/links/peer-links";
 import type { StreamNetwork } from "../actors/links/stream";
@@ -31,7 +32,7 @@ import { BufferingLog } from "../store/log/buffering-log";
 import type { Identity } from "../store/ports";
 import { type Config, readInvocation, VARIABLES } from "./config";
 import { describeIgnoredSettings } from "./env-files";
-import { EXIT_STARTUP, exitReason, exitWith, standardError } from "./exit";
+import { describeFatalError, EXIT_STARTUP, exitReason, exitWith, standardError } from "./exit";
 import type { RecoverCommand } from "./flags";
 import { createFounderJoinInfo, deriveClusterId } from "./founding";
 import {
@@ -55,47 +56,97 @@ const SHUTDOWN_NOTICE_MS = 500;
 /** How long in-flight requests may take to finish during shutdown. */
 const DRAIN_MS = 1500;
 
+/** What a node needs from the program that runs it: `balsa serve`, or an application. */
+export interface NodeHost {
+  readonly clock: Clock;
+  /** Whether the node may manage the garbage collector, the file limit and the process's exit. */
+  readonly ownsProcess: boolean;
+  /** Writes a log line. Returns false if it was dropped. */
+  writeLog(line: string): boolean;
+  /** Called when the node cannot continue. It must serve no request afterwards. */
+  onFatal(error: unknown): void;
+  onRemoved(line: string): void;
+}
+
+export interface RunningNode extends ObservedNode {
+  readonly server: FrontEnds;
+  readonly logger: Logger;
+}
+
 async function run(config: Config): Promise<void> {
+  const removal = Promise.withResolvers<string>();
+  const running = await launchNode(config, {
+    clock: bunClock,
+    ownsProcess: true,
+    writeLog: (line) => standardError.write(line),
+    onFatal: exitWith,
+    onRemoved: removal.resolve,
+  });
+  const stop = stopOnSignals(running);
+  stop(await removal.promise);
+}
+
+/** Starts a node and its servers. Throws a `StartupError` or a `FatalError`. */
+export async function launchNode(config: Config, host: NodeHost): Promise<RunningNode> {
   const logger = logLines({
     node: config.nodeId,
     level: config.logLevel,
     wallMs: bunClock.wallMs,
-    write: (line) => standardError.write(line),
+    write: host.writeLog,
   });
   const certificates = openCertificates(config, { logger, wallMs: bunClock.wallMs });
-  const removal = Promise.withResolvers<string>();
   const directory = new DataDirectory(config.dataDirectory);
   const cryptography = createCryptography();
   const memoryLimitBytes = detectMemoryLimit();
   warnOfLargeQuota(logger, memoryLimitBytes, config.quotaBytes);
-  collectGarbageNear(memoryLimitBytes);
+  if (host.ownsProcess) collectGarbageNear(memoryLimitBytes);
   const certificate = certificates.api;
   const probes = new StartupProbes({ at: config.api, certificate });
   const joinInfo = await resolveJoinInfo(config, directory, { certificates, logger, probes });
   if (config.restoreFile !== null || isSlowToLoad(directory)) {
     await probes.report("loading its data");
   }
-  const { node, observatory } = createNode(config, {
-    memory: planMemory(memoryLimitBytes, config.quotaBytes),
-    directory,
-    logger,
-    network: tcpNetwork(certificates.peer, config),
-    certificates: Object.values(certificates).filter((one) => one !== null),
-    joinInfo,
-    sessionKey: cryptography.publicKey,
-    onRemoved: removal.resolve,
-  });
-  await node.start();
-  observatory.start();
-  await probes.close();
-  const server = serveClients(config, node.handle, {
-    certificate,
-    cryptography,
-    logger,
-    observatory,
-  });
-  const stop = stopOnSignals({ node, observatory, server, logger });
-  stop(await removal.promise);
+  let created: ObservedNode | null = null;
+  try {
+    created = createNode(config, {
+      memory: planMemory(memoryLimitBytes, config.quotaBytes),
+      directory,
+      logger,
+      network: tcpNetwork(certificates.peer, config),
+      certificates: Object.values(certificates).filter((one) => one !== null),
+      joinInfo,
+      sessionKey: cryptography.publicKey,
+      host,
+    });
+    const { node, observatory } = created;
+    await node.start();
+    observatory.start();
+    await probes.close();
+    const server = serveClients(config, node.handle, {
+      certificate,
+      cryptography,
+      host,
+      logger,
+      observatory,
+    });
+    return { node, observatory, server, logger };
+  } catch (error) {
+    // An exit releases everything. An application keeps running, and may try again.
+    if (host.ownsProcess) throw error;
+    created?.observatory.end("failed", describeFatalError(error));
+    await Promise.all([probes.close(), created?.node.stop()]);
+    directory.unlock();
+    throw error;
+  }
+}
+
+/** Drains requests for at most `drainMs`, then closes the ports and the data directory. */
+export async function stopNode(running: RunningNode, drainMs: number = DRAIN_MS): Promise<void> {
+  const { logger, node, observatory, server } = running;
+  observatory.end("stopped", "this node shut down cleanly");
+  await server.stop(drainMs);
+  await node.stop();
+  logger("info", "stopped");
 }
 
 interface JoinDependencies {
@@ -142,7 +193,7 @@ interface NodeDependencies {
   readonly certificates: readonly CertificateStatus[];
   readonly joinInfo: JoinInfo | null;
   readonly sessionKey: string;
-  readonly onRemoved: (line: string) => void;
+  readonly host: NodeHost;
 }
 
 interface ObservedNode {
@@ -152,7 +203,7 @@ interface ObservedNode {
 
 /** Opens the store and creates the node. Throws a `StartupError` or a `FatalError`. */
 function createNode(config: Config, dependencies: NodeDependencies): ObservedNode {
-  const { joinInfo, certificates, directory, logger, memory, network, onRemoved } = dependencies;
+  const { joinInfo, certificates, directory, logger, memory, network, host } = dependencies;
   const { clusterToken, nodeId, restoreFile } = config;
   const opened = openStore(directory, {
     nodeId,
@@ -165,7 +216,7 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
     onDurable: (lastIndex, generation) => node.onLogDurable(lastIndex, generation),
     onSyncing: () => node.onLogSyncing(),
     onReserveUsed: () => node.onReserveUsed(),
-    onFatal: exitWith,
+    onFatal: host.onFatal,
   });
   const { identity, projection, recovered, snapshots, store } = opened;
   logStartup(logger, identity, recovered);
@@ -178,12 +229,12 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
     identity,
     recovered,
     files: directory,
-    clock: bunClock,
+    clock: host.clock,
     logger,
     certificates,
     diagnostics: () => node.diagnostics(),
   });
-  process.on("exit", () => recordExit(observatory));
+  if (host.ownsProcess) process.on("exit", () => recordExit(observatory));
   const { watch } = observatory;
   const limits = linkLimitsFor(config.electionTimeoutMs);
   const node = new NodeActor({
@@ -197,7 +248,7 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
     history: config,
     transport: observatory.wrapTransport(createLinks(listen, identity, { limits, network, watch })),
     watch,
-    clock: bunClock,
+    clock: host.clock,
     logger,
     timing: config,
     limits: memory.limits,
@@ -206,8 +257,8 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
     sessionKey: dependencies.sessionKey,
     peerAddress: announcedAddress(listen, identity) ?? configuredAddresses.get(nodeId) ?? null,
     givenAddresses: configuredAddresses,
-    onFailure: exitWith,
-    onRemoved,
+    onFailure: host.onFatal,
+    onRemoved: host.onRemoved,
   });
   return { node, observatory };
 }
@@ -253,14 +304,8 @@ async function runRecovery(command: RecoverCommand): Promise<number> {
  * Shuts down once on a stop signal: transfers leadership, drains requests, flushes and exits with
  * 0. Returns the shutdown function to call when the node is removed from the cluster.
  */
-function stopOnSignals({
-  logger,
-  node,
-  observatory,
-  server,
-}: ObservedNode & { readonly server: FrontEnds; readonly logger: Logger }): (
-  removal: string,
-) => void {
+function stopOnSignals(running: RunningNode): (removal: string) => void {
+  const { logger, node } = running;
   let isStopping = false;
   const stop = async (reason: LogFacts, leaveCluster: () => Promise<void>) => {
     if (isStopping) return;
@@ -268,10 +313,7 @@ function stopOnSignals({
     logger("info", "stopping", reason);
     setTimeout(() => process.exit(0), STOP_TIMEOUT_MS).unref();
     await leaveCluster();
-    observatory.end("stopped", "this node shut down cleanly");
-    await server.stop(DRAIN_MS);
-    await node.stop();
-    logger("info", "stopped");
+    await stopNode(running);
     process.exit(0);
   };
   const transferLeadership = async () => {
