@@ -32,6 +32,8 @@ try {
       // Do not load settings from the working directory, which belongs to another project.
       ...["--no-compile-autoload-dotenv", "--no-compile-autoload-bunfig"],
       ...(target === null ? [] : [`--target=bun-${target}`]),
+      // The program finds its worker by the path relative to this root.
+      `--root=${join(root, "src")}`,
       ...[join(root, "src/balsa.ts"), join(root, "src/program/startup-worker.ts")],
       ...[...files, "--outfile", file],
     ]);

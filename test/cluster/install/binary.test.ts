@@ -97,3 +97,25 @@ test.skipIf(!canIsolate)(
     expect(await outer.exited).toBe(0);
   },
 );
+
+test.skipIf(!canIsolate)(
+  "answers probes from its worker thread while it waits to join",
+  async () => {
+    const api = `127.0.0.1:${freePort()}`;
+    const flags = ["--id", "4", "--join", `127.0.0.1:${freePort()}`, "--api", api];
+    const node = Bun.spawn([join(root, "balsa"), "serve", ...flags, "--data", "data/joiner"], {
+      cwd: root,
+      env: cleanEnvironment(),
+      stdio: ["ignore", "ignore", "ignore"],
+    });
+    try {
+      const ready = await eventually("a response", EVENT_MS_MAX, () =>
+        fetch(`http://${api}/readyz`),
+      );
+      expect(await ready.text()).toContain("this node is starting: waiting to join");
+    } finally {
+      node.kill();
+    }
+    expect(await node.exited).toBe(0);
+  },
+);
