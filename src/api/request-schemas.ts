@@ -151,6 +151,10 @@ export const ReadQuery = t.Object(
 export const ListQuery = t.Object(
   {
     prefix: t.Optional(t.String({ description: "Lists only keys with this prefix." })),
+    start: t.Optional(t.String({ description: "Lists only keys from this one on." })),
+    end: t.Optional(t.String({ description: "Lists only keys before this one." })),
+    reverse: flag("reverse", "Lists the keys in descending order."),
+    count: flag("count", "Also counts the keys of all pages. Not allowed with `cursor`."),
     limit: limit(LIST_ITEMS_MAX, LIST_ITEMS_MAX),
     cursor: t.Optional(t.String({ description: "The `next_cursor` of the previous page." })),
     keys_only: flag("keys_only", "Omits the values."),

@@ -168,6 +168,9 @@ export const ListAnswer = named("ListAnswer", "A page of keys in byte order.", {
     }),
   ),
   revision: Count,
+  count: Type.Optional(
+    Type.Integer({ minimum: 0, description: "The number of keys on all pages, if requested." }),
+  ),
 });
 const OldestRevision = Type.Integer({
   minimum: 0,

@@ -14,7 +14,9 @@ interface Rule {
 
 const COMMON = ["timeoutMs", "signal"];
 const SELECTORS = ["key", "prefix"];
-const POSITIONS = ["revision", "from", "before", "after", "cursor"];
+const BOUNDS = ["start", "end"];
+const POSITIONS = ["revision", "from", "before", "after", "cursor", ...BOUNDS, "reverse"];
+const RANGE = [...BOUNDS, "consistency", "revision"];
 const CONDITIONS = ["ifRevision", "revision"];
 /** Options that decide which cluster a client calls, and as which account. */
 const IDENTITY = ["endpoints", "token", "ca", "cert", "key"] as const;
@@ -22,7 +24,7 @@ const TUNING = ["tryTimeoutMs", "unreachableTimeoutMs", "batching", "surrounding
 
 const GET: Rule = { own: ["revision", "schema"], rejected: ["prefix", ...POSITIONS] };
 const LIST: Rule = {
-  own: ["prefix", "keysOnly", "consistency", "revision", "limit", "cursor", "schema"],
+  own: [...RANGE, "prefix", "reverse", "keysOnly", "limit", "cursor", "schema"],
   rejected: [...SELECTORS, ...POSITIONS],
 };
 const LOCK: Rule = {
@@ -44,7 +46,7 @@ const RULES = {
   },
   delete: {
     own: ["ifRevision", "idempotencyKey"],
-    rejected: [...CONDITIONS, "prefix", "value", "previous"],
+    rejected: [...CONDITIONS, ...BOUNDS, "prefix", "value", "previous"],
   },
   txn: {
     own: ["idempotencyKey", "schema"],
@@ -52,7 +54,7 @@ const RULES = {
   },
   history: { own: ["before", "limit", "schema"], rejected: ["prefix", ...POSITIONS] },
   list: LIST,
-  page: LIST,
+  page: { ...LIST, own: [...(LIST.own ?? []), "count"] },
   log: { own: ["from", "limit", "schema"], rejected: [...SELECTORS, ...POSITIONS] },
   watch: {
     own: [...SELECTORS, "initial", "from", "previous", "progress", "onLost", "schema"],
@@ -115,6 +117,10 @@ const TYPE_CHECKS: ReadonlyMap<string, TypeCheck> = new Map([
   ["ttlMs", ["a number of milliseconds", (value) => !Number.isNaN(Number(value))]],
   ["lease", ["the id of a lease", (value) => typeof value !== "object"]],
   ["prefix", ["a string", (value) => typeof value !== "object" && typeof value !== "boolean"]],
+  ["start", ["a string", isText]],
+  ["end", ["a string", isText]],
+  ["reverse", FLAG],
+  ["count", FLAG],
   ["watch.key", TEXTS],
   ["watch.prefix", TEXTS],
   ["batching", FLAG],

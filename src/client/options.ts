@@ -54,14 +54,23 @@ export interface WriteOptions extends CallOptions {
   readonly idempotencyKey?: string | undefined;
 }
 
-export interface ListOptions extends CallOptions {
-  /** Lists only keys with this prefix. */
-  readonly prefix?: string | undefined;
-  readonly keysOnly?: boolean | undefined;
+export interface RangeOptions extends CallOptions {
+  /** Includes only keys from this one on, in byte order. */
+  readonly start?: string | undefined;
+  /** Includes only keys before this one, in byte order. */
+  readonly end?: string | undefined;
   /** `stale` reads the local state of the node that responds, without a quorum. */
   readonly consistency?: "linearizable" | "stale" | undefined;
-  /** Lists the keys as they were at this revision. */
+  /** Reads the keys as they were at this revision. */
   readonly revision?: number | undefined;
+}
+
+export interface ListOptions extends RangeOptions {
+  /** Lists only keys with this prefix. */
+  readonly prefix?: string | undefined;
+  /** Lists the keys in descending order. `start` remains the lower bound. */
+  readonly reverse?: boolean | undefined;
+  readonly keysOnly?: boolean | undefined;
   /** The page size, up to 1,000. */
   readonly limit?: number | undefined;
 }
@@ -69,6 +78,8 @@ export interface ListOptions extends CallOptions {
 export type PageOptions = ListOptions & {
   /** The `next_cursor` of the previous page. */
   readonly cursor?: string | undefined;
+  /** Also returns the number of keys on all pages. Ignored with a `cursor`. */
+  readonly count?: boolean | undefined;
 };
 /** Selects the overload in which every item has a value. */
 export type WithValues = { readonly keysOnly?: false | undefined };

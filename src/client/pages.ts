@@ -13,8 +13,12 @@ const hasValues = (part: unknown): part is ListAnswer =>
 
 /** Reads one page of keys in byte order. */
 export async function readPage(calls: Calls, options: PageOptions): Promise<ListPage> {
-  const { consistency, cursor, keysOnly, limit, prefix, revision } = options;
-  const query = { consistency, cursor, keys_only: keysOnly, limit, prefix, revision };
+  const { consistency, cursor, end, keysOnly, limit, prefix, revision, start } = options;
+  // Nodes of earlier releases reject the parameters that they do not know, even if they are false.
+  const reverse = options.reverse || undefined;
+  const count = (cursor === undefined && options.count) || undefined;
+  const range = { prefix, start, end, reverse, count };
+  const query = { consistency, cursor, keys_only: keysOnly, limit, ...range, revision };
   const shape = keysOnly === true ? isListAnswer : hasValues;
   const send = jsonRequest({ path: "/v1/kv", query });
   const { data, response } = await calls.run({ retryPolicy: "read", shape, send }, options);

@@ -101,12 +101,15 @@ export interface ListAnswer<Value = StoredValue> {
   /** Pass it as `cursor` to get the next page. Null on the last page. */
   next_cursor: string | null;
   revision: number;
+  /** The number of keys on all pages, if requested. */
+  count?: number;
 }
 export const isListAnswer: is.Shape<ListAnswer> = is.shape(
   is.object({
     items: is.listOf(isListedKey),
     next_cursor: is.anyOf(is.string, is.equal(null)),
     revision: is.number,
+    count: is.optional(is.number),
   }),
 );
 

@@ -16,6 +16,8 @@ export interface Compared {
   readonly version?: number | undefined;
   readonly create_revision?: number | undefined;
   readonly mod_revision?: number | undefined;
+  /** The number of keys with the prefix. */
+  readonly count?: number | undefined;
   /** The ID of the key's lease, or "0" for none. */
   readonly lease?: string | undefined;
 }
@@ -56,6 +58,7 @@ const COMPARED_FIELDS = [
   "version",
   "create_revision",
   "mod_revision",
+  "count",
   "lease",
 ];
 const RELATIONS = ["gt", "lt", "ne"];

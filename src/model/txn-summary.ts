@@ -1,6 +1,6 @@
 /** Analyzes a transaction in one pass, for authorization, limits, auditing and the disk check. */
 import { utf8Length } from "../base/bytes";
-import { BASE_LEVEL, HISTORY_LEVEL } from "./levels";
+import { BASE_LEVEL, COUNT_LEVEL, HISTORY_LEVEL } from "./levels";
 import { toBaseCondition } from "./single-key";
 import type { KeySpan, Operation, Txn } from "./txn";
 import type { LeaseId, Value } from "./types";
@@ -68,6 +68,7 @@ class Summary implements TxnSummary {
   #addCompares({ compares }: Txn): void {
     for (const compare of compares) {
       this.compareCount++;
+      if (compare.target === "count") this.level = Math.max(this.level, COUNT_LEVEL);
       this.#addRead(compare);
       if (compare.operand instanceof Uint8Array) this.bytes += compare.operand.length;
     }

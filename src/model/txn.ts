@@ -55,12 +55,15 @@ export interface KeyChange {
 }
 
 /** For a missing key, the numeric targets are 0 and a value comparison always fails. */
-export const COMPARE_TARGETS = ["value", "version", "create", "mod", "lease"] as const;
+export const COMPARE_TARGETS = ["value", "version", "create", "mod", "lease", "count"] as const;
 export type CompareTarget = (typeof COMPARE_TARGETS)[number];
 export const RELATIONS = ["equal", "notEqual", "greater", "less"] as const;
 export type Relation = (typeof RELATIONS)[number];
 
-/** Must hold for every key in the span. An empty span is compared like a missing key. */
+/**
+ * Must hold for every key in the span. An empty span is compared like a missing key. The target
+ * `count` is different: it is the number of keys in the span.
+ */
 export interface Compare extends KeySpan {
   readonly target: CompareTarget;
   readonly relation: Relation;
@@ -157,12 +160,6 @@ export type TxnRefusal = (typeof TXN_REFUSALS)[number];
 
 /** All keys that begin with `prefix`. */
 export const spanOfPrefix = (prefix: Key) => ({ key: prefix, end: endOfPrefix(prefix) });
-
-/** The keys that begin with `prefix` and follow `after`. */
-export const spanAfter = (prefix: Key, after: Key | null): KeySpan => ({
-  key: after !== null && after >= prefix ? (`${after}\0` as Key) : prefix,
-  end: endOfPrefix(prefix),
-});
 
 /** Whether a key lies in a span. */
 export const isWithin = (key: Key, { end, key: start }: KeySpan): boolean =>

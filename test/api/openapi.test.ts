@@ -216,6 +216,7 @@ describe("the OpenAPI document", () => {
     const query = operation("/v1/kv", "get")?.parameters.map(({ name }) => name);
     expect(query).toEqual([
       "prefix",
+      ...["start", "end", "reverse", "count"],
       "limit",
       "cursor",
       "keys_only",

@@ -125,7 +125,12 @@ const restValue = (value: Value | null) =>
       ? value.text
       : value?.bytes;
 
-const REST_FIELDS = { version: "version", create: "create_revision", mod: "mod_revision" };
+const REST_FIELDS = {
+  version: "version",
+  create: "create_revision",
+  mod: "mod_revision",
+  count: "count",
+};
 const REST_RELATIONS = { greater: "gt", less: "lt", notEqual: "ne" };
 
 function restCondition({ end, key, operand, relation, target }: Compare): rest.Condition {
@@ -254,11 +259,12 @@ const ETCD_RELATIONS = {
 } as const;
 
 function etcdCompare({ operand, relation, target, ...span }: Compare): Draft<"Compare"> {
+  if (target === "count") throw new Error("etcd has no condition on a count");
   const isRevision = target === "create" || target === "mod";
   return {
     ...etcdSpan(span),
     result: ETCD_RELATIONS[relation],
-    target: target.toUpperCase() as Uppercase<Compare["target"]>,
+    target: target.toUpperCase() as Uppercase<typeof target>,
     [isRevision ? `${target}_revision` : target]: isRevision
       ? etcdRevision(Number(operand))
       : target === "lease"

@@ -127,7 +127,10 @@ function holds(compare: Compare, store: Store): boolean {
     .filter(exists)
     .map((key) => store.look(key));
   return (present.length > 0 ? present : [gone]).every((version) => {
-    const order = orderOf(version, compare);
+    const order =
+      compare.target === "count"
+        ? present.length - Number(compare.operand)
+        : orderOf(version, compare);
     if (order === null) return false;
     const { relation } = compare;
     if (relation === "equal") return order === 0;
@@ -149,7 +152,7 @@ function orderOf(version: State, { operand, target }: Compare): number | null {
     mod: version.modRevision,
     lease: version.lease,
   };
-  if (target === "value") return null;
+  if (target === "value" || target === "count") return null;
   return fields[target] < operand ? -1 : Number(fields[target] > operand);
 }
 

@@ -1,16 +1,15 @@
 /** Translates HTTP requests about keys into calls of the service, and the results into JSON. */
 import type { Clock } from "../../actors/clock";
-import { fromAnyBase64, latin1Bytes, readLatin1, toBase64Url } from "../../base/bytes";
 import type { TxnResult } from "../../model/command";
 import { invalidRequest, RequestError } from "../../model/errors";
 import { HISTORY_ITEMS_DEFAULT, LIST_BYTES_MAX, LIST_ITEMS_MAX } from "../../model/limits";
 import type { Consistency, RangeResponse, ReadContext, TxnRequest } from "../../model/request";
 import { ALWAYS, deleteTxn, setTxn } from "../../model/single-key";
-import { spanAfter, type Txn } from "../../model/txn";
+import type { Txn } from "../../model/txn";
 import { type Key, type Revision, revision } from "../../model/types";
 import { preconditionFailed } from "../../service/rejections";
 import type { CallOptions, Credentials, Service } from "../../service/service";
-import { keyFromText, prefixFromText } from "../../service/validation";
+import { keyFromText } from "../../service/validation";
 import type { KeyAndValue } from "../http/bodies";
 import { keyNotFound } from "../http/problem";
 import type { Replies, ReplyMetadata } from "../http/replies";
@@ -36,6 +35,7 @@ import {
   setJson,
   txnJsonPieces,
 } from "./json";
+import { encodeCursor, readListRange } from "./list-range";
 
 interface GetRequest {
   readonly credentials: Credentials;
@@ -92,16 +92,19 @@ export class KeyController {
   }
 
   async list(credentials: Credentials, query: (typeof ListQuery)["static"]): Promise<Response> {
-    const prefix = prefixFromText(query.prefix ?? "");
-    const { after, pageRevision } =
-      query.cursor === undefined ? FIRST_PAGE : readCursor(query.cursor, prefix);
+    const { pageRevision, remaining, selection } = readListRange(query);
+    if (query.count && query.cursor !== undefined) {
+      throw invalidRequest("count applies to the first page only; omit it with a cursor");
+    }
     const consistency = readConsistency(query);
     const range = {
       kind: "range",
-      ...spanAfter(prefix, after),
+      ...remaining,
+      selection,
       consistency,
       limit: query.limit ?? LIST_ITEMS_MAX,
       bytesMax: LIST_BYTES_MAX,
+      countsAll: query.count ?? false,
     } as const;
     const readAt = (at: Revision | null) =>
       this.service.call(credentials, { ...range, revision: at }, callOptions(query));
@@ -113,8 +116,7 @@ export class KeyController {
         : await readAt(pageRevision).catch((error) =>
             isUnreadableRevision(error) ? readAt(null) : Promise.reject(error),
           );
-    const keysOnly = query.keys_only ?? false;
-    const texts = listJson(page, { keysOnly, hasHistory: this.service.node.status.hasHistory });
+    const texts = listJson(page, query, this.service.node.status.hasHistory);
     return this.json(texts, replyMetadata(page, consistency), page.release);
   }
 
@@ -226,46 +228,20 @@ function replyMetadata(
 /** Serializes a page of keys incrementally. */
 function* listJson(
   page: RangeResponse,
-  options: { readonly keysOnly: boolean; readonly hasHistory: boolean },
+  query: (typeof ListQuery)["static"],
+  hasHistory: boolean,
 ): Generator<string> {
+  const options = { keysOnly: query.keys_only ?? false };
   yield '{"items":[';
   let separator = "";
   for (const item of page.items) {
     yield separator + keyValueJson(item, options);
     separator = ",";
   }
-  const last = page.items.at(-1);
-  const next =
-    page.more && last !== undefined
-      ? `"${cursorAfter(last.key, options.hasHistory ? page.revision : null)}"`
-      : "null";
-  yield `],"next_cursor":${next},"revision":${page.revision}}`;
-}
-
-/** A decoded cursor: the last key of the previous page, and the revision that it was read at. */
-interface Cursor {
-  readonly after: Key | null;
-  readonly pageRevision: Revision | null;
-}
-const FIRST_PAGE: Cursor = { after: null, pageRevision: null };
-
-/** A cursor's first character selects its format: `1<key>` or `2<revision>:<key>`. */
-const KEY_ONLY = "1";
-const WITH_REVISION = "2";
-
-/** Encodes an opaque cursor. Nodes without history understand only the key-only format. */
-function cursorAfter(key: Key, pageRevision: Revision | null): string {
-  const text = pageRevision === null ? KEY_ONLY + key : `${WITH_REVISION}${pageRevision}:${key}`;
-  return toBase64Url(latin1Bytes(text));
-}
-
-/** Decodes a cursor. Throws `invalid_request` if it is malformed or for another prefix. */
-function readCursor(cursor: string, prefix: Key): Cursor {
-  const text = readLatin1(fromAnyBase64(cursor) ?? new Uint8Array());
-  const [, digits, key = ""] = /^(?:1|2([0-9]{1,16}):)(.+)$/s.exec(text) ?? [];
-  const pageRevision = digits === undefined ? null : revision(Number(digits));
-  const after = key as Key;
-  const isCanonical = key !== "" && cursorAfter(after, pageRevision) === cursor;
-  if (isCanonical && after.startsWith(prefix)) return { after, pageRevision };
-  throw invalidRequest("the cursor is not a next_cursor for this prefix");
+  const last = page.more ? page.items.at(-1)?.key : undefined;
+  const pageRevision = hasHistory ? page.revision : null;
+  const isReverse = query.reverse ?? false;
+  const next = last === undefined ? "null" : `"${encodeCursor({ last, pageRevision, isReverse })}"`;
+  const count = query.count ? `,"count":${page.count}` : "";
+  yield `],"next_cursor":${next},"revision":${page.revision}${count}}`;
 }

@@ -114,7 +114,12 @@ function readSet(part: BodyNode): Operation {
 
 /** Maps a condition's field to its relation. All other fields compare for equality. */
 const RELATION_OF = { gt: "greater", lt: "less", ne: "notEqual" } as const;
-const TARGET_OF = { version: "version", create_revision: "create", mod_revision: "mod" } as const;
+const TARGET_OF = {
+  version: "version",
+  create_revision: "create",
+  mod_revision: "mod",
+  count: "count",
+} as const;
 
 function readCondition(part: BodyNode): readonly Compare[] {
   const body = validate(conditionCheck, part);

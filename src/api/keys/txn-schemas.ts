@@ -27,6 +27,7 @@ const comparableFields = {
   version: optionalCount("How often the key was set since it was created; 0 for an absent key."),
   create_revision: optionalCount("The revision that created the key; 0 for an absent key."),
   mod_revision: optionalCount("The revision that last set the key; 0 for an absent key."),
+  count: optionalCount("The number of keys with the prefix."),
   lease: Type.Optional(
     Type.String({
       pattern: "^(0|[1-9][0-9]{0,19})$",

@@ -6,7 +6,7 @@ import { revision } from "../../model/types";
 import { NO_SLOT } from "./item-memory";
 import type { ReadView } from "./read-view";
 import { versionAt } from "./reads";
-import { satisfiesCompare } from "./txn-applier";
+import { permitsCount, permitsKey } from "./txn-applier";
 
 /** Returns the result that the store would record for the transaction. */
 export function* decideReadOnly(view: ReadView, txn: Txn): Sliced<CommandResult> {
@@ -52,15 +52,15 @@ function* decide(view: ReadView, txn: Txn, decision: Decision): Sliced<void> {
 
 function* holds({ revision: at, state }: ReadView, compare: Compare): Sliced<boolean> {
   const units = compare.operand instanceof Uint8Array ? 1 + compare.operand.length / 1024 : 1;
-  let isEmpty = true;
+  let count = 0;
   for (const [key, id] of state.versions.live(compare, at)) {
     const slot = versionAt(state, key, id, at);
     const item = slot === NO_SLOT ? null : state.versions.open(slot);
     if (item !== null && !item.isTombstone) {
-      if (!satisfiesCompare(item, compare)) return false;
-      isEmpty = false;
+      if (!permitsKey(item, compare)) return false;
+      count++;
     }
     yield units;
   }
-  return !isEmpty || satisfiesCompare(null, compare);
+  return permitsCount(count, compare);
 }

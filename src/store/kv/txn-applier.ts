@@ -101,7 +101,7 @@ export class TxnApplier {
     const { versions } = this.#state;
     const { operand } = compare;
     const units = operand instanceof Uint8Array ? 1 + (operand.length >> 10) : 1;
-    let isEmpty = true;
+    let count = 0;
     const keys = this.#isLimited
       ? versions.retained(compare)
       : versions.live(compare, this.#before);
@@ -109,11 +109,11 @@ export class TxnApplier {
       if (this.#isLimited) this.#compared += this.#computeWeight(id);
       if (this.#compared > WEIGHT_MAX) return false;
       const item = this.#read(id);
-      if (item !== null && !satisfiesCompare(item, compare)) return false;
-      isEmpty &&= item === null;
+      if (item !== null && !permitsKey(item, compare)) return false;
+      if (item !== null) count++;
       yield units;
     }
-    return !isEmpty || satisfiesCompare(null, compare);
+    return permitsCount(count, compare);
   }
 
   #validateStep(step: Exclude<Step, { op: "delete" }>): TxnRefusal | null {
@@ -217,7 +217,19 @@ export function satisfiesCompare(
   { operand, relation, target }: Compare,
 ): boolean {
   const order = compareTarget(item, target, operand);
-  if (order === null) return false;
+  return order !== null && hasRelation(order, relation);
+}
+
+/** A condition on a span holds if it permits each of its keys, and then their number. */
+export const permitsKey = (item: ItemFields, compare: Compare): boolean =>
+  compare.target === "count" || satisfiesCompare(item, compare);
+
+export const permitsCount = (count: number, compare: Compare): boolean =>
+  compare.target === "count"
+    ? hasRelation(count - Number(compare.operand), compare.relation)
+    : count > 0 || satisfiesCompare(null, compare);
+
+function hasRelation(order: number, relation: Compare["relation"]): boolean {
   switch (relation) {
     case "equal":
       return order === 0;
@@ -241,6 +253,8 @@ function compareTarget(
     return compareBytes(item.bytes.subarray(item.valueStart, item.valueEnd), operand);
   }
   switch (target) {
+    case "count":
+      return compareNumbers(item === null ? 0 : 1, operand);
     case "version":
       return compareNumbers(item?.version, operand);
     case "create":

@@ -47,6 +47,8 @@ interface Params {
 /** Keys that only transactions write. The checker cannot model puts that keep a value. */
 const OWN_KEYS = ["own", "own-1"] as const;
 const DEPTH_MAX = 3;
+/** Conditions on a count come from the client's `transact`. */
+const KEY_TARGETS = COMPARE_TARGETS.filter((target) => target !== "count");
 
 /** A client changes and reads several keys at once. */
 export const transact: ActionKind<Params> = {
@@ -100,7 +102,7 @@ class Draft {
     const random = this.#random;
     const names = this.#anyNames();
     const relation = random.pick(RELATIONS);
-    const target = random.pick(COMPARE_TARGETS);
+    const target = random.pick(KEY_TARGETS);
     if (target === "value")
       return { ...names, target, relation, operand: `v${random.whole(1, 9)}` };
     const operand = random.pick(target === "mod" ? ["seen", "seen", 0] : [0, 0, 1, 2, 20]);

@@ -1,5 +1,5 @@
 /** Reads pages of keys from a projection, as `GET /v1/kv` does. */
-import { spanAfter } from "../../../src/model/txn";
+import { endOfPrefix } from "../../../src/model/key";
 import type { Key, KeyValue, Revision } from "../../../src/model/types";
 import type { KvProjection } from "../../../src/store/kv/kv-projection";
 
@@ -20,3 +20,9 @@ export function pageOf(kv: KvProjection, { after, prefix, ...options }: KeyRange
   const range = kv.range({ ...spanAfter(prefix, after), ...options });
   return { items: range.items(), more: range.more };
 }
+
+/** The keys that begin with `prefix` and follow `after`. */
+export const spanAfter = (prefix: Key, after: Key | null) => ({
+  key: after !== null && after >= prefix ? (`${after}\0` as Key) : prefix,
+  end: endOfPrefix(prefix),
+});

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { setTxn } from "../../../src/model/single-key";
-import { spanAfter } from "../../../src/model/txn";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { AppliedLog } from "./applied-log";
+import { spanAfter } from "./pages";
 
 const KEYS = ["a", "a\0", "a/1", "a\xff", "a\xff\xff", "b", "\xff", "\xff\xff"];
 const BOUNDS = ["", "a/", "a/0", "c", ...KEYS];
