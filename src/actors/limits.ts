@@ -12,7 +12,7 @@ import { defaultLagLimits } from "./health/replication-lag";
 import { defaultSyncLimits } from "./health/slow-disk-detector";
 import { defaultComparisonLimits } from "./health/state-comparison";
 import { defaultCompactorLimits } from "./history-compactor";
-import { defaultExpiryLimits } from "./leases/lease-expiry";
+import { defaultExpiryLimits } from "./leases/expiry";
 import { defaultRenewalLimits } from "./leases/renewals";
 import { defaultLevelLimits } from "./levels";
 import { defaultClusterViewLimits } from "./members/cluster-view";

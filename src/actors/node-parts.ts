@@ -16,7 +16,7 @@ import { ReplicationLag } from "./health/replication-lag";
 import { StateComparison } from "./health/state-comparison";
 import { HistoryCompactor } from "./history-compactor";
 import { ClusterTime } from "./leases/cluster-time";
-import { LeaseExpiry } from "./leases/lease-expiry";
+import { Expiry } from "./leases/expiry";
 import { Renewals } from "./leases/renewals";
 import { LevelWaiters } from "./level-waiters";
 import { Levels } from "./levels";
@@ -155,7 +155,7 @@ function listModules(options: NodeSettings, parts: CoreParts, events: NodeEvents
     new MemoryCheck({ clock, limits, projection, onFailure: events.onFailure }),
     new HistoryCompactor({ clock, history, host, limits, projection, proposals, quota }),
     new ResultEvictor({ clock, host, limits, projection, proposals, quota, time }),
-    new LeaseExpiry({ clock, host, limits, projection, proposals, time }),
+    new Expiry({ clock, host, limits, projection, proposals, time }),
     parts.watches,
     parts.commitNotifier,
     parts.renewals,

@@ -130,7 +130,7 @@ export class StateReader implements Module {
       done(resultWithoutState(request.command, stored));
       return;
     }
-    const view = this.#options.projection.openRead();
+    const view = this.#options.projection.openRead(this.#options.time.timeMs);
     this.#runner.readWriteResults({ view, work: searchTxn(view, request, stored) }, (result) =>
       done(result instanceof RequestError ? resultWithoutState(request.command, stored) : result),
     );
@@ -219,10 +219,10 @@ export class StateReader implements Module {
     find: Find<Response>,
     revisionMin = 0,
   ): Search<Response> | RequestError {
-    const { clock, projection, rounds } = this.#options;
+    const { clock, projection, rounds, time } = this.#options;
     const error = this.checkRevision(options.revision ?? null);
     if (error !== null) return error;
-    const view = projection.openRead();
+    const view = projection.openRead(time.timeMs);
     const revision = options.revision ?? view.revision;
     view.include(revision);
     const reported = options.revision ?? (Math.max(revision, revisionMin) as Revision);

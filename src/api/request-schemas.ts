@@ -13,6 +13,7 @@ import {
   LOG_ITEMS_DEFAULT,
   LOG_ITEMS_MAX,
 } from "../model/limits";
+import { KEEP_TTL_DESCRIPTION, ttlFields } from "./keys/ttl";
 import { JsonValue, Key, LEASE_PATTERN, noExtraProperties } from "./schemas";
 
 interface WholeNumber {
@@ -103,6 +104,8 @@ export const NoQuery = t.Object({}, noExtraProperties);
 export const SetQuery = t.Object(
   {
     lease: t.Optional(lease("lease", "Attaches the key to this lease.")),
+    ttl: ttlFields.ttl,
+    keep_ttl: flag("keep_ttl", KEEP_TTL_DESCRIPTION),
     timeout,
   },
   noExtraProperties,
@@ -256,7 +259,7 @@ export const LockParams = t.Object({
 export const LeaseParams = t.Object({ lease: lease("lease", "The lease ID.") });
 export const MemberParams = t.Object({ id: wholeNumber(memberIds) });
 
-export const SetBody = Type.Object({ key: Key, value: JsonValue }, noExtraProperties);
+export const SetBody = Type.Object({ key: Key, value: JsonValue, ...ttlFields }, noExtraProperties);
 export const CompactBody = Type.Object(
   {
     revision: Type.Integer({

@@ -128,11 +128,16 @@ export const keyMetadata = {
   lease: Type.Optional({ ...Lease, description: "The lease that the key is attached to, if any." }),
 };
 
+const expiresInMs = Type.Optional(
+  describedCount("The time until the key expires, if it has a TTL. Only reads report it."),
+);
+
 export const KeyValueAnswer = named("KeyValue", "A key with its value and revisions.", {
   ...keyFields,
   value: JsonValue,
   encoding: Encoding,
   ...keyMetadata,
+  expires_in_ms: expiresInMs,
 });
 export const ListedKey = named(
   "ListedKey",
@@ -142,6 +147,7 @@ export const ListedKey = named(
     value: Type.Optional(JsonValue),
     encoding: Encoding,
     ...keyMetadata,
+    expires_in_ms: expiresInMs,
   },
 );
 export const NotModified = Type.Null({ description: "The client's copy is current." });

@@ -54,6 +54,8 @@ export interface KeyValue<Value = StoredValue> {
   version: number;
   /** The lease that the key is attached to, if any. */
   lease?: string;
+  /** The time until the key expires, if it has a TTL. Only reads report it. */
+  expires_in_ms?: number;
 }
 export const isKeyValue: is.Shape<KeyValue> = is.shape(
   is.objectWithValue({
@@ -64,6 +66,7 @@ export const isKeyValue: is.Shape<KeyValue> = is.shape(
     mod_revision: is.number,
     version: is.number,
     lease: is.optional(is.string),
+    expires_in_ms: is.optional(is.number),
   }),
 );
 
@@ -82,6 +85,8 @@ export interface ListedKey<Value = StoredValue> {
   version: number;
   /** The lease that the key is attached to, if any. */
   lease?: string;
+  /** The time until the key expires, if it has a TTL. Only reads report it. */
+  expires_in_ms?: number;
 }
 export const isListedKey: is.Shape<ListedKey> = is.shape(
   is.objectWithValue({
@@ -92,6 +97,7 @@ export const isListedKey: is.Shape<ListedKey> = is.shape(
     mod_revision: is.number,
     version: is.number,
     lease: is.optional(is.string),
+    expires_in_ms: is.optional(is.number),
   }),
 );
 
@@ -506,6 +512,10 @@ export interface OperationAnswer<Value = StoredValue> {
   key_encoding?: "base64";
   /** The result of `set`. */
   version?: number;
+  /** The result of `touch`. `touched` is false if the key is absent. */
+  touched?: boolean;
+  /** The result of `increment`: the new value. */
+  value?: number;
   /** The result of `delete` or `delete_prefix`: how many keys were deleted. */
   deleted?: number;
   /** The result of `get`; null if the key is absent. */
@@ -524,6 +534,8 @@ export const isOperationAnswer: is.Shape<OperationAnswer> = is.shape(
     key: is.optional(is.string),
     key_encoding: is.optional(is.string),
     version: is.optional(is.number),
+    touched: is.optional(is.boolean),
+    value: is.optional(is.number),
     deleted: is.optional(is.number),
     item: is.optional(is.anyOf(isKeyValue, is.equal(null))),
     items: is.optional(is.listOf(isListedKey)),

@@ -4,7 +4,12 @@ import { type AttemptContext, clientError, isDenial } from "./error-mapping";
 import type { ClientError } from "./errors";
 
 /** These results are cached under the idempotency key, so they hold for every attempt. */
-const CACHED_CODES: ReadonlySet<string> = new Set(["precondition_failed", "idempotency_mismatch"]);
+const CACHED_CODES: ReadonlySet<string> = new Set([
+  "precondition_failed",
+  "idempotency_mismatch",
+  "not_an_integer",
+  "integer_overflow",
+]);
 
 /** These errors are never retried. For `lock_held`, the node has already waited for the lock. */
 const FINAL_CODES: ReadonlySet<string> = new Set([

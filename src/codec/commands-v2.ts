@@ -13,12 +13,16 @@
  *     [2, 8, level]                                                       raise it beyond 4
  *     [2, 9, nonce]                                                       open a client session
  *     [2, 10]                                                             evict old cached results
+ *     [2, 11, keys]                                                       delete expired keys
  *
  *     compare    [target, relation, key, end | nil, operand]
  *     operation  [0, key, end | nil, limit, revision, keysOnly, countOnly]     range
  *                [1, key, valueKind | nil, payload | nil, lease | nil, wantsPrevious]     put
  *                [2, key, end | nil, wantsPrevious]                            delete
  *                [3, compares, success, failure]                              nested txn
+ *                [4, the fields of a put, ttlMs | nil]                         put; nil keeps the TTL
+ *                [5, key, ttlMs]                                               touch
+ *                [6, key, isNegative, absolute, ttlMs | nil]                   increment
  *
  * Targets, relations and kinds of value are encoded as their indexes in the lists in `txn.ts` and
  * `types.ts`, so those lists must never be reordered.
@@ -31,6 +35,7 @@ import { HISTORY_LEVEL, LEVEL_MAX } from "../model/levels";
 import {
   COMPARE_TARGETS,
   type Compare,
+  KEEP_TTL,
   type KeySpan,
   type Operation,
   RELATIONS,
@@ -49,6 +54,7 @@ import {
 import { decodeAccess, encodeAccess } from "./access";
 import type { ByteReader } from "./byte-reader";
 import { ByteWriter, type Field } from "./byte-writer";
+import { signedInteger } from "./field-types";
 
 export const VERSION_2 = 2;
 const RAISE_LEVEL = 0;
@@ -65,15 +71,19 @@ const FINISH_RESTORE = 7;
 const RAISE_FURTHER = 8;
 const OPEN_SESSION = 9;
 const EVICT_RESULTS = 10;
+const EXPIRE_KEYS = 11;
 /** Number of fields by opcode, including the version and the opcode. */
-const COMMAND_FIELDS = [3, 4, 5, 4, 3, 4, 5, 4, 3, 3, 2];
+const COMMAND_FIELDS = [3, 4, 5, 4, 3, 4, 5, 4, 3, 3, 2, 3];
 
 const RANGE = 0;
 const PUT = 1;
 const DELETE = 2;
 const NESTED_TXN = 3;
+const PUT_WITH_TTL = 4;
+const TOUCH = 5;
+const INCREMENT = 6;
 /** Number of fields by operation code. */
-const OPERATION_FIELDS = [7, 6, 4, 4];
+const OPERATION_FIELDS = [7, 6, 4, 4, 7, 3, 5];
 
 /** The decoder's nesting limit. The limit for clients, `TXN_DEPTH_MAX`, is lower. */
 const DEPTH_MAX = 16;
@@ -93,6 +103,8 @@ function commandFields(command: Command): Field {
       ];
     case "evictResults":
       return [VERSION_2, EVICT_RESULTS];
+    case "expireKeys":
+      return [VERSION_2, EXPIRE_KEYS, command.keys.map(keyToBytes)];
     case "finishRestore":
       return [VERSION_2, FINISH_RESTORE, command.clusterId, command.revision];
     case "openSession":
@@ -136,9 +148,18 @@ function operationFields(operation: Operation): Field {
       return [RANGE, keyToBytes(key), endField(end), limit, revision, keysOnly, countOnly];
     }
     case "put": {
-      const { key, lease, value, wantsPrevious } = operation;
+      const { key, lease, ttl, value, wantsPrevious } = operation;
       const kind = value === null ? null : VALUE_KINDS.indexOf(value.kind);
-      return [PUT, keyToBytes(key), kind, toPayload(value), lease, wantsPrevious];
+      const fields = [keyToBytes(key), kind, toPayload(value), lease, wantsPrevious];
+      if (ttl === undefined) return [PUT, ...fields];
+      return [PUT_WITH_TTL, ...fields, ttl === KEEP_TTL ? null : ttl];
+    }
+    case "touch":
+      return [TOUCH, keyToBytes(operation.key), operation.ttlMs];
+    case "increment": {
+      const fields: Field[] = [INCREMENT, keyToBytes(operation.key)];
+      signedInteger.write(fields, operation.by);
+      return [...fields, operation.ttlMs];
     }
     case "delete":
       return [DELETE, keyToBytes(operation.key), endField(operation.end), operation.wantsPrevious];
@@ -205,6 +226,8 @@ function readCommand(reader: ByteReader, fields: number): Command {
       return { op: "openSession", idempotencyKey: null, nonce: reader.text() };
     case EVICT_RESULTS:
       return { op: "evictResults", idempotencyKey: null };
+    case EXPIRE_KEYS:
+      return { op: "expireKeys", idempotencyKey: null, keys: reader.items(readKey) };
     case FINISH_RESTORE: {
       const fields = { clusterId: clusterId(reader.text()), revision: revision(reader.integer()) };
       return { op: "finishRestore", idempotencyKey: null, ...fields };
@@ -250,11 +273,20 @@ function readOperation(reader: ByteReader, depth: number): Operation {
       };
       return { op: "range", ...span, options };
     }
-    case PUT: {
+    case PUT:
+    case PUT_WITH_TTL: {
       const key = readKey(reader);
       const value = readValue(reader);
       const lease = reader.nil() ? null : readLease(reader);
-      return { op: "put", key, value, lease, wantsPrevious: reader.boolean() };
+      const put = { op: "put", key, value, lease, wantsPrevious: reader.boolean() } as const;
+      return kind === PUT ? put : { ...put, ttl: reader.nil() ? KEEP_TTL : reader.positive() };
+    }
+    case TOUCH:
+      return { op: "touch", key: readKey(reader), ttlMs: reader.positive() };
+    case INCREMENT: {
+      const key = readKey(reader);
+      const by = signedInteger.read(reader);
+      return { op: "increment", key, by, ttlMs: reader.nil() ? null : reader.positive() };
     }
     case DELETE:
       return { op: "delete", ...readSpan(reader), wantsPrevious: reader.boolean() };

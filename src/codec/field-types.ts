@@ -41,6 +41,11 @@ const single = <T extends Field>(read: (reader: ByteReader) => T): FieldType<T> 
 
 /** An integer from 0 to 2^53 - 1. */
 export const integer = <T extends number = number>() => single((reader) => reader.integer() as T);
+/** A safe integer, as two fields: whether it is negative, and its absolute value. */
+export const signedInteger: FieldType<number> = {
+  write: (fields, value) => fields.push(value < 0, Math.abs(value)),
+  read: (reader) => (reader.boolean() ? -reader.positive() : reader.integer()),
+};
 /** A lease ID. */
 export const lease = single((reader) => leaseId(reader.longInteger()));
 /** A positive integer. */

@@ -3,7 +3,17 @@
 import type { CommandResult } from "../model/command";
 import { TXN_REFUSALS } from "../model/txn";
 import type { LogIndex, Revision, Term } from "../model/types";
-import { boolean, integer, lease, list, oneOf, stringEnum, text } from "./field-types";
+import {
+  appended,
+  boolean,
+  integer,
+  lease,
+  list,
+  oneOf,
+  signedInteger,
+  stringEnum,
+  text,
+} from "./field-types";
 
 /** Maximum number of transactions in one command, including nested ones. */
 const PATH_MAX = 65_536;
@@ -15,7 +25,12 @@ export const commandResult = oneOf<CommandResult>({
   deleted: { ...decision, deleted: boolean },
   preconditionFailed: { ...decision, modRevision: revision },
   idempotencyMismatch: decision,
-  txn: { ...decision, path: text(PATH_MAX), changes: integer() },
+  txn: {
+    ...decision,
+    path: text(PATH_MAX),
+    changes: integer(),
+    returned: appended(list(signedInteger), undefined),
+  },
   refused: { ...decision, reason: stringEnum(TXN_REFUSALS) },
   compacted: { ...decision, compactedRevision: revision },
   levelRaised: { ...decision, level: integer() },

@@ -42,7 +42,7 @@ export function fromLongForm(txn: Txn): Txn {
 function isAttempt({ compares, failure, success }: Txn, key: Key): boolean {
   const [write] = success;
   if (write === undefined || success.length > 1 || failure.length > 0) return false;
-  if (write.op === "txn" || write.op === "range" || write.wantsPrevious) return false;
+  if ((write.op !== "put" && write.op !== "delete") || write.wantsPrevious) return false;
   const isComplete =
     write.op === "put" ? write.value !== null && write.lease !== null : write.end === null;
   return (

@@ -1,5 +1,6 @@
 /** Translates etcd's transactions to Balsa's, and the results back. */
 
+import { AssertionError } from "../base/assert";
 import { UNRECOGNIZED } from "../grpc/schema";
 import { RequestError } from "../model/errors";
 import { bytesToKey } from "../model/key";
@@ -204,6 +205,9 @@ export function toEtcdResponses(
           },
         };
       }
+      case "touch":
+      case "increment":
+        throw new AssertionError(`etcd's transactions have no ${result.op}`);
       case "txn": {
         const { results: inner, succeeded } = result;
         const nested = request?.request_txn;

@@ -1,7 +1,7 @@
 /** The commands that change the replicated state, and their results. */
 import type { Access } from "./account";
 import type { OperationResult, Txn, TxnRefusal } from "./txn";
-import type { ClusterId, LeaseId, LogIndex, Revision, Term } from "./types";
+import type { ClusterId, Key, LeaseId, LogIndex, Revision, Term } from "./types";
 
 /** Replaces all accounts, unless they have changed since `expectedIndex`. */
 export interface AccessCommand {
@@ -46,6 +46,12 @@ export interface RevokeCommand {
   /** If true, only expired leases are revoked, because a renewal may have been applied first. */
   readonly isExpiry: boolean;
 }
+/** Deletes those of the keys whose TTL has run out. The leader proposes it. */
+export interface ExpireKeysCommand {
+  readonly op: "expireKeys";
+  readonly idempotencyKey: null;
+  readonly keys: readonly Key[];
+}
 /** Opens a client session; see `session.ts`. */
 export interface OpenSessionCommand {
   readonly op: "openSession";
@@ -81,6 +87,7 @@ export type Command =
   | GrantCommand
   | RenewCommand
   | RevokeCommand
+  | ExpireKeysCommand
   | OpenSessionCommand
   | AccessCommand;
 
@@ -125,15 +132,22 @@ export type CommandResult =
   | ({ readonly kind: "idempotencyMismatch" } & CommitInfo)
   /**
    * `path` has one digit per transaction, outermost first: "1" if its conditions held, else "0".
+   * `returned` has a number for each increment (the new value) and touch (1 if the key existed) that
+   * ran, so that a retry gets them even after compaction. It is absent if there are none.
    */
-  | ({ readonly kind: "txn"; readonly path: string; readonly changes: number } & CommitInfo)
+  | ({
+      readonly kind: "txn";
+      readonly path: string;
+      readonly changes: number;
+      readonly returned?: readonly number[] | undefined;
+    } & CommitInfo)
   | ({ readonly kind: "refused"; readonly reason: TxnRefusal } & CommitInfo)
   | ({ readonly kind: "compacted"; readonly compactedRevision: Revision } & CommitInfo)
   | ({ readonly kind: "levelRaised"; readonly level: number } & CommitInfo)
   | ({ readonly kind: "granted"; readonly lease: LeaseId } & CommitInfo)
   /** The TTL of each lease, or 0 if the lease does not exist. */
   | ({ readonly kind: "renewed"; readonly ttlsMs: readonly number[] } & CommitInfo)
-  /** `changes` is the number of deleted keys. */
+  /** Leases were revoked or keys expired. `changes` is the number of deleted keys. */
   | ({ readonly kind: "revoked"; readonly changes: number } & CommitInfo)
   | ({ readonly kind: "sessionOpened" } & CommitInfo)
   | ({ readonly kind: "accessChanged" } & CommitInfo);

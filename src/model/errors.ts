@@ -22,6 +22,8 @@ export const REQUEST_ERROR_CODES = [
   "compacted",
   "not_enabled",
   "precondition_failed",
+  "not_an_integer",
+  "integer_overflow",
   "too_large",
   "unsupported_encoding",
   "idempotency_mismatch",

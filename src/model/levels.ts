@@ -14,6 +14,8 @@ export const OWNER_LEVEL = 5;
 export const SESSION_LEVEL = OWNER_LEVEL;
 /** The same level adds conditions on the number of keys with a prefix. */
 export const COUNT_LEVEL = OWNER_LEVEL;
+/** It also adds TTLs for keys, and the operations touch and increment. */
+export const TTL_LEVEL = OWNER_LEVEL;
 
 /** The highest level that this version can apply. The handshake reports it to other members. */
 export const LEVEL_MAX = OWNER_LEVEL;

@@ -55,6 +55,9 @@ export const SHARED_STREAM_BYTES_MAX = 2 * 1024 * 1024;
 /** A shorter TTL is raised to the minimum. The maximum is the same as etcd's. */
 export const LEASE_TTL_MS_MIN = 2_000;
 export const LEASE_TTL_MS_MAX = 9_000_000_000_000;
+/** The range of the TTL of a key. */
+export const KEY_TTL_MS_MIN = 1;
+export const KEY_TTL_MS_MAX = LEASE_TTL_MS_MAX;
 /** How long a request may wait for a lock. */
 export const LOCK_WAIT_MS_MAX = 600_000;
 /** TTL of the lease that is created for a lock, unless the request specifies one. */

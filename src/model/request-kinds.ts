@@ -254,6 +254,7 @@ const COMMANDS: { readonly [Op in Command["op"]]: CommandRules<Op> } = {
   raiseLevel: LEADER_COMMAND,
   finishRestore: LEADER_COMMAND,
   evictResults: LEADER_COMMAND,
+  expireKeys: LEADER_COMMAND,
 };
 const REQUESTS: { readonly [Kind in ServiceKind]: RequestRules<Kind> } = REQUEST_KINDS;
 

@@ -1,5 +1,5 @@
 /** Builds the transactions for a set or delete of one key, with or without a condition. */
-import type { Compare, DeleteOperation, PutOperation, Txn } from "./txn";
+import type { Compare, DeleteOperation, PutOperation, PutTtl, Txn } from "./txn";
 import { type Key, type LeaseId, NO_LEASE, type Revision, type Value } from "./types";
 
 /** A comparison with the key that is written. */
@@ -33,9 +33,17 @@ export const unlessRevision = (...revisions: readonly Revision[]): Precondition 
   revisions.map((operand) => ({ target: "mod", relation: "notEqual", operand })),
 ];
 
-/** Sets a key. Without a lease the key becomes permanent. */
-export const setTxn = (key: Key, value: Value, when = ALWAYS, lease: LeaseId = NO_LEASE): Txn =>
-  singleKeyTxn({ op: "put", key, value, lease, wantsPrevious: false }, when);
+/** Sets a key. Without a lease or a TTL the key becomes permanent. */
+export function setTxn(
+  key: Key,
+  value: Value,
+  when = ALWAYS,
+  lease: LeaseId = NO_LEASE,
+  ttl?: PutTtl,
+): Txn {
+  const put: PutOperation = { op: "put", key, value, lease, wantsPrevious: false };
+  return singleKeyTxn(ttl === undefined ? put : { ...put, ttl }, when);
+}
 
 export const deleteTxn = (key: Key, when = ALWAYS): Txn =>
   singleKeyTxn({ op: "delete", key, end: null, wantsPrevious: false }, when);
@@ -71,7 +79,7 @@ export function toBaseCondition(txn: Txn): BaseCondition | undefined {
   const { compares, isSingleKey, success } = txn;
   const write = success[0];
   if (isSingleKey !== true || write === undefined || write.op === "txn") return undefined;
-  if (write.op === "put" && write.lease !== NO_LEASE) return undefined;
+  if (write.op === "put" && (write.lease !== NO_LEASE || write.ttl !== undefined)) return undefined;
   const first = compares[0];
   if (first === undefined) return null;
   if (first.relation !== "equal") return undefined;

@@ -1,6 +1,6 @@
 /** Analyzes a transaction in one pass, for authorization, limits, auditing and the disk check. */
 import { utf8Length } from "../base/bytes";
-import { BASE_LEVEL, COUNT_LEVEL, HISTORY_LEVEL } from "./levels";
+import { BASE_LEVEL, COUNT_LEVEL, HISTORY_LEVEL, TTL_LEVEL } from "./levels";
 import { toBaseCondition } from "./single-key";
 import type { KeySpan, Operation, Txn } from "./txn";
 import type { LeaseId, Value } from "./types";
@@ -21,7 +21,7 @@ export interface TxnSummary {
   /** 1 without nested transactions. */
   readonly depth: number;
   readonly isReadOnly: boolean;
-  /** Whether it has no put, and therefore cannot add data. */
+  /** Whether it only reads and deletes, and therefore cannot add data. */
   readonly onlyDeletes: boolean;
   /** Whether it reads at an explicit revision. */
   readonly readsHistory: boolean;
@@ -103,6 +103,17 @@ class Summary implements TxnSummary {
           this.bytes += key.length + bytes;
           this.largestValueBytes = Math.max(this.largestValueBytes, bytes);
           this.onlyDeletes = false;
+          if (operation.ttl !== undefined) this.level = Math.max(this.level, TTL_LEVEL);
+          break;
+        }
+        case "touch":
+        case "increment": {
+          // The result reveals the value, or that the key exists.
+          const span = { key: operation.key, end: null };
+          this.#addRead(span);
+          this.writes.push(span);
+          this.onlyDeletes = false;
+          this.level = Math.max(this.level, TTL_LEVEL);
           break;
         }
         default:

@@ -86,14 +86,35 @@ export interface RangeOperation extends KeySpan {
   /** Not stored in the log, because only the node that received the request reads the results. */
   readonly selection?: Selection | undefined;
 }
+/** Keeps the deadline of the key, if it has one. */
+export const KEEP_TTL = "keep";
+/** A new TTL in ms, or `KEEP_TTL`. */
+export type PutTtl = number | typeof KEEP_TTL;
+
 export interface PutOperation {
   readonly op: "put";
   readonly key: Key;
   /** null keeps the current value. */
   readonly value: Value | null;
-  /** null keeps the current lease. */
+  /** null keeps the current lease, and by default also the TTL. */
   readonly lease: LeaseId | null;
+  /** By default, the key loses its TTL. */
+  readonly ttl?: PutTtl | undefined;
   readonly wantsPrevious: boolean;
+}
+/** Gives a key a new TTL in a new version with the same value. It skips an absent key. */
+export interface TouchOperation {
+  readonly op: "touch";
+  readonly key: Key;
+  readonly ttlMs: number;
+}
+/** Adds to an integer, and keeps its lease and TTL. A key that is absent or due is created. */
+export interface IncrementOperation {
+  readonly op: "increment";
+  readonly key: Key;
+  readonly by: number;
+  /** Applies only if the key is created. */
+  readonly ttlMs: number | null;
 }
 export interface DeleteOperation extends KeySpan {
   readonly op: "delete";
@@ -112,7 +133,12 @@ export interface Txn {
 export interface TxnOperation extends Txn {
   readonly op: "txn";
 }
-export type Operation = RangeOperation | PutOperation | DeleteOperation | TxnOperation;
+/** An operation that can give one key a new value or TTL. */
+export type KeyWrite = PutOperation | TouchOperation | IncrementOperation;
+export type Operation = RangeOperation | KeyWrite | DeleteOperation | TxnOperation;
+
+export const isKeyWrite = (operation: Operation): operation is KeyWrite =>
+  operation.op === "put" || operation.op === "touch" || operation.op === "increment";
 
 /** The result of one operation. It is computed for a waiting caller and is not replicated. */
 export type OperationResult =
@@ -124,6 +150,8 @@ export type OperationResult =
       readonly count: number;
     }
   | { readonly op: "put"; readonly version: number; readonly previous: KeyValue | null }
+  | { readonly op: "touch"; readonly touched: boolean }
+  | { readonly op: "increment"; readonly value: number }
   | { readonly op: "delete"; readonly deleted: number; readonly previous: Sequence<KeyValue> }
   | {
       readonly op: "txn";
@@ -155,6 +183,9 @@ export const TXN_REFUSALS = [
   "tooManySessions",
   /** The chosen branch would give a key two versions at one revision. */
   "keyWrittenTwice",
+  /** The next two reasons concern increments. */
+  "notAnInteger",
+  "integerOverflow",
 ] as const;
 export type TxnRefusal = (typeof TXN_REFUSALS)[number];
 

@@ -80,6 +80,8 @@ export interface KeyValue {
   readonly version: number;
   /** Absent if the key has no lease. */
   readonly lease?: LeaseId;
+  /** What remains of the key's TTL. Absent if it has none, and in watch events and history. */
+  readonly expiresInMs?: number;
 }
 
 /** `host:port` of a TCP listener. */

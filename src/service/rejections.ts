@@ -56,6 +56,13 @@ function errorForReason(reason: TxnRefusal): RequestError {
       );
     case "keyWrittenTwice":
       return invalidRequest("the transaction writes a key twice");
+    case "notAnInteger":
+      return refused("not_an_integer", "cannot increment a key whose value is not an integer");
+    case "integerOverflow":
+      return refused(
+        "integer_overflow",
+        `a counter must stay between ${Number.MIN_SAFE_INTEGER} and ${Number.MAX_SAFE_INTEGER}`,
+      );
     case "compacted":
       return compacted("the revision is compacted");
     case "futureRevision":

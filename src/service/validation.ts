@@ -127,6 +127,8 @@ function collectOperationWrites(operation: Operation): Writes {
     case "range":
       return { puts: new Set(), deletes: [] };
     case "put":
+    case "touch":
+    case "increment":
       return { puts: new Set([operation.key]), deletes: [] };
     case "delete":
       return { puts: new Set(), deletes: [operation] };

@@ -1,4 +1,4 @@
-/** Request timeouts. Lease expiry is separate, in `leases/lease-expiry.ts`. */
+/** Request timeouts. The expiry of leases and keys is separate, in `leases/expiry.ts`. */
 import type { Clock } from "../clock";
 
 export interface Deadline {

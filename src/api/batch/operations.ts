@@ -19,6 +19,7 @@ import { readLease, readTimeoutMs } from "../http/requests";
 import { fieldSource, parseStrictJson, type StrictJson } from "../http/strict-json";
 import { assertSucceeded } from "../keys/controller";
 import { deleteJson, keyValueJson, setJson, txnJson, txnJsonPieces } from "../keys/json";
+import { readPutTtl } from "../keys/ttl";
 import { readTxn } from "../keys/txn-body";
 import { BATCH_OPERATIONS } from "./schemas";
 
@@ -72,7 +73,8 @@ const RUNNERS: { readonly [Name in Kind]: Runner<Name> } = {
     const written = valueField(json);
     const value = body.encoding === undefined ? written : decodeBase64Value(written);
     const lease = body.lease === undefined ? undefined : readLease(body.lease);
-    const result = await write(batch, body, setTxn(key, value, conditionOf(body), lease));
+    const txn = setTxn(key, value, conditionOf(body), lease, readPutTtl(body));
+    const result = await write(batch, body, txn);
     assertSucceeded(result);
     return { status: 200, body: () => setJson(key, result) };
   },

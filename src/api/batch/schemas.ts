@@ -1,6 +1,7 @@
 /** Request and response schemas of `POST /v1/batch`. Each describes one line of JSON. */
 import { Type } from "@sinclair/typebox";
 import { DURATION_PATTERN } from "../../base/durations";
+import { ttlFields } from "../keys/ttl";
 import { TxnAnswer } from "../keys/txn-schemas";
 import { TIMEOUT_RULE } from "../request-schemas";
 import {
@@ -57,6 +58,7 @@ export const BATCH_OPERATIONS = {
       value: JsonValue,
       encoding: Encoding,
       lease: Type.Optional(Lease),
+      ...ttlFields,
       ...keyWriteFields,
     },
     noExtraProperties,

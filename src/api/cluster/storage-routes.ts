@@ -151,5 +151,6 @@ const COMMAND_NAMES = {
   grant: "GRANT LEASE",
   renew: "RENEW LEASES",
   revoke: "REVOKE LEASES",
+  expireKeys: "EXPIRE KEYS",
   access: "ACCOUNTS",
 } as const;

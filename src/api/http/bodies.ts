@@ -7,11 +7,12 @@ import { parseDurationMs } from "../../base/durations";
 import { invalidRequest, refused } from "../../model/errors";
 import { LOCK_TTL_MS_DEFAULT, SMALL_BODY_BYTES_MAX } from "../../model/limits";
 import type { LockRequest } from "../../model/service-request";
-import type { Txn } from "../../model/txn";
+import type { PutTtl, Txn } from "../../model/txn";
 import type { Key, LeaseId, Value } from "../../model/types";
 import { keyFromText } from "../../service/validation";
 import { LockBody, ProclaimBody } from "../coordination/schemas";
 import { parseBase64 } from "../keys/json";
+import { readPutTtl } from "../keys/ttl";
 import { readTxn } from "../keys/txn-body";
 import { SetBody } from "../request-schemas";
 import { schemaError } from "./problem";
@@ -53,12 +54,13 @@ export interface KeyAndValue {
   readonly key: Key;
   readonly value: Value;
   readonly lease?: LeaseId | undefined;
+  readonly ttl?: PutTtl | undefined;
 }
 
 /** Reads the body of `POST /set`. */
 export async function readSetBody(request: Request, clock: Clock): Promise<KeyAndValue> {
   const { body, value } = parseWithValue(await readBytes(request, clock), setBody);
-  return { key: keyFromText(body.key), value };
+  return { key: keyFromText(body.key), value, ttl: readPutTtl(body) };
 }
 
 /** Reads the optional body of a lock request. */

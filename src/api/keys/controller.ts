@@ -152,9 +152,9 @@ export class KeyController {
     const condition = readCondition(write.request.headers);
     let written = "" as Key;
     const read = async () => {
-      const { key, lease, value } = await readBody();
+      const { key, lease, ttl, value } = await readBody();
       written = key;
-      return txnRequest(write, setTxn(key, value, condition, lease));
+      return txnRequest(write, setTxn(key, value, condition, lease, ttl));
     };
     const result = await this.service.call(
       write.credentials,

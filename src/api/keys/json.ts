@@ -5,7 +5,7 @@ import type { CommitInfo, TxnResult } from "../../model/command";
 import { invalidRequest } from "../../model/errors";
 import { bytesToKey, textOfKey } from "../../model/key";
 import type { HistoryResponse } from "../../model/request";
-import type { Operation, OperationResult, Txn } from "../../model/txn";
+import { isKeyWrite, type Operation, type OperationResult, type Txn } from "../../model/txn";
 import type { Key, KeyValue, Revision, Value } from "../../model/types";
 import { keyFromText } from "../../service/validation";
 
@@ -13,9 +13,10 @@ import { keyFromText } from "../../service/validation";
 export function keyValueJson(item: KeyValue, options?: { readonly keysOnly: boolean }): string {
   const value = options?.keysOnly ? "" : `${valueMembers(item.value)},`;
   const lease = item.lease === undefined ? "" : `,"lease":"${item.lease}"`;
+  const expiry = item.expiresInMs === undefined ? "" : `,"expires_in_ms":${item.expiresInMs}`;
   return (
     `{${keyMember(item.key)},${value}"create_revision":${item.createRevision},` +
-    `"mod_revision":${item.modRevision},"version":${item.version}${lease}}`
+    `"mod_revision":${item.modRevision},"version":${item.version}${lease}${expiry}}`
   );
 }
 
@@ -110,12 +111,17 @@ function* resultsJson(
   yield "]";
 }
 
+const writtenKeyMember = (operation: Operation | undefined): string =>
+  operation !== undefined && isKeyWrite(operation) ? `${keyMember(operation.key)},` : "";
+
 function* resultJson(operation: Operation | undefined, result: OperationResult): Generator<string> {
   switch (result.op) {
-    case "put": {
-      const key = operation?.op === "put" ? `${keyMember(operation.key)},` : "";
-      return yield `{${key}"version":${result.version}}`;
-    }
+    case "put":
+      return yield `{${writtenKeyMember(operation)}"version":${result.version}}`;
+    case "touch":
+      return yield `{${writtenKeyMember(operation)}"touched":${result.touched}}`;
+    case "increment":
+      return yield `{${writtenKeyMember(operation)}"value":${result.value}}`;
     case "delete":
       return yield `{"deleted":${result.deleted}}`;
     case "txn": {

@@ -15,6 +15,7 @@ import {
   writeProblems,
 } from "../schemas";
 import type { KeyController } from "./controller";
+import { readPutTtl } from "./ttl";
 
 export const kvRoutes = (keys: KeyController) =>
   new Elysia({ normalize: false })
@@ -41,6 +42,7 @@ export const kvRoutes = (keys: KeyController) =>
           key: keyFromText(params.key),
           value: await readValueBody(request, keys.clock),
           lease: query.lease === undefined ? undefined : readLease(query.lease),
+          ttl: readPutTtl(query),
         })),
       {
         params: KeyParams,

@@ -20,6 +20,7 @@ import { schemaError } from "../http/problem";
 import { readLease } from "../http/requests";
 import type { JsonTree, StrictJson } from "../http/strict-json";
 import { parseBase64, readKey } from "./json";
+import { readPutTtl, readTtlMs } from "./ttl";
 import { ConditionBody, OPERATION_BODIES, TxnBody } from "./txn-schemas";
 
 /** A node of the JSON body: its parsed value, its source text, and its path for error messages. */
@@ -34,6 +35,8 @@ const txnCheck = TypeCompiler.Compile(TxnBody);
 const conditionCheck = TypeCompiler.Compile(ConditionBody);
 const operationChecks = {
   set: TypeCompiler.Compile(OPERATION_BODIES.set),
+  touch: TypeCompiler.Compile(OPERATION_BODIES.touch),
+  increment: TypeCompiler.Compile(OPERATION_BODIES.increment),
   delete: TypeCompiler.Compile(OPERATION_BODIES.delete),
   delete_prefix: TypeCompiler.Compile(OPERATION_BODIES.delete_prefix),
   get: TypeCompiler.Compile(OPERATION_BODIES.get),
@@ -76,6 +79,8 @@ class TxnReader {
     }
     const names = typeof part.parsed === "object" ? Object.keys(part.parsed ?? {}) : [];
     if (names.includes("set")) return readSet(part);
+    if (names.includes("touch")) return readTouch(part);
+    if (names.includes("increment")) return readIncrement(part);
     if (names.includes("delete")) {
       const { delete: key, key_encoding } = validate(operationChecks.delete, part);
       return { op: "delete", ...keySpan(part, key, key_encoding), wantsPrevious: false };
@@ -106,10 +111,25 @@ const rangeOptions = (limit: number, keysOnly: boolean) =>
   ({ limit, revision: 0, keysOnly, countOnly: false }) as const;
 
 function readSet(part: BodyNode): Operation {
-  const { encoding, key_encoding, lease, set } = validate(operationChecks.set, part);
+  const body = validate(operationChecks.set, part);
+  const { encoding, key_encoding, lease, set } = body;
   const { key } = keySpan(part, set, key_encoding);
   const value = readValue(part, fieldSources(part).get("value") ?? "", encoding);
-  return { op: "put", key, value, lease: parseLease(part, lease), wantsPrevious: false };
+  const ttl = withPath(part, () => readPutTtl(body));
+  return { op: "put", key, value, lease: parseLease(part, lease), ttl, wantsPrevious: false };
+}
+
+function readTouch(part: BodyNode): Operation {
+  const { key_encoding, touch, ttl } = validate(operationChecks.touch, part);
+  const { key } = keySpan(part, touch, key_encoding);
+  return { op: "touch", key, ttlMs: withPath(part, () => readTtlMs(ttl)) };
+}
+
+function readIncrement(part: BodyNode): Operation {
+  const { by = 1, increment, key_encoding, ttl } = validate(operationChecks.increment, part);
+  const { key } = keySpan(part, increment, key_encoding);
+  const ttlMs = ttl === undefined ? null : withPath(part, () => readTtlMs(ttl));
+  return { op: "increment", key, by, ttlMs };
 }
 
 /** Maps a condition's field to its relation. All other fields compare for equality. */

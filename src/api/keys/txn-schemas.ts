@@ -15,6 +15,7 @@ import {
   responseObject,
   TYPE_NAME,
 } from "../schemas";
+import { ttlFields, ttlSchema } from "./ttl";
 
 const encoding = Type.Optional(
   Type.Literal("base64", { description: "`value` is base64-encoded bytes." }),
@@ -63,6 +64,26 @@ export const OPERATION_BODIES = {
       value: JsonValue,
       encoding,
       lease: Type.Optional(Lease),
+      ...ttlFields,
+    },
+    noExtraProperties,
+  ),
+  touch: Type.Object(
+    { touch: Key, key_encoding: KeyEncoding, ttl: ttlSchema("The key's new TTL, from now on.") },
+    noExtraProperties,
+  ),
+  increment: Type.Object(
+    {
+      increment: Key,
+      key_encoding: KeyEncoding,
+      by: Type.Optional(
+        Type.Integer({
+          minimum: Number.MIN_SAFE_INTEGER,
+          maximum: Number.MAX_SAFE_INTEGER,
+          description: "The integer to add, which may be negative. Default: 1.",
+        }),
+      ),
+      ttl: Type.Optional(ttlSchema("The key's TTL, if this increment creates it.")),
     },
     noExtraProperties,
   ),
@@ -119,6 +140,14 @@ const SetResult = responseObject(
   { key: Key, key_encoding: KeyEncoding, version: Count },
   "The result of `set`.",
 );
+const TouchResult = responseObject(
+  { key: Key, key_encoding: KeyEncoding, touched: Type.Boolean() },
+  "The result of `touch`. `touched` is false if the key is absent.",
+);
+const IncrementResult = responseObject(
+  { key: Key, key_encoding: KeyEncoding, value: Type.Integer() },
+  "The result of `increment`: the new value.",
+);
 const DeleteResult = responseObject(
   { deleted: Count },
   "The result of `delete` or `delete_prefix`: how many keys were deleted.",
@@ -139,7 +168,7 @@ const NestedTxnResult = responseObject(
   "The result of a nested transaction.",
 );
 const OperationAnswer = Type.Union(
-  [SetResult, DeleteResult, GetResult, ListResult, NestedTxnResult],
+  [SetResult, TouchResult, IncrementResult, DeleteResult, GetResult, ListResult, NestedTxnResult],
   {
     [TYPE_NAME]: "OperationAnswer",
     description: "The result of an operation. Only the fields of its kind are present.",

@@ -62,6 +62,7 @@ export function isAllowed(
       return hasClusterRight(account, "administer");
     case "finishRestore":
     case "evictResults":
+    case "expireKeys":
       return false;
   }
 }
@@ -71,6 +72,7 @@ const isInternalCommand = (command: StoredCommand): boolean =>
   command.op === "raiseLevel" ||
   command.op === "finishRestore" ||
   command.op === "evictResults" ||
+  command.op === "expireKeys" ||
   command.op === "compact" ||
   command.op === "renew" ||
   (command.op === "revoke" && command.isExpiry);

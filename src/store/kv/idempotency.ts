@@ -196,12 +196,16 @@ export function findEarlierUse(
 export const sameFingerprint = (one: Fingerprint, other: Fingerprint): boolean =>
   one.a === other.a && one.b === other.b && one.c === other.c && one.d === other.d;
 
+/** A flag in the kind byte of a cached result. */
+const HAS_RETURNED = 0x80;
+
 /**
  * Encodes a cached result: key, fingerprint, timeMs, result kind, revision, term, index, detail,
- * the path if it is a transaction, and the owner.
+ * the path and any returned numbers if it is a transaction, and the owner.
  */
 export function writeCachedResult(writer: ByteWriter, cached: CachedResult, level: number): void {
   const { fingerprint, key, result, timeMs } = cached;
+  const returned = result.kind === "txn" ? result.returned : undefined;
   writeText(writer, key);
   writer
     .u32(fingerprint.a)
@@ -209,12 +213,16 @@ export function writeCachedResult(writer: ByteWriter, cached: CachedResult, leve
     .u32(fingerprint.c)
     .u32(fingerprint.d)
     .f64(timeMs)
-    .u8(RESULT_KINDS.indexOf(result.kind))
+    .u8(RESULT_KINDS.indexOf(result.kind) | (returned === undefined ? 0 : HAS_RETURNED))
     .varint(result.revision)
     .varint(result.term)
     .varint(result.index)
     .longVarint(resultDetail(result));
   if (result.kind === "txn") writeText(writer, result.path);
+  if (returned !== undefined) {
+    writer.varint(returned.length);
+    for (const value of returned) writer.f64(value);
+  }
   writeOwner(writer, cached.owner, level);
 }
 
@@ -230,7 +238,8 @@ export function readCachedResult(reader: ByteReader, level: number): CachedResul
 }
 
 function readResult(reader: ByteReader): CommandResult {
-  const kind = RESULT_KINDS[reader.u8()] ?? reader.fail("unknown kind of result");
+  const kindByte = reader.u8();
+  const kind = RESULT_KINDS[kindByte & ~HAS_RETURNED] ?? reader.fail("unknown kind of result");
   const decision = {
     revision: revision(reader.varint()),
     term: term(reader.varint()),
@@ -247,8 +256,11 @@ function readResult(reader: ByteReader): CommandResult {
       return { kind, deleted: detail === 1, ...decision };
     case "preconditionFailed":
       return { kind, modRevision: revision(detail), ...decision };
-    case "txn":
-      return { kind, changes: detail, path: readText(reader), ...decision };
+    case "txn": {
+      const result = { kind, changes: detail, path: readText(reader), ...decision };
+      if ((kindByte & HAS_RETURNED) === 0) return result;
+      return { ...result, returned: reader.items(() => reader.f64(), reader.varint()) };
+    }
     case "refused": {
       const reason = TXN_REFUSALS[detail] ?? reader.fail(`unknown reason ${detail}`);
       return { kind, reason, ...decision };

@@ -2,8 +2,8 @@
  * Encoding of items. Memory and snapshots use the same bytes, so they can be copied directly.
  *
  * An item is one version of a key. Its fields are the value kind, key, value, modRevision,
- * modRevision - createRevision, version and lease. A deletion is a tombstone with an empty value.
- * The lease is present only if the kind has the `HAS_LEASE` flag.
+ * modRevision - createRevision, version, lease and deadline. A deletion is a tombstone with an empty
+ * value. The last two are present only if the kind has the flag `HAS_LEASE` or `HAS_DEADLINE`.
  *
  * Keys, text and JSON are prefixed with `byteLength << 1`. The prefix's lowest bit, an ASCII flag
  * in earlier versions, is ignored. Binary values are prefixed with their plain length.
@@ -37,8 +37,12 @@ const NO_VALUE: Value = { kind: "text", text: "" };
 /** The value kind for each item kind. A tombstone has an empty binary value. */
 const KINDS: readonly Value["kind"][] = [...VALUE_KINDS, "bytes"];
 const TOMBSTONE = 3;
-/** A flag in the kind byte. */
+/** Flags in the kind byte. */
 const HAS_LEASE = 0x08;
+const HAS_DEADLINE = 0x10;
+
+/** The deadline of a key without a TTL. */
+export const NO_DEADLINE = 0;
 
 /** A version of a key that is about to be stored. */
 export interface NewItem {
@@ -49,6 +53,8 @@ export interface NewItem {
   readonly modRevision: Revision;
   readonly version: number;
   readonly lease: LeaseId;
+  /** The cluster time at which the key expires. The default is `NO_DEADLINE`. */
+  readonly deadlineMs?: number;
 }
 
 /** Shared between calls, which is safe because encoding is synchronous. */
@@ -56,9 +62,9 @@ const writer = new ByteWriter();
 
 /** Encodes an item. The result is valid until the next call. */
 export function encodeItem(item: NewItem): ByteSlice {
-  const { key, lease, value } = item;
+  const { deadlineMs = NO_DEADLINE, key, lease, value } = item;
   const kind = value === null ? TOMBSTONE : VALUE_KINDS.indexOf(value.kind);
-  writer.u8(lease === 0 ? kind : kind | HAS_LEASE);
+  writer.u8(kind | (lease === 0 ? 0 : HAS_LEASE) | (deadlineMs === NO_DEADLINE ? 0 : HAS_DEADLINE));
   writer.varint(key.length * 2).key(key);
   if (value === null) writer.u8(0);
   else writeValue(writer, value);
@@ -67,6 +73,7 @@ export function encodeItem(item: NewItem): ByteSlice {
     .varint(item.modRevision - item.createRevision)
     .varint(item.version);
   if (lease !== 0) writer.longVarint(lease);
+  if (deadlineMs !== NO_DEADLINE) writer.varint(deadlineMs);
   return writer.takeView();
 }
 
@@ -116,6 +123,7 @@ export class ItemFields {
   createRevision = revision(0);
   version = 0;
   lease = NO_LEASE;
+  deadlineMs = NO_DEADLINE;
 
   /** Parses the item at the reader's position. Throws `MalformedError`. */
   read(reader: ByteReader): this {
@@ -123,7 +131,7 @@ export class ItemFields {
     this.view = reader.view;
     this.start = reader.position;
     const kindByte = reader.u8();
-    const kind = kindByte & ~HAS_LEASE;
+    const kind = kindByte & ~(HAS_LEASE | HAS_DEADLINE);
     this.isTombstone = kind === TOMBSTONE;
     this.kind = KINDS[kind] ?? reader.fail(`unknown value kind ${kindByte}`);
     this.keyStart = reader.skip(Math.floor(reader.varint() / 2));
@@ -137,6 +145,7 @@ export class ItemFields {
     this.createRevision = revision(this.modRevision - reader.varint());
     this.version = reader.varint();
     this.lease = (kindByte & HAS_LEASE) === 0 ? NO_LEASE : leaseId(reader.longVarint());
+    this.deadlineMs = (kindByte & HAS_DEADLINE) === 0 ? NO_DEADLINE : reader.varint();
     this.end = reader.position;
     return this;
   }

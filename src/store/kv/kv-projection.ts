@@ -14,6 +14,7 @@ import type {
   AccessCommand,
   CommandResult,
   CommitInfo,
+  ExpireKeysCommand,
   FinishRestoreCommand,
   GrantCommand,
   OpenSessionCommand,
@@ -51,6 +52,7 @@ import {
   type IdempotencyLimits,
 } from "./idempotency";
 import type { ItemFields } from "./item-bytes";
+import { type DueKeysQuery, expireKeys, findDueKeys } from "./key-expiry";
 import type { KeyId } from "./key-index";
 import { KvState } from "./kv-state";
 import { grant, renew, revoke } from "./lease-commands";
@@ -168,6 +170,14 @@ export class KvProjection {
   get leases(): LeaseTable {
     return this.state.leases;
   }
+  /** The number of keys with a TTL. */
+  get expiringKeyCount(): number {
+    return this.state.deadlines.size;
+  }
+  /** The cluster time at which the next key is due, or infinity if no key has a TTL. */
+  get earliestDeadlineMs(): number {
+    return this.state.deadlines.earliestMs;
+  }
   /** Leader time of the last applied entry, in ms since the epoch; 0 before the first. */
   get lastTimeMs(): number {
     return this.state.lastTimeMs;
@@ -185,9 +195,9 @@ export class KvProjection {
     return computeDigest(hash.sum, marks);
   }
 
-  /** Opens a view for one read at the current revision. */
-  openRead(): ReadView {
-    return new ReadView(this.#currentState);
+  /** Opens a view for one read at the current revision and the cluster time `timeMs`. */
+  openRead(timeMs = 0): ReadView {
+    return new ReadView(this.#currentState, timeMs);
   }
   readonly #currentState = (): KvState => this.state;
 
@@ -252,6 +262,11 @@ export class KvProjection {
       keys.push(versions.open(versions.newest(keyId)).key());
     }
     return keys;
+  }
+
+  /** See `findDueKeys` in `key-expiry.ts`. */
+  findDueKeys(nowMs: number, query: DueKeysQuery): readonly Key[] {
+    return findDueKeys(this.state, nowMs, query);
   }
 
   /** Returns a point-in-time view of the state, which stays readable until it is released. */
@@ -438,6 +453,8 @@ export class KvProjection {
         return { kind: "renewed", ttlsMs: renew(this.state, command), ...this.#decision() };
       case "revoke":
         return this.#revoke(command);
+      case "expireKeys":
+        return this.#expireKeys(command);
       case "access":
         return this.#changeAccess(command);
       case "evictResults":
@@ -451,10 +468,11 @@ export class KvProjection {
   }
 
   *#transact(txn: Txn): Sliced<CommandResult> {
-    const { changes, path, refusal } = yield* new TxnApplier(this.state).run(txn);
+    const { changes, path, refusal, returned } = yield* new TxnApplier(this.state).run(txn);
     if (refusal !== null) return this.#refuse(refusal);
     if (changes > 0) this.#nextRevision();
-    return { kind: "txn", path, changes, ...this.#decision() };
+    const result = { kind: "txn", path, changes, ...this.#decision() } as const;
+    return returned.length === 0 ? result : { ...result, returned };
   }
 
   #compact(at: number): CommandResult {
@@ -503,6 +521,13 @@ export class KvProjection {
     return { kind: "revoked", changes, ...this.#decision() };
   }
 
+  *#expireKeys(command: ExpireKeysCommand): Sliced<CommandResult> {
+    const changes = yield* expireKeys(this.state, command);
+    if (changes === 0) return this.#refuse("keyNotFound");
+    this.#nextRevision();
+    return { kind: "revoked", changes, ...this.#decision() };
+  }
+
   #changeAccess({ access, expectedIndex }: AccessCommand): CommandResult {
     if (expectedIndex !== this.state.access.index) return this.#refuse("accessChanged");
     this.state.setAccess(new AccessTable(this.state.lastIndex, access));
@@ -525,7 +550,7 @@ export class KvProjection {
     return this.#delete(command.key, id, present !== null);
   }
 
-  /** Sets a key without a lease. A set with a lease is encoded as a transaction. */
+  /** Sets a key without a lease or TTL. A set with either is encoded as a transaction. */
   #set({ key, value }: ShortSet, id: KeyId, present: ItemFields | null): CommandResult {
     const state = this.state;
     const modRevision = this.#nextRevision();

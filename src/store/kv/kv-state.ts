@@ -17,8 +17,9 @@ import {
 import type { CachedResult } from "./cached-result";
 import { EventQueue } from "./event-queue";
 import { type IdempotencyLimits, IdempotencyTable } from "./idempotency";
-import type { ItemFields, NewItem } from "./item-bytes";
+import { type ItemFields, type NewItem, NO_DEADLINE } from "./item-bytes";
 import { NO_SLOT, type Slot } from "./item-memory";
+import { KeyDeadlines } from "./key-deadlines";
 import { type KeyId, NO_KEY } from "./key-index";
 import { KeyVersions } from "./key-versions";
 import { type Lease, LeaseTable } from "./leases";
@@ -54,6 +55,7 @@ export class KvState {
   cachedResults: IdempotencyTable;
   readonly sessions: SessionTable;
   readonly leases = new LeaseTable();
+  readonly deadlines = new KeyDeadlines();
   /** The accounts and their rights. */
   access: AccessTable = NO_ACCESS;
   readonly hash = new StateHash();
@@ -119,7 +121,10 @@ export class KvState {
   /** Adds a new version of a key. `replaced` is the current version and must still be open. */
   put(id: KeyId, item: NewItem, replaced: ItemFields | null = this.currentVersion(id)): void {
     const { versions } = this;
+    const { deadlineMs = NO_DEADLINE } = item;
     if (replaced !== null) {
+      if (replaced.deadlineMs !== NO_DEADLINE && deadlineMs === NO_DEADLINE)
+        this.deadlines.delete(id);
       if (replaced.lease !== NO_LEASE) this.leases.detach(replaced.lease, id);
       this.byteLength -= replaced.byteLength;
       this.historyBytes += replaced.byteLength + VERSION_BYTES;
@@ -127,6 +132,7 @@ export class KvState {
     }
     const slot = versions.add(id, item);
     if (item.lease !== NO_LEASE) this.leases.attach(item.lease, id || versions.idOf(item.key));
+    if (deadlineMs !== NO_DEADLINE) this.deadlines.set(id || versions.idOf(item.key), deadlineMs);
     const added = versions.open(slot);
     this.hash.addItem(added, slot);
     if (added.isTombstone) {
@@ -155,6 +161,7 @@ export class KvState {
     this.byteLength += taken.byteLength;
     this.keyCount++;
     if (taken.lease !== NO_LEASE) this.leases.attach(taken.lease, id);
+    if (taken.deadlineMs !== NO_DEADLINE) this.deadlines.set(id, taken.deadlineMs);
   }
 
   /**

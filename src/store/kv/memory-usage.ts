@@ -6,13 +6,18 @@
 import type { StoredCommand } from "../../codec/commands";
 import { OWNER_LEVEL, SESSION_LEVEL } from "../../model/levels";
 import { parseSessionKey } from "../../model/session";
-import type { Operation } from "../../model/txn";
+import { isKeyWrite, type KeyWrite, type Operation } from "../../model/txn";
 import { valueBytes } from "../../model/txn-summary";
 import type { Key } from "../../model/types";
+import { NO_DEADLINE } from "./item-bytes";
 import type { KvState } from "./kv-state";
 
 /** The memory of a key beyond its name and value. */
 export const KEY_BYTES = 100;
+/** What a TTL adds to that: the deadline, and its place in the index. */
+export const TTL_BYTES = 24;
+/** The longest value of a counter. */
+const COUNTER_BYTES = String(Number.MIN_SAFE_INTEGER).length;
 export const LEASE_BYTES = 400;
 /** The memory of a cached result with its idempotency key, and likewise of a session. */
 export const RESULT_BYTES = 400;
@@ -31,7 +36,8 @@ export function measureState(state: KvState): MemoryUsage {
   const exempt = level < OWNER_LEVEL ? cachedResults.limits.newerKeysMin : 0;
   const results = Math.max(0, cachedResults.size - exempt) + sessions.size + sessions.resultCount;
   const resultBytes = results * RESULT_BYTES;
-  const dataBytes = byteLength + keyCount * KEY_BYTES + leases.size * LEASE_BYTES + resultBytes;
+  const keyBytes = byteLength + keyCount * KEY_BYTES + state.deadlines.size * TTL_BYTES;
+  const dataBytes = keyBytes + leases.size * LEASE_BYTES + resultBytes;
   return { dataBytes, resultBytes, historyBytes };
 }
 
@@ -60,17 +66,29 @@ export function estimateGrowth(
   command: StoredCommand,
   scope: "data" | "total",
 ): number {
+  const currentOf = (key: Key) => state.currentVersion(state.versions.idOf(key));
   const currentBytes = (key: Key) => {
-    const current = state.currentVersion(state.versions.idOf(key));
+    const current = currentOf(key);
     return current === null ? 0 : current.byteLength + KEY_BYTES;
   };
   const ofPut = (key: Key, bytes: number) =>
     Math.max(0, key.length + bytes + KEY_BYTES - (scope === "data" ? currentBytes(key) : 0));
+  const ofValue = (write: KeyWrite): number => {
+    const { key } = write;
+    if (write.op === "increment") {
+      // A counter that exists can gain only a few bytes, so it keeps working at the quota.
+      return scope === "data" && currentOf(key) !== null ? 0 : ofPut(key, COUNTER_BYTES);
+    }
+    if (write.op === "put" && write.value !== null) return ofPut(key, valueBytes(write.value));
+    return scope === "data" ? 0 : currentBytes(key);
+  };
+  const ofTtl = (write: KeyWrite): number => {
+    if (typeof (write.op === "put" ? write.ttl : write.ttlMs) !== "number") return 0;
+    return (currentOf(write.key)?.deadlineMs ?? NO_DEADLINE) === NO_DEADLINE ? TTL_BYTES : 0;
+  };
   const ofOperation = (operation: Operation): number => {
     if (operation.op === "txn") return ofBranches(operation.success, operation.failure);
-    if (operation.op !== "put") return 0;
-    if (operation.value !== null) return ofPut(operation.key, valueBytes(operation.value));
-    return scope === "data" ? 0 : currentBytes(operation.key);
+    return isKeyWrite(operation) ? ofValue(operation) + ofTtl(operation) : 0;
   };
   const ofBranches = (...branches: (readonly Operation[])[]) =>
     Math.max(...branches.map((branch) => branch.reduce((sum, one) => sum + ofOperation(one), 0)));

@@ -8,6 +8,8 @@ import type { KvState } from "./kv-state";
 export class ReadView {
   /** The current revision when the view was opened. */
   readonly revision: Revision;
+  /** The cluster time from which the remaining TTLs of keys are measured. */
+  readonly timeMs: number;
   /** The oldest revision that the read uses. */
   #oldest: Revision;
   /** null after `release`, so that a stalled response cannot keep a replaced state in memory. */
@@ -16,10 +18,11 @@ export class ReadView {
   readonly #currentState: () => KvState;
   #pin: Pin | null = null;
 
-  constructor(currentState: () => KvState) {
+  constructor(currentState: () => KvState, timeMs = 0) {
     this.#currentState = currentState;
     this.#state = currentState();
     this.revision = this.#state.currentRevision;
+    this.timeMs = Math.max(timeMs, Math.ceil(this.#state.lastTimeMs));
     this.#oldest = this.revision;
   }
 

@@ -7,7 +7,7 @@ import { LazySequence, type Sequence } from "../../base/sequence";
 import type { Sliced } from "../../base/sliced";
 import type { HistoryQuery, KeyChange, KeySpan, RangeQuery, Selection } from "../../model/txn";
 import { type Key, type KeyValue, type Revision, revision } from "../../model/types";
-import type { ItemFields } from "./item-bytes";
+import { type ItemFields, NO_DEADLINE } from "./item-bytes";
 import { NO_SLOT, type Slot } from "./item-memory";
 import { type KeyId, NO_KEY } from "./key-index";
 import type { KvState } from "./kv-state";
@@ -56,7 +56,9 @@ export class KeyRange {
 
   #copy(slot: Slot): KeyValue {
     const item = this.view.state.versions.open(slot);
-    return this.keysOnly ? item.toKeyOnly(item.key()) : item.toKeyValue();
+    const copy = this.keysOnly ? item.toKeyOnly(item.key()) : item.toKeyValue();
+    if (item.deadlineMs === NO_DEADLINE) return copy;
+    return { ...copy, expiresInMs: Math.max(0, item.deadlineMs - this.view.timeMs) };
   }
 }
 

@@ -16,7 +16,7 @@ import { TXN_REFUSALS } from "../../model/txn";
 import { type LogIndex, NO_LEASE, type Revision, type Term } from "../../model/types";
 import type { CachedResult, Session } from "./cached-result";
 import { Hash128 } from "./hash-128";
-import type { ItemFields } from "./item-bytes";
+import { type ItemFields, NO_DEADLINE } from "./item-bytes";
 import type { Slot } from "./item-memory";
 import type { Lease } from "./leases";
 
@@ -173,6 +173,7 @@ export function hashItem(item: ItemFields): Hash128 {
     .within(item.view, item.keyStart, item.keyEnd)
     .valueWithin(item.kind, item.view, item.valueStart, item.valueEnd);
   if (item.lease !== NO_LEASE) hash.numbers(foldTo53Bits(item.lease), 0);
+  if (item.deadlineMs !== NO_DEADLINE) hash.numbers(0, item.deadlineMs);
   return hash.finish();
 }
 
@@ -204,6 +205,9 @@ export function hashCachedResult({
     .numbers(fingerprint.a >>> 0, fingerprint.b >>> 0)
     .numbers(fingerprint.c >>> 0, fingerprint.d >>> 0)
     .text(key);
+  if (result.kind === "txn") {
+    for (const value of result.returned ?? []) hash.numbers(Math.abs(value), Number(value < 0));
+  }
   return finishOwned(hash, owner);
 }
 

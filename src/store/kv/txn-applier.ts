@@ -3,22 +3,29 @@
  * branch as a whole, and then runs its operations in order. Each one sees the effects of earlier
  * ones. Conditions and deletes can cover any number of keys, so the work is sliced.
  */
+import { assert } from "../../base/assert";
 import type { Sliced } from "../../base/sliced";
 import { type ValueSlice, valueInPlace } from "../../codec/commands";
 import { OWNER_LEVEL } from "../../model/levels";
 import {
   type Compare,
+  type IncrementOperation,
+  isKeyWrite,
   isWithin,
+  KEEP_TTL,
   type KeySpan,
   type Operation,
   overlaps,
   type PutOperation,
+  type TouchOperation,
   type Txn,
   type TxnRefusal,
 } from "../../model/txn";
-import { type LeaseId, NO_LEASE, type Revision, revision } from "../../model/types";
-import type { ItemFields } from "./item-bytes";
+import { type Key, type LeaseId, NO_LEASE, type Revision, revision } from "../../model/types";
+import { addToCounter, encodeCounter } from "./counters";
+import { type ItemFields, NO_DEADLINE } from "./item-bytes";
 import { NO_SLOT } from "./item-memory";
+import { deadlineAfter, isDue } from "./key-expiry";
 import { type KeyId, NO_KEY } from "./key-index";
 import type { KvState } from "./kv-state";
 
@@ -35,10 +42,20 @@ export interface TxnOutcome {
   readonly refusal: TxnRefusal | null;
   readonly path: string;
   readonly changes: number;
+  /** See `CommandResult`. */
+  readonly returned: readonly number[];
 }
 
 /** An operation of a chosen branch, after nested transactions are flattened. */
 type Step = Exclude<Operation, { op: "txn" }>;
+
+/** What an operation decides about the version that it adds. */
+interface Contents {
+  readonly key: Key;
+  readonly value: ValueSlice | null;
+  readonly lease: LeaseId;
+  readonly deadlineMs: number;
+}
 
 export class TxnApplier {
   readonly #state: KvState;
@@ -49,6 +66,7 @@ export class TxnApplier {
   /** Whether `LEVEL_4_KEYS_MAX` applies. */
   readonly #isLimited: boolean;
   readonly #steps: Step[] = [];
+  readonly #returned: number[] = [];
   #path = "";
   #changes = 0;
   /** The total weight of the keys that conditions have scanned and that deletes will remove. */
@@ -72,13 +90,15 @@ export class TxnApplier {
       if (step.op !== "delete") refusal ??= this.#validateStep(step);
       else if (this.#isLimited) refusal ??= yield* this.#weighDelete(step);
     }
-    if (refusal !== null) return { refusal, path: this.#path, changes: 0 };
+    if (refusal !== null) return { refusal, path: this.#path, changes: 0, returned: [] };
     for (const step of steps) {
       if (step.op === "put") this.#put(step);
+      else if (step.op === "touch") this.#touch(step);
+      else if (step.op === "increment") this.#increment(step);
       else if (step.op === "delete") yield* this.#delete(step);
       else step.op satisfies "range";
     }
-    return { refusal, path: this.#path, changes: this.#changes };
+    return { refusal, path: this.#path, changes: this.#changes, returned: this.#returned };
   }
 
   *#selectSteps(txn: Txn): Sliced<void> {
@@ -124,6 +144,12 @@ export class TxnApplier {
         if (keeps && present === null) return "keyNotFound";
         return step.lease && step.lease !== present?.lease ? this.#validateLease(step.lease) : null;
       }
+      case "touch":
+        return null;
+      case "increment": {
+        const sum = addToCounter(this.#readCounter(this.#state.versions.idOf(step.key)), step.by);
+        return typeof sum === "number" ? null : sum;
+      }
       case "range": {
         const { revision } = step.options;
         if (revision > this.#before) return "futureRevision";
@@ -158,19 +184,62 @@ export class TxnApplier {
     return this.#isLimited && leases.keysOf(id).size >= LEVEL_4_KEYS_MAX ? "leaseIsFull" : null;
   }
 
-  #put({ key, lease, value }: PutOperation): void {
+  #put({ key, lease, ttl = lease === null ? KEEP_TTL : undefined, value }: PutOperation): void {
     const state = this.#state;
     const id = state.versions.idOf(key);
     const present = state.currentVersion(id);
-    const item = {
+    const keptDeadlineMs = ttl === KEEP_TTL ? present?.deadlineMs : undefined;
+    this.#addVersion(id, present, {
       key,
       value: value === null ? copyCurrentValue(present) : valueInPlace(value),
-      createRevision: present?.createRevision ?? this.#at,
-      modRevision: this.#at,
-      version: (present?.version ?? 0) + 1,
       lease: lease ?? present?.lease ?? NO_LEASE,
-    };
-    state.put(id, item);
+      deadlineMs:
+        typeof ttl === "number" ? deadlineAfter(state, ttl) : (keptDeadlineMs ?? NO_DEADLINE),
+    });
+  }
+
+  /** Like the renewal of a lease, it also saves a key that is due but not deleted yet. */
+  #touch({ key, ttlMs }: TouchOperation): void {
+    const exists = this.#read(this.#state.versions.idOf(key)) !== null;
+    this.#returned.push(Number(exists));
+    if (!exists) return;
+    this.#put({ op: "put", key, value: null, lease: null, ttl: ttlMs, wantsPrevious: false });
+  }
+
+  #increment({ by, key, ttlMs }: IncrementOperation): void {
+    const id = this.#state.versions.idOf(key);
+    const counter = this.#readCounter(id);
+    const sum = addToCounter(counter, by);
+    assert(typeof sum === "number", "an increment is validated before any step runs");
+    this.#returned.push(sum);
+    const newDeadlineMs = ttlMs === null ? NO_DEADLINE : deadlineAfter(this.#state, ttlMs);
+    this.#addVersion(id, counter, {
+      key,
+      value: encodeCounter(counter, sum),
+      lease: counter?.lease ?? NO_LEASE,
+      deadlineMs: counter?.deadlineMs ?? newDeadlineMs,
+    });
+  }
+
+  /**
+   * A counter that is due counts as absent. Otherwise the first increments of a new window would be
+   * added to the old one, and be deleted with it.
+   */
+  #readCounter(id: KeyId): ItemFields | null {
+    const item = this.#read(id);
+    return item === null || isDue(this.#state, item) ? null : item;
+  }
+
+  /** Adds the version that follows `previous`. If that is null, the key counts as created. */
+  #addVersion(
+    id: KeyId,
+    previous: ItemFields | null,
+    { deadlineMs, key, lease, value }: Contents,
+  ): void {
+    const createRevision = previous?.createRevision ?? this.#at;
+    const version = (previous?.version ?? 0) + 1;
+    const modRevision = this.#at;
+    this.#state.put(id, { key, value, createRevision, modRevision, version, lease, deadlineMs });
     this.#changes++;
   }
 
@@ -187,7 +256,7 @@ export class TxnApplier {
   /** Whether the chosen branch may change a key of the span. */
   touches(span: KeySpan): boolean {
     return this.#steps.some((step) =>
-      step.op === "put" ? isWithin(step.key, span) : step.op === "delete" && overlaps(step, span),
+      isKeyWrite(step) ? isWithin(step.key, span) : step.op === "delete" && overlaps(step, span),
     );
   }
 
@@ -206,7 +275,7 @@ export class TxnApplier {
  */
 function writesKeyTwice(steps: readonly Step[]): boolean {
   if (steps.length < 2) return false;
-  const keys = steps.flatMap((step) => (step.op === "put" ? [step.key] : []));
+  const keys = steps.flatMap((step) => (isKeyWrite(step) ? [step.key] : []));
   if (keys.length > 1 && new Set(keys).size < keys.length) return true;
   return steps.some((step) => step.op === "delete" && keys.some((key) => isWithin(key, step)));
 }

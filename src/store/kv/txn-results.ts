@@ -1,6 +1,7 @@
 /**
  * Computes the operation results of a committed transaction. They are read from the versions before
- * and after it, so every node and every retry returns the same results.
+ * and after it, so every node and every retry returns the same results. Only those of increments
+ * and touches are stored with the decision.
  */
 
 import { AssertionError } from "../../base/assert";
@@ -15,6 +16,7 @@ import type {
 import { findSingleWrite } from "../../model/single-key";
 import {
   type DeleteOperation,
+  type IncrementOperation,
   isWithin,
   type KeySpan,
   type Operation,
@@ -23,6 +25,7 @@ import {
   type PutOperation,
   type RangeOperation,
   type RangeQuery,
+  type TouchOperation,
   type Txn,
 } from "../../model/txn";
 import { type Key, type Revision, revision } from "../../model/types";
@@ -55,7 +58,8 @@ export function resultWithoutState(txn: Txn, stored: CommandResult): TxnResult |
     case "preconditionFailed":
       return singleKeyResult(stored, false, 0, stored.modRevision);
     case "txn":
-      if (findSingleWrite(txn) === null) return longResult(txn, stored, null, 0);
+      if (findSingleWrite(txn) === null)
+        return longResult(txn, stored, storedResults(txn, stored), 0);
       return singleKeyResult(stored, hasWritten(stored), stored.changes);
     default:
       throw new AssertionError(`a transaction has the result ${stored.kind}`);
@@ -64,7 +68,26 @@ export function resultWithoutState(txn: Txn, stored: CommandResult): TxnResult |
 
 /** Whether the result depends on the state, so that this node should apply the entry first. */
 export const needsState = (txn: Txn, stored: CommandResult): boolean =>
-  stored.kind === "txn" && !(txn.isSingleKey === true && hasWritten(stored));
+  stored.kind === "txn" &&
+  (txn.isSingleKey === true ? !hasWritten(stored) : storedResults(txn, stored) === null);
+
+/** Returns the results if only increments and touches ran, and otherwise null. */
+function storedResults(txn: Txn, { path, returned }: TxnDecision): TxnResult["results"] {
+  if (returned === undefined) return null;
+  const steps = stepsOf(txn, parseBranch(txn, path[Symbol.iterator]()));
+  if (!steps.every(hasStoredResult)) return null;
+  const numbers = returned.values();
+  const flat = steps.map((step) => storedResult(step, take(numbers)));
+  return nestResults(txn, path[Symbol.iterator](), flat.values()).results;
+}
+
+const hasStoredResult = (step: Step): step is TouchOperation | IncrementOperation =>
+  step.op === "touch" || step.op === "increment";
+
+const storedResult = (
+  { op }: TouchOperation | IncrementOperation,
+  value: number,
+): OperationResult => (op === "touch" ? { op, touched: value === 1 } : { op, value });
 
 /**
  * Turns the stored result of a transaction, which may come from another node, into the one that its
@@ -214,23 +237,36 @@ class StepReader {
   /** The deletes that have not been read yet, and the number of keys that they removed. */
   #deletesLeft: number;
   #deletedLeft: number;
+  readonly #returned: Iterator<number>;
 
   constructor(view: ReadView, stored: TxnDecision, before: Revision, steps: readonly Step[]) {
     this.#view = view;
     this.#at = stored.revision;
     this.#before = before;
     this.#deletesLeft = steps.filter(({ op }) => op === "delete").length;
-    this.#deletedLeft = stored.changes - steps.filter(({ op }) => op === "put").length;
+    const { changes, returned = NONE } = stored;
+    const puts = steps.filter(({ op }) => op === "put");
+    const updates = steps
+      .filter(hasStoredResult)
+      .filter(({ op }, at) => op === "increment" || returned[at] === 1);
+    this.#deletedLeft = changes - puts.length - updates.length;
+    this.#returned = returned.values();
   }
 
-  read(step: Step): Sliced<Loader> {
+  *read(step: Step): Sliced<Loader> {
     switch (step.op) {
       case "range":
-        return this.#range(step);
+        return yield* this.#range(step);
       case "put":
-        return this.#put(step);
+        return yield* this.#put(step);
       case "delete":
-        return this.#delete(step);
+        return yield* this.#delete(step);
+      case "touch":
+      case "increment": {
+        const result = storedResult(step, take(this.#returned));
+        this.#written.push({ key: step.key, end: null });
+        return () => result;
+      }
     }
   }
 

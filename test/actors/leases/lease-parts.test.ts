@@ -1,6 +1,6 @@
 /** Unit tests for lease expiry and renewal batching. */
 import { describe, expect, test } from "bun:test";
-import { LeaseExpiry } from "../../../src/actors/leases/lease-expiry";
+import { Expiry } from "../../../src/actors/leases/expiry";
 import { Renewals } from "../../../src/actors/leases/renewals";
 import { defaultLimits } from "../../../src/actors/limits";
 import { Deadlines } from "../../../src/actors/requests/deadlines";
@@ -34,7 +34,7 @@ function expiring(keysOfEach, limits = {}) {
   const time = { timeMs: log.timeMs };
   const role = { isServing: true };
   const proposed = [];
-  const expiry = new LeaseExpiry({
+  const expiry = new Expiry({
     clock,
     projection,
     time,
