@@ -5,9 +5,15 @@
 
 import { decodeEntryAccount, decodeEntryCommand } from "../../src/codec/entries";
 import { toLongForm } from "../../src/codec/single-key";
-import type { Command, CommandResult, RevokeCommand } from "../../src/model/command";
+import type {
+  Command,
+  CommandResult,
+  ExpireKeysCommand,
+  RevokeCommand,
+} from "../../src/model/command";
 import { OWNER_LEVEL } from "../../src/model/levels";
 import type { Txn } from "../../src/model/txn";
+import { summarize } from "../../src/model/txn-summary";
 import {
   type LeaseId,
   type LogEntry,
@@ -29,7 +35,16 @@ import {
 } from "./result-cache-model";
 import { RightsModel } from "./rights-model";
 import { SessionModel, slotWriteOf } from "./session-model";
-import { byBytes, bytesOf, gone, itemText, type Plan, planOf, type Version } from "./txn-model";
+import {
+  byBytes,
+  bytesOf,
+  gone,
+  isOver,
+  itemText,
+  type Plan,
+  planOf,
+  type Version,
+} from "./txn-model";
 
 export const absent: Version = { index: 0, ...gone };
 
@@ -99,6 +114,11 @@ export class KvModel {
   /** The key as of the entry at `index`. */
   versionAt(key: string, index: LogIndex): Version {
     return this.#versions.get(key)?.findLast((version) => version.index <= index) ?? absent;
+  }
+
+  /** The times at which the TTLs of the existing keys are over. */
+  get keyEndsMs(): readonly number[] {
+    return [...this.#versions.values()].flatMap((versions) => versions.at(-1)?.endsAtMs ?? []);
   }
 
   /** Returns the last index at a revision. Throws if the revision does not exist yet. */
@@ -205,7 +225,9 @@ export class KvModel {
   }
 
   #decide(command: Command | WriteCall, entry: LogEntry, owner: string | null): string {
-    if (this.#level === 0 && (command.op === "txn" || command.op === "compact")) {
+    const needsLevel =
+      command.op === "txn" ? summarize(command).level : Number(command.op === "compact");
+    if (this.#level < needsLevel) {
       throw new Error(
         `entry ${entry.index} holds ${command.op}, which some members do not support`,
       );
@@ -235,6 +257,8 @@ export class KvModel {
         return this.#answer({ kind: "renewed", ttlsMs: this.leases.renew(command, entry) }, entry);
       case "revoke":
         return this.#revoke(command, entry);
+      case "expireKeys":
+        return this.#expireKeys(command, entry);
       case "raiseLevel":
         if (this.#level === 0) this.#compacted = this.#revision;
         this.#level = Math.max(this.#level, command.level);
@@ -259,6 +283,16 @@ export class KvModel {
     return this.#answer({ kind: "revoked", changes: keys.length }, entry);
   }
 
+  /** Deletes those of the keys whose TTL is over, at one revision. */
+  #expireKeys(command: ExpireKeysCommand, entry: LogEntry): string {
+    const { index, timeMs } = entry;
+    const keys = command.keys.filter((key) => isOver(this.versionAt(key, index), timeMs));
+    if (keys.length === 0) return this.#refuse("keyNotFound", entry);
+    this.#revision++;
+    for (const key of keys) this.#put(key, { ...absent, index });
+    return this.#answer({ kind: "revoked", changes: keys.length }, entry);
+  }
+
   /** Returns the keys attached to these leases. */
   #keysOf(leases: readonly LeaseId[], { index }: LogEntry): readonly string[] {
     const leaseOf = (key: string) => this.versionAt(key, index).lease;
@@ -279,12 +313,13 @@ export class KvModel {
   #transact(txn: Txn, entry: LogEntry): string {
     const at = this.#revision + 1;
     const plan = this.#plan(txn, entry.index, { compacted: this.#compacted, at });
-    const { path, reason, writes } = plan;
+    const { path, reason, returned, writes } = plan;
     if (reason !== null) return this.#refuse(reason, entry);
     this.#txn = plan;
     if (writes.length > 0) this.#revision = at;
     for (const { key, version } of writes) this.#put(key, { ...version, index: entry.index });
-    return this.#answer({ kind: "txn", path, changes: writes.length }, entry);
+    const answer = { kind: "txn", path, changes: writes.length };
+    return this.#answer(returned.length > 0 ? { ...answer, returned } : answer, entry);
   }
 
   #plan(txn: Txn, index: number, marks: { compacted: number; at: number }): Plan {
@@ -295,6 +330,7 @@ export class KvModel {
       look: readVersion,
       keys: () => [...this.#versions.keys()],
       hasLease,
+      timeMs: this.#timeMs,
       ...marks,
     });
   }

@@ -88,7 +88,7 @@ export class RightsModel {
   /** Whether the entry at `index` may hold a command of an account; 0 stands for none. */
   admits(account: number, command: Command | WriteCall, index: number, leases: Leases): boolean {
     const isMaintenance =
-      ["compact", "evictResults", "raiseLevel", "renew"].includes(command.op) ||
+      ["compact", "evictResults", "expireKeys", "raiseLevel", "renew"].includes(command.op) ||
       (command.op === "revoke" && command.isExpiry);
     if (account === 0 && isMaintenance) return true;
     const name = this.nameOf(account);
@@ -148,6 +148,7 @@ export function demandOf(command: Command | WriteCall, leases = NO_LEASES): Dema
       return ({ cluster }) => cluster === "administer";
     case "finishRestore":
     case "evictResults":
+    case "expireKeys":
       return () => false;
   }
 }
@@ -163,7 +164,7 @@ function operating(operation: Operation, leases: Leases): readonly Demand[] {
   if (operation.op === "range") return [reading(operation)];
   if (operation.op === "delete") return [changing(operation)];
   const put = changing(one(operation.key));
-  return operation.lease ? [put, using(operation.lease, leases)] : [put];
+  return operation.op === "put" && operation.lease ? [put, using(operation.lease, leases)] : [put];
 }
 
 /** A set without a condition needs only the right to write; with a lease, from level 5 on. */

@@ -11,6 +11,8 @@ export interface Version {
   readonly modRevision: number;
   readonly version: number;
   readonly lease: LeaseId;
+  /** The cluster time at which its TTL is over, if it has one. */
+  readonly endsAtMs?: number | undefined;
 }
 
 /** Canonical text of a value. */
@@ -64,6 +66,8 @@ interface Store {
   readonly compacted: number;
   /** The revision of the transaction's changes. */
   readonly at: number;
+  /** The time of its entry. */
+  readonly timeMs: number;
 }
 
 type State = Omit<Version, "index">;
@@ -84,6 +88,8 @@ export interface Plan {
   readonly writes: readonly Write[];
   /** The results, formatted by `resultsText`. */
   readonly results: string;
+  /** The new value of each increment, and for each touch 1 if the key existed and otherwise 0. */
+  readonly returned: readonly number[];
   /** The oldest revision that the operations read by its number; Infinity for none. */
   readonly oldestRead: number;
 }
@@ -101,7 +107,8 @@ export function planOf(txn: Txn, store: Store): Plan {
   const execution = new Execution(store);
   const results = reason === null ? JSON.stringify(execution.run(branch)) : "";
   const oldestRead = Math.min(...revisions.filter((revision) => revision > 0));
-  return { path: pathOf(branch), reason, writes: execution.writes, results, oldestRead };
+  const { returned, writes } = execution;
+  return { path: pathOf(branch), reason, writes, results, returned, oldestRead };
 }
 
 const choose = ({ compares, failure, success }: Txn, store: Store): Branch => {
@@ -156,7 +163,24 @@ function orderOf(version: State, { operand, target }: Compare): number | null {
   return fields[target] < operand ? -1 : Number(fields[target] > operand);
 }
 
-function refusalOf(step: Step, { at, compacted, hasLease, look }: Store): string | null {
+export const isOver = ({ endsAtMs }: State, timeMs: number): boolean =>
+  endsAtMs !== undefined && endsAtMs <= timeMs;
+
+/** An increment replaces a key whose TTL is over. */
+const counterOf = (key: State, timeMs: number): State => (isOver(key, timeMs) ? gone : key);
+
+/** Returns null if the value is not an integer. */
+function sumOf({ value }: State, by: number): bigint | null {
+  const digits = value === null ? "0" : /^(?:text|json) (-?\d+)$/.exec(value)?.[1];
+  return digits === undefined ? null : BigInt(digits) + BigInt(by);
+}
+
+function refusalOf(step: Step, { at, compacted, hasLease, look, timeMs }: Store): string | null {
+  if (step.op === "increment") {
+    const sum = sumOf(counterOf(look(step.key), timeMs), step.by);
+    if (sum === null) return "notAnInteger";
+    return sum >= 2n ** 53n || sum <= -(2n ** 53n) ? "integerOverflow" : null;
+  }
   if (step.op === "put") {
     const keeps = step.value === null || step.lease === null;
     if (keeps && look(step.key).value === null) return "keyNotFound";
@@ -170,6 +194,7 @@ function refusalOf(step: Step, { at, compacted, hasLease, look }: Store): string
 /** Runs operations in order. Each sees the effects of earlier ones. */
 class Execution {
   readonly writes: Write[] = [];
+  readonly returned: number[] = [];
   readonly #store: Store;
 
   constructor(store: Store) {
@@ -183,18 +208,33 @@ class Execution {
   }
 
   #execute(step: Step): unknown {
+    const { timeMs } = this.#store;
+    if (step.op === "touch") {
+      const before = this.#present(step.key);
+      const exists = before.value !== null;
+      if (exists) this.#write(step.key, before, { endsAtMs: timeMs + step.ttlMs });
+      this.returned.push(exists ? 1 : 0);
+      return ["touch", exists];
+    }
+    if (step.op === "increment") {
+      const { by, key, ttlMs } = step;
+      const before = counterOf(this.#present(key), timeMs);
+      const sum = Number(sumOf(before, by));
+      const value = `${before.value?.split(" ")[0] ?? "json"} ${sum}`;
+      const startsTtl = before.value === null && ttlMs !== null;
+      this.#write(key, before, startsTtl ? { value, endsAtMs: timeMs + ttlMs } : { value });
+      this.returned.push(sum);
+      return ["increment", sum];
+    }
     if (step.op === "put") {
-      const { at } = this.#store;
-      const { key, value } = step;
+      const { key, lease, ttl, value } = step;
       const before = this.#present(key);
-      const next = {
+      const kept = ttl === "keep" || lease === null ? before.endsAtMs : undefined;
+      const next = this.#write(key, before, {
         value: value === null ? before.value : textOf(value),
-        createRevision: before.value === null ? at : before.createRevision,
-        modRevision: at,
-        version: before.version + 1,
-        lease: step.lease ?? before.lease,
-      };
-      this.writes.push({ key, version: next });
+        lease: lease ?? before.lease,
+        endsAtMs: typeof ttl === "number" ? timeMs + ttl : kept,
+      });
       const isTold = step.wantsPrevious && before.value !== null;
       return ["put", next.version, isTold ? itemText(key, before) : null];
     }
@@ -211,6 +251,15 @@ class Execution {
     );
     const more = !countOnly && items.length < found.length;
     return ["range", items, more, found.length];
+  }
+
+  #write(key: string, before: State, changes: Partial<State>): State {
+    const { at } = this.#store;
+    const createRevision = before.value === null ? at : before.createRevision;
+    const counts = { createRevision, modRevision: at, version: before.version + 1 };
+    const version = { ...before, ...changes, ...counts };
+    this.writes.push({ key, version });
+    return version;
   }
 
   #present(key: string): State {
@@ -241,6 +290,10 @@ function comparableResult(result: OperationResult): unknown {
       return ["range", result.items.map(canonicalItem), result.more, result.count];
     case "put":
       return ["put", result.version, result.previous && canonicalItem(result.previous)];
+    case "touch":
+      return ["touch", result.touched];
+    case "increment":
+      return ["increment", result.value];
     case "delete":
       return ["delete", result.deleted, result.previous.map(canonicalItem)];
     case "txn":
