@@ -12,6 +12,7 @@ import { chooseTransport } from "./choose-transport";
 import { Endpoints } from "./endpoints";
 import { type AttemptContext, clientError, invalidRequestError } from "./error-mapping";
 import { type ClientError, isClientError } from "./errors";
+import { type Emit, type EventOptions, emitter } from "./events";
 import { KnownCluster } from "./known-cluster";
 import {
   BACKOFF_MS_MAX,
@@ -71,9 +72,7 @@ export function createCalls(options: ClientOptions): Calls {
   const batches = (options.batching ?? true) ? new Batches(attempts) : null;
   const endpoints = new Endpoints(options.endpoints, certificates === null ? "http" : "https");
   const limits = { timeoutMs, tryTimeoutMs, unreachableTimeoutMs };
-  const findOptionError = (call: string, given: unknown) =>
-    describeInvalidOptions(call, given, options);
-  return new Calls(endpoints, { attempts, batches }, limits, findOptionError);
+  return new Calls(endpoints, { attempts, batches }, limits, options);
 }
 
 export class Calls {
@@ -85,7 +84,7 @@ export class Calls {
     readonly endpoints: Endpoints,
     private readonly senders: Senders,
     private readonly limits: CallLimits,
-    private readonly findOptionError: (call: string, options: unknown) => string | null,
+    private readonly clientOptions: ClientOptions,
   ) {
     for (const limitMs of Object.values(limits)) assertTimeout(limitMs);
     this.runtime = senders.attempts.runtime;
@@ -99,8 +98,13 @@ export class Calls {
    * name as listed in `option-checks.ts`.
    */
   checkOptions(call: string, options: unknown): void {
-    const problem = this.findOptionError(call, options);
+    const problem = describeInvalidOptions(call, options, this.clientOptions);
     if (problem !== null) throw invalidRequestError(problem);
+  }
+
+  /** Returns a function that sends events to the `onEvent` of a call and of the client. */
+  emitter(options: EventOptions): Emit {
+    return emitter(options, this.clientOptions);
   }
 
   /** Parses JSON from a node. Throws a `SyntaxError` if it is malformed. */
@@ -116,7 +120,7 @@ export class Calls {
   /** Returns a copy with its own endpoint rotation, whose failovers do not affect other calls. */
   fork(): Calls {
     const { endpoints, limits, senders } = this;
-    return new Calls(new Endpoints(endpoints.inOrder), senders, limits, this.findOptionError);
+    return new Calls(new Endpoints(endpoints.inOrder), senders, limits, this.clientOptions);
   }
 
   /** Runs a call. Throws a `ClientError`, or a `RangeError` for an invalid timeout. */

@@ -1,6 +1,7 @@
 /** Helpers for async iterators that can be cancelled at any time. */
-import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
+import type { ReconnectOptions } from "./event-stream";
+import { failure } from "./events";
 import type { StandardSchema } from "./schema";
 
 /** Returns an iterator that throws `error` on the first iteration. */
@@ -25,7 +26,7 @@ export function withSchema<Item, Value>(
  * Overrides `return` to abort immediately. A plain generator would handle `return` only after the
  * next event, and keep its connection open until then.
  */
-export function cancellable<Options extends CallOptions, Item>(
+export function cancellable<Options extends ReconnectOptions, Item>(
   calls: Calls,
   call: string,
   options: Options,
@@ -38,8 +39,13 @@ export function cancellable<Options extends CallOptions, Item>(
   }
   const cancelled = new AbortController();
   const signals = options.signal === undefined ? [] : [options.signal];
+  const emit = calls.emitter(options);
   const events = begin(calls.fork(), {
     ...options,
+    onLost: (reason: string) => {
+      options.onLost?.(reason);
+      emit({ source: "watch", type: "retrying", name: call, ...failure(new Error(reason)) });
+    },
     signal: AbortSignal.any([cancelled.signal, ...signals]),
   });
   const finish = events.return.bind(events);

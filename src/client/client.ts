@@ -17,9 +17,11 @@ import type { CallOptions } from "./call";
 import { type Calls, createCalls } from "./calls";
 import { cancellable, withSchema } from "./cancellable";
 import { aboutKey, type Shape } from "./checks";
+import { campaign, type ElectOptions } from "./election";
 import { invalidRequestError } from "./error-mapping";
 import { isClientError } from "./errors";
 import type { ReconnectOptions } from "./event-stream";
+import type { EventOptions } from "./events";
 import { parseStaleness } from "./exchange";
 import { Inspection } from "./inspection";
 import { Lease } from "./lease";
@@ -35,6 +37,7 @@ import {
   waitRequestTimeoutMs,
 } from "./locks";
 import { Members } from "./members";
+import { Mirror, type MirrorOptions } from "./mirror";
 import type {
   ClientOptions,
   HistoryOptions,
@@ -47,6 +50,8 @@ import type {
   WriteOptions,
 } from "./options";
 import { readPage } from "./pages";
+import { Queue } from "./queue/queue";
+import type { QueueClient } from "./queue/store";
 import { Registration } from "./registration";
 import { type ApiRequest, jsonRequest, keyPath, pathWith } from "./requests";
 import type {
@@ -89,7 +94,7 @@ import { checkTxn, decodeResults, type Txn, txnBody, validatedResults } from "./
 import { decodeItem, JsonText, type NewValue, type Storable, type StoredValue } from "./values";
 import { validatedRevision, type WatchOptions, watch } from "./watch";
 
-type LeaseOptions = CallOptions & { readonly ttlMs?: number | undefined };
+type LeaseOptions = CallOptions & EventOptions & { readonly ttlMs?: number | undefined };
 
 /**
  * Creates a client without connecting. Throws a `TypeError` for an unknown option, an invalid
@@ -117,6 +122,8 @@ export class Client {
   private readonly calls: Calls;
   /** @internal */
   private readonly sessions: Sessions;
+  /** @internal */
+  private readonly queueClient: QueueClient;
 
   /** @internal */
   constructor(options: ClientOptions) {
@@ -126,6 +133,13 @@ export class Client {
     this.members = new Members(this.calls);
     this.accounts = new Accounts(this.calls);
     this.inspection = new Inspection(this.calls);
+    this.queueClient = {
+      calls: this.calls,
+      get: (key, bounds) => this.get(key, bounds),
+      txn: (txn, bounds) => this.txn(txn, bounds),
+      lease: (bounds) => this.grant(bounds, { outlastsOutages: false }),
+      sequence: 0,
+    };
   }
 
   /** The endpoints as normalized URLs. */
@@ -354,6 +368,38 @@ export class Client {
   }
 
   /**
+   * Loads the keys with `prefix` into a local copy, which a watch updates until `close` is called.
+   *
+   * @example
+   * const flags = await client.mirror("flags/");
+   * console.log(flags.get("dark")); // The value of flags/dark.
+   * flags.close();
+   */
+  async mirror<Value = StoredValue>(
+    prefix: string,
+    options: MirrorOptions<Value> = {},
+  ): Promise<Mirror<Value>> {
+    if (typeof prefix !== "string") {
+      throw invalidRequestError("the prefix must be a string: mirror(prefix, options)");
+    }
+    this.calls.checkOptions("mirror", options);
+    return new Mirror(this.calls.fork(), prefix, options).open(options);
+  }
+
+  /**
+   * Returns the job queue whose keys are under `name/`. It sends no request. A `schema` validates
+   * each job when it is added and before it runs.
+   *
+   * @example
+   * const mail = client.queue<{ to: string }>("mail");
+   * await mail.add({ to: "ann@example.com" });
+   */
+  queue<Value = StoredValue>(name: string, options: SchemaOption<Value> = {}): Queue<Value> {
+    this.calls.checkOptions("queue", options);
+    return new Queue(this.queueClient, name, options.schema);
+  }
+
+  /**
    * Creates a lease that renews itself until `end` is called. Keys attached to it are deleted when
    * it is revoked or expires. If this process dies, it expires after `ttlMs` (default 10 s).
    *
@@ -385,8 +431,9 @@ export class Client {
     // Rejects a key that no URL can hold, because it could not be read or deleted.
     keyPath(key);
     const grant = ({ signal, timeoutMs }: CallOptions) =>
-      this.grant({ ttlMs: options.ttlMs, signal, timeoutMs }, { outlastsOutages: true });
-    return new Registration({ calls, grant, key, sessions }).begin(value, options);
+      this.grant({ ...options, signal, timeoutMs }, { outlastsOutages: true });
+    const emit = calls.emitter(options);
+    return new Registration({ calls, emit, grant, key, sessions }).begin(value, options);
   }
 
   /**
@@ -406,7 +453,8 @@ export class Client {
 
   /**
    * Waits to become the leader of the election `name`, then calls `work` as `lock` does. Other
-   * clients can read the leader's `value` with `leaders`.
+   * clients can read the leader's `value` with `leaders`. With `rejoin`, a leader that loses its
+   * lease campaigns again.
    *
    * @example
    * const lead = async (fencingToken: number, signal: AbortSignal) => {
@@ -417,10 +465,12 @@ export class Client {
   async elect<Result>(
     name: string,
     work: Work<Result>,
-    options: LockOptions = {},
+    options: ElectOptions = {},
   ): Promise<Result> {
     this.checkLock("elect", work, options);
-    return this.withLock(pathWith("/v1/elections/", name), work, options);
+    const path = pathWith("/v1/elections/", name);
+    const runTerm = (lead: Work<Result>) => this.withLock(path, lead, options);
+    return campaign(this.calls, { name, runTerm, work }, options);
   }
 
   /**
@@ -632,7 +682,8 @@ export class Client {
     const { runtime } = this.calls;
     const renewedAtMs = runtime.nowMs();
     const granted = await this.leases.grant(options.ttlMs ?? LEASE_TTL_MS_DEFAULT, options);
-    return new Lease(runtime, this.leases, granted, { outlastsOutages, renewedAtMs });
+    const emit = this.calls.emitter(options);
+    return new Lease(runtime, this.leases, granted, { emit, outlastsOutages, renewedAtMs });
   }
 
   /**

@@ -4,6 +4,7 @@ import type { Attempt, CallOptions } from "./call";
 import type { Calls } from "./calls";
 import { describeDisconnect, invalidRequestError } from "./error-mapping";
 import { type ClientError, isClientError } from "./errors";
+import type { EventOptions } from "./events";
 import { REOPEN_MS_MAX, STREAM_IDLE_MS_MAX } from "./limits";
 import { openStream, streamShape } from "./requests";
 import { isNodeFailure } from "./retry-state";
@@ -120,7 +121,7 @@ export async function openEvents(
 export const isTransient = (error: ClientError): boolean =>
   error.facts.retryable || error.code === "wrong_cluster" || isNodeFailure(error);
 
-export interface ReconnectOptions extends CallOptions {
+export interface ReconnectOptions extends CallOptions, EventOptions {
   /** Called with the reason when the connection breaks or reconnecting fails. Retries continue. */
   readonly onLost?: ((reason: string) => void) | undefined;
 }

@@ -2,6 +2,7 @@
 export type { Accounts, NewAccount } from "./accounts";
 export type { CallOptions } from "./call";
 export { type Client, createClient } from "./client";
+export type { ElectOptions } from "./election";
 export { parseEndpoint } from "./endpoints";
 export type { SchemaIssue } from "./errors";
 export {
@@ -11,12 +12,14 @@ export {
   type ClientErrorFacts,
   isClientError,
 } from "./errors";
+export type { ClientEvent, EventOptions } from "./events";
 export type { Followed, FollowOptions } from "./follow";
 export type { TransitionsOptions } from "./inspection";
 export type { Lease } from "./lease";
 export type { Leases } from "./leases";
 export type { LockOptions, Work } from "./locks";
 export type { AddMemberOptions } from "./members";
+export type { Mirror, MirrorChange, MirrorListener, MirrorOptions } from "./mirror";
 export type {
   ClientOptions,
   HistoryOptions,
@@ -26,6 +29,9 @@ export type {
   SchemaOption,
   WriteOptions,
 } from "./options";
+export type { AddOptions, Job, JobHandler, WorkerOptions } from "./queue/options";
+export type { DeadLetter, DeadLetters, Queue, QueueCounts } from "./queue/queue";
+export type { QueueWorker } from "./queue/worker";
 export type { Registration } from "./registration";
 export type {
   Account,

@@ -3,8 +3,9 @@
 import type { CallOptions } from "./call";
 import { clientError, contextWithoutAttempt, describeDenial, isDenial } from "./error-mapping";
 import { type ClientError, isClientError } from "./errors";
+import { type Emit, failure } from "./events";
 import type { Leases } from "./leases";
-import { REOPEN_MS_MAX, TIMEOUT_MS_MAX } from "./limits";
+import { REOPEN_MS_MAX, TIMEOUT_MS_MAX, TIMER_MS_MAX } from "./limits";
 import type { LeaseAnswer } from "./responses";
 import { type ClientRuntime, pause } from "./runtime";
 
@@ -13,8 +14,6 @@ const RENEWED_AFTER = 1 / 3;
 const LOST_AFTER = 0.9;
 /** Renewal times are rounded to this many slots per interval, so that renewals can be batched. */
 const RENEWAL_SLOTS = 20;
-/** Timers overflow after about 24 days. */
-const PAUSE_MS_MAX = 86_400_000;
 
 /** How long a failed call waits for its lease to be revoked, and the timeout of that revocation. */
 const ABANDON_WAIT_MS = 500;
@@ -28,6 +27,7 @@ interface LeaseInit {
    * safe only without exclusive work, such as when waiting for a lock or keeping a registration.
    */
   readonly outlastsOutages: boolean;
+  readonly emit: Emit;
 }
 
 /** A lease that renews itself until it is revoked or lost. */
@@ -39,6 +39,7 @@ export class Lease {
   /** When the last successful renewal was sent. The TTL counts from this time. */
   private renewedAtMs: number;
   private readonly outlastsOutages: boolean;
+  private readonly emit: Emit;
   /** Whether its keys are known to be gone. */
   private isGone = false;
 
@@ -47,12 +48,13 @@ export class Lease {
     private readonly runtime: ClientRuntime,
     private readonly leases: Leases,
     { lease, ttl_ms }: LeaseAnswer,
-    { outlastsOutages, renewedAtMs }: LeaseInit,
+    { emit, outlastsOutages, renewedAtMs }: LeaseInit,
   ) {
     this.id = lease;
     this.ttlMs = ttl_ms;
     this.renewedAtMs = renewedAtMs;
     this.outlastsOutages = outlastsOutages;
+    this.emit = emit;
     void this.keepAlive();
   }
 
@@ -69,12 +71,17 @@ export class Lease {
   /** @internal */
   onKeyDeleted(key: string): void {
     this.isGone = true;
-    this.lost.abort(keyDeletedError(key));
+    this.lose(keyDeletedError(key));
   }
 
   /** @internal */
   onDenied(error: ClientError): void {
-    this.lost.abort(Object.assign(leaseLostError(describeDenial(error)), { cause: error }));
+    this.lose(Object.assign(leaseLostError(describeDenial(error)), { cause: error }));
+  }
+
+  /** @internal */
+  onClusterReplaced(): void {
+    this.lose(leaseLostError("the cluster was replaced, for example by a restore"));
   }
 
   /**
@@ -92,8 +99,8 @@ export class Lease {
       this.renewedAtMs = sentAtMs;
     }
     this.lost.abort(leaseLostError("the wait for the lock has ended"));
-    const { renewedAtMs } = this;
-    return new Lease(runtime, leases, { lease, ttl_ms }, { renewedAtMs, outlastsOutages: false });
+    const init = { emit: this.emit, renewedAtMs: this.renewedAtMs, outlastsOutages: false };
+    return new Lease(runtime, leases, { lease, ttl_ms }, init);
   }
 
   /**
@@ -144,8 +151,15 @@ export class Lease {
    */
   assertKept(): void {
     if (this.msUntilFraction(LOST_AFTER) < 1)
-      this.lost.abort(leaseLostError("it was not renewed in time"));
+      this.lose(leaseLostError("it was not renewed in time"));
     this.signal.throwIfAborted();
+  }
+
+  /** Aborts the signal for a reason other than the holder's own request. */
+  private lose(reason: ClientError): void {
+    if (this.signal.aborted) return;
+    this.lost.abort(reason);
+    this.emit({ source: "lease", type: "lost", name: this.id, ...failure(reason) });
   }
 
   /** Returns the number of deleted keys. */
@@ -174,30 +188,33 @@ export class Lease {
     const { signal, runtime } = this;
     const { clusterId } = this.leases;
     for (;;) {
-      await pause(runtime, Math.min(PAUSE_MS_MAX, Math.max(0, this.renewalDelayMs())), signal);
+      await pause(runtime, Math.min(TIMER_MS_MAX, Math.max(0, this.renewalDelayMs())), signal);
       if (signal.aborted) return;
       // A restored cluster may have the lease, but lacks the writes made after the backup.
       if (clusterId !== null && clusterId !== this.leases.clusterId) {
-        this.lost.abort(leaseLostError("the cluster was replaced, for example by a restore"));
+        this.onClusterReplaced();
         return;
       }
       const sentAtMs = runtime.nowMs();
       const timeoutMs = this.capTimeoutMs(TIMEOUT_MS_MAX);
       if (timeoutMs < 1) {
-        this.lost.abort(leaseLostError("it could not be renewed in time"));
+        this.lose(leaseLostError("it could not be renewed in time"));
         return;
       }
       try {
         const batchTimeoutMs = this.ttlMs * (LOST_AFTER - RENEWED_AFTER);
         await this.leases.renewTogether(this.id, { batchTimeoutMs, timeoutMs, signal });
         this.renewedAtMs = sentAtMs;
+        this.emit({ source: "lease", type: "renewed", name: this.id, message: "renewed" });
       } catch (error) {
         // Other failures may be transient, so they are retried until the lease is lost.
         if (isClientError(error, "lease_not_found")) {
           this.isGone = true;
-          this.lost.abort(error);
+          this.lose(error);
         }
         if (isClientError(error) && isDenial(error)) this.onDenied(error);
+        if (signal.aborted) return;
+        this.emit({ source: "lease", type: "retrying", name: this.id, ...failure(error) });
         await pause(runtime, this.capTimeoutMs(REOPEN_MS_MAX), signal);
       }
     }

@@ -32,6 +32,10 @@ export const RESUME_GRACE_MS = 100;
 export const STREAM_IDLE_MS_MAX = 15_000;
 /** The maximum delay before a broken stream is reopened. */
 export const REOPEN_MS_MAX = 500;
+/** The retry interval of background work that the cluster has refused. */
+export const REFUSED_RETRY_MS = 2_000;
+/** The longest single timer. Timers overflow after about 24 days. */
+export const TIMER_MS_MAX = 86_400_000;
 
 export { BATCH_OPERATIONS_MAX } from "../model/limits";
 /** The most characters in a batch. Larger bodies wait for a node's memory budget. */

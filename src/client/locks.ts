@@ -5,8 +5,9 @@ import type { Calls } from "./calls";
 import { clientError, errorFromReply, isDenial, noResponseError } from "./error-mapping";
 import { isClientError } from "./errors";
 import { type EventStream, type ReconnectOptions, readWithReconnect } from "./event-stream";
+import type { EventOptions } from "./events";
 import type { Lease } from "./lease";
-import { LOCK_TRY_MS, LOCK_WAIT_MS_MAX, REOPEN_MS_MAX } from "./limits";
+import { LOCK_TRY_MS, LOCK_WAIT_MS_MAX, REOPEN_MS_MAX, TIMER_MS_MAX } from "./limits";
 import { jsonRequest } from "./requests";
 import type { Leader } from "./responses";
 import { isLeaderAnswer, isLockAnswer } from "./responses";
@@ -17,7 +18,7 @@ import { Subscription, type Topic } from "./streams/subscription";
 import { type InputValue, txnBody } from "./txn";
 import { decodeItem } from "./values";
 
-export interface LockOptions extends CallOptions {
+export interface LockOptions extends CallOptions, EventOptions {
   /** The TTL of the lock's lease, at least 2 s. Default: 10 s. */
   readonly ttlMs?: number | undefined;
   /** How long to wait for the lock. 0 tries once without waiting. Default: no limit. */
@@ -47,8 +48,6 @@ export const isRetryableLockError = (error: unknown): boolean =>
 
 /** The extra time allowed for the last response after the wait has expired. */
 const WAIT_MARGIN_MS = 3_000;
-/** Timers overflow after about 24 days. */
-const TIMER_MS_MAX = 86_400_000;
 
 /** Returns the request timeout for a wait that has `remainingMs` left. */
 export const waitRequestTimeoutMs = (remainingMs: number): number =>

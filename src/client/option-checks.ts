@@ -20,7 +20,7 @@ const RANGE = [...BOUNDS, "consistency", "revision"];
 const CONDITIONS = ["ifRevision", "revision"];
 /** Options that decide which cluster a client calls, and as which account. */
 const IDENTITY = ["endpoints", "token", "ca", "cert", "key"] as const;
-const TUNING = ["tryTimeoutMs", "unreachableTimeoutMs", "batching", "surroundings"];
+const TUNING = ["tryTimeoutMs", "unreachableTimeoutMs", "batching", "surroundings", "onEvent"];
 
 const GET: Rule = { own: ["revision", "schema"], rejected: ["prefix", ...POSITIONS] };
 const LIST: Rule = {
@@ -28,9 +28,10 @@ const LIST: Rule = {
   rejected: [...SELECTORS, ...POSITIONS],
 };
 const LOCK: Rule = {
-  own: ["ttlMs", "waitMs", "value"],
-  rejected: [...CONDITIONS, "lease", "wait"],
+  own: ["ttlMs", "waitMs", "value", "onEvent"],
+  rejected: [...CONDITIONS, "lease", "wait", "rejoin"],
 };
+const WORKER = ["concurrency", "maxAttempts", "backoffMs", "maxBackoffMs", "ttlMs", "onEvent"];
 
 /** A call that is not listed has only the common options, and ignores those of other calls. */
 const RULES = {
@@ -57,18 +58,25 @@ const RULES = {
   page: { ...LIST, own: [...(LIST.own ?? []), "count"] },
   log: { own: ["from", "limit", "schema"], rejected: [...SELECTORS, ...POSITIONS] },
   watch: {
-    own: [...SELECTORS, "initial", "from", "previous", "progress", "onLost", "schema"],
+    own: [...SELECTORS, "initial", "from", "previous", "progress", "onLost", "onEvent", "schema"],
     rejected: POSITIONS,
   },
   compact: { rejected: SELECTORS },
   backup: { rejected: [...SELECTORS, ...POSITIONS] },
-  lease: { own: ["ttlMs"], rejected: ["lease"] },
-  register: { own: ["ttlMs"], rejected: [...CONDITIONS, "lease"] },
+  lease: { own: ["ttlMs", "onEvent"], rejected: ["lease"] },
+  register: { own: ["ttlMs", "onEvent"], rejected: [...CONDITIONS, "lease"] },
   "registration.set": { rejected: [...CONDITIONS, "lease"] },
   lock: LOCK,
-  elect: LOCK,
+  elect: { ...LOCK, own: [...(LOCK.own ?? []), "rejoin"] },
+  mirror: { own: ["schema", "onEvent"], rejected: [...SELECTORS, ...POSITIONS, "onLost"] },
+  queue: { own: ["schema"], rejected: [...WORKER, "delayMs", "prefix"] },
+  "queue.add": {
+    own: ["delayMs", "id"],
+    rejected: [...WORKER, ...CONDITIONS, "lease", "idempotencyKey", "schema"],
+  },
+  "queue.work": { own: WORKER, rejected: ["delayMs", "lease", "schema", "onLost"] },
   lockQueue: { own: ["schema"], rejected: POSITIONS },
-  leaders: { own: ["onLost", "schema"], rejected: POSITIONS },
+  leaders: { own: ["onLost", "onEvent", "schema"], rejected: POSITIONS },
   "leases.renew": { rejected: ["ttlMs"] },
   "leases.list": { own: ["after"], rejected: [...SELECTORS, ...POSITIONS] },
   accounts: { rejected: ["ttlMs", "prefix"] },
@@ -91,6 +99,12 @@ const SYNONYMS: ReadonlyMap<string, readonly string[]> = new Map([
   ["nx", ["ifRevision"]],
   ["startrevision", ["from"]],
   ["prevkv", ["previous"]],
+  ["attempts", ["maxAttempts"]],
+  ["retries", ["maxAttempts"]],
+  ["jobid", ["id"]],
+  ["idempotencykey", ["id"]],
+  ["onerror", ["onEvent"]],
+  ["onlost", ["onEvent"]],
   ["hosts", ["endpoints"]],
   ["url", ["endpoints"]],
   ["password", ["token"]],
@@ -113,6 +127,7 @@ const TYPE_CHECKS: ReadonlyMap<string, TypeCheck> = new Map([
   ["signal", ["an AbortSignal", (value) => has(value, "aborted")]],
   ["schema", ["a Standard Schema, such as one of Zod", (value) => has(value, "~standard")]],
   ["onLost", ["a function", (value) => typeof value === "function"]],
+  ["onEvent", ["a function", (value) => typeof value === "function"]],
   ["waitMs", ["a number of milliseconds", (value) => value === Number(value)]],
   ["ttlMs", ["a number of milliseconds", (value) => !Number.isNaN(Number(value))]],
   ["lease", ["the id of a lease", (value) => typeof value !== "object"]],
@@ -124,6 +139,7 @@ const TYPE_CHECKS: ReadonlyMap<string, TypeCheck> = new Map([
   ["watch.key", TEXTS],
   ["watch.prefix", TEXTS],
   ["batching", FLAG],
+  ["rejoin", FLAG],
   ["initial", FLAG],
   ["previous", FLAG],
   ["progress", FLAG],

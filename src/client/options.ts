@@ -1,10 +1,11 @@
 /** Options of the client and its calls. */
 import type { CallOptions } from "./call";
 import type { Certificates } from "./certificates";
+import type { EventOptions } from "./events";
 import type { ClientRuntime } from "./runtime";
 import type { StandardSchema } from "./schema";
 
-export interface ClientOptions extends Certificates {
+export interface ClientOptions extends Certificates, EventOptions {
   /**
    * The nodes of one cluster, as `host:port` or `http(s)://host:port`. The client tries them in
    * order and stays with one until it fails. The default scheme is `https` if `ca` or `cert` is

@@ -3,8 +3,9 @@ import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
 import { clientError, contextWithoutAttempt, describeDenial, isDenial } from "./error-mapping";
 import { type ClientError, isClientError } from "./errors";
+import { type Emit, failure } from "./events";
 import type { Lease } from "./lease";
-import { REOPEN_MS_MAX } from "./limits";
+import { REFUSED_RETRY_MS, REOPEN_MS_MAX } from "./limits";
 import { jsonRequest } from "./requests";
 import { isTxnAnswer } from "./responses";
 import { pause } from "./runtime";
@@ -12,11 +13,9 @@ import type { Sessions } from "./sessions";
 import { txnBody } from "./txn";
 import type { NewValue, Storable } from "./values";
 
-/** The retry interval after the cluster has rejected the registration. */
-const REFUSED_RETRY_MS = 2_000;
-
 interface RegistrationOptions {
   readonly calls: Calls;
+  readonly emit: Emit;
   readonly key: string;
   readonly sessions: Sessions;
   /** Grants a lease that survives outages. */
@@ -143,11 +142,15 @@ export class Registration {
 
   private async keepRegistered(): Promise<void> {
     const { signal } = this.ended;
-    for (let isSet = true; ; ) {
+    const { emit, key: name } = this.parts;
+    const source = "registration";
+    for (let isSet = true; !signal.aborted; ) {
+      if (isSet) emit({ source, type: "registered", name, message: "the key is set" });
       const delayMs = this.refused.signal.aborted ? REFUSED_RETRY_MS : REOPEN_MS_MAX;
       if (isSet) await whenAborted(this.lease?.signal);
       else await pause(this.parts.calls.runtime, delayMs, signal);
       if (signal.aborted) return;
+      if (isSet) emit({ source, type: "lost", name, ...failure(this.lease?.signal.reason) });
       // Every failure is retried, because an operator can restore the account's rights.
       try {
         await this.put({});
@@ -155,6 +158,7 @@ export class Registration {
         if (this.refused.signal.aborted) this.resetSignal();
       } catch (error) {
         if (isClientError(error) && isRefusal(error)) this.refused.abort(this.lostError(error));
+        emit({ source, type: "retrying", name, ...failure(error) });
         isSet = false;
       }
     }

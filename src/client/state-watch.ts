@@ -3,7 +3,7 @@
 import type { Calls } from "./calls";
 import { isClientError } from "./errors";
 import { isTransient } from "./event-stream";
-import { REOPEN_MS_MAX } from "./limits";
+import { REFUSED_RETRY_MS, REOPEN_MS_MAX } from "./limits";
 import type { PageOptions } from "./options";
 import { readPage } from "./pages";
 import type { KeyValue, WatchedChange } from "./responses";
@@ -14,11 +14,13 @@ import { parseWatchTargets, type WatchOptions, watch } from "./watch";
 /**
  * Yields all current keys, then each change. If changes were compacted, as after a long pause or a
  * restore, it reloads the keys and emits the differences. Throws the errors of `watch`, except that
- * it never throws `compacted` and throws `wrong_cluster` only at the start.
+ * it never throws `compacted` and throws `wrong_cluster` only at the start. With `retriesRefusals`,
+ * it throws no `ClientError` once it has started, even if the account loses access.
  */
 export async function* watchState(
   calls: Calls,
   options: WatchOptions,
+  { retriesRefusals = false } = {},
 ): AsyncGenerator<WatchedRevision, void, undefined> {
   const { onLost = () => {}, signal } = options;
   const known = new KnownKeys();
@@ -43,9 +45,11 @@ export async function* watchState(
       if (!isClientError(error)) throw error;
       // A restored cluster can reject a revision of the old one with any code.
       const isRecoverable = hasStarted && (isTransient(error) || cluster.isReplaced(clusterId));
-      if (!isCompacted && !isRecoverable) throw error;
+      const isRefusal = !isCompacted && !isRecoverable;
+      if (isRefusal && !(hasStarted && retriesRefusals)) throw error;
       onLost(error.message);
-      await pause(calls.runtime, calls.runtime.random() * REOPEN_MS_MAX, signal);
+      const delayMs = isRefusal ? REFUSED_RETRY_MS : calls.runtime.random() * REOPEN_MS_MAX;
+      await pause(calls.runtime, delayMs, signal);
     }
   }
 }

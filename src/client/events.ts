@@ -1,0 +1,66 @@
+/** Events that report the progress and the failures of the client's background work. */
+
+interface EventOf<Source extends string, Type extends string> {
+  /** The kind of background work. */
+  readonly source: Source;
+  readonly type: Type;
+  /** The lease ID, key, prefix, election or queue. For a watch, the call that started it. */
+  readonly name: string;
+  /** A description for a log. */
+  readonly message: string;
+  /** The cause of a failure. Events that report progress have none. */
+  readonly error?: unknown;
+}
+
+/** The types of events about one job. */
+export type JobEventType = "started" | "completed" | "failed" | "dead" | "abandoned";
+
+/** An event of background work. `retrying` means that a request failed and the work continues. */
+export type ClientEvent =
+  | EventOf<"lease", "renewed" | "retrying" | "lost">
+  | EventOf<"registration", "registered" | "retrying" | "lost">
+  | EventOf<"election", "elected" | "retrying" | "lost">
+  | EventOf<"watch", "retrying">
+  | EventOf<"mirror", "synced" | "retrying" | "invalid" | "listener_failed">
+  | EventOf<"worker", "joined" | "retrying" | "lost">
+  | (EventOf<"job", JobEventType> & { readonly job: { id: string; attempt: number } });
+
+export interface EventOptions {
+  /** Receives the progress and the failures of background work. */
+  readonly onEvent?: ((event: ClientEvent) => void) | undefined;
+}
+
+/** Sends an event to the listeners. It never throws. */
+export type Emit = (event: ClientEvent) => void;
+
+/** Returns a function that sends events to each distinct `onEvent` among `options`. */
+export function emitter(...options: readonly EventOptions[]): Emit {
+  const listeners = new Set(options.map(({ onEvent }) => onEvent));
+  return (event) => {
+    for (const listener of listeners) {
+      try {
+        listener?.(event);
+      } catch (error) {
+        // As with `EventTarget`, a listener's error is uncaught and does not reach the emitter.
+        queueMicrotask(() => {
+          throw error;
+        });
+      }
+    }
+  };
+}
+
+/** Returns the message of any thrown value. */
+export function messageOf(error: unknown): string {
+  try {
+    return String(error instanceof Error ? error.message : error);
+  } catch {
+    return "an error that cannot be converted to text";
+  }
+}
+
+/** Returns the fields of an event that reports `error`. */
+export const failure = (error: unknown): { readonly message: string; readonly error: unknown } => ({
+  message: messageOf(error),
+  error,
+});

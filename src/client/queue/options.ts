@@ -1,0 +1,87 @@
+/** The options of queues and workers, with their defaults and limits. */
+import type { CallOptions } from "../call";
+import { invalidRequestError } from "../error-mapping";
+import type { EventOptions } from "../events";
+import type { Condition } from "../txn";
+
+/** The longest name of a queue and ID of a job. Together they fit in every key of the queue. */
+export const QUEUE_NAME_BYTES_MAX = 512;
+export const JOB_ID_BYTES_MAX = 256;
+/** The longest delay and backoff: 100 years. */
+export const DELAY_MS_MAX = 100 * 365 * 86_400_000;
+
+export interface AddOptions extends CallOptions {
+  /** The job does not start before this time has passed, measured by the clients' wall clocks. */
+  readonly delayMs?: number | undefined;
+  /** The job is not added while the queue has one with this ID. Default: a random ID. */
+  readonly id?: string | undefined;
+}
+
+/** Options of a worker. `timeoutMs` and `signal` limit only its start. */
+export interface WorkerOptions extends CallOptions, EventOptions {
+  /** How many jobs the worker runs at a time. Default: 1. */
+  readonly concurrency?: number | undefined;
+  /** How often a job is started before it becomes a dead letter. Default: 5. */
+  readonly maxAttempts?: number | undefined;
+  /** The delay before the second attempt. It doubles with each further one. Default: 1 s. */
+  readonly backoffMs?: number | undefined;
+  /** The longest delay between attempts. Default: 1 hour, or `backoffMs` if that is longer. */
+  readonly maxBackoffMs?: number | undefined;
+  /** How long after a crash of this worker its jobs are released, at least 2 s. Default: 10 s. */
+  readonly ttlMs?: number | undefined;
+}
+
+/** One attempt to run a job. */
+export interface Job<Value> {
+  readonly id: string;
+  readonly value: Value;
+  /** The number of this attempt, starting at 1. */
+  readonly attempt: number;
+  /** A fencing token, greater than that of every earlier attempt. */
+  readonly token: number;
+  /** Conditions for the `if` of a transaction, which hold as long as this claim is valid. */
+  readonly claim: readonly Condition[];
+}
+
+/** Runs a job, which fails if this throws. `signal` is aborted when the claim is lost. */
+export type JobHandler<Value> = (job: Job<Value>, signal: AbortSignal) => unknown;
+
+/** The options of a worker, with the defaults filled in. */
+export interface WorkerSettings {
+  readonly concurrency: number;
+  readonly maxAttempts: number;
+  readonly backoffMs: number;
+  readonly maxBackoffMs: number;
+  readonly ttlMs: number | undefined;
+}
+
+/** Throws `invalid_request` for an option that is out of range. */
+export function workerSettings(options: WorkerOptions): WorkerSettings {
+  const backoffMs = checkedDelay("backoffMs", options.backoffMs ?? 1_000);
+  const maxBackoffMs = options.maxBackoffMs ?? Math.max(backoffMs, 3_600_000);
+  return {
+    concurrency: checkedCount("concurrency", options.concurrency ?? 1),
+    maxAttempts: checkedCount("maxAttempts", options.maxAttempts ?? 5),
+    backoffMs,
+    maxBackoffMs: checkedDelay("maxBackoffMs", maxBackoffMs),
+    ttlMs: options.ttlMs,
+  };
+}
+
+function checkedCount(name: string, count: number): number {
+  if (count === Number.POSITIVE_INFINITY || (Number.isInteger(count) && count >= 1)) return count;
+  throw invalidRequestError(`${name} must be an integer of at least 1`);
+}
+
+/** Returns `delayMs`, or throws `invalid_request`. */
+export function checkedDelay(name: string, delayMs: number): number {
+  if (typeof delayMs === "number" && delayMs >= 0 && delayMs <= DELAY_MS_MAX) return delayMs;
+  throw invalidRequestError(`${name} must be a number of milliseconds, from 0 to 100 years`);
+}
+
+/** Returns a text that becomes part of keys, or throws `invalid_request`. */
+export function checkedName(what: string, text: string, bytesMax: number): string {
+  const isText = typeof text === "string" && text !== "" && text.isWellFormed();
+  if (isText && new TextEncoder().encode(text).length <= bytesMax) return text;
+  throw invalidRequestError(`${what} must be a string of 1 to ${bytesMax} bytes of UTF-8`);
+}
