@@ -57,6 +57,7 @@ describe("the client bundle", () => {
         "src/base/bytes.ts",
         "src/base/certificates.ts",
         "src/base/crc32.ts",
+        "src/base/deferred.ts",
         "src/model/errors.ts",
         "src/base/json-parts.ts",
         "src/model/limits.ts",
