@@ -11,7 +11,7 @@ describe("a transaction is refused before it reaches the node", () => {
   const many = (count: number) => Array.from({ length: count }, (_, at) => set(`k${at}`));
   const nested = (depth: number): object => (depth === 0 ? {} : { then: [nested(depth - 1)] });
   const twice = (key: string) => `two operations of the transaction write the key "${key}"`;
-  const known = "set, delete, delete_prefix, get, list, or if, then and else";
+  const known = "set, touch, increment, delete, delete_prefix, get, list, or if, then and else";
   const one = `an operation has one of ${known}`;
   const cases: readonly (readonly [why: string, body: object, detail: unknown])[] = [
     ["for a member that it does not know", { when: [] }, "body when: unexpected property"],
@@ -20,7 +20,7 @@ describe("a transaction is refused before it reaches the node", () => {
       { then: [set("a"), { set: "b" }] },
       "then 1 value: expected required property",
     ],
-    ["for an unknown operation", { else: [{ touch: "a" }] }, `else 0: ${one}`],
+    ["for an unknown operation", { else: [{ append: "a" }] }, `else 0: ${one}`],
     ["for an operation that is none", { then: ["a"] }, `then 0: ${one}`],
     [
       "for two operations in one",
@@ -51,7 +51,7 @@ describe("a transaction is refused before it reaches the node", () => {
       "for a condition that says nothing",
       { if: [{ key: "a" }] },
       "if 0: a condition compares one of exists, value, version, create_revision, " +
-        "mod_revision, lease",
+        "mod_revision, count, lease",
     ],
     [
       "for a prefix that is to exist",

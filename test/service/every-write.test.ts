@@ -75,6 +75,21 @@ const WAYS = {
     etcd: kv("Put", { ...aNew, lease: BigInt(LEASE) }),
     call: txn(setTxn("app/a", NEW, undefined, LEASE)),
   },
+  "put with a TTL": {
+    changes: ["+app/a"],
+    audit: ["set", "app/a"],
+    rest: ["PUT", "/v1/kv/app%2Fa?ttl=1h", "new"],
+  },
+  touch: {
+    changes: ["+app/a"],
+    audit: ["txn", "app/a"],
+    rest: restTxn({ then: [{ touch: "app/a", ttl: "1h" }] }),
+  },
+  increment: {
+    changes: ["+app/b"],
+    audit: ["txn", "app/b"],
+    rest: restTxn({ then: [{ increment: "app/b", ttl: "1h" }] }),
+  },
   "put that returns the previous value": {
     changes: ["+app/a"],
     audit: ["txn", "app/a"],

@@ -72,9 +72,11 @@ export class Expiry implements Module {
   /** Sets a timer for the earliest deadline if that is near, or moves the timer forward to it. */
   #awaitNextKey(): void {
     const { clock, host, limits, projection, time } = this.#options;
-    const remainingMs = projection.earliestDeadlineMs - time.timeMs;
+    const deadlineMs = projection.earliestDeadlineMs;
+    if (deadlineMs === Infinity || this.#isStopped || this.#isDeletingKeys || !host.isServing)
+      return;
+    const remainingMs = deadlineMs - time.advance();
     if (remainingMs > limits.expiryCheckMs) return;
-    if (this.#isStopped || this.#isDeletingKeys || !host.isServing) return;
     const delayMs = Math.max(remainingMs, limits.keyExpiryDelayMsMin);
     const atMs = clock.nowMs() + delayMs;
     if (this.#keyTimer !== null) {
