@@ -1,42 +1,61 @@
 /**
- * Bundles the client's types into one file without imports. TypeScript emits declarations for each
+ * Bundles the types of each entry point into one file. TypeScript emits declarations for each
  * source file, and this script collects the public ones and their dependencies.
  */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { dirname, isAbsolute, join } from "node:path";
 import { parse } from "@babel/parser";
 
 /** A file's top-level declarations and the sources of its imports. */
 interface Scope {
   readonly declared: ReadonlyMap<string, readonly string[]>;
+  /** The source is an absolute path, or the name of a package. */
   readonly imported: ReadonlyMap<string, string>;
+  readonly exported: ReadonlySet<string>;
+  /** A statement such as `export default name;`, or an empty string. */
+  readonly defaultExport: string;
 }
 
-/** Returns the bundled types. Throws on a compile error or a name conflict. */
-export async function flatTypes(root: string): Promise<string> {
+const DISPOSABLE_LIBRARY = '/// <reference lib="esnext.disposable" />\n';
+const CLIENT_ENTRY = "src/client/index";
+/** Stands for the path of the client's types in those of the other entry points. */
+export const CLIENT_SPECIFIER = "<client>";
+
+/**
+ * Returns the bundled types of each entry, a path without its extension. Throws on a compile error
+ * or a name conflict.
+ */
+export async function flatTypes(root: string, entries: readonly string[]): Promise<string[]> {
   const folder = mkdtempSync(join(tmpdir(), "balsa-types-"));
   try {
-    await declareSources(root, folder);
-    return printExports(join(folder, "src/client/index"));
+    await declareSources(root, entries, folder);
+    return entries.map((entry) => printExports(join(folder, entry), join(folder, CLIENT_ENTRY)));
   } finally {
     rmSync(folder, { recursive: true });
   }
 }
 
-async function declareSources(root: string, outDir: string): Promise<void> {
+async function declareSources(
+  root: string,
+  entries: readonly string[],
+  outDir: string,
+): Promise<void> {
   const config = join(outDir, "tsconfig.json");
   const compilerOptions = {
     ...{ noEmit: false, declaration: true, emitDeclarationOnly: true, stripInternal: true },
-    ...{ allowImportingTsExtensions: false, outDir, rootDir: root },
+    ...{ allowImportingTsExtensions: false, noCheck: true, outDir, rootDir: root },
     typeRoots: [join(root, "node_modules")],
   };
-  const files = [join(root, "src/client/index.ts")];
+  const files = entries.map((entry) => join(root, `${entry}.ts`));
   const text = { extends: join(root, "tsconfig.json"), include: [], files, compilerOptions };
   writeFileSync(config, JSON.stringify(text));
   const compiler = join(root, "node_modules/.bin/tsc");
-  const { exitCode, stdout } = Bun.spawnSync([compiler, "-p", config]);
-  if (exitCode !== 0) throw new Error(`the client does not compile:\n${stdout}`);
+  const { stdout } = Bun.spawnSync([compiler, "-p", config]);
+  // The server's schemas have types that cannot be declared. No public type refers to them.
+  if (!entries.every((entry) => existsSync(join(outDir, `${entry}.d.ts`)))) {
+    throw new Error(`the package does not compile:\n${stdout}`);
+  }
 }
 
 function readScope(path: string): Scope {
@@ -47,16 +66,22 @@ function readScope(path: string): Scope {
   });
   const declared = new Map<string, string[]>();
   const imported = new Map<string, string>();
+  const exported = new Set<string>();
+  let defaultExport = "";
   for (const statement of program.body) {
     const isExport = statement.type === "ExportNamedDeclaration";
     if ((isExport || statement.type === "ImportDeclaration") && statement.source) {
-      const from = join(dirname(path), statement.source.value);
+      const { value } = statement.source;
+      const from = value.startsWith(".") ? join(dirname(path), value) : value;
       for (const { loc: _, ...specifier } of statement.specifiers) {
-        imported.set(
-          source.slice(specifier.start ?? 0, specifier.end ?? 0).replace("type ", ""),
-          from,
-        );
+        const name = source.slice(specifier.start ?? 0, specifier.end ?? 0).replace("type ", "");
+        imported.set(name, from);
+        if (isExport) exported.add(name);
       }
+      continue;
+    }
+    if (statement.type === "ExportDefaultDeclaration") {
+      defaultExport = `${source.slice(statement.start ?? 0, statement.end ?? 0)}\n`;
       continue;
     }
     const declaration = isExport ? statement.declaration : statement;
@@ -66,22 +91,31 @@ function readScope(path: string): Scope {
     const text = source.slice(declaration.start ?? 0, declaration.end ?? 0);
     const [, name = ""] = /^(?:declare )?(?:abstract )?\w+ (\w+)/.exec(text) ?? [];
     declared.set(name, [...(declared.get(name) ?? []), docComment + text]);
+    if (isExport) exported.add(name);
   }
-  return { declared, imported };
+  return { declared, defaultExport, exported, imported };
 }
 
-/** Prints what the file at `entry` exports, and everything that this refers to. */
-function printExports(entry: string): string {
+/**
+ * Prints what the file at `entry` exports, and everything that this refers to. Names from `client`
+ * and from packages are imported instead, because a copy of a class would be a different type.
+ */
+function printExports(entry: string, client: string): string {
   const scopes = new Map<string, Scope>();
   const loadScope = (path: string) => {
     const scope = scopes.get(path) ?? readScope(path);
     scopes.set(path, scope);
     return scope;
   };
-  const { imported: names } = loadScope(entry);
+  const { defaultExport, exported: names } = loadScope(entry);
   const needed = new Map<string, string>();
+  const imports = new Set<string>();
   const texts: string[] = [];
   const print = (name: string, path: string): void => {
+    if (!isAbsolute(path) || (path === client && entry !== client)) {
+      imports.add(`import type { ${name} } from "${path === client ? CLIENT_SPECIFIER : path}";`);
+      return;
+    }
     const { declared, imported } = loadScope(path);
     const from = imported.get(name);
     if (from !== undefined) print(name, from);
@@ -99,7 +133,9 @@ function printExports(entry: string): string {
   };
   for (const name of names.keys()) print(name, entry);
   // TypeScript before 5.7 has no generic Uint8Array. The type of `slice` works in all versions.
-  const types = texts.join("\n").replaceAll("Uint8Array<ArrayBuffer>", "Bytes");
+  const types = [...imports, ...texts].join("\n").replaceAll("Uint8Array<ArrayBuffer>", "Bytes");
+  // `Symbol.asyncDispose` is not in the default library of any target before ESNext.
+  const library = types.includes("[Symbol.async") ? DISPOSABLE_LIBRARY : "";
   // Without `export {}`, a declaration file exports everything.
-  return `${types}\ntype Bytes = ReturnType<Uint8Array["slice"]>;\nexport {};\n`;
+  return `${library}${types}\ntype Bytes = ReturnType<Uint8Array["slice"]>;\n${defaultExport}export {};\n`;
 }

@@ -17,6 +17,8 @@ export interface Route {
   isBlocked(direction: Direction): boolean;
   /** False makes the node's port refuse and reset connections. */
   isListening(): boolean;
+  /** Called when data is sent or delivered, in either direction. */
+  onTraffic(): void;
   /** Called when neither side uses the connection any more. */
   onGone(connection: ClientConnection): void;
 }
@@ -109,6 +111,7 @@ export class ClientConnection {
   }
 
   #send(direction: Direction, deliver: () => void): void {
+    this.#route.onTraffic();
     if (this.#queues[direction].push(deliver) > 1) return;
     this.#route.cluster.clock.schedule(this.#route.delayMs(), () => this.#arrive(direction));
   }
@@ -122,6 +125,7 @@ export class ClientConnection {
       cluster.clock.schedule(RETRANSMIT_MS, () => this.#arrive(direction));
       return;
     }
+    this.#route.onTraffic();
     const flush = () => {
       for (const deliver of queue.splice(0)) deliver();
     };

@@ -14,7 +14,7 @@ export type Connect = (
 /** Sends one request on a connection of its own. `discarded` detaches it from its signal. */
 export function exchange(
   connect: Connect,
-  discarded: AbortSignal,
+  discarded: AbortSignal | undefined,
   ...[url, init]: Parameters<Fetch>
 ): Promise<Response> {
   return new Promise((resolve, reject) => {
@@ -53,7 +53,7 @@ export function exchange(
       (frontEnds) => void serve(frontEnds).catch(() => connection.reset()),
       (error) => fail(error),
     );
-    signal?.addEventListener("abort", abort, { signal: discarded });
+    signal?.addEventListener("abort", abort, discarded && { signal: discarded });
   });
 }
 

@@ -18,6 +18,16 @@ const DELAY_MS_MEAN_MAX = 30;
 
 export const endpointOf = ({ id }: { readonly id: number }): string => `http://node-${id}:8080`;
 
+export interface HostOptions {
+  /** Called when one of the host's connections sends or delivers data. */
+  readonly onTraffic?: () => void;
+  /**
+   * Whether `ClientNetwork.close` removes the abort listeners of pending requests. That takes
+   * memory for every request until then. Default: true.
+   */
+  readonly removesListeners?: boolean;
+}
+
 /** Clients use promises, so all microtasks must run between two events: see `runUntilSettled`. */
 export class ClientNetwork {
   /** A node for which this is false refuses clients, and resets them instead of responding. */
@@ -37,8 +47,8 @@ export class ClientNetwork {
   }
 
   /** `name` must be unique: it seeds the host's randomness and prefixes its idempotency keys. */
-  addHost(name: string): ClientHost {
-    const host = new ClientHost(this, name);
+  addHost(name: string, options: HostOptions = {}): ClientHost {
+    const host = new ClientHost(this, name, options);
     this.hosts.push(host);
     return host;
   }
@@ -69,6 +79,7 @@ export class ClientHost {
   /** The network, clock and randomness of this process. */
   readonly surroundings: ClientRuntime;
   readonly #network: ClientNetwork;
+  readonly #onTraffic: () => void;
   readonly #connections = new Set<ClientConnection>();
   /** Connections that a node still considers open, even if the client has closed them. */
   readonly #accepted = new Set<ClientConnection>();
@@ -82,17 +93,20 @@ export class ClientHost {
   constructor(
     network: ClientNetwork,
     readonly name: string,
+    { onTraffic = () => {}, removesListeners = true }: HostOptions = {},
   ) {
     const { cluster } = network;
     const clock = cluster.clock.clockOf(this.life, () => 0);
     let keys = 0;
+    const discardSignal = removesListeners ? () => this.#discardSignal() : undefined;
     this.#network = network;
+    this.#onTraffic = onTraffic;
     this.random = cluster.random.fork(`host-${name}`);
     this.surroundings = {
       fetch: async (url, init) => {
         const node = cluster.nodes.find((node) => url.startsWith(`${endpointOf(node)}/`));
         if (node === undefined) throw socketError("ECONNREFUSED");
-        return exchange(this.#connector(node), this.#discardSignal(), url, init);
+        return exchange(this.#connector(node), discardSignal?.(), url, init);
       },
       proxyOf: () => null,
       pageOrigin: null,
@@ -103,7 +117,7 @@ export class ClientHost {
         return () => clock.clearTimeout(timer);
       },
       defer: (callback) => clock.defer(callback),
-      discardSignal: () => this.#discardSignal(),
+      ...(discardSignal && { discardSignal }),
       random: this.random.next,
       drawIdempotencyKey: () => `${name}-${++keys}`,
     };
@@ -208,6 +222,7 @@ export class ClientHost {
         this.random.exponential(Math.min(cluster.network.faults.delayMsMean, DELAY_MS_MEAN_MAX)),
       isBlocked: (direction: Direction) => this.#blocked[direction].has(node),
       isListening: () => network.isListening(node),
+      onTraffic: this.#onTraffic,
       onGone: (connection: ClientConnection) => this.#connections.delete(connection),
     };
     return (onAccepted, onBroken) => {

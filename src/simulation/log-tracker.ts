@@ -25,6 +25,8 @@ import { overriding } from "./overriding";
 const SEGMENT_PREFIX = "log-";
 /** Byte offset of a record's checksum. See `ByteWriter.endRecord`. */
 const CHECKSUM_OFFSET = 4;
+/** Synced batches are dropped from this many on, even if `durableIndex` is never read. */
+const PENDING_BATCHES_MAX = 256;
 
 /** Extends the chain hash `before` with one entry. */
 export function extendChain(before: number, { record, term }: LogEntry): number {
@@ -195,6 +197,7 @@ export class LogTracker {
   }
 
   #recordWrite(): void {
+    if (this.#pending.length > PENDING_BATCHES_MAX) this.#advance();
     const batch = this.#pending.find(({ mark }) => mark === null);
     if (batch) batch.mark = this.#disk.mark(SEGMENT_PREFIX);
   }

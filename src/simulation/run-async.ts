@@ -7,7 +7,7 @@ const WAIT_MS_MAX = 60_000;
 const { setImmediate } = globalThis as { setImmediate?: (callback: () => void) => void };
 
 /** Resolves in a later task of the real event loop, and so after all pending microtasks. */
-function nextTask(): Promise<void> {
+export function nextTask(): Promise<void> {
   return new Promise((resolve) => {
     if (setImmediate !== undefined) {
       setImmediate(resolve);

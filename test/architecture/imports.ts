@@ -23,6 +23,8 @@ export const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     "grpc",
     ...CORE,
   ],
+  testing: ["simulation", "client", "actors/limits"],
+  drivers: ["client"],
   simulation: [
     "client",
     "api",

@@ -1,0 +1,189 @@
+/** `balsa/server`: runs a durable node inside a Bun application. See `docs/embedding.md`. */
+import type { Clock } from "../actors/clock";
+import { formatAddress, isWildcard, parseHostAndPort } from "../base/addresses";
+import { type Client, type ClientOptions, createClient } from "../client/index";
+import { bunClock } from "../platform/clock";
+import { type Config, readInvocation, withSingleNode } from "./config";
+import { describeFatalError } from "./exit";
+import { badFlag } from "./flags";
+import { launchNode, type RunningNode, stopNode } from "./node-program";
+
+export interface ServerOptions {
+  /** The data directory. It is created if necessary, and reopened if it has data. */
+  readonly data: string;
+  /** The listen address of the HTTP API and the dashboard. Default: a free port on 127.0.0.1. */
+  readonly api?: string | undefined;
+  /** More flags of `balsa serve`, such as `["--quota-bytes", "512MiB"]`. */
+  readonly flags?: readonly string[] | undefined;
+  /** Options for the returned client, such as its `token`. */
+  readonly client?: Partial<ClientOptions> | undefined;
+  /** Receives each log line. Default: `console.error`. The default level is `warn`. */
+  readonly log?: ((line: string) => void) | undefined;
+  /** Called after the node has stopped by itself, for example because its disk failed. */
+  readonly onFailure?: ((error: Error) => void) | undefined;
+}
+
+/** A node in this process. It keeps the process alive until it is closed. */
+export interface Server {
+  readonly client: Client;
+  /** The URL of the HTTP API and the dashboard. */
+  readonly url: string;
+  /** Finishes the requests in flight, then closes the ports and the data directory. */
+  close(): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+const OPTIONS = ["data", "api", "flags", "client", "log", "onFailure"];
+const ANY_PORT = "127.0.0.1:0";
+
+/**
+ * Starts a node. Throws an error with a `code`, such as `data_locked`, `port_in_use` or `bad_flag`.
+ *
+ * @example
+ * await using balsa = await startServer({ data: "./data/balsa" });
+ * await balsa.client.set("greeting", "hello");
+ */
+export async function startServer(options: ServerOptions): Promise<Server> {
+  const config = readConfig(options);
+  const node = new EmbeddedNode(options);
+  const { server } = await node.start(config);
+  const close = () => node.close();
+  try {
+    const url = urlOf(config, server.apiAddress);
+    const client = createClient({ endpoints: [url], ...options.client });
+    return { client, url, close, [Symbol.asyncDispose]: close };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+class EmbeddedNode {
+  #running: Promise<RunningNode> | null = null;
+  #closed: Promise<void> | null = null;
+  /** Set once the node's timers must not fire any more: its files may have a new owner. */
+  #isHalted = false;
+  readonly #timers = new Set<unknown>();
+
+  constructor(private readonly options: ServerOptions) {}
+
+  async start(config: Config): Promise<RunningNode> {
+    this.#running = launchNode(config, {
+      clock: this.#clock(),
+      ownsProcess: false,
+      writeLog: (line) => this.#log(line.trimEnd()),
+      onFatal: (error) => this.#fail(error),
+      onRemoved: (line) => this.#fail(new Error(line), line),
+    });
+    try {
+      return await this.#running;
+    } catch (error) {
+      this.#halt();
+      throw error;
+    }
+  }
+
+  close(): Promise<void> {
+    this.#closed ??= this.#stop(async (running) => {
+      await running.node.handOver();
+      await stopNode(running);
+    });
+    return this.#closed;
+  }
+
+  /** Stops at once, as `balsa serve` would exit. Other members see a crashed node. */
+  #fail(cause: unknown, reason: string = describeFatalError(cause)): void {
+    this.#log(`balsa: ${reason}`);
+    if (this.#closed !== null) return;
+    this.#closed = this.#stop(async ({ node, observatory, server }) => {
+      observatory.end("failed", reason);
+      await Promise.all([node.stop(), server.stop(0)]);
+    });
+    const error = cause instanceof Error ? cause : new Error(reason);
+    const report = () => this.options.onFailure?.(error);
+    void this.#closed.then(report, report);
+  }
+
+  async #stop(stop: (running: RunningNode) => Promise<void>): Promise<void> {
+    try {
+      if (this.#running !== null) await stop(await this.#running);
+    } finally {
+      this.#halt();
+    }
+  }
+
+  #halt(): void {
+    this.#isHalted = true;
+    for (const timer of this.#timers) bunClock.clearTimeout(timer);
+    this.#timers.clear();
+  }
+
+  /** Returns false if the line was dropped. A failing logger must not stop the node. */
+  #log(line: string): boolean {
+    try {
+      (this.options.log ?? console.error)(line);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  /** A clock whose timers end with the node, and whose exceptions stop only the node. */
+  #clock(): Clock {
+    const run = (callback: () => void) => {
+      try {
+        if (!this.#isHalted) callback();
+      } catch (error) {
+        this.#fail(error);
+      }
+    };
+    return {
+      ...bunClock,
+      setTimeout: (callback, delayMs) => {
+        if (this.#isHalted) return undefined;
+        const timer = bunClock.setTimeout(() => {
+          this.#timers.delete(timer);
+          run(callback);
+        }, delayMs);
+        this.#timers.add(timer);
+        return timer;
+      },
+      clearTimeout: (timer) => {
+        this.#timers.delete(timer);
+        bunClock.clearTimeout(timer);
+      },
+      defer: (callback) => bunClock.defer(() => run(callback)),
+    };
+  }
+}
+
+/** Ignores the `BALSA_*` variables of a node, because the environment belongs to the application. */
+function readConfig(options: ServerOptions): Config {
+  if (typeof options?.data !== "string" || options.data === "") {
+    throw new TypeError('startServer needs a data directory: startServer({ data: "./data" })');
+  }
+  const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name));
+  if (unknown !== undefined) {
+    throw new TypeError(`startServer has no option ${unknown}; it has ${OPTIONS.join(", ")}`);
+  }
+  const { api, data, flags = [] } = options;
+  const given = [`--data=${data}`, ...(api === undefined ? [] : [`--api=${api}`]), ...flags];
+  const fallback = (name: string, value: string) =>
+    given.some((arg) => arg.split("=", 1)[0] === name) ? [] : [name, value];
+  const args = withSingleNode(given, {});
+  const isAlone = args.length > given.length;
+  const defaults = [
+    ...fallback("--api", ANY_PORT),
+    ...fallback("--log-level", "warn"),
+    ...(isAlone ? fallback("--peer", ANY_PORT) : []),
+  ];
+  const invocation = readInvocation([...args, ...defaults], {});
+  if (invocation.kind !== "run") throw badFlag(`--${invocation.kind} does not start a node`);
+  return invocation.config;
+}
+
+function urlOf({ api, apiCertificate }: Config, bound: string): string {
+  const host = isWildcard(api.host) ? "127.0.0.1" : api.host;
+  const address = formatAddress(host, parseHostAndPort(bound)?.port ?? 0);
+  return `${apiCertificate === null ? "http" : "https"}://${address}`;
+}

@@ -1,0 +1,2 @@
+/** `balsa/testing`: a cluster inside the test's process. See `docs/testing-applications.md`. */
+export { startBalsa, type TestBalsa, type TestClientOptions, type TestOptions } from "./test-balsa";

@@ -1,0 +1,76 @@
+/** `balsa/server`: a real node inside this process. */
+import { afterAll, expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { startServer } from "balsa/server";
+
+const folder = mkdtempSync(join(tmpdir(), "balsa-embedded-"));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+test("serves a client, closes with a watch open, and reopens its data", async () => {
+  const events = ["SIGINT", "SIGTERM", "exit", "uncaughtException", "unhandledRejection"];
+  const countListeners = () => events.map((event) => process.listenerCount(event));
+  const before = countListeners();
+  const data = join(folder, "reopened");
+  const lines: string[] = [];
+  const first = await startServer({ data, log: (line) => lines.push(line) });
+  const changes = first.client.watch({ key: "a", from: 1 });
+  await first.client.set("a", "durable");
+  expect((await changes.next()).value?.events).toMatchObject([{ value: "durable" }]);
+  expect(countListeners()).toEqual(before);
+  await Promise.all([first.close(), first.close()]);
+  await changes.return();
+  expect(lines).toEqual([]);
+
+  await using second = await startServer({ data });
+  expect((await second.client.get("a"))?.value).toBe("durable");
+});
+
+test("a failed start reports its cause and releases the directory", async () => {
+  await using running = await startServer({ data: join(folder, "running") });
+  const data = join(folder, "retried");
+  const { host } = new URL(running.url);
+  const failures = [
+    [{ data: join(folder, "running") }, "data_locked"],
+    [{ data, api: host }, "port_in_use"],
+    [{ data, flags: ["--etcd", host] }, "port_in_use"],
+    [{ data, flags: ["--nonsense"] }, "bad_flag"],
+  ] as const;
+  for (const [options, code] of failures) {
+    await expect(startServer(options)).rejects.toMatchObject({ code });
+  }
+  await expect(startServer({ data: "" })).rejects.toThrow("needs a data directory");
+  await expect(startServer({ data, client: { timeoutMs: -1 } })).rejects.toThrow(RangeError);
+  await using retried = await startServer({ data });
+  expect(await retried.client.get("a")).toBeNull();
+});
+
+test("the application exits by itself after close, and a kill loses no write", async () => {
+  const run = async (ending: string) => {
+    const program = `
+      import { startServer } from "balsa/server";
+      const balsa = await startServer({ data: ${JSON.stringify(join(folder, "child"))} });
+      const count = ((await balsa.client.get("count"))?.value ?? 0) + 1;
+      await balsa.client.set("count", count);
+      console.log(String(count));
+      ${ending}`;
+    const child = Bun.spawn([process.execPath, "-e", program], { cwd: import.meta.dir });
+    return [await child.stdout.text(), await child.exited];
+  };
+  expect(await run('process.kill(process.pid, "SIGKILL")')).toEqual(["1\n", 137]);
+  expect(await run("await balsa.close()")).toEqual(["2\n", 0]);
+});
+
+test("a failed disk stops the node but not the application", async () => {
+  const data = join(folder, "failing");
+  const failed = Promise.withResolvers<Error>();
+  await using balsa = await startServer({ data, log: () => {}, onFailure: failed.resolve });
+  await balsa.client.set("a", 1);
+  rmSync(data, { recursive: true });
+  await balsa.client.snapshot({ timeoutMs: 1_000 }).catch(() => {});
+  expect(await failed.promise).toMatchObject({ code: "write_failed" });
+  await expect(balsa.client.get("a", { timeoutMs: 400 })).rejects.toMatchObject({
+    code: "unreachable",
+  });
+});
