@@ -2,12 +2,10 @@
  * The interface of a node, and all that the service may use of it. Writes go to the leader. Reads
  * are served from this node's copy of the state.
  */
-import { configurationAt } from "../machines/raft/context";
 import { type AccessTable, ANONYMOUS } from "../model/access";
 import type { CommandResult } from "../model/command";
 import { asNotApplied, compacted, RequestError, shuttingDown, timedOut } from "../model/errors";
 import type {
-  Backup,
   CommandRequest,
   Done,
   LogPage,
@@ -21,7 +19,6 @@ import type {
 import { getRequestRules, REQUEST_KINDS } from "../model/request-kinds";
 import { type LogIndex, NO_ACCOUNT, revision, type SnapshotInfo } from "../model/types";
 import type { Watch, WatchRequest, WatchSink } from "../model/watch";
-import { encodeSnapshot } from "../store/snapshots/snapshot-format";
 import type { NodeSettings } from "./node-options";
 import type { NodeParts } from "./node-parts";
 import type { Release } from "./requests/admission";
@@ -128,14 +125,8 @@ export class NodeHandle {
       this.parts.reader.catchUp(timeoutMs, (error) =>
         done(error ?? { ...this.access.access, expectedIndex: this.access.index }),
       ),
-    backup: (_, { timeoutMs }, done) => {
-      const { reader } = this.parts;
-      const dueMs = this.options.clock.nowMs() + timeoutMs;
-      const respond: Done<null> = (error) => done(error ?? this.#backup());
-      reader.catchUp(timeoutMs, (error) =>
-        error === null ? reader.betweenEntries(dueMs, respond) : done(error),
-      );
-    },
+    backup: ({ revision = null }, { timeoutMs }, done) =>
+      this.parts.backupSource.open(revision, timeoutMs, done),
     hash: (_, { timeoutMs }, done) =>
       this.parts.reader.betweenEntries(this.options.clock.nowMs() + timeoutMs, (error) =>
         done(error ?? this.options.projection.contentHash),
@@ -207,18 +198,6 @@ export class NodeHandle {
     const { appliedIndex: lastIndex, outcomes } = this.parts.applier;
     const pageBytes = limits.readPageBytes;
     return logPage({ log, outcomes, baseIndex, from, limit, lastIndex, pageBytes });
-  }
-
-  #backup(): Backup {
-    const { identity, projection } = this.options;
-    const view = projection.openView();
-    const configuration = configurationAt(this.parts.host.context, projection.appliedIndex);
-    return {
-      revision: projection.revision,
-      lastIndex: projection.appliedIndex,
-      chunks: encodeSnapshot(view, { clusterId: identity.clusterId, configuration }),
-      release: () => view.release(),
-    };
   }
 
   #startWatch(request: WatchRequest, sink: WatchSink): Watch | RequestError {

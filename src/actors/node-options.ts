@@ -4,9 +4,11 @@ import type { raftMachine } from "../machines/raft/raft.machine";
 import type { RaftTiming } from "../machines/raft/types";
 import type { FatalError, StartupError } from "../model/errors";
 import type { Address, LogIndex, NodeId } from "../model/types";
+import type { RevisionTimesFile } from "../store/directory/revision-times-file";
 import type { KvProjection } from "../store/kv/kv-projection";
 import type { Identity, LogStore, Recovered } from "../store/ports";
 import type { SnapshotStore } from "../store/snapshots/snapshot-files";
+import type { BackupSchedule } from "./backups/backup-scheduler";
 import type { Clock } from "./clock";
 import type { HistorySettings } from "./history-compactor";
 import type { NodeLimits } from "./limits";
@@ -30,6 +32,10 @@ export interface NodeOptions extends AdvertisedInfo {
   readonly timing: RaftTiming;
   /** History retention. Defaults to `defaultHistory`. */
   readonly history?: HistorySettings;
+  /** Makes this node store backups while it leads. */
+  readonly backups?: BackupSchedule | null | undefined;
+  /** Keeps the times of revisions across restarts. */
+  readonly revisionTimesFile?: RevisionTimesFile;
   readonly limits: NodeLimits;
   /** Member addresses supplied by the operator. See `Membership`. */
   readonly givenAddresses?: ReadonlyMap<NodeId, Address>;

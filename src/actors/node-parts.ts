@@ -8,6 +8,8 @@ import { raftMachine } from "../machines/raft/raft.machine";
 import type { FatalError } from "../model/errors";
 import { isSameSnapshot } from "../model/types";
 import { Applier } from "./applier";
+import { BackupScheduler } from "./backups/backup-scheduler";
+import { BackupSource } from "./backups/backup-source";
 import { EffectRunner, Outbox } from "./effect-runner";
 import { DiskMonitor } from "./health/disk-monitor";
 import { MemoryCheck } from "./health/memory-check";
@@ -38,6 +40,7 @@ import { Reads } from "./requests/reads";
 import type { QueueParts } from "./requests/request-queue";
 import { RoundClock } from "./requests/round-clock";
 import { ResultEvictor } from "./result-evictor";
+import { RevisionTimes } from "./revision-times";
 import { SnapshotInstaller } from "./snapshots/snapshot-installer";
 import { Snapshotter } from "./snapshots/snapshotter";
 import { StateReader } from "./state-reader";
@@ -62,6 +65,7 @@ interface ClusterParts {
   readonly view: ClusterView;
   readonly diskKeeper: DiskMonitor;
   readonly membership: Membership;
+  readonly revisionTimes: RevisionTimes;
 }
 
 /** The request queues. */
@@ -86,7 +90,13 @@ interface StateParts {
   readonly installer: SnapshotInstaller;
 }
 
-type CoreParts = ClusterParts & RequestParts & StateParts;
+interface BackupParts {
+  readonly backupSource: BackupSource;
+  /** null if this node has no backup schedule. */
+  readonly backupScheduler: BackupScheduler | null;
+}
+
+type CoreParts = ClusterParts & RequestParts & StateParts & BackupParts;
 
 export interface NodeParts extends CoreParts {
   readonly handshake: Handshake;
@@ -118,7 +128,7 @@ export function assembleNode(
       for (const module of applyListeners) module.onApplied?.();
     },
   });
-  const parts = { ...cluster, ...queues, ...state };
+  const parts = { ...cluster, ...queues, ...state, ...backupParts(options, cluster, queues) };
   const modules = listModules(options, parts, events);
   const applyListeners = modules.filter((module) => module.onApplied !== undefined);
   const runner = effectRunner(options, parts);
@@ -147,6 +157,7 @@ function listModules(options: NodeSettings, parts: CoreParts, events: NodeEvents
     parts.levels,
     parts.diskKeeper,
     quota,
+    parts.revisionTimes,
     parts.applier,
     parts.installer,
     parts.requests,
@@ -156,6 +167,7 @@ function listModules(options: NodeSettings, parts: CoreParts, events: NodeEvents
     new HistoryCompactor({ clock, history, host, limits, projection, proposals, quota }),
     new ResultEvictor({ clock, host, limits, projection, proposals, quota, time }),
     new Expiry({ clock, host, limits, projection, proposals, time }),
+    ...(parts.backupScheduler === null ? [] : [parts.backupScheduler]),
     parts.watches,
     parts.commitNotifier,
     parts.renewals,
@@ -196,6 +208,8 @@ function clusterParts(options: NodeSettings, host: RaftHost, events: NodeEvents)
     transport,
     onRemoved: events.onRemoved,
   });
+  const time = new ClusterTime(clock, electionTimeoutMs);
+  const file = options.revisionTimesFile ?? null;
   return {
     host,
     deadlines,
@@ -204,7 +218,8 @@ function clusterParts(options: NodeSettings, host: RaftHost, events: NodeEvents)
     view,
     membership,
     rounds: new RoundClock(clock),
-    time: new ClusterTime(clock, electionTimeoutMs),
+    time,
+    revisionTimes: new RevisionTimes({ clock, file, host, logger, projection, time }),
     lag: new ReplicationLag({ clock, electionTimeoutMs, host, limits, projection }),
     diskKeeper: new DiskMonitor({ clock, host, limits, log, logger }),
   };
@@ -212,7 +227,8 @@ function clusterParts(options: NodeSettings, host: RaftHost, events: NodeEvents)
 
 function requestParts(options: NodeSettings, cluster: ClusterParts): RequestParts {
   const { clock, identity, limits, logger, projection } = options;
-  const { deadlines, diskKeeper, host, levels, requests, rounds, time, view } = cluster;
+  const { deadlines, diskKeeper, host, levels, requests, revisionTimes, rounds, time, view } =
+    cluster;
   const queue: QueueParts = {
     clock,
     deadlines,
@@ -236,7 +252,7 @@ function requestParts(options: NodeSettings, cluster: ClusterParts): RequestPart
     quota,
   });
   const operators = new OperatorRights(projection, { host, proposals, view });
-  const reader = new StateReader({ clock, limits, projection, reads, rounds, time });
+  const reader = new StateReader({ clock, limits, projection, reads, revisionTimes, rounds, time });
   return {
     proposals,
     reads,
@@ -257,7 +273,7 @@ function requestParts(options: NodeSettings, cluster: ClusterParts): RequestPart
 
 function stateParts(
   options: NodeSettings,
-  { host, lag, levels, requests }: ClusterParts,
+  { host, lag, levels, requests, revisionTimes }: ClusterParts,
   { proposals }: RequestParts,
   { onApplied, onFailure }: Pick<NodeEvents, "onFailure"> & { onApplied(): void },
 ): StateParts {
@@ -287,6 +303,7 @@ function stateParts(
     onApplied,
     onEntryApplied: (entry, result) => {
       comparison.onEntryApplied(entry.index);
+      revisionTimes.onEntryApplied(entry);
       if (result !== null) proposals.onEntryApplied(entry.index, entry.term, result);
       watches.onEntryApplied();
     },
@@ -303,6 +320,7 @@ function stateParts(
     onInstalled: (info, { state }) => {
       // First, or the snapshotter would count the installed entries as applied since its last one.
       snapshotter.onInstalled(info, state);
+      revisionTimes.onInstalled(state.revision);
       applier.restoreFromSnapshot(state);
       watches.onReplaced();
       comparison.onInstalled();
@@ -310,6 +328,18 @@ function stateParts(
     },
   });
   return { applier, watches, comparison, snapshotter, installer };
+}
+
+function backupParts(
+  { backups: schedule, clock, identity, limits, logger, projection }: NodeSettings,
+  { host, view }: ClusterParts,
+  { reader }: RequestParts,
+): BackupParts {
+  const source = new BackupSource({ clock, host, identity, limits, projection, reader });
+  const backupScheduler = schedule
+    ? new BackupScheduler({ clock, host, logger, projection, schedule, source, view })
+    : null;
+  return { backupSource: source, backupScheduler };
 }
 
 function createSnapshotter(options: NodeSettings, host: RaftHost): Snapshotter {

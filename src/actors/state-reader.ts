@@ -35,12 +35,14 @@ import { type Found, ReadRunner, type ReadRunnerOptions, type Search } from "./r
 import type { Release } from "./requests/admission";
 import type { Reads } from "./requests/reads";
 import type { RoundClock } from "./requests/round-clock";
+import type { RevisionTimes } from "./revision-times";
 
 export interface StateReaderOptions {
   readonly clock: Clock;
   readonly limits: ReadRunnerOptions["limits"];
   readonly projection: KvProjection;
   readonly reads: Reads;
+  readonly revisionTimes: Pick<RevisionTimes, "wallMsOf">;
   readonly rounds: RoundClock;
   readonly time: ClusterTime;
 }
@@ -110,11 +112,14 @@ export class StateReader implements Module {
 
   history(request: HistoryRequest, timeoutMs: number, done: Done<HistoryResponse>): void {
     this.#read(request, timeoutMs, done, (_, describe) => {
-      const { byteLength, changes, more } = this.#options.projection.history(request.key, request);
+      const { projection, revisionTimes } = this.#options;
+      const { byteLength, changes, more } = projection.history(request.key, request);
+      const withTimes = () =>
+        changes().map((change) => ({ ...change, wallMs: revisionTimes.wallMsOf(change.revision) }));
       return {
         byteLength,
         itemCount: 0,
-        load: (_, release) => ({ changes: changes(), more, ...describe(release) }),
+        load: (_, release) => ({ changes: withTimes(), more, ...describe(release) }),
       };
     });
   }

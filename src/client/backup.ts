@@ -8,14 +8,20 @@ import { STREAM_IDLE_MS_MAX } from "./limits";
 import { type OpenedStream, openStream, streamShape } from "./requests";
 import type { Backup } from "./results";
 
+export interface BackupOptions extends CallOptions {
+  /** Backs up the keys as they were at this retained revision. */
+  readonly revision?: number | undefined;
+}
+
 /**
  * Opens a backup on the first node that responds. The call and the stream fail with `ClientError`.
  */
-export async function openBackup(calls: Calls, options: CallOptions): Promise<Backup> {
+export async function openBackup(calls: Calls, options: BackupOptions): Promise<Backup> {
+  const at = options.revision === undefined ? "" : `&revision=${options.revision}`;
   const startedAtMs = calls.runtime.nowMs();
   const send = (attempt: Attempt) =>
     openStream(attempt, {
-      path: `/v1/backup?timeout=${attempt.timeout}`,
+      path: `/v1/backup?timeout=${attempt.timeout}${at}`,
       type: "application/octet-stream",
       numberHeader: "x-balsa-revision",
     });

@@ -88,7 +88,8 @@ export interface HistoryRequest extends HistoryQuery {
   readonly consistency: Consistency;
 }
 export interface HistoryResponse extends ReadContext {
-  readonly changes: readonly KeyChange[];
+  /** `wallMs` is the approximate time of a change, or null if this node does not know it. */
+  readonly changes: readonly (KeyChange & { readonly wallMs: number | null })[];
   readonly more: boolean;
 }
 
@@ -171,8 +172,8 @@ export type NodeRequest =
   | { readonly kind: "transferLeadership"; readonly to: NodeId | null }
   /** Takes a snapshot on this node, unless nothing was applied since the last one. */
   | { readonly kind: "snapshot" }
-  /** Contains everything that was acknowledged before the request. */
-  | { readonly kind: "backup" }
+  /** Contains everything that was acknowledged before the request, or the keys at `revision`. */
+  | { readonly kind: "backup"; readonly revision?: Revision | null }
   /** This node's committed entries; null starts at the first one that it retains. */
   | { readonly kind: "log"; readonly from: LogIndex | null; readonly limit: number }
   /** Hash of keys, leases and cached results. Equal on all nodes that applied the same writes. */

@@ -105,10 +105,11 @@ export class DataDirectory implements FileSystem {
 
 /**
  * A backup file that is opened on first use, because later restarts may still pass `--restore`
- * after the file is gone. **Errors**: `StartupError` `data_unreadable`.
+ * after the file is gone. With a `descriptor`, `path` is only its name.
+ * **Errors**: `StartupError` `data_unreadable`.
  */
-export function backupFile(path: string): SnapshotSource {
-  let file: OpenFile | null = null;
+export function backupFile(path: string, descriptor?: number): SnapshotSource {
+  let file = descriptor === undefined ? null : new OpenFile(descriptor);
   const open = (): OpenFile => {
     try {
       file ??= new OpenFile(openSync(path, "r"));

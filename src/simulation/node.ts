@@ -3,6 +3,7 @@
  * network. It can be booted, killed, paused, powered off and wiped. Its disk survives restarts.
  */
 
+import type { BackupSchedule } from "../actors/backups/backup-scheduler";
 import type { Clock } from "../actors/clock";
 import type { HistorySettings } from "../actors/history-compactor";
 import type { NodeLimits } from "../actors/limits";
@@ -220,6 +221,7 @@ export class SimulatedNode {
       timing: options.timing,
       limits: { ...options.limits, ...options.limitsOf?.(this) },
       history: options.history,
+      backups: options.backupsOf?.(this, ownClock),
       apiAddress: `node-${this.id}:8080`,
       ...(options.machine && { machine: options.machine }),
       ...(options.watch && { watch: options.watch(this, { ...opened, clock: ownClock }) }),
@@ -329,6 +331,8 @@ export interface NodeRecipe {
   readonly idempotencyLimits: IdempotencyLimits;
   /** How much key history the leader retains. */
   readonly history: HistorySettings;
+  /** Gives a node a backup schedule at each boot. `clock` stops when its process does. */
+  readonly backupsOf?: (node: SimulatedNode, clock: Clock) => BackupSchedule;
   /** Replaces the projection, for mutants. */
   readonly makeProjection?: (limits: IdempotencyLimits) => KvProjection;
   /** Replaces the Raft machine, for mutants. */

@@ -10,6 +10,7 @@ export class ClusterTime {
   readonly #stepMsMax: number;
   #timeMs = 0;
   #advancedAtMs = 0;
+  #arrivedMs = 0;
 
   /** `stepMsMax` caps how far one call of `advance` moves the clock. */
   constructor(clock: Clock, stepMsMax: number) {
@@ -20,6 +21,16 @@ export class ClusterTime {
   /** The latest cluster time known to this node. */
   get timeMs(): number {
     return Math.floor(this.#timeMs);
+  }
+
+  /** Like `timeMs`, but includes a message that is still being processed. Only for display. */
+  get estimateMs(): number {
+    return Math.max(this.timeMs, this.#arrivedMs);
+  }
+
+  /** An `AppendEntries` has arrived. It is not yet known whether it is from the leader. */
+  onArrived(timeMs: number): void {
+    this.#arrivedMs = timeMs;
   }
 
   /**
@@ -35,6 +46,7 @@ export class ClusterTime {
    * entry's timestamp `lastMs`, whichever is later. A new cluster starts at the wall clock time.
    */
   begin(lastMs: number): void {
+    this.#arrivedMs = 0;
     this.#timeMs = Math.max(this.#timeMs, lastMs) || Math.max(0, this.#clock.wallMs());
     this.#advancedAtMs = this.#clock.nowMs();
   }

@@ -11,7 +11,10 @@ import { nodeMetrics } from "./node-facts";
 import { noLeaderMessage } from "./phrases";
 
 type Options = Pick<NodeSettings, "identity" | "log" | "projection" | "timing">;
-type Parts = Pick<NodeParts, "comparison" | "host" | "lag" | "proposals" | "quota" | "view">;
+type Parts = Pick<
+  NodeParts,
+  "backupScheduler" | "comparison" | "host" | "lag" | "proposals" | "quota" | "view"
+>;
 
 export class LocalStatus {
   /** True once the node intends to stop. It keeps serving, but clients should move elsewhere. */
@@ -91,7 +94,7 @@ export class LocalStatus {
   metrics(): readonly Metric[] {
     const { log, projection } = this.#options;
     const { comparison, host, proposals, view } = this.#parts;
-    return nodeMetrics({
+    const own = nodeMetrics({
       report: view.ownReport(),
       revision: projection.revision,
       keys: projection.size,
@@ -105,6 +108,7 @@ export class LocalStatus {
       quorum: quorumAmong(getReachability(host, view), host.context),
       leaderChanges: view.leaderChanges,
     });
+    return [...own, ...(this.#parts.backupScheduler?.metrics() ?? [])];
   }
 
   /** The `host:port` that each member announces for its API, for Origin and Host checks. */

@@ -9,10 +9,10 @@ import { findSingleWrite } from "../../model/single-key";
 import { type LogEntry, logIndex } from "../../model/types";
 import type { Service } from "../../service/service";
 import type { Replies } from "../http/replies";
-import { callOptions, requestState } from "../http/requests";
+import { callOptions, readRevision, requestState } from "../http/requests";
 import { chunkStream, nextTurn } from "../http/streams";
 import { displayKey, keyMember, valueMembers } from "../keys/json";
-import { LogQuery, TimeoutQuery } from "../request-schemas";
+import { BackupQuery, LogQuery, TimeoutQuery } from "../request-schemas";
 import {
   anyProblems,
   LogAnswer,
@@ -64,7 +64,8 @@ export const storageRoutes = (service: Service, replies: Replies) =>
     .get(
       "/v1/backup",
       async ({ credentials, query }) => {
-        const backup = await service.call(credentials, { kind: "backup" }, callOptions(query));
+        const request = { kind: "backup", revision: readRevision(query) } as const;
+        const backup = await service.call(credentials, request, callOptions(query));
         const name = `balsa-${backup.revision}.backup`;
         return replies.body(chunkStream(backup, service.clock), {
           type: "application/octet-stream",
@@ -72,7 +73,7 @@ export const storageRoutes = (service: Service, replies: Replies) =>
           headers: { "Content-Disposition": `attachment; filename="${name}"` },
         });
       },
-      { query: TimeoutQuery, detail: backupDetail },
+      { query: BackupQuery, detail: backupDetail },
     );
 
 /** Written by hand, because a response schema would declare the response as JSON. */
@@ -80,7 +81,8 @@ const backupDetail = {
   summary: "Download a consistent backup of the whole store",
   description:
     "Returns a file for `--restore`, which creates a new cluster. It contains every write that " +
-    "was acknowledged before the request. `timeout` limits the wait for the first byte.",
+    "was acknowledged before the request, or the keys as they were at `revision`. `timeout` " +
+    "limits the wait for the first byte.",
   tags: ["Cluster"],
   responses: {
     200: {
@@ -88,7 +90,7 @@ const backupDetail = {
       content: { "application/octet-stream": { schema: { type: "string" as const } } },
     },
     ...Object.fromEntries(
-      Object.keys(readProblems).map((status) => [status, { description: "An error." }]),
+      [...Object.keys(readProblems), 410].map((status) => [status, { description: "An error." }]),
     ),
   },
 };

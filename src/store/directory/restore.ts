@@ -25,7 +25,7 @@ import { KvProjection } from "../kv/kv-projection";
 import { type FileSystem, SnapshotDamagedError } from "../ports";
 import { snapshotName } from "../snapshots/snapshot-file";
 import { END_BYTES, encodeSnapshot, readEnd } from "../snapshots/snapshot-format";
-import { loadSnapshot, type SnapshotSource } from "../snapshots/snapshot-loader";
+import { loadSnapshot, SnapshotLoader, type SnapshotSource } from "../snapshots/snapshot-loader";
 import { replaceFile } from "./data-files";
 import { HardStateFile } from "./hard-state";
 
@@ -81,12 +81,7 @@ export function restoreSnapshot(fileSystem: FileSystem, options: RestoreOptions)
   const { backup, resolveClusterId, founders, snapshotBlockBytes } = options;
   const { info, state } = loadBackup(backup);
   const clusterId = provisionalId(resolveClusterId(info.checksum));
-  state.rebase({
-    clusterId,
-    index: indexPlus(info.lastIndex, RESTORE_STEP),
-    term: RESTORED_TERM,
-    revision: revision(state.revision + RESTORE_STEP),
-  });
+  rebase(state, clusterId);
   const configuration = { index: logIndex(0), configuration: founders };
   const view = state.openView();
   const chunks = encodeSnapshot(view, { clusterId, configuration }, snapshotBlockBytes);
@@ -95,6 +90,34 @@ export function restoreSnapshot(fileSystem: FileSystem, options: RestoreOptions)
   hardState.writeNow({ hardState: { term: RESTORED_TERM, votedFor: null } });
   hardState.close();
   return { clusterId, checksum: info.checksum };
+}
+
+function rebase(state: KvProjection, clusterId: ClusterId): void {
+  state.rebase({
+    clusterId,
+    index: indexPlus(state.appliedIndex, RESTORE_STEP),
+    term: RESTORED_TERM,
+    revision: revision(state.revision + RESTORE_STEP),
+  });
+}
+
+/**
+ * Does the work of a restore, but writes nothing. Yields how many bytes of the backup it has read,
+ * and returns what the backup contains. Throws like `SnapshotLoader.step`.
+ */
+export function* rehearseRestore(file: SnapshotSource) {
+  const loader = new SnapshotLoader({
+    file,
+    expected: {},
+    makeProjection: () => new KvProjection(),
+  });
+  let loaded = loader.step();
+  for (; loaded === null; loaded = loader.step()) yield loader.readBytes;
+  const { head, state } = loaded;
+  rebase(state, provisionalId(head.clusterId));
+  for (const _ of encodeSnapshot(state.openView(), head)) yield loader.readBytes;
+  const { access, clusterId, keyCount: keys, revision } = head;
+  return { clusterId, revision, keys, hasAuthentication: access.isEnabled };
 }
 
 /** Whether `backup` is a readable backup with a different checksum. */

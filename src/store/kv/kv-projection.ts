@@ -64,6 +64,7 @@ import {
   type MemoryUsage,
   measureState,
 } from "./memory-usage";
+import { PastView } from "./past-view";
 import { ReadView } from "./read-view";
 import { findRange, type KeyHistory, type KeyRange, readHistory } from "./reads";
 import { findSessionUse } from "./session-commands";
@@ -272,6 +273,11 @@ export class KvProjection {
   /** Returns a point-in-time view of the state, which stays readable until it is released. */
   openView(): StateView {
     return new StateView(this.state);
+  }
+
+  /** Like `openView`, for a retained revision before the current one. */
+  openPastView(at: Revision): PastView {
+    return new PastView(this.state, at);
   }
 
   /**

@@ -32,10 +32,11 @@ import { packFields, unpackFields } from "../../codec/field-types";
 import { AccessTable, NO_ACCESS } from "../../model/access";
 import { clusterId, logIndex, revision, type SnapshotInfo, term } from "../../model/types";
 import { encodePreamble, type FileFormat } from "../directory/data-files";
+import type { PastView } from "../kv/past-view";
 import { memoryCorrupted } from "../kv/state-scrub";
 import type { StateView } from "../kv/state-view";
 import { defaultStoreLimits } from "../limits";
-import type { SnapshotHead } from "../ports";
+import type { SnapshotHead, StateHead } from "../ports";
 import { compress, decompress } from "./zstd";
 
 /**
@@ -195,12 +196,33 @@ export type SnapshotOrigin = Pick<SnapshotHead, "clusterId" | "configuration">;
  * too. The caller releases the view. If the state does not match its hash, this throws `FatalError`
  * `memory_corrupted` before the last record.
  */
-export function* encodeSnapshot(
+export function encodeSnapshot(
   view: StateView,
   about: SnapshotOrigin,
   blockBytes = defaultStoreLimits.snapshotBlockBytes,
 ): Generator<Uint8Array, SnapshotInfo> {
-  const { lastIndex, lastTerm, level } = view.head;
+  return encodeFile(view.head, encodeRecords(view, about, blockBytes));
+}
+
+/** Like `encodeSnapshot`, for an earlier revision. `head` comes from `view.computeHead`. */
+export function encodePastSnapshot(
+  view: PastView,
+  head: StateHead,
+  { clusterId, configuration }: SnapshotOrigin,
+): Generator<Uint8Array, SnapshotInfo> {
+  function* records(): Generator<Uint8Array, void> {
+    const blockBytes = defaultStoreLimits.snapshotBlockBytes;
+    yield encodeHead({ clusterId: view.clusterId ?? clusterId, configuration, ...head });
+    yield* encodeBlocks(ITEMS, view.keys(), view.writeItem, blockBytes);
+    yield* encodeBlocks(LEASES, [view.leases], view.writeLease, blockBytes);
+  }
+  return encodeFile(head, records());
+}
+
+function* encodeFile(
+  { lastIndex, lastTerm, level }: StateHead,
+  contents: Iterable<Uint8Array>,
+): Generator<Uint8Array, SnapshotInfo> {
   let checksum = 0;
   let byteLength = 0;
   let records = 0;
@@ -211,14 +233,13 @@ export function* encodeSnapshot(
   };
   yield count(encodePreamble(formatForLevel(level)));
   try {
-    for (const record of encodeRecords(view, about, blockBytes)) {
+    for (const record of contents) {
       records++;
       yield count(record);
     }
   } catch (error) {
     throw error instanceof MalformedError ? memoryCorrupted() : error;
   }
-  if (!view.matchesStateHash) throw memoryCorrupted();
   const last = { records, checksum };
   yield count(encodeEnd(last));
   return { lastIndex, lastTerm, byteLength, checksum: last.checksum };
@@ -235,6 +256,7 @@ function* encodeRecords(
   yield* encodeBlocks(HISTORY, [view.events()], view.writeEvent, blockBytes);
   yield* encodeBlocks(LEASES, [view.leases], view.writeLease, blockBytes);
   yield* encodeBlocks(SESSIONS, [view.sessions], view.writeSession, blockBytes);
+  if (!view.matchesStateHash) throw memoryCorrupted();
 }
 
 function* encodeBlocks<Part>(

@@ -99,6 +99,11 @@ export class SnapshotLoader {
     }
   }
 
+  /** How much of the file is loaded. */
+  get readBytes(): number {
+    return this.#offset;
+  }
+
   /** The estimated memory of what is loaded so far. */
   get loadedBytes(): number {
     return this.#builder?.memoryBytes ?? 0;

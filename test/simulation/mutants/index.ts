@@ -1,6 +1,7 @@
 /** The registry of known bugs. Each is a mutant or has a reason for not being one. */
 
 import { accountMutants } from "./accounts";
+import { backupMutants } from "./backups";
 import { statesNeverCompared } from "./c1-states-never-compared";
 import { memoryNeverRead } from "./c2-memory-never-read";
 import { clientMutants } from "./clients";
@@ -153,6 +154,7 @@ export const mutants: readonly Mutant[] = [
   ...watchMutants,
   ...unfinishedEntryMutants,
   ...accountMutants,
+  ...backupMutants,
   ...ownerMutants,
   ...electionMutants,
   ...clientMutants,

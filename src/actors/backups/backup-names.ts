@@ -1,0 +1,102 @@
+/**
+ * The names of scheduled backups, and which of them to delete. The names are the only record of
+ * earlier backups, so a new leader continues from a listing of the target:
+ *
+ *     balsa-<cluster>-<series>-<sequence>-<time>-r<revision>-i<log index>.backup
+ *
+ * Backups are ordered by series and sequence, never by time, because clocks can be wrong.
+ */
+import type { ClusterId } from "../../model/types";
+import { PARTIAL_SUFFIX } from "./backup-target";
+
+/** The state that a backup contains. */
+export interface BackupPosition {
+  readonly revision: number;
+  readonly lastIndex: number;
+}
+
+export interface StoredBackup extends BackupPosition {
+  readonly name: string;
+  /**
+   * Increases when the cluster is behind its newest backup: it was founded again with the same
+   * flags, or has lost writes in a recovery. Retention never deletes from an earlier series.
+   */
+  readonly series: number;
+  readonly sequence: number;
+  /** When the state was read, in ms since the epoch, rounded down to seconds. */
+  readonly wallMs: number;
+}
+
+const FIELDS = /^balsa-[^-]+-(\d+)-(\d+)-(\d{8}T\d{6}Z)-r(\d+)-i(\d+)\.backup(?=\.|$)/;
+const COMPACT_TIME = /^(....)(..)(..)T(..)(..)(..)Z$/;
+
+/** The start of the names of one cluster's backups. */
+export const namePrefix = (cluster: ClusterId): string => `balsa-${cluster.slice(0, 16)}-`;
+
+export const isBehind = (state: BackupPosition, backup: BackupPosition): boolean =>
+  state.revision < backup.revision || state.lastIndex < backup.lastIndex;
+
+/** Names the backup that follows `newest`. */
+export function nextBackup(
+  prefix: string,
+  newest: StoredBackup | null,
+  { lastIndex, revision }: BackupPosition,
+  nowWallMs: number,
+): StoredBackup {
+  const continues = newest !== null && !isBehind({ lastIndex, revision }, newest);
+  const series = continues ? newest.series : (newest?.series ?? 0) + 1;
+  const sequence = continues ? newest.sequence + 1 : 1;
+  const wallMs = Math.floor(nowWallMs / 1000) * 1000;
+  const time = new Date(wallMs).toISOString().replaceAll(/[-:]|\.000/g, "");
+  const order = `${String(series).padStart(2, "0")}-${String(sequence).padStart(6, "0")}`;
+  const name = `${prefix}${order}-${time}-r${revision}-i${lastIndex}.backup`;
+  return { name, series, sequence, wallMs, revision, lastIndex };
+}
+
+/** Parses the start of a name. The result has the name without any further suffix. */
+function parseName(text: string): StoredBackup | null {
+  const [name, series, sequence, time = "", revision, lastIndex] = FIELDS.exec(text) ?? [];
+  const wallMs = Date.parse(time.replace(COMPACT_TIME, "$1-$2-$3T$4:$5:$6Z"));
+  if (name === undefined || Number.isNaN(wallMs)) return null;
+  return {
+    name,
+    series: Number(series),
+    sequence: Number(sequence),
+    wallMs,
+    revision: Number(revision),
+    lastIndex: Number(lastIndex),
+  };
+}
+
+/** Returns the complete backups among `names`, newest first. Two leaders can share a sequence. */
+export const findBackups = (names: readonly string[]): readonly StoredBackup[] =>
+  names
+    .flatMap((name) => {
+      const backup = parseName(name);
+      return backup?.name === name ? [backup] : [];
+    })
+    .sort(
+      (a, b) =>
+        b.series - a.series ||
+        b.sequence - a.sequence ||
+        b.lastIndex - a.lastIndex ||
+        b.wallMs - a.wallMs,
+    );
+
+/**
+ * Returns the files to delete after `uploaded` was stored: backups that have `keep` newer ones in
+ * their series, and the remains of interrupted uploads. A former leader may delete at the same
+ * time, which is safe because neither node selects one of the newest `keep` backups.
+ */
+export function findExpired(
+  names: readonly string[],
+  uploaded: StoredBackup,
+  keep: number,
+): readonly string[] {
+  const isAbandoned = (name: string) => {
+    const partial = name.endsWith(PARTIAL_SUFFIX) ? parseName(name) : null;
+    return partial?.series === uploaded.series && partial.sequence <= uploaded.sequence;
+  };
+  const ofSeries = findBackups(names).filter(({ series }) => series === uploaded.series);
+  return [...ofSeries.slice(keep).map(({ name }) => name), ...names.filter(isAbandoned)];
+}
