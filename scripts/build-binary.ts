@@ -7,6 +7,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pageFiles, staticFiles } from "../src/program/static-files";
+import { sourceCommit } from "./source-commit";
 
 const root = join(import.meta.dir, "..");
 const targets = process.argv.slice(2);
@@ -31,6 +32,7 @@ try {
       ...["--bytecode", "--format=esm"],
       // Do not load settings from the working directory, which belongs to another project.
       ...["--no-compile-autoload-dotenv", "--no-compile-autoload-bunfig"],
+      ...["--define", `BUILD_COMMIT=${JSON.stringify(sourceCommit(root))}`],
       ...(target === null ? [] : [`--target=bun-${target}`]),
       // The program finds its worker by the path relative to this root.
       `--root=${join(root, "src")}`,

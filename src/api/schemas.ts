@@ -216,6 +216,10 @@ export const LogAnswer = named("LogPage", "A page of committed entries.", {
   next_from: Count,
   commit_index: Count,
 });
+const Version = OrNull(Type.String(), {
+  [ADDED_LATER]: true,
+  description: "The version and commit of its build; null if it has never reported them.",
+});
 const NodeStatus = named("NodeStatus", "The role, progress and health of a node.", {
   id: Count,
   address: OrNull(Type.String()),
@@ -236,6 +240,7 @@ const NodeStatus = named("NodeStatus", "The role, progress and health of a node.
     ),
   ),
   last_contact_ms: OrNull(Type.Number({ minimum: 0 })),
+  version: Version,
 });
 export const StatusAnswer = named(
   "StatusAnswer",
@@ -279,6 +284,7 @@ export const MemberAnswer = named("MemberAnswer", "A member of the cluster.", {
   stays_learner: Type.Boolean({ description: "False if it is promoted once it has caught up." }),
   healthy: Type.Boolean(),
   last_log_index: OrNull(Count),
+  version: Version,
 });
 export const MembersAnswer = named("MembersAnswer", "The membership of the cluster.", {
   cluster_id: Type.String(),

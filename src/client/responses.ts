@@ -177,6 +177,8 @@ export interface MemberAnswer {
   stays_learner: boolean;
   healthy: boolean;
   last_log_index: number | null;
+  /** The version and commit of its build; null if it has never reported them. */
+  version: string | null;
 }
 export const isMemberAnswer: is.Shape<MemberAnswer> = is.shape(
   is.object({
@@ -188,6 +190,7 @@ export const isMemberAnswer: is.Shape<MemberAnswer> = is.shape(
     stays_learner: is.boolean,
     healthy: is.boolean,
     last_log_index: is.anyOf(is.number, is.equal(null)),
+    version: is.optional(is.anyOf(is.string, is.equal(null))),
   }),
 );
 
@@ -282,6 +285,8 @@ export interface NodeStatus {
     total_bytes: number;
   };
   last_contact_ms: number | null;
+  /** The version and commit of its build; null if it has never reported them. */
+  version: string | null;
 }
 export const isNodeStatus: is.Shape<NodeStatus> = is.shape(
   is.object({
@@ -301,6 +306,7 @@ export const isNodeStatus: is.Shape<NodeStatus> = is.shape(
       is.object({ snapshot_index: is.number, received_bytes: is.number, total_bytes: is.number }),
     ),
     last_contact_ms: is.anyOf(is.number, is.equal(null)),
+    version: is.optional(is.anyOf(is.string, is.equal(null))),
   }),
 );
 

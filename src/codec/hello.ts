@@ -49,6 +49,7 @@ const helloType = object<Hello>({
   checksForwardedAdminRequests: appended(boolean, false),
   sessionKey: appended(orNull(text(HELLO_TEXT_MAX)), null),
   quotaBytes: appended(orNull(positive()), null),
+  version: appended(orNull(text(HELLO_TEXT_MAX)), null),
 });
 
 const REFUSAL_CODES: readonly RefusalCode[] = [

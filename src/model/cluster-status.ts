@@ -17,6 +17,7 @@ export interface NodeStatus {
   readonly snapshotIndex: LogIndex | null;
   readonly installing: SnapshotProgress | null;
   readonly lastContactMs: number | null;
+  readonly version: string | null;
 }
 export interface ClusterStatus {
   /** The command level, which is the cluster's feature version; see `levels.ts`. */
@@ -44,6 +45,8 @@ export interface MemberStatus {
   readonly healthy: boolean;
   /** Its last reported log index, or null if it has never reported one. */
   readonly lastLogIndex: LogIndex | null;
+  /** The version of its build, or null if it has never reported one. */
+  readonly version: string | null;
 }
 
 /** The cluster membership according to this node's log. */

@@ -196,6 +196,8 @@ export interface Hello {
   readonly sessionKey: string | null;
   /** The sender's memory quota; null if it has none. */
   readonly quotaBytes: number | null;
+  /** The version of the sender's build; null from releases that do not send it. */
+  readonly version: string | null;
 }
 
 /** The reason for refusing a connection. These codes appear in logs and in the status. */

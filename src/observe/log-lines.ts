@@ -1,12 +1,18 @@
-/** Formats log lines for people and parsers: time, level, node, message and `name=value` fields. */
+/** Formats log lines as text or JSON: time, level, node, message and further fields. */
 import type { LogFacts, Logger, LogLevel } from "../actors/logger";
 import { escapeControls } from "../base/control-characters";
 import type { NodeId } from "../model/types";
 
 const severity: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 };
 
+export const LOG_FORMATS = ["text", "json"] as const;
+export type LogFormat = (typeof LOG_FORMATS)[number];
+
 export interface LogLinesOptions {
-  readonly node: NodeId;
+  /** Null until the node knows its id. */
+  readonly node: NodeId | null;
+  /** The default is `text`. */
+  readonly format?: LogFormat;
   readonly level: LogLevel;
   /** Wall time in ms since the epoch. */
   wallMs(): number;
@@ -18,11 +24,20 @@ export interface LogLinesOptions {
  * Creates a logger that writes one line for each message at or above `level`. If lines are dropped,
  * the next successful write reports how many.
  */
-export function logLines({ level, node, wallMs, write }: LogLinesOptions): Logger {
+export function logLines({ format, level, node, wallMs, write }: LogLinesOptions): Logger {
   const formatLine = (messageLevel: LogLevel, message: string, facts: LogFacts): string => {
     const time = new Date(wallMs()).toISOString();
+    if (format === "json") {
+      const head = { time, level: messageLevel, node, message };
+      // A fact such as the cluster's `level` must not replace a field that every line has.
+      const renamed = Object.entries(facts).map(([name, value]) => [
+        name in head ? `fact_${name}` : name,
+        value,
+      ]);
+      return `${escapeControls(JSON.stringify({ ...head, ...Object.fromEntries(renamed) }))}\n`;
+    }
     const text = escapeControls(message + formatFacts(facts));
-    return `${time} ${messageLevel.padEnd(5)} node=${node} ${text}\n`;
+    return `${time} ${messageLevel.padEnd(5)} node=${node ?? "-"} ${text}\n`;
   };
   let lost = 0;
   return (messageLevel, message, facts = {}) => {

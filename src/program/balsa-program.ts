@@ -3,7 +3,6 @@
 import { connect } from "node:net";
 import { setTimeout } from "node:timers/promises";
 import { connect as connectSecurely } from "node:tls";
-import packageJson from "../../package.json";
 import { readCommandLine } from "../cli/arguments";
 import { runChild, stopSignals } from "../cli/child";
 import { ENDPOINTS_DEFAULT, runCommandLine } from "../cli/program";
@@ -14,6 +13,7 @@ import { API_DEFAULT, FLAGS, VARIABLES, withSingleNode } from "./config";
 import { describeIgnoredSettings, loadEnvFiles } from "./env-files";
 import { RECOVER_FLAGS } from "./flags";
 import { listenForStop } from "./stop-signals";
+import { VERSION } from "./version";
 
 /** The conventional exit code after SIGINT. */
 const EXIT_INTERRUPTED = 130;
@@ -41,7 +41,7 @@ export function runBalsa(args: readonly string[], inheritance: Inheritance): Pro
   return runCommandLine(args, {
     terminal: processTerminal(process.env, interrupted.signal),
     environment: process.env,
-    version: packageJson.version,
+    version: VERSION,
     node: {
       serveFlags: FLAGS,
       recoverFlags: RECOVER_FLAGS,

@@ -3,6 +3,7 @@
 import type { AllowedOrigins } from "../api/http/origins";
 import { formatAddress, type HostAndPort, parseHostAndPort } from "../base/addresses";
 import type { Address, Member, NodeId } from "../model/types";
+import { LOG_FORMATS, type LogFormat } from "../observe/log-lines";
 import {
   addEnvironment,
   badFlag,
@@ -49,6 +50,7 @@ export interface Config extends TlsConfig, TuningConfig {
   /** The backup to restore on the first start, or null for an empty cluster. */
   readonly restoreFile: string | null;
   readonly logLevel: LogLevel;
+  readonly logFormat: LogFormat;
   /** Whether to turn authentication off at startup. */
   readonly disablesAccounts: boolean;
   /** The path of the audit log, or null for none. */
@@ -81,6 +83,7 @@ export const FLAGS: readonly Flag[] = [
   ...TUNING_FLAGS,
   flag("restore", "none", "first start only: the backup that every founding member restores"),
   flag("log-level", "info", `minimum level of log lines: ${LOG_LEVELS.join(", ")}`),
+  flag("log-format", "text", `format of log lines: ${LOG_FORMATS.join(", ")}`),
   flag("disable-accounts", "no", "yes turns authentication off, to recover from a lost token"),
   flag("audit-log", "none", "file that records each change that clients request"),
 ];
@@ -151,7 +154,8 @@ function readConfig(given: FlagValues): Config {
     dataDirectory: given.get("data") ?? `data/${id}`,
     ...readTuning(given),
     restoreFile: given.get("restore") ?? null,
-    logLevel: readLogLevel(valueOrDefault(given, "log-level")),
+    logLevel: readChoice(given, "log-level", LOG_LEVELS),
+    logFormat: readChoice(given, "log-format", LOG_FORMATS),
     auditLog: given.get("audit-log") ?? null,
     disablesAccounts: readYes(given, "disable-accounts"),
   };
@@ -223,11 +227,18 @@ function readFounder(text: string): Member {
   return { id, peerAddress: readReachable("--cluster", address), diskId: null };
 }
 
-function readLogLevel(text: string): LogLevel {
-  const level = LOG_LEVELS.find((known) => known === text);
-  if (level === undefined)
-    throw badFlag(`--log-level ${text} must be one of ${LOG_LEVELS.join(", ")}`);
-  return level;
+function readChoice<Choice>(given: FlagValues, name: string, choices: readonly Choice[]): Choice {
+  const text = valueOrDefault(given, name);
+  const choice = choices.find((known) => known === text);
+  if (choice === undefined) throw badFlag(`--${name} ${text} must be one of ${choices.join(", ")}`);
+  return choice;
+}
+
+/** Whether JSON logs are requested. It never throws, so that a bad flag is logged as JSON too. */
+export function wantsJsonLog(args: readonly string[], environment: Environment): boolean {
+  const words = args.flatMap((arg) => arg.split("="));
+  const at = words.indexOf("--log-format");
+  return (at < 0 ? environment.BALSA_LOG_FORMAT?.trim() : words[at + 1]) === "json";
 }
 
 const HELP: string = [

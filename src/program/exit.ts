@@ -1,7 +1,10 @@
 /** Exits after a startup or fatal error, with a one-line message and an exit code. */
+import type { Logger, LogLevel } from "../actors/logger";
 import { AssertionError } from "../base/assert";
 import { escapeControls } from "../base/control-characters";
 import { FatalError, StartupError } from "../model/errors";
+import { type LogLinesOptions, logLines } from "../observe/log-lines";
+import { bunClock } from "../platform/clock";
 import { logStreamTo } from "./log-stream";
 
 /** The exit codes for startup and fatal errors. They are part of the public interface. */
@@ -17,15 +20,35 @@ const MESSAGE_LENGTH_MAX = 4_000;
 export const standardError = logStreamTo(2);
 
 let reason: string | null = null;
+/** Null until logging starts. Errors in the command line precede that, unless the format is JSON. */
+let log: { readonly logger: Logger; readonly isJson: boolean } | null = null;
+
+/** From now on, notices and fatal errors are logged with a time and a level. */
+export function startLogging(options: Omit<LogLinesOptions, "wallMs" | "write">): void {
+  const write = (line: string) => standardError.write(line);
+  const logger = logLines({ ...options, wallMs: bunClock.wallMs, write });
+  log = { logger, isJson: options.format === "json" };
+}
+
+/**
+ * Logs a message for whoever started the program. A text log repeats it after `balsa:`, which is
+ * the line that scripts look for.
+ */
+export function announce(level: LogLevel, message: string): void {
+  log?.logger(level, message);
+  if (!log?.isJson) standardError.write(`balsa: ${escapeControls(message)}\n`);
+}
 
 /** Returns the logged reason for the exit, or null if there was no error. */
 export const exitReason = (): string | null => reason;
 
-/** Logs `error` on one line and exits. */
+/** Logs `error` and exits. */
 export function exitWith(error: unknown): never {
   if (reason === null) {
     reason = describeFatalError(error);
-    standardError.write(`balsa: ${reason}\n`);
+    // In a text log, a refusal to start is a single line for the person who configures the node.
+    if (error instanceof StartupError && !log?.isJson) log = null;
+    announce("error", reason);
     standardError.finish(FINISH_MS);
   }
   process.exit(error instanceof StartupError ? EXIT_STARTUP : EXIT_FATAL);

@@ -5,7 +5,6 @@
 import { randomBytes, randomInt } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import packageJson from "../../package.json";
 import type { Clock } from "../actors/clock";
 import { linkLimitsFor } from "../actors/links/link-environment";
 import { PeerLinks, type PeerLinksOptions } from "../actors/links/peer-links";
@@ -13,7 +12,6 @@ import type { StreamNetwork } from "../actors/links/stream";
 import type { LogFacts, Logger } from "../actors/logger";
 import { NodeActor } from "../actors/node.actor";
 import type { CertificateStatus } from "../base/certificates";
-import { escapeControls } from "../base/control-characters";
 import { StartupError } from "../model/errors";
 import { type Address, diskId, START_ID_LIMIT, startId } from "../model/types";
 import { type NodeCertificates, openCertificates } from "../net/certificate-files";
@@ -30,9 +28,17 @@ import { IDENTITY_FILE, recordAddressChange } from "../store/directory/identity"
 import { openStore } from "../store/directory/open-store";
 import { BufferingLog } from "../store/log/buffering-log";
 import type { Identity } from "../store/ports";
-import { type Config, readInvocation, VARIABLES } from "./config";
+import { type Config, readInvocation, VARIABLES, wantsJsonLog } from "./config";
 import { describeIgnoredSettings } from "./env-files";
-import { describeFatalError, EXIT_STARTUP, exitReason, exitWith, standardError } from "./exit";
+import {
+  announce,
+  describeFatalError,
+  EXIT_STARTUP,
+  exitReason,
+  exitWith,
+  standardError,
+  startLogging,
+} from "./exit";
 import type { RecoverCommand } from "./flags";
 import { createFounderJoinInfo, deriveClusterId } from "./founding";
 import {
@@ -48,6 +54,7 @@ import { announcedAddress, firstPeerPort, givenAddresses, listenAddress } from "
 import { recover } from "./recover";
 import { isSlowToLoad, StartupProbes } from "./startup-probes";
 import { onStopSignal } from "./stop-signals";
+import { VERSION } from "./version";
 
 /** The time from SIGTERM until the process exits, even if shutdown is incomplete. */
 const STOP_TIMEOUT_MS = 4500;
@@ -74,6 +81,7 @@ export interface RunningNode extends ObservedNode {
 }
 
 async function run(config: Config): Promise<void> {
+  startLogging({ node: config.nodeId, level: config.logLevel, format: config.logFormat });
   const removal = Promise.withResolvers<string>();
   const running = await launchNode(config, {
     clock: bunClock,
@@ -91,6 +99,7 @@ export async function launchNode(config: Config, host: NodeHost): Promise<Runnin
   const logger = logLines({
     node: config.nodeId,
     level: config.logLevel,
+    format: config.logFormat,
     wallMs: bunClock.wallMs,
     write: host.writeLog,
   });
@@ -255,6 +264,7 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
     apiAddress: apiAddressOf(config),
     etcdUrl: etcdUrlOf(config),
     sessionKey: dependencies.sessionKey,
+    version: VERSION,
     peerAddress: announcedAddress(listen, identity) ?? configuredAddresses.get(nodeId) ?? null,
     givenAddresses: configuredAddresses,
     onFailure: host.onFatal,
@@ -322,7 +332,7 @@ function stopOnSignals(running: RunningNode): (removal: string) => void {
   };
   onStopSignal((signal) => stop({ signal }, transferLeadership));
   return (removal) => {
-    standardError.write(`balsa: ${removal}\n`);
+    announce("error", removal);
     // A removed node cannot reach a leader, so fail waiting requests now and let clients fail over.
     stop({}, () => node.stop());
   };
@@ -336,16 +346,17 @@ export async function runNodeProgram(args: readonly string[]): Promise<number> {
   process.on("unhandledRejection", exitWith);
   // A closed log pipe must not stop the node.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});
+  if (wantsJsonLog(args, process.env)) startLogging({ node: null, level: "warn", format: "json" });
   const inputs = { folder: process.cwd(), environment: process.env, known: VARIABLES, args };
   for (const line of describeIgnoredSettings(inputs)) {
-    standardError.write(`balsa: warning: ${escapeControls(line)}\n`);
+    announce("warn", `warning: ${line}`);
   }
   try {
     const invocation = readInvocation(args, process.env);
     if (invocation.kind === "recover") return await runRecovery(invocation.command);
     if (invocation.kind === "run") await run(invocation.config);
     else if (invocation.kind === "help") process.stdout.write(`${invocation.text}\n`);
-    else process.stdout.write(`${packageJson.version}\n`);
+    else process.stdout.write(`${VERSION}\n`);
     return 0;
   } catch (error) {
     return exitWith(error);

@@ -27,5 +27,6 @@ export const helloOf = (id: number, differences: Partial<Hello> = {}): Hello => 
   checksForwardedAdminRequests: true,
   sessionKey: null,
   quotaBytes: null,
+  version: null,
   ...differences,
 });

@@ -7,7 +7,11 @@ import { foreign } from "./sample-messages";
 
 describe("handshake messages", () => {
   test("round-trips a hello", () => {
-    const hello = helloOf(3, { lastLogIndex: logIndex(7), lastLogTerm: term(2) });
+    const hello = helloOf(3, {
+      lastLogIndex: logIndex(7),
+      lastLogTerm: term(2),
+      version: "1.2.3+a",
+    });
     expect(decodeHello(encodeHello(hello))).toEqual(hello);
   });
   test("decodes a hello with extra fields from a later version", () => {
@@ -17,7 +21,7 @@ describe("handshake messages", () => {
   });
   test("decodes a hello without start ID, level and etcd URL", () => {
     const fields: unknown[] = foreign.unpack(encodeHello(helloOf(1)));
-    const earlier = foreign.pack(fields.slice(0, -6));
+    const earlier = foreign.pack(fields.slice(0, 11));
     const absent = { startId: null, levelMax: 0, checksForwardedAdminRequests: false };
     expect(decodeHello(earlier)).toEqual(helloOf(1, absent));
   });

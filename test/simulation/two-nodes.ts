@@ -42,6 +42,7 @@ export const helloOf = (id: number, nodeProcess = 1): Hello => ({
   checksForwardedAdminRequests: true,
   sessionKey: null,
   quotaBytes: null,
+  version: null,
 });
 
 /** Returns a peer, by default at its initial address. */

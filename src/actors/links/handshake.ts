@@ -20,6 +20,8 @@ export interface AdvertisedInfo {
   readonly etcdUrl?: string | null | undefined;
   /** The public key that verifies the session tokens that this process issues. */
   readonly sessionKey?: string | undefined;
+  /** The version of this build, for status reports. */
+  readonly version?: string | undefined;
 }
 
 interface Introduction extends AdvertisedInfo {
@@ -74,6 +76,7 @@ export class Handshake {
       checksForwardedAdminRequests: true,
       sessionKey: this.#introduction.sessionKey ?? null,
       quotaBytes: this.#introduction.quotaBytes ?? null,
+      version: this.#introduction.version ?? null,
     };
   }
 

@@ -27,12 +27,14 @@ interface Contact {
   etcdUrl: string | null;
   checksForwardedAdminRequests?: boolean;
   sessionKey?: string | null;
+  version?: string | null;
 }
 
 export interface ClusterViewOptions {
   readonly identity: Pick<Identity, "clusterId" | "configured" | "founders" | "nodeId">;
   readonly apiAddress: Address;
   readonly etcdUrl: string | null;
+  readonly version?: string | undefined;
   readonly electionTimeoutMs: number;
   readonly clock: Clock;
   readonly limits: ClusterViewLimits & Pick<PeerRequestLimits, "peerAnswerTimeoutMs">;
@@ -88,6 +90,7 @@ export class ClusterView implements Module {
       etcdUrl,
       checksForwardedAdminRequests,
       sessionKey,
+      version: hello.version,
     });
     this.lastContactMs.set(hello.nodeId, this.#options.clock.nowMs());
   }
@@ -120,6 +123,11 @@ export class ClusterView implements Module {
     return node === this.#options.identity.nodeId
       ? this.#options.apiAddress
       : (this.#contacts.get(node)?.apiAddress ?? null);
+  }
+
+  #versionOf(node: NodeId): string | null {
+    const { identity, version } = this.#options;
+    return (node === identity.nodeId ? version : this.#contacts.get(node)?.version) ?? null;
   }
 
   #etcdUrlOf(node: NodeId): string | null {
@@ -225,6 +233,7 @@ export class ClusterView implements Module {
         etcdUrl: this.#etcdUrlOf(id),
         healthy: this.isHealthy(id),
         lastLogIndex,
+        version: this.#versionOf(id),
       };
     };
     const members = [
@@ -284,6 +293,7 @@ export class ClusterView implements Module {
       snapshotIndex: report?.snapshotIndex ?? null,
       installing: report?.installing ?? null,
       lastContactMs: isSelf ? 0 : silenceMs === null ? null : Math.round(silenceMs),
+      version: this.#versionOf(id),
     };
   }
 

@@ -5,6 +5,7 @@ import { readPositive } from "../arguments";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { type Column, renderTable } from "../table";
+import { describeVersions } from "../versions";
 
 export function addMembers(program: CommandUnknownOpts, run: Run): void {
   const members = program.command("members").description("list and change the members");
@@ -150,5 +151,5 @@ function renderMembers(result: MembersAnswer, context: Context): string {
   const title = index === 0 ? "Initial membership" : `As of entry ${index}`;
   const head = `${title}${committed ? "" : ", which is not committed yet"}\n\n`;
   const gone = removed.length === 0 ? "" : `\nRemoved permanently: ${removed.join(", ")}\n`;
-  return head + renderTable(members, columns, context) + gone;
+  return head + renderTable(members, columns, context) + describeVersions(members) + gone;
 }

@@ -9,6 +9,7 @@ import { errorToJson } from "../failure";
 import { formatAge, hangingIndent } from "../format";
 import { type Column, renderTable } from "../table";
 import type { Paint } from "../terminal";
+import { describeVersions } from "../versions";
 
 /** The default refresh interval of `--watch`. */
 const WATCH_MS_DEFAULT = 1_000;
@@ -95,7 +96,9 @@ function renderStatus(status: StatusAnswer, output: Pick<Context, "paint" | "ter
   const counted = hasQuorum ? voters : paint("red", voters);
   const head = `${leaderText}; ${counted}; cluster ${cluster_id.slice(0, 8)}\n\n`;
   const table = renderTable(nodes, columnsFor(paint, leader?.id ?? null), output);
-  return head + table + describeQuota(status, paint) + describeUpgrade(status);
+  return (
+    head + table + describeVersions(nodes) + describeQuota(status, paint) + describeUpgrade(status)
+  );
 }
 
 function describeQuota({ quota }: StatusAnswer, paint: Paint): string {

@@ -37,6 +37,7 @@ export const memberHandlers: Handlers<
       stays,
       healthy: false,
       lastLogIndex: null,
+      version: null,
     };
     return { member: await memberAfter(caller, index, added, timeLeftMs()), isSettled };
   },
