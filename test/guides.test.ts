@@ -103,7 +103,14 @@ describe("the client's JSDoc", () => {
   const examples = files.flatMap(readDeclarations).filter(({ code }) => code !== undefined);
 
   test("has an example for every call of the client and its sub-APIs", () => {
-    const apis = ["client.ts", "accounts.ts", "inspection.ts", "leases.ts", "members.ts"];
+    const apis = [
+      "client.ts",
+      "namespace.ts",
+      "accounts.ts",
+      "inspection.ts",
+      "leases.ts",
+      "members.ts",
+    ];
     const calls = apis.flatMap(readDeclarations).filter(({ isPublicCall }) => isPublicCall);
     expect(calls.map(({ name }) => name)).toContain("members.ts: remove");
     expect(calls.filter(({ code }) => code === undefined)).toEqual([]);

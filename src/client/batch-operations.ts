@@ -8,6 +8,7 @@
 import type { Batched } from "./call";
 import { BATCHED_LENGTH_MAX } from "./limits";
 import type { WriteOptions } from "./options";
+import type { TtlFields } from "./ttl";
 import type { Txn } from "./txn";
 import { encodeBase64, JsonText, type NewValue } from "./values";
 
@@ -42,12 +43,18 @@ export const batchedWrite = (fields: WriteFields, idempotencyKey: string): Batch
 });
 
 export const setFields =
-  (key: string, value: NewValue, { ifRevision, lease }: KeyWriteOptions): WriteFields =>
+  (
+    key: string,
+    value: NewValue,
+    { ifRevision, lease }: KeyWriteOptions,
+    ttl: TtlFields,
+  ): WriteFields =>
   () => {
     if (!isCondition(ifRevision) || (lease !== undefined && typeof lease !== "string")) return null;
     const stored = valueFields(value);
     const options = field("lease", lease) + field("if_revision", ifRevision);
-    return stored && `"set":${JSON.stringify(key)},${stored}${options}`;
+    const expiry = field("ttl", ttl.ttl) + field("keep_ttl", ttl.keep_ttl);
+    return stored && `"set":${JSON.stringify(key)},${stored}${options}${expiry}`;
   };
 
 export const deleteFields =
@@ -81,7 +88,7 @@ function valueFields(value: NewValue): string | null {
     : `"value":${JSON.stringify(value)}`;
 }
 
-const field = (name: string, value: string | number | undefined): string =>
+const field = (name: string, value: string | number | boolean | undefined): string =>
   value === undefined ? "" : `,"${name}":${JSON.stringify(value)}`;
 
 const isRevision = (revision: number, minimum: number): boolean =>

@@ -83,7 +83,7 @@ export class Calls {
   constructor(
     readonly endpoints: Endpoints,
     private readonly senders: Senders,
-    private readonly limits: CallLimits,
+    readonly limits: CallLimits,
     private readonly clientOptions: ClientOptions,
   ) {
     for (const limitMs of Object.values(limits)) assertTimeout(limitMs);

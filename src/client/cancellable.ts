@@ -15,11 +15,23 @@ export function withSchema<Item, Value>(
   schema: StandardSchema<Value> | undefined,
   convert: (item: Item, schema: StandardSchema<Value>) => Promise<unknown>,
 ): AsyncGenerator<unknown, void, undefined> {
-  if (!schema) return items;
-  return (async function* () {
-    for await (const item of items) yield await convert(item, schema);
-  })();
+  return schema ? mapItems(items, (item) => convert(item, schema)) : items;
 }
+
+export async function* mapItems<Item, Converted>(
+  items: AsyncGenerator<Item, void, undefined>,
+  convert: (item: Item) => Promise<Converted>,
+): AsyncGenerator<Converted, void, undefined> {
+  for await (const item of items) yield await convert(item);
+}
+
+/** Adds support for `await using`, which the generators of Node 20 and 22 lack. */
+const disposable = <Item>(items: AsyncGenerator<Item, void, undefined>) =>
+  Object.assign(items, {
+    async [Symbol.asyncDispose]() {
+      await items.return();
+    },
+  });
 
 /**
  * Validates the options of `call` and starts its iterator with a separate endpoint rotation.
@@ -35,7 +47,7 @@ export function cancellable<Options extends ReconnectOptions, Item>(
   try {
     calls.checkOptions(call, options);
   } catch (error) {
-    return failing(error);
+    return disposable(failing(error));
   }
   const cancelled = new AbortController();
   const signals = options.signal === undefined ? [] : [options.signal];
@@ -53,5 +65,5 @@ export function cancellable<Options extends ReconnectOptions, Item>(
     cancelled.abort();
     return finish(value);
   };
-  return events;
+  return disposable(events);
 }

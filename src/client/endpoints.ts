@@ -1,5 +1,8 @@
 /** Parses endpoints and rotates through them. */
 
+/** The nodes that `balsa cluster` starts by default. */
+export const LOCAL_ENDPOINTS = "127.0.0.1:8081,127.0.0.1:8082,127.0.0.1:8083";
+
 export type Scheme = "http" | "https";
 
 /** Normalizes `host:port` or an `http(s)` URL to an origin. Returns null for anything else. */
@@ -25,7 +28,7 @@ export class Endpoints {
    * `scheme` is the default for endpoints without one. Throws a `TypeError` for an invalid endpoint
    * or an empty list.
    */
-  constructor(texts: readonly string[], scheme?: Scheme) {
+  constructor(texts: readonly string[] | undefined, scheme?: Scheme) {
     // An environment variable passed here by mistake is a string or undefined.
     if (typeof texts !== "object") throw new TypeError("endpoints must be an array of strings");
     const parsed = texts.map((text) => {

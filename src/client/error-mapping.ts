@@ -77,15 +77,23 @@ export function clientError(
   }
 }
 
-/** Builds the error for a request that the client rejects without sending it. */
-export const invalidRequestError = (detail: string): ClientError =>
-  new BalsaError("invalid_request", {
+/** Builds the error for a call that the client ends by itself, without having written anything. */
+export const unsentError = (
+  code: ClientErrorCode,
+  detail: string,
+  retryable = false,
+): ClientError =>
+  new BalsaError(code, {
     detail,
     outcome: "not_applied",
-    retryable: false,
+    retryable,
     endpoint: null,
     status: null,
-  });
+  }) as ClientError;
+
+/** Builds the error for a request that the client rejects without sending it. */
+export const invalidRequestError = (detail: string): ClientError =>
+  unsentError("invalid_request", detail);
 
 /** Whether a node has rejected the client's account or its rights, which no retry changes. */
 export const isDenial = (error: unknown): boolean =>

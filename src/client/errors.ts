@@ -1,6 +1,6 @@
 /**
  * A failed call throws a `ClientError`, identified by its `code`. The codes are those of the HTTP
- * API, plus six that the client adds.
+ * API, plus seven that the client adds.
  */
 
 import type { Outcome, RequestErrorCode } from "../model/errors";
@@ -18,6 +18,8 @@ type ClientOnlyErrorCode =
   | "wrong_cluster"
   /** The caller's signal aborted the call. */
   | "aborted"
+  /** Concurrent writes have invalidated every attempt of `update` or `transact`. */
+  | "conflict"
   /** A value does not match the caller's schema. */
   | "invalid_value";
 

@@ -2,6 +2,7 @@
 export type { Accounts, NewAccount } from "./accounts";
 export type { CallOptions } from "./call";
 export { type Client, createClient } from "./client";
+export type { ConflictOptions } from "./conflicts";
 export type { ElectOptions } from "./election";
 export { parseEndpoint } from "./endpoints";
 export type { SchemaIssue } from "./errors";
@@ -20,13 +21,17 @@ export type { Leases } from "./leases";
 export type { LockOptions, Work } from "./locks";
 export type { AddMemberOptions } from "./members";
 export type { Mirror, MirrorChange, MirrorListener, MirrorOptions } from "./mirror";
+export type { Namespace } from "./namespace";
 export type {
   ClientOptions,
   HistoryOptions,
+  IncrementOptions,
   ListOptions,
   LogOptions,
+  RangeOptions,
   ReadOptions,
   SchemaOption,
+  SetOptions,
   WriteOptions,
 } from "./options";
 export type { AddOptions, Job, JobHandler, WorkerOptions } from "./queue/options";
@@ -68,9 +73,19 @@ export type {
   WatchedChange,
   WhyAnswer,
 } from "./responses";
-export type { Backup, ListPage, Rights, Staleness, StaleRead, WatchedRevision } from "./results";
+export type {
+  Backup,
+  DeletedPrefix,
+  ListPage,
+  Rights,
+  Staleness,
+  StaleRead,
+  WatchedRevision,
+} from "./results";
 export type { ClientRuntime, Fetch, Surroundings } from "./runtime";
 export type { StandardSchema } from "./schema";
+export type { Transaction } from "./transaction";
+export type { TtlOptions } from "./ttl";
 export type { Compared, Condition, Operation, Txn } from "./txn";
 export { JsonText, type JsonValue, type NewValue, type Storable, type StoredValue } from "./values";
 export type { WatchOptions } from "./watch";

@@ -115,6 +115,11 @@ export class Lease {
     await this.revoke(options);
   }
 
+  /** Calls `end`, for `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.end();
+  }
+
   /**
    * Revokes the lease after a failure or an abort, without blocking the caller during an outage. If
    * the revocation fails, the lease expires.

@@ -37,6 +37,12 @@ export const REFUSED_RETRY_MS = 2_000;
 /** The longest single timer. Timers overflow after about 24 days. */
 export const TIMER_MS_MAX = 86_400_000;
 
+/** How often `update` and `transact` run before they throw `conflict`. */
+export const CONFLICT_ATTEMPTS_DEFAULT = 100;
+/** The maximum backoff after a conflict. It doubles with each further conflict of the call. */
+export const CONFLICT_BACKOFF_MS_MIN = 10;
+export const CONFLICT_BACKOFF_MS_MAX = 1_000;
+
 export { BATCH_OPERATIONS_MAX } from "../model/limits";
 /** The most characters in a batch. Larger bodies wait for a node's memory budget. */
 export const BATCH_LENGTH_MAX = 64 * 1024;

@@ -17,6 +17,7 @@ const SELECTORS = ["key", "prefix"];
 const BOUNDS = ["start", "end"];
 const POSITIONS = ["revision", "from", "before", "after", "cursor", ...BOUNDS, "reverse"];
 const RANGE = [...BOUNDS, "consistency", "revision"];
+const EXPIRY = ["ttlMs", "keepTtl", "lease"];
 const CONDITIONS = ["ifRevision", "revision"];
 /** Options that decide which cluster a client calls, and as which account. */
 const IDENTITY = ["endpoints", "token", "ca", "cert", "key"] as const;
@@ -41,17 +42,39 @@ const RULES = {
   },
   get: GET,
   getStale: GET,
-  set: {
-    own: ["ifRevision", "lease", "idempotencyKey"],
-    rejected: [...CONDITIONS, "ttlMs", "previous"],
+  getMany: GET,
+  count: { own: RANGE, rejected: SELECTORS.concat(POSITIONS) },
+  namespace: { own: ["schema"], rejected: [...CONDITIONS, ...EXPIRY, "prefix"] },
+  set: { own: ["ifRevision", ...EXPIRY, "idempotencyKey"], rejected: [...CONDITIONS, "previous"] },
+  touch: { own: ["ttlMs", "idempotencyKey"], rejected: [...CONDITIONS, ...EXPIRY] },
+  increment: {
+    own: ["by", "ttlMs", "idempotencyKey"],
+    rejected: [...CONDITIONS, "lease", "value", "limit"],
   },
+  update: {
+    own: ["ttlMs", "schema", "maxAttempts"],
+    rejected: [...CONDITIONS, "lease", "idempotencyKey"],
+  },
+  deletePrefix: {
+    own: ["all", "idempotencyKey"],
+    rejected: [...CONDITIONS, ...SELECTORS, ...POSITIONS, "limit"],
+  },
+  transact: {
+    own: ["maxAttempts"],
+    rejected: [...CONDITIONS, ...EXPIRY, "idempotencyKey", "prefix", "schema"],
+  },
+  "tx.get": { own: ["schema"], rejected: ["prefix", ...POSITIONS] },
+  "tx.list": { own: ["prefix", "schema"], rejected: ["key", ...POSITIONS, "limit"] },
+  "tx.set": { own: EXPIRY, rejected: [...CONDITIONS, "idempotencyKey"] },
+  "tx.touch": { own: ["ttlMs"], rejected: [...CONDITIONS, ...EXPIRY] },
+  "tx.increment": { own: ["by", "ttlMs"], rejected: [...CONDITIONS, "lease", "value", "limit"] },
   delete: {
     own: ["ifRevision", "idempotencyKey"],
     rejected: [...CONDITIONS, ...BOUNDS, "prefix", "value", "previous"],
   },
   txn: {
     own: ["idempotencyKey", "schema"],
-    rejected: [...CONDITIONS, "lease", "ttlMs", "prefix"],
+    rejected: [...CONDITIONS, ...EXPIRY, "prefix"],
   },
   history: { own: ["before", "limit", "schema"], rejected: ["prefix", ...POSITIONS] },
   list: LIST,
@@ -105,6 +128,12 @@ const SYNONYMS: ReadonlyMap<string, readonly string[]> = new Map([
   ["idempotencykey", ["id"]],
   ["onerror", ["onEvent"]],
   ["onlost", ["onEvent"]],
+  ["expiresin", ["ttlMs"]],
+  ["expirein", ["ttlMs"]],
+  ["expire", ["ttlMs"]],
+  ["ex", ["ttlMs"]],
+  ["px", ["ttlMs"]],
+  ["amount", ["by"]],
   ["hosts", ["endpoints"]],
   ["url", ["endpoints"]],
   ["password", ["token"]],
@@ -122,6 +151,8 @@ const FLAG: TypeCheck = [
   (value) => value !== "false" && typeof value !== "object",
 ];
 
+const ATTEMPTS: TypeCheck = ["1 or more", (value) => typeof value === "number" && value >= 1];
+
 /** Type checks for values that a node cannot validate, because they are converted or never sent. */
 const TYPE_CHECKS: ReadonlyMap<string, TypeCheck> = new Map([
   ["signal", ["an AbortSignal", (value) => has(value, "aborted")]],
@@ -138,6 +169,10 @@ const TYPE_CHECKS: ReadonlyMap<string, TypeCheck> = new Map([
   ["count", FLAG],
   ["watch.key", TEXTS],
   ["watch.prefix", TEXTS],
+  ["by", ["an integer", Number.isSafeInteger]],
+  ["update.maxAttempts", ATTEMPTS],
+  ["transact.maxAttempts", ATTEMPTS],
+  ["keepTtl", FLAG],
   ["batching", FLAG],
   ["rejoin", FLAG],
   ["initial", FLAG],
@@ -182,12 +217,10 @@ export function describeInvalidOptions(
 
 function unknownOption(call: string, name: string, names: readonly string[]): string {
   const start = `${call} has no option ${JSON.stringify(name)}`;
-  if ((call === "set" || call === "txn") && /^(ttl|expir|[ep]x$)/i.test(name)) {
-    return `${start}; for a key that expires, set it with the id from leases.grant(ttlMs) as lease`;
+  if (call === "txn" && /^(ttl|expir|[ep]x$)/i.test(name)) {
+    return `${start}; put ttlMs in the operation that sets the key`;
   }
-  if (call === "delete" && name === "prefix") {
-    return `${start}; use txn({ then: [{ delete_prefix }] })`;
-  }
+  if (call === "delete" && name === "prefix") return `${start}; use deletePrefix(prefix)`;
   return `${start}; ${suggestionFor(name, names)}`;
 }
 

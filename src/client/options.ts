@@ -4,15 +4,19 @@ import type { Certificates } from "./certificates";
 import type { EventOptions } from "./events";
 import type { ClientRuntime } from "./runtime";
 import type { StandardSchema } from "./schema";
+import type { TtlOptions } from "./ttl";
 
 export interface ClientOptions extends Certificates, EventOptions {
   /**
    * The nodes of one cluster, as `host:port` or `http(s)://host:port`. The client tries them in
    * order and stays with one until it fails. The default scheme is `https` if `ca` or `cert` is
-   * set.
+   * set. Default: `BALSA_ENDPOINTS`, or else the local cluster.
    */
-  readonly endpoints: readonly string[];
-  /** An account's token, or `name:password`. Required when authentication is enabled. */
+  readonly endpoints?: readonly string[];
+  /**
+   * An account's token, or `name:password`. Required when authentication is enabled. Without
+   * `endpoints`, the default is `BALSA_TOKEN`.
+   */
   readonly token?: string | undefined;
   /** The timeout of a call, including retries. Default: 10 s. */
   readonly timeoutMs?: number | undefined;
@@ -53,6 +57,17 @@ export interface WriteOptions extends CallOptions {
    * call returns its result.
    */
   readonly idempotencyKey?: string | undefined;
+}
+
+export interface SetOptions extends WriteOptions, TtlOptions {}
+
+export interface IdempotentOptions extends CallOptions, Pick<WriteOptions, "idempotencyKey"> {}
+
+export interface IncrementOptions {
+  /** The integer to add, which may be negative. Default: 1. */
+  readonly by?: number | undefined;
+  /** The TTL of the key, if this increment creates it. An existing key keeps its expiry time. */
+  readonly ttlMs?: number | undefined;
 }
 
 export interface RangeOptions extends CallOptions {

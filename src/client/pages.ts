@@ -19,7 +19,9 @@ export async function readPage(calls: Calls, options: PageOptions): Promise<List
   const count = (cursor === undefined && options.count) || undefined;
   const range = { prefix, start, end, reverse, count };
   const query = { consistency, cursor, keys_only: keysOnly, limit, ...range, revision };
-  const shape = keysOnly === true ? isListAnswer : hasValues;
+  const isPage = keysOnly === true ? isListAnswer : hasValues;
+  const shape = (part: unknown): part is ListAnswer =>
+    isPage(part) && (count === undefined || part.count !== undefined);
   const send = jsonRequest({ path: "/v1/kv", query });
   const { data, response } = await calls.run({ retryPolicy: "read", shape, send }, options);
   const items = data.items.map(decodeItem);

@@ -91,6 +91,11 @@ export class Registration {
     else await this.lease?.end(options);
   }
 
+  /** Calls `end`, for `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.end();
+  }
+
   private encodeOperation(value: unknown): string {
     return txnBody({ set: this.parts.key, value });
   }

@@ -25,14 +25,23 @@ export const keyPath = (key: string): string => pathWith("/v1/kv/", key);
 
 /** Appends the URL-encoded `key` to the path `start`, with the same validation as `keyPath`. */
 export function pathWith(start: string, key: string): string {
+  checkKey(key);
+  checkPathSegment(key);
+  return start + encodeURIComponent(key);
+}
+
+/** Throws `invalid_request` unless `key` is a string that UTF-8 can encode, and not empty. */
+export function checkKey(key: string): void {
   if (typeof key !== "string")
     throw invalidRequestError(`the key is ${typeof key}; it must be a string`);
   if (key === "") throw invalidRequestError("the key is empty; a key has at least one byte");
   if (!key.isWellFormed()) throw invalidRequestError("the key has an unpaired surrogate");
-  // URL parsers treat these as relative path segments, even when they are escaped.
+}
+
+/** URL parsers treat these keys as relative path segments, even when they are escaped. */
+export function checkPathSegment(key: string): void {
   if (key === "." || key === "..")
     throw invalidRequestError(`the key ${key} cannot be used in a URL`);
-  return start + encodeURIComponent(key);
 }
 
 /** Returns a function that sends `request` and parses the JSON response. */

@@ -29,6 +29,13 @@ export interface ListPage<Item = ListedKey> extends Omit<ListAnswer, "items"> {
   readonly staleness_ms: Staleness;
 }
 
+/** The result of `deletePrefix`. */
+export interface DeletedPrefix {
+  /** The number of keys. Null if a retry came after this revision was compacted. */
+  readonly deleted: number | null;
+  readonly revision: number;
+}
+
 /** All changes that one revision made to the watched keys. */
 export interface WatchedRevision<Value = StoredValue> extends WatchProgress {
   /** Empty in a `progress` notification, which confirms all changes up to `revision`. */

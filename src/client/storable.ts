@@ -5,7 +5,7 @@
 import { JSON_DEPTH_MAX } from "../model/limits";
 import { invalidRequestError } from "./error-mapping";
 import type { ClientError } from "./errors";
-import { JsonText, type JsonValue } from "./values";
+import { JsonText, type JsonValue, type NewValue, type StoredValue } from "./values";
 
 /**
  * Returns a copy of the value as it will be stored, so that later mutations do not affect retries.
@@ -14,6 +14,16 @@ import { JsonText, type JsonValue } from "./values";
 export function storable(value: unknown): JsonValue | Uint8Array<ArrayBuffer> | JsonText {
   if (value instanceof JsonText) return value;
   return isBytes(value) ? cloneBytes(value) : new JsonCopy().copy(value);
+}
+
+/** Returns the value that a read returns after `value` was set. */
+export function parseValue(value: NewValue): StoredValue {
+  if (!(value instanceof JsonText)) return value;
+  try {
+    return JSON.parse(value.text);
+  } catch {
+    throw invalidRequestError("the JsonText is not valid JSON");
+  }
 }
 
 /** Returns the built-in tag, such as `Map` or `Object`. Works across realms. */

@@ -5,6 +5,7 @@ import { checkFields } from "./option-checks";
 import type { OperationAnswer } from "./responses";
 import { type StandardSchema, validatedItem, validatedItems } from "./schema";
 import { storable } from "./storable";
+import { type TtlFields, type TtlOptions, ttlFields } from "./ttl";
 import { decodeItem, encodeBase64, JsonText, type NewValue } from "./values";
 
 /** A value to store. Objects that JSON would change are rejected at runtime. */
@@ -33,7 +34,20 @@ export interface Condition extends Compared {
   readonly ne?: Compared | undefined;
 }
 export type Operation = { readonly key_encoding?: "base64" } & (
-  | { readonly set: string; readonly value: InputValue; readonly lease?: string | undefined }
+  | ({
+      readonly set: string;
+      readonly value: InputValue;
+      readonly lease?: string | undefined;
+    } & TtlOptions &
+      TtlFields)
+  | ({ readonly touch: string } & ({ readonly ttlMs: number } | { readonly ttl: string }))
+  | {
+      readonly increment: string;
+      readonly by?: number | undefined;
+      /** The TTL of the key, if this operation creates it. */
+      readonly ttlMs?: number | undefined;
+      readonly ttl?: string | undefined;
+    }
   | { readonly delete: string }
   | { readonly delete_prefix: string }
   | { readonly get: string }
@@ -51,7 +65,10 @@ export interface Txn {
   readonly else?: readonly Operation[] | undefined;
 }
 
-const TXN_FIELDS = ["if", "then", "else"];
+export const TXN_FIELDS = ["if", "then", "else"];
+/** The fields of conditions and operations that name a key, and those that name a prefix. */
+export const KEY_FIELDS = ["key", "set", "touch", "increment", "delete", "get"];
+export const PREFIX_FIELDS = ["prefix", "delete_prefix", "list"];
 const COMPARED_FIELDS = [
   "value",
   "encoding",
@@ -72,7 +89,9 @@ const CONDITION_FIELDS = [
 ];
 /** The additional fields that each operation accepts. */
 const OPERATION_FIELDS: Readonly<Record<string, readonly string[]>> = {
-  set: ["value", "encoding", "lease"],
+  set: ["value", "encoding", "lease", "ttlMs", "keepTtl", "ttl", "keep_ttl"],
+  touch: ["ttlMs", "ttl"],
+  increment: ["by", "ttlMs", "ttl"],
   delete: [],
   delete_prefix: [],
   get: [],
@@ -119,7 +138,9 @@ export function txnBody(part: unknown): string {
   if (part instanceof JsonText) return part.text;
   if (Array.isArray(part)) return `[${part.map(txnBody).join()}]`;
   if (typeof part !== "object" || part === null) return plainText(part);
-  const members = Object.entries(part).filter(([, member]) => member !== undefined);
+  const { keepTtl, ttlMs, ...rest }: TtlOptions = part;
+  const fields = { ...rest, ...ttlFields({ keepTtl, ttlMs }) };
+  const members = Object.entries(fields).filter(([, member]) => member !== undefined);
   const texts = members.map(([name, member]) =>
     name === "value" ? valueMembers(member) : `${JSON.stringify(name)}:${txnBody(member)}`,
   );

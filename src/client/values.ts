@@ -39,6 +39,16 @@ type Unstorable =
   | ArrayBufferView
   | Error;
 
+/** What `set` accepts: the type of a namespace's values, or else anything that can be stored. */
+export type Writable<Stored, Value> = [StoredValue] extends [Stored]
+  ? NewValue | (Value & Storable<Value>)
+  : Stored;
+
+/** The type that `update` assumes: that of a namespace's values, or else an object. */
+export type Updated<Stored> = [StoredValue] extends [Stored]
+  ? { readonly [name: string]: JsonValue | undefined }
+  : Stored;
+
 /** Decodes the value of a response item to bytes if it has an `encoding`. */
 export function decodeItem<Item extends object>(item: Item): Item {
   if (!("encoding" in item && "value" in item)) return item;

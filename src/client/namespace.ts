@@ -1,0 +1,570 @@
+/** The calls on keys. The client has them for all keys, and a namespace for those with a prefix. */
+import {
+  batchedWrite,
+  deleteFields,
+  setFields,
+  txnFields,
+  type WriteFields,
+} from "./batch-operations";
+import type { Calls } from "./calls";
+import { cancellable, mapItems } from "./cancellable";
+import { aboutKey, type Shape } from "./checks";
+import { CONFLICT, type ConflictOptions, retryConflicts } from "./conflicts";
+import { invalidRequestError } from "./error-mapping";
+import { isClientError } from "./errors";
+import { Mirror, type MirrorOptions } from "./mirror";
+import type {
+  HistoryOptions,
+  IdempotentOptions,
+  IncrementOptions,
+  ListOptions,
+  PageOptions,
+  RangeOptions,
+  ReadOptions,
+  SchemaOption,
+  SetOptions,
+  WithValues,
+  WriteOptions,
+} from "./options";
+import { readPage } from "./pages";
+import { Queue } from "./queue/queue";
+import type { QueueClient } from "./queue/store";
+import { type ApiRequest, jsonRequest, keyPath } from "./requests";
+import type {
+  DeleteAnswer,
+  HistoryPage,
+  KeyChange,
+  KeyValue,
+  ListedKey,
+  OperationAnswer,
+  SetAnswer,
+  TxnAnswer,
+} from "./responses";
+import { isDeleteAnswer, isHistoryPage, isSetAnswer, isTxnAnswer } from "./responses";
+import type { DeletedPrefix, ListPage, StaleRead, WatchedRevision } from "./results";
+import { COUNT_ONLY, RevisionReader, readKey } from "./revision-reader";
+import type { StandardSchema } from "./schema";
+import type { NewValues, Scope } from "./scope";
+import type { Sessions } from "./sessions";
+import { watchState } from "./state-watch";
+import { storable } from "./storable";
+import { type Transaction, transact } from "./transaction";
+import { formatTtl, ttlFields } from "./ttl";
+import {
+  checkTxn,
+  decodeResults,
+  type Operation,
+  type Txn,
+  txnBody,
+  validatedResults,
+} from "./txn";
+import {
+  decodeItem,
+  JsonText,
+  type NewValue,
+  type StoredValue,
+  type Updated,
+  type Writable,
+} from "./values";
+import { validatedRevision, type WatchOptions, watch } from "./watch";
+
+/** What a client shares with its namespaces. */
+interface Shared {
+  readonly calls: Calls;
+  readonly sessions: Sessions;
+  readonly queueClient: QueueClient;
+}
+
+/**
+ * The keys with one prefix. Calls take and return keys without that prefix. `Stored` is the type of
+ * their values, which is checked at runtime only if there is a `schema`.
+ */
+export class Namespace<Stored = StoredValue> {
+  /** @internal */
+  protected readonly calls: Calls;
+  /** @internal */
+  protected readonly shared: Shared;
+  /** @internal */
+  private readonly scope: Scope;
+
+  /** @internal */
+  constructor(shared: Shared, scope: Scope) {
+    this.calls = shared.calls;
+    this.shared = shared;
+    this.scope = scope;
+  }
+
+  /**
+   * Returns the same calls for the keys with a prefix. A `schema` validates every value that they
+   * read or write, and gives it its type. A nested namespace inherits the schema.
+   *
+   * @example
+   * const users = client.namespace("users/");
+   * await users.set("ann", { age: 31 }); // Sets users/ann.
+   */
+  namespace<Value = Stored>(prefix: string, options: SchemaOption<Value> = {}): Namespace<Value> {
+    this.calls.checkOptions("namespace", options);
+    return new Namespace(this.shared, this.scope.nested(prefix, options));
+  }
+
+  /**
+   * Returns a key, or null if it does not exist. The read is linearizable: it sees every write that
+   * was acknowledged before the call.
+   *
+   * @example
+   * const item = await client.get("config/theme");
+   * console.log(item?.value, item?.mod_revision);
+   */
+  async get<Value = Stored>(
+    key: string,
+    options: ReadOptions<Value> = {},
+  ): Promise<KeyValue<Value> | null> {
+    this.calls.checkOptions("get", options);
+    return (await this.read(key, "linearizable", options)).item;
+  }
+
+  /**
+   * Reads a key from one node's local state, without a quorum. The result includes its maximum age.
+   *
+   * @example
+   * const { item, staleness_ms } = await client.getStale("config/theme");
+   */
+  async getStale<Value = Stored>(
+    key: string,
+    options: ReadOptions<Value> = {},
+  ): Promise<StaleRead<Value>> {
+    this.calls.checkOptions("getStale", options);
+    if ("consistency" in options && options.consistency === "linearizable") {
+      throw invalidRequestError("getStale cannot be linearizable; use get");
+    }
+    return this.read(key, "stale", options);
+  }
+
+  /**
+   * Reads any number of keys at one revision. Returns their items in the same order, with null for
+   * a key that does not exist.
+   *
+   * @example
+   * const [theme, language] = await client.getMany(["config/theme", "config/language"]);
+   */
+  async getMany<Value = Stored>(
+    keys: readonly string[],
+    options: ReadOptions<Value> = {},
+  ): Promise<(KeyValue<Value> | null)[]> {
+    const { calls, scope } = this;
+    calls.checkOptions("getMany", options);
+    const items = await new RevisionReader(calls, options).getMany(scope.fullKeys(keys));
+    return (await scope.presentAll(items, options)) as (KeyValue<Value> | null)[];
+  }
+
+  /**
+   * Sets a key. Retries never apply the write twice. Throws `invalid_request` before sending if
+   * JSON cannot represent the value exactly.
+   *
+   * @example
+   * const { revision } = await client.set("config/theme", "dark");
+   * await client.set("config/theme", "light", { ifRevision: revision }); // Compare-and-swap.
+   * await client.set("sessions/a", "ann", { ttlMs: 1_800_000 }); // Expires in 30 minutes.
+   */
+  async set<Value>(
+    key: string,
+    value: Writable<Stored, Value>,
+    options: SetOptions = {},
+  ): Promise<SetAnswer> {
+    this.calls.checkOptions("set", options);
+    return this.put(key, storable(value), options);
+  }
+
+  /**
+   * Gives a key a new TTL, counted from now. Returns false if the key does not exist.
+   *
+   * @example
+   * const exists = await client.touch("sessions/a", { ttlMs: 1_800_000 });
+   */
+  async touch(
+    key: string,
+    options: IdempotentOptions & { readonly ttlMs: number },
+  ): Promise<boolean> {
+    this.calls.checkOptions("touch", options === undefined ? {} : options);
+    const operation = { touch: this.scope.fullKey(key), ttl: formatTtl(options?.ttlMs) };
+    return this.writeOne(operation, ({ touched }) => touched, options);
+  }
+
+  /**
+   * Adds to an integer exactly once, and returns the new number. An absent key counts as 0. Throws
+   * `not_an_integer` or `integer_overflow` without changing anything.
+   *
+   * @example
+   * const calls = await client.increment("calls/ann", { by: 1, ttlMs: 60_000 });
+   */
+  async increment(
+    key: string,
+    options: IncrementOptions & IdempotentOptions = {},
+  ): Promise<number> {
+    this.calls.checkOptions("increment", options);
+    const { by, ttlMs } = options;
+    const operation = { increment: this.scope.fullKey(key), by: by ?? undefined, ttlMs };
+    return this.writeOne(operation, ({ value }) => value, options);
+  }
+
+  /**
+   * Replaces a value with the result of `change`, and returns that result. `change` gets undefined
+   * if the key does not exist, and runs again if another write came first. The key keeps its lease,
+   * and its TTL unless `ttlMs` is given. Without a type argument or schema, the value is assumed to
+   * be an object.
+   *
+   * @example
+   * await client.update("cart/7", (cart) => ({ ...cart, paid: true }));
+   * await client.update<number>("scores/best", (best = 0) => Math.max(best, 42));
+   */
+  async update<Value = Updated<Stored>>(
+    key: string,
+    change: (value: Value | undefined) => Value | Promise<Value>,
+    options: ConflictOptions & SchemaOption<Value> & { readonly ttlMs?: number | undefined } = {},
+  ): Promise<Value> {
+    const { calls, scope, shared } = this;
+    calls.checkOptions("update", options);
+    if (typeof change !== "function") {
+      throw invalidRequestError("the second argument must be a function: update(key, change)");
+    }
+    const { signal, timeoutMs, ttlMs } = options;
+    const checked = new Namespace(shared, scope.nested("", options));
+    return retryConflicts(calls, options, async () => {
+      const item = await checked.get<Value>(key, { signal, timeoutMs });
+      const value = await change(item?.value);
+      if (value === undefined) {
+        throw invalidRequestError("the function of update must return the new value");
+      }
+      const keepTtl = ttlMs === undefined && item?.expires_in_ms !== undefined;
+      const kept = { ifRevision: item?.mod_revision ?? 0, lease: item?.lease, keepTtl };
+      try {
+        await checked.put(key, storable(value), { ...kept, signal, timeoutMs, ttlMs });
+        return value;
+      } catch (error) {
+        if (isClientError(error, "precondition_failed") && error.facts.outcome === "not_applied") {
+          return CONFLICT;
+        }
+        throw error;
+      }
+    });
+  }
+
+  /**
+   * Deletes a key. `deleted` is false if the key did not exist.
+   *
+   * @example
+   * const { deleted } = await client.delete("config/theme");
+   */
+  async delete(key: string, options: WriteOptions = {}): Promise<DeleteAnswer> {
+    this.calls.checkOptions("delete", options);
+    const fullKey = this.scope.fullKey(key);
+    const request = { method: "DELETE", path: keyPath(fullKey) } as const;
+    const fields = deleteFields(fullKey, options);
+    const answer = await this.write(aboutKey(fullKey, isDeleteAnswer), request, fields, options);
+    return this.scope.relative(answer);
+  }
+
+  /**
+   * Deletes all keys with a prefix atomically. An empty prefix needs `all: true`, because it is
+   * usually a mistake.
+   *
+   * @example
+   * const { deleted } = await client.deletePrefix("tmp/");
+   */
+  async deletePrefix(
+    prefix: string,
+    options: IdempotentOptions & { readonly all?: boolean | undefined } = {},
+  ): Promise<DeletedPrefix> {
+    this.calls.checkOptions("deletePrefix", options);
+    const then = [{ delete_prefix: this.scope.fullPrefix(prefix) }];
+    if (prefix === "" && options.all !== true) {
+      throw invalidRequestError("an empty prefix matches every key; confirm it with { all: true }");
+    }
+    const { results, revision } = await this.sendTxn({ then }, options);
+    return { deleted: results?.[0]?.deleted ?? null, revision };
+  }
+
+  /**
+   * Runs `work` as a serializable transaction, and returns its result. If a concurrent write has
+   * changed what it read, `work` runs again, so it must have no other side effects. If it throws,
+   * nothing is written. Throws `conflict` when the attempts or the time are used up.
+   *
+   * @example
+   * await client.transact(async (tx) => {
+   *   const [from, to] = await tx.getMany<number>(["a", "b"]);
+   *   tx.set("a", (from?.value ?? 0) - 5);
+   *   tx.set("b", (to?.value ?? 0) + 5);
+   * });
+   */
+  async transact<Result>(
+    work: (tx: Transaction<Stored>) => Result | Promise<Result>,
+    options: ConflictOptions = {},
+  ): Promise<Result> {
+    const { calls, scope } = this;
+    calls.checkOptions("transact", options);
+    const { signal, timeoutMs } = options;
+    const commit = async (txn: Txn) => (await this.sendTxn(txn, { signal, timeoutMs })).succeeded;
+    return transact({ calls, commit, scope }, work, options);
+  }
+
+  /**
+   * Runs an atomic transaction at one revision. Retries never apply it twice. A `JsonText` is sent
+   * unchanged as the request body.
+   *
+   * @example
+   * const { succeeded } = await client.txn({
+   *   if: [{ key: "owner", exists: false }],
+   *   then: [{ set: "owner", value: "alice" }],
+   *   else: [{ get: "owner" }],
+   * });
+   */
+  async txn<Value = Stored>(
+    txn: Txn | JsonText,
+    options: IdempotentOptions & SchemaOption<Value> = {},
+  ): Promise<TxnAnswer<Value>> {
+    const { calls, scope } = this;
+    calls.checkOptions("txn", options);
+    checkTxn(txn);
+    const values: NewValues = [];
+    const fullTxn = scope.fullTxn(txn, values);
+    for (const [key, value] of values) await scope.checkValue(key, value);
+    const response = await this.sendTxn(fullTxn, options);
+    if (response.results === null) return { ...response, results: null };
+    const results = await validatedResults(
+      decodeResults(response.results),
+      scope.schemaOf(options),
+    );
+    return { ...response, results: scope.relativeResults(results) as TxnAnswer<Value>["results"] };
+  }
+
+  /**
+   * Returns a page of a key's retained history, newest first.
+   *
+   * @example
+   * const { items } = await client.history("config/theme", { limit: 10 });
+   */
+  async history<Value = Stored>(
+    key: string,
+    options: HistoryOptions & SchemaOption<Value> = {},
+  ): Promise<HistoryPage<Value>> {
+    const { calls, scope } = this;
+    calls.checkOptions("history", options);
+    if (typeof key === "object")
+      throw invalidRequestError("the key must be a string: history(key, options)");
+    const { before, limit } = options;
+    const query = { key: scope.prefix === "" ? key : scope.fullKey(key), before, limit };
+    const send = jsonRequest({ path: "/v1/history", query });
+    const { data } = await calls.run({ retryPolicy: "read", shape: isHistoryPage, send }, options);
+    const items = data.items.map((item) => decodeItem(item) as KeyChange<Value>);
+    return { ...data, items: await scope.presentAll(items, options) };
+  }
+
+  /**
+   * Returns the number of keys with a prefix, without transferring them.
+   *
+   * @example
+   * const users = await client.count("users/");
+   */
+  async count(prefix = "", options: RangeOptions = {}): Promise<number> {
+    const { calls, scope } = this;
+    calls.checkOptions("count", options);
+    const { consistency, end, revision, signal, start, timeoutMs } = options;
+    const range = { ...scope.fullRange({ start, end }), prefix: scope.fullPrefix(prefix) };
+    const request = { ...range, ...COUNT_ONLY, consistency, revision, signal, timeoutMs };
+    return (await readPage(calls, request)).count ?? 0;
+  }
+
+  /**
+   * Returns one page of keys in byte order.
+   *
+   * @example
+   * const first = await client.page({ prefix: "users/", limit: 50 });
+   * if (first.next_cursor) await client.page({ prefix: "users/", cursor: first.next_cursor });
+   */
+  page<Value = Stored>(
+    options?: PageOptions & WithValues & SchemaOption<Value>,
+  ): Promise<ListPage<KeyValue<Value>>>;
+  page<Value = Stored>(
+    options: PageOptions & SchemaOption<Value>,
+  ): Promise<ListPage<ListedKey<Value>>>;
+  async page(options: PageOptions & SchemaOption<unknown> = {}): Promise<ListPage> {
+    const { calls, scope } = this;
+    calls.checkOptions("page", options);
+    const page = await readPage(calls, scope.fullRange(options));
+    return { ...page, items: await scope.presentAll(page.items, options) };
+  }
+
+  /**
+   * Iterates over keys in byte order. All pages are read at one revision, as long as it is not
+   * compacted. `limit` and `timeoutMs` apply to each page.
+   *
+   * @example
+   * for await (const { key, value } of client.list({ prefix: "users/" })) console.log(key, value);
+   */
+  list<Value = Stored>(
+    options?: ListOptions & WithValues & SchemaOption<Value>,
+  ): AsyncGenerator<KeyValue<Value>, void, undefined>;
+  list<Value = Stored>(
+    options: ListOptions & SchemaOption<Value>,
+  ): AsyncGenerator<ListedKey<Value>, void, undefined>;
+  async *list(
+    options: ListOptions & SchemaOption<unknown> = {},
+  ): AsyncGenerator<ListedKey, void, undefined> {
+    const { calls, scope } = this;
+    calls.checkOptions("list", options);
+    const range = scope.fullRange(options);
+    let cursor: string | null = null;
+    do {
+      const page: ListPage = await readPage(calls, {
+        ...range,
+        ...(cursor !== null && { cursor }),
+      });
+      for (const item of page.items) yield await scope.present(item, options);
+      cursor = page.next_cursor;
+    } while (cursor !== null);
+  }
+
+  /**
+   * Yields the changes to keys, grouped by revision, in order and without gaps or duplicates. If
+   * the connection breaks, the watch resumes on another node. It runs until `signal` is aborted or
+   * the loop exits. It starts on the first iteration, and `timeoutMs` limits only that start.
+   * Without `key` and `prefix`, a namespace watches all its keys.
+   *
+   * @example
+   * for await (const { events } of client.watch({ prefix: "config/", initial: true })) {
+   *   for (const change of events) {
+   *     console.log(change.key, change.type === "set" ? change.value : "deleted");
+   *   }
+   * }
+   */
+  watch<Value = Stored>(
+    options: WatchOptions & SchemaOption<Value> = {},
+  ): AsyncGenerator<WatchedRevision<Value>, void, undefined> {
+    const { scope } = this;
+    const revisions = cancellable(this.calls, "watch", options, (calls, bounded) => {
+      const full = { ...bounded, ...scope.fullTargets(bounded) };
+      const all = full.initial ? watchState(calls, full) : watch(calls, full);
+      const schema = scope.schemaOf(bounded);
+      if (schema === undefined && scope.prefix === "") return all;
+      return mapItems(all, async (one) =>
+        scope.relativeRevision(await validatedRevision(one, schema)),
+      );
+    });
+    return revisions as AsyncGenerator<WatchedRevision<Value>, void, undefined>;
+  }
+
+  /**
+   * Loads the keys with `prefix` into a local copy, which a watch updates until `close` is called.
+   *
+   * @example
+   * const flags = await client.mirror("flags/");
+   * console.log(flags.get("dark")); // The value of flags/dark.
+   * flags.close();
+   */
+  async mirror<Value = Stored>(
+    prefix: string,
+    options: MirrorOptions<Value> = {},
+  ): Promise<Mirror<Value>> {
+    if (typeof prefix !== "string") {
+      throw invalidRequestError("the prefix must be a string: mirror(prefix, options)");
+    }
+    this.calls.checkOptions("mirror", options);
+    const schema = this.scope.schemaOf(options) as StandardSchema<Value> | undefined;
+    const fullPrefix = this.scope.fullPrefix(prefix);
+    return new Mirror(this.calls.fork(), fullPrefix, { ...options, schema }).open(options);
+  }
+
+  /**
+   * Returns the job queue whose keys are under `name/`. It sends no request. A `schema` validates
+   * each job when it is added and before it runs.
+   *
+   * @example
+   * const mail = client.queue<{ to: string }>("mail");
+   * await mail.add({ to: "ann@example.com" });
+   */
+  queue<Value = Stored>(name: string, options: SchemaOption<Value> = {}): Queue<Value> {
+    this.calls.checkOptions("queue", options);
+    const { scope, shared } = this;
+    const schema = scope.schemaOf(options) as StandardSchema<Value> | undefined;
+    return new Queue(shared.queueClient, scope.prefix === "" ? name : scope.fullKey(name), schema);
+  }
+
+  private async read<Value>(
+    key: string,
+    consistency: "linearizable" | "stale",
+    options: ReadOptions<Value>,
+  ): Promise<StaleRead<Value>> {
+    const { calls, scope } = this;
+    const { item, staleness_ms } = await readKey(calls, scope.fullKey(key), consistency, options);
+    const presented = item && (await scope.present(item, options));
+    return { item: presented as KeyValue<Value> | null, staleness_ms };
+  }
+
+  private async put(relativeKey: string, value: NewValue, options: SetOptions): Promise<SetAnswer> {
+    const { scope } = this;
+    const key = scope.fullKey(relativeKey);
+    const { lease } = options;
+    const ttl = ttlFields(options);
+    if (scope.schema !== undefined) await scope.checkValue(key, value);
+    const target = { method: "PUT", path: keyPath(key), query: { lease, ...ttl } } as const;
+    const put = (type: string, body: string | Uint8Array<ArrayBuffer>) =>
+      ({ ...target, headers: { "content-type": type }, body }) as const;
+    const request =
+      value instanceof JsonText
+        ? put("application/json", value.text)
+        : value instanceof Uint8Array
+          ? put("application/octet-stream", value)
+          : lease !== undefined
+            ? put("application/json", JSON.stringify(value))
+            : ({ method: "POST", path: "/set", json: { key, value, ...ttl } } as const);
+    const fields = setFields(key, value, options, ttl);
+    return scope.relative(await this.write(aboutKey(key, isSetAnswer), request, fields, options));
+  }
+
+  /** Sends an operation whose result the nodes always retain, and returns a field of it. */
+  private async writeOne<Field>(
+    operation: Operation,
+    fieldOf: (result: OperationAnswer) => Field | undefined,
+    options: IdempotentOptions,
+  ): Promise<Field> {
+    const read = ({ results }: TxnAnswer) => fieldOf(results?.[0] ?? {});
+    const shape = (part: unknown): part is TxnAnswer =>
+      isTxnAnswer(part) && read(part) !== undefined;
+    return read(await this.sendTxn({ then: [operation] }, options, shape)) as Field;
+  }
+
+  /** Sends a transaction with full keys. */
+  private sendTxn(
+    txn: Txn | JsonText,
+    options: IdempotentOptions,
+    shape = isTxnAnswer,
+  ): Promise<TxnAnswer> {
+    const headers = { "content-type": "application/json" };
+    const body = txnBody(txn);
+    const request = { method: "POST", path: "/v1/txn", headers, body } as const;
+    return this.write(shape, request, txnFields(txn, body), options);
+  }
+
+  /** Sends a write with its condition and idempotency key. */
+  private write<Data>(
+    shape: Shape<Data>,
+    request: ApiRequest,
+    fields: WriteFields,
+    options: WriteOptions,
+  ): Promise<Data> {
+    const { ifRevision } = options;
+    return this.shared.sessions.write((idempotencyKey) => {
+      const headers = {
+        ...request.headers,
+        "idempotency-key": idempotencyKey,
+        ...(ifRevision === 0 && { "if-none-match": "*" }),
+        // An invalid revision such as NaN is sent too. Dropping it would make the write
+        // unconditional.
+        ...(ifRevision !== undefined && ifRevision !== 0 && { "if-match": `"${ifRevision}"` }),
+      };
+      const send = jsonRequest({ ...request, headers });
+      const batched = batchedWrite(fields, idempotencyKey);
+      return { retryPolicy: "repeatable", idempotencyKey, shape, batched, send };
+    }, options);
+  }
+}

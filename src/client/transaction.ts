@@ -1,0 +1,141 @@
+/** Transactions as functions: the `tx` that `transact` passes, and the runs of the function. */
+import type { Calls } from "./calls";
+import { CONFLICT, type ConflictOptions, retryConflicts } from "./conflicts";
+import { invalidRequestError } from "./error-mapping";
+import type { IncrementOptions, SchemaOption } from "./options";
+import type { KeyValue } from "./responses";
+import { RevisionReader } from "./revision-reader";
+import type { Scope } from "./scope";
+import { storable } from "./storable";
+import { TransactionState } from "./transaction-state";
+import { formatTtl, type TtlOptions, ttlFields } from "./ttl";
+import type { Txn } from "./txn";
+import type { StoredValue, Writable } from "./values";
+
+/**
+ * Reads see one revision and the transaction's own writes. Writes are buffered, and are committed
+ * together when the function returns.
+ */
+export class Transaction<Stored = StoredValue> {
+  /** @internal */
+  constructor(
+    private readonly calls: Calls,
+    private readonly state: TransactionState,
+    private readonly scope: Scope,
+  ) {}
+
+  /** Returns a key, or null. A key that this transaction has set has 0 as its revisions. */
+  async get<Value = Stored>(
+    key: string,
+    options: SchemaOption<Value> = {},
+  ): Promise<KeyValue<Value> | null> {
+    return (await this.getMany([key], options))[0] ?? null;
+  }
+
+  /** Returns the items in the order of `keys`, with null for an absent key. */
+  async getMany<Value = Stored>(
+    keys: readonly string[],
+    options: SchemaOption<Value> = {},
+  ): Promise<(KeyValue<Value> | null)[]> {
+    this.calls.checkOptions("tx.get", options);
+    const items = await this.state.getMany(this.scope.fullKeys(keys));
+    return (await this.scope.presentAll(items, options)) as (KeyValue<Value> | null)[];
+  }
+
+  /** Reads all keys with a prefix in byte order. Await the array, or iterate with `for await`. */
+  list<Value = Stored>(
+    options: { readonly prefix?: string | undefined } & SchemaOption<Value> = {},
+  ): Promise<KeyValue<Value>[]> & AsyncIterable<KeyValue<Value>> {
+    const read = async () => {
+      this.calls.checkOptions("tx.list", options);
+      const items = await this.state.list(this.scope.fullPrefix(options.prefix ?? ""));
+      return (await this.scope.presentAll(items, options)) as KeyValue<Value>[];
+    };
+    const items = read();
+    return Object.assign(items, {
+      async *[Symbol.asyncIterator]() {
+        yield* await items;
+      },
+    });
+  }
+
+  /** Returns the number of keys with a prefix. */
+  async count(prefix = ""): Promise<number> {
+    return this.state.count(this.scope.fullPrefix(prefix));
+  }
+
+  /** Sets a key when the transaction commits. */
+  set<Value>(
+    key: string,
+    value: Writable<Stored, Value>,
+    options: TtlOptions & { readonly lease?: string | undefined } = {},
+  ): void {
+    const { calls, scope, state } = this;
+    calls.checkOptions("tx.set", options);
+    // Throws here, and not at the commit, if the TTL is invalid.
+    ttlFields(options);
+    const { keepTtl, lease, ttlMs } = options;
+    const write = { kind: "set", value: storable(value), scope, keepTtl, lease, ttlMs } as const;
+    state.write(scope.fullKey(key), write);
+  }
+
+  /** Deletes a key when the transaction commits. */
+  delete(key: string): void {
+    this.state.write(this.scope.fullKey(key), { kind: "delete" });
+  }
+
+  /** Reads a key, and gives it a new TTL if it exists. Returns whether it does. */
+  touch(key: string, options: { readonly ttlMs: number }): Promise<boolean> {
+    this.calls.checkOptions("tx.touch", options);
+    formatTtl(options.ttlMs);
+    return this.state.touch(this.scope.fullKey(key), options.ttlMs);
+  }
+
+  /** Reads a counter, adds to it as `client.increment` does, and returns the new number. */
+  increment(key: string, options: IncrementOptions = {}): Promise<number> {
+    const { calls, scope, state } = this;
+    calls.checkOptions("tx.increment", options);
+    ttlFields(options);
+    return state.increment(scope.fullKey(key), options.by ?? 1, options.ttlMs, scope);
+  }
+
+  /** Returns the same transaction for the keys with a prefix, as `client.namespace` does. */
+  namespace<Value = Stored>(prefix: string, options: SchemaOption<Value> = {}): Transaction<Value> {
+    this.calls.checkOptions("namespace", options);
+    return new Transaction(this.calls, this.state, this.scope.nested(prefix, options));
+  }
+}
+
+interface TransactionHost {
+  readonly calls: Calls;
+  readonly scope: Scope;
+  /** Sends the transaction exactly once, and returns whether its conditions held. */
+  commit(txn: Txn): Promise<boolean>;
+}
+
+/** Runs `work` until it commits without a conflict, and returns its result. */
+export function transact<Stored, Result>(
+  { calls, commit, scope }: TransactionHost,
+  work: (tx: Transaction<Stored>) => Result | Promise<Result>,
+  options: ConflictOptions,
+): Promise<Result> {
+  if (typeof work !== "function") {
+    throw invalidRequestError("transact takes a function; for conditions as data, use txn");
+  }
+  return retryConflicts(calls, options, async () => {
+    const state = new TransactionState(new RevisionReader(calls, options));
+    let result: Result;
+    try {
+      result = await work(new Transaction<Stored>(calls, state, scope));
+      await state.settle();
+    } catch (error) {
+      if (state.isOutdated) return CONFLICT;
+      throw error;
+    } finally {
+      state.close();
+    }
+    const txn = await state.prepareCommit();
+    if (state.isOutdated) return CONFLICT;
+    return txn === null || (await commit(txn)) ? result : CONFLICT;
+  });
+}

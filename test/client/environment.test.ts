@@ -1,0 +1,32 @@
+/** The defaults of `createClient`. No test here sends a request to a real address. */
+import { afterEach, expect, test } from "bun:test";
+import { createClient } from "../../src/client";
+import { FakeNetwork } from "./fake-network";
+
+const { BALSA_ENDPOINTS = "", BALSA_TOKEN = "" } = process.env;
+const setEnvironment = (values: Record<string, string>) => {
+  for (const [name, value] of Object.entries(values)) {
+    if (value === "") delete process.env[name];
+    else process.env[name] = value;
+  }
+};
+afterEach(() => setEnvironment({ BALSA_ENDPOINTS, BALSA_TOKEN }));
+
+test("defaults to the local cluster", () => {
+  setEnvironment({ BALSA_ENDPOINTS: "" });
+  expect(createClient().endpoints).toEqual([1, 2, 3].map((id) => `http://127.0.0.1:808${id}`));
+  expect(() => createClient({ endpoints: undefined })).toThrow(TypeError);
+});
+
+test("sends the environment's token only to the environment's endpoints", async () => {
+  setEnvironment({ BALSA_ENDPOINTS: "a:1, b:2", BALSA_TOKEN: "secret" });
+  const { headersSent, surroundings } = new FakeNetwork();
+  const client = createClient({ surroundings });
+  expect(client.endpoints).toEqual(["http://a:1", "http://b:2"]);
+  await client.get("k");
+  await createClient({ endpoints: ["c:3"], surroundings }).get("k");
+  expect(headersSent.map(({ authorization }) => authorization)).toEqual([
+    "Bearer secret",
+    undefined,
+  ]);
+});
