@@ -20,7 +20,7 @@
  *                [1, key, valueKind | nil, payload | nil, lease | nil, wantsPrevious]     put
  *                [2, key, end | nil, wantsPrevious]                            delete
  *                [3, compares, success, failure]                              nested txn
- *                [4, the fields of a put, ttlMs | nil]                         put; nil keeps the TTL
+ *                [4, the fields of a put, ttlMs | nil]                         put; nil keeps TTL
  *                [5, key, ttlMs]                                               touch
  *                [6, key, isNegative, absolute, ttlMs | nil]                   increment
  *

@@ -132,8 +132,8 @@ export type CommandResult =
   | ({ readonly kind: "idempotencyMismatch" } & CommitInfo)
   /**
    * `path` has one digit per transaction, outermost first: "1" if its conditions held, else "0".
-   * `returned` has a number for each increment (the new value) and touch (1 if the key existed) that
-   * ran, so that a retry gets them even after compaction. It is absent if there are none.
+   * `returned` has a number for each increment (the new value) and touch (1 if the key existed)
+   * that ran, so that a retry gets them even after compaction. It is absent if there are none.
    */
   | ({
       readonly kind: "txn";

@@ -43,7 +43,7 @@ test("accepts an integer that is stored as text or as 5.0, and text stays text",
   expect([(await get("text")).value, (await get("float")).value]).toEqual(["-4", 6]);
 });
 
-test("changes nothing in its transaction if the value is no integer or would overflow", async () => {
+test("refuses the whole transaction if the value is no integer or would overflow", async () => {
   const { node, run } = start();
   const others = ["five", "", " 5", "05", 1.5, null, true, [1], "1".repeat(1000)];
   const cases = [

@@ -69,7 +69,7 @@ describe("a key with a TTL", () => {
     expect(node.peer(2).items.size).toBe(0);
   });
 
-  test("shows its remaining time in lists and transactions, and a delete in its history", async () => {
+  test("shows its remaining time in reads, and a delete in its history", async () => {
     const { node, put, run, send } = start({ nodes: 3 });
     await put("a?ttl=5s");
     node.run(2000);
@@ -93,7 +93,7 @@ describe("a key with a TTL", () => {
     expect([node.items.size, node.projection.expiringKeyCount]).toEqual([0, 0]);
   });
 
-  test("does not age while the cluster is down, and expires after a restart from a snapshot", async () => {
+  test("does not age while the cluster is down, and expires after a restart", async () => {
     const { node, put, send } = start();
     await put("a?ttl=10s");
     await send("POST", "/v1/snapshot");
@@ -130,7 +130,7 @@ describe("a key with a TTL", () => {
     expect(node.items.has("a")).toBe(false);
   });
 
-  test("looks like an ordinary key to etcd's clients, whose ignore_lease keeps the TTL", async () => {
+  test("has no lease for etcd's clients, whose ignore_lease keeps the TTL", async () => {
     const node = testNode();
     const [rest, etcd] = [start({ node }), testEtcd({ node })];
     for (const key of ["kept", "cleared"]) await rest.put(`${key}?ttl=1s`);

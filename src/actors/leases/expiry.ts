@@ -23,7 +23,7 @@ export const defaultExpiryLimits = {
   /** Keys with a TTL that one entry deletes, and the total size of their names. */
   keysExpiredMax: 4000,
   keyBytesExpiredMax: 256 * 1024,
-  /** The leader waits at least this long for a key, so that keys that are due together share an entry. */
+  /** The shortest wait for a key, so that keys that are due close together share an entry. */
   keyExpiryDelayMsMin: 25,
 };
 export type ExpiryLimits = Readonly<typeof defaultExpiryLimits>;

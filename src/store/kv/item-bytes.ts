@@ -2,8 +2,8 @@
  * Encoding of items. Memory and snapshots use the same bytes, so they can be copied directly.
  *
  * An item is one version of a key. Its fields are the value kind, key, value, modRevision,
- * modRevision - createRevision, version, lease and deadline. A deletion is a tombstone with an empty
- * value. The last two are present only if the kind has the flag `HAS_LEASE` or `HAS_DEADLINE`.
+ * modRevision - createRevision, version, lease and deadline. A deletion is a tombstone with an
+ * empty value. The last two are present only with the flag `HAS_LEASE` or `HAS_DEADLINE`.
  *
  * Keys, text and JSON are prefixed with `byteLength << 1`. The prefix's lowest bit, an ASCII flag
  * in earlier versions, is ignored. Binary values are prefixed with their plain length.

@@ -3,7 +3,7 @@
  * takes 16 bytes for each such key and gives the garbage collector nothing to scan.
  *
  * The deadlines themselves are part of the keys' versions. This index is derived from them and is
- * not replicated state: its order differs between nodes, so it must never decide what an entry does.
+ * not replicated state: its order differs between nodes, so no entry may depend on it.
  */
 import type { KeyId } from "./key-index";
 
@@ -73,7 +73,7 @@ export class KeyDeadlines {
     }
   }
 
-  /** Stores a key at the vacant position `start`, or as far above or below as the order requires. */
+  /** Stores a key at the vacant position `start`, or above or below it if the order requires. */
   #settle(start: number, id: KeyId, deadlineMs: number): void {
     let vacant = start;
     while (vacant > ROOT && this.#deadlineAt(vacant >> 1) > deadlineMs) {

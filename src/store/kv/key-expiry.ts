@@ -1,6 +1,6 @@
 /**
- * The rules for keys with a TTL. A deadline is the timestamp of a log entry plus the TTL, and only a
- * later entry deletes the key, so all nodes agree on when it exists.
+ * The rules for keys with a TTL. A deadline is the timestamp of a log entry plus the TTL, and only
+ * a later entry deletes the key, so all nodes agree on when it exists.
  */
 import type { Sliced } from "../../base/sliced";
 import type { ExpireKeysCommand } from "../../model/command";
@@ -23,7 +23,7 @@ export const deadlineAfter = ({ lastTimeMs }: KvState, ttlMs: number): number =>
 export const isDue = ({ lastTimeMs }: KvState, { deadlineMs }: ItemFields): boolean =>
   deadlineMs !== NO_DEADLINE && deadlineMs <= lastTimeMs;
 
-/** Returns keys that are due at `nowMs`, in key order. The one that is due longest is among them. */
+/** Returns keys that are due at `nowMs`, in key order. They include the earliest one. */
 export function findDueKeys(state: KvState, nowMs: number, query: DueKeysQuery): readonly Key[] {
   const { deadlines, versions } = state;
   const keys: Key[] = [];
