@@ -26,6 +26,7 @@ import type { Proposals } from "./requests/proposals";
 import type { Reads } from "./requests/reads";
 import type { RoundClock } from "./requests/round-clock";
 import type { SnapshotInstaller } from "./snapshots/snapshot-installer";
+import type { RequestTimings } from "./status/request-timings";
 
 export const defaultOutboxLimits = {
   /**
@@ -55,6 +56,7 @@ export interface EffectRunnerOptions {
   readonly rounds: RoundClock;
   readonly snapshots: SnapshotStore;
   readonly time: ClusterTime;
+  readonly timings: RequestTimings;
   readonly host: Pick<RaftHost, "context" | "step">;
 }
 
@@ -108,6 +110,7 @@ export class EffectRunner {
       stepDown: () => {
         proposals.onSteppedDown(host.context.commitIndex);
         changes.onSteppedDown();
+        options.timings.onSteppedDown();
         options.commitNotifier.onSteppedDown();
       },
     };
@@ -118,6 +121,7 @@ export class EffectRunner {
     if (host.context.leadership !== null) {
       lag.onLeaderCommit(commitIndex);
       commitNotifier.onCommitted();
+      this.#options.timings.onCommitted(commitIndex);
     }
     applier.applyThrough(commitIndex);
     proposals.onCommitted();

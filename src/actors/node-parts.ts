@@ -45,6 +45,7 @@ import { SnapshotInstaller } from "./snapshots/snapshot-installer";
 import { Snapshotter } from "./snapshots/snapshotter";
 import { StateReader } from "./state-reader";
 import { describeNoLeader } from "./status/no-leader";
+import { RequestTimings } from "./status/request-timings";
 import { Watches } from "./watches/watches";
 
 /** Events that the modules report to the node. */
@@ -59,6 +60,7 @@ interface ClusterParts {
   readonly deadlines: Deadlines;
   readonly rounds: RoundClock;
   readonly time: ClusterTime;
+  readonly timings: RequestTimings;
   readonly lag: ReplicationLag;
   readonly requests: PeerRequests;
   readonly levels: Levels;
@@ -135,11 +137,15 @@ export function assembleNode(
   const { apiAddress, etcdUrl, identity, peerAddress, projection, sessionKey, startId } = options;
   const quotaBytes = Number.isFinite(options.limits.quotaBytes) ? options.limits.quotaBytes : null;
   const introduction = { apiAddress, etcdUrl, peerAddress, quotaBytes, sessionKey, startId };
-  const handshake = new Handshake(identity, introduction, {
-    context: () => host.context,
-    level: () => projection.level,
-    clusterId: () => cluster.view.clusterId,
-  });
+  const handshake = new Handshake(
+    identity,
+    { ...introduction, version: options.version },
+    {
+      context: () => host.context,
+      level: () => projection.level,
+      clusterId: () => cluster.view.clusterId,
+    },
+  );
   return { ...parts, modules, handshake, inbox: inbox(options, parts, handshake) };
 }
 
@@ -189,6 +195,7 @@ function clusterParts(options: NodeSettings, host: RaftHost, events: NodeEvents)
   const view = new ClusterView({
     apiAddress: options.apiAddress,
     etcdUrl: options.etcdUrl ?? null,
+    version: options.version,
     clock,
     electionTimeoutMs,
     host,
@@ -218,6 +225,7 @@ function clusterParts(options: NodeSettings, host: RaftHost, events: NodeEvents)
     view,
     membership,
     rounds: new RoundClock(clock),
+    timings: new RequestTimings(clock, logger),
     time,
     revisionTimes: new RevisionTimes({ clock, file, host, logger, projection, time }),
     lag: new ReplicationLag({ clock, electionTimeoutMs, host, limits, projection }),
@@ -234,6 +242,7 @@ function requestParts(options: NodeSettings, cluster: ClusterParts): RequestPart
     deadlines,
     limits,
     requests,
+    timings: cluster.timings,
     route: () => host.route,
     describeNoLeader: () => describeNoLeader(host, view),
   };
@@ -386,6 +395,7 @@ function effectRunner(options: NodeSettings, parts: CoreParts): EffectRunner {
     reads: parts.reads,
     rounds: parts.rounds,
     time: parts.time,
+    timings: parts.timings,
   });
 }
 

@@ -88,12 +88,18 @@ export class NodeActor {
 
   /** Called by the log store when the entries of `generation` up to `lastIndex` are durable. */
   onLogDurable(lastIndex: LogIndex, generation: number): void {
+    this.parts.timings.onDurable(lastIndex);
     this.parts.host.step({ type: "log.durable", lastIndex, generation });
   }
 
   /** Called by the log store when a sync starts. Returns a function to call when it completes. */
   onLogSyncing(): () => void {
-    return this.parts.diskKeeper.syncs.startSample();
+    const endSample = this.parts.diskKeeper.syncs.startSample();
+    const endTiming = this.parts.timings.startSync();
+    return () => {
+      endSample();
+      endTiming();
+    };
   }
 
   /** Called by the log store when the disk is full and it starts to use the reserve. */

@@ -72,6 +72,7 @@ export function createApi(service: Service, options: ApiOptions) {
   const unrouted = new FallbackHandler(replies);
   const { observatory } = options;
   const metrics = new HttpMetrics(observatory.certificates);
+  service.addMetrics(() => metrics.metrics());
   const keys = new KeyController(service, replies);
   const streams = new WatchStreams();
   const addresses = () => [...options.apiAddresses, ...node.status.announcedApiAddresses()];
@@ -164,7 +165,7 @@ export function createApi(service: Service, options: ApiOptions) {
     .use(storageRoutes(service, replies))
     .use(inspectionRoutes(observatory, service, replies))
     .use(dashboardRoutes(addresses, replies, options.staticFiles))
-    .use(healthRoutes(service, metrics, replies));
+    .use(healthRoutes(service, replies));
   const api = app.use(openApiRoutes(app, replies, options.staticFiles));
   unrouted.setRoutes(api.routes);
   return api;

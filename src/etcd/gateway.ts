@@ -12,9 +12,11 @@ import { MalformedMessage } from "../grpc/schema";
 import { CHUNK_LENGTH, SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../model/limits";
 import { challengeFor } from "../service/auth/challenge";
 import type { Service } from "../service/service";
+import { CallMetrics } from "./call-metrics";
 import type { Calls } from "./calls";
 import { etcdError } from "./errors";
-import { handleProbe, metricsResponse } from "./probes";
+import { metricsResponse } from "./metrics";
+import { handleProbe } from "./probes";
 import { fromJson, type JsonObject, toJson, toJsonPieces } from "./protocol/json";
 import type { MessageName } from "./protocol/messages";
 import { METHODS, type MethodPath } from "./protocol/methods";
@@ -57,8 +59,8 @@ export class Gateway {
   constructor(
     private readonly service: Service,
     private readonly calls: Calls,
-    /** Returns the resident memory of the process, for `/metrics`. */
-    private readonly residentBytes: () => number | null = () => null,
+    /** The metrics that `calls` count in. */
+    private readonly metrics = new CallMetrics(),
   ) {}
 
   async handle(request: Request): Promise<Response> {
@@ -97,7 +99,7 @@ export class Gateway {
     if (url.pathname !== "/metrics") return handleProbe(this.service.node, url);
     const credentials = readCallCredentials({ metadata: new Map(headers), certificateName: null });
     await this.service.call(credentials, { kind: "inspect" }, { timeoutMs: TIMEOUT_MS_DEFAULT });
-    return metricsResponse(this.service, this.residentBytes());
+    return metricsResponse(this.service, this.metrics);
   }
 
   async #call(path: MethodPath, request: Request): Promise<Response> {
@@ -116,7 +118,7 @@ export class Gateway {
     };
     const bytesMax = isPublicMethod(path) ? SMALL_BODY_BYTES_MAX : GATEWAY_BODY_BYTES_MAX;
     if (Number(request.headers.get("content-length")) > bytesMax) throw etcdError("tooLarge");
-    await admit(this.service, path, context);
+    await this.metrics.countRefusal(path, admit(this.service, path, context));
     const message = fromJson(method.request, await readBody(request, bytesMax));
     if (method.kind === "unary") {
       const release = () => {

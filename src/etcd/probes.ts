@@ -1,12 +1,10 @@
-/** etcd's health, version and metrics endpoints, for load balancers, probes and Prometheus. */
+/** etcd's health and version endpoints, for load balancers and probes. */
 
 import { GrpcError, STATUS } from "../grpc/calls";
-import { gauge, type Metric } from "../model/metric";
-import { renderMetric } from "../observe/metric-text";
-import type { PublicNodeState, Service } from "../service/service";
+import type { PublicNodeState } from "../service/service";
 import { sleep } from "../service/sleep";
 import type { Handlers } from "./calls";
-import { databaseBytes, ETCD_VERSION, isOutOfSpace } from "./maintenance";
+import { ETCD_VERSION, isOutOfSpace } from "./maintenance";
 
 /** How often a health watch checks for a change. */
 const HEALTH_POLL_MS = 250;
@@ -78,47 +76,4 @@ function health(node: PublicNodeState, query: URLSearchParams): Response {
   const reason = isFull ? "ALARM NOSPACE" : hasNoLeader ? "RAFT NO LEADER" : (notReadyReason ?? "");
   const body = { health: String(reason === ""), reason };
   return Response.json(body, reason === "" ? {} : UNAVAILABLE);
-}
-
-/** Maps Balsa's metrics to their equivalents in etcd. */
-const ETCD_NAMES: Readonly<Record<string, string>> = {
-  balsa_is_leader: "etcd_server_is_leader",
-  balsa_leader_changes_total: "etcd_server_leader_changes_seen_total",
-  balsa_commit_index: "etcd_server_proposals_committed_total",
-  balsa_applied_index: "etcd_server_proposals_applied_total",
-  balsa_writes_under_way: "etcd_server_proposals_pending",
-};
-
-/** `residentBytes` is the memory of the process, or null if the runtime does not report it. */
-export function metricsResponse({ node, requests }: Service, residentBytes: number | null) {
-  const memory = gauge(
-    "process_resident_memory_bytes",
-    "Memory of the process",
-    residentBytes ?? 0,
-  );
-  const metrics = [...collectMetrics(node), ...(residentBytes === null ? [] : [memory])];
-  const lines = [...metrics.flatMap(renderMetric), ...requests.render()];
-  const headers = { "content-type": "text/plain; version=0.0.4; charset=utf-8" };
-  return new Response(`${lines.join("\n")}\n`, { headers });
-}
-
-/** Returns the node's metrics, plus those that etcd dashboards and alerts expect. */
-function collectMetrics(node: PublicNodeState): readonly Metric[] {
-  const own = node.status.metrics();
-  const renamed = own.flatMap((metric) => {
-    const name = ETCD_NAMES[metric.name];
-    return name === undefined ? [] : [{ ...metric, name }];
-  });
-  const bytes = databaseBytes(node);
-  return [
-    ...own,
-    ...renamed,
-    gauge(
-      "etcd_server_has_leader",
-      "1 while a leader is known",
-      node.status.vitals().leaderId ? 1 : 0,
-    ),
-    gauge("etcd_mvcc_db_total_size_in_bytes", "Keys and values with their history", bytes),
-    gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Always equal to the total size", bytes),
-  ];
 }

@@ -1,10 +1,11 @@
 /** Connects each etcd method to its handler, and adds authentication and error translation. */
 
 import type { Admit } from "../grpc/calls";
-import { type CallContext, GrpcError, type Streaming, type Unary } from "../grpc/calls";
+import { type CallContext, GrpcError, STATUS, type Streaming, type Unary } from "../grpc/calls";
 import { RequestError } from "../model/errors";
 import type { Credentials, Service } from "../service/service";
 import { authHandlers } from "./auth";
+import { CallMetrics, type MethodCounts } from "./call-metrics";
 import { Call, type Calls, type Handlers } from "./calls";
 import { clusterHandlers } from "./cluster";
 import { etcdError, toEtcdError } from "./errors";
@@ -36,39 +37,58 @@ type CallHeaders = Pick<CallContext, "certificateName" | "metadata">;
 const LEADERLESS_CHECKS_MAX = 3;
 const LEADER_CHECK_MS = 500;
 
-export function etcdCalls(service: Service): Calls {
+export function etcdCalls(service: Service, metrics = new CallMetrics()): Calls {
+  const { clock } = service;
   const headers = new Headers(service.node);
   const unary =
-    (handler: UnaryHandler, isOpen: boolean): Unary<unknown, object> =>
+    (handler: UnaryHandler, isOpen: boolean, counts: MethodCounts): Unary<unknown, object> =>
     async (request, context) => {
-      if (!isOpen && lacksLeader(service, context)) throw etcdError("noLeader");
+      const startMs = clock.nowMs();
+      let code: number = STATUS.OK;
+      counts.started++;
       try {
+        if (!isOpen && lacksLeader(service, context)) throw etcdError("noLeader");
         // Authenticate once per call, because the session may expire while a campaign waits.
         const caller = isOpen ? {} : service.authenticate(readCallCredentials(context));
         const credentials = caller instanceof Promise ? await caller : caller;
         return await handler(request, new Call(service, headers, context, credentials));
       } catch (error) {
-        throw toGrpcStatus(service, error, context);
+        const status = toGrpcStatus(service, error, context);
+        code = status.code;
+        throw status;
+      } finally {
+        counts.finish(code, clock.nowMs() - startMs);
       }
     };
-  const streaming = (handler: StreamHandler, isOpen: boolean): Streaming<unknown, object> =>
+  const streaming = (
+    handler: StreamHandler,
+    isOpen: boolean,
+    counts: MethodCounts,
+  ): Streaming<unknown, object> =>
     async function* (requests, context) {
+      const startMs = clock.nowMs();
+      let code: number | null = null;
+      counts.started++;
       const cleanups = isOpen ? [] : [abortWithoutLeader(service, context)];
       try {
         const credentials = isOpen ? {} : await service.authenticate(readCallCredentials(context));
         cleanups.push(abortWhenAuthIsEnabled(service, credentials, context));
         yield* handler(requests, new Call(service, headers, context, credentials));
       } catch (error) {
-        throw toGrpcStatus(service, error, context);
+        const status = toGrpcStatus(service, error, context);
+        code = status.code;
+        throw status;
       } finally {
+        code ??= context.signal.aborted ? STATUS.CANCELLED : STATUS.OK;
+        counts.finish(code, clock.nowMs() - startMs);
         for (const cleanup of cleanups) cleanup();
       }
     };
   const calls = (Object.keys(HANDLERS) as MethodPath[]).map((path) => [
     path,
     METHODS[path].kind === "unary"
-      ? unary(HANDLERS[path] as UnaryHandler, isPublicMethod(path))
-      : streaming(HANDLERS[path] as StreamHandler, isPublicMethod(path)),
+      ? unary(HANDLERS[path] as UnaryHandler, isPublicMethod(path), metrics.of(path))
+      : streaming(HANDLERS[path] as StreamHandler, isPublicMethod(path), metrics.of(path)),
   ]);
   return Object.fromEntries(calls);
 }

@@ -24,6 +24,12 @@ export type Admit = (
   headers: Pick<CallContext, "certificateName" | "metadata">,
 ) => Promise<unknown> | null;
 
+/** Running totals of the encoded messages of all calls. */
+export interface Traffic {
+  receivedBytes: number;
+  sentBytes: number;
+}
+
 export type Unary<Q, A> = (request: Q, context: CallContext) => Promise<A>;
 
 /**

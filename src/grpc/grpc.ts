@@ -7,7 +7,7 @@ import { crashIfAssertionFailed } from "../base/assert";
 import { hasLazyField } from "../base/sequence";
 import { runSlice } from "../base/sliced";
 import { Turns } from "../base/turns";
-import type { Admit } from "./calls";
+import type { Admit, Traffic } from "./calls";
 import {
   type CallContext,
   GrpcError,
@@ -64,6 +64,8 @@ export interface GrpcService {
   readonly calls: Readonly<Record<string, Unary<never, object> | Streaming<never, object>>>;
   /** Runs before the messages of a call are decoded. */
   readonly admit: Admit;
+  /** Counts the bytes of messages, if it is given. */
+  readonly traffic?: Traffic;
   /** The status of streaming calls that are aborted because the server stops. */
   readonly stopped: Status;
   /** The status for a request with more than `NESTED_MESSAGES_MAX` messages. */
@@ -137,6 +139,7 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
     const { request, service } = this.method;
     try {
       for (const message of this.reader.read(bytes)) {
+        if (service.traffic) service.traffic.receivedBytes += message.length;
         this.onMessage(
           service.protobuf.decode(request, message, NESTED_MESSAGES_MAX),
           message.length,
@@ -189,7 +192,13 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
       PREFIX_BYTES,
     );
     writeLength(message);
+    this.countSent(message.length - PREFIX_BYTES);
     this.stream.data(message);
+  }
+
+  private countSent(bytes: number): void {
+    const { traffic } = this.method.service;
+    if (traffic) traffic.sentBytes += bytes;
   }
 
   protected get hasLargeResponse(): boolean {
@@ -220,6 +229,7 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
     let unsent = byteLength;
     let waitsBelow = unsent - aheadBytes;
     for (const chunk of chunks) {
+      this.countSent(chunk.length);
       stream.data(chunk);
       unsent -= chunk.length;
       if (unsent === 0) return;

@@ -1,6 +1,7 @@
 /** Counts the messages sent to and received from each peer, by kind. */
 import type { Transport } from "../actors/links/transport";
 import { KIND_MAX, kindNames, kindOf } from "../codec/messages";
+import { counter, type Metric } from "../model/metric";
 import type { NodeId } from "../model/types";
 
 /** Message counts by kind since startup, and their total size as `bytes`. */
@@ -29,12 +30,35 @@ class PeerCounters {
 export class MessageCounts {
   readonly #sent = new PeerCounters();
   readonly #received = new PeerCounters();
+  readonly #dropped = new Map<NodeId, number>();
 
   sentTo(peer: NodeId): CountsByKind {
     return this.#sent.read(peer);
   }
   receivedFrom(peer: NodeId): CountsByKind {
     return this.#received.read(peer);
+  }
+
+  metrics(peers: readonly NodeId[]): readonly Metric[] {
+    const perPeer = (name: string, help: string, read: (peer: NodeId) => number | undefined) =>
+      counter(
+        name,
+        help,
+        peers.map((id) => ({ labels: { peer: String(id) }, value: read(id) ?? 0 })),
+      );
+    return [
+      perPeer("balsa_peer_sent_bytes_total", "Bytes sent to a peer", (id) => this.sentTo(id).bytes),
+      perPeer(
+        "balsa_peer_received_bytes_total",
+        "Bytes received from a peer",
+        (id) => this.receivedFrom(id).bytes,
+      ),
+      perPeer(
+        "balsa_peer_send_failures_total",
+        "Messages dropped because the link was closed or full",
+        (id) => this.#dropped.get(id),
+      ),
+    ];
   }
 
   /** Wraps a transport so that its messages are counted. */
@@ -51,6 +75,7 @@ export class MessageCounts {
       send: (to, message) => {
         const isAccepted = transport.send(to, message);
         if (isAccepted) this.#sent.add(to, message);
+        else this.#dropped.set(to, (this.#dropped.get(to) ?? 0) + 1);
         return isAccepted;
       },
       setPeers: (peers) => transport.setPeers(peers),

@@ -12,6 +12,8 @@ import { charts } from "../machines/chart/charts";
 import { type ChartDefinition, defineChart } from "../machines/chart/definition";
 import { drawChart } from "../machines/chart/markdown";
 import { notFound } from "../model/errors";
+import { histogram } from "../model/histogram";
+import type { Metric } from "../model/metric";
 import type { FileSystem, Identity, Recovered } from "../store/ports";
 import { summarizeRecovery } from "./describers/recovery";
 import { Journal } from "./journal";
@@ -154,6 +156,15 @@ export class NodeMonitor {
     const cursor = new TransitionCursor(this.#recent, { ...filter, from });
     if (lastSeenSeq !== null) cursor.resumeAfter(lastSeenSeq);
     return this.#watchers.add(() => cursor, onAvailable);
+  }
+
+  /** The metrics of peer traffic and of the event loop. */
+  metrics(): readonly Metric[] {
+    const delays = this.#stallDetector.loopDelays.samples();
+    return [
+      ...this.#counts.metrics(this.#options.diagnostics().peers.map(({ id }) => id)),
+      histogram("balsa_event_loop_delay_seconds", "How late a timer fires", delays),
+    ];
   }
 
   live(): JsonFields {

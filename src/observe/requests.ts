@@ -1,6 +1,7 @@
 /** Counts the requests of clients and how long they take, for rates and percentiles. */
 import type { RequestErrorCode } from "../model/errors";
-import { RequestSeries, renderSeries } from "./request-series";
+import { counter, type Metric } from "../model/metric";
+import { RequestSeries, seriesMetrics } from "./request-series";
 
 /** Errors that count as failures. The others are normal results or client mistakes. */
 const FAILURES: ReadonlySet<string> = new Set<RequestErrorCode>([
@@ -53,21 +54,33 @@ export class RequestMetrics implements RequestCounters {
   count(kind: string, code: string, seconds: number, rate: keyof RequestCounters | null): void {
     let series = this.#byKind.get(kind);
     if (series === undefined) {
-      series = new RequestSeries(`kind="${kind}"`);
+      series = new RequestSeries({ kind });
       this.#byKind.set(kind, series);
     }
     series.observe(code, seconds);
     if (rate !== null) this[rate].observe(seconds, code !== "ok" && FAILURES.has(code));
   }
 
-  /** The lines for `/metrics`. */
-  render(): readonly string[] {
-    return renderSeries([...this.#byKind.values()], {
-      prefix: "balsa",
-      resultLabel: "code",
-      totalHelp: "Requests of all APIs, by kind and error code.",
-      durationHelp: "Request duration in the service layer.",
-    });
+  metrics(): readonly Metric[] {
+    // These exist from the start, so that `rate` sees the first failure of an outage.
+    const byAccess = (field: "total" | "failed") => [
+      { labels: { access: "read" }, value: this.reads[field] },
+      { labels: { access: "write" }, value: this.writes[field] },
+    ];
+    return [
+      ...seriesMetrics([...this.#byKind.values()], {
+        prefix: "balsa",
+        resultLabel: "code",
+        totalHelp: "Requests of all APIs, by kind and error code.",
+        durationHelp: "Request duration in the service layer.",
+      }),
+      counter("balsa_key_requests_total", "Reads and writes of keys", byAccess("total")),
+      counter(
+        "balsa_key_request_failures_total",
+        "Reads and writes of keys that the cluster could not serve",
+        byAccess("failed"),
+      ),
+    ];
   }
 }
 

@@ -4,6 +4,7 @@
  */
 import type { Clock } from "../actors/clock";
 import type { Diagnostics } from "../actors/status/diagnostics";
+import { Histogram } from "../model/histogram";
 import type { NodeId } from "../model/types";
 
 /** Interval between samples. */
@@ -36,6 +37,8 @@ export interface StallDetectorOptions {
 }
 
 export class StallDetector {
+  /** How late each sample was, which is how long the event loop kept a due timer waiting. */
+  readonly loopDelays = new Histogram();
   readonly #options: StallDetectorOptions;
   readonly #lastAdvances = new Map<TrackedIndex, LastAdvance>();
   #timer: unknown = null;
@@ -102,6 +105,7 @@ export class StallDetector {
     if (last === null) return;
     const passedMs = nowMs - last.nowMs;
     const lateMs = passedMs - STALL_SAMPLE_MS;
+    this.loopDelays.observe(Math.max(0, lateMs) / 1_000);
     const jumpMs = wallMs - last.wallMs - passedMs;
     if (lateMs >= STALL_MS_MIN) this.#anomaly = { kind: "paused", amountMs: lateMs, atMs: nowMs };
     else if (Math.abs(jumpMs) >= WALL_JUMP_MS_MIN) {

@@ -3,7 +3,7 @@
  * connections cannot prevent the node from opening a log segment or a snapshot.
  */
 import { ptr } from "bun:ffi";
-import { closeSync, openSync } from "node:fs";
+import { closeSync, openSync, readdirSync } from "node:fs";
 import { cLibrary } from "./libc";
 
 /** The fields of `process.report` that are used here. */
@@ -61,6 +61,16 @@ export function isShortOfFiles(): boolean {
     return next > connectionFilesMax * (7 / 8);
   } catch (error) {
     return /^E[MN]FILE$/.test(`${findErrorCode(error)}`);
+  }
+}
+
+/** Returns the number of open descriptors, or null if the system does not list them. */
+export function countOpenFiles(): number | null {
+  try {
+    return readdirSync(process.platform === "linux" ? "/proc/self/fd" : "/dev/fd").length;
+  } catch (error) {
+    // Listing them needs a descriptor too.
+    return findErrorCode(error) === "EMFILE" ? connectionFilesMax : null;
   }
 }
 

@@ -4,6 +4,7 @@ import type { Api } from "../api/app";
 import { isPublicRequest } from "../api/http/credentials";
 import { toProblem } from "../api/http/problem";
 import type { HostAndPort } from "../base/addresses";
+import type { CallMetrics } from "../etcd/call-metrics";
 import type { Calls } from "../etcd/calls";
 import { etcdGrpc } from "../etcd/grpc";
 import type { Admit } from "../grpc/calls";
@@ -43,14 +44,16 @@ export interface EtcdPortOptions {
   readonly calls: Calls;
   /** Authenticates a gRPC call before its messages are decoded. */
   readonly admit?: Admit;
+  readonly metrics?: CallMetrics;
   /** Handles every request that is not gRPC, over HTTP/1 or HTTP/2. */
   readonly gateway: HttpHandler;
   readonly certificate?: ListenerTls["certificate"] | null;
 }
 
 /** Opens the etcd port. Throws a `StartupError` on failure. */
-export function listenEtcd({ admit, at, calls, certificate, gateway }: EtcdPortOptions): Listener {
-  const acceptCall = etcdGrpc(calls, admit);
+export function listenEtcd(options: EtcdPortOptions): Listener {
+  const { admit, at, calls, certificate, gateway, metrics } = options;
+  const acceptCall = etcdGrpc(calls, admit, metrics);
   return listen({
     at,
     name: "the etcd address",

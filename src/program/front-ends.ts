@@ -13,6 +13,7 @@ import {
 } from "../base/addresses";
 import { escapeControls } from "../base/control-characters";
 import type { Cryptography } from "../base/cryptography";
+import { CallMetrics } from "../etcd/call-metrics";
 import { Gateway } from "../etcd/gateway";
 import { admit, etcdCalls } from "../etcd/service";
 import { OPERATOR } from "../model/access";
@@ -24,7 +25,7 @@ import type { Listener } from "../net/listener";
 import type { NodeMonitor } from "../observe/observatory";
 import { describeExposure, type Reachability } from "../observe/why/exposure";
 import { bunClock } from "../platform/clock";
-import { readResidentBytes } from "../platform/memory";
+import { detectMemoryLimit } from "../platform/memory";
 import { catchUp } from "../service/auth/catch-up";
 import { type Audit, Service } from "../service/service";
 import { listenApi, listenEtcd } from "./client-ports";
@@ -32,6 +33,7 @@ import type { Config } from "./config";
 import { describeFatalError } from "./exit";
 import { badFlag } from "./flags";
 import { type LogStream, logStreamAt } from "./log-stream";
+import { processMetrics } from "./process-metrics";
 import { staticFiles } from "./static-files";
 
 export interface FrontEnds {
@@ -83,6 +85,8 @@ export function serveClients(
     onInternalError,
     onFailedSignIns: (facts) => logger("warn", "sign-in failed", facts),
   });
+  const memoryLimitBytes = detectMemoryLimit();
+  service.addMetrics(() => [...observatory.metrics(), ...processMetrics(memoryLimitBytes)]);
   const api = createApi(service, {
     apiAddresses: [apiAddressOf(config)],
     allowed: config.allowed,
@@ -167,12 +171,14 @@ function serveEtcd(
   service: Service,
   certificate: CertificateFiles | null,
 ): Listener {
-  const calls = etcdCalls(service);
-  const gateway = new Gateway(service, calls, readResidentBytes);
+  const metrics = new CallMetrics();
+  const calls = etcdCalls(service, metrics);
+  const gateway = new Gateway(service, calls, metrics);
   return listenEtcd({
     at,
     calls,
     admit: (path, headers) => admit(service, path, headers),
+    metrics,
     gateway: (request) => gateway.handle(request),
     certificate,
   });

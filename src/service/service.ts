@@ -4,6 +4,7 @@ import type { NodeHandle } from "../actors/node-handle";
 import { crashIfAssertionFailed } from "../base/assert";
 import { invalidRequest, RequestError, type RequestErrorCode, timedOut } from "../model/errors";
 import { SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../model/limits";
+import type { Metric } from "../model/metric";
 import { getRequestRules } from "../model/request-kinds";
 import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "../model/service-request";
 import { type AccountId, NO_ACCOUNT } from "../model/types";
@@ -29,8 +30,7 @@ export interface CallCounter {
     seconds: number,
     rate: "reads" | "writes" | null,
   ): void;
-  /** The lines for `/metrics`. */
-  render(): readonly string[];
+  metrics(): readonly Metric[];
 }
 
 export interface ServiceOptions extends AuthenticatorOptions {
@@ -48,6 +48,7 @@ export class Service {
   readonly clock: Clock;
   readonly requests: CallCounter;
   readonly #environment: Environment;
+  readonly #metricSources: (() => readonly Metric[])[] = [];
   readonly #onInternalError: ServiceOptions["onInternalError"];
 
   constructor(node: NodeHandle, options: ServiceOptions) {
@@ -171,6 +172,17 @@ export class Service {
       outcome: "unknown",
       retryable: false,
     });
+  }
+
+  /** Adds metrics that are kept outside the node and the service. */
+  addMetrics(source: () => readonly Metric[]): void {
+    this.#metricSources.push(source);
+  }
+
+  /** The metrics that every port serves. Authorize the caller with an `inspect` request first. */
+  metrics(): readonly Metric[] {
+    const added = this.#metricSources.flatMap((source) => source());
+    return [...this.node.status.metrics(), ...this.requests.metrics(), ...added];
   }
 
   /** A random idempotency key. */

@@ -1,6 +1,8 @@
 import { defaultLimits, type NodeLimits } from "../../src/actors/limits";
+import type { LogFacts } from "../../src/actors/logger";
 import { Deadlines } from "../../src/actors/requests/deadlines";
 import { PeerRequests } from "../../src/actors/requests/peer-requests";
+import { RequestTimings } from "../../src/actors/status/request-timings";
 import { decodePeerMessage } from "../../src/codec/messages";
 import { RequestError } from "../../src/model/errors";
 import type { PeerRequest, PeerResponse } from "../../src/model/messages";
@@ -22,7 +24,9 @@ export function waitingWorld(limits: Partial<NodeLimits> = {}) {
   const clock = new FakeClock();
   const deadlines = new Deadlines(clock);
   const sentRequests: SentRequest[] = [];
+  const logged: LogFacts[] = [];
   const world = {
+    logged,
     clock,
     deadlines,
     limits: { ...defaultLimits, ...limits },
@@ -53,6 +57,7 @@ export function waitingWorld(limits: Partial<NodeLimits> = {}) {
     deadlines,
     limits: world.limits,
     requests: world.requests,
+    timings: new RequestTimings(clock, (_, message, facts) => logged.push({ message, ...facts })),
     route: () => world.route,
     describeNoLeader: () => "2 voters needed, 1 reachable",
   };

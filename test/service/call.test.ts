@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { noLeader } from "../../src/model/errors";
 import { REQUEST_KINDS } from "../../src/model/request-kinds";
 import { setTxn } from "../../src/model/single-key";
+import { renderMetrics } from "../../src/observe/metric-text";
 import { codeOf, command, range, serviceOn, testService, text } from "./test-service";
 
 const SET = command("txn", setTxn("a", text("1")));
@@ -36,7 +37,9 @@ test("counts calls by kind and code, and reads and writes of keys for the dashbo
   node.failWith(noLeader("no leader"));
   await codeOf(call(SET));
   expect(
-    service.requests.render().filter((line) => line.startsWith("balsa_requests_total")),
+    renderMetrics(service.requests.metrics())
+      .split("\n")
+      .filter((line) => line.startsWith("balsa_requests_total")),
   ).toEqual([
     'balsa_requests_total{kind="txn",code="ok"} 2',
     'balsa_requests_total{kind="txn",code="no_leader"} 1',

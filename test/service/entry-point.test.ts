@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { etcdCalls } from "../../src/etcd/service";
 import { LEASE_TTL_MS_MAX } from "../../src/model/limits";
 import { setTxn } from "../../src/model/single-key";
+import { renderMetrics } from "../../src/observe/metric-text";
 import { bunClock } from "../../src/platform/clock";
 import { SESSION_TTL_MS } from "../../src/service/auth/sessions";
 import { testApi } from "../api/test-api";
@@ -68,9 +69,11 @@ test("counts callers that a front end refuses before it reads their request", as
     await gRPC(put, {}),
   ];
   expect(words).toEqual(["unauthenticated", "unauthenticated", "unauthenticated"]);
-  expect(api.service.requests.render().filter((line) => line.includes("unauthenticated"))).toEqual([
-    'balsa_requests_total{kind="authenticate",code="unauthenticated"} 3',
-  ]);
+  expect(
+    renderMetrics(api.service.requests.metrics())
+      .split("\n")
+      .filter((line) => line.includes("unauthenticated")),
+  ).toEqual(['balsa_requests_total{kind="authenticate",code="unauthenticated"} 3']);
 });
 
 test("does not repeat a write whose timeout ran out while the node caught up", async () => {

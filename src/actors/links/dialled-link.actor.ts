@@ -6,6 +6,7 @@ import { MalformedError } from "../../codec/byte-reader";
 import type { FrameType } from "../../codec/frames";
 import { decodeHello, decodeRefusal, encodeHello } from "../../codec/hello";
 import { type ConnectionEffect, connectionMachine } from "../../machines/links/connection.machine";
+import { Histogram } from "../../model/histogram";
 import type { Hello, Refusal } from "../../model/messages";
 import { hostMachine, type MachineHost } from "../machine-host";
 import { FramedStream, type FrameHandlers } from "./framed-stream";
@@ -32,6 +33,9 @@ export class DialledLink implements FrameHandlers {
   private stream: FramedStream | null = null;
   private open = false;
   private aliveMs: number | null = null;
+  /** When the last ping was sent. Only one is unanswered at a time. */
+  private pingedMs = 0;
+  private readonly roundTrips = new Histogram();
   /** Whether an attempt to connect has failed since the link was last open. */
   hasDialFailed = false;
 
@@ -72,8 +76,8 @@ export class DialledLink implements FrameHandlers {
   status(): Omit<LinkStatus, "apiAddress" | "hasInbound"> {
     const snapshot = this.machine.snapshot();
     const { reason, refusal } = snapshot.context;
-    const { aliveMs, peer } = this;
-    const shared = { peer: peer.id, address: peer.address, reason, refusal, aliveMs };
+    const { aliveMs, peer, roundTrips } = this;
+    const shared = { peer: peer.id, address: peer.address, reason, refusal, aliveMs, roundTrips };
     if (snapshot.matches("open")) return { ...shared, state: "open" };
     if (snapshot.matches("connecting")) return { ...shared, state: "connecting" };
     if (snapshot.matches("handshaking")) return { ...shared, state: "handshaking" };
@@ -99,6 +103,7 @@ export class DialledLink implements FrameHandlers {
         this.machine.send({ type: "greeting.refused", refusal: decodeRefusal(body), by: "peer" });
         break;
       case "pong":
+        this.roundTrips.observe((this.environment.clock.nowMs() - this.pingedMs) / 1_000);
         this.recordActivity();
         this.machine.send({ type: "pong.received" });
         break;
@@ -157,6 +162,7 @@ export class DialledLink implements FrameHandlers {
         this.stream?.send("hello", encodeHello(this.handlers.hello()));
         break;
       case "sendPing":
+        this.pingedMs = this.environment.clock.nowMs();
         this.stream?.send("ping");
         break;
       case "reportOpen":

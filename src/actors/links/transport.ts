@@ -3,6 +3,7 @@
  * its inbound links. Messages on a link arrive in order and at most once. Messages in flight are
  * lost when a link closes, which Raft tolerates.
  */
+import type { Histogram } from "../../model/histogram";
 import type { Hello, Refusal } from "../../model/messages";
 import type { Address, NodeId } from "../../model/types";
 
@@ -29,6 +30,8 @@ export interface LinkStatus {
   /** The API address that the peer advertised, or null before its first handshake. */
   readonly apiAddress: Address | null;
   readonly refusal: Refusal | null;
+  /** The times from a ping to its pong. Absent if the transport sends no pings. */
+  readonly roundTrips?: Histogram;
 }
 
 export interface TransportHandlers {

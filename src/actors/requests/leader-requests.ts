@@ -2,6 +2,7 @@
 import { outcomeUnknown, RequestError } from "../../model/errors";
 import type { PeerRequest, PeerResponse } from "../../model/messages";
 import type { NodeId } from "../../model/types";
+import { sentAt } from "../status/request-timings";
 import { type Pending, type QueuedRequest, RequestQueue } from "./request-queue";
 
 export abstract class LeaderRequests<
@@ -17,11 +18,13 @@ export abstract class LeaderRequests<
 
   protected forward(leader: NodeId): void {
     const { clock, requests } = this.parts;
+    const stages = sentAt(clock.nowMs(), { isForwarded: true });
     for (const pending of this.waiting) {
-      const timeoutMs = Math.max(1, pending.dueMs - clock.nowMs());
+      const timeoutMs = Math.max(1, pending.dueMs - stages.sentMs);
       const end = (response: PeerResponse | null) => this.#onResponse(pending, response);
       const request = this.toPeer(pending.request, leader);
       if (!requests.send(leader, request, { timeoutMs, end })) break;
+      pending.stages = stages;
       this.waiting.delete(pending);
     }
     this.retryLater();

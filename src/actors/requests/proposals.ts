@@ -2,7 +2,13 @@
 import { decodeCommand, encodeCommand, encodeCommandWithAccount } from "../../codec/commands";
 import { ANONYMOUS } from "../../model/access";
 import type { Command, CommandResult } from "../../model/command";
-import { noLeader, outcomeUnknown, RequestError, timedOut } from "../../model/errors";
+import {
+  noLeader,
+  outcomeUnknown,
+  RequestError,
+  type RequestErrorCode,
+  timedOut,
+} from "../../model/errors";
 import { HISTORY_LEVEL } from "../../model/levels";
 import { WRITES_IN_FLIGHT_MAX } from "../../model/limits";
 import type { PeerRequest, PeerResponse } from "../../model/messages";
@@ -54,9 +60,14 @@ const LATE_REFUSALS: Partial<Record<TxnRefusal, RequestError>> = {
 const findLateRefusal = (result: CommandResult | RequestError): RequestError | undefined =>
   "kind" in result && result.kind === "refused" ? LATE_REFUSALS[result.reason] : undefined;
 
+/** The errors of a write that consensus failed to commit, as opposed to one that was rejected. */
+const CONSENSUS_FAILURES: readonly RequestErrorCode[] = ["no_leader", "outcome_unknown", "timeout"];
+
 export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   /** Front ends must acquire admission before reading a large body, or when `isOpen` is false. */
   readonly admission: Admission;
+  /** The number of writes of this node's clients that failed for lack of a leader or a quorum. */
+  failures = 0;
   readonly #options: ProposalsOptions;
   /** Writes that exceed the quota, and whose earlier attempts this node would have applied. */
   readonly #confirmed = new WeakSet<Pending<Proposal>>();
@@ -131,7 +142,9 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
 
   /** Records the log positions of the batch that this leader has just appended. */
   onAppended(firstIndex: LogIndex, term: Term): void {
+    const stages = this.parts.timings.onAppended(indexPlus(firstIndex, this.#offered.length - 1));
     for (const [offset, write] of this.#offered.entries()) {
+      write.stages = stages;
       const index = indexPlus(firstIndex, offset);
       this.#appended.set(index, { write, term });
       if (write === this.#large?.write) this.#large.index = index;
@@ -201,8 +214,15 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
       : timedOut("the write was not committed within the timeout", "unknown");
   }
 
-  /** Wakes the admission queue when a full queue gains its first free slot. */
-  protected override onSettled(): void {
+  protected override onSettled(
+    write: Pending<Proposal>,
+    result: CommandResult | RequestError,
+  ): void {
+    const code = result instanceof RequestError ? result.code : "ok";
+    const hasFailed = code !== "ok" && CONSENSUS_FAILURES.includes(code);
+    if (hasFailed && write.request.origin === "client") this.failures++;
+    this.parts.timings.onCompleted("write", write, code);
+    // Wakes the admission queue when a full queue gains its first free slot.
     if (this.free === 1) this.admission.admitSoon();
   }
 

@@ -3,12 +3,13 @@
  * leader confirms its leadership or a follower requests the read index from the leader. The reads
  * are served locally once this node has applied that index.
  */
-import { type RequestError, timedOut } from "../../model/errors";
+import { RequestError, timedOut } from "../../model/errors";
 import type { PeerResponse } from "../../model/messages";
 import type { KeySpan } from "../../model/txn";
 import type { LogIndex, NodeId } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
 import type { RaftHost } from "../raft-host";
+import { type Stages, sentAt } from "../status/request-timings";
 import { Admission } from "./admission";
 import {
   type Pending,
@@ -47,6 +48,7 @@ interface Round {
   /** The node that must confirm the round: this node or the presumed leader. */
   readonly target: "here" | NodeId;
   readonly reads: ReadonlySet<Pending<ReadRequest>>;
+  readonly stages: Stages;
 }
 
 export interface ReadsOptions extends QueueParts {
@@ -118,6 +120,7 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
   }
 
   onConfirmed(read: number, readIndex: LogIndex): void {
+    if (this.#round?.read === read) this.#round.stages.confirmedMs = this.parts.clock.nowMs();
     const isApplied = readIndex <= this.#readableIndex;
     for (const pending of this.#endRound(read)) {
       if (isApplied || this.#canReadAhead(pending, readIndex)) this.settle(pending, readIndex);
@@ -189,7 +192,12 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
       : this.notSentError("no quorum confirmed the read within the timeout");
   }
 
-  protected override onSettled(pending: Pending<ReadRequest>): void {
+  protected override onSettled(
+    pending: Pending<ReadRequest>,
+    result: LogIndex | RequestError,
+  ): void {
+    const code = result instanceof RequestError ? result.code : "ok";
+    this.parts.timings.onCompleted("read", pending, code);
     this.#confirmed.delete(pending);
   }
 
@@ -208,7 +216,9 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
 
   #beginRound(target: "here" | NodeId): number {
     const read = ++this.#lastRead;
-    this.#round = { read, target, reads: this.takeAll() };
+    const stages = sentAt(this.parts.clock.nowMs());
+    this.#round = { read, target, reads: this.takeAll(), stages };
+    for (const pending of this.#round.reads) pending.stages = stages;
     return read;
   }
 

@@ -15,6 +15,7 @@ import type { NodeId } from "../../model/types";
 import type { Clock } from "../clock";
 import type { Module } from "../module";
 import type { RoleStatus } from "../raft-host";
+import type { RequestTimings, TimedRequest } from "../status/request-timings";
 import type { AdmissionLimits } from "./admission";
 import { Batcher } from "./batcher";
 import type { Deadline, Deadlines } from "./deadlines";
@@ -42,7 +43,7 @@ export interface QueuedRequest<Result> {
 }
 
 /** A request that has not completed yet. */
-export interface Pending<Request> {
+export interface Pending<Request> extends TimedRequest {
   readonly request: Request;
   readonly dueMs: number;
   /** Whether an attempt got no response, so that the request may have been applied. */
@@ -55,6 +56,7 @@ export interface QueueParts {
   readonly deadlines: Deadlines;
   readonly limits: QueueLimits & AdmissionLimits;
   readonly requests: PeerRequests;
+  readonly timings: RequestTimings;
   /** Returns the current destination: this node, the leader's id, or null if there is none. */
   route(): "here" | NodeId | null;
   /** Returns a human-readable reason why there is no leader. */
@@ -126,8 +128,9 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
       request.settle(this.#isStopped ? shuttingDown(this.#unsentOutcome) : this.overloaded);
       return null;
     }
-    const dueMs = this.parts.clock.nowMs() + request.timeoutMs;
-    const pending = { request, dueMs, isInDoubt: false };
+    const startMs = this.parts.clock.nowMs();
+    const dueMs = startMs + request.timeoutMs;
+    const pending = { request, dueMs, isInDoubt: false, startMs, stages: null };
     this.#pending.add(pending);
     this.waiting.add(pending);
     if (dueMs < (this.#expiry?.dueMs ?? Number.POSITIVE_INFINITY)) this.#expireAt(dueMs);
@@ -163,11 +166,11 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
   protected settle(pending: Pending<Request>, result: Result | RequestError): void {
     if (!this.#pending.delete(pending)) return;
     this.waiting.delete(pending);
-    this.onSettled(pending);
+    this.onSettled(pending, result);
     pending.request.settle(pending.isInDoubt ? withUnknownOutcome(result) : result);
   }
 
-  protected onSettled(_pending: Pending<Request>): void {}
+  protected onSettled(_pending: Pending<Request>, _result: Result | RequestError): void {}
 
   protected isPending(pending: Pending<Request>): boolean {
     return this.#pending.has(pending);

@@ -13,7 +13,15 @@ import { noLeaderMessage } from "./phrases";
 type Options = Pick<NodeSettings, "identity" | "log" | "projection" | "timing">;
 type Parts = Pick<
   NodeParts,
-  "backupScheduler" | "comparison" | "host" | "lag" | "proposals" | "quota" | "view"
+  | "backupScheduler"
+  | "comparison"
+  | "host"
+  | "lag"
+  | "proposals"
+  | "quota"
+  | "timings"
+  | "view"
+  | "watches"
 >;
 
 export class LocalStatus {
@@ -107,6 +115,13 @@ export class LocalStatus {
       writesWaiting: proposals.admission.waiting,
       quorum: quorumAmong(getReachability(host, view), host.context),
       leaderChanges: view.leaderChanges,
+      hasLeader: host.roleStatus.leaderId !== null,
+      isReady: this.notReadyReason() === null,
+      matchIndex: host.context.leadership?.matchIndex ?? null,
+      proposalFailures: proposals.failures,
+      timings: this.#parts.timings,
+      watches: this.#parts.watches.count,
+      leases: projection.leases.size,
     });
     return [...own, ...(this.#parts.backupScheduler?.metrics() ?? [])];
   }

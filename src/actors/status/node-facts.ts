@@ -2,16 +2,18 @@
 
 import type { ClusterStatus, QuotaStatus } from "../../model/cluster-status";
 import { compacted, type RequestError } from "../../model/errors";
+import { histogram } from "../../model/histogram";
 import type { NodeReport } from "../../model/messages";
-import { gauge, type Metric } from "../../model/metric";
+import { counter, gauge, type Metric } from "../../model/metric";
 import type { LogPage } from "../../model/request";
-import type { LogEntry, LogIndex, Revision } from "../../model/types";
+import type { LogEntry, LogIndex, NodeId, Revision } from "../../model/types";
 import { indexPlus, logIndex } from "../../model/types";
 import type { LogStore } from "../../store/ports";
 import type { EntryOutcomes } from "../applier";
 import type { Comparison } from "../health/state-comparison";
 import type { LinkStatus } from "../links/transport";
 import type { RaftHost } from "../raft-host";
+import type { RequestTimings } from "./request-timings";
 
 export interface LogPageOptions {
   readonly log: LogStore;
@@ -75,14 +77,18 @@ export interface MetricSources {
   readonly writesWaiting: number;
   readonly quorum: ClusterStatus["quorum"];
   readonly leaderChanges: number;
+  readonly hasLeader: boolean;
+  readonly isReady: boolean;
+  /** Null unless this node leads. */
+  readonly matchIndex: ReadonlyMap<NodeId, LogIndex> | null;
+  readonly proposalFailures: number;
+  readonly timings: Pick<RequestTimings, "commits" | "syncs">;
+  readonly watches: number;
+  readonly leases: number;
 }
 
 export function nodeMetrics(sources: MetricSources): readonly Metric[] {
   const { report, log, quorum } = sources;
-  const links = sources.links.map(({ peer, state }) => ({
-    labels: { peer: String(peer) },
-    value: state === "open" ? 1 : 0,
-  }));
   return [
     gauge("balsa_is_leader", "1 while this node is the leader", report.role === "Leader" ? 1 : 0),
     gauge("balsa_term", "Current Raft term", report.term),
@@ -123,14 +129,50 @@ export function nodeMetrics(sources: MetricSources): readonly Metric[] {
     ),
     gauge("balsa_disk_has_room", "0 while the disk reserve is in use", log.hasFreeSpace ? 1 : 0),
     ...(sources.quota === null ? [] : quotaMetrics(sources.quota)),
-    {
-      name: "balsa_link_open",
-      help: "1 while the link to the peer is open",
-      type: "gauge",
-      samples: links,
-    },
     counter("balsa_log_bytes_written_total", "Bytes appended to the log", log.bytesWritten),
     counter("balsa_log_syncs_total", "Data syncs of the log", log.syncs),
+    ...requestMetrics(sources),
+    ...peerMetrics(sources),
+  ];
+}
+
+const requestMetrics = ({ timings, ...sources }: MetricSources): readonly Metric[] => [
+  gauge("balsa_has_leader", "1 while a leader is known", sources.hasLeader ? 1 : 0),
+  gauge("balsa_ready", "1 while /readyz succeeds", sources.isReady ? 1 : 0),
+  gauge("balsa_watches", "Open watches on this node", sources.watches),
+  gauge("balsa_leases", "Leases in the store", sources.leases),
+  counter(
+    "balsa_proposals_failed_total",
+    "Writes that failed for lack of a leader or a quorum",
+    sources.proposalFailures,
+  ),
+  histogram("balsa_log_sync_duration_seconds", "Duration of log syncs", timings.syncs.samples()),
+  histogram(
+    "balsa_commit_duration_seconds",
+    "Time from appending a batch to committing it, on the leader",
+    timings.commits.samples(),
+  ),
+];
+
+function peerMetrics({ links, matchIndex, report }: MetricSources): readonly Metric[] {
+  const labelsOf = ({ peer }: LinkStatus) => ({ peer: String(peer) });
+  const open = links.map((link) => ({
+    labels: labelsOf(link),
+    value: link.state === "open" ? 1 : 0,
+  }));
+  const roundTrips = links.flatMap((link) => link.roundTrips?.samples(labelsOf(link)) ?? []);
+  const lag = (matchIndex === null ? [] : links).map((link) => ({
+    labels: labelsOf(link),
+    value: report.lastLogIndex - (matchIndex?.get(link.peer) ?? 0),
+  }));
+  return [
+    gauge("balsa_link_open", "1 while the link to the peer is open", open),
+    histogram("balsa_peer_round_trip_seconds", "Time from a ping to its reply", roundTrips),
+    gauge(
+      "balsa_peer_lag_entries",
+      "Entries that the peer has not acknowledged to this leader",
+      lag,
+    ),
   ];
 }
 
@@ -144,10 +186,3 @@ const quotaMetrics = ({ dataBytes, historyBytes, quotaBytes, state }: QuotaStatu
 
 const differingStates = (comparison: Comparison | null): number =>
   comparison === null || comparison.groups.length === 1 ? 0 : comparison.groups.length;
-
-const counter = (name: string, help: string, value: number): Metric => ({
-  name,
-  help,
-  type: "counter",
-  samples: [{ labels: {}, value }],
-});

@@ -1,15 +1,14 @@
 /** Routes for monitoring: liveness, readiness and metrics. */
 import { Elysia } from "elysia";
 import { noLeader } from "../../model/errors";
-import { renderMetric } from "../../observe/metric-text";
+import { METRICS_CONTENT_TYPE, renderMetrics } from "../../observe/metric-text";
 import type { Service } from "../../service/service";
 import type { Replies } from "../http/replies";
 import { callOptions, requestState } from "../http/requests";
 import { NoQuery } from "../request-schemas";
 import { AliveAnswer, anyProblems, ReadyAnswer, responseJson } from "../schemas";
-import type { HttpMetrics } from "./http-metrics";
 
-export const healthRoutes = (service: Service, metrics: HttpMetrics, replies: Replies) =>
+export const healthRoutes = (service: Service, replies: Replies) =>
   new Elysia({ normalize: false })
     .decorate(requestState)
     .get("/livez", () => replies.json(responseJson(AliveAnswer, { alive: true })), {
@@ -38,13 +37,7 @@ export const healthRoutes = (service: Service, metrics: HttpMetrics, replies: Re
       "/metrics",
       async ({ credentials }) => {
         await service.call(credentials, { kind: "inspect" }, callOptions({}));
-        const type = "text/plain; version=0.0.4; charset=utf-8";
-        const lines = [
-          ...service.node.status.metrics().flatMap(renderMetric),
-          ...service.requests.render(),
-          ...metrics.render(),
-        ];
-        return replies.body(`${lines.join("\n")}\n`, { type });
+        return replies.body(renderMetrics(service.metrics()), { type: METRICS_CONTENT_TYPE });
       },
       {
         query: NoQuery,

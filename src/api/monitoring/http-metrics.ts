@@ -2,8 +2,7 @@
 
 import type { CertificateStatus } from "../../base/certificates";
 import type { Metric } from "../../model/metric";
-import { renderMetric } from "../../observe/metric-text";
-import { RequestSeries, renderSeries } from "../../observe/request-series";
+import { RequestSeries, seriesMetrics } from "../../observe/request-series";
 
 /** Other methods are counted together, because clients may invent any number of them. */
 const METHODS = new Set(["GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "PATCH"]);
@@ -20,11 +19,10 @@ export class HttpMetrics {
     this.seriesFor(METHODS.has(method) ? method : "other", route).observe(status, seconds);
   }
 
-  /** The lines for `/metrics`. */
-  render(): readonly string[] {
+  metrics(): readonly Metric[] {
     return [
-      ...renderMetric(certificateExpiry(this.certificates)),
-      ...renderSeries(this.series, {
+      certificateExpiry(this.certificates),
+      ...seriesMetrics(this.series, {
         prefix: "balsa_http",
         resultLabel: "status",
         totalHelp: "HTTP requests completed.",
@@ -37,7 +35,7 @@ export class HttpMetrics {
     const byMethod = this.byRoute.get(route) ?? new Map<string, RequestSeries>();
     const known = byMethod.get(method);
     if (known !== undefined) return known;
-    const series = new RequestSeries(`method="${method}",route="${route}"`);
+    const series = new RequestSeries({ method, route });
     this.byRoute.set(route, byMethod.set(method, series));
     this.series.push(series);
     return series;
