@@ -53,7 +53,7 @@ export const NO_ACCESS = new AccessTable(logIndex(0), {
   accounts: [],
 });
 
-/** The reserved account ID of commands issued by `--disable-accounts`. */
+/** The reserved account ID of commands issued by flags, such as `--disable-accounts`. */
 export const OPERATOR = accountId(Number.MAX_SAFE_INTEGER);
 /**
  * The reserved account ID of commands that must be rejected if authentication is on when they are

@@ -19,7 +19,7 @@ import { assertPrefixSize } from "../validation";
 /** Maximum compare-and-swap attempts. It is high because scripts add accounts concurrently. */
 const TRIES_MAX = 32;
 const ALL = "" as Key;
-const ALL_RIGHTS: Rights = { read: [ALL], write: [ALL], cluster: "administer" };
+export const ALL_RIGHTS: Rights = { read: [ALL], write: [ALL], cluster: "administer" };
 const ACCOUNTS = { kind: "accounts" } as const;
 
 export const accountHandlers: Handlers<

@@ -89,11 +89,21 @@ export class Kubernetes {
     });
   }
 
-  /** Starts the controller manager and the scheduler. */
-  startControllers(): void {
+  /** The path of the administrator's kubeconfig file. */
+  get kubeconfig(): string {
+    return this.#path("config");
+  }
+
+  /**
+   * Starts the controller manager and the scheduler. With `only`, they run just those controllers,
+   * and skip leader election, whose loss on a busy machine would stop them.
+   */
+  startControllers(only?: readonly string[]): void {
     const common = ["--kubeconfig", this.#path("config"), "--secure-port", "0"];
+    if (only) common.push("--leader-elect=false");
+    const controllers = ["--controllers", only?.join() ?? "*"];
     const key = ["--service-account-private-key-file", this.#path("accounts.key")];
-    this.#run("kube-controller-manager", [...common, ...key]);
+    this.#run("kube-controller-manager", [...common, ...key, ...controllers]);
     this.#run("kube-scheduler", common);
   }
 

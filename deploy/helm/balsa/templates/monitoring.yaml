@@ -1,0 +1,51 @@
+{{- if .Values.monitoring.enabled }}
+{{- if .Values.auth.enabled }}
+---
+# A ServiceMonitor can read a user name only from a Secret.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ include "balsa.name" . }}-metrics-user
+  labels: {{- include "balsa.labels" . | nindent 4 }}
+stringData:
+  username: metrics
+{{- end }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: {{ include "balsa.name" . }}
+  labels: {{- merge dict .Values.monitoring.labels (include "balsa.labels" . | fromYaml) | toYaml | nindent 4 }}
+spec:
+  selector:
+    matchLabels: {{- include "balsa.selector" . | nindent 6 }}
+      app.kubernetes.io/component: peers
+  endpoints:
+    - port: api
+      scheme: {{ include "balsa.scheme" . }}
+      interval: {{ .Values.monitoring.interval }}
+      # A pod's address changes with every restart, and its name does not.
+      relabelings:
+        - { action: replace, sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance }
+      {{- if .Values.tls.enabled }}
+      tlsConfig:
+        serverName: {{ include "balsa.host" . }}
+        ca:
+          secret: { name: {{ include "balsa.tlsSecret" . }}, key: ca.crt }
+      {{- end }}
+      {{- if .Values.auth.enabled }}
+      basicAuth:
+        username: { name: {{ include "balsa.name" . }}-metrics-user, key: username }
+        password: { name: {{ include "balsa.authSecret" . }}, key: metrics-password }
+      {{- end }}
+{{- end }}
+{{- with .Values.monitoring.rules }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ include "balsa.name" $ }}
+  labels: {{- merge dict $.Values.monitoring.labels (include "balsa.labels" $ | fromYaml) | toYaml | nindent 4 }}
+spec:
+  groups: {{- required "monitoring.rules must be the contents of a rule file: use --set-file" (fromYaml .).groups | toYaml | nindent 4 }}
+{{- end }}

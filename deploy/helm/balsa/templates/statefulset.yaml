@@ -1,0 +1,172 @@
+{{- $backup := .Values.backup }}
+{{- if and $backup.to (not (hasPrefix "s3://" $backup.to)) (not (and $backup.existingClaim (hasPrefix "/backups" $backup.to))) }}
+{{- fail "backup.to must be s3://bucket/prefix, or /backups together with backup.existingClaim" }}
+{{- end }}
+{{- $scheme := include "balsa.scheme" . }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ include "balsa.name" . }}
+  labels: {{- include "balsa.labels" . | nindent 4 }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ include "balsa.name" . }}-peers
+  # No pod is ready before a majority runs, so they must start together.
+  podManagementPolicy: Parallel
+  minReadySeconds: 5
+  selector:
+    matchLabels: {{- include "balsa.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- merge (include "balsa.selector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      automountServiceAccountToken: false
+      # A Service named balsa would add variables such as BALSA_PORT.
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 15
+      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
+      affinity:
+        podAntiAffinity:
+          {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "balsa.selector" . | fromYaml)) }}
+          {{- if eq .Values.antiAffinity "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution: {{- list $term | toYaml | nindent 12 }}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm: {{- toYaml $term | nindent 16 }}
+          {{- end }}
+      {{- range $field := list "nodeSelector" "tolerations" "topologySpreadConstraints" "priorityClassName" }}
+      {{- with get $.Values $field }}
+      {{ $field }}: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- end }}
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets:
+        {{- range . }}
+        - name: {{ quote . }}
+        {{- end }}
+      {{- end }}
+      containers:
+        - name: balsa
+          image: {{ required "set image.repository to where you pushed the image" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          args:
+            - serve
+            - --name=$(POD_NAME)
+            - --peers={{ include "balsa.peers" . }}
+            - --peer=0.0.0.0:9080
+            - --api=0.0.0.0:8080
+            - --advertise-api=$(POD_NAME).{{ include "balsa.podDomain" . }}:8080
+            - --allowed-hosts={{ include "balsa.serviceHosts" . }}
+            - --data=/data/balsa
+            {{- if .Values.etcd.enabled }}
+            - --etcd=0.0.0.0:2379
+            {{- end }}
+            {{- if .Values.tls.enabled }}
+            - --tls-cert=/etc/balsa/tls/tls.crt
+            - --tls-key=/etc/balsa/tls/tls.key
+            - --peer-tls-ca=/etc/balsa/tls/ca.crt
+            {{- end }}
+            {{- if .Values.auth.enabled }}
+            - --admin-password-file=/etc/balsa/auth/admin-password
+            - --metrics-password-file=/etc/balsa/auth/metrics-password
+            {{- end }}
+            {{- with $backup.to }}
+            - {{ printf "--backup-to=%s" . | quote }}
+            - --backup-every={{ $backup.every }}
+            - --backup-keep={{ $backup.keep }}
+            {{- end }}
+            {{- with $backup.restore }}
+            - {{ printf "--restore=%s" . | quote }}
+            {{- end }}
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: { fieldPath: metadata.name }
+            # The next variables let `kubectl exec` run balsa commands without flags.
+            - name: BALSA_ENDPOINTS
+              value: {{ $scheme }}://$(POD_NAME).{{ include "balsa.podDomain" . }}:8080
+            {{- if .Values.tls.enabled }}
+            - name: BALSA_CA
+              value: /etc/balsa/tls/ca.crt
+            {{- end }}
+            {{- if .Values.auth.enabled }}
+            - name: ADMIN_PASSWORD
+              valueFrom:
+                secretKeyRef: { name: {{ include "balsa.authSecret" . }}, key: admin-password }
+            # A pod with an empty volume also joins the cluster with it.
+            - name: BALSA_TOKEN
+              value: admin:$(ADMIN_PASSWORD)
+            {{- end }}
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          {{- with $backup.existingSecret }}
+          envFrom:
+            - secretRef: { name: {{ quote . }} }
+          {{- end }}
+          ports:
+            - { name: api, containerPort: 8080 }
+            - { name: peer, containerPort: 9080 }
+            {{- if .Values.etcd.enabled }}
+            - { name: etcd, containerPort: 2379 }
+            {{- end }}
+          # /livez also succeeds while the node loads its data or waits for its peers.
+          livenessProbe:
+            httpGet: { path: /livez, port: api, scheme: {{ upper $scheme }} }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: /readyz, port: api, scheme: {{ upper $scheme }} }
+            periodSeconds: 2
+            timeoutSeconds: 3
+            failureThreshold: 3
+          terminationMessagePolicy: FallbackToLogsOnError
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          securityContext:
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            {{- if .Values.tls.enabled }}
+            - { name: tls, mountPath: /etc/balsa/tls, readOnly: true }
+            {{- end }}
+            {{- if .Values.auth.enabled }}
+            - { name: auth, mountPath: /etc/balsa/auth, readOnly: true }
+            {{- end }}
+            {{- if $backup.existingClaim }}
+            - { name: backups, mountPath: /backups }
+            {{- end }}
+      volumes:
+        {{- if .Values.tls.enabled }}
+        - name: tls
+          secret: { secretName: {{ include "balsa.tlsSecret" . }}, defaultMode: 0440 }
+        {{- end }}
+        {{- if .Values.auth.enabled }}
+        - name: auth
+          secret: { secretName: {{ include "balsa.authSecret" . }}, defaultMode: 0440 }
+        {{- end }}
+        {{- with $backup.existingClaim }}
+        - name: backups
+          persistentVolumeClaim: { claimName: {{ quote . }} }
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.persistence.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.persistence.size }}

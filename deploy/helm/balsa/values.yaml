@@ -1,0 +1,96 @@
+# See docs/kubernetes.md.
+
+image:
+  # Required: where you pushed the image built from deploy/Containerfile.
+  repository: ""
+  # The default is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # Names of Secrets.
+  pullSecrets: []
+
+# Three nodes tolerate one failure, and five tolerate two. Change it with `helm upgrade`.
+replicas: 3
+
+# A node derives its memory quota from the memory limit.
+resources:
+  requests:
+    cpu: 500m
+    memory: 1Gi
+  limits:
+    memory: 1Gi
+
+persistence:
+  size: 8Gi
+  # Empty for the cluster's default class.
+  storageClass: ""
+
+# TLS for clients and mutual TLS between the nodes. Decide before you install.
+tls:
+  enabled: true
+  # A Secret with tls.crt, tls.key and ca.crt. Without it, the chart creates a CA and a certificate.
+  existingSecret: ""
+  # How long the created certificate is valid.
+  days: 3650
+
+# Turns authentication on, with the accounts admin and metrics.
+auth:
+  enabled: true
+  # A Secret with admin-password and metrics-password. Without it, the chart creates random ones.
+  existingSecret: ""
+
+# Serves the etcd API on port 2379.
+etcd:
+  enabled: false
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+# Host names that clients use besides those of the Service, such as that of a load balancer.
+extraHosts: []
+clusterDomain: cluster.local
+
+backup:
+  # s3://bucket/prefix, or /backups together with existingClaim. Empty for no backups.
+  to: ""
+  every: 1h
+  keep: 24
+  # A Secret with S3_ACCESS_KEY_ID and S3_SECRET_ACCESS_KEY, and S3_ENDPOINT or S3_REGION.
+  existingSecret: ""
+  # A ReadWriteMany claim, which every pod mounts at /backups.
+  existingClaim: ""
+  # The backup that a new cluster starts from. A cluster that exists ignores it.
+  restore: ""
+
+# Both need the Prometheus Operator.
+monitoring:
+  # Creates a ServiceMonitor.
+  enabled: false
+  interval: 15s
+  # Creates a PrometheusRule: --set-file monitoring.rules=deploy/monitoring/alerts.yaml
+  rules: ""
+  # The labels by which your Prometheus selects both.
+  labels: {}
+
+# `required` puts each pod on another node. `preferred` also runs on a cluster with fewer nodes.
+antiAffinity: required
+nodeSelector: {}
+tolerations: []
+topologySpreadConstraints: []
+priorityClassName: ""
+podAnnotations: {}
+podLabels: {}
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+
+# Other flags of `balsa serve`, such as ["--log-format=json", "--upgrade=manual"].
+extraArgs: []
+extraEnv: []

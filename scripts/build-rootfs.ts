@@ -1,0 +1,50 @@
+/**
+ * `npm run build:rootfs [target]` writes `dist/rootfs`, the files of the container image: the binary
+ * and this machine's C library. With a target such as `linux-arm64`, it writes only the binary, and
+ * the image needs a base that has glibc.
+ */
+import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+
+/** glibc before 2.34 loads these at run time to resolve host names. */
+const RESOLVER_LIBRARIES = ["libnss_dns.so.2", "libnss_files.so.2", "libresolv.so.2"];
+
+const root = join(import.meta.dir, "..");
+const rootfs = join(root, "dist/rootfs");
+const [target, ...rest] = process.argv.slice(2);
+
+function run(...command: string[]): string {
+  const { exitCode, stderr, stdout } = Bun.spawnSync(command);
+  if (exitCode !== 0) throw new Error(`${command.join(" ")} failed: ${stdout}${stderr}`);
+  return stdout.toString();
+}
+
+function findLibraries(binary: string): string[] {
+  const linked: string[] = run("ldd", binary).match(/\/\S+/g) ?? [];
+  const resolvers = linked
+    .filter((path) => path.endsWith("/libc.so.6"))
+    .flatMap((libc) => RESOLVER_LIBRARIES.map((name) => join(dirname(libc), name)));
+  return [...linked, ...resolvers.filter((path) => existsSync(path))];
+}
+
+function install(source: string, path: string): void {
+  mkdirSync(dirname(join(rootfs, path)), { recursive: true });
+  cpSync(source, join(rootfs, path), { dereference: true });
+}
+
+if (rest.length > 0 || !(target ?? `${process.platform}-`).startsWith("linux-")) {
+  console.error("name one Linux target: npm run build:rootfs linux-x64, or linux-arm64");
+  process.exit(2);
+}
+const builder = join(import.meta.dir, "build-binary.ts");
+const binary = run(process.execPath, builder, ...(target === undefined ? [] : [target])).trim();
+rmSync(rootfs, { recursive: true, force: true });
+install(binary, "usr/local/bin/balsa");
+install(join(root, "LICENSE"), "usr/share/doc/balsa/LICENSE");
+if (target === undefined) for (const library of findLibraries(binary)) install(library, library);
+mkdirSync(join(rootfs, "data"));
+// The image's user does not own these files, and must read them whatever the umask was.
+for (const path of readdirSync(rootfs, { recursive: true, encoding: "utf8" })) {
+  chmodSync(join(rootfs, path), path.endsWith("LICENSE") ? 0o644 : 0o755);
+}
+console.log(rootfs);

@@ -1,0 +1,122 @@
+/** The shipped image and chart, with TLS and accounts, under load, by `helm` and `kubectl` alone. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { disableDnsCache } from "../../src/net/dns";
+import { IMAGE_REPOSITORY } from "./images";
+import { OneNodeCluster, STEP_MS_MAX, until } from "./one-node";
+import { Traffic } from "./traffic";
+
+interface Pod {
+  readonly metadata: { readonly uid: string };
+  readonly status: {
+    readonly podIP: string;
+    readonly containerStatuses: readonly { readonly restartCount: number }[];
+  };
+}
+interface Member {
+  readonly id: number;
+  readonly peer_address: string;
+  readonly state: string;
+  readonly healthy: boolean;
+}
+
+const CHART = "deploy/helm/balsa";
+const DOMAIN = "balsa-peers.default.svc.cluster.local";
+const hosts = (count: number) => Array.from({ length: count }, (_, at) => `balsa-${at}.${DOMAIN}`);
+const urls = (count: number) => hosts(count).map((host) => `https://${host}:8080`);
+
+disableDnsCache();
+const cluster = new OneNodeCluster(process.env.KUBELET_FOLDER ?? "");
+const kubectl = (words: string) => cluster.api.kubectl(words);
+let traffic: Traffic;
+
+beforeAll(() => cluster.start(), 2 * STEP_MS_MAX);
+afterAll(async () => {
+  await traffic?.stop();
+  await cluster.stop();
+});
+
+const pods = async (): Promise<Pod[]> => JSON.parse(await kubectl("get pods -o json")).items;
+const members = async (): Promise<Member[]> =>
+  JSON.parse(await kubectl("exec balsa-0 -- balsa members --json")).members;
+const secret = async (name: string, key: string) =>
+  atob(JSON.parse(await kubectl(`get secret ${name} -o json`)).data[key]);
+const upgrade = (setting: string) =>
+  cluster.helm("upgrade", "balsa", CHART, "--reuse-values", "--set", setting);
+
+/** Waits until exactly the first `count` pods are the members, all of them healthy voters. */
+async function settle(count: number): Promise<void> {
+  await kubectl(`rollout status statefulset/balsa --timeout=${STEP_MS_MAX}ms`);
+  await until(async () => {
+    const found = (await members()).map((one) => `${one.peer_address} ${one.state} ${one.healthy}`);
+    expect(found.toSorted()).toEqual(hosts(count).map((host) => `${host}:9080 voter true`));
+    expect(await pods()).toHaveLength(count);
+  });
+}
+
+let hasFailed = false;
+
+/** Declares a step after which `count` pods must form the one cluster, with all its writes. */
+function step(name: string, count: number, act: () => Promise<unknown>): void {
+  const run = async () => {
+    if (hasFailed) throw new Error("an earlier step has failed");
+    hasFailed = true;
+    await act();
+    await settle(count);
+    const { length } = traffic.acknowledged;
+    await until(async () => expect(traffic.acknowledged.length).toBeGreaterThan(length + 20));
+    for (const url of urls(count)) expect(await traffic.missingAt(url)).toEqual([]);
+    expect(traffic.clusterIds.size).toBe(1);
+    const containers = (await pods()).flatMap(({ status }) => status.containerStatuses);
+    expect(containers.filter(({ restartCount }) => restartCount > 0)).toEqual([]);
+    console.log(`${name}: ${traffic.summarize()}`);
+    hasFailed = false;
+  };
+  test(name, run, 3 * STEP_MS_MAX);
+}
+
+step("install", 3, async () => {
+  // Five pods share one small node.
+  const settings = ["antiAffinity=preferred", "resources.requests.cpu=50m"];
+  const values = [`image.repository=${IMAGE_REPOSITORY}`, ...settings].join();
+  await cluster.helm("install", "balsa", CHART, "--set", values);
+  await settle(3);
+  const ca = await secret("balsa-tls", "ca.crt");
+  const token = await kubectl("exec balsa-0 -- balsa auth add load --read load/ --write load/");
+  traffic = new Traffic(urls(5), { ca, token });
+
+  const service = "https://balsa.default.svc.cluster.local:8080";
+  const statusOf = async (path: string, headers = {}) =>
+    (await fetch(`${service}${path}`, { tls: { ca }, headers })).status;
+  const login = btoa(`metrics:${await secret("balsa-auth", "metrics-password")}`);
+  expect(await statusOf("/v1/kv/key")).toBe(401);
+  expect(await statusOf("/v1/kv/key", { authorization: `Basic ${login}` })).toBe(403);
+  expect(await statusOf("/metrics", { authorization: `Basic ${login}` })).toBe(200);
+  const allowed = "get poddisruptionbudget balsa -o jsonpath={.status.disruptionsAllowed}";
+  await until(async () => expect(await kubectl(allowed)).toBe("1"));
+});
+
+step("rolling update", 3, async () => {
+  const before = (await pods()).map(({ metadata }) => metadata.uid);
+  await upgrade("extraArgs={--history-age=2h}");
+  await settle(3);
+  expect((await pods()).filter(({ metadata }) => before.includes(metadata.uid))).toEqual([]);
+});
+
+step("delete a pod with its volume", 3, async () => {
+  const before = (await members()).map(({ id }) => id);
+  await kubectl("delete pvc/data-balsa-1 pod/balsa-1");
+  await until(async () =>
+    expect((await members()).filter(({ id }) => !before.includes(id))).toHaveLength(1),
+  );
+});
+
+step("scale from 3 to 5", 5, () => upgrade("replicas=5"));
+step("scale from 5 to 3", 3, () => upgrade("replicas=3"));
+step("scale to 5 again, on the old volumes", 5, () => upgrade("replicas=5"));
+
+step("restart all pods with new addresses", 5, async () => {
+  const before = (await pods()).map(({ status }) => status.podIP);
+  await kubectl("delete pods --all");
+  await settle(5);
+  expect((await pods()).filter(({ status }) => before.includes(status.podIP))).toEqual([]);
+});

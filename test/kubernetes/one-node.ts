@@ -1,0 +1,185 @@
+/** A Kubernetes cluster of one node. It must run inside the namespaces that `run.ts` creates. */
+import { mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { networkInterfaces } from "node:os";
+import { join } from "node:path";
+import { $ } from "bun";
+import { projectRoot } from "../architecture/source";
+import { Kubernetes } from "../cluster/etcd/kubernetes";
+import { pause } from "../cluster/harness/deadline";
+import { serveClusterDns } from "./cluster-dns";
+import { ARCHIVES, PAUSE_IMAGE } from "./images";
+
+/** The timeout of one step, on a slow machine. */
+export const STEP_MS_MAX = 360_000;
+const POLL_MS = 1_000;
+
+const NODE = "worker";
+const NODE_ADDRESS = "10.89.0.1";
+/** Each claim gets a volume that was never used. */
+const VOLUMES = 10;
+const CONTROLLERS = [
+  ...["statefulset", "endpointslice", "disruption", "garbagecollector"],
+  ...["persistentvolume-binder", "pvc-protection", "pv-protection"],
+];
+/** A kubelet requires these values, and would otherwise set them for the whole machine. */
+const SYSCTLS = {
+  "vm/overcommit_memory": 1,
+  "vm/panic_on_oom": 0,
+  "kernel/panic": 10,
+  "kernel/panic_on_oops": 1,
+  "kernel/keys/root_maxkeys": 1_000_000,
+  "kernel/keys/root_maxbytes": 25_000_000,
+};
+
+/** Polls until `check` stops throwing. It polls slowly, because most checks start a program. */
+export async function until<Result>(check: () => Promise<Result>): Promise<Result> {
+  const endMs = performance.now() + STEP_MS_MAX;
+  for (;;) {
+    try {
+      return await check();
+    } catch (error) {
+      if (performance.now() > endMs) throw error;
+      await pause(POLL_MS);
+    }
+  }
+}
+
+export class OneNodeCluster {
+  readonly api = new Kubernetes(
+    ["http://127.0.0.1:2379"],
+    ["--disable-admission-plugins=ServiceAccount", "--kubelet-preferred-address-types=InternalIP"],
+  );
+  readonly #programs: Bun.Subprocess[] = [];
+  #stopDns = () => {};
+
+  constructor(readonly folder: string) {}
+
+  async start(): Promise<void> {
+    await this.#isolate();
+    // Kubernetes keeps its own state in Balsa, too.
+    const store = ["serve", "--data", this.#path("store"), "--etcd", "127.0.0.1:2379"];
+    this.#spawn("store", join(projectRoot, "dist/balsa"), ...store);
+    await Promise.all([this.#startContainerd(), this.api.start()]);
+    this.api.startControllers(CONTROLLERS);
+    this.#stopDns = serveClusterDns(this.api, NODE_ADDRESS, this.folder);
+    this.#startKubelet();
+    await this.#createVolumes();
+    await until(() => this.api.kubectl(`wait --for=condition=Ready node/${NODE}`));
+    // The controller that would remove this taint is not running.
+    await this.api.kubectl(`taint node ${NODE} node.kubernetes.io/not-ready-`);
+  }
+
+  /** Runs `helm` in the root of the repository, and returns its output. */
+  async helm(...args: string[]): Promise<string> {
+    const command = $`helm --kubeconfig ${this.api.kubeconfig} ${args}`.cwd(projectRoot);
+    const { exitCode, stderr, stdout } = await command.quiet().nothrow();
+    if (exitCode !== 0) throw new Error(`helm ${args.join(" ")}: ${stderr}`);
+    return stdout.toString();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopDns();
+    for (const program of this.#programs) program.kill("SIGKILL");
+    await this.api.dispose();
+  }
+
+  /** Puts private copies over everything that the kubelet and containerd would change. */
+  async #isolate(): Promise<void> {
+    const isIsolated = process.ppid === 1 && Object.keys(networkInterfaces()).length === 0;
+    if (!isIsolated) throw new Error("run this test with npm run test:kubernetes");
+    const shadow = (target: string, text: string) =>
+      $`mount --bind ${this.#write(target.replaceAll("/", "_"), text)} ${target}`;
+    await shadow("/etc/resolv.conf", `nameserver ${NODE_ADDRESS}\n`);
+    const resolver = readFileSync("/etc/resolv.conf");
+    for (const path of ["/run", "/var/lib", "/var/log"]) await $`mount -t tmpfs tmpfs ${path}`;
+    // With systemd, /etc/resolv.conf links to a file that the new /run has just hidden.
+    const target = (await $`realpath -m /etc/resolv.conf`.text()).trim();
+    if (target.startsWith("/run/")) await Bun.write(target, resolver);
+    for (const [name, value] of Object.entries(SYSCTLS)) {
+      await shadow(`/proc/sys/${name}`, `${value}\n`);
+    }
+    // The logs of pods outlive the namespace, for the diagnosis of a failure.
+    await $`mkdir /var/log/pods ${this.#path("pods")}`;
+    await $`mount --bind ${this.#path("pods")} /var/log/pods`;
+    await $`mount --make-rshared /`;
+    await $`ip link set lo up && ip address add ${NODE_ADDRESS}/32 dev lo`;
+  }
+
+  async #startContainerd(): Promise<void> {
+    mkdirSync(this.#path("cni"));
+    const ipam = { type: "host-local", subnet: "10.88.0.0/24" };
+    const plugins = [{ type: "bridge", bridge: "cni0", isDefaultGateway: true, ipam }];
+    this.#write("cni/pods.conflist", JSON.stringify({ cniVersion: "0.4.0", name: "pods", plugins }));
+    const unused = ["aufs", "btrfs", "devmapper", "zfs"].map((name) => `snapshotter.v1.${name}`);
+    const disabled = [...unused, "internal.v1.opt"].map((name) => `io.containerd.${name}`);
+    const configuration = `version = 2
+      root = "${this.#path("containerd")}"
+      disabled_plugins = ${JSON.stringify(disabled)}
+      [plugins."io.containerd.grpc.v1.cri"]
+      sandbox_image = "${PAUSE_IMAGE}"
+      disable_cgroup = true
+      disable_apparmor = true
+      restrict_oom_score_adj = true
+      cni = { bin_dir = "/usr/lib/cni", conf_dir = "${this.#path("cni")}" }`;
+    this.#spawn("containerd", "containerd", "-c", this.#write("containerd.toml", configuration));
+    await until(() => $`ctr version`.quiet());
+    for (const name of ARCHIVES) await $`ctr -n k8s.io images import ${this.#path(name)}`.quiet();
+  }
+
+  #startKubelet(): void {
+    const configuration = {
+      apiVersion: "kubelet.config.k8s.io/v1beta1",
+      kind: "KubeletConfiguration",
+      containerRuntimeEndpoint: "unix:///run/containerd/containerd.sock",
+      // These leave the machine as it is. Pods have no memory limits as a result.
+      ...{ cgroupDriver: "cgroupfs", cgroupsPerQOS: false, enforceNodeAllocatable: [] },
+      ...{ protectKernelDefaults: true, oomScoreAdj: 0, maxOpenFiles: 4096 },
+      ...{ makeIPTablesUtilChains: false, volumePluginDir: this.#path("plugins") },
+      ...{ failSwapOn: false, imageGCHighThresholdPercent: 100 },
+      evictionHard: { "memory.available": "1Mi" },
+      ...{ resolvConf: "", clusterDNS: [NODE_ADDRESS], clusterDomain: "cluster.local" },
+      // For `kubectl exec`. Only this network namespace can reach the kubelet.
+      authentication: { anonymous: { enabled: true }, webhook: { enabled: false } },
+      authorization: { mode: "AlwaysAllow" },
+    };
+    this.#spawn(
+      "kubelet",
+      ...["kubelet", "--config", this.#write("kubelet.json", JSON.stringify(configuration))],
+      ...["--kubeconfig", this.api.kubeconfig, "--root-dir", this.#path("kubelet")],
+      ...["--cert-dir", this.#path("certificates")],
+      ...["--hostname-override", NODE, "--node-ip", NODE_ADDRESS],
+    );
+  }
+
+  /** Like new disks, the volumes belong to root and contain `lost+found`. */
+  async #createVolumes(): Promise<void> {
+    const onNode = { key: "kubernetes.io/hostname", operator: "In", values: [NODE] };
+    const items = Array.from({ length: VOLUMES }, (_, number) => {
+      const path = this.#path(`volumes/${number}`);
+      mkdirSync(join(path, "lost+found"), { recursive: true });
+      const spec = {
+        capacity: { storage: "8Gi" },
+        accessModes: ["ReadWriteOnce"],
+        local: { path },
+        nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions: [onNode] }] } },
+      };
+      const metadata = { name: `volume-${number}` };
+      return { apiVersion: "v1", kind: "PersistentVolume", metadata, spec };
+    });
+    await this.api.kubectl("create -f -", { apiVersion: "v1", kind: "List", items });
+  }
+
+  #path(name: string): string {
+    return join(this.folder, name);
+  }
+
+  #write(name: string, text: string): string {
+    writeFileSync(this.#path(name), text);
+    return this.#path(name);
+  }
+
+  #spawn(name: string, ...command: string[]): void {
+    const log = openSync(this.#path(`${name}.log`), "a");
+    this.#programs.push(Bun.spawn(command, { stdio: ["ignore", log, log] }));
+  }
+}

@@ -1,0 +1,60 @@
+/**
+ * `npm run test:kubernetes` builds the image, and runs this folder's tests in network, mount and PID
+ * namespaces of their own. When the tests exit, the kernel kills everything that they started.
+ */
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { projectRoot } from "../architecture/source";
+import { hasPrograms } from "../cluster/etcd/programs";
+import { buildImages } from "./images";
+
+const DEBIAN = {
+  buildah: "buildah",
+  busybox: "busybox-static",
+  containerd: "containerd",
+  dnsmasq: "dnsmasq-base",
+  ip: "iproute2",
+  runc: "runc",
+  "/usr/lib/cni/bridge": "containernetworking-plugins",
+};
+const CONDA = { helm: "kubernetes-helm", kubectl: "kubernetes-client", kubelet: "kubernetes-server" };
+
+/** Removes the empty control groups that runc has left behind, which are named by container ID. */
+function removeControlGroups(containerdLog: string): void {
+  if (!existsSync(containerdLog)) return;
+  const ids = new Set(readFileSync(containerdLog, "utf8").match(/\b[0-9a-f]{64}\b/g));
+  const visit = (group: string) => {
+    for (const entry of readdirSync(group, { withFileTypes: true })) {
+      if (ids.has(entry.name)) rmdirSync(join(group, entry.name));
+      else if (entry.isDirectory()) visit(join(group, entry.name));
+    }
+  };
+  visit("/sys/fs/cgroup");
+}
+
+const isEquipped = [hasPrograms(DEBIAN), hasPrograms(CONDA, "conda-forge")].every(Boolean);
+if (process.getuid?.() !== 0) console.error("a kubelet needs root");
+if (!isEquipped || process.getuid?.() !== 0) process.exit(2);
+
+const folder = mkdtempSync(join(tmpdir(), "balsa-kubelet-"));
+try {
+  await buildImages(folder);
+  const tests = [process.execPath, "test", "./test/kubernetes", "--path-ignore-patterns", "none"];
+  const namespaces = ["--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "--mount-proc"];
+  // The shell stays as process 1, which must reap orphans.
+  const init = ["bash", "-c", '"$@"; exit $?', "init"];
+  const child = Bun.spawn(["unshare", ...namespaces, "--kill-child", ...init, ...tests], {
+    cwd: projectRoot,
+    env: { PATH: process.env.PATH, HOME: folder, TMPDIR: folder, KUBELET_FOLDER: folder },
+    stdio: ["ignore", "inherit", "inherit"],
+  });
+  for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => child.kill("SIGKILL"));
+  process.exitCode = await child.exited;
+  // The kernel needs a moment to empty the namespace if `unshare` was killed.
+  if (child.signalCode !== null) await Bun.sleep(3_000);
+} finally {
+  removeControlGroups(join(folder, "containerd.log"));
+  if (process.exitCode === 0) rmSync(folder, { recursive: true, force: true });
+  else console.error(`the logs and volumes are in ${folder}`);
+}
