@@ -37,7 +37,6 @@ export class Traffic {
     for await (const { key, value } of client.list({ prefix: "load/" })) {
       if (value === key) stored.add(key);
     }
-    await client.close();
     return expected.filter((key) => !stored.has(key));
   }
 
@@ -68,7 +67,6 @@ export class Traffic {
       }
       await pause(WRITE_EVERY_MS);
     }
-    await client.close();
   }
 
   async #observe(pod: string): Promise<void> {
