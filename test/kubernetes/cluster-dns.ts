@@ -34,10 +34,13 @@ export function serveClusterDns(api: Kubernetes, address: string, folder: string
   const hosts = join(folder, "hosts");
   let served = "";
   writeFileSync(hosts, served);
-  const dnsmasq = Bun.spawn([
-    ...["dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts"],
-    ...[`--listen-address=${address}`, "--local=/#/", `--addn-hosts=${hosts}`],
-  ], { stdio: ["ignore", "ignore", Bun.file(join(folder, "dnsmasq.log"))] });
+  const dnsmasq = Bun.spawn(
+    [
+      ...["dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts"],
+      ...[`--listen-address=${address}`, "--local=/#/", `--addn-hosts=${hosts}`],
+    ],
+    { stdio: ["ignore", "ignore", Bun.file(join(folder, "dnsmasq.log"))] },
+  );
   const refresh = async () => {
     const response = await api.fetch("/apis/discovery.k8s.io/v1/endpointslices");
     const { items } = (await response.json()) as { items: readonly EndpointSlice[] };

@@ -24,7 +24,10 @@ export async function buildImages(folder: string): Promise<void> {
   await $`${process.execPath} scripts/build-rootfs.ts`.cwd(projectRoot).quiet();
   const chart = await Bun.file(join(projectRoot, "deploy/helm/balsa/Chart.yaml")).text();
   const { appVersion } = Bun.YAML.parse(chart) as { appVersion: string };
-  const [file, rootfs] = [join(projectRoot, "deploy/Containerfile"), join(projectRoot, "dist/rootfs")];
+  const [file, rootfs] = [
+    join(projectRoot, "deploy/Containerfile"),
+    join(projectRoot, "dist/rootfs"),
+  ];
   await build(file, rootfs, `${IMAGE_REPOSITORY}:${appVersion}`, ARCHIVES[0]);
   const pause = join(folder, "pause/Containerfile");
   await $`mkdir ${dirname(pause)} && cp ${Bun.which("busybox")} ${dirname(pause)}`;

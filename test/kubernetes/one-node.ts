@@ -109,7 +109,10 @@ export class OneNodeCluster {
     mkdirSync(this.#path("cni"));
     const ipam = { type: "host-local", subnet: "10.88.0.0/24" };
     const plugins = [{ type: "bridge", bridge: "cni0", isDefaultGateway: true, ipam }];
-    this.#write("cni/pods.conflist", JSON.stringify({ cniVersion: "0.4.0", name: "pods", plugins }));
+    this.#write(
+      "cni/pods.conflist",
+      JSON.stringify({ cniVersion: "0.4.0", name: "pods", plugins }),
+    );
     const unused = ["aufs", "btrfs", "devmapper", "zfs"].map((name) => `snapshotter.v1.${name}`);
     const disabled = [...unused, "internal.v1.opt"].map((name) => `io.containerd.${name}`);
     const configuration = `version = 2

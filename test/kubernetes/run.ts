@@ -18,7 +18,11 @@ const DEBIAN = {
   runc: "runc",
   "/usr/lib/cni/bridge": "containernetworking-plugins",
 };
-const CONDA = { helm: "kubernetes-helm", kubectl: "kubernetes-client", kubelet: "kubernetes-server" };
+const CONDA = {
+  helm: "kubernetes-helm",
+  kubectl: "kubernetes-client",
+  kubelet: "kubernetes-server",
+};
 
 /** Removes the empty control groups that runc has left behind, which are named by container ID. */
 function removeControlGroups(containerdLog: string): void {
