@@ -143,6 +143,7 @@ describe("GET /cluster/status", () => {
           last_log_index: node.startIndex,
           snapshot_index: null,
           last_contact_ms: 0,
+          version: null,
         },
         {
           id: 2,
@@ -158,6 +159,7 @@ describe("GET /cluster/status", () => {
           last_log_index: null,
           snapshot_index: null,
           last_contact_ms: null,
+          version: null,
         },
       ],
     });

@@ -1,6 +1,7 @@
 /**
  * A node that injects a fault on SIGUSR2. The first argument selects what fails: every data sync of
  * the log, an invariant of the applied state, a key's value in memory, or the next value written.
+ * With `slow-sync`, syncs of the log are slow until the next signal.
  */
 
 import { assert } from "../../src/base/assert";
@@ -14,11 +15,13 @@ import { memoryOf } from "../store/kv/memory-of";
 /** The key whose value changes in memory. */
 const SPOILED_KEY = "spoiled";
 
+const SLOW_SYNC_MS = 700;
+
 const [fault, ...args] = process.argv.slice(2);
 let isFailing = false;
 let present: KvProjection | null = null;
 process.on("SIGUSR2", () => {
-  isFailing = true;
+  isFailing = fault !== "slow-sync" || !isFailing;
   if (fault !== "memory" || present === null) return;
   const memory = memoryOf(present, textToKey(SPOILED_KEY));
   assert(memory !== null, "the key was set");
@@ -29,10 +32,14 @@ const { open } = DataDirectory.prototype;
 DataDirectory.prototype.open = function failing(name, options) {
   const file = open.call(this, name, options);
   // Only the log's syncs fail, because a failure in another file would mask an ignored log error.
-  if (fault !== "sync" || !name.startsWith("log-")) return file;
+  if (!fault?.endsWith("sync") || !name.startsWith("log-")) return file;
   const startDataSync = file.startDataSync.bind(file);
   file.startDataSync = (done) =>
-    startDataSync((error) => done(isFailing ? new Error("EIO: i/o error") : error));
+    startDataSync((error) => {
+      if (!isFailing) done(error);
+      else if (fault === "slow-sync") setTimeout(done, SLOW_SYNC_MS, error);
+      else done(new Error("EIO: i/o error"));
+    });
   return file;
 };
 

@@ -282,6 +282,7 @@ describe("an invalid flag is rejected with a hint", () => {
     [[...id, "--snapshot-interval", "99ms"], "--snapshot-interval must be from 100ms to 7 days"],
     [[...id, "--snapshot-entries", "0"], "--snapshot-entries 0 is not an integer of at least 1"],
     [[...id, "--snapshot-entries", "1e3"], "--snapshot-entries 1e3 is not an integer"],
+    [[...id, "--log-format", "xml"], "--log-format xml must be one of text, json"],
     [[...id, "--log-level", "loud"], "--log-level loud must be one of debug, info, warn, error"],
     [[...id, "--election-timeout", "500"], "--election-timeout 500 is not a duration"],
     [[...id, "--election-timeout", "0,5s"], "--election-timeout 0,5s is not a duration"],

@@ -7,5 +7,7 @@ import { projectRoot } from "../../architecture/source";
 export const bash = (script: string): readonly string[] => ["bash", "-c", script, "bash"];
 
 /** Injects `fault` when the node receives SIGUSR2. */
-export const faulty = (fault: "sync" | "assertion" | "memory" | "state"): readonly string[] =>
+export const faulty = (
+  fault: "sync" | "slow-sync" | "assertion" | "memory" | "state",
+): readonly string[] =>
   bash(`exec "$1" ${join(projectRoot, "test/process/faulty-node.ts")} ${fault} "\${@:3}"`);

@@ -1,0 +1,143 @@
+# Prometheus alert rules for Balsa. docs/alerts.md says what to do for each alert.
+#
+# Scrape one port of every node, in a job whose name contains "balsa". Give each cluster its own job
+# or its own namespace label.
+groups:
+  - name: balsa-availability
+    rules:
+      - alert: BalsaNoLeader
+        expr: max by (namespace, job) (balsa_is_leader) == 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }} has no leader, so writes and linearizable reads fail."
+      - alert: BalsaRequestsFailing
+        expr: |
+          sum by (namespace, job) (rate(balsa_key_request_failures_total[5m]))
+            / sum by (namespace, job) (rate(balsa_key_requests_total[5m])) > 0.05
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }} cannot serve {{ $value | humanizePercentage }} of its reads and writes."
+      - alert: BalsaNodeDown
+        expr: up{job=~".*balsa.*"} == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}."
+      - alert: BalsaVoterUnreachable
+        expr: max by (namespace, job) (balsa_voters - balsa_voters_reachable) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A node of {{ $labels.job }} cannot reach {{ $value }} of the voters."
+      - alert: BalsaNodeNotReady
+        expr: balsa_ready == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is running but not ready."
+      - alert: BalsaFollowerBehind
+        # The peer lacks entries that were committed a minute ago, whatever the write rate is.
+        expr: |
+          balsa_peer_lag_entries
+            > ignoring (peer) group_left () (balsa_last_log_index - min_over_time(balsa_commit_index[1m]))
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Node {{ $labels.peer }} of {{ $labels.job }} is {{ $value }} entries behind the leader."
+      - alert: BalsaFrequentLeaderChanges
+        expr: max by (namespace, job) (increase(balsa_leader_changes_total[15m])) > 5
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The leader of {{ $labels.job }} keeps changing."
+
+  - name: balsa-latency
+    rules:
+      - alert: BalsaSlowRequests
+        expr: |
+          histogram_quantile(0.99, sum by (namespace, job, le) (
+            rate(balsa_request_duration_seconds_bucket{kind=~"txn|range"}[5m]))) > 0.5
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The slowest 1 % of requests to {{ $labels.job }} take over {{ $value | humanizeDuration }}."
+      - alert: BalsaSlowDisk
+        expr: histogram_quantile(0.99, rate(balsa_log_sync_duration_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The slowest 1 % of log syncs on {{ $labels.instance }} take over {{ $value | humanizeDuration }}."
+      - alert: BalsaSlowPeer
+        expr: histogram_quantile(0.9, rate(balsa_peer_round_trip_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Round trips from {{ $labels.instance }} to node {{ $labels.peer }} take up to {{ $value | humanizeDuration }}."
+      - alert: BalsaEventLoopDelayed
+        expr: histogram_quantile(0.9, rate(balsa_event_loop_delay_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is overloaded or short of CPU: its timers fire {{ $value | humanizeDuration }} late."
+
+  - name: balsa-capacity
+    rules:
+      - alert: BalsaQuotaFull
+        expr: max by (namespace, job) (balsa_quota_full) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The memory quota of {{ $labels.job }} is exhausted, so writes that add data are rejected."
+      - alert: BalsaQuotaNearlyFull
+        expr: max by (namespace, job) (balsa_quota_warning) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The data of {{ $labels.job }} uses over 80 % of the memory quota."
+      - alert: BalsaDiskFull
+        expr: balsa_disk_has_room == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is full."
+      - alert: BalsaFileDescriptorsLow
+        expr: process_open_fds{job=~".*balsa.*"} / process_max_fds > 0.75
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors."
+
+  - name: balsa-integrity
+    rules:
+      - alert: BalsaStatesDiffer
+        expr: max by (namespace, job) (balsa_states_differing) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The nodes of {{ $labels.job }} have different data at the same log index."
+      - alert: BalsaBackupFailing
+        expr: sum by (namespace, job) (increase(balsa_backup_failures_total[1h])) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "A scheduled backup of {{ $labels.job }} failed in the last hour."
+      - alert: BalsaBackupTooOld
+        expr: max by (namespace, job) (balsa_backup_age_seconds > 2 * balsa_backup_interval_seconds)
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: "Changes to {{ $labels.job }} have had no backup for {{ $value | humanizeDuration }}."
+      - alert: BalsaCertificateExpiring
+        expr: balsa_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The {{ $labels.use }} certificate of {{ $labels.instance }}, or its CA, expires in {{ $value | humanizeDuration }}."
+      - alert: BalsaVersionsDiffer
+        expr: count by (namespace, job) (count by (namespace, job, version) (balsa_build_info)) > 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "The nodes of {{ $labels.job }} run {{ $value }} different builds."
