@@ -16,6 +16,8 @@ const ENTRIES = {
   client: "src/client/index",
   testing: "src/testing/index",
   server: "src/program/embedded",
+  keyv: "src/drivers/keyv",
+  unstorage: "src/drivers/unstorage",
 };
 type Entry = keyof typeof ENTRIES;
 const entries = Object.keys(ENTRIES) as Entry[];

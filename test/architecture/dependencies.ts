@@ -5,6 +5,7 @@ import { type Source, type Violation, violationAt } from "./source";
 /** The part of package.json that matters here. */
 export interface Manifest {
   readonly dependencies: Readonly<Record<string, string>>;
+  readonly peerDependencies?: Readonly<Record<string, string>>;
   readonly devDependencies: Readonly<Record<string, string>>;
 }
 
@@ -37,7 +38,7 @@ export function undeclaredImports(source: Source, manifest: Manifest): readonly 
   if (!source.path.startsWith("src/")) return [];
   return importsOf(source).flatMap(({ node, specifier, target }) => {
     const name = target === null ? packageOf(specifier) : null;
-    return name === null || name in manifest.dependencies
+    return name === null || name in { ...manifest.dependencies, ...manifest.peerDependencies }
       ? []
       : [violationAt(source, node, `${name} is not among the dependencies of package.json`)];
   });

@@ -5,34 +5,15 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
 import { EVENT_MS_MAX } from "../../timeouts";
 import { eventually } from "../harness/deadline";
 import { freeDevPort } from "../harness/ports";
+import { environment, pack, run } from "./without-bun";
 
 const folder = mkdtempSync(join(tmpdir(), "balsa-install-"));
 afterAll(() => rmSync(folder, { recursive: true }));
-
-/** Contains only Node and the system's programs, because the developer's PATH usually has Bun. */
-const PATH = `${dirname(Bun.which("node") ?? "")}:/usr/bin:/bin`;
-const environment = {
-  ...Object.fromEntries(
-    Object.entries(process.env).filter(([name]) => !/^(BALSA|npm)_/i.test(name)),
-  ),
-  PATH,
-};
-
-/** Runs a program to completion. Throws if it exits with a nonzero code. */
-async function run(cwd: string, ...command: readonly string[]): Promise<string> {
-  const child = Bun.spawn([...command], { cwd, env: environment, stdout: "pipe", stderr: "pipe" });
-  const [out, err] = await Promise.all([
-    new Response(child.stdout).text(),
-    new Response(child.stderr).text(),
-  ]);
-  if ((await child.exited) !== 0) throw new Error(`${command.join(" ")}:\n${out}${err}`);
-  return out;
-}
 
 const TYPESCRIPT = `
 import { ClientError, createClient } from "balsa";
@@ -54,13 +35,8 @@ const SETTINGS = {
   files: ["app.ts", "globals.d.ts"],
 };
 
-const packed = async () => {
-  await run(projectRoot, process.execPath, "scripts/build.ts");
-  await run(projectRoot, "npm", "pack", "--ignore-scripts", "--pack-destination", folder);
-  return join(folder, readdirSync(folder).find((name) => name.endsWith(".tgz")) ?? "");
-};
 const sources = [
-  ["the packed file", packed],
+  ["the packed file", () => pack(folder)],
   ["a git URL", async () => `git+file://${projectRoot}`],
 ] as const;
 

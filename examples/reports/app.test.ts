@@ -1,0 +1,93 @@
+/** To run these tests with vitest, import from "vitest" instead. */
+import { describe, expect, test } from "bun:test";
+import { startBalsa, type TestOptions } from "balsa/testing";
+import { type App, createApp } from "./app.js";
+
+type Body = Partial<Record<"id" | "text" | "user", string>>;
+
+const MINUTE_MS = 60_000;
+const renderAtOnce = async (topic: string) => `about ${topic}`;
+
+/** Returns a function that sends requests as `user`. */
+async function signIn(app: App, user: string) {
+  const login = await app.fetch(new Request(`http://app/login?user=${user}`, { method: "POST" }));
+  const headers = { cookie: login.headers.get("set-cookie") ?? "" };
+  return async (method: string, path: string) => {
+    const response = await app.fetch(new Request(`http://app${path}`, { method, headers }));
+    return { status: response.status, ...((await response.json()) as Body) };
+  };
+}
+
+async function start(render = renderAtOnce, options: TestOptions = {}) {
+  const balsa = await startBalsa(options);
+  const client = balsa.createClient();
+  const app = await createApp(client, render);
+  const ann = await signIn(app, "ann");
+  return { ann, app, balsa, client, [Symbol.asyncDispose]: () => balsa.close() };
+}
+
+describe("the reports application", () => {
+  test("a session ends after 30 idle minutes", async () => {
+    await using running = await start();
+    const { ann, balsa } = running;
+    await balsa.advance(20 * MINUTE_MS);
+    expect(await ann("GET", "/me")).toEqual({ status: 200, user: "ann" });
+    await balsa.advance(20 * MINUTE_MS);
+    expect((await ann("GET", "/me")).status).toBe(200);
+    await balsa.advance(31 * MINUTE_MS);
+    expect((await ann("GET", "/me")).status).toBe(401);
+  }, 30_000);
+
+  test("a flag pauses orders without a restart", async () => {
+    await using running = await start();
+    const { ann, balsa } = running;
+    await balsa.client.set("flags/maintenance", true);
+    await balsa.advance(100);
+    expect((await ann("POST", "/reports?topic=wood")).status).toBe(503);
+  });
+
+  test("a user can order five reports per minute", async () => {
+    await using running = await start();
+    const { ann, balsa } = running;
+    const order = () => ann("POST", "/reports?topic=wood");
+    const responses = await Promise.all(Array.from({ length: 8 }, order));
+    expect(responses.filter(({ status }) => status === 202)).toHaveLength(5);
+    await balsa.advance(MINUTE_MS + 1_000);
+    expect((await order()).status).toBe(202);
+  });
+
+  test("a failed job is retried, and only its owner sees the report", async () => {
+    let attempts = 0;
+    await using running = await start(async (topic) => {
+      if (++attempts === 1) throw new Error("out of ink");
+      return renderAtOnce(topic);
+    });
+    const { ann, app, balsa } = running;
+    const { id } = await ann("POST", "/reports?topic=wood");
+    await balsa.advance(5_000);
+    expect(await ann("GET", `/reports/${id}`)).toEqual({ status: 200, text: "about wood" });
+    expect(attempts).toBe(2);
+    const bob = await signIn(app, "bob");
+    expect((await bob("GET", `/reports/${id}`)).status).toBe(404);
+  });
+
+  test("another copy finishes the job of one that crashed", async () => {
+    await using running = await start(() => new Promise(() => {}));
+    const { ann, balsa, client } = running;
+    const { id } = await ann("POST", "/reports?topic=wood");
+    await balsa.advance(100);
+    balsa.crash(client);
+    const annAgain = await signIn(await createApp(balsa.client, renderAtOnce), "ann");
+    await balsa.advance(MINUTE_MS + 5_000);
+    expect(await annAgain("GET", `/reports/${id}`)).toEqual({ status: 200, text: "about wood" });
+  });
+
+  test("sessions and orders survive the loss of the leader", async () => {
+    await using running = await start(renderAtOnce, { nodes: 3, seed: 7 });
+    const { ann, balsa } = running;
+    await balsa.killLeader();
+    const { id } = await ann("POST", "/reports?topic=wood");
+    await balsa.advance(5_000);
+    expect((await ann("GET", `/reports/${id}`)).status).toBe(200);
+  });
+});

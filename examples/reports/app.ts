@@ -1,0 +1,95 @@
+/** A web application whose whole state is in Balsa, so any number of copies can run at once. */
+import { type Client, isClientError } from "balsa";
+
+const SESSION_TTL_MS = 30 * 60_000;
+const REPORT_TTL_MS = 24 * 60 * 60_000;
+const RATE_WINDOW_MS = 60_000;
+const REPORTS_PER_WINDOW = 5;
+
+interface Session {
+  user: string;
+}
+interface Order {
+  user: string;
+  topic: string;
+}
+
+export interface App {
+  fetch(request: Request): Promise<Response>;
+  close(): Promise<void>;
+}
+
+/** `render` stands for slow work that can fail. A worker runs it in the background. */
+export async function createApp(
+  client: Client,
+  render: (topic: string) => Promise<string>,
+): Promise<App> {
+  const sessions = client.namespace<Session>("sessions/");
+  const reports = client.namespace<string>("reports/");
+  const orders = client.queue<Order>("orders");
+  const flags = await client.mirror("flags/");
+
+  // A job can run twice, so it only overwrites a key that its ID determines.
+  const worker = await orders.work(
+    async ({ id, value: { topic, user } }) => {
+      await reports.set(`${user}/${id}`, await render(topic), { ttlMs: REPORT_TTL_MS });
+    },
+    { concurrency: 4, maxAttempts: 3, ttlMs: 60_000 },
+  );
+
+  /** A real application would check a password here. */
+  async function signIn(user: string): Promise<Response> {
+    if (!/^\w{1,32}$/.test(user)) return failure(400, "user must be 1 to 32 letters or digits");
+    const id = crypto.randomUUID();
+    await sessions.set(id, { user }, { ttlMs: SESSION_TTL_MS });
+    const cookie = `session=${id}; HttpOnly; SameSite=Strict; Path=/`;
+    return Response.json({ user }, { headers: { "set-cookie": cookie } });
+  }
+
+  async function orderReport(user: string, topic: string): Promise<Response> {
+    if (flags.get("maintenance") === true) return failure(503, "reports are paused");
+    if (topic === "") return failure(400, "topic is missing");
+    // The TTL starts with the first call of a window, and later calls do not extend it.
+    const calls = await client.increment(`limits/${user}`, { ttlMs: RATE_WINDOW_MS });
+    if (calls > REPORTS_PER_WINDOW) return failure(429, "too many reports; wait a minute");
+    const { id } = await orders.add({ user, topic });
+    return Response.json({ id }, { status: 202 });
+  }
+
+  async function readReport(user: string, id: string): Promise<Response> {
+    const report = await reports.get(`${user}/${id}`);
+    return report ? Response.json({ text: report.value }) : failure(404, "no such report yet");
+  }
+
+  async function route(request: Request): Promise<Response> {
+    const { pathname, searchParams } = new URL(request.url);
+    const action = `${request.method} ${pathname}`;
+    if (action === "POST /login") return signIn(searchParams.get("user") ?? "");
+
+    const id = /\bsession=([\w-]{36})/.exec(request.headers.get("cookie") ?? "")?.[1];
+    const session = id === undefined ? null : await sessions.get(id);
+    if (id === undefined || session === null) return failure(401, "sign in first");
+    await sessions.touch(id, { ttlMs: SESSION_TTL_MS });
+    const { user } = session.value;
+
+    if (action === "GET /me") return Response.json({ user });
+    if (action === "POST /logout") return Response.json(await sessions.delete(id));
+    if (action === "POST /reports") return orderReport(user, searchParams.get("topic") ?? "");
+    const report = /^GET \/reports\/([\w-]{1,64})$/.exec(action)?.[1];
+    return report === undefined ? failure(404, "no such route") : readReport(user, report);
+  }
+
+  return {
+    fetch: (request) =>
+      route(request).catch((error: unknown) => {
+        if (isClientError(error)) return failure(503, `the store failed: ${error.code}`);
+        throw error;
+      }),
+    async close() {
+      flags.close();
+      await worker.close();
+    },
+  };
+}
+
+const failure = (status: number, error: string) => Response.json({ error }, { status });

@@ -1,0 +1,22 @@
+/** The options that the drivers for other libraries share. */
+import { type Client, type ClientOptions, createClient } from "../client/index";
+
+/** Takes either `client`, or the options of `createClient`. */
+export interface DriverOptions extends Partial<ClientOptions> {
+  readonly client?: Client | undefined;
+  /** All keys of the driver start with this. It must not be empty, because `clear` deletes them. */
+  readonly prefix?: string | undefined;
+}
+
+/** Throws a `TypeError` for an unknown option or an empty prefix. */
+export function connect(
+  { client, prefix, ...options }: DriverOptions,
+  defaultPrefix: string,
+): { readonly client: Client; readonly prefix: string } {
+  if (prefix === "") throw new TypeError("the prefix must not be empty");
+  const [other] = Object.keys(options);
+  if (client !== undefined && other !== undefined) {
+    throw new TypeError(`the option ${other} cannot be combined with client`);
+  }
+  return { client: client ?? createClient(options), prefix: prefix ?? defaultPrefix };
+}

@@ -1,0 +1,31 @@
+/** Runs programs as a user who has Node but no Bun, and packs the package for them. */
+import { readdirSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { projectRoot } from "../../architecture/source";
+
+/** Contains only Node and the system's programs, because the developer's PATH usually has Bun. */
+const PATH = `${dirname(Bun.which("node") ?? "")}:/usr/bin:/bin`;
+export const environment = {
+  ...Object.fromEntries(
+    Object.entries(process.env).filter(([name]) => !/^(BALSA|npm)_/i.test(name)),
+  ),
+  PATH,
+};
+
+/** Runs a program to completion. Throws if it exits with a nonzero code. */
+export async function run(cwd: string, ...command: readonly string[]): Promise<string> {
+  const child = Bun.spawn([...command], { cwd, env: environment, stdout: "pipe", stderr: "pipe" });
+  const [out, err] = await Promise.all([
+    new Response(child.stdout).text(),
+    new Response(child.stderr).text(),
+  ]);
+  if ((await child.exited) !== 0) throw new Error(`${command.join(" ")}:\n${out}${err}`);
+  return out;
+}
+
+/** Builds and packs the package into `folder`, and returns the path of the file. */
+export async function pack(folder: string): Promise<string> {
+  await run(projectRoot, process.execPath, "scripts/build.ts");
+  await run(projectRoot, "npm", "pack", "--ignore-scripts", "--pack-destination", folder);
+  return join(folder, readdirSync(folder).find((name) => name.endsWith(".tgz")) ?? "");
+}

@@ -1,0 +1,54 @@
+/** `balsa/unstorage` through unstorage. */
+import { expect, test } from "bun:test";
+import { startBalsa } from "balsa/testing";
+import { balsaDriver } from "balsa/unstorage";
+import { createStorage } from "unstorage";
+
+test("stores JSON, text and bytes, and lists and clears only its own keys", async () => {
+  await using balsa = await startBalsa();
+  const { client } = balsa;
+  const storage = createStorage().mount("db", balsaDriver({ client }));
+  await client.set("other", 1);
+  await storage.setItems([
+    { key: "db:users:1", value: { name: "Zoë" } },
+    { key: "db:users:2", value: null },
+    { key: "db:users2", value: "text" },
+  ]);
+  await storage.setItemRaw("db:file", Buffer.from([0, 255]));
+  expect(await storage.getItem("db:users:1")).toEqual({ name: "Zoë" });
+  expect(await storage.getItemRaw("db:file")).toEqual(new Uint8Array([0, 255]));
+  expect(await storage.hasItem("db:users:2")).toBe(true);
+  expect(await storage.getKeys("db:users")).toEqual(["db:users:1", "db:users:2"]);
+  await storage.removeItem("db:users2");
+  expect(await storage.getItem("db:users2")).toBeNull();
+  await storage.clear();
+  expect(await Array.fromAsync(client.list(), ({ key }) => key)).toEqual(["other"]);
+});
+
+test("applies the TTL of an item, or else that of the driver", async () => {
+  await using balsa = await startBalsa();
+  const storage = createStorage({ driver: balsaDriver({ client: balsa.client, ttl: 60 }) });
+  await storage.setItem("default", 1);
+  await storage.setItem("brief", 1, { ttl: 0.5 });
+  await storage.setItem("forever", 1, { ttl: 0 });
+  await balsa.advance(10_000);
+  expect(await storage.getKeys()).toEqual(["default", "forever"]);
+  expect((await storage.getMeta("default")).ttl).toBeCloseTo(50, 0);
+  await balsa.advance(51_000);
+  expect(await storage.getKeys()).toEqual(["forever"]);
+});
+
+test("watches the writes of other clients and expiry, until it is disposed", async () => {
+  await using balsa = await startBalsa();
+  const open = () => createStorage({ driver: balsaDriver({ client: balsa.createClient() }) });
+  const [reader, writer] = [open(), open()];
+  const events: string[] = [];
+  await writer.setItem("before", 1);
+  await reader.watch((event, key) => events.push(`${event} ${key}`));
+  await writer.setItem("a:b", 1, { ttl: 1 });
+  await balsa.advance(2_000);
+  await reader.dispose();
+  await writer.setItem("after", 1);
+  await balsa.advance(1_000);
+  expect(events).toEqual(["update a:b", "remove a:b"]);
+});

@@ -1,0 +1,2 @@
+/** Includes the tests of `examples/` in `npm test`. */
+import "../examples/reports/app.test";
