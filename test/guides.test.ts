@@ -54,18 +54,36 @@ test("the getting-started program counts concurrent runs under a lock", async ()
 });
 
 test("the counter recipe loses no concurrent increment", async () => {
-  const { value } = await runExample("docs/coordination.md", "recipe: counter", "increment");
+  const { value } = await runExample("docs/coordination.md", "recipe: counter", "nextId");
   const counts = await Promise.all([1, 2, 3, 4].map(() => value("visits")));
   expect(counts.toSorted()).toEqual([1, 2, 3, 4]);
 });
 
-test("the session recipe returns the user until the lease is revoked", async () => {
+test("the session recipe returns the user until the session is deleted", async () => {
   const exported = "{ createSession, touchSession }";
   const { value } = await runExample("docs/coordination.md", "recipe: session", exported);
   const id = await value.createSession("ann");
   expect(await value.touchSession(id)).toBe("ann");
-  await client.leases.revoke(`${(await client.get(`sessions/${id}`))?.lease}`);
+  expect((await client.get(`sessions/${id}`))?.expiresInMs).toBeGreaterThan(1_700_000);
+  await client.delete(`sessions/${id}`);
   expect(await value.touchSession(id)).toBeNull();
+});
+
+test("the unique-names recipe gives a name to one of two concurrent calls", async () => {
+  const { value } = await runExample("docs/coordination.md", "recipe: unique", "signUp");
+  const results = await Promise.all([value("1", "ann"), value("2", "ann")]);
+  expect([results.toSorted(), await client.count("users/")]).toEqual([[false, true], 1]);
+});
+
+test.each([
+  ["keepTtl: true", "calls", 1],
+  ["orders/2025-03", "latest.length", 0],
+  ["scores/best", "best", 42],
+  ["insufficient funds", '(await client.get("b")).value', 5],
+  ["seats/12", "results[1].value", 1],
+])("the client manual's example with %s works", async (marker, exported, expected) => {
+  await client.set("a", 5);
+  expect((await runExample("docs/client.md", marker, exported)).value).toBe(expected);
 });
 
 test("every fault test that the guarantees page cites exists", () => {

@@ -28,7 +28,10 @@ export async function openBackup(calls: Calls, options: BackupOptions): Promise<
   const call = { retryPolicy: "read", shape: streamShape, send } as const;
   const { data } = await calls.run(call, options);
   const endsAtMs = startedAtMs + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
-  return { revision: data.number, stream: new Download(calls, data, options, endsAtMs).stream };
+  const { stream } = new Download(calls, data, options, endsAtMs);
+  // A stream that has failed or has a reader needs no cancellation, and rejects it.
+  const cancel = () => stream.cancel().catch(() => {});
+  return { revision: data.number, stream, [Symbol.asyncDispose]: cancel };
 }
 
 /** The part of a stream's reader that is used; its types differ between runtimes. */

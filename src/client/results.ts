@@ -42,8 +42,8 @@ export interface WatchedRevision<Value = StoredValue> extends WatchProgress {
   readonly events: readonly WatchedChange<Value>[];
 }
 
-/** The whole store, consistent at one revision. */
-export interface Backup {
+/** The whole store, consistent at one revision. Disposing of it cancels an unread download. */
+export interface Backup extends AsyncDisposable {
   readonly revision: number;
   /** The backup file. The stream fails if the node does. */
   readonly stream: ReadableStream<Uint8Array<ArrayBuffer>>;

@@ -1,4 +1,4 @@
-/** A counter built on compare-and-swap, as described in docs/client.md. */
+/** A counter built on compare-and-swap. */
 import { type Client, isClientError } from "../../src/client";
 
 /** Increments the counter, retrying until the compare-and-swap succeeds. */

@@ -20,17 +20,18 @@ afterAll(async () => {
 
 test("the example in docs/client.md runs as documented", async () => {
   const [imported, ...code] = example.trim().split("\n");
-  expect(imported).toBe('import { createClient, isClientError } from "balsa";');
-  const script = [...code, 'await increment("visits");', 'await increment("visits");'].join("\n");
+  expect(imported).toBe('import { createClient } from "balsa";');
+  const script = code.join("\n");
   const plain = new Bun.Transpiler({ loader: "ts", target: "bun" }).transformSync(script);
   const logged: unknown[] = [];
   const AsyncFunction = (async () => {}).constructor as FunctionConstructor;
-  const run = new AsyncFunction("createClient", "isClientError", "console", plain);
+  const run = new AsyncFunction("createClient", "console", plain);
   const here = () => kit.createClient({ endpoints: [server.url.origin] });
   await here().set("img/logo", new Uint8Array([1]));
-  await run(here, kit.isClientError, { log: (...args: unknown[]) => logged.push(args) });
+  await run(here, { log: (...args: unknown[]) => logged.push(args) });
   expect(logged).toEqual([["img/logo", new Uint8Array([1])]]);
-  expect(await here().get("visits")).toMatchObject({ value: 2, version: 2 });
+  expect(await here().get("visits")).toMatchObject({ value: 1 });
+  expect(await here().get("cart/7")).toMatchObject({ value: { paid: true } });
 });
 
 describe("the client bundle", () => {
@@ -75,7 +76,9 @@ describe("the client bundle", () => {
       'const { value } = await client.get("bytes");',
       "const events = client.inspection.follow();",
       "console.log(typeof Bun, value[0], (await events.next()).value.kind);",
-      "await events.return();",
+      "await events[Symbol.asyncDispose]();",
+      "await (await client.lease())[Symbol.asyncDispose]();",
+      "await (await client.backup())[Symbol.asyncDispose]();",
     ];
     const child = Bun.spawn(["node", "--input-type=module", "-e", script.join("\n")], {
       stdout: "pipe",

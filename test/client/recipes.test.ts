@@ -1,5 +1,5 @@
 /** Runs the recipes of docs/coordination.md unchanged. */
-import { afterAll, beforeEach, expect, spyOn, test } from "bun:test";
+import { afterAll, beforeEach, expect, test } from "bun:test";
 import { createClient, isClientError } from "../../src/client";
 import { testApi } from "../api/test-api";
 import { readPage } from "../markdown";
@@ -92,14 +92,18 @@ test("the configuration recipe reloads after a change", async () => {
   expect(logged.flat()).toEqual(["loaded", { users: 1 }, "loaded", { users: 2 }]);
 });
 
-test("the rate limit recipe rejects concurrent calls above the limit", async () => {
+test("the rate limit recipe writes one operation per call, and counts per minute", async () => {
   const { defined: isAllowed } = await run("limit", { wanted: "isAllowed" }).ended;
-  // A new minute begins a new count.
-  const now = spyOn(Date, "now").mockReturnValue(Date.now());
-  const calls = Array.from({ length: 6 }, () => isAllowed("eve", 4));
+  const lastIndex = async () => (await client.status()).nodes[0].last_log_index;
+  await client.set("ready", true);
+  const before = await lastIndex();
+  const calls = Array.from({ length: 50 }, () => isAllowed("eve", 4));
   expect((await Promise.all(calls)).filter(Boolean)).toHaveLength(4);
-  now.mockRestore();
-  expect((await client.leases.list()).items.some(({ key_count }) => key_count === 1)).toBe(true);
+  // The client may also open a session.
+  expect((await lastIndex()) - before).toBeLessThanOrEqual(51);
+  expect(await client.get("calls/eve")).toMatchObject({ value: 50, version: 50 });
+  node.run(61_000);
+  expect(await isAllowed("eve", 4)).toBe(true);
 });
 
 test("the queue recipe gives each job to one worker, in order", async () => {
