@@ -63,6 +63,7 @@ import {
   JsonText,
   type NewValue,
   type StoredValue,
+  type Updatable,
   type Updated,
   type Writable,
 } from "./values";
@@ -217,7 +218,7 @@ export class Namespace<Stored = StoredValue> {
    * await client.update("cart/7", (cart) => ({ ...cart, paid: true }));
    * await client.update<number>("scores/best", (best = 0) => Math.max(best, 42));
    */
-  async update<Value = Updated<Stored>>(
+  async update<Value extends Updatable<Stored> = Updated<Stored>>(
     key: string,
     change: (value: Value | undefined) => Value | Promise<Value>,
     options: ConflictOptions & SchemaOption<Value> & { readonly ttlMs?: number | undefined } = {},

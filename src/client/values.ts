@@ -40,9 +40,14 @@ type Unstorable =
   | Error;
 
 /** What `set` accepts: the type of a namespace's values, or else anything that can be stored. */
-export type Writable<Stored, Value> = [StoredValue] extends [Stored]
-  ? NewValue | (Value & Storable<Value>)
-  : Stored;
+export type Writable<Stored, Value> =
+  | Stored
+  | ([StoredValue] extends [Stored] ? NewValue | (Value & Storable<Value>) : never);
+
+/** The types that `update` allows: that of a namespace's values, or else any. */
+export type Updatable<Stored> =
+  | Updated<Stored>
+  | ([StoredValue] extends [Stored] ? unknown : never);
 
 /** The type that `update` assumes: that of a namespace's values, or else an object. */
 export type Updated<Stored> = [StoredValue] extends [Stored]
