@@ -40,7 +40,7 @@ const COMMAND_HINTS = buildTable({
     "balsa status shows the health of every node; for an exit code, request a node's /readyz",
   "members update": "balsa members move <id> <peer-address> changes the address of a member",
   "snapshot restore": "balsa restore <file> starts a node of a new cluster from a backup",
-  "snapshot status": "balsa backup prints the size and revision of the backup that it writes",
+  "snapshot status": "balsa backup verify <file> checks a backup, and prints its revision",
   "save, bgsave": "every write is already durable; balsa backup <file> writes a backup",
   defrag: "nodes reclaim disk space by themselves; balsa snapshot does it now",
   "alarm, check": "balsa why explains what is wrong with a cluster",

@@ -9,8 +9,9 @@ import { type Client, type ClientOptions, createClient, isClientError } from "..
 import { resolveAliases } from "./aliases";
 import { assertArgumentsUtf8, parseEndpoints, readDuration, readEndpoints } from "./arguments";
 import { addAuth } from "./commands/auth";
+import { addBackup } from "./commands/backup";
 import { addCerts } from "./commands/certs";
-import { addBackup, addClusterCommands } from "./commands/cluster";
+import { addClusterCommands } from "./commands/cluster";
 import { addHistoryCommands } from "./commands/history";
 import { addInspect } from "./commands/inspect";
 import { addKeyCommands } from "./commands/keys";
@@ -20,6 +21,7 @@ import { addLockCommands } from "./commands/locks";
 import { addLog } from "./commands/log";
 import { addMembers } from "./commands/members";
 import { addDev, addNodeCommands, type NodeProgram } from "./commands/node";
+import { addRollback } from "./commands/rollback";
 import { addStatus, addWhy } from "./commands/status";
 import { addWatch } from "./commands/watch";
 import { completeFrom } from "./completion";
@@ -80,6 +82,7 @@ export async function runCommandLine(
     exitCode = (await work(createContext(options, dependencies, found))) ?? EXIT.ok;
   };
   addClientCommands(program, run);
+  addBackup(program, run, node.verifyBackup);
   addNodeCommands(program, node, {
     args,
     run: async (nodeArgs) => {
@@ -122,6 +125,7 @@ function addClientCommands(program: CommandUnknownOpts, run: Run): void {
   addKeyCommands(program, run);
   addList(program, run);
   addHistoryCommands(program, run);
+  addRollback(program, run);
   addWatch(program, run);
   addLease(program, run);
   addLockCommands(program, run);
@@ -132,7 +136,6 @@ function addClientCommands(program: CommandUnknownOpts, run: Run): void {
   addMembers(program, run);
   addAuth(program, run);
   addClusterCommands(program, run);
-  addBackup(program, run);
 }
 
 /** Rewrites `help members add` to `members add --help`, because Commander takes only one name. */

@@ -4,7 +4,7 @@
  */
 
 import { Accounts } from "./accounts";
-import { openBackup } from "./backup";
+import { type BackupOptions, openBackup } from "./backup";
 import type { CallOptions } from "./call";
 import { type Calls, createCalls } from "./calls";
 import { cancellable, withSchema } from "./cancellable";
@@ -324,7 +324,7 @@ export class Client extends Namespace {
    * const { revision, stream } = await client.backup();
    * await Bun.write(`backup-${revision}.snap`, await new Response(stream).arrayBuffer());
    */
-  async backup(options: CallOptions = {}): Promise<Backup> {
+  async backup(options: BackupOptions = {}): Promise<Backup> {
     this.calls.checkOptions("backup", options);
     return openBackup(this.calls, options);
   }

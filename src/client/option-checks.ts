@@ -85,7 +85,7 @@ const RULES = {
     rejected: POSITIONS,
   },
   compact: { rejected: SELECTORS },
-  backup: { rejected: [...SELECTORS, ...POSITIONS] },
+  backup: { own: ["revision"], rejected: [...SELECTORS, ...POSITIONS] },
   lease: { own: ["ttlMs", "onEvent"], rejected: ["lease"] },
   register: { own: ["ttlMs", "onEvent"], rejected: [...CONDITIONS, "lease"] },
   "registration.set": { rejected: [...CONDITIONS, "lease"] },

@@ -378,6 +378,8 @@ export type KeyChange<Value = StoredValue> =
       version: number;
       /** The lease that the key is attached to, if any. */
       lease?: string;
+      /** The approximate time of the change in ISO 8601, if the node knows it. */
+      time?: string;
     }
   | {
       type: "delete";
@@ -386,6 +388,8 @@ export type KeyChange<Value = StoredValue> =
       /** Present if `key` is base64-encoded bytes. */
       key_encoding?: "base64";
       mod_revision: number;
+      /** The approximate time of the change in ISO 8601, if the node knows it. */
+      time?: string;
     };
 export const isKeyChange: is.Shape<KeyChange> = is.shape(
   is.anyOf(
@@ -398,12 +402,14 @@ export const isKeyChange: is.Shape<KeyChange> = is.shape(
       mod_revision: is.number,
       version: is.number,
       lease: is.optional(is.string),
+      time: is.optional(is.string),
     }),
     is.object({
       type: is.equal("delete"),
       key: is.string,
       key_encoding: is.optional(is.string),
       mod_revision: is.number,
+      time: is.optional(is.string),
     }),
   ),
 );

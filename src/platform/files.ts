@@ -117,7 +117,7 @@ export function backupFile(path: string, descriptor?: number): SnapshotSource {
     } catch (error) {
       throw new StartupError(
         "data_unreadable",
-        `--restore ${path} cannot be read: ${errorMessage(error)}`,
+        `the backup ${path} cannot be read: ${errorMessage(error)}`,
       );
     }
   };

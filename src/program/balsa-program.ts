@@ -45,6 +45,8 @@ export function runBalsa(args: readonly string[], inheritance: Inheritance): Pro
     node: {
       serveFlags: FLAGS,
       recoverFlags: RECOVER_FLAGS,
+      verifyBackup: async (path, onProgress) =>
+        (await import("./backups")).verifyBackup(path, process.env, onProgress),
       runDev: async (options) => {
         listenForStop();
         handOver();

@@ -110,6 +110,10 @@ describe("the history of a key", () => {
     const page = async (query: string) => {
       const response = (await send("GET", `/v1/history?key=k&limit=2${query}`)).json();
       expect([...Value.Errors(HistoryAnswer, response)]).toEqual([]);
+      for (const item of response.items) {
+        expect(item.time).toMatch(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/);
+        delete item.time;
+      }
       return response;
     };
     expect(await page("")).toEqual({

@@ -41,7 +41,7 @@ export const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   api: ["service", "observe", "codec", ...NODE],
   etcd: ["service", "observe", "grpc", "codec", ...NODE],
   net: ["platform", "grpc/h2", "actors/links/stream", "actors/logger"],
-  platform: ["service/cryptography", "actors/clock", "store"],
+  platform: ["service/cryptography", "actors/clock", "actors/backups/backup-target", "store"],
   service: NODE,
   observe: CORE,
   actors: ["machines", "store", "codec"],

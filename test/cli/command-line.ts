@@ -1,5 +1,6 @@
 /** Runs the CLI in this process and captures its output and exit code. */
 import { runCommandLine } from "../../src/cli/program";
+import { verifyBackup } from "../../src/program/backups";
 import type { TestNodeOptions } from "../api/test-node";
 import { FakeNetwork } from "../client/fake-network";
 
@@ -73,6 +74,7 @@ export class TestCli {
         node: {
           serveFlags: [{ name: "id", meaning: "the id", fallback: "" }],
           recoverFlags: [{ name: "yes", meaning: "do it", fallback: null }],
+          verifyBackup: (path, onProgress) => verifyBackup(path, environment, onProgress),
           runDev: async () => 0,
           controlDev: async (...order) => `done: ${order.join(" ")}`,
           run: async (given) => {

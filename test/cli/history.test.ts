@@ -57,7 +57,7 @@ describe("txn", () => {
       code: 2,
       err: expect.stringContaining("the transaction is not JSON"),
     });
-    const { code, err } = await cli.run(["txn"], { input: '{"then":[{"touch":"k"}]}' });
+    const { code, err } = await cli.run(["txn"], { input: '{"then":[{"poke":"k"}]}' });
     expect([code, err]).toEqual([2, expect.stringContaining("then 0: an operation has one of")]);
   });
 });
@@ -75,11 +75,13 @@ test("a binary key is marked in lists and omitted from completion", async () => 
 describe("history and compaction", () => {
   test("history shows the changes of a key, newest first", async () => {
     const cli = await filled();
+    const { time } = (await cli.json(["history", "k"])).out.items[0];
+    expect(Math.abs(Date.parse(time) - cli.node.cluster.first.wallMs)).toBeLessThan(2000);
     expect((await cli.run(["history", "k"])).out).toBe(
-      "REVISION  VERSION  VALUE\n" +
-        '       3        1  "two"\n' +
-        "       2        -  (deleted)\n" +
-        '       1        1  "one"\n',
+      "REVISION  TIME                  VERSION  VALUE\n" +
+        `       3  ${time}        1  "two"\n` +
+        `       2  ${time}        -  (deleted)\n` +
+        `       1  ${time}        1  "one"\n`,
     );
     const page = await cli.json(["history", "k", "--limit", "1", "--before", "3"]);
     expect(page.out).toMatchObject({ items: [{ type: "delete" }], next_before: 2 });

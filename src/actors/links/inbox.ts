@@ -94,6 +94,7 @@ export class Inbox {
       this.#onPeerDiskChanged(sender, hasFreeSpace);
     const message = log.isFull ? withoutEntries(arrived) : arrived;
     const before = host.context;
+    if (message.type === "AppendEntries") time.onArrived(message.timeMs ?? 0);
     host.step({ ...sender, type: "received", message });
     if (message.type !== "AppendEntries" || host.roleStatus.leaderId !== sender.from) return;
     // Update the time on every message, so that this node can continue from it if it becomes

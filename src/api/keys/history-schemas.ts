@@ -21,7 +21,16 @@ const setChange = {
   ...keyMetadata,
 };
 const deleteChange = { type: Type.Literal("delete"), ...keyFields, mod_revision: Count };
-const KeyChange = Type.Union([responseObject(setChange), responseObject(deleteChange)], {
+const time = Type.Optional(
+  Type.String({
+    description: "The approximate time of the change in ISO 8601, if the node knows it.",
+  }),
+);
+const changes = [
+  responseObject({ ...setChange, time }),
+  responseObject({ ...deleteChange, time }),
+] as const;
+const KeyChange = Type.Union([...changes], {
   [TYPE_NAME]: "KeyChange",
   description: "A change of a key: a new version, or its deletion.",
 });
@@ -41,7 +50,7 @@ export const HistoryAnswer = named(
     examples: [
       {
         items: [
-          { type: "delete", key: "name", mod_revision: 2 },
+          { type: "delete", key: "name", mod_revision: 2, time: "2026-03-02T09:15:04Z" },
           {
             ...{ type: "set", key: "name", value: "balsa" },
             ...{ create_revision: 1, mod_revision: 1, version: 1 },

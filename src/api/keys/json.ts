@@ -155,6 +155,10 @@ export const changeJson = (key: Key, item: KeyValue | null, at: Revision): strin
     ? `{"type":"delete",${keyMember(key)},"mod_revision":${at}}`
     : `{"type":"set",${keyValueJson(item).slice(1)}`;
 
+/** The time is approximate, so it has no fraction of a second. */
+const timeMember = (wallMs: number | null): string =>
+  wallMs === null ? "" : `,"time":"${new Date(wallMs).toISOString().slice(0, -5)}Z"`;
+
 /** Serializes a page of a key's history incrementally. */
 export function* historyJson(
   key: Key,
@@ -162,8 +166,8 @@ export function* historyJson(
 ): Generator<string> {
   yield '{"items":[';
   let separator = "";
-  for (const { item, revision: at } of changes) {
-    yield separator + changeJson(key, item, at);
+  for (const { item, revision: at, wallMs } of changes) {
+    yield `${separator}${changeJson(key, item, at).slice(0, -1)}${timeMember(wallMs)}}`;
     separator = ",";
   }
   const next = more ? (changes.at(-1)?.revision ?? null) : null;

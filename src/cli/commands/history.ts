@@ -58,6 +58,7 @@ function formatTxnResult({ results, revision, succeeded }: TxnAnswer): string {
 
 const COLUMNS: readonly Column<KeyChange>[] = [
   { heading: "REVISION", cell: ({ mod_revision }) => `${mod_revision}`, isNumber: true },
+  { heading: "TIME", cell: ({ time }) => time ?? "-" },
   {
     heading: "VERSION",
     cell: (change) => (change.type === "set" ? `${change.version}` : "-"),

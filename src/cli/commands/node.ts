@@ -5,6 +5,7 @@ import { readPort } from "../arguments";
 import { printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
+import type { VerifyBackup } from "./backup";
 
 /** A flag of the node program, listed here for help and completion. */
 export interface NodeFlag {
@@ -24,6 +25,7 @@ export interface NodeProgram {
   }) => Promise<number>;
   /** Sends a kill or start request to a running `balsa dev`, and returns its message. */
   readonly controlDev: (data: string, action: string, node: string) => Promise<string>;
+  readonly verifyBackup: VerifyBackup;
   readonly serveFlags: readonly NodeFlag[];
   readonly recoverFlags: readonly NodeFlag[];
   /** Runs with the arguments of `bun src/main.ts`. Returns the exit code unless it exits first. */
@@ -51,7 +53,7 @@ export function addNodeCommands(
 
   const restore = addForwardedCommand(program, "restore", node.serveFlags)
     .description("run a founding member of a new cluster, starting from a backup")
-    .argument("<file>", "the backup file; every founding member needs the same one")
+    .argument("<file>", "the backup file or s3:// URL; every founding member needs the same one")
     .action((file) => {
       const rest = argumentsAfter(args, "restore");
       const at = rest.indexOf(String(file));

@@ -1,0 +1,155 @@
+/** The `backup` and `backup verify` commands. */
+import { randomUUID } from "node:crypto";
+import { existsSync, statSync } from "node:fs";
+import { open as openFile, rename, rm } from "node:fs/promises";
+import { dirname } from "node:path";
+import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { escapeControls } from "../../base/control-characters";
+import type { Backup } from "../../client/index";
+import { readPositive } from "../arguments";
+import { type Context, printResult, type Run } from "../context";
+import { withExamples } from "../examples";
+import { UsageError } from "../exit-codes";
+import { formatSize } from "../format";
+import { createProgress } from "../progress";
+
+/** Reports how many bytes are done. It may throw to abort the work. */
+export type OnProgress = (step: "downloaded" | "verified", bytes: number, total: number) => void;
+
+/** What a restorable backup contains. */
+export interface VerifiedBackup {
+  readonly bytes: number;
+  readonly clusterId: string;
+  readonly revision: number;
+  readonly keys: number;
+  readonly hasAuthentication: boolean;
+}
+
+/** Restores a file or an `s3://` URL in memory. Throws if that fails. */
+export type VerifyBackup = (path: string, onProgress: OnProgress) => Promise<VerifiedBackup>;
+
+/** `verify` is not a subcommand, because `balsa backup verify` alone writes a file of that name. */
+export function addBackup(program: CommandUnknownOpts, run: Run, verifyBackup: VerifyBackup): void {
+  const backup = program
+    .command("backup")
+    .description("write a consistent backup of all keys to a file, or verify one")
+    .usage("[options] <file> | verify <backup>")
+    .argument("<file>", "the new file, or - for standard output")
+    .argument("[backup]", "after verify: the file or s3:// URL to restore in memory, as a test")
+    .option("--force", "overwrite an existing file")
+    .option("--revision <revision>", "back up the keys as they were at this revision", readPositive)
+    .action((file, verified, { force, revision }) =>
+      run(async (context) => {
+        if (verified !== undefined) {
+          if (file !== "verify") throw new UsageError("specify only one file");
+          if (force || revision) throw new UsageError("verify takes no --force and no --revision");
+          return verify(context, verified, verifyBackup);
+        }
+        if (file === "-") return stream(context, revision);
+        if (file.startsWith("s3://")) {
+          throw new UsageError("this command writes a local file; serve --backup-to uploads to S3");
+        }
+        assertReplaceable(file, force === true);
+        return save(context, file, revision);
+      }),
+    );
+  withExamples(backup, [
+    "balsa backup balsa.backup",
+    "balsa backup - | gzip > balsa.backup.gz",
+    "balsa backup before.backup --revision 41",
+    "balsa backup verify balsa.backup",
+  ]);
+}
+
+async function verify(context: Context, file: string, verifyBackup: VerifyBackup) {
+  const progress = createProgress(context);
+  const found = await verifyBackup(file, (step, bytes, total) => {
+    context.signal.throwIfAborted();
+    progress(() => `${step} ${formatSize(bytes)} of ${formatSize(total)}`);
+  });
+  const { bytes, clusterId, hasAuthentication, keys, revision } = found;
+  const contents = `${keys} ${keys === 1 ? "key" : "keys"} at revision ${revision}`;
+  const accounts = hasAuthentication ? ", with authentication on" : "";
+  return printResult(
+    context,
+    { file, bytes, revision, keys, cluster_id: clusterId, authentication: hasAuthentication },
+    () => `${escapeControls(file)} restores ${contents}${accounts}\n`,
+  );
+}
+
+/** `--timeout` limits the whole download. Without it, a backup may take as long as it needs. */
+const open = ({ client, signal, timeoutMs }: Context, revision: number | undefined) =>
+  client.backup({ revision, signal, timeoutMs });
+
+async function stream(context: Context, at: number | undefined): Promise<undefined> {
+  const { terminal } = context;
+  if (terminal.isInteractive) {
+    throw new UsageError("a backup is binary: specify a file, or redirect standard output");
+  }
+  await copy(context, await open(context, at), (chunk) => terminal.write(chunk));
+}
+
+/** Never replaces a device or pipe, which would turn `/dev/null` into a regular file. */
+function assertReplaceable(file: string, isForced: boolean): void {
+  const found = statSync(file, { throwIfNoEntry: false });
+  if (found === undefined) {
+    const folder = dirname(file);
+    if (!existsSync(folder))
+      throw new UsageError(`the folder ${folder} does not exist: create it first`);
+    return;
+  }
+  if (!found.isFile()) {
+    throw new UsageError(
+      `${file} is not a regular file: specify one, or write to standard output with -`,
+    );
+  }
+  if (isForced) return;
+  throw new UsageError(`${file} exists: choose another file, or replace it with --force`);
+}
+
+/**
+ * Writes to a temporary file and renames it after fsync, so that an incomplete backup never
+ * replaces a good one. A backup contains all keys and values, so only its owner may read it,
+ * regardless of the permissions of the file that it replaces.
+ */
+async function save(context: Context, file: string, at: number | undefined): Promise<undefined> {
+  context.trapStopSignals();
+  const backup = await open(context, at);
+  // The name is unique, because another backup to the same file may be running.
+  const partial = `${file}.${randomUUID()}.partial`;
+  const handle = await openFile(partial, "wx", 0o600);
+  let bytes: number;
+  try {
+    bytes = await copy(context, backup, (chunk) => handle.writeFile(chunk));
+    await handle.sync();
+    await handle.close();
+    await rename(partial, file);
+  } catch (error) {
+    await handle.close();
+    await rm(partial, { force: true });
+    throw error;
+  }
+  const { revision } = backup;
+  const result = { file, bytes, revision };
+  return printResult(
+    context,
+    result,
+    () => `${escapeControls(file)}: ${formatSize(bytes)} at revision ${revision}\n`,
+  );
+}
+
+/** Returns the number of bytes. The total is unknown, because the node compresses as it sends. */
+async function copy(
+  context: Context,
+  { stream }: Backup,
+  write: (chunk: Uint8Array) => Promise<void>,
+): Promise<number> {
+  const progress = createProgress(context);
+  let bytes = 0;
+  for await (const chunk of stream) {
+    await write(chunk);
+    bytes += chunk.byteLength;
+    progress(() => `downloaded ${formatSize(bytes)}`);
+  }
+  return bytes;
+}

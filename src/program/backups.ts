@@ -1,0 +1,104 @@
+/** Opens the places where backups are stored, to write, restore or verify one. */
+import { randomUUID } from "node:crypto";
+import { rmSync, writeFileSync } from "node:fs";
+import { open } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { setImmediate } from "node:timers/promises";
+import type { BackupSchedule } from "../actors/backups/backup-scheduler";
+import type { Logger } from "../actors/logger";
+import type { OnProgress, VerifiedBackup } from "../cli/commands/backup";
+import { StartupError } from "../model/errors";
+import { BackupBucket, downloadObject } from "../platform/backup-bucket";
+import { BackupDirectory } from "../platform/backup-directory";
+import { backupFile } from "../platform/files";
+import { rehearseRestore } from "../store/directory/restore";
+import type { SnapshotSource } from "../store/snapshots/snapshot-loader";
+import { type BackupConfig, readLocation, readS3Access } from "./backup-config";
+import type { Environment } from "./flags";
+
+const PROGRESS_INTERVAL_MS = 5000;
+
+/** Throws `bad_flag` if S3 credentials are missing. It does not contact the target. */
+export function openSchedule(config: BackupConfig, environment: Environment): BackupSchedule {
+  const { intervalMs, keep, to } = config;
+  const target =
+    typeof to === "string"
+      ? new BackupDirectory(resolve(to))
+      : new BackupBucket(to, readS3Access(environment));
+  return { target, intervalMs, keep };
+}
+
+interface DownloadOptions {
+  readonly environment: Environment;
+  /** Holds the download. */
+  readonly folder: string;
+  readonly onProgress: OnProgress;
+}
+
+/** A backup that is readable until it is closed. */
+export interface OpenedBackup extends SnapshotSource, AsyncDisposable {}
+
+const openFile = (path: string): OpenedBackup => ({
+  ...backupFile(path),
+  async [Symbol.asyncDispose]() {},
+});
+
+/** Opens a file, or downloads an S3 object. Throws `bad_flag` or `data_unreadable`. */
+async function openBackup(path: string, options: DownloadOptions): Promise<OpenedBackup> {
+  const location = readLocation(path);
+  if (typeof location === "string") return openFile(path);
+  const access = readS3Access(options.environment);
+  const copy = join(options.folder, `download-${randomUUID()}`);
+  const file = await open(copy, "wx+", 0o600);
+  // Without a name, the copy disappears when it is closed or the process dies.
+  rmSync(copy);
+  let [bytes, totalBytes] = [0, 0];
+  try {
+    const onSize = (size: number) => {
+      totalBytes = size;
+    };
+    for await (const chunk of downloadObject(location, access, onSize)) {
+      writeFileSync(file.fd, chunk);
+      bytes += chunk.length;
+      options.onProgress("downloaded", bytes, totalBytes);
+    }
+  } catch (error) {
+    await file.close();
+    const reason = error instanceof Error ? error.message : String(error);
+    throw new StartupError("data_unreadable", `${path} cannot be downloaded: ${reason}`);
+  }
+  return { ...backupFile(path, file.fd), [Symbol.asyncDispose]: () => file.close() };
+}
+
+/** Opens the backup of `--restore`. Later starts download nothing, so they do not depend on S3. */
+export async function openRestore(
+  path: string,
+  options: Omit<DownloadOptions, "onProgress"> & { isFirstStart: boolean; logger: Logger },
+): Promise<OpenedBackup> {
+  if (!options.isFirstStart) return openFile(path);
+  let loggedAtMs = performance.now();
+  const onProgress: OnProgress = (_, bytes, totalBytes) => {
+    if (performance.now() - loggedAtMs < PROGRESS_INTERVAL_MS) return;
+    loggedAtMs = performance.now();
+    options.logger("info", "the backup is being downloaded", { bytes, total_bytes: totalBytes });
+  };
+  return openBackup(path, { ...options, onProgress });
+}
+
+/** Restores a backup in memory. Throws if a node could not restore it. */
+export async function verifyBackup(
+  path: string,
+  environment: Environment,
+  onProgress: OnProgress,
+): Promise<VerifiedBackup> {
+  await using backup = await openBackup(path, { environment, folder: tmpdir(), onProgress });
+  const bytes = backup.size();
+  const steps = rehearseRestore(backup);
+  for (let step = steps.next(); ; step = steps.next()) {
+    if (step.done) return { ...step.value, bytes };
+    onProgress("verified", step.value, bytes);
+    // Lets Ctrl-C arrive.
+    await setImmediate();
+  }
+}

@@ -1,0 +1,96 @@
+/** The approximate times of revisions, across restarts, outages and snapshots. */
+import { afterEach, beforeEach, expect, test } from "bun:test";
+import { mkdtempSync, rmSync, statSync, truncateSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import {
+  REVISION_SPANS_MAX,
+  RevisionTimes,
+  type RevisionTimesOptions,
+} from "../../src/actors/revision-times";
+import { logIndex, revision, term } from "../../src/model/types";
+import { DataDirectory } from "../../src/platform/files";
+import { simulate } from "../../src/simulation/simulation";
+import {
+  REVISION_TIMES_FILE,
+  RevisionTimesFile,
+} from "../../src/store/directory/revision-times-file";
+
+let folder = "";
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), "balsa-times-"));
+});
+afterEach(() => rmSync(folder, { recursive: true }));
+
+/** Starts the module with `entries` recovered entries. Its timer never fires. */
+function start(entries = 0) {
+  const now = { estimateMs: 0, wallMs: 0 };
+  const projection = { revision: revision(0), compactedRevision: revision(0) };
+  const times = new RevisionTimes({
+    clock: { wallMs: () => now.wallMs, setTimeout: () => 0, clearTimeout() {} },
+    host: { context: { log: { lastIndex: entries, lastTerm: 1 } } },
+    logger: (_: string, message: string) => expect.unreachable(message),
+    projection,
+    time: now,
+    file: new RevisionTimesFile(new DataDirectory(folder)),
+  } as unknown as RevisionTimesOptions);
+  times.start();
+  const apply = (at: number, timeMs: number, wallMs: number) => {
+    Object.assign(now, { estimateMs: timeMs, wallMs });
+    projection.revision = revision(at);
+    times.onEntryApplied({ index: logIndex(at), term: term(1), timeMs });
+  };
+  return { apply, times, of: (...all: number[]) => all.map((at) => times.wallMsOf(revision(at))) };
+}
+
+test("survives a crash, and dates replayed entries by the time before it", () => {
+  const before = start();
+  before.apply(1, 100, 50_100);
+  before.apply(2, 5000, 55_000);
+  before.apply(3, 5200, 55_200);
+  const after = start(3);
+  for (const [at, timeMs] of [100, 5000, 5200].entries()) after.apply(at + 1, timeMs, 900_000);
+  after.apply(4, 5300, 901_000);
+  expect(after.of(1, 2, 3, 4, 5)).toEqual([50_100, 55_000, 55_000, 901_000, null]);
+});
+
+test("keeps the records before a damaged one", () => {
+  const before = start();
+  for (const at of [1, 2, 3]) before.apply(at, at * 2000, at * 2000);
+  const path = join(folder, REVISION_TIMES_FILE);
+  truncateSync(path, statSync(path).size - 3);
+  expect(start().of(1, 2, 3)).toEqual([2000, 4000, null]);
+});
+
+test("has no time for entries from before its first start, or from a snapshot", () => {
+  const { apply, of, times } = start(1);
+  apply(1, 100, 900_000);
+  times.onInstalled(revision(5));
+  apply(5, 200, 900_000);
+  apply(6, 300, 900_100);
+  expect(of(1, 4, 5, 6)).toEqual([null, null, null, 900_100]);
+});
+
+test("bounds its file by making old times less precise", () => {
+  const { apply } = start();
+  const last = REVISION_SPANS_MAX + 10;
+  for (let at = 1; at <= last; at++) apply(at, at * 1000, at * 1000);
+  expect(start().of(1, 2, 3, last)).toEqual([1000, 1000, 3000, last * 1000]);
+  expect(statSync(join(folder, REVISION_TIMES_FILE)).size).toBeLessThan(40 * REVISION_SPANS_MAX);
+});
+
+test("a follower that catches up reports when a write happened, also after an outage", () => {
+  const kit = simulate({ seed: 1, nodes: 3 });
+  kit.set("key", "first").wait();
+  for (const node of kit.nodes) kit.kill(node);
+  kit.run(3_600_000);
+  for (const id of [1, 2]) kit.boot(id);
+  kit.leader();
+  const written = kit.set("key", "second").wait();
+  const writtenAtMs = kit.leader().wallMs;
+  kit.run(4000);
+  kit.boot(3);
+  kit.until(() => kit.textAt(3, "key") === "second");
+  const wallMs = kit.node(3).running?.actor.parts.revisionTimes.wallMsOf(written.revision);
+  expect(Math.abs((wallMs ?? 0) - writtenAtMs)).toBeLessThan(500);
+});

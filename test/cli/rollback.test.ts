@@ -1,0 +1,167 @@
+/** `balsa rollback`, `balsa backup --revision` and `balsa backup verify`. */
+import { afterAll, describe, expect, test } from "bun:test";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { TestCli } from "./command-line";
+
+/** Runs each branch as one transaction, and so creates one revision for each. */
+async function write(cli: TestCli, ...branches: readonly (string | readonly object[])[]) {
+  for (const branch of branches) {
+    const input = `{"then":${typeof branch === "string" ? branch : JSON.stringify(branch)}}`;
+    expect(await cli.run(["txn"], { input })).toMatchObject({ code: 0, err: "" });
+  }
+  return cli;
+}
+
+const sets = (values: Record<string, unknown>) =>
+  Object.entries(values).map(([set, value]) => ({ set, value }));
+const contents = (cli: TestCli) =>
+  Object.fromEntries([...cli.node.items].map(([key, { value }]) => [key, value]));
+const TO_FIRST = ["rollback", "--prefix", "a/", "--to-revision", "1"];
+
+const damaged = () =>
+  write(new TestCli(), sets({ "a/gone": 1, "a/kept": 2, "a/set": 3, b: 4 }), [
+    { delete: "a/gone" },
+    ...sets({ "a/new": 5, "a/set": 6, b: 7 }),
+  ]);
+
+describe("rollback", () => {
+  test("previews without writing", async () => {
+    const cli = await damaged();
+    const before = contents(cli);
+    expect((await cli.run(TO_FIRST)).out).toBe(
+      "ACTION  KEY     OLD VALUE\ncreate  a/gone  1\ndelete  a/new   -\nupdate  a/set   3\n\n" +
+        "create: 1, delete: 1, update: 1\n" +
+        "Nothing was written. To apply this preview, add --from-revision 2 --yes\n",
+    );
+    expect(contents(cli)).toEqual(before);
+  });
+
+  test("restores only the prefix, as new writes, and only once", async () => {
+    const cli = await damaged();
+    const { code, out } = await cli.run([...TO_FIRST, "--yes"]);
+    expect([code, out]).toEqual([0, expect.stringContaining("Rolled back at revision 3.")]);
+    expect((await cli.json(["list"])).out.items).toMatchObject([
+      { key: "a/gone", value: 1, mod_revision: 3 },
+      { key: "a/kept", value: 2, mod_revision: 1 },
+      { key: "a/set", value: 3, mod_revision: 3 },
+      { key: "b", value: 7 },
+    ]);
+    expect((await cli.run([...TO_FIRST, "--yes"])).out).toBe("no key differs from revision 1\n");
+  });
+
+  test("keeps and reports keys that were written after the preview", async () => {
+    const cli = await write(await damaged(), sets({ "a/gone": 8, "a/new": 9, "a/late": 10 }));
+    const { code, out } = await cli.json([...TO_FIRST, "--from-revision", "2", "--yes"]);
+    expect(code).toBe(1);
+    expect(out.keys).toEqual([
+      { key: "a/gone", action: "conflict" },
+      { key: "a/new", action: "conflict" },
+      { key: "a/set", action: "update" },
+    ]);
+    const values = (await cli.json(["list", "a/"])).out.items.map(({ value }: never) => value);
+    expect(values).toEqual([8, 2, 10, 9, 3]);
+  });
+
+  test("restores JSON, bytes and binary keys exactly", async () => {
+    const cli = await write(
+      new TestCli(),
+      '[{"set":"a/json","value":{"2":1.0,"1":[-0]}},{"set":"a/null","value":null},' +
+        '{"set":"a/\u{1F600}","value":"1"},{"set":"a/\uFF21","value":1},' +
+        '{"set":"YS//","key_encoding":"base64","value":"/wA=","encoding":"base64"}]',
+    );
+    const before = contents(cli);
+    await write(cli, [{ delete_prefix: "a/" }], sets({ "a/\u{1F600}": 1 }));
+    expect((await cli.run([...TO_FIRST, "--yes"])).code).toBe(0);
+    expect(contents(cli)).toEqual(before);
+  });
+
+  test("restores more keys and bytes than a page or a transaction holds", async () => {
+    const many = Array.from({ length: 9 }, (_, group) =>
+      Array.from({ length: 128 }, (_, at) => ({ set: `a/${group}/${at}`, value: at })),
+    );
+    const large = [1, 2, 3].map((at) => sets({ [`a/large/${at}`]: "x".repeat(600_000) }));
+    const cli = await write(new TestCli(), ...many, ...large);
+    const before = contents(cli);
+    await write(cli, [{ delete_prefix: "a/" }]);
+    const args = ["rollback", "--prefix", "", "--to-revision", "12"];
+    expect((await cli.run(args)).out).toContain("and 1105 more; --json lists all");
+    expect((await cli.run([...args, "--yes"])).code).toBe(0);
+    expect(contents(cli)).toEqual(before);
+  });
+
+  test("skips leased and expired keys, and keeps the expiry time of the others", async () => {
+    const cli = new TestCli();
+    const { lease } = (await cli.json(["lease", "grant", "1m"])).out;
+    await write(
+      cli,
+      [
+        { set: "a/lock", value: 1, lease },
+        { set: "a/long", value: 1, ttl: "60s" },
+        { set: "a/short", value: 1, ttl: "1s" },
+      ],
+      [{ delete_prefix: "a/" }],
+      [{ set: "a/worker", value: 1, lease }],
+    );
+    cli.node.run(5000);
+    const { code, out } = await cli.json([...TO_FIRST, "--yes"]);
+    expect(code).toBe(0);
+    const actions = out.keys.map(({ action }: never) => action);
+    expect(actions).toEqual(["leased", "create", "expired", "leased"]);
+    const [long, ...others] = (await cli.json(["list"])).out.items;
+    expect(others).toMatchObject([{ key: "a/worker" }]);
+    expect(long.expires_in_ms).toBeWithin(50_000, 55_500);
+  });
+
+  test("rejects a revision that is compacted or in the future, and a missing prefix", async () => {
+    const cli = await damaged();
+    await cli.run(["compact", "2"]);
+    expect(await cli.json([...TO_FIRST, "--yes"])).toMatchObject({ err: { code: "compacted" } });
+    expect((await cli.run(["rollback", "--prefix", "a/", "--to-revision", "9"])).code).toBe(2);
+    expect((await cli.run(["rollback", "--to-revision", "2", "--yes"])).code).toBe(2);
+  });
+});
+
+describe("backup at a revision, and verify", () => {
+  const folder = mkdtempSync(join(tmpdir(), "balsa-verify-"));
+  afterAll(() => rmSync(folder, { recursive: true }));
+
+  test("has the keys of that revision, except those whose lease has ended", async () => {
+    const cli = new TestCli();
+    const grant = async () => (await cli.json(["lease", "grant", "1m"])).out.lease;
+    const [alive, ended] = [await grant(), await grant()];
+    const leased = [alive, ended].map((lease) => ({ set: `a/${lease}`, value: 1, lease }));
+    await write(cli, [...leased, { set: "a/ttl", value: 1, ttl: "1h" }], [{ delete_prefix: "a/" }]);
+    await cli.run(["lease", "revoke", ended]);
+    const file = join(folder, "past.backup");
+    expect((await cli.json(["backup", file, "--revision", "1"])).out.revision).toBe(1);
+    expect((await cli.run(["backup", "verify", file])).out).toBe(
+      `${file} restores 2 keys at revision 1\n`,
+    );
+    await cli.run(["compact", "2"]);
+    const late = await cli.json(["backup", `${file}.2`, "--revision", "1"]);
+    expect(late).toMatchObject({ code: 1, err: { code: "compacted" } });
+  });
+
+  test("fails for a damaged, cut or missing file, and for S3 without credentials", async () => {
+    const cli = await damaged();
+    const file = join(folder, "whole.backup");
+    await cli.run(["backup", file]);
+    expect((await cli.json(["backup", "verify", file])).out).toMatchObject({
+      keys: 4,
+      revision: 2,
+    });
+    const bytes = readFileSync(file);
+    const flipped = bytes.map((byte, at) => (at === 200 ? byte ^ 1 : byte));
+    for (const broken of [flipped, bytes.subarray(0, -17), ""]) {
+      writeFileSync(file, broken);
+      const { code, err } = await cli.run(["backup", "verify", file]);
+      expect([code, err]).toEqual([1, expect.stringContaining("damaged at byte")]);
+    }
+    expect((await cli.run(["backup", "verify", `${file}.none`])).err).toContain("cannot be read");
+    const environment = { S3_ENDPOINT: "http://127.0.0.1:1" };
+    const { err } = await cli.run(["backup", "verify", "s3://bucket/file"], { environment });
+    expect(err).toContain("S3_ACCESS_KEY_ID");
+  });
+});
