@@ -19,7 +19,6 @@ const EQUIVALENTS: readonly (readonly [etcd: string, balsa: string, peerLabel?: 
     // There is no database file. The sync of the log is the only commit to disk that writes wait for.
     ["etcd_disk_backend_commit_duration_seconds", "balsa_log_sync_duration_seconds"],
     ["etcd_debugging_mvcc_keys_total", "balsa_keys"],
-    ["etcd_debugging_mvcc_current_revision", "balsa_revision"],
     ["etcd_debugging_mvcc_watcher_total", "balsa_watches"],
     ["etcd_network_peer_round_trip_time_seconds", "balsa_peer_round_trip_seconds", "To"],
     ["etcd_network_peer_sent_bytes_total", "balsa_peer_sent_bytes_total", "To"],

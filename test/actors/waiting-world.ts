@@ -27,6 +27,7 @@ export function waitingWorld(limits: Partial<NodeLimits> = {}) {
   const logged: LogFacts[] = [];
   const world = {
     logged,
+    timings: new RequestTimings(clock, (_, message, facts) => logged.push({ message, ...facts })),
     clock,
     deadlines,
     limits: { ...defaultLimits, ...limits },
@@ -57,7 +58,7 @@ export function waitingWorld(limits: Partial<NodeLimits> = {}) {
     deadlines,
     limits: world.limits,
     requests: world.requests,
-    timings: new RequestTimings(clock, (_, message, facts) => logged.push({ message, ...facts })),
+    timings: world.timings,
     route: () => world.route,
     describeNoLeader: () => "2 voters needed, 1 reachable",
   };

@@ -58,7 +58,7 @@ describe("a command line", () => {
       heartbeatIntervalMs: 100,
       historyAgeMs: 3_600_000,
       historyBytes: 256 * 1024 * 1024,
-      ...{ logLevel: "info", auditLog: null, disablesAccounts: false },
+      ...{ logLevel: "info", logFormat: "text", auditLog: null, disablesAccounts: false },
     });
   });
 
