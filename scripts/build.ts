@@ -7,6 +7,8 @@ import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } fr
 import { join } from "node:path";
 import type { BunPlugin } from "bun";
 import packageJson from "../package.json";
+import { COMMIT_FILE } from "../src/program/version";
+import { sourceCommit } from "./source-commit";
 
 const root = join(import.meta.dir, "..");
 const folder = join(root, "dist/client");
@@ -117,3 +119,4 @@ for (const entry of entries) {
 await Promise.all([buildScripts(), buildTypes()]);
 writeManifest();
 writeManual();
+writeFileSync(join(root, COMMIT_FILE), `${sourceCommit(root)}\n`);
