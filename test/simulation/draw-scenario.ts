@@ -15,6 +15,7 @@ import { apiRequest } from "./actions/api-request";
 import { changeRights } from "./actions/change-rights";
 import { clientFault } from "./actions/client-fault";
 import { sessionWriter } from "./actions/session-writer";
+import { ttlClient } from "./actions/ttl-client";
 import { upgrade } from "./actions/upgrade";
 import { useAccount } from "./actions/use-account";
 import { wrongClock } from "./actions/wrong-clock";
@@ -72,6 +73,7 @@ export function drawScenario(seed: string): Scenario {
   const all = [...actions, ...memberChanges, ...upgrades, ...coordination, ...access, ...clients];
   all.push(drawSessionWriter(random.fork("sessions"), { setup, id: all.length }, pace));
   all.push(...drawBatches(random.fork("batches"), { setup, id: all.length }, pace));
+  all.push(drawTtlClient(random.fork("ttls"), { setup, id: all.length }, pace));
   return {
     seed,
     setup,
@@ -183,6 +185,11 @@ function drawClients(random: Seeded, { id, setup }: Plan, { durationMs }: Pace):
 function drawSessionWriter(random: Seeded, plan: Plan, { durationMs }: Pace): Action {
   const atMs = Math.round(random.between(0, durationMs / 3));
   return { id: plan.id, atMs, kind: sessionWriter.name, params: sessionWriter.draw(random, plan) };
+}
+
+function drawTtlClient(random: Seeded, plan: Plan, { durationMs }: Pace): Action {
+  const atMs = Math.round(random.between(0, durationMs / 2));
+  return { id: plan.id, atMs, kind: ttlClient.name, params: ttlClient.draw(random, plan) };
 }
 
 /** Every run has concurrent calls of the production client, which it sends in batches. */

@@ -34,6 +34,7 @@ const smallLimits = {
   watchStallMs: 2000,
   leasesExpiredMax: 1,
   leaseKeysExpiredMax: 2,
+  keysExpiredMax: 2,
 } as const;
 
 /** So short that the leader compacts constantly. */

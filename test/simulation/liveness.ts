@@ -84,6 +84,7 @@ export function checkLiveness(run: Run, chosen?: Core): void {
   cluster.run(Math.max(0, healedMs + SLOW_SYNC_MS_MAX - cluster.clock.nowMs));
   run.watchers.checkDelivered(core);
   run.leaseHolders.checkExpired();
+  run.ttlClients.checkExpired();
   run.accountHolders.checkRights(core);
   run.sessionWriters.checkProgress(core);
   // Each of these two leaves the core damaged.

@@ -232,6 +232,13 @@ const marks: Readonly<Record<string, Mark>> = {
   "a session had expired": sometimesApplied(
     (result) => result.kind === "refused" && result.reason === "sessionExpired",
   ),
+  "a key expired": sometimesApplied(
+    ({ index, kind }, _, { order }) =>
+      kind === "revoked" && order.model.expected(index)?.command?.op === "expireKeys",
+  ),
+  "a counter was incremented or a key touched": sometimesApplied(
+    (result) => result.kind === "txn" && result.returned !== undefined,
+  ),
   "history was compacted": sometimesApplied(({ kind }) => kind === "compacted"),
   "an append failed on a full disk": (reach, { cluster }) => ({
     onEvent() {

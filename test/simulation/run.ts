@@ -28,6 +28,7 @@ import { WantedChanges } from "./requested-changes";
 import type { Action, Scenario, Target } from "./scenario";
 import { SessionWriters } from "./session-writers";
 import { FAILS_ON_STEP_DOWN, watchSteppedDown } from "./step-down-responses";
+import { TtlClients } from "./ttl-clients";
 import { Watchers } from "./watchers";
 import { WrongCopies } from "./wrong-copies";
 
@@ -51,6 +52,7 @@ export class Run implements World {
   readonly operators: Operators;
   readonly watchers = new Watchers(this);
   readonly leaseHolders = new LeaseHolders(this);
+  readonly ttlClients = new TtlClients(this);
   readonly accountHolders: AccountHolders;
   readonly lockClients: LockClients;
   /** Nodes whose disks have hung: only a restart frees them. */
@@ -115,6 +117,7 @@ export class Run implements World {
     for (const { observer } of [this.watchers, this.leaseHolders, this.accountHolders]) {
       this.cluster.observe(observer);
     }
+    this.cluster.observe(this.ttlClients.observer);
     this.lockClients = new LockClients(this);
     this.operators = new Operators(this);
     this.cluster.observe(this.operators.observer);

@@ -52,6 +52,7 @@ import { snapshot } from "./snapshot";
 import { stop } from "./stop";
 import { transact } from "./transact";
 import { transfer } from "./transfer";
+import { ttlClient } from "./ttl-client";
 import { uncommittedChange } from "./uncommitted-change";
 import { unknownPeer } from "./unknown-peer";
 import { upgrade } from "./upgrade";
@@ -122,4 +123,5 @@ export const actionKinds: readonly ActionKind[] = [
   apiBatch,
   clientFault,
   sessionWriter,
+  ttlClient,
 ];
