@@ -1,0 +1,216 @@
+/**
+ * Hosts the enrollment machine for the life of a process. While the node is not a member, it owns
+ * the peer port. It tells its owner when to start the node, and when to stop it again.
+ */
+import type { SnapshotFrom } from "xstate";
+import { sha256 } from "../../base/sha256";
+import {
+  type EnrollmentEffect,
+  type EnrollmentEvent,
+  enrollmentMachine,
+} from "../../machines/enrollment/enrollment.machine";
+import type { Admission, Answer, Survey } from "../../machines/enrollment/survey";
+import type { InquiryReply, ListedPeer, Naming } from "../../model/enrollment";
+import type { Address, NodeId } from "../../model/types";
+import { readIdentity } from "../../store/directory/identity";
+import { hasNodeData, whileLocked } from "../../store/directory/open-store";
+import { finishSettingAside, setAside } from "../../store/directory/set-aside";
+import type { FileSystem } from "../../store/ports";
+import { inquire, serveInquiries } from "../links/inquiries";
+import type { LinkEnvironment } from "../links/link-environment";
+import type { Logger } from "../logger";
+import { hostMachine, type MachineHost } from "../machine-host";
+import type { Cause, MachineWatch } from "../machine-watch";
+import { ENROLL_TIMEOUT_MS, type Roster } from "./roster";
+
+/** The steps before a node runs are passed to its observer afterwards, up to this many. */
+const EARLY_STEPS_MAX = 32;
+
+export interface EnrollmentOptions {
+  readonly naming: Naming;
+  /** The listen address of the peer port. */
+  readonly listen: Address;
+  /** Settings besides the peer list on which all founders must agree. */
+  readonly sharedSettings: readonly (string | boolean)[];
+  /** Authorizes the enrollment while accounts are on. */
+  readonly token: string | null;
+  /** 96 random bits in hex. */
+  readonly diskSeed: string;
+  readonly files: FileSystem;
+  readonly links: LinkEnvironment;
+  readonly logger: Logger;
+  /** Replaces the machine, so that tests can override its rules. */
+  readonly machine?: typeof enrollmentMachine | undefined;
+  /** Must start the node and then call `onNodeStarted`. Without an admission, it has data. */
+  startNode(nodeId: NodeId, admission: Admission | null): void;
+  /** Must stop the node, starting with Raft, and call back when its ports and files are closed. */
+  stopNode(done: () => void): void;
+  /** Called when the reason why the node is not a member changes. */
+  onWaiting(reason: string): void;
+}
+
+type Step = readonly [SnapshotFrom<typeof enrollmentMachine>, Cause<EnrollmentEvent>];
+
+export class Enrollment {
+  readonly #options: EnrollmentOptions;
+  #machine: MachineHost<typeof enrollmentMachine> | null = null;
+  #node: { readonly roster: Roster; readonly watch: MachineWatch | null } | null = null;
+  #earlySteps: Step[] = [];
+  #closePort: () => void = () => {};
+  #reportedReason = "";
+
+  constructor(options: EnrollmentOptions) {
+    this.#options = options;
+  }
+
+  /** Throws a `StartupError` if the data directory or the peer port cannot be used. */
+  start(): void {
+    const { diskSeed, files, links, naming, sharedSettings } = this.#options;
+    const hasData = whileLocked(files, () => {
+      finishSettingAside(files);
+      return hasNodeData(files);
+    });
+    const plan = sha256(JSON.stringify([naming.peers, sharedSettings]));
+    this.#machine = hostMachine(this.#options.machine ?? enrollmentMachine, {
+      id: "enrollment",
+      input: { naming, plan, diskSeed, hasData },
+      clock: links.clock,
+      perform: (effect) => this.#perform(effect),
+      watch: (snapshot, cause) => this.#observe([snapshot, cause]),
+    });
+  }
+
+  stop(): void {
+    this.#machine?.stop();
+    this.#machine = null;
+    this.#closePort();
+  }
+
+  onNodeStarted(roster: Roster, watch: MachineWatch | null): void {
+    this.#node = { roster, watch };
+    for (const step of this.#earlySteps.splice(0)) this.#observe(step);
+    this.#send({ type: "node.started", unformed: roster.unformedFounders() });
+  }
+
+  /**
+   * Returns whether the node will apply again. One that was removed while it took part in the
+   * cluster does not, because an operator has asked for that.
+   */
+  onNodeRemoved(): boolean {
+    const roster = this.#node?.roster;
+    if (roster === undefined || roster.hadLeaderRecently()) return false;
+    this.#send({ type: "node.removed", clusterId: roster.state().clusterId });
+    return true;
+  }
+
+  #send(event: EnrollmentEvent): void {
+    this.#machine?.send(event);
+  }
+
+  #observe(step: Step): void {
+    if (this.#node !== null) this.#node.watch?.enrollment?.(...step);
+    else this.#earlySteps = [...this.#earlySteps, step].slice(-EARLY_STEPS_MAX);
+  }
+
+  #perform(effect: EnrollmentEffect): void {
+    switch (effect.type) {
+      case "listen":
+        this.#listen();
+        break;
+      case "survey":
+        this.#survey((survey) => this.#send({ type: "survey.completed", survey }));
+        break;
+      case "checkFounders":
+        this.#checkFounders();
+        break;
+      case "enroll":
+        this.#enroll(effect.sponsor, effect.replaces);
+        break;
+      case "report":
+        this.#report(effect.reason);
+        break;
+      case "startNode":
+        this.#startNode(effect.admission);
+        break;
+      case "stopNode":
+        this.#node = null;
+        this.#options.stopNode(() => this.#send({ type: "node.stopped" }));
+        break;
+    }
+  }
+
+  #listen(): void {
+    const { links, listen, logger } = this.#options;
+    this.#closePort = serveInquiries(links, listen, {
+      onInquiry: (_, reply) => reply(this.#state()),
+      onFault: (address, fault) => logger("warn", "a link failed", { address, fault }),
+    });
+  }
+
+  #state(): InquiryReply {
+    if (this.#machine === null) return { kind: "failed", reason: "it is stopping" };
+    const { diskId, formerCluster, naming, plan, pledge } = this.#machine.snapshot().context;
+    const { name } = naming;
+    return formerCluster === null
+      ? { kind: "empty", name, diskId, plan, pledge }
+      : { kind: "removed", name, diskId, clusterId: formerCluster };
+  }
+
+  #survey(done: (survey: Survey) => void): void {
+    const { links, naming } = this.#options;
+    const { address, name, peers } = naming;
+    const timeoutMs = links.limits.connection.handshakeTimeoutMs;
+    const answers = new Map<ListedPeer, Answer>();
+    for (const to of peers) {
+      inquire(links, { to, inquiry: { kind: "state", name, address }, timeoutMs }, (reply) => {
+        answers.set(to, { ...to, reply });
+        if (answers.size === peers.length) done(peers.flatMap((peer) => answers.get(peer) ?? []));
+      });
+    }
+  }
+
+  #checkFounders(): void {
+    const report = (survey: Survey) => {
+      const unformed = this.#node?.roster.unformedFounders() ?? null;
+      this.#send({ type: "founders.checked", survey, unformed });
+    };
+    if (this.#node?.roster.unformedFounders()) this.#survey(report);
+    else report([]);
+  }
+
+  #enroll(to: ListedPeer, replaces: NodeId | null): void {
+    const { links, naming, token } = this.#options;
+    const state = this.#state();
+    if (state.kind === "failed") return;
+    const { address, name } = naming;
+    const { diskId } = state;
+    const inquiry = { kind: "enroll", name, address, diskId, replaces, token } as const;
+    const timeoutMs = ENROLL_TIMEOUT_MS + links.limits.connection.handshakeTimeoutMs;
+    const action = replaces === null ? "add this node" : `replace node ${replaces} with this node`;
+    inquire(links, { to, inquiry, timeoutMs }, (reply) => {
+      if (reply.kind === "member") return this.#send({ type: "enrollment.committed" });
+      const cause = reply.kind === "failed" ? reply.reason : "it is no longer a member";
+      this.#send({ type: "enrollment.failed", reason: `${to.name} cannot ${action}: ${cause}` });
+    });
+  }
+
+  #report(reason: string): void {
+    if (reason === this.#reportedReason) return;
+    this.#reportedReason = reason;
+    this.#options.logger("warn", `waiting to become a member: ${reason}`);
+    this.#options.onWaiting(reason);
+  }
+
+  #startNode(admission: Admission | null): void {
+    const { files, logger, startNode } = this.#options;
+    this.#closePort();
+    this.#closePort = () => {};
+    this.#reportedReason = "";
+    if (admission !== null) {
+      const action = admission.clusterId === null ? "founding a" : "joining the";
+      logger("info", `${action} cluster as node ${admission.nodeId}`);
+      whileLocked(files, () => setAside(files));
+    }
+    startNode(admission?.nodeId ?? readIdentity(files).nodeId, admission);
+  }
+}

@@ -1,0 +1,186 @@
+/**
+ * The part of enrollment that runs in every member. It answers inquiries. On the leader, it also
+ * records the names that members announce, and removes members that are absent and unlisted.
+ */
+import { configurationAt } from "../../machines/raft/context";
+import type { Inquiry, InquiryReply, MemberState, Naming } from "../../model/enrollment";
+import { RequestError } from "../../model/errors";
+import { NAMES_LEVEL } from "../../model/levels";
+import type { Hello } from "../../model/messages";
+import {
+  type Configuration,
+  type Member,
+  type MembershipChange,
+  membersOf,
+  type NodeId,
+} from "../../model/types";
+import type { KvProjection } from "../../store/kv/kv-projection";
+import type { Identity } from "../../store/ports";
+import type { Clock } from "../clock";
+import type { Logger } from "../logger";
+import type { ClusterView } from "../members/cluster-view";
+import type { MemberChanges } from "../members/member-changes";
+import { every, type Interval, type Module } from "../module";
+import type { RaftHost, RoleStatus } from "../raft-host";
+
+/** How long a member tries to commit an enrollment. It is below the timeout of a handshake. */
+export const ENROLL_TIMEOUT_MS = 3_000;
+/** How long an unlisted member must be absent before the leader removes it. */
+export const ABSENCE_MS = 10_000;
+const CHECK_MS = 500;
+
+/** Authorizes a change with the applicant's token and submits it. Calls back with any error. */
+export type SubmitEnrollment = (
+  request: { readonly change: MembershipChange; readonly token: string | null },
+  done: (error: RequestError | null) => void,
+) => void;
+
+export interface RosterOptions {
+  readonly naming: Naming | null;
+  readonly identity: Pick<Identity, "diskId" | "founders" | "nodeId">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly changes: Pick<MemberChanges, "inFlight" | "submit">;
+  readonly host: Pick<RaftHost, "configuration" | "context" | "hasLeader" | "isServing">;
+  readonly projection: Pick<KvProjection, "isRestoring" | "level">;
+  readonly view: Pick<ClusterView, "clusterId" | "isConnected" | "isHealthy">;
+}
+
+export class Roster implements Module {
+  readonly #options: RosterOptions;
+  readonly #interval: Interval;
+  /** What each peer announced in its latest handshake. */
+  readonly #announced = new Map<NodeId, Hello["naming"]>();
+  /** When this leader first found each absent member to be absent. */
+  #absentSinceMs = new Map<NodeId, number>();
+  #knowsLeader = false;
+  #leaderLostMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: RosterOptions) {
+    this.#options = options;
+    this.#interval = every(options.clock, CHECK_MS, () => this.#check());
+    this.#announced.set(options.identity.nodeId, announce(options.naming));
+  }
+
+  /** A node without a name starts its timer only when it meets one that has a name. */
+  start(): void {
+    if (this.#options.naming !== null) this.#interval.start();
+  }
+
+  stop(): void {
+    this.#interval.stop();
+  }
+
+  onPeerHello({ naming, nodeId }: Hello): void {
+    this.#announced.set(nodeId, naming);
+    if (naming !== undefined) this.#interval.start();
+  }
+
+  onRoleChanged({ leaderId }: RoleStatus): void {
+    if (this.#knowsLeader) this.#leaderLostMs = this.#options.clock.nowMs();
+    this.#knowsLeader = leaderId !== null;
+  }
+
+  /** If so, this node cannot have been removed for its absence. */
+  hadLeaderRecently(): boolean {
+    return this.#knowsLeader || this.#options.clock.nowMs() - this.#leaderLostMs < ABSENCE_MS / 2;
+  }
+
+  /** Whether all members can read names and the changes that go with them. */
+  get supportsNames(): boolean {
+    const { identity, projection } = this.#options;
+    return projection.level >= NAMES_LEVEL || identity.founders.voters.some(({ name }) => name);
+  }
+
+  /** Returns the founders if this node is one of them by name and has received no entry yet. */
+  unformedFounders(): Configuration | null {
+    const { host, identity, projection } = this.#options;
+    const { log, snapshot } = host.context;
+    const initialIndex = projection.isRestoring ? snapshot?.lastIndex : 0;
+    const isFounder = identity.founders.voters.some(({ diskId }) => diskId === identity.diskId);
+    return isFounder && log.lastIndex === initialIndex ? identity.founders : null;
+  }
+
+  state(): MemberState {
+    const { host, identity, view } = this.#options;
+    const { configuration, index } = configurationAt(host.context, host.context.commitIndex);
+    return {
+      kind: "member",
+      nodeId: identity.nodeId,
+      diskId: identity.diskId,
+      clusterId: view.clusterId,
+      hasLeader: host.hasLeader,
+      founders: identity.founders,
+      committed: { ...configuration, removed: [] },
+      committedIndex: index,
+    };
+  }
+
+  answer(inquiry: Inquiry, submit: SubmitEnrollment, reply: (reply: InquiryReply) => void): void {
+    if (inquiry.kind === "state") {
+      reply(this.state());
+    } else if (this.supportsNames) {
+      const { address: peerAddress, diskId, name, replaces, token } = inquiry;
+      const change = { kind: "enroll", name, peerAddress, diskId, replaces } as const;
+      submit({ change, token }, (error) =>
+        reply(error === null ? this.state() : { kind: "failed", reason: describeError(error) }),
+      );
+    } else {
+      const reason = `names need command level ${NAMES_LEVEL}: finish the upgrade of all members`;
+      reply({ kind: "failed", reason });
+    }
+  }
+
+  #check(): void {
+    const { changes, clock, host, view } = this.#options;
+    const members = host.isServing ? membersOf(host.configuration) : [];
+    const absent = members.filter(({ id }) => !view.isHealthy(id) && !view.isConnected(id));
+    const since = this.#absentSinceMs;
+    this.#absentSinceMs = new Map(absent.map(({ id }) => [id, since.get(id) ?? clock.nowMs()]));
+    if (!this.supportsNames || changes.inFlight > 0) return;
+    for (const { id, name: recorded } of members) {
+      const name = this.#announced.get(id)?.name;
+      if (recorded !== undefined || name === undefined) continue;
+      if (members.some((other) => other.name === name)) continue;
+      this.#submit({ kind: "name", id, name }, `node ${id} is now named ${name}`);
+      return;
+    }
+    const obsolete = absent.find((member) => this.#isObsolete(member, members));
+    if (obsolete === undefined) return;
+    const { id, name } = obsolete;
+    const message = `removed ${name} (node ${id}): it is absent, and no running member lists it`;
+    this.#submit({ kind: "remove", id, force: false }, message);
+  }
+
+  /** One list that has the name is enough to keep a member, so a stale list removes nobody. */
+  #isObsolete({ id, name }: Member, members: readonly Member[]): boolean {
+    const { clock, naming } = this.#options;
+    const absentMs = clock.nowMs() - (this.#absentSinceMs.get(id) ?? clock.nowMs());
+    if (naming === null || name === undefined || absentMs < ABSENCE_MS) return false;
+    return members
+      .filter((other) => !this.#absentSinceMs.has(other.id))
+      .every((other) => !this.#announced.get(other.id)?.listed.includes(name));
+  }
+
+  /** A change that fails is submitted again by a later check. */
+  #submit(change: MembershipChange, message: string): void {
+    const { changes, logger } = this.#options;
+    changes.submit({
+      change,
+      origin: "leader",
+      timeoutMs: ENROLL_TIMEOUT_MS,
+      settle: (result) => {
+        if (!(result instanceof RequestError)) logger("info", message);
+      },
+    });
+  }
+}
+
+/** The name and list that a node announces in its handshakes. */
+export const announce = (naming: Naming | null): Hello["naming"] =>
+  naming === null ? undefined : { name: naming.name, listed: naming.peers.map(({ name }) => name) };
+
+const describeError = ({ code, message }: RequestError): string =>
+  code === "unauthenticated" || code === "forbidden"
+    ? `accounts are on, so BALSA_TOKEN must be a token with the right to operate (${message})`
+    : message;

@@ -1,0 +1,267 @@
+/**
+ * State machine that makes a named node a member. A node without data asks its listed peers, and
+ * then founds a cluster, joins one, or replaces its former self. It takes no part in Raft until a
+ * committed configuration binds a member ID to its new disk ID.
+ */
+import { assertEvent, assign, emit, setup } from "xstate";
+import { assert } from "../../base/assert";
+import type { ListedPeer, Naming } from "../../model/enrollment";
+import {
+  type ClusterId,
+  type Configuration,
+  type DiskId,
+  diskId,
+  type NodeId,
+} from "../../model/types";
+import { ignoring } from "../ignoring";
+import {
+  type Admission,
+  type Applicant,
+  describeObstacle,
+  findAdmission,
+  findFormerSelf,
+  findFounders,
+  findSponsor,
+  hasLostFounders,
+  hasRival,
+  pledgeFor,
+  pledgesIn,
+  type Survey,
+} from "./survey";
+
+/** The pause between surveys while the node waits, and while the founders agree. */
+const RETRY_MS = 500;
+const AGREEMENT_MS = 100;
+/** How often a founder with an empty log checks that its cluster can still form. */
+const FORMING_CHECK_MS = 2_000;
+
+export interface EnrollmentInput {
+  readonly naming: Naming;
+  readonly plan: string;
+  /** 96 random bits in hex. The process derives its disk IDs from them. */
+  readonly diskSeed: string;
+  readonly hasData: boolean;
+}
+
+export interface EnrollmentContext extends Applicant, EnrollmentInput {
+  /** The number of disk IDs that this process has given up. */
+  readonly renewals: number;
+  readonly survey: Survey;
+  /** Null if the node starts from its stored identity. */
+  readonly admission: Admission | null;
+  /** Why the node is not a member, or how it became one. */
+  readonly reason: string;
+}
+
+export type EnrollmentEvent =
+  | { readonly type: "survey.completed"; readonly survey: Survey }
+  | { readonly type: "enrollment.committed" }
+  | { readonly type: "enrollment.failed"; readonly reason: string }
+  /** `unformed` has the founders if this node is one of them and its log is empty. */
+  | { readonly type: "node.started"; readonly unformed: Configuration | null }
+  | {
+      readonly type: "founders.checked";
+      readonly survey: Survey;
+      readonly unformed: Configuration | null;
+    }
+  /** The cluster removed this node while it was away. */
+  | { readonly type: "node.removed"; readonly clusterId: ClusterId }
+  | { readonly type: "node.stopped" };
+
+export type EnrollmentEffect =
+  /** Opens the peer port, to answer the inquiries of other nodes. */
+  | { readonly type: "listen" }
+  | { readonly type: "survey" }
+  | { readonly type: "checkFounders" }
+  | { readonly type: "enroll"; readonly sponsor: ListedPeer; readonly replaces: NodeId | null }
+  | { readonly type: "report"; readonly reason: string }
+  /** With an admission, any earlier data is set aside first. */
+  | { readonly type: "startNode"; readonly admission: Admission | null }
+  | { readonly type: "stopNode" };
+
+type Args = { readonly context: EnrollmentContext };
+
+const diskIdOf = (seed: string, renewals: number): DiskId =>
+  diskId(seed + renewals.toString(16).padStart(8, "0"));
+
+/** The pledge for the founders of the last survey, or null if not all peers are empty. */
+function proposedPledge({ context }: Args): string | null {
+  const founders = findFounders(context.survey, context);
+  return founders && pledgeFor(founders);
+}
+
+const enrollmentSetup = setup({
+  types: {
+    context: {} as EnrollmentContext,
+    events: {} as EnrollmentEvent,
+    emitted: {} as EnrollmentEffect,
+    input: {} as EnrollmentInput,
+  },
+  delays: { retryDelay: RETRY_MS, agreementDelay: AGREEMENT_MS, formingDelay: FORMING_CHECK_MS },
+  guards: {
+    hasData: ({ context }) => context.hasData,
+    isAdmitted: ({ context }) => findAdmission(context.survey, context) !== null,
+    hasRival: ({ context }) => hasRival(context.survey, context),
+    isNameTaken: ({ context }) => findFormerSelf(context.survey, context) !== null,
+    hasCluster: ({ context }) => findSponsor(context.survey, context) !== null,
+    areAllEmpty: (args) => proposedPledge(args) !== null,
+    isPledgeOutdated: (args) => ![null, proposedPledge(args)].includes(args.context.pledge),
+    haveAllPledged: (args) =>
+      pledgesIn(args.context.survey, args.context).every((one) => one === proposedPledge(args)),
+    // A peer with another pledge is about to change its disk ID, which would outdate this one.
+    mayPledge: (args) =>
+      pledgesIn(args.context.survey, args.context).every(
+        (one) => one === null || one === proposedPledge(args),
+      ),
+    isUnformed: ({ event }) => "unformed" in event && event.unformed !== null,
+    canNeverForm: ({ event }) => {
+      assertEvent(event, "founders.checked");
+      return event.unformed !== null && hasLostFounders(event.survey, event.unformed);
+    },
+  },
+  actions: {
+    noteSurvey: assign(({ event }) => {
+      assertEvent(event, "survey.completed");
+      return { survey: event.survey };
+    }),
+    noteObstacle: assign(({ context }) => ({ reason: describeObstacle(context.survey, context) })),
+    noteFailure: assign(({ event }) => {
+      assertEvent(event, "enrollment.failed");
+      return { reason: event.reason };
+    }),
+    noteRemoval: assign(({ event }) => {
+      assertEvent(event, "node.removed");
+      return { formerCluster: event.clusterId, reason: "it was removed while it was away" };
+    }),
+    noteLostFounders: assign({
+      reason: "most founders lost their disks before this node received any entry",
+    }),
+    pledge: assign((args) => ({ pledge: proposedPledge(args) })),
+    // A disk ID pledges at most once, so two clusters never share a founder.
+    renewDiskId: assign(({ context: { diskSeed, renewals } }) => ({
+      diskId: diskIdOf(diskSeed, renewals + 1),
+      renewals: renewals + 1,
+      pledge: null,
+    })),
+    found: assign(({ context }) => {
+      const founders = findFounders(context.survey, context);
+      const own = founders?.voters.find(({ name }) => name === context.naming.name);
+      assert(founders !== null && own !== undefined, "a founder is among the founders");
+      const admission = { nodeId: own.id, diskId: context.diskId, founders, clusterId: null };
+      return { admission, reason: "all peers are empty and have agreed to found a cluster" };
+    }),
+    accept: assign(({ context }) => {
+      const admission = findAdmission(context.survey, context);
+      const role = admission?.clusterId === null ? "one of its founders" : "a learner";
+      return { admission, formerCluster: null, reason: `the cluster has this node as ${role}` };
+    }),
+    listen: emit({ type: "listen" }),
+    survey: emit({ type: "survey" }),
+    checkFounders: emit({ type: "checkFounders" }),
+    enroll: emit(({ context }) => {
+      const sponsor = findSponsor(context.survey, context);
+      assert(sponsor !== null, "a node enrolls through a member");
+      const replaces = findFormerSelf(context.survey, context)?.id ?? null;
+      return { type: "enroll", sponsor, replaces };
+    }),
+    report: emit(({ context }) => ({ type: "report", reason: context.reason })),
+    startNode: emit(({ context }) => ({ type: "startNode", admission: context.admission })),
+    stopNode: emit({ type: "stopNode" }),
+  },
+});
+
+const SURVEY_EVENTS = ["survey.completed", "enrollment.committed", "enrollment.failed"] as const;
+
+const enrolling = {
+  entry: "enroll",
+  on: {
+    "enrollment.committed": "asking",
+    "enrollment.failed": { target: "waiting", actions: "noteFailure" },
+  },
+} as const;
+
+export const enrollmentMachine = enrollmentSetup.createMachine({
+  id: "enrollment",
+  context: ({ input }) => ({
+    ...input,
+    diskId: diskIdOf(input.diskSeed, 0),
+    renewals: 0,
+    pledge: null,
+    formerCluster: null,
+    survey: [],
+    admission: null,
+    reason: input.hasData ? "the data directory belongs to a member" : "it has no data",
+  }),
+  initial: "starting",
+  states: {
+    starting: { always: [{ guard: "hasData", target: "member" }, { target: "outside" }] },
+    outside: {
+      entry: "listen",
+      on: ignoring(
+        ...SURVEY_EVENTS,
+        ...(["node.started", "founders.checked", "node.removed", "node.stopped"] as const),
+      ),
+      initial: "asking",
+      states: {
+        asking: {
+          entry: "survey",
+          on: { "survey.completed": { target: "deciding", actions: "noteSurvey" } },
+        },
+        deciding: {
+          always: [
+            { guard: "isAdmitted", target: "#enrollment.member", actions: "accept" },
+            { guard: "hasRival", target: "waiting", actions: "noteObstacle" },
+            { guard: "isNameTaken", target: "replacing" },
+            { guard: "hasCluster", target: "joining" },
+            { guard: "areAllEmpty", target: "founding" },
+            { target: "waiting", actions: "noteObstacle" },
+          ],
+        },
+        founding: {
+          always: [
+            { guard: "isPledgeOutdated", target: "agreeing", actions: "renewDiskId" },
+            { guard: "haveAllPledged", target: "#enrollment.member", actions: "found" },
+            { guard: "mayPledge", target: "agreeing", actions: "pledge" },
+            { target: "agreeing" },
+          ],
+        },
+        agreeing: { after: { agreementDelay: "asking" } },
+        joining: enrolling,
+        replacing: enrolling,
+        waiting: { entry: "report", after: { retryDelay: "asking" } },
+      },
+    },
+    member: {
+      entry: "startNode",
+      on: {
+        "node.removed": { target: "leaving", actions: "noteRemoval" },
+        ...ignoring(...SURVEY_EVENTS, "node.started", "founders.checked", "node.stopped"),
+      },
+      initial: "loading",
+      states: {
+        loading: {
+          on: { "node.started": [{ guard: "isUnformed", target: "forming" }, { target: "active" }] },
+        },
+        forming: { after: { formingDelay: "checking" } },
+        checking: {
+          entry: "checkFounders",
+          on: {
+            "founders.checked": [
+              { guard: "canNeverForm", target: "#enrollment.leaving", actions: "noteLostFounders" },
+              { guard: "isUnformed", target: "forming" },
+              { target: "active" },
+            ],
+          },
+        },
+        active: {},
+      },
+    },
+    leaving: {
+      entry: ["report", "stopNode"],
+      on: {
+        "node.stopped": { target: "outside", actions: "renewDiskId" },
+        ...ignoring(...SURVEY_EVENTS, "node.started", "founders.checked", "node.removed"),
+      },
+    },
+  },
+});

@@ -1,0 +1,166 @@
+/**
+ * Draws conclusions from a survey: the replies of all listed peers to one round of inquiries.
+ * docs/membership.md explains why these rules are safe.
+ */
+import { isSameCluster } from "../../model/cluster-id";
+import {
+  findNamesake,
+  type InquiryReply,
+  type ListedPeer,
+  type MemberState,
+  type Naming,
+} from "../../model/enrollment";
+import {
+  type ClusterId,
+  type Configuration,
+  type DiskId,
+  initialConfiguration,
+  type Member,
+  membersOf,
+  type NodeId,
+  nodeId,
+} from "../../model/types";
+import { majority } from "../raft/context";
+
+export interface Answer extends ListedPeer {
+  readonly reply: InquiryReply;
+}
+
+/** One answer for each listed peer, including this node, in the order of the list. */
+export type Survey = readonly Answer[];
+
+/** What a node that is not a member knows about itself. */
+export interface Applicant {
+  readonly naming: Naming;
+  /** A hash of the flags that all founders must share. */
+  readonly plan: string;
+  /** The ID that its data directory will get. It is not stored until the node is a member. */
+  readonly diskId: DiskId;
+  readonly pledge: string | null;
+  /** The cluster whose data this node still has, although it was removed. */
+  readonly formerCluster: ClusterId | null;
+}
+
+/** The identity with which an empty data directory is initialized. */
+export interface Admission {
+  readonly nodeId: NodeId;
+  readonly diskId: DiskId;
+  readonly founders: Configuration;
+  /** Null for a founder, which derives the ID from the founders and its backup. */
+  readonly clusterId: ClusterId | null;
+}
+
+type MemberAnswer = ListedPeer & { readonly reply: MemberState };
+
+const othersIn = (survey: Survey, { naming }: Applicant): Survey =>
+  survey.filter(({ name }) => name !== naming.name);
+
+/** The answers of members. A removed node considers only the cluster whose data it has. */
+const membersIn = (survey: Survey, { formerCluster }: Applicant): readonly MemberAnswer[] =>
+  survey
+    .filter((answer): answer is MemberAnswer => answer.reply.kind === "member")
+    .filter(({ reply }) => formerCluster === null || isSameCluster(reply.clusterId, formerCluster));
+
+/** Whether this node's listed address leads to another process. */
+export const hasRival = (survey: Survey, { diskId, naming }: Applicant): boolean =>
+  survey.some(
+    ({ name, reply }) => name === naming.name && reply.kind !== "failed" && reply.diskId !== diskId,
+  );
+
+/** Finds a committed configuration that binds a member to this node's disk ID. */
+export function findAdmission(survey: Survey, applicant: Applicant): Admission | null {
+  const { diskId } = applicant;
+  const isOwn = (member: Member) => member.diskId === diskId;
+  for (const { reply } of membersIn(survey, applicant)) {
+    const own = membersOf(reply.committed).find(isOwn);
+    if (own === undefined) continue;
+    const { clusterId, founders } = reply;
+    const isFounder = founders.voters.some(isOwn);
+    return { nodeId: own.id, diskId, founders, clusterId: isFounder ? null : clusterId };
+  }
+  return null;
+}
+
+/** Finds the best-informed member that has a leader, unless two clusters have one. */
+export function findSponsor(survey: Survey, applicant: Applicant): MemberAnswer | null {
+  const [best, ...others] = membersIn(survey, applicant)
+    .filter(({ reply }) => reply.hasLeader)
+    .toSorted((a, b) => b.reply.committedIndex - a.reply.committedIndex);
+  if (best === undefined) return null;
+  const { clusterId } = best.reply;
+  return others.every(({ reply }) => isSameCluster(reply.clusterId, clusterId)) ? best : null;
+}
+
+/** Finds the member that has this node's name, according to the sponsor. */
+export function findFormerSelf(survey: Survey, applicant: Applicant): Member | null {
+  const committed = findSponsor(survey, applicant)?.reply.committed;
+  return (committed && findNamesake(membersOf(committed), applicant.naming)) ?? null;
+}
+
+/** Returns the founders if this node and every listed peer are empty and have the same flags. */
+export function findFounders(survey: Survey, applicant: Applicant): Configuration | null {
+  if (applicant.formerCluster !== null) return null;
+  const founders: Member[] = [];
+  for (const { address, name, reply } of survey) {
+    const isEmpty = reply.kind === "empty" && reply.name === name && reply.plan === applicant.plan;
+    const isSelf = name === applicant.naming.name;
+    const diskId = isSelf ? applicant.diskId : isEmpty ? reply.diskId : null;
+    if (diskId === null) return null;
+    founders.push({ id: nodeId(founders.length + 1), name, peerAddress: address, diskId });
+  }
+  return initialConfiguration(founders);
+}
+
+export const pledgeFor = ({ voters }: Configuration): string =>
+  voters.map(({ diskId }) => diskId).join();
+
+/** The pledges of the other peers, with null for each that has made none. */
+export const pledgesIn = (survey: Survey, applicant: Applicant): readonly (string | null)[] =>
+  othersIn(survey, applicant).map(({ reply }) => (reply.kind === "empty" ? reply.pledge : null));
+
+/** Whether so many founders answer from another disk that the rest can never elect a leader. */
+export function hasLostFounders(survey: Survey, { voters }: Configuration): boolean {
+  const isLost = (founder: Member) =>
+    survey.some(
+      ({ name, reply }) =>
+        name === founder.name && reply.kind !== "failed" && reply.diskId !== founder.diskId,
+    );
+  return voters.filter((founder) => !isLost(founder)).length < majority(voters.length);
+}
+
+/** Explains why a survey allows neither founding nor joining. */
+export function describeObstacle(survey: Survey, applicant: Applicant): string {
+  const { formerCluster, naming } = applicant;
+  if (hasRival(survey, applicant)) {
+    return `another process answers at ${naming.address}, the address of ${naming.name} in --peers`;
+  }
+  const members = membersIn(survey, applicant);
+  const details = othersIn(survey, applicant).flatMap((one) => describeAnswer(one, applicant));
+  const listed = details.length === 0 ? "" : ` (${details.join("; ")})`;
+  if (members.some(({ reply }) => reply.hasLeader)) {
+    return `--peers lists members of different clusters${listed}`;
+  }
+  if (members.length > 0) {
+    return (
+      "the cluster has no leader, and a majority of its voters must agree to admit this node; " +
+      `if they are lost for good, run \`balsa recover\` on a survivor${listed}`
+    );
+  }
+  return formerCluster === null
+    ? `a new cluster is founded only when all peers answer that they are empty${listed}`
+    : `this node keeps the data of cluster ${formerCluster} until that admits it again${listed}`;
+}
+
+function describeAnswer({ address, name, reply }: Answer, { plan }: Applicant): readonly string[] {
+  switch (reply.kind) {
+    case "failed":
+      return [`${name} at ${address}: ${reply.reason}`];
+    case "member":
+      return [`${name} is a member of cluster ${reply.clusterId}`];
+    case "removed":
+      return [`${name} has data of cluster ${reply.clusterId}`];
+    case "empty":
+      if (reply.name !== name) return [`${reply.name} answers at ${address}, instead of ${name}`];
+      return reply.plan === plan ? [] : [`${name} has other --peers, --cluster-token or --restore`];
+  }
+}

@@ -1,0 +1,34 @@
+/** Describes the transitions of the machine that makes a named node a member. */
+import type {
+  EnrollmentContext,
+  EnrollmentEvent,
+} from "../../machines/enrollment/enrollment.machine";
+import type { MachineDescriber } from "../machine-tracker";
+
+const REASONS: Readonly<Record<string, string>> = {
+  "outside.asking": "this node is not a member, so it asks its peers",
+  "outside.agreeing": "all peers are empty, and must agree on the founders",
+  "outside.joining": "a cluster exists, and this node's name is new",
+  "outside.replacing": "a member has this node's name, but another disk",
+  "member.forming": "this founder has not received an entry yet",
+  "member.checking": "this founder checks that its cluster can still form",
+  "member.active": "this node is a member",
+};
+
+const TIMERS: Readonly<Record<string, string>> = {
+  "outside.agreeing": "after agreementDelay",
+  "member.forming": "after formingDelay",
+};
+
+export const enrollmentDescriber: MachineDescriber<EnrollmentContext, EnrollmentEvent> = {
+  event: ({ cause, from }) => {
+    if (cause === "start") return "started";
+    return cause === "timer" ? (TIMERS[from ?? ""] ?? "after retryDelay") : cause.type;
+  },
+  reason: ({ after, to }) => REASONS[to] ?? after.reason,
+  index: () => null,
+  facts: ({ naming }) => ({
+    name: naming.name,
+    peers: naming.peers.map(({ address, name }) => `${name}=${address}`).join(),
+  }),
+};
