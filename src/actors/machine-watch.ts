@@ -3,6 +3,7 @@
  * detect changes cheaply: a leader can take ten thousand steps per second but rarely changes state.
  */
 import type { SnapshotFrom } from "xstate";
+import type { EnrollmentEvent, enrollmentMachine } from "../machines/enrollment/enrollment.machine";
 import type { AcceptanceEvent, acceptanceMachine } from "../machines/links/acceptance.machine";
 import type { ConnectionEvent, connectionMachine } from "../machines/links/connection.machine";
 import type { raftMachine } from "../machines/raft/raft.machine";
@@ -31,4 +32,6 @@ export interface MachineWatch {
   connection(peer: NodeId, snapshot: ConnectionSnapshot, cause: Cause<ConnectionEvent>): void;
   /** The link on which this node receives from `peer`, once the handshake has succeeded. */
   acceptance(peer: NodeId, snapshot: AcceptanceSnapshot, cause: Cause<AcceptanceEvent>): void;
+  /** Only a named node has this machine. Its first steps are reported once the node has started. */
+  enrollment?(snapshot: SnapshotFrom<typeof enrollmentMachine>, cause: Cause<EnrollmentEvent>): void;
 }

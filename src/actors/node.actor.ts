@@ -128,6 +128,11 @@ export class NodeActor {
     });
   }
 
+  /** Resolves when this node can stop without costing the majority; see `Departures`. */
+  announceDeparture(): Promise<void> {
+    return new Promise((resolve) => this.parts.departures.announce(resolve));
+  }
+
   /** Completes all pending requests, then closes the links and the log store. */
   async stop(): Promise<void> {
     if (this.handle.status.stopping) return;

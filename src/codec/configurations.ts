@@ -9,18 +9,26 @@ import {
   type RemovedMember,
 } from "../model/types";
 import type { ByteReader } from "./byte-reader";
-import type { Field } from "./byte-writer";
+import { type Field, MARK } from "./byte-writer";
 
-export const memberFields = ({ diskId, id, peerAddress }: Member) =>
-  [id, peerAddress, diskId] as const;
+/** A name is paired with the ID, so that a member without one is encoded as in all releases. */
+export const memberFields = ({ diskId, id, name, peerAddress }: Member): readonly Field[] => [
+  name === undefined ? id : [id, name],
+  peerAddress,
+  diskId,
+];
 export const learnerFields = (learner: Learner) => [...memberFields(learner), learner.stays];
 export const removedFields = ({ diskId, id }: RemovedMember) => [id, diskId];
 
-export const readMember = (reader: ByteReader): Member => ({
-  id: nodeId(reader.positive()),
-  peerAddress: reader.text(),
-  diskId: readDisk(reader),
-});
+export function readMember(reader: ByteReader): Member {
+  const isNamed = reader.consume(MARK.shortList | 2);
+  return {
+    id: nodeId(reader.positive()),
+    ...(isNamed && { name: reader.text() }),
+    peerAddress: reader.text(),
+    diskId: readDisk(reader),
+  };
+}
 export const readLearner = (reader: ByteReader): Learner => ({
   ...readMember(reader),
   stays: reader.boolean(),

@@ -26,6 +26,8 @@ export const frameTypes = {
   message: 4,
   ping: 5,
   pong: 6,
+  inquiry: 7,
+  inquiryReply: 8,
 } as const;
 export type FrameType = keyof typeof frameTypes;
 

@@ -57,6 +57,7 @@ import {
   text,
   truncatedText,
 } from "./field-types";
+import { nodeName } from "./inquiries";
 import { HELLO_TEXT_MAX } from "./hello";
 import { commandResult } from "./results";
 
@@ -173,6 +174,14 @@ const change = oneOf<MembershipChange>({
   remove: { id: nodeId, force: boolean },
   move: { id: nodeId, peerAddress: address },
   promote: { id: nodeId },
+  demote: { id: nodeId },
+  name: { id: nodeId, name: nodeName },
+  enroll: {
+    name: nodeName,
+    peerAddress: address,
+    diskId: text<DiskId>(HELLO_TEXT_MAX),
+    replaces: orNull(nodeId),
+  },
 });
 
 const account = appended(positive<AccountId>(), undefined);
@@ -184,6 +193,7 @@ const requests = new MessageTypes<PeerRequest>({
   changeMembers: [35, object({ change, account })],
   transfer: [36, object({ to: orNull(nodeId), account })],
   stateMarks: [37, object({})],
+  depart: [40, object({})],
 });
 
 const progress = object({ snapshotIndex: index, receivedBytes: integer(), totalBytes: integer() });
@@ -232,6 +242,7 @@ const responses = new MessageTypes<PeerResponse>({
   membersChanged: [52, object({ index, isPending: boolean })],
   transferred: [53, object({ leaderId: nodeId })],
   stateMarks: [54, object({ marks: list(stateMark) })],
+  departure: [57, object({ mayStop: boolean })],
 });
 
 /** The numeric kinds of Raft messages. They are never reused. */

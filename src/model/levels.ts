@@ -12,6 +12,8 @@ export const HISTORY_LEVEL = 4;
 export const OWNER_LEVEL = 5;
 /** The same level adds client sessions. */
 export const SESSION_LEVEL = OWNER_LEVEL;
+/** The same level adds the names of members. */
+export const NAMES_LEVEL = OWNER_LEVEL;
 /** The same level adds conditions on the number of keys with a prefix. */
 export const COUNT_LEVEL = OWNER_LEVEL;
 /** It also adds TTLs for keys, and the operations touch and increment. */

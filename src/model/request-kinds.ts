@@ -205,7 +205,10 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
   changeMembers: {
     ...WRITE,
     right: canOperate,
-    audit: ({ change }) => ({ action: `${change.kind} member`, of: [change.id] }),
+    audit: ({ change }) => ({
+      action: `${change.kind} member`,
+      of: [change.kind === "enroll" ? change.name : change.id],
+    }),
     isCheckedByLeader: true,
   },
   transferLeadership: {

@@ -93,6 +93,8 @@ export interface Member {
   readonly peerAddress: Address;
   /** null until an entry has bound the member to its data directory. */
   readonly diskId: DiskId | null;
+  /** Its `--name`, which is unique among the members. Absent if it has none. */
+  readonly name?: string;
 }
 
 /** A member that replicates the log but does not vote. */
@@ -129,7 +131,7 @@ export const initialConfiguration = (voters: readonly Member[]): Configuration =
 export const membersOf = ({ learners, voters }: Configuration): readonly Member[] =>
   learners.length === 0 ? voters : [...voters, ...learners];
 
-/** A membership change that an operator requests. */
+/** A membership change that an operator or a named node requests. */
 export type MembershipChange =
   /** Adds a learner, which is promoted once it has caught up unless `stays` is set. */
   | {
@@ -141,7 +143,19 @@ export type MembershipChange =
   /** `force` removes the member even if the remaining reachable voters are not a quorum. */
   | { readonly kind: "remove"; readonly id: NodeId; readonly force: boolean }
   | { readonly kind: "move"; readonly id: NodeId; readonly peerAddress: Address }
-  | { readonly kind: "promote"; readonly id: NodeId };
+  | { readonly kind: "promote"; readonly id: NodeId }
+  /** Turns a voter into a learner, which is promoted again once it has caught up. */
+  | { readonly kind: "demote"; readonly id: NodeId }
+  | { readonly kind: "name"; readonly id: NodeId; readonly name: string }
+  /** Adds a learner with a new ID. The same entry removes the member that had its name. */
+  | {
+      readonly kind: "enroll";
+      readonly name: string;
+      readonly peerAddress: Address;
+      readonly diskId: DiskId;
+      /** The change is refused unless this is still the member that has the name. */
+      readonly replaces: NodeId | null;
+    };
 
 export type EntryKind = "noop" | "configuration" | "command";
 

@@ -33,8 +33,8 @@ export interface CertificateFilesOptions {
   readonly logger: Logger;
   /** Returns milliseconds since the epoch. */
   readonly wallMs: () => number;
-  /** The node that the certificate must name. If absent, any name is accepted. */
-  readonly node?: NodeId;
+  /** Set for the peer port: the ID that the certificate must name, or null for a named node. */
+  readonly node?: NodeId | null;
   /** The peer port's files, if it shares the certificate: its checks apply here, too. */
   readonly peerFiles?: CertificateFiles;
 }
@@ -53,7 +53,7 @@ export function openCertificates(
     peerCertificate,
   }: {
     readonly apiCertificate: CertificatePaths | null;
-    readonly nodeId: NodeId;
+    readonly nodeId: NodeId | null;
     readonly peerCertificate: CertificatePaths | null;
   },
   common: Pick<CertificateFilesOptions, "logger" | "wallMs">,
@@ -195,6 +195,7 @@ export class CertificateFiles implements CertificateStatus {
     if (!isIssuedBy({ ca, chain: cert }, nowMs)) {
       return `its CA has expired or is missing from ${paths.ca}`;
     }
+    if (node === null) return null;
     const nodes = parseNodeNames(certificate);
     const namesOtherNode = nodes.length > 0 && !nodes.includes(`node-${node}`);
     return namesOtherNode ? `it belongs to ${nodes[0]}` : null;

@@ -3,13 +3,14 @@ import type { X509Certificate } from "node:crypto";
 import type { Socket, SocketHandler, TCPSocketListener } from "bun";
 import type {
   ByteStream,
+  NodeClaim,
   StreamHandlers,
   StreamListener,
   StreamNetwork,
 } from "../actors/links/stream";
 import { formatAddress, parseAddress } from "../base/addresses";
 import { StartupError } from "../model/errors";
-import type { Address, NodeId } from "../model/types";
+import type { Address } from "../model/types";
 import { withReservedFiles } from "../platform/open-files";
 import { HostResolver } from "./dns";
 import { describeSocketError, systemErrorCode } from "./socket-errors";
@@ -108,8 +109,8 @@ class TcpStream implements ByteStream {
     this.socket?.terminate();
   }
 
-  checkCertificate(node: NodeId, address: Address): string | null {
-    return this.certificate && checkNodeIdentity(this.certificate, node, address);
+  checkCertificate(claim: NodeClaim): string | null {
+    return this.certificate && checkNodeIdentity(this.certificate, claim);
   }
 
   /** Handles the end of the TLS handshake. Returns whether the peer is accepted. */

@@ -1,9 +1,9 @@
 /** Verifies the remote certificate of a TLS connection and the node that it names. */
 import type { X509Certificate } from "node:crypto";
 import type { Socket } from "bun";
+import type { NodeClaim } from "../actors/links/stream";
 import { isIpAddress, parseAddress } from "../base/addresses";
 import type { Credentials } from "../base/certificates";
-import type { Address, NodeId } from "../model/types";
 import { systemErrorCode } from "./socket-errors";
 
 /** The first byte of a TLS connection. No peer frame or HTTP request starts with it. */
@@ -79,24 +79,29 @@ export function verifyRemoteCertificate(
 }
 
 /**
- * Returns why `certificate` does not identify `node`, or null if it does. A certificate with node
- * names such as `node-2` identifies only those nodes. Any other certificate must name the host of
- * the node's peer address.
+ * Returns why `certificate` does not identify the claimed node, or null if it does. It may name the
+ * node as `node-2`, `node-NAME` or `NAME`. Unless it is for another node, the host of the node's
+ * peer address suffices too.
  */
-export function checkNodeIdentity(
-  certificate: X509Certificate,
-  node: NodeId,
-  address: Address,
-): string | null {
-  const nodes = parseNodeNames(certificate);
-  if (nodes.includes(`node-${node}`)) return null;
-  if (nodes.length > 0) return `node ${node} presented the certificate of ${nodes[0]}`;
+export function checkNodeIdentity(certificate: X509Certificate, claim: NodeClaim): string | null {
+  const { address, name, nodeId } = claim;
+  const node = `node ${name ?? nodeId}`;
   const host = parseAddress(address)?.host ?? "";
-  const named = isIpAddress(host)
-    ? certificate.checkIP(host)
-    : certificate.checkHost(host, { subject: "never" });
-  const neither = `the certificate of node ${node} names neither node-${node} nor ${host}`;
-  return named === undefined ? neither : null;
+  const hasHost = (one: string) =>
+    (isIpAddress(one)
+      ? certificate.checkIP(one)
+      : certificate.checkHost(one, { subject: "never" })) !== undefined;
+  const owners = parseNodeNames(certificate);
+  if (name !== undefined) {
+    // The host of a named node can itself be called `node-a`.
+    const owner = /^CN=(node-.+)$/m.exec(certificate.subject ?? "")?.[1];
+    if (owner === `node-${name}` || hasHost(`node-${name}`) || hasHost(name)) return null;
+    if (owner !== undefined && owner !== host && !owner.includes(".")) owners.push(owner);
+  }
+  if (owners.includes(`node-${nodeId}`)) return null;
+  if (owners.length > 0) return `${node} presented the certificate of ${owners[0]}`;
+  if (hasHost(host)) return null;
+  return `the certificate of ${node} names neither node-${name ?? nodeId} nor ${host}`;
 }
 
 /** Returns the node names in a certificate, in the form that `balsa certs` uses (`node-2`). */

@@ -4,12 +4,14 @@
  */
 import type { Clock } from "../actors/clock";
 import type { Cause, MachineWatch, RaftState } from "../actors/machine-watch";
+import type { EnrollmentContext, EnrollmentEvent } from "../machines/enrollment/enrollment.machine";
 import type { AcceptanceContext, AcceptanceEvent } from "../machines/links/acceptance.machine";
 import type { ConnectionContext, ConnectionEvent } from "../machines/links/connection.machine";
 import type { Progress } from "../machines/raft/progress";
 import type { RaftContext, RaftEvent } from "../machines/raft/types";
 import type { SnapshotterContext, SnapshotterEvent } from "../machines/snapshots/snapshotter-setup";
 import type { NodeId, Term } from "../model/types";
+import { enrollmentDescriber } from "./describers/enrollment";
 import { acceptanceDescriber, connectionDescriber } from "./describers/links";
 import { membershipDescriber, membershipState, raftDescriber } from "./describers/raft";
 import { type RecoveryContext, recoveryDescriber, recoveryState } from "./describers/recovery";
@@ -47,6 +49,7 @@ export class Recorder implements MachineWatch {
     recoveryDescriber,
   );
   readonly #compaction = this.#createTracker("compaction", "compaction", snapshotterDescriber);
+  readonly #enrollment = this.#createTracker("enrollment", "enrollment", enrollmentDescriber);
   readonly #replicators = new Map<NodeId, MachineTracker<Progress, RaftEvent>>();
   readonly #connections = new Map<NodeId, MachineTracker<ConnectionContext, ConnectionEvent>>();
   readonly #acceptances = new Map<NodeId, MachineTracker<AcceptanceContext, AcceptanceEvent>>();
@@ -80,6 +83,7 @@ export class Recorder implements MachineWatch {
       ...this.#acceptances.values(),
       this.#compaction,
       this.#membership,
+      this.#enrollment,
     ];
     return tracks.filter(({ state }) => state !== null).map((track) => track.describe());
   }
@@ -105,6 +109,10 @@ export class Recorder implements MachineWatch {
 
   compaction(state: MachineState<SnapshotterContext>, cause: Cause<SnapshotterEvent>): void {
     this.#compaction.observe(state, cause);
+  }
+
+  enrollment(state: MachineState<EnrollmentContext>, cause: Cause<EnrollmentEvent>): void {
+    this.#enrollment.observe(state, cause);
   }
 
   connection(

@@ -14,14 +14,17 @@ import type { JoinInfo } from "./join";
 
 /**
  * Returns the first 128 bits of the SHA-256 of the token, the sorted founding members and the
- * checksum of the restored backup, if any.
+ * checksum of the restored backup, if any. Named founders include their disk IDs, so no two
+ * foundings have the same ID.
  */
 export function deriveClusterId(
   token: string,
   founders: readonly Member[],
   backup: number | null = null,
 ): ClusterId {
-  const members = founders.map(({ id, peerAddress }) => `${id}=${peerAddress}`).sort();
+  const members = founders
+    .map(({ diskId, id, peerAddress }) => `${id}=${peerAddress}${diskId ? `/${diskId}` : ""}`)
+    .sort();
   const text = JSON.stringify([token, members, ...(backup === null ? [] : [backup])]);
   return clusterId(createHash("sha256").update(text).digest("hex").slice(0, 32));
 }

@@ -110,7 +110,7 @@ export function planRecovery(
   const last = findLastEntry(recovered);
   const recovery = {
     configuration: {
-      voters: [{ id, peerAddress, diskId }],
+      voters: [{ id, peerAddress, diskId, ...(own?.name !== undefined && { name: own.name }) }],
       learners: [],
       removed: [...earlier, ...tombstones].slice(-REMOVED_MAX),
     },

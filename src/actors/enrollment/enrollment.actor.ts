@@ -8,6 +8,7 @@ import {
   type EnrollmentEffect,
   type EnrollmentEvent,
   enrollmentMachine,
+  type Sponsor,
 } from "../../machines/enrollment/enrollment.machine";
 import type { Admission, Answer, Survey } from "../../machines/enrollment/survey";
 import type { InquiryReply, ListedPeer, Naming } from "../../model/enrollment";
@@ -178,7 +179,7 @@ export class Enrollment {
     else report([]);
   }
 
-  #enroll(to: ListedPeer, replaces: NodeId | null): void {
+  #enroll(to: Sponsor, replaces: NodeId | null): void {
     const { links, naming, token } = this.#options;
     const state = this.#state();
     if (state.kind === "failed") return;

@@ -8,6 +8,7 @@ import type { Hello, Refusal } from "../../model/messages";
 import type { Address } from "../../model/types";
 import { hostMachine, type MachineHost } from "../machine-host";
 import { FramedStream, type FrameHandlers } from "./framed-stream";
+import { answerInquiry, type InquiryHandler } from "./inquiries";
 import type { LinkEnvironment } from "./link-environment";
 import type { ByteStream } from "./stream";
 
@@ -20,6 +21,7 @@ export interface AcceptedLinkHandlers {
   /** Called when the handshake succeeds, before any message. */
   onHandshake(hello: Hello): void;
   onMessage(from: Hello, message: Uint8Array): void;
+  readonly onInquiry: InquiryHandler | undefined;
   onClosed(reason: string, faulty: boolean): void;
 }
 
@@ -33,6 +35,8 @@ export class AcceptedLink implements FrameHandlers {
   private reportsNextBytes = false;
   /** When this side last sent a hello or pong, or null before the handshake. */
   private respondedMs: number | null = null;
+  /** A connection that begins with an inquiry never becomes a link. */
+  private isInquiry = false;
 
   constructor(
     stream: ByteStream,
@@ -109,7 +113,12 @@ export class AcceptedLink implements FrameHandlers {
 
   private onHandshakeFrame(type: FrameType, body: Uint8Array): void {
     // A refused peer may send more until the refusal has reached it.
-    if (this.machine.snapshot().matches("closing")) return;
+    if (this.machine.snapshot().matches("closing") || this.isInquiry) return;
+    if (type === "inquiry" && this.handlers.onInquiry !== undefined) {
+      this.isInquiry = true;
+      answerInquiry(this.stream, body, this.handlers.onInquiry);
+      return;
+    }
     if (type !== "hello") throw new MalformedError("link", `a ${type} frame before the handshake`);
     const hello = decodeHello(body);
     const { handlers, stream } = this;

@@ -7,7 +7,7 @@ import { MalformedError } from "../../codec/byte-reader";
 import { type FrameLimits, FrameReader, type FrameType, FrameWriter } from "../../codec/frames";
 import type { Hello, Refusal } from "../../model/messages";
 import type { Address } from "../../model/types";
-import type { ByteStream, StreamHandlers } from "./stream";
+import type { ByteStream, NodeClaim, StreamHandlers } from "./stream";
 
 export interface FrameHandlers {
   onOpen(): void;
@@ -49,9 +49,14 @@ export class FramedStream implements StreamHandlers {
     return this;
   }
 
-  /** Returns a refusal if the TLS certificate does not match the node's id and `address`. */
-  identify({ nodeId }: Hello, address: Address): Refusal | null {
-    const detail = this.stream?.checkCertificate?.(nodeId, address) ?? null;
+  /** Returns why the TLS certificate does not match the claim, or null. */
+  checkCertificate(claim: NodeClaim): string | null {
+    return this.stream?.checkCertificate?.(claim) ?? null;
+  }
+
+  /** Returns a refusal if the TLS certificate does not match the node at `address`. */
+  identify({ naming, nodeId }: Hello, address: Address): Refusal | null {
+    const detail = this.checkCertificate({ nodeId, name: naming?.name, address });
     return detail === null ? null : { code: "impostor", detail };
   }
 

@@ -22,6 +22,7 @@ import type { ReplicationLag } from "../health/replication-lag";
 import type { StateComparison } from "../health/state-comparison";
 import type { ClusterTime } from "../leases/cluster-time";
 import type { ClusterView } from "../members/cluster-view";
+import type { Departures } from "../enrollment/departures";
 import type { MemberChanges } from "../members/member-changes";
 import type { Transfers } from "../members/transfers";
 import type { RaftHost } from "../raft-host";
@@ -36,6 +37,7 @@ import type { Transport } from "./transport";
 
 export interface InboxOptions {
   readonly applier: Applier;
+  readonly departures: Pick<Departures, "consent">;
   readonly changes: MemberChanges;
   readonly commitNotifier: CommitNotifier;
   readonly comparison: StateComparison;
@@ -151,6 +153,9 @@ export class Inbox {
         break;
       case "stateMarks":
         respond({ type: "stateMarks", marks: comparison.marks() });
+        break;
+      case "depart":
+        respond({ type: "departure", mayStop: this.#options.departures.consent(from) });
         break;
       case "changeMembers": {
         const caller = forwarded<MembershipResult>((done) => ({ type: "membersChanged", ...done }));

@@ -1,18 +1,21 @@
 /** Sends inquiries to peer ports, and answers them on the peer port of a node that is no member. */
-import { assert } from "../../base/assert";
 import { MalformedError } from "../../codec/byte-reader";
-import { decodeInquiryReply, encodeInquiry } from "../../codec/inquiries";
+import { decodeInquiry, decodeInquiryReply, encodeInquiry, encodeInquiryReply } from "../../codec/inquiries";
 import { seconds } from "../../machines/links/connection.machine";
-import type { Inquiry, InquiryReply, ListedPeer } from "../../model/enrollment";
+import type { Inquiry, InquiryReply } from "../../model/enrollment";
 import type { Address } from "../../model/types";
-import { AcceptedLink, type InquiryHandler } from "./accepted-link.actor";
-import { FramedStream } from "./framed-stream";
+import { FramedStream, type FrameHandlers } from "./framed-stream";
 import type { LinkEnvironment } from "./link-environment";
+import type { NodeClaim } from "./stream";
+
+export type InquiryHandler = (inquiry: Inquiry, reply: (reply: InquiryReply) => void) => void;
+
+const IDLE_HANDLERS = { onOpen() {}, onBytes() {}, onDrained() {} };
 
 /** Calls back exactly once: with the reply, or with a failure after at most `timeoutMs`. */
 export function inquire(
   { clock, limits, network, scheduleFlush }: LinkEnvironment,
-  { inquiry, timeoutMs, to }: { inquiry: Inquiry; timeoutMs: number; to: ListedPeer },
+  { inquiry, timeoutMs, to }: { inquiry: Inquiry; timeoutMs: number; to: NodeClaim },
   done: (reply: InquiryReply) => void,
 ): void {
   const finish = (reply: InquiryReply) => {
@@ -24,6 +27,7 @@ export function inquire(
   const timer = clock.setTimeout(() => fail(`no answer within ${seconds(timeoutMs)}`), timeoutMs);
   const stream: FramedStream = new FramedStream(
     {
+      ...IDLE_HANDLERS,
       onOpen: () => {
         // An enrollment carries a token, so the receiver must prove its name first.
         const mismatch = inquiry.kind === "enroll" && stream.checkCertificate(to);
@@ -38,8 +42,6 @@ export function inquire(
         if (mismatch) fail(mismatch);
         else finish(reply);
       },
-      onBytes: () => {},
-      onDrained: () => {},
       onClosed: fail,
       onFault: fail,
     },
@@ -49,36 +51,52 @@ export function inquire(
   stream.attach(network.dial(to.address, stream));
 }
 
+/** Replies to an inquiry frame and closes the stream. Throws `MalformedError`. */
+export function answerInquiry(stream: FramedStream, body: Uint8Array, handle: InquiryHandler): void {
+  const inquiry = decodeInquiry(body);
+  const reply = (answer: InquiryReply) => {
+    stream.send("inquiryReply", encodeInquiryReply(answer));
+    stream.finish();
+  };
+  const mismatch = stream.checkCertificate(inquiry);
+  if (mismatch === null) handle(inquiry, reply);
+  else reply({ kind: "failed", reason: mismatch });
+}
+
 /**
- * Answers inquiries at `address` and refuses all links. Returns a function that closes the port.
- * Throws a `StartupError` if it cannot listen.
+ * Answers inquiries at `address` and closes all other connections. Returns a function that closes
+ * the port. Throws a `StartupError` if it cannot listen.
  */
 export function serveInquiries(
-  environment: LinkEnvironment,
+  { clock, limits, network, scheduleFlush }: LinkEnvironment,
   address: Address,
   { onFault, onInquiry }: { onInquiry: InquiryHandler; onFault(from: string, why: string): void },
 ): () => void {
-  const links = new Set<AcceptedLink>();
-  const listener = environment.network.listen(address, (stream) => {
-    const link: AcceptedLink = new AcceptedLink(stream, environment, {
-      onInquiry,
-      validateHello: () => ({ code: "wrong_target", detail: "that node is not a member yet" }),
-      addressOf: ({ apiAddress, configuredAddress, peerAddress }) =>
-        peerAddress ?? configuredAddress ?? apiAddress,
-      hello: () => assert(false, "a node without a cluster accepts no link") as never,
-      onHandshake: () => {},
-      onMessage: () => {},
-      onClosed: (reason, faulty) => {
-        links.delete(link);
-        if (faulty && !reason.startsWith("refused")) onFault(link.remote, reason);
+  const closers = new Set<() => void>();
+  const listener = network.listen(address, (accepted) => {
+    const close = () => {
+      closers.delete(close);
+      clock.clearTimeout(timer);
+      stream.drop();
+    };
+    const isExcess = closers.size >= limits.acceptedLinksMax;
+    const timer = clock.setTimeout(close, isExcess ? 0 : limits.acceptance.handshakeTimeoutMs);
+    const handlers: FrameHandlers = {
+      ...IDLE_HANDLERS,
+      onFrame: (type, body) =>
+        type === "inquiry" ? answerInquiry(stream, body, onInquiry) : close(),
+      onClosed: close,
+      onFault: (reason) => {
+        close();
+        onFault(accepted.remote, reason);
       },
-    });
-    links.add(link);
-    if (links.size > environment.limits.acceptedLinksMax) link.stop();
-    return link.stream;
+    };
+    const stream: FramedStream = new FramedStream(handlers, limits, scheduleFlush);
+    closers.add(close);
+    return stream.attach(accepted);
   });
   return () => {
     listener.stop();
-    for (const link of [...links]) link.stop();
+    for (const close of closers) close();
   };
 }

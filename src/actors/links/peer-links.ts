@@ -5,6 +5,7 @@
 
 import { assert } from "../../base/assert";
 import { type Deferred, deferred } from "../../base/deferred";
+import type { ListedPeer } from "../../model/enrollment";
 import type { Hello, Refusal } from "../../model/messages";
 import type { Address, NodeId } from "../../model/types";
 import type { Clock } from "../clock";
@@ -12,6 +13,7 @@ import type { MachineWatch } from "../machine-watch";
 import { AcceptedLink } from "./accepted-link.actor";
 import { DialledLink } from "./dialled-link.actor";
 import type { ScheduleFlush } from "./framed-stream";
+import type { InquiryHandler } from "./inquiries";
 import { defaultLinkLimits, type LinkEnvironment, type LinkLimits } from "./link-environment";
 import type { ByteStream, StreamHandlers, StreamListener, StreamNetwork } from "./stream";
 import type { LinkStatus, Peer, Transport, TransportHandlers } from "./transport";
@@ -27,6 +29,10 @@ export interface PeerLinksOptions {
   /** Schedules the writing of queued frames. Defaults to the next event loop turn. */
   readonly scheduleFlush?: ScheduleFlush;
   readonly watch?: MachineWatch;
+  /** Answers nodes that want to found or join a cluster. */
+  readonly onInquiry?: InquiryHandler;
+  /** The entries of `--peers`, which can be newer than the addresses in the log. */
+  readonly listedPeers?: readonly ListedPeer[] | undefined;
 }
 
 export class PeerLinks implements Transport {
@@ -152,9 +158,8 @@ export class PeerLinks implements Transport {
     const link: AcceptedLink = new AcceptedLink(stream, this.environment, {
       hello: () => handlers.hello(),
       validateHello: (hello) => this.validateHello(hello, handlers),
-      // A new member may not know every peer yet, so it falls back to the address in the hello.
-      addressOf: ({ apiAddress, configuredAddress, nodeId, peerAddress }) =>
-        this.dialled.get(nodeId)?.peer.address ?? configuredAddress ?? peerAddress ?? apiAddress,
+      addressOf: (hello) => this.expectedAddress(hello),
+      onInquiry: this.options.onInquiry,
       onHandshake: (hello) => this.registerInbound(link, hello, handlers),
       onMessage: (from, message) => handlers.onMessage(from, message),
       onClosed: (reason, faulty) => {
@@ -164,6 +169,14 @@ export class PeerLinks implements Transport {
     });
     this.accepted.add(link);
     return link.stream;
+  }
+
+  /** A new member may not know every peer yet, so it falls back to the address in the hello. */
+  private expectedAddress(hello: Hello): Address {
+    const { apiAddress, configuredAddress, naming, nodeId, peerAddress } = hello;
+    const listed = this.options.listedPeers?.find(({ name }) => name === naming?.name);
+    if (listed?.address === peerAddress) return listed.address;
+    return this.dialled.get(nodeId)?.peer.address ?? configuredAddress ?? peerAddress ?? apiAddress;
   }
 
   /** Makes `link` the peer's inbound link and closes the previous one. */

@@ -4,6 +4,13 @@
  */
 import type { Address, NodeId } from "../../model/types";
 
+/** Who the other end claims to be. A node has an ID once it is a member, and may have a name. */
+export interface NodeClaim {
+  readonly nodeId?: NodeId | undefined;
+  readonly name?: string | undefined;
+  readonly address: Address;
+}
+
 /** One end of a connection. All methods are no-ops once either side has closed it. */
 export interface ByteStream {
   /** The remote address, for log messages. */
@@ -19,10 +26,10 @@ export interface ByteStream {
   /** Closes the stream immediately, discarding unsent data and aborting a pending connect. */
   terminate(): void;
   /**
-   * Checks that the remote certificate is valid for `node` at `address`. Returns the reason for a
+   * Checks that the remote certificate is valid for the claimed node. Returns the reason for a
    * mismatch, or null. Not implemented by networks without TLS.
    */
-  checkCertificate?(node: NodeId, address: Address): string | null;
+  checkCertificate?(claim: NodeClaim): string | null;
 }
 
 /** Stream callbacks. None is called after the stream has closed or was terminated. */

@@ -1,5 +1,6 @@
 /** Registry of all statecharts, by name. */
 import { type AnyStateMachine, createMachine } from "xstate";
+import { enrollmentMachine } from "../enrollment/enrollment.machine";
 import { acceptanceMachine } from "../links/acceptance.machine";
 import { connectionMachine } from "../links/connection.machine";
 import { raftMachine } from "../raft/raft.machine";
@@ -55,4 +56,5 @@ export const charts: Readonly<Record<string, AnyStateMachine>> = {
   compaction: snapshotterMachine,
   connection: connectionMachine,
   acceptance: acceptanceMachine,
+  enrollment: enrollmentMachine,
 };

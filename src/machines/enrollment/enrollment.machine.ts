@@ -68,12 +68,15 @@ export type EnrollmentEvent =
   | { readonly type: "node.removed"; readonly clusterId: ClusterId }
   | { readonly type: "node.stopped" };
 
+/** The member that submits an enrollment to the leader. */
+export type Sponsor = ListedPeer & { readonly nodeId: NodeId };
+
 export type EnrollmentEffect =
   /** Opens the peer port, to answer the inquiries of other nodes. */
   | { readonly type: "listen" }
   | { readonly type: "survey" }
   | { readonly type: "checkFounders" }
-  | { readonly type: "enroll"; readonly sponsor: ListedPeer; readonly replaces: NodeId | null }
+  | { readonly type: "enroll"; readonly sponsor: Sponsor; readonly replaces: NodeId | null }
   | { readonly type: "report"; readonly reason: string }
   /** With an admission, any earlier data is set aside first. */
   | { readonly type: "startNode"; readonly admission: Admission | null }
@@ -162,7 +165,8 @@ const enrollmentSetup = setup({
       const sponsor = findSponsor(context.survey, context);
       assert(sponsor !== null, "a node enrolls through a member");
       const replaces = findFormerSelf(context.survey, context)?.id ?? null;
-      return { type: "enroll", sponsor, replaces };
+      const { address, name, reply } = sponsor;
+      return { type: "enroll", sponsor: { address, name, nodeId: reply.nodeId }, replaces };
     }),
     report: emit(({ context }) => ({ type: "report", reason: context.reason })),
     startNode: emit(({ context }) => ({ type: "startNode", admission: context.admission })),

@@ -1,6 +1,7 @@
 /** Validates and applies membership changes that an operator requests (Thesis §4.2). */
+import { findNamesake } from "../../model/enrollment";
 import type { Configuration, Learner, MembershipChange, NodeId } from "../../model/types";
-import { membersOf } from "../../model/types";
+import { membersOf, nodeId } from "../../model/types";
 import {
   configurationOf,
   hasBindings,
@@ -60,19 +61,27 @@ function evaluateChange(context: RaftContext, event: ChangeRequested): ChangeRes
   }
   const { change } = event;
   switch (change.kind) {
-    case "add":
-      return add(context, change);
+    case "add": {
+      const { id, peerAddress, stays } = change;
+      return add(configurationOf(context), { id, peerAddress, diskId: null, stays });
+    }
     case "remove":
       return remove(context, change, event.reachable);
     case "move":
       return move(context, change);
     case "promote":
       return promote(context, change);
+    case "demote":
+      return demote(context, change, event.reachable);
+    case "name":
+      return assignName(context, change);
+    case "enroll":
+      return enroll(context, change, event.reachable);
   }
 }
 
-function add(context: RaftContext, { id, peerAddress, stays }: Change<"add">): ChangeResult {
-  const configuration = configurationOf(context);
+function add(configuration: Configuration, learner: Learner): ChangeResult {
+  const { id, peerAddress } = learner;
   const members = membersOf(configuration);
   if (members.some((member) => member.id === id)) {
     return refuse("id_in_use", `node ${id} is already a member`);
@@ -90,13 +99,12 @@ function add(context: RaftContext, { id, peerAddress, stays }: Change<"add">): C
   if (members.length >= MEMBERS_MAX) {
     return refuse("too_many", `a cluster has at most ${MEMBERS_MAX} members`);
   }
-  const learner: Learner = { id, peerAddress, diskId: null, stays };
   return { ...configuration, learners: [...configuration.learners, learner] };
 }
 
 function remove(
   context: RaftContext,
-  { force, id }: Change<"remove">,
+  { force, id }: Omit<Change<"remove">, "kind">,
   reachable: readonly NodeId[],
 ): ChangeResult {
   const configuration = configurationOf(context);
@@ -164,6 +172,55 @@ function promote(context: RaftContext, { id }: Change<"promote">): ChangeResult 
     return refuse("lags", `node ${id} lags: ${detail}`);
   }
   return withVoter(configuration, learner);
+}
+
+/**
+ * Adds a named learner under an ID that was never used, bound to the applicant's disk. Removing its
+ * former self in the same entry changes at most one voter, and leaves no step to crash between.
+ */
+function enroll(
+  context: RaftContext,
+  { diskId, name, peerAddress, replaces }: Change<"enroll">,
+  reachable: readonly NodeId[],
+): ChangeResult {
+  const before = configurationOf(context);
+  const former = findNamesake(membersOf(before), { name, address: peerAddress });
+  if ((former?.id ?? null) !== replaces || former?.diskId === diskId) {
+    return refuse("name_in_use", `the member named ${name} has just changed`);
+  }
+  if (former !== undefined && reachable.includes(former.id)) {
+    const detail = `it is still reachable at ${former.peerAddress}`;
+    return refuse("name_in_use", `node ${former.id} has the name ${name}, and ${detail}`);
+  }
+  const rest = former ? remove(context, { id: former.id, force: false }, reachable) : before;
+  if ("code" in rest) return rest;
+  const id = nodeId(Math.max(...[...membersOf(before), ...before.removed].map(({ id }) => id)) + 1);
+  const stays = before.learners.some((learner) => learner === former && learner.stays);
+  return add(rest, { id, name, peerAddress, diskId, stays });
+}
+
+/** For quorums, this equals a removal, so the same checks apply. */
+function demote(
+  context: RaftContext,
+  { id }: Change<"demote">,
+  reachable: readonly NodeId[],
+): ChangeResult {
+  const { learners, removed, voters } = configurationOf(context);
+  const voter = voters.find((other) => other.id === id && id !== context.id);
+  if (voter === undefined) return refuse("unknown_member", `node ${id} is not a voting follower`);
+  const rest = remove(context, { id, force: false }, reachable);
+  if ("code" in rest) return rest;
+  return { voters: rest.voters, learners: [...learners, { ...voter, stays: false }], removed };
+}
+
+function assignName(context: RaftContext, { id, name }: Change<"name">): ChangeResult {
+  const configuration = configurationOf(context);
+  const members = membersOf(configuration);
+  const member = members.find((other) => other.id === id);
+  if (member === undefined) return unknownMember(configuration, id);
+  const owner = members.find((other) => other.name === name);
+  if (owner) return refuse("name_in_use", `node ${owner.id} has the name ${name}`);
+  return withMember(configuration, { ...member, name });
 }
 
 function unknownMember({ removed }: Configuration, id: NodeId): ChangeRefusal {

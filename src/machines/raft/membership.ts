@@ -42,8 +42,8 @@ export function withMember(configuration: Configuration, changed: Member): Confi
 
 /** Returns the configuration with a learner promoted to voter. */
 export function withVoter(configuration: Configuration, learner: Learner): Configuration {
-  const { diskId, id, peerAddress } = learner;
-  const voters = [...configuration.voters, { id, peerAddress, diskId }].sort((a, b) => a.id - b.id);
+  const { stays: _, ...voter } = learner;
+  const voters = [...configuration.voters, voter].sort((a, b) => a.id - b.id);
   const learners = configuration.learners.filter((other) => other !== learner);
   return { ...configuration, voters, learners };
 }

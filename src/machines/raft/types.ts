@@ -178,7 +178,7 @@ export interface ChangeRefusal {
   readonly code:
     | ("not_leader" | "not_ready" | "change_under_way" | "unknown_member" | "id_in_use")
     | ("id_removed" | "address_in_use" | "too_many" | "quorum_lost" | "last_voter")
-    | ("never_bound" | "already_voter" | "lags");
+    | ("never_bound" | "already_voter" | "lags" | "name_in_use");
   readonly detail: string;
 }
 

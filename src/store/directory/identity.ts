@@ -2,6 +2,7 @@
 
 import { MalformedError } from "../../codec/byte-reader";
 import { encodeRecordPayload, type Field } from "../../codec/byte-writer";
+import { configurationField, readConfiguration } from "../../codec/configurations";
 import { packFields, unpackFields } from "../../codec/field-types";
 import { isSameCluster } from "../../model/cluster-id";
 import { FatalError, StartupError } from "../../model/errors";
@@ -39,13 +40,16 @@ export interface ClaimedIdentity {
 
 export function writeIdentity(fileSystem: FileSystem, identity: StoredIdentity): void {
   const members = identity.founders.voters.flatMap((member) => [member.id, member.peerAddress]);
+  // Only a cluster that was founded by names has this field, which earlier releases cannot read.
+  const isNamed = identity.founders.voters.some(({ name }) => name !== undefined);
+  const named = isNamed ? configurationField(identity.founders) : null;
   const payload = packFields([
     identity.nodeId,
     identity.clusterId,
     identity.diskId,
     identity.founders.voters.length,
     ...members,
-    ...trimTrailingNulls([identity.restoredFrom, identity.listen, identity.configured]),
+    ...trimTrailingNulls([identity.restoredFrom, identity.listen, identity.configured, named]),
   ]);
   replaceFile(fileSystem, IDENTITY_FILE, [encodePreamble(FORMAT), encodeRecordPayload(payload)]);
 }
@@ -132,8 +136,9 @@ function decodeIdentity(payload: Uint8Array): StoredIdentity {
   const restoredFrom = !reader.isAtEnd ? (reader.nil() ? null : reader.integer()) : null;
   const listen = !reader.isAtEnd ? (reader.nil() ? null : reader.text(TEXT_MAX)) : null;
   const configured = !reader.isAtEnd ? (reader.nil() ? null : reader.text(TEXT_MAX)) : null;
+  const founders = reader.isAtEnd ? initialConfiguration(voters) : readConfiguration(reader);
   reader.end();
-  return { ...identity, founders: initialConfiguration(voters), restoredFrom, listen, configured };
+  return { ...identity, founders, restoredFrom, listen, configured };
 }
 
 function corruptionError(path: string, reason: string): FatalError {

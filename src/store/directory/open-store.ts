@@ -93,6 +93,27 @@ export function openStore(fileSystem: FileSystem, options: StoreOptions): Opened
   }
 }
 
+/** Runs `work` on a directory whose store is not open. Throws the errors of `openStore`. */
+export function whileLocked<Result>(fileSystem: FileSystem, work: () => Result): Result {
+  try {
+    fileSystem.lock();
+    try {
+      return work();
+    } finally {
+      fileSystem.unlock();
+    }
+  } catch (error) {
+    throw toTypedError(error, fileSystem);
+  }
+}
+
+/** Whether the directory has an identity. Throws if it has other data without one. */
+export function hasNodeData(fileSystem: FileSystem): boolean {
+  if (fileSystem.exists(IDENTITY_FILE)) return true;
+  if (hasHistory(fileSystem)) throw missingIdentity(fileSystem.describe(IDENTITY_FILE));
+  return false;
+}
+
 function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore {
   const limits = { ...defaultStoreLimits, ...options.limits };
   removeTemporaryFiles(fileSystem);
@@ -178,13 +199,12 @@ function establishIdentity(
   limits: StoreLimits,
 ): StoredIdentity {
   const directory = fileSystem.describe("");
-  if (fileSystem.exists(IDENTITY_FILE)) {
+  if (hasNodeData(fileSystem)) {
     const stored = readIdentity(fileSystem);
     checkIdentity(stored, options, directory);
     if (options.restoreFrom) checkBackup(stored, options.restoreFrom, directory);
     return stored;
   }
-  if (hasHistory(fileSystem)) throw missingIdentity(fileSystem.describe(IDENTITY_FILE));
   const { clusterId, founders, nodeId, peerPort } = options;
   if (!clusterId || !founders) {
     const message = `${directory} is empty: its first start needs --cluster, or --join`;
