@@ -40,8 +40,6 @@ export interface EnrollmentOptions {
   readonly files: FileSystem;
   readonly links: LinkEnvironment;
   readonly logger: Logger;
-  /** Replaces the machine, so that tests can override its rules. */
-  readonly machine?: typeof enrollmentMachine | undefined;
   /** Must start the node and then call `onNodeStarted`. Without an admission, it has data. */
   startNode(nodeId: NodeId, admission: Admission | null): void;
   /** Must stop the node, starting with Raft, and call back when its ports and files are closed. */
@@ -72,7 +70,7 @@ export class Enrollment {
       return hasNodeData(files);
     });
     const plan = sha256(JSON.stringify([naming.peers, sharedSettings]));
-    this.#machine = hostMachine(this.#options.machine ?? enrollmentMachine, {
+    this.#machine = hostMachine(enrollmentMachine, {
       id: "enrollment",
       input: { naming, plan, diskSeed, hasData },
       clock: links.clock,
