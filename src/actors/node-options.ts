@@ -2,6 +2,7 @@
 
 import type { raftMachine } from "../machines/raft/raft.machine";
 import type { RaftTiming } from "../machines/raft/types";
+import type { Naming } from "../model/enrollment";
 import type { FatalError, StartupError } from "../model/errors";
 import type { Address, LogIndex, NodeId } from "../model/types";
 import type { RevisionTimesFile } from "../store/directory/revision-times-file";
@@ -39,6 +40,8 @@ export interface NodeOptions extends AdvertisedInfo {
   readonly limits: NodeLimits;
   /** Member addresses supplied by the operator. See `Membership`. */
   readonly givenAddresses?: ReadonlyMap<NodeId, Address>;
+  /** Set if the node runs with `--name` and `--peers`. */
+  readonly naming?: Naming | null;
   /** Replaces the Raft machine, so that tests can override its rules. */
   readonly machine?: typeof raftMachine;
   /** An optional observer of the node's machines. */

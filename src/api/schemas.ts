@@ -220,8 +220,10 @@ const Version = OrNull(Type.String(), {
   [ADDED_LATER]: true,
   description: "The version and commit of its build; null if it has never reported them.",
 });
+const NodeName = Type.Optional(Type.String({ description: "Its `--name`, if it has one." }));
 const NodeStatus = named("NodeStatus", "The role, progress and health of a node.", {
   id: Count,
+  name: NodeName,
   address: OrNull(Type.String()),
   peer_address: Type.String(),
   peers: Type.Array(Type.String()),
@@ -273,6 +275,7 @@ export const StatusAnswer = named(
 );
 export const MemberAnswer = named("MemberAnswer", "A member of the cluster.", {
   id: Count,
+  name: NodeName,
   peer_address: Type.String(),
   address: OrNull(
     Type.String({ description: "The address of its API; null if it has never connected." }),

@@ -15,6 +15,7 @@ import {
   boolean,
   type FieldType,
   integer,
+  list,
   object,
   orNull,
   packFields,
@@ -24,6 +25,7 @@ import {
   truncatedText,
   unpackFields,
 } from "./field-types";
+import { nodeName } from "./inquiries";
 
 /** Maximum length of an ID or address in a handshake, in UTF-16 code units. */
 export const HELLO_TEXT_MAX = 512;
@@ -50,6 +52,7 @@ const helloType = object<Hello>({
   sessionKey: appended(orNull(text(HELLO_TEXT_MAX)), null),
   quotaBytes: appended(orNull(positive()), null),
   version: appended(orNull(text(HELLO_TEXT_MAX)), null),
+  naming: appended(object({ name: nodeName, listed: list(nodeName) }), undefined),
 });
 
 const REFUSAL_CODES: readonly RefusalCode[] = [

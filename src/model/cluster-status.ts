@@ -5,6 +5,7 @@ import type { Address, ClusterId, LogIndex, NodeId, Revision, Role, Term } from 
 /** One node in `GET /cluster/status`. A field is null if that node has never reported it. */
 export interface NodeStatus {
   readonly id: NodeId;
+  readonly name?: string;
   readonly apiAddress: Address | null;
   readonly peerAddress: Address;
   readonly role: Role | null;
@@ -33,6 +34,8 @@ export interface ClusterStatus {
 
 export interface MemberStatus {
   readonly id: NodeId;
+  /** Absent if the member runs without `--name`. */
+  readonly name?: string;
   readonly peerAddress: Address;
   /** The address that the member announced, or null if it has never connected. */
   readonly apiAddress: Address | null;

@@ -198,6 +198,8 @@ export interface Hello {
   readonly quotaBytes: number | null;
   /** The version of the sender's build; null from releases that do not send it. */
   readonly version: string | null;
+  /** The sender's `--name` and the names in its `--peers`. Absent if it has none. */
+  readonly naming?: { readonly name: string; readonly listed: readonly string[] } | undefined;
 }
 
 /** The reason for refusing a connection. These codes appear in logs and in the status. */
@@ -255,6 +257,8 @@ export type PeerRequest =
   | { readonly type: "report" }
   /** Requests the receiver's recent state hashes. It is not sent at level 0. */
   | { readonly type: "stateMarks" }
+  /** Asks the leader whether the sender can stop without costing the majority. */
+  | { readonly type: "depart" }
   /** Requests a membership change from the leader. */
   | ({ readonly type: "changeMembers"; readonly change: MembershipChange } & OperatorRequest)
   /** Requests a leadership transfer to `to`, or to the most up-to-date voter if it is null. */
@@ -271,6 +275,7 @@ export type PeerResponse =
       readonly index: LogIndex;
       readonly isPending: boolean;
     }
+  | { readonly type: "departure"; readonly mayStop: boolean }
   /** Leadership was transferred to `leaderId`. */
   | { readonly type: "transferred"; readonly leaderId: NodeId }
   | {

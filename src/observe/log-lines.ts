@@ -9,8 +9,8 @@ export const LOG_FORMATS = ["text", "json"] as const;
 export type LogFormat = (typeof LOG_FORMATS)[number];
 
 export interface LogLinesOptions {
-  /** Null until the node knows its id. */
-  readonly node: NodeId | null;
+  /** The node's name or id, or null while that is unknown. */
+  readonly node: NodeId | string | null;
   /** The default is `text`. */
   readonly format?: LogFormat;
   readonly level: LogLevel;

@@ -2,6 +2,7 @@
 
 import type { AllowedOrigins } from "../api/http/origins";
 import { formatAddress, type HostAndPort, parseHostAndPort } from "../base/addresses";
+import type { Naming } from "../model/enrollment";
 import type { Address, Member, NodeId } from "../model/types";
 import { LOG_FORMATS, type LogFormat } from "../observe/log-lines";
 import {
@@ -24,6 +25,7 @@ import {
   readYes,
   toggle,
 } from "./flags";
+import { NAMING_FLAGS, readNaming, SINGLE_NODE_ADDRESS } from "./naming-config";
 import { readTls, TLS_FLAGS, type TlsConfig } from "./tls-config";
 import { readTuning, TUNING_FLAGS, type TuningConfig } from "./tuning-config";
 
@@ -32,6 +34,8 @@ export type LogLevel = (typeof LOG_LEVELS)[number];
 
 export interface Config extends TlsConfig, TuningConfig {
   readonly nodeId: NodeId;
+  /** Null without `--name` and `--peers`. */
+  readonly naming: Naming | null;
   /** The founding members sorted by ID, or null without `--cluster`. */
   readonly founders: readonly Member[] | null;
   readonly clusterToken: string;
@@ -57,9 +61,13 @@ export interface Config extends TlsConfig, TuningConfig {
   readonly auditLog: string | null;
 }
 
+/** A named node gets its ID from its data directory or from the cluster. */
+export type NamedConfig = Omit<Config, "nodeId"> & { readonly naming: Naming };
+
 /** The action that a command line requests. */
 export type Invocation =
   | { readonly kind: "run"; readonly config: Config }
+  | { readonly kind: "runNamed"; readonly config: NamedConfig }
   | { readonly kind: "recover"; readonly command: RecoverCommand }
   | { readonly kind: "help"; readonly text: string }
   | { readonly kind: "version" };
@@ -68,7 +76,8 @@ export const API_DEFAULT = "127.0.0.1:8080";
 
 /** The flags of a node. Each has a `BALSA_*` environment variable of the same name. */
 export const FLAGS: readonly Flag[] = [
-  flag("id", "1 for a single node", "this node's id, a positive integer"),
+  ...NAMING_FLAGS,
+  flag("id", "1 for a single node", "instead of --name: this node's id, a positive integer"),
   flag("cluster", "this node alone", "first start only: every founding member as id=host:port"),
   flag("cluster-token", "balsa", "distinguishes two clusters that have the same addresses"),
   flag("join", "none", "instead of --cluster: API addresses of members, for a node being added"),
@@ -77,9 +86,9 @@ export const FLAGS: readonly Flag[] = [
   flag("etcd", "none", "listen address of the etcd API, such as 127.0.0.1:2379"),
   flag("allowed-hosts", "none", "additional host names that requests may use: name, .domain or *"),
   flag("allow-origin", "none", "origins of web pages that may call this node, or *"),
-  flag("peer", "own address in --cluster", "listen address for peer traffic"),
+  flag("peer", "own address in --peers or --cluster", "listen address for peer traffic"),
   ...TLS_FLAGS,
-  flag("data", "data/<id>", "data directory"),
+  flag("data", "data/<name> or data/<id>", "data directory"),
   ...TUNING_FLAGS,
   flag("restore", "none", "first start only: the backup that every founding member restores"),
   flag("log-level", "info", `minimum level of log lines: ${LOG_LEVELS.join(", ")}`),
@@ -99,8 +108,7 @@ export const VARIABLES: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Adds the flags for a single-node cluster if `balsa serve` has no `--id`, `--cluster` or `--join`.
- * The peer port does not conflict with those of `balsa dev`.
+ * Adds the flags for a single-node cluster if `balsa serve` has no flag that identifies the node.
  */
 export function withSingleNode(
   args: readonly string[],
@@ -109,9 +117,9 @@ export function withSingleNode(
   const isGiven = (name: string) =>
     args.some((arg) => arg.split("=", 1)[0] === `--${name}`) ||
     Boolean(environment[`BALSA_${name.toUpperCase()}`]);
-  if (["id", "cluster", "join"].some(isGiven)) return args;
+  if (["id", "cluster", "join", "name", "peers"].some(isGiven)) return args;
   const data = isGiven("data") ? [] : ["--data", "data/single"];
-  return [...args, "--id", "1", "--cluster", "1=127.0.0.1:9080", ...data];
+  return [...args, "--id", "1", "--cluster", `1=${SINGLE_NODE_ADDRESS}`, ...data];
 }
 
 /** Parses arguments that exclude the program name. Throws `bad_flag` if they are invalid. */
@@ -123,7 +131,10 @@ export function readInvocation(args: readonly string[], environment: Environment
   if (given.has("version")) return { kind: "version" };
   addEnvironment(given, flags, environment);
   if (isRecovery) return { kind: "recover", command: readRecovery(given) };
-  return { kind: "run", config: Object.freeze(readConfig(given)) };
+  const naming = readNaming(given);
+  if (naming === null) return { kind: "run", config: Object.freeze(readConfig(given)) };
+  const config = { ...readSettings(given, naming.name), naming, founders: null };
+  return { kind: "runNamed", config: Object.freeze(config) };
 }
 
 type FlagValues = ReadonlyMap<string, string>;
@@ -138,11 +149,18 @@ function readConfig(given: FlagValues): Config {
     throw badFlag("--id is missing: pass this node's id, such as --id 1");
   }
   const id = readId(idText);
+  const founders = readFounders(given.get("cluster"), id);
+  return { ...readSettings(given, id), nodeId: id, naming: null, founders };
+}
+
+/** Parses the flags that do not identify the node. `id` names its default data directory. */
+function readSettings(
+  given: FlagValues,
+  id: NodeId | string,
+): Omit<Config, "nodeId" | "naming" | "founders"> {
   const api = readAddress("--api", valueOrDefault(given, "api"));
   const advertiseApi = optional(given, "advertise-api", readReachable);
   return {
-    nodeId: id,
-    founders: readFounders(given.get("cluster"), id),
     clusterToken: valueOrDefault(given, "cluster-token"),
     join: readJoin(given, [formatAddress(api.host, api.port ?? 0), advertiseApi]),
     api,
@@ -245,7 +263,7 @@ const HELP: string = [
   "Runs one node, either alone or as a member of a cluster.",
   "",
   "  balsa serve",
-  '  balsa serve --id 1 --cluster "1=10.0.0.1:9080,2=10.0.0.2:9080,3=10.0.0.3:9080" \\',
+  "  balsa serve --name a --peers a=10.0.0.1:9080,b=10.0.0.2:9080,c=10.0.0.3:9080 \\",
   "              --api 0.0.0.0:8080 --advertise-api 10.0.0.1:8080",
   "  balsa recover --help    after permanent loss of quorum",
   "",

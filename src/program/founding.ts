@@ -1,6 +1,7 @@
 /** Derives the identity of a new cluster from the flags that all founding members share. */
 import { createHash } from "node:crypto";
 import { assert } from "../base/assert";
+import type { Admission } from "../machines/enrollment/survey";
 import { MEMBERS_MAX } from "../machines/raft/change-members";
 import {
   type ClusterId,
@@ -9,6 +10,7 @@ import {
   type Member,
   type NodeId,
 } from "../model/types";
+import type { Config } from "./config";
 import { badFlag } from "./flags";
 import type { JoinInfo } from "./join";
 
@@ -35,6 +37,20 @@ export interface Founder {
   readonly nodeId: NodeId;
   /** The member limit applies only on the first start, so that larger old clusters still run. */
   readonly isFirstStart: boolean;
+}
+
+/** Returns the join information of a named node. */
+export function createAdmittedJoinInfo(
+  { clusterToken, naming }: Config,
+  { clusterId, diskId, founders }: Admission,
+): JoinInfo {
+  assert(naming !== null, "only a named node is admitted");
+  return {
+    clusterId: clusterId ?? deriveClusterId(clusterToken, founders.voters),
+    founders,
+    peerAddress: naming.address,
+    diskId,
+  };
 }
 
 /** Throws `bad_flag` if there are too many founding members. */

@@ -11,6 +11,7 @@ import {
   type ClusterId,
   type Configuration,
   clusterId,
+  type DiskId,
   initialConfiguration,
   type NodeId,
   nodeId,
@@ -28,6 +29,8 @@ export interface JoinInfo {
   readonly founders: Configuration;
   /** The address at which the other members connect to this node. */
   readonly peerAddress: Address;
+  /** Set if the cluster has already bound this node to a disk ID. */
+  readonly diskId?: DiskId;
 }
 
 type MembersView = typeof MembersAnswer.static;

@@ -27,8 +27,9 @@ import { collectGarbageNear, detectMemoryLimit } from "../platform/memory";
 import { IDENTITY_FILE, recordAddressChange } from "../store/directory/identity";
 import { openStore } from "../store/directory/open-store";
 import { BufferingLog } from "../store/log/buffering-log";
+import type { Service } from "../service/service";
 import type { Identity } from "../store/ports";
-import { type Config, readInvocation, VARIABLES, wantsJsonLog } from "./config";
+import { type Config, type NamedConfig, readInvocation, VARIABLES, wantsJsonLog } from "./config";
 import { describeIgnoredSettings } from "./env-files";
 import {
   announce,
@@ -40,7 +41,7 @@ import {
   startLogging,
 } from "./exit";
 import type { RecoverCommand } from "./flags";
-import { createFounderJoinInfo, deriveClusterId } from "./founding";
+import { createAdmittedJoinInfo, createFounderJoinInfo, deriveClusterId } from "./founding";
 import {
   apiAddressOf,
   clientReachability,
@@ -50,6 +51,7 @@ import {
 } from "./front-ends";
 import { awaitMembership, fetchMembers, type JoinInfo } from "./join";
 import { type MemoryPlan, planMemory, warnOfLargeQuota } from "./memory-plan";
+import { enrollThrough, type NamedStart, runNamedNode } from "./named-node";
 import { announcedAddress, firstPeerPort, givenAddresses, listenAddress } from "./peer-port";
 import { recover } from "./recover";
 import { isSlowToLoad, StartupProbes } from "./startup-probes";
@@ -80,42 +82,69 @@ export interface RunningNode extends ObservedNode {
   readonly logger: Logger;
 }
 
+const PROCESS_HOST: Omit<NodeHost, "onRemoved"> = {
+  clock: bunClock,
+  ownsProcess: true,
+  writeLog: (line) => standardError.write(line),
+  onFatal: exitWith,
+};
+
 async function run(config: Config): Promise<void> {
   startLogging({ node: config.nodeId, level: config.logLevel, format: config.logFormat });
   const removal = Promise.withResolvers<string>();
-  const running = await launchNode(config, {
-    clock: bunClock,
-    ownsProcess: true,
-    writeLog: (line) => standardError.write(line),
-    onFatal: exitWith,
-    onRemoved: removal.resolve,
-  });
+  const running = await launchNode(config, { ...PROCESS_HOST, onRemoved: removal.resolve });
   const stop = stopOnSignals(running);
   stop(await removal.promise);
 }
 
+function runNamed(config: NamedConfig): void {
+  const { name } = config.naming;
+  startLogging({ node: name, level: config.logLevel, format: config.logFormat });
+  const launch = async (own: Config, start: NamedStart) => {
+    const removal = Promise.withResolvers<string>();
+    // A removal in the recovered log is reported before the node has finished starting.
+    const onRemoved = (line: string) =>
+      bunClock.defer(() => start.onRemoved() || removal.resolve(line));
+    const running = await launchNode(own, { ...PROCESS_HOST, onRemoved }, start);
+    void removal.promise.then(stopOnSignals(running));
+    return () => {
+      onStopSignal(() => process.exit(0));
+      return stopNode(running, 0);
+    };
+  };
+  const logger = createLogger(config, name, PROCESS_HOST.writeLog);
+  runNamedNode(config, { clock: bunClock, launch, logger });
+}
+
+const createLogger = (
+  { logFormat: format, logLevel: level }: Pick<Config, "logFormat" | "logLevel">,
+  node: Config["nodeId"] | string,
+  write: NodeHost["writeLog"],
+): Logger => logLines({ node, level, format, wallMs: bunClock.wallMs, write });
+
 /** Starts a node and its servers. Throws a `StartupError` or a `FatalError`. */
-export async function launchNode(config: Config, host: NodeHost): Promise<RunningNode> {
-  const logger = logLines({
-    node: config.nodeId,
-    level: config.logLevel,
-    format: config.logFormat,
-    wallMs: bunClock.wallMs,
-    write: host.writeLog,
-  });
-  const certificates = openCertificates(config, { logger, wallMs: bunClock.wallMs });
+export async function launchNode(
+  config: Config,
+  host: NodeHost,
+  named?: NamedStart,
+): Promise<RunningNode> {
+  const logger = createLogger(config, config.naming?.name ?? config.nodeId, host.writeLog);
+  const certificates = named?.certificates ?? openCertificates(config, { logger, wallMs: bunClock.wallMs });
   const directory = new DataDirectory(config.dataDirectory);
   const cryptography = createCryptography();
   const memoryLimitBytes = detectMemoryLimit();
   warnOfLargeQuota(logger, memoryLimitBytes, config.quotaBytes);
   if (host.ownsProcess) collectGarbageNear(memoryLimitBytes);
   const certificate = certificates.api;
-  const probes = new StartupProbes({ at: config.api, certificate });
-  const joinInfo = await resolveJoinInfo(config, directory, { certificates, logger, probes });
+  const probes = named?.probes ?? new StartupProbes({ at: config.api, certificate });
+  const joinInfo = named
+    ? named.admission && createAdmittedJoinInfo(config, named.admission)
+    : await resolveJoinInfo(config, directory, { certificates, logger, probes });
   if (config.restoreFile !== null || isSlowToLoad(directory)) {
     await probes.report("loading its data");
   }
   let created: ObservedNode | null = null;
+  let service: Service | null = null;
   try {
     created = createNode(config, {
       memory: planMemory(memoryLimitBytes, config.quotaBytes),
@@ -125,11 +154,13 @@ export async function launchNode(config: Config, host: NodeHost): Promise<Runnin
       certificates: Object.values(certificates).filter((one) => one !== null),
       joinInfo,
       sessionKey: cryptography.publicKey,
+      service: () => service,
       host,
     });
     const { node, observatory } = created;
     await node.start();
     observatory.start();
+    named?.onStarted(node, observatory.watch);
     await probes.close();
     const server = serveClients(config, node.handle, {
       certificate,
@@ -138,6 +169,7 @@ export async function launchNode(config: Config, host: NodeHost): Promise<Runnin
       logger,
       observatory,
     });
+    service = server.service;
     return { node, observatory, server, logger };
   } catch (error) {
     // An exit releases everything. An application keeps running, and may try again.
@@ -154,6 +186,7 @@ export async function stopNode(running: RunningNode, drainMs: number = DRAIN_MS)
   const { logger, node, observatory, server } = running;
   observatory.end("stopped", "this node shut down cleanly");
   await server.stop(drainMs);
+  await node.announceDeparture();
   await node.stop();
   logger("info", "stopped");
 }
@@ -202,6 +235,8 @@ interface NodeDependencies {
   readonly certificates: readonly CertificateStatus[];
   readonly joinInfo: JoinInfo | null;
   readonly sessionKey: string;
+  /** Authorizes enrollments. Null until the client ports are open. */
+  service(): Service | null;
   readonly host: NodeHost;
 }
 
@@ -221,7 +256,7 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
     ...(joinInfo && { peerPort: firstPeerPort(config, joinInfo.peerAddress) }),
     resolveClusterId: ({ voters }, backup) => deriveClusterId(clusterToken, voters, backup),
     restoreFrom: restoreFile === null ? null : backupFile(restoreFile),
-    generateDiskId: () => diskId(randomBytes(16).toString("hex")),
+    generateDiskId: () => joinInfo?.diskId ?? diskId(randomBytes(16).toString("hex")),
     onDurable: (lastIndex, generation) => node.onLogDurable(lastIndex, generation),
     onSyncing: () => node.onLogSyncing(),
     onReserveUsed: () => node.onReserveUsed(),
@@ -245,8 +280,15 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
   });
   if (host.ownsProcess) process.on("exit", () => recordExit(observatory));
   const { watch } = observatory;
-  const limits = linkLimitsFor(config.electionTimeoutMs);
-  const node = new NodeActor({
+  const links = createLinks(listen, identity, {
+    limits: linkLimitsFor(config.electionTimeoutMs),
+    network,
+    watch,
+    listedPeers: config.naming?.peers,
+    onInquiry: (inquiry, reply) =>
+      node.parts.roster.answer(inquiry, enrollThrough(dependencies.service()), reply),
+  });
+  const node: NodeActor = new NodeActor({
     identity,
     startId: startId(randomInt(1, START_ID_LIMIT)),
     recovered,
@@ -265,7 +307,8 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
     etcdUrl: etcdUrlOf(config),
     sessionKey: dependencies.sessionKey,
     version: VERSION,
-    peerAddress: announcedAddress(listen, identity) ?? configuredAddresses.get(nodeId) ?? null,
+    naming: config.naming,
+    peerAddress: config.naming?.address ?? announcedAddress(listen, identity) ?? configuredAddresses.get(nodeId) ?? null,
     givenAddresses: configuredAddresses,
     onFailure: host.onFatal,
     onRemoved: host.onRemoved,
@@ -284,7 +327,7 @@ function recordExit(observatory: NodeMonitor): void {
 const createLinks = (
   listen: Address,
   { diskId, incarnation }: Identity,
-  options: Pick<PeerLinksOptions, "limits" | "network" | "watch">,
+  options: Pick<PeerLinksOptions, "limits" | "listedPeers" | "network" | "onInquiry" | "watch">,
 ): PeerLinks =>
   new PeerLinks({
     ...options,
@@ -355,6 +398,7 @@ export async function runNodeProgram(args: readonly string[]): Promise<number> {
     const invocation = readInvocation(args, process.env);
     if (invocation.kind === "recover") return await runRecovery(invocation.command);
     if (invocation.kind === "run") await run(invocation.config);
+    else if (invocation.kind === "runNamed") runNamed(invocation.config);
     else if (invocation.kind === "help") process.stdout.write(`${invocation.text}\n`);
     else process.stdout.write(`${VERSION}\n`);
     return 0;

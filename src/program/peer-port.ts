@@ -1,4 +1,5 @@
 /** Determines a node's peer listen address and the address that it advertises. */
+import { listedAddresses } from "../actors/enrollment/listed-addresses";
 import { recoveredConfigurations } from "../actors/raft-input";
 import { formatAddress, isWildcard, parseHostAndPort } from "../base/addresses";
 import { hasBindings } from "../machines/raft/context";
@@ -8,7 +9,7 @@ import type { Identity, PeerAddresses, Recovered } from "../store/ports";
 import type { Config } from "./config";
 
 /** Returns the peer port for the first start. `configured` is its address in the membership. */
-export const firstPeerPort = ({ peer }: Config, configured: Address): PeerAddresses => ({
+export const firstPeerPort = ({ peer }: Pick<Config, "peer">, configured: Address): PeerAddresses => ({
   listen: peer === null ? configured : formatAddress(peer.host, peer.port ?? 0),
   configured,
 });
@@ -28,10 +29,11 @@ const clusterFlag = (members: readonly Member[]): string =>
  * the cluster has had a leader. A cluster that never had one should be created again instead.
  */
 export function givenAddresses(
-  { dataDirectory, founders }: Config,
+  { dataDirectory, founders, naming }: Config,
   identity: Identity,
   recovered: Pick<Recovered, "entries" | "snapshot">,
 ): ReadonlyMap<NodeId, Address> {
+  if (naming !== null) return listedAddresses(naming, identity, recovered);
   const first = clusterFlag(identity.founders.voters);
   if (founders === null || clusterFlag(founders) === first) return new Map();
   const configurations = recoveredConfigurations(identity, recovered);

@@ -91,10 +91,20 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
     }
   }
 
-  transportOf(id: NodeId, life: SimulatedProcess): Transport {
+  /** Returns the sockets of a process that creates its own links. */
+  streamsOf(id: NodeId, life: SimulatedProcess): StreamPort {
+    return this.#portOf(this.#attach(id, life));
+  }
+
+  #attach(id: NodeId, life: SimulatedProcess): Port {
     const port = new Port(id, life);
     this.endpoints.set(id, port);
     this.#poweredOff.delete(id);
+    return port;
+  }
+
+  transportOf(id: NodeId, life: SimulatedProcess): Transport {
+    const port = this.#attach(id, life);
     const links = new PeerLinks({
       listen: this.addressOf(id),
       network: this.#portOf(port),

@@ -26,6 +26,7 @@ export interface AdvertisedInfo {
 
 interface Introduction extends AdvertisedInfo {
   readonly quotaBytes?: number | null;
+  readonly naming?: Hello["naming"];
 }
 
 interface HandshakeState {
@@ -77,6 +78,7 @@ export class Handshake {
       sessionKey: this.#introduction.sessionKey ?? null,
       quotaBytes: this.#introduction.quotaBytes ?? null,
       version: this.#introduction.version ?? null,
+      ...(this.#introduction.naming && { naming: this.#introduction.naming }),
     };
   }
 
@@ -116,7 +118,15 @@ export class Handshake {
       const detail = `${peer} is too old for this cluster, which uses command level ${level}`;
       return { code: "protocol_version", detail };
     }
-    return this.validateDisk(hello);
+    return this.validateDisk(hello) ?? this.#validateName(hello);
+  }
+
+  /** A certificate can identify a node by the name that it claims, so that must be its own. */
+  #validateName({ naming, nodeId }: Hello): Refusal | null {
+    const members = membersOf(configurationOf(this.#context()));
+    const recorded = members.find(({ id }) => id === nodeId)?.name;
+    if (naming === undefined || recorded === undefined || recorded === naming.name) return null;
+    return { code: "impostor", detail: `node ${nodeId} is named ${recorded}, not ${naming.name}` };
   }
 
   /** Refuses a member whose disk differs from its bound one, since its votes and log are lost. */

@@ -143,6 +143,11 @@ export class ClusterView implements Module {
     return this.isRecent(this.silenceMs(node)) && this.#canSendTo(node);
   }
 
+  /** Whether the outbound link to a peer is open. It closes at once when the peer exits. */
+  isConnected(peer: NodeId): boolean {
+    return this.links().some((link) => link.peer === peer && link.state === "open");
+  }
+
   /** Whether the outbound link works. It can fail while messages from the peer still arrive. */
   #canSendTo(peer: NodeId): boolean {
     const { clock, transport } = this.#options;
@@ -223,11 +228,12 @@ export class ClusterView implements Module {
     const founders = identity.founders.voters.map(({ id, peerAddress }) => ({ id, peerAddress }));
     const { learners, removed, voters } = this.#options.host.configuration;
     const reported = new Map(nodes.map((node) => [node.id, node]));
-    const common = ({ id, peerAddress }: Member) => {
+    const common = ({ id, name, peerAddress }: Member) => {
       const node = reported.get(id);
       const lastLogIndex = node?.lastLogIndex ?? null;
       return {
         id,
+        ...(name !== undefined && { name }),
         peerAddress,
         apiAddress: this.apiAddressOf(id),
         etcdUrl: this.#etcdUrlOf(id),
@@ -273,13 +279,14 @@ export class ClusterView implements Module {
     return Math.max(this.lastContactMs.get(peer) ?? atMs, link?.aliveMs ?? atMs) > atMs;
   }
 
-  #nodeStatus({ id, peerAddress }: Pick<Member, "id" | "peerAddress">, voter: boolean): NodeStatus {
+  #nodeStatus({ id, name, peerAddress }: Omit<Member, "diskId">, voter: boolean): NodeStatus {
     const isSelf = id === this.#options.identity.nodeId;
     const report = isSelf ? this.ownReport() : (this.#contacts.get(id)?.report ?? null);
     const silenceMs = this.silenceMs(id);
     const healthy = this.isHealthy(id);
     return {
       id,
+      ...(name !== undefined && { name }),
       apiAddress: this.apiAddressOf(id),
       peerAddress,
       // The last reported role of an unreachable node may be outdated.

@@ -162,6 +162,7 @@ const ORDER: readonly string[] = [
   "compaction",
   "membership",
   "recovery",
+  "enrollment",
 ];
 
 /** Sorts by `ORDER`, then by name. */

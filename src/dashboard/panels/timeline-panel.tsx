@@ -229,6 +229,7 @@ const SHAPES: Readonly<Record<string, string>> = {
   compaction: "M0-5 5 4H-5Z",
   membership: "M-1.5-5H1.5V-1.5H5V1.5H1.5V5H-1.5V1.5H-5V-1.5H-1.5Z",
   recovery: "M-5-4H5L0 5Z",
+  enrollment: "M-4-5 5 0-4 5Z",
 };
 
 function Mark({ isPointedAt, onPoint, transition, x }: MarkProps) {

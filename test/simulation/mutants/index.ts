@@ -75,6 +75,7 @@ import { learnerCampaigns } from "./m61-learner-campaigns";
 import { unawareOfPromotion } from "./m61u-unaware-of-promotion";
 import { transferAfterGivingUp } from "./m62-transfer-after-giving-up";
 import type { Mutant } from "./mutant";
+import { nameMutants } from "./names";
 import { ownerMutants } from "./owners";
 import { sessionMutants } from "./sessions";
 import { readsBeforeTheTransaction } from "./t1-reads-before-the-transaction";
@@ -151,6 +152,7 @@ export const mutants: readonly Mutant[] = [
   transferAfterGivingUp,
   entriesByWallClock,
   ...leaseMutants,
+  ...nameMutants,
   ...watchMutants,
   ...unfinishedEntryMutants,
   ...accountMutants,
