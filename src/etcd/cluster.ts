@@ -60,9 +60,9 @@ async function memberList(call: Call): Promise<Draft<"MemberListResponse">> {
 }
 
 /** A member that has never connected has no name, so clients skip it. */
-const toEtcdMember = ({ etcdUrl, id, peerAddress, state }: MemberStatus): Draft<"Member"> => ({
+const toEtcdMember = ({ etcdUrl, id, name, peerAddress, state }: MemberStatus): Draft<"Member"> => ({
   ID: BigInt(id),
-  name: state === "joining" ? "" : `node-${id}`,
+  name: state === "joining" ? "" : (name ?? `node-${id}`),
   peerURLs: [`http://${peerAddress}`],
   clientURLs: etcdUrl === null ? [] : [etcdUrl],
   isLearner: state !== "voter",

@@ -178,6 +178,9 @@ function readConfig(options: ServerOptions): Config {
     ...(isAlone ? fallback("--peer", ANY_PORT) : []),
   ];
   const invocation = readInvocation([...args, ...defaults], {});
+  if (invocation.kind === "runNamed") {
+    throw badFlag("startServer does not support --name and --peers: use --id and --cluster");
+  }
   if (invocation.kind !== "run") throw badFlag(`--${invocation.kind} does not start a node`);
   return invocation.config;
 }

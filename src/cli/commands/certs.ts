@@ -1,6 +1,7 @@
 /** The `certs` command, which creates a private CA and certificates for nodes and clients. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { isWildcard, parseHostAndPort } from "../../base/addresses";
+import { isNodeName } from "../../model/enrollment";
 import { readPositive } from "../arguments";
 import { CertificateFolder, type CertificateSubject, type Issued } from "../certs/folder";
 import { type Context, printResult, type Run } from "../context";
@@ -23,14 +24,14 @@ export function addCerts(program: CommandUnknownOpts, run: Run): void {
   const certs = program
     .command("certs")
     .description("create a private certificate authority and certificates for nodes and clients")
-    .argument("[nodes...]", "id=host of each node; repeat an id for more hosts; ports are ignored")
+    .argument("[nodes...]", "name=host or id=host of each node, once per host; ports are ignored")
     .option("--client <name...>", "also create a client certificate with this name")
     .option("--out <folder>", "output folder", "certs")
     .option("--days <count>", "how long the certificates are valid", readPositive, DAYS_DEFAULT)
     .option("--renew", "renew the certificates that this command created, keeping their keys")
     .action((nodes, options) => run((context) => makeCertificates(context, nodes, options)));
   withExamples(certs, [
-    'balsa certs "1=10.0.0.1:9080,2=10.0.0.2:9080,3=10.0.0.3:9080" --client app',
+    'balsa certs "a=10.0.0.1:9080,b=10.0.0.2:9080,c=10.0.0.3:9080" --client app',
     "balsa certs --renew",
   ]);
 }
@@ -66,14 +67,16 @@ function formatIssued({ files, notAfter }: Issued, out: string): string {
   return `${files.join("\n")}\n${end}\n${advice}`;
 }
 
-/** Parses the `--cluster` syntax, such as `1=a:9080,2=b`. Ports are optional and IDs may repeat. */
+/** Parses the syntax of `--peers` or `--cluster`. Ports are optional and nodes may repeat. */
 function nodeHolders(nodes: readonly string[]): readonly CertificateSubject[] {
   const hosts = new Map<string, string[]>();
   for (const text of nodes.flatMap((part) => part.split(","))) {
-    const [, id, address = ""] = /^\s*([1-9]\d*)=(.+?)\s*$/.exec(text) ?? [];
+    const [, given = "", address = ""] = /^\s*([^=]+)=(.+?)\s*$/.exec(text) ?? [];
+    const id = given.toLowerCase();
+    const isNode = isNodeName(id) || /^[1-9]\d*$/.test(id);
     const host = parseHostAndPort(address)?.host;
-    if (id === undefined || host === undefined || isWildcard(host)) {
-      throw new UsageError(`${JSON.stringify(text)} is not id=host, such as 1=10.0.0.1`);
+    if (!isNode || host === undefined || isWildcard(host)) {
+      throw new UsageError(`${JSON.stringify(text)} is not id=host or name=host, such as a=10.0.0.1`);
     }
     hosts.set(id, [...(hosts.get(id) ?? []), host]);
   }
@@ -84,10 +87,10 @@ function nodeHolders(nodes: readonly string[]): readonly CertificateSubject[] {
 }
 
 function clientSubject(name: string): CertificateSubject {
-  if (!/^[\w@+-][\w.@+-]{0,63}$/.test(name) || /^(ca|node-\d+)$/.test(name)) {
+  if (!/^[\w@+-][\w.@+-]{0,63}$/.test(name) || /^(ca|node-.+)$/i.test(name)) {
     throw new UsageError(
       `--client ${name}: a name has up to 64 letters, digits and .@+-_, and must not be ` +
-        "ca or node-<id>",
+        "ca or node-<id>, or start with node-",
     );
   }
   return { name, hosts: [], isServer: false };

@@ -4,6 +4,7 @@ import type { MemberAnswer, MembersAnswer } from "../../client/index";
 import { readPositive } from "../arguments";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
+import { findMemberId, nameColumn, readMember } from "../member-names";
 import { type Column, renderTable } from "../table";
 import { describeVersions } from "../versions";
 
@@ -56,9 +57,10 @@ function addPromoteMoveRemove(members: CommandUnknownOpts, run: Run): void {
   members
     .command("promote")
     .description("promote a learner to a voter")
-    .argument("<id>", "the learner", readPositive)
-    .action((id) =>
+    .argument("<id>", "id or name of the learner", readMember)
+    .action((member) =>
       run(async (context) => {
+        const id = await findMemberId(context, member);
         const { client, signal } = context;
         return printMember(context, await client.members.promote(id, { signal }));
       }),
@@ -66,10 +68,11 @@ function addPromoteMoveRemove(members: CommandUnknownOpts, run: Run): void {
   members
     .command("move")
     .description("change the peer address of a member")
-    .argument("<id>", "the member", readPositive)
+    .argument("<id>", "id or name of the member", readMember)
     .argument("<peer-address>", "host:port of its peer port")
-    .action((id, peerAddress) =>
+    .action((idOrName, peerAddress) =>
       run(async (context) => {
+        const id = await findMemberId(context, idOrName);
         const { client, signal, terminal } = context;
         const moved = await client.members.move(id, peerAddress, { signal });
         const member = await waitUntilHealthy(context, moved);
@@ -85,10 +88,11 @@ function addPromoteMoveRemove(members: CommandUnknownOpts, run: Run): void {
   members
     .command("remove")
     .description("remove a member permanently; its id cannot be reused")
-    .argument("<id>", "the member", readPositive)
+    .argument("<id>", "id or name of the member", readMember)
     .option("--force", "remove it even if no reachable quorum would remain")
-    .action((id, { force }) =>
+    .action((member, { force }) =>
       run(async (context) => {
+        const id = await findMemberId(context, member);
         const { client, signal } = context;
         const options = { ...(force === true && { force }), signal };
         const result = await client.members.remove(id, options);
@@ -137,6 +141,7 @@ function renderMembers(result: MembersAnswer, context: Context): string {
   const { committed, index, leader_id, members, removed } = result;
   const columns: readonly Column<MemberAnswer>[] = [
     { heading: "NODE", cell: ({ id }) => `${id}`, isNumber: true },
+    ...nameColumn(members),
     { heading: "STATE", cell: describeState },
     {
       heading: "HEALTH",

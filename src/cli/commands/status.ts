@@ -7,6 +7,7 @@ import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { errorToJson } from "../failure";
 import { formatAge, hangingIndent } from "../format";
+import { nameColumn } from "../member-names";
 import { type Column, renderTable } from "../table";
 import type { Paint } from "../terminal";
 import { describeVersions } from "../versions";
@@ -95,7 +96,8 @@ function renderStatus(status: StatusAnswer, output: Pick<Context, "paint" | "ter
   const voters = `${reachable} of ${all} voters reachable, ${needed} needed`;
   const counted = hasQuorum ? voters : paint("red", voters);
   const head = `${leaderText}; ${counted}; cluster ${cluster_id.slice(0, 8)}\n\n`;
-  const table = renderTable(nodes, columnsFor(paint, leader?.id ?? null), output);
+  const columns = columnsFor(paint, leader?.id ?? null).toSpliced(1, 0, ...nameColumn(nodes));
+  const table = renderTable(nodes, columns, output);
   return (
     head + table + describeVersions(nodes) + describeQuota(status, paint) + describeUpgrade(status)
   );

@@ -7,6 +7,8 @@ import { within } from "./deadline";
 
 export interface NodeOptions {
   readonly id: number;
+  /** Omits `--id`, because `flags` identifies the node. */
+  readonly isNamed?: boolean;
   readonly apiPort: number;
   readonly peerPort: number;
   /** The value of `--cluster`. Null for a node that joins or is already a member. */
@@ -59,7 +61,8 @@ export class NodeProcess {
     this.child = Bun.spawn(
       [
         ...wrapper,
-        ...[process.execPath, "src/main.ts", "--id", String(id)],
+        ...[process.execPath, "src/main.ts"],
+        ...(this.options.isNamed ? [] : ["--id", String(id)]),
         ...(founders === null ? [] : ["--cluster", founders]),
         ...["--api", `127.0.0.1:${apiPort}`, "--data", dataDirectory, ...flags],
       ],

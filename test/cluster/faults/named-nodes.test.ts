@@ -1,0 +1,102 @@
+/** Named nodes with an existing cluster, credentials, a backup and the command line. */
+import { expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { projectRoot } from "../../architecture/source";
+import { runProgram } from "../../run-program";
+import { EVENT_MS_MAX } from "../../timeouts";
+import { NamedNodes } from "../harness/named-nodes";
+
+const namedTest = (title: string, play: (nodes: NamedNodes) => Promise<void>) =>
+  test(title, () => NamedNodes.run(play), 200_000);
+
+async function balsa(...args: readonly string[]): Promise<string> {
+  const { stdout } = await runProgram([process.execPath, "src/balsa.ts", ...args], {
+    cwd: projectRoot,
+  });
+  return stdout;
+}
+
+namedTest("a cluster with IDs switches to names, and then replaces a lost disk", async (nodes) => {
+  const cluster = nodes.peersOf("abc").replace("a=", "1=").replace("b=", "2=").replace("c=", "3=");
+  for (const [at, name] of [..."abc"].entries()) {
+    nodes.startWith(name, ["--id", `${at + 1}`, "--cluster", cluster]);
+  }
+  for (const name of "abc") await nodes.ready(name);
+  await nodes.client("abc").set("key", "kept");
+  for (const name of "ab") {
+    await nodes.stop(name);
+    nodes.start(name, "abc");
+    await nodes.ready(name);
+  }
+  // The third node never had a name, so the cluster recognizes it by its address.
+  await nodes.wipe("c");
+  nodes.start("c", "abc");
+  const { members } = await nodes.settled("abc");
+  expect(members.map(({ id, name }) => `${id}${name}`)).toEqual(["1a", "2b", "4c"]);
+  expect((await nodes.client("c").get("key"))?.value).toBe("kept");
+
+  const at = ["--endpoints", nodes.urlOf("a")];
+  expect(await balsa("status", ...at)).toMatch(/NODE +NAME.*\n +1 +a /);
+  const { machines } = await (await fetch(`${nodes.urlOf("c")}/v1/inspect`)).json();
+  expect(machines.at(-1)).toMatchObject({ chart: "enrollment", state: "member.active" });
+  expect(await balsa("members", "remove", "c", ...at)).toBe("node 4 is removed\n");
+  expect(await nodes.node("c").exitCode(EVENT_MS_MAX)).toBe(0);
+
+  await nodes.stop("b");
+  nodes.startWith("b", ["--name", "x", "--peers", nodes.peersOf("ab").replace("b=", "x=")]);
+  expect(await nodes.node("b").exitCode(EVENT_MS_MAX)).toBe(2);
+  expect(nodes.node("b").log()).toContain("belongs to b, not to x");
+});
+
+namedTest("joining needs the node's own certificate and a token", async (nodes) => {
+  const certs = join(nodes.folder, "certs");
+  await balsa("certs", nodes.peersOf("ab"), "--out", certs);
+  await balsa("certs", nodes.peersOf("b"), "--out", `${certs}-other`);
+  const flagsFor = (path: string) => [
+    ...["--tls-cert", `${path}.crt`, "--tls-key", `${path}.key`],
+    ...["--peer-tls-ca", join(certs, "ca.crt")],
+  ];
+  const ca = readFileSync(join(certs, "ca.crt"), "utf8");
+  nodes.clientOptions = { ca };
+  nodes.flagsOf = (name) => flagsFor(join(certs, `node-${name}`));
+  nodes.start("a");
+  await nodes.settled("a");
+  const { administrator } = await nodes.client("a").auth.enable();
+  const token = administrator?.token ?? "";
+  nodes.clientOptions = { ca, token };
+
+  const attempts = [
+    [`${certs}-other/node-b`, token, "it may not accept this node's certificate"],
+    [`${certs}/node-a`, token, "node b presented the certificate of node-a"],
+    [`${certs}/node-b`, "", "BALSA_TOKEN must be a token with the right to operate"],
+  ] as const;
+  for (const [path, given, reason] of attempts) {
+    nodes.flagsOf = () => flagsFor(path);
+    nodes.variables = [`BALSA_TOKEN=${given}`];
+    nodes.start("b", "ab");
+    await nodes.logs("b", reason);
+    expect(await nodes.node("b").stop()).toBe(0);
+  }
+  await nodes.settled("a");
+  nodes.variables = [`BALSA_TOKEN=${token}`];
+  nodes.start("b", "ab");
+  await nodes.settled("ab");
+});
+
+namedTest("founders restore a backup, and a replacement ignores --restore", async (nodes) => {
+  const backup = join(nodes.folder, "backup");
+  nodes.start("z");
+  await nodes.ready("z");
+  await nodes.client("z").set("key", "kept");
+  await balsa("backup", backup, "--endpoints", nodes.urlOf("z"));
+  await nodes.stop("z");
+  nodes.flagsOf = () => ["--restore", backup];
+  nodes.start("abc");
+  await nodes.settled("abc");
+  await nodes.client("abc").set("later", "kept");
+  await nodes.wipe("a");
+  nodes.start("a", "abc");
+  await nodes.settled("abc");
+  expect(await nodes.client("a").count("")).toBe(2);
+});
