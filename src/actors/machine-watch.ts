@@ -33,5 +33,8 @@ export interface MachineWatch {
   /** The link on which this node receives from `peer`, once the handshake has succeeded. */
   acceptance(peer: NodeId, snapshot: AcceptanceSnapshot, cause: Cause<AcceptanceEvent>): void;
   /** Only a named node has this machine. Its first steps are reported once the node has started. */
-  enrollment?(snapshot: SnapshotFrom<typeof enrollmentMachine>, cause: Cause<EnrollmentEvent>): void;
+  enrollment?(
+    snapshot: SnapshotFrom<typeof enrollmentMachine>,
+    cause: Cause<EnrollmentEvent>,
+  ): void;
 }

@@ -11,6 +11,8 @@ import { Applier } from "./applier";
 import { BackupScheduler } from "./backups/backup-scheduler";
 import { BackupSource } from "./backups/backup-source";
 import { EffectRunner, Outbox } from "./effect-runner";
+import { Departures } from "./enrollment/departures";
+import { announce, Roster } from "./enrollment/roster";
 import { DiskMonitor } from "./health/disk-monitor";
 import { MemoryCheck } from "./health/memory-check";
 import { MemoryQuota } from "./health/memory-quota";
@@ -98,7 +100,13 @@ interface BackupParts {
   readonly backupScheduler: BackupScheduler | null;
 }
 
-type CoreParts = ClusterParts & RequestParts & StateParts & BackupParts;
+/** The modules that let named nodes come and go. */
+interface NamingParts {
+  readonly roster: Roster;
+  readonly departures: Departures;
+}
+
+type CoreParts = ClusterParts & RequestParts & StateParts & BackupParts & NamingParts;
 
 export interface NodeParts extends CoreParts {
   readonly handshake: Handshake;
@@ -130,7 +138,14 @@ export function assembleNode(
       for (const module of applyListeners) module.onApplied?.();
     },
   });
-  const parts = { ...cluster, ...queues, ...state, ...backupParts(options, cluster, queues) };
+  const naming = namingParts(options, cluster, queues);
+  const parts = {
+    ...cluster,
+    ...queues,
+    ...state,
+    ...naming,
+    ...backupParts(options, cluster, queues),
+  };
   const modules = listModules(options, parts, events);
   const applyListeners = modules.filter((module) => module.onApplied !== undefined);
   const runner = effectRunner(options, parts);
@@ -139,7 +154,7 @@ export function assembleNode(
   const introduction = { apiAddress, etcdUrl, peerAddress, quotaBytes, sessionKey, startId };
   const handshake = new Handshake(
     identity,
-    { ...introduction, version: options.version },
+    { ...introduction, version: options.version, naming: announce(options.naming ?? null) },
     {
       context: () => host.context,
       level: () => projection.level,
@@ -168,6 +183,8 @@ function listModules(options: NodeSettings, parts: CoreParts, events: NodeEvents
     parts.installer,
     parts.requests,
     parts.membership,
+    parts.roster,
+    parts.departures,
     parts.comparison,
     new MemoryCheck({ clock, limits, projection, onFailure: events.onFailure }),
     new HistoryCompactor({ clock, history, host, limits, projection, proposals, quota }),
@@ -278,6 +295,17 @@ function requestParts(options: NodeSettings, cluster: ClusterParts): RequestPart
     renewals: new Renewals({ clock, deadlines, limits, proposals }),
     levelWaiters: new LevelWaiters({ clock, deadlines, levels, projection, reader }),
   };
+}
+
+function namingParts(
+  { clock, identity, logger, naming = null, projection }: NodeSettings,
+  { host, requests, view }: ClusterParts,
+  { changes }: RequestParts,
+): NamingParts {
+  const common = { changes, clock, host, logger, view };
+  const roster = new Roster({ ...common, identity, naming, projection });
+  const own = { id: identity.nodeId, isNamed: naming !== null };
+  return { roster, departures: new Departures({ ...common, ...own, requests, roster }) };
 }
 
 function stateParts(
@@ -409,6 +437,7 @@ function inbox(options: NodeSettings, parts: CoreParts, handshake: Handshake): I
     changes: parts.changes,
     commitNotifier: parts.commitNotifier,
     comparison: parts.comparison,
+    departures: parts.departures,
     host: parts.host,
     lag: parts.lag,
     proposals: parts.proposals,

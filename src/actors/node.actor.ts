@@ -130,6 +130,7 @@ export class NodeActor {
 
   /** Resolves when this node can stop without costing the majority; see `Departures`. */
   announceDeparture(): Promise<void> {
+    if (this.handle.status.stopping) return Promise.resolve();
     return new Promise((resolve) => this.parts.departures.announce(resolve));
   }
 

@@ -57,8 +57,8 @@ import {
   text,
   truncatedText,
 } from "./field-types";
-import { nodeName } from "./inquiries";
 import { HELLO_TEXT_MAX } from "./hello";
+import { nodeName } from "./inquiries";
 import { commandResult } from "./results";
 
 /** Maximum length of a disk ID or a state hash, in UTF-16 code units. */

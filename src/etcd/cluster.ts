@@ -60,7 +60,13 @@ async function memberList(call: Call): Promise<Draft<"MemberListResponse">> {
 }
 
 /** A member that has never connected has no name, so clients skip it. */
-const toEtcdMember = ({ etcdUrl, id, name, peerAddress, state }: MemberStatus): Draft<"Member"> => ({
+const toEtcdMember = ({
+  etcdUrl,
+  id,
+  name,
+  peerAddress,
+  state,
+}: MemberStatus): Draft<"Member"> => ({
   ID: BigInt(id),
   name: state === "joining" ? "" : (name ?? `node-${id}`),
   peerURLs: [`http://${peerAddress}`],

@@ -39,6 +39,7 @@ import { staticFiles } from "./static-files";
 export interface FrontEnds {
   /** The bound address of the HTTP API. */
   readonly apiAddress: Address;
+  readonly service: Service;
   /** Lets in-flight requests finish for at most `graceMs`, then closes every connection. */
   stop(graceMs: number): Promise<void>;
 }
@@ -113,6 +114,7 @@ export function serveClients(
   }
   return {
     apiAddress: server.address,
+    service,
     async stop(graceMs) {
       await Promise.all([server.stop(graceMs), etcd?.stop(graceMs)]);
     },

@@ -24,10 +24,10 @@ import { bunClock } from "../platform/clock";
 import { createCryptography } from "../platform/cryptography";
 import { backupFile, DataDirectory } from "../platform/files";
 import { collectGarbageNear, detectMemoryLimit } from "../platform/memory";
+import type { Service } from "../service/service";
 import { IDENTITY_FILE, recordAddressChange } from "../store/directory/identity";
 import { openStore } from "../store/directory/open-store";
 import { BufferingLog } from "../store/log/buffering-log";
-import type { Service } from "../service/service";
 import type { Identity } from "../store/ports";
 import { type Config, type NamedConfig, readInvocation, VARIABLES, wantsJsonLog } from "./config";
 import { describeIgnoredSettings } from "./env-files";
@@ -129,7 +129,8 @@ export async function launchNode(
   named?: NamedStart,
 ): Promise<RunningNode> {
   const logger = createLogger(config, config.naming?.name ?? config.nodeId, host.writeLog);
-  const certificates = named?.certificates ?? openCertificates(config, { logger, wallMs: bunClock.wallMs });
+  const certificates =
+    named?.certificates ?? openCertificates(config, { logger, wallMs: bunClock.wallMs });
   const directory = new DataDirectory(config.dataDirectory);
   const cryptography = createCryptography();
   const memoryLimitBytes = detectMemoryLimit();
@@ -297,7 +298,7 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
     snapshots,
     compaction: config,
     history: config,
-    transport: observatory.wrapTransport(createLinks(listen, identity, { limits, network, watch })),
+    transport: observatory.wrapTransport(links),
     watch,
     clock: host.clock,
     logger,
@@ -308,7 +309,11 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
     sessionKey: dependencies.sessionKey,
     version: VERSION,
     naming: config.naming,
-    peerAddress: config.naming?.address ?? announcedAddress(listen, identity) ?? configuredAddresses.get(nodeId) ?? null,
+    peerAddress:
+      config.naming?.address ??
+      announcedAddress(listen, identity) ??
+      configuredAddresses.get(nodeId) ??
+      null,
     givenAddresses: configuredAddresses,
     onFailure: host.onFatal,
     onRemoved: host.onRemoved,

@@ -9,7 +9,10 @@ import type { Identity, PeerAddresses, Recovered } from "../store/ports";
 import type { Config } from "./config";
 
 /** Returns the peer port for the first start. `configured` is its address in the membership. */
-export const firstPeerPort = ({ peer }: Pick<Config, "peer">, configured: Address): PeerAddresses => ({
+export const firstPeerPort = (
+  { peer }: Pick<Config, "peer">,
+  configured: Address,
+): PeerAddresses => ({
   listen: peer === null ? configured : formatAddress(peer.host, peer.port ?? 0),
   configured,
 });

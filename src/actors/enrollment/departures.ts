@@ -58,7 +58,8 @@ export class Departures implements Module {
       // Another stopping node may have passed its leadership to this one.
       if (host.isServing) host.step({ type: "transfer.requested", to: null });
       const options = { timeoutMs: Math.max(1, dueMs - clock.nowMs()), end };
-      if (typeof route !== "number" || !requests.send(route, { type: "depart" }, options)) end(null);
+      if (typeof route !== "number" || !requests.send(route, { type: "depart" }, options))
+        end(null);
     };
     const isLarge = membersOf(host.configuration).length > VOTERS_MIN;
     if (isNamed && isLarge && roster.supportsNames) ask();

@@ -1,6 +1,11 @@
 /** Sends inquiries to peer ports, and answers them on the peer port of a node that is no member. */
 import { MalformedError } from "../../codec/byte-reader";
-import { decodeInquiry, decodeInquiryReply, encodeInquiry, encodeInquiryReply } from "../../codec/inquiries";
+import {
+  decodeInquiry,
+  decodeInquiryReply,
+  encodeInquiry,
+  encodeInquiryReply,
+} from "../../codec/inquiries";
 import { seconds } from "../../machines/links/connection.machine";
 import type { Inquiry, InquiryReply } from "../../model/enrollment";
 import type { Address } from "../../model/types";
@@ -52,7 +57,11 @@ export function inquire(
 }
 
 /** Replies to an inquiry frame and closes the stream. Throws `MalformedError`. */
-export function answerInquiry(stream: FramedStream, body: Uint8Array, handle: InquiryHandler): void {
+export function answerInquiry(
+  stream: FramedStream,
+  body: Uint8Array,
+  handle: InquiryHandler,
+): void {
   const inquiry = decodeInquiry(body);
   const reply = (answer: InquiryReply) => {
     stream.send("inquiryReply", encodeInquiryReply(answer));

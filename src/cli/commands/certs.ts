@@ -76,7 +76,9 @@ function nodeHolders(nodes: readonly string[]): readonly CertificateSubject[] {
     const isNode = isNodeName(id) || /^[1-9]\d*$/.test(id);
     const host = parseHostAndPort(address)?.host;
     if (!isNode || host === undefined || isWildcard(host)) {
-      throw new UsageError(`${JSON.stringify(text)} is not id=host or name=host, such as a=10.0.0.1`);
+      throw new UsageError(
+        `${JSON.stringify(text)} is not id=host or name=host, such as a=10.0.0.1`,
+      );
     }
     hosts.set(id, [...(hosts.get(id) ?? []), host]);
   }

@@ -244,7 +244,9 @@ export const enrollmentMachine = enrollmentSetup.createMachine({
       initial: "loading",
       states: {
         loading: {
-          on: { "node.started": [{ guard: "isUnformed", target: "forming" }, { target: "active" }] },
+          on: {
+            "node.started": [{ guard: "isUnformed", target: "forming" }, { target: "active" }],
+          },
         },
         forming: { after: { formingDelay: "checking" } },
         checking: {

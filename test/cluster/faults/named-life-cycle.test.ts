@@ -1,8 +1,8 @@
 /** The life of a cluster whose nodes are only ever given `--name` and `--peers`. */
 import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
-import { freePort } from "../harness/ports";
 import { NamedNodes } from "../harness/named-nodes";
+import { freePort } from "../harness/ports";
 
 const TEST_MS = 400_000;
 /** The aim for the time from the start of a wiped node until it votes. */

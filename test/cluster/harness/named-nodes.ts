@@ -44,7 +44,8 @@ export class NamedNodes {
   }
 
   start(names: string, listed = names): void {
-    for (const name of names) this.startWith(name, ["--name", name, "--peers", this.peersOf(listed)]);
+    for (const name of names)
+      this.startWith(name, ["--name", name, "--peers", this.peersOf(listed)]);
   }
 
   startWith(name: string, flags: readonly string[]): void {

@@ -1,11 +1,7 @@
 /** One bug for each rule of a node with an empty disk: found, join and replace. */
 import { assign } from "xstate";
 import { enrollmentMachine } from "../../../src/machines/enrollment/enrollment.machine";
-import {
-  findFormerSelf,
-  findSponsor,
-  type Survey,
-} from "../../../src/machines/enrollment/survey";
+import { findFormerSelf, findSponsor, type Survey } from "../../../src/machines/enrollment/survey";
 import { changeMembers } from "../../../src/machines/raft/change-members";
 import { configurationOf, inOrder, NO_UPDATE } from "../../../src/machines/raft/context";
 import { appendConfiguration, withVoter } from "../../../src/machines/raft/membership";
@@ -79,7 +75,13 @@ const keepsIdentity: Mutant = {
   patches: (countCall) => {
     const formerSelf = (context: Context) => findFormerSelf(context.survey, context);
     return [
-      replace(guards, "isAdmitted", () => ({ context }: { context: Context }) => formerSelf(context)),
+      replace(
+        guards,
+        "isAdmitted",
+        () =>
+          ({ context }: { context: Context }) =>
+            formerSelf(context),
+      ),
       replace(actions, "accept", () =>
         assign(({ context }) => {
           countCall();

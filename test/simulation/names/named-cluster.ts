@@ -100,7 +100,10 @@ export class NamedCluster implements World {
   }
 
   onStarted(node: NamedNode, { identity }: OpenedStore): void {
-    const [member, disk] = [`${identity.clusterId}/${identity.nodeId}`, `${node.host}/${node.wipes}`];
+    const [member, disk] = [
+      `${identity.clusterId}/${identity.nodeId}`,
+      `${node.host}/${node.wipes}`,
+    ];
     const first = this.#disks.get(member) ?? disk;
     this.#disks.set(member, first);
     if (first !== disk) this.violate("an ID has one disk", `${node.name} is ${member} again`);

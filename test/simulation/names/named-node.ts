@@ -6,7 +6,10 @@ import { Enrollment } from "../../../src/actors/enrollment/enrollment.actor";
 import { listedAddresses } from "../../../src/actors/enrollment/listed-addresses";
 import { ENROLL_TIMEOUT_MS, type SubmitEnrollment } from "../../../src/actors/enrollment/roster";
 import { defaultLimits } from "../../../src/actors/limits";
-import { defaultLinkLimits, type LinkEnvironment } from "../../../src/actors/links/link-environment";
+import {
+  defaultLinkLimits,
+  type LinkEnvironment,
+} from "../../../src/actors/links/link-environment";
 import { PeerLinks } from "../../../src/actors/links/peer-links";
 import type { Logger } from "../../../src/actors/logger";
 import { NodeActor } from "../../../src/actors/node.actor";

@@ -16,7 +16,11 @@ const startAll = (nodes: readonly NamedNode[], listed = nodes) => {
 const idOf = ({ running }: NamedNode) => Number(running?.identity.nodeId);
 const hasLogged = ({ log }: NamedNode, text: string) => log.some((line) => line.includes(text));
 const names = ({ configuration }: NamedCluster) =>
-  configuration && membersOf(configuration).map(({ name }) => name).sort().join("");
+  configuration &&
+  membersOf(configuration)
+    .map(({ name }) => name)
+    .sort()
+    .join("");
 
 describe("founding", () => {
   test("waits for every peer, and says which one is silent", () => {

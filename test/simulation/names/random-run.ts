@@ -65,7 +65,9 @@ function mayWipe(cluster: NamedCluster, node: NamedNode): boolean {
   // Uncommitted changes could make any of the running nodes a voter, or remove one.
   const isSettled = cluster.nodes.every(({ running }) => {
     const context = running?.actor.raft.context;
-    return !context?.leadership || (context.configurations.at(-1)?.index ?? 0) <= context.commitIndex;
+    return (
+      !context?.leadership || (context.configurations.at(-1)?.index ?? 0) <= context.commitIndex
+    );
   });
   return isWhole && isSettled;
 }
