@@ -16,6 +16,7 @@ const INVARIANT = "I14 membership responses";
 /** Timeouts of operators' requests. */
 export const OPERATOR_TIMEOUTS_MS = [100, 500, 1000] as const;
 
+type OperatorChange = Extract<MembershipChange, { kind: "add" | "remove" | "move" | "promote" }>;
 type Request<Answer> = Parameters<typeof SimulatedNode.prototype.ask<Answer>>[1];
 
 export class Operators {
@@ -53,7 +54,7 @@ export class Operators {
     },
   };
 
-  change(node: SimulatedNode, change: MembershipChange, timeoutMs: number): void {
+  change(node: SimulatedNode, change: OperatorChange, timeoutMs: number): void {
     this.#requests.add(`${change.kind} ${change.id}`);
     if (change.kind === "remove" && change.force) this.#requests.add(`force ${change.id}`);
     if (change.kind === "add") {
@@ -103,13 +104,13 @@ export class Operators {
     );
   }
 
-  #onFailed(change: MembershipChange, { facts }: RequestError): void {
+  #onFailed(change: OperatorChange, { facts }: RequestError): void {
     const isOnly = change.kind === "add" && this.#wanted.get(change.id) === 1;
     if (isOnly && facts.outcome === "not_applied") this.#denied.add(change.id);
   }
 
   /** The ghost state records the current event's commits only afterwards. */
-  #onDone(change: MembershipChange, index: number): void {
+  #onDone(change: OperatorChange, index: number): void {
     const { cluster, ghost } = this.#run;
     cluster.clock.schedule(0, () => {
       const committed = ghost.configurations.find((entry) => entry.index === index);
@@ -129,7 +130,7 @@ export class Operators {
   }
 }
 
-function isDone(change: MembershipChange, configuration: Configuration): boolean {
+function isDone(change: OperatorChange, configuration: Configuration): boolean {
   const { id } = change;
   const member = membersOf(configuration).find((other) => other.id === id);
   switch (change.kind) {
