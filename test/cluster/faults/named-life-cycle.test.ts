@@ -62,7 +62,10 @@ test(
       const keys = await load.stop();
       expect(keys.length).toBeGreaterThan(20);
       for (const name of "abcde") {
-        const stored = await Array.fromAsync(nodes.client(name).list({ prefix: "load/" }), ({ key }) => key);
+        const stored = await Array.fromAsync(
+          nodes.client(name).list({ prefix: "load/" }),
+          ({ key }) => key,
+        );
         expect(keys.filter((key) => !stored.includes(key))).toEqual([]);
       }
     }),
