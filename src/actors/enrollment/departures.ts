@@ -6,7 +6,7 @@
 import { isConfigurationPending, isVoter, majority } from "../../machines/raft/context";
 import { RequestError } from "../../model/errors";
 import type { Hello, PeerResponse } from "../../model/messages";
-import { membersOf, type NodeId } from "../../model/types";
+import { type Member, membersOf, type NodeId } from "../../model/types";
 import type { Clock } from "../clock";
 import type { Logger } from "../logger";
 import type { ClusterView } from "../members/cluster-view";
@@ -31,63 +31,87 @@ export interface DeparturesOptions {
   readonly host: Pick<RaftHost, "configuration" | "context" | "isServing" | "route" | "step">;
   readonly requests: Pick<PeerRequests, "send">;
   readonly roster: Pick<Roster, "supportsNames">;
-  readonly view: Pick<ClusterView, "isConnected" | "isHealthy">;
+  readonly view: Pick<ClusterView, "isConnected">;
 }
 
 export class Departures implements Module {
-  /** Members that may stop, but whose links can still be open. */
-  readonly #leaving = new Set<NodeId>();
+  /** Members that are about to stop, and those of them that this leader has allowed to. */
+  readonly #stopping = new Set<NodeId>();
+  readonly #released = new Set<NodeId>();
 
   constructor(private readonly options: DeparturesOptions) {}
 
   onPeerHello({ nodeId }: Hello): void {
-    this.#leaving.delete(nodeId);
+    this.#stopping.delete(nodeId);
+    this.#released.delete(nodeId);
   }
 
   /** Calls back when this node can stop without costing the majority, or after a timeout. */
   announce(done: () => void): void {
-    const { clock, host, isNamed, requests, roster } = this.options;
+    const { clock, host, id, isNamed, requests, roster } = this.options;
+    const members = membersOf(host.configuration);
+    if (!isNamed || members.length <= VOTERS_MIN || !roster.supportsNames) {
+      done();
+      return;
+    }
     const dueMs = clock.nowMs() + CONSENT_TIMEOUT_MS;
+    const send = (to: NodeId, end: (response: PeerResponse | null) => void) => {
+      const timeoutMs = Math.max(1, dueMs - clock.nowMs());
+      if (!requests.send(to, { type: "depart" }, { timeoutMs, end })) end(null);
+    };
     const end = (response: PeerResponse | null) => {
-      if (response?.type === "departure" && response.mayStop) done();
-      else if (clock.nowMs() >= dueMs) done();
+      const mayStop = response?.type === "departure" && response.mayStop;
+      if (mayStop || clock.nowMs() >= dueMs) done();
       else clock.setTimeout(ask, ASK_AGAIN_MS);
     };
     const ask = () => {
       const { route } = host;
+      const [successor] = this.#remaining(host.configuration.voters);
       // Another stopping node may have passed its leadership to this one.
-      if (host.isServing) host.step({ type: "transfer.requested", to: null });
-      const options = { timeoutMs: Math.max(1, dueMs - clock.nowMs()), end };
-      if (typeof route !== "number" || !requests.send(route, { type: "depart" }, options))
-        end(null);
+      if (host.isServing && successor) host.step({ type: "transfer.requested", to: successor.id });
+      if (successor === undefined) done();
+      else if (typeof route === "number") send(route, end);
+      else end(null);
     };
-    const isLarge = membersOf(host.configuration).length > VOTERS_MIN;
-    if (isNamed && isLarge && roster.supportsNames) ask();
-    else done();
+    // All members learn of it, so that stopping nodes do not pass the leadership among themselves.
+    this.#stopping.add(id);
+    for (const member of members) if (member.id !== id) send(member.id, () => {});
+    clock.setTimeout(ask, ASK_AGAIN_MS);
   }
 
-  /** Called on the leader. Returns whether the member may stop now; if not, it asks again. */
+  /** Returns whether the member may stop now; if not, it asks again. Only the leader consents. */
   consent(id: NodeId): boolean {
-    const { changes, host } = this.options;
-    if (!host.isServing || isConfigurationPending(host.context)) return false;
+    const { changes, host, id: own } = this.options;
+    this.#stopping.add(id);
+    if (!host.isServing || this.#stopping.has(own) || isConfigurationPending(host.context)) {
+      return false;
+    }
     const { learners, voters } = host.configuration;
-    const staying = voters.filter((voter) => voter.id !== id && this.#isPresent(voter.id)).length;
-    if (isVoter(host.context, id) && staying < majority(voters.length)) {
-      const absent = voters.findLast((voter) => voter.id !== id && !this.#isPresent(voter.id));
-      if (absent !== undefined && voters.length > VOTERS_MIN && staying >= majority(VOTERS_MIN)) {
-        if (changes.inFlight === 0) this.#demote(absent.id, id);
+    const others = voters.filter((voter) => voter.id !== id);
+    const absent = others.filter((voter) => !this.#isPresent(voter.id));
+    if (isVoter(host.context, id) && others.length - absent.length < majority(voters.length)) {
+      const canShrink =
+        voters.length > VOTERS_MIN && this.#remaining(voters).length >= majority(VOTERS_MIN);
+      const demoted = absent.at(-1);
+      if (canShrink && demoted !== undefined) {
+        if (changes.inFlight === 0) this.#demote(demoted.id, id);
         return false;
       }
       // A learner that is about to be promoted can take the place of an absent voter.
-      if (learners.some((learner) => !learner.stays && this.#isPresent(learner.id))) return false;
+      if (this.#remaining(learners.filter(({ stays }) => !stays)).length > 0) return false;
     }
-    this.#leaving.add(id);
+    this.#released.add(id);
     return true;
+  }
+
+  /** Returns those of `members` that are present and not about to stop. */
+  #remaining(members: readonly Member[]): readonly Member[] {
+    return members.filter(({ id }) => this.#isPresent(id) && !this.#stopping.has(id));
   }
 
   #isPresent(id: NodeId): boolean {
     const { id: own, view } = this.options;
-    return id === own || (view.isConnected(id) && view.isHealthy(id) && !this.#leaving.has(id));
+    return id === own || (view.isConnected(id) && !this.#released.has(id));
   }
 
   #demote(id: NodeId, stopping: NodeId): void {

@@ -176,6 +176,13 @@ describe("scaling", () => {
     expect(d.disk.has("removed-identity.balsa")).toBe(true);
   });
 
+  test("stopping all five nodes at once demotes none", () => {
+    const { cluster, five } = founded("1", 5);
+    for (const node of five) node.terminate();
+    cluster.demand("all stop", () => five.every(({ isUp }) => !isUp), 4_500);
+    expect(five.some((node) => hasLogged(node, "no longer votes"))).toBe(false);
+  });
+
   test("a member stays while it runs or while one running member lists it", () => {
     const { cluster, d, e, five } = founded("1");
     startAll([d, e], five);
