@@ -167,6 +167,8 @@ export const isLogPage: is.Shape<LogPage> = is.shape(
 /** A member of the cluster. */
 export interface MemberAnswer {
   id: number;
+  /** Its `--name`, if it has one. */
+  name?: string;
   peer_address: string;
   /** The address of its API; null if it has never connected. */
   address: string | null;
@@ -183,6 +185,7 @@ export interface MemberAnswer {
 export const isMemberAnswer: is.Shape<MemberAnswer> = is.shape(
   is.object({
     id: is.number,
+    name: is.optional(is.string),
     peer_address: is.string,
     address: is.anyOf(is.string, is.equal(null)),
     state: is.string,
@@ -267,6 +270,8 @@ export const isSnapshotAnswer: is.Shape<SnapshotAnswer> = is.shape(
 /** The role, progress and health of a node. */
 export interface NodeStatus {
   id: number;
+  /** Its `--name`, if it has one. */
+  name?: string;
   address: string | null;
   peer_address: string;
   peers: string[];
@@ -291,6 +296,7 @@ export interface NodeStatus {
 export const isNodeStatus: is.Shape<NodeStatus> = is.shape(
   is.object({
     id: is.number,
+    name: is.optional(is.string),
     address: is.anyOf(is.string, is.equal(null)),
     peer_address: is.string,
     peers: is.listOf(is.string),

@@ -62,7 +62,7 @@ namedTest("joining needs the node's own certificate and a token", async (nodes) 
   nodes.flagsOf = (name) => flagsFor(join(certs, `node-${name}`));
   nodes.start("a");
   await nodes.settled("a");
-  const { administrator } = await nodes.client("a").auth.enable();
+  const { administrator } = await nodes.client("a").accounts.enable();
   const token = administrator?.token ?? "";
   nodes.clientOptions = { ca, token };
 

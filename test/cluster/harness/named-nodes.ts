@@ -3,6 +3,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type ClientOptions, createClient } from "../../../src/client/index";
+import { isProvisional } from "../../../src/model/cluster-id";
+import { clusterId } from "../../../src/model/types";
 import { EVENT_MS_MAX } from "../../timeouts";
 import { eventually, pause } from "./deadline";
 import { NodeProcess } from "./node-process";
@@ -88,7 +90,9 @@ export class NamedNodes {
         const voters = view.members.map(({ healthy, name, state }) =>
           healthy && state === "voter" ? (name ?? "?") : "?",
         );
-        return view.committed && voters.sort().join("") === names ? view : null;
+        // A restored cluster gets its final ID from its first leader.
+        const isFinal = view.committed && !isProvisional(clusterId(view.cluster_id));
+        return isFinal && voters.sort().join("") === names ? view : null;
       });
     let view = await settledAt(names.slice(0, 1));
     const { cluster_id: first } = view;
