@@ -82,6 +82,7 @@ import { readsBeforeTheTransaction } from "./t1-reads-before-the-transaction";
 import { revisionWithoutAChange } from "./t2-revision-without-a-change";
 import { refusedAfterAWrite } from "./t3-refused-after-a-write";
 import { replayReadsThePresent } from "./t4-replay-reads-the-present";
+import { ttlMutants } from "./ttls";
 import { raisedTooEarly } from "./u1-raised-too-early";
 import { unfinishedEntryMutants } from "./unfinished-entries";
 import { watchMutants } from "./watches";
@@ -161,6 +162,7 @@ export const mutants: readonly Mutant[] = [
   ...electionMutants,
   ...clientMutants,
   ...sessionMutants,
+  ...ttlMutants,
   readsBeforeTheTransaction,
   revisionWithoutAChange,
   refusedAfterAWrite,
