@@ -5,8 +5,6 @@ import { expect, test, vi } from "vitest";
 /** Stands for a schema of Zod, Valibot or ArkType. */
 const schemaOf = <Value>(isValid: (value: unknown) => value is Value): StandardSchema<Value> => ({
   "~standard": {
-    version: 1,
-    vendor: "test",
     validate: (value) => (isValid(value) ? { value } : { issues: [{ message: "invalid" }] }),
   },
 });
