@@ -92,6 +92,38 @@ describe.each([
     await network.settle(registration.end());
   });
 
+  test("a mirror replaces its keys, although the revision decreases", async () => {
+    const { client, network, old, restore, restored } = await begin();
+    for (const key of ["m/a", "m/b"]) await old.direct.set(key, "old");
+    await restored.direct.set("m/a", "restored");
+    const mirror = await network.settle(client.mirror("m/"));
+    const changed = new Promise((resolve) => mirror.onChange(resolve));
+    restore();
+    await network.settle(changed);
+    mirror.close();
+    expect([mirror.entries(), mirror.revision]).toEqual([[["a", "restored"]], 1]);
+  });
+
+  test("a worker aborts its job, and runs those of the new cluster", async () => {
+    const { client, network, old, restore, restored } = await begin();
+    await old.direct.queue("q").add("old");
+    await restored.direct.queue("q").add("restored");
+    // This lease of another client has the ID that the worker's had.
+    const { lease } = await restored.direct.leases.grant(600_000);
+    const done = Promise.withResolvers();
+    const run = ({ value }, signal) => {
+      if (value === "restored") return done.resolve();
+      restore();
+      return new Promise((resolve) => signal.addEventListener("abort", resolve));
+    };
+    const worker = await network.settle(client.queue("q").work(run));
+    await network.settle(done.promise);
+    await network.settle(worker.close());
+    expect(old.node.items.values().some((item) => `${item.lease}` === lease)).toBe(true);
+    expect((await restored.direct.leases.list()).items).toMatchObject([{ lease }]);
+    expect(await restored.direct.count("q/")).toBe(0);
+  });
+
   test("an observer of an election yields the leader of the new cluster", async () => {
     const { client, network, restore, restored } = await begin();
     const leaders = client.leaders("job");
