@@ -2,6 +2,7 @@
 import { afterEach, expect, test } from "bun:test";
 import type { ClientEvent } from "../../src/client";
 import { startBalsa, type TestBalsa } from "../../src/testing";
+import { readPage } from "../markdown";
 
 let balsa: TestBalsa;
 afterEach(() => balsa.close());
@@ -120,4 +121,13 @@ test("a mirror rejects invalid arguments and an aborted start", async () => {
   expect(await codeOf(client.mirror({ prefix: "m/" }))).toBe("invalid_request");
   expect(await codeOf(mirror.waitFor({ revision: 1 }))).toBe("invalid_request");
   expect(await codeOf(client.mirror("m/", { signal: AbortSignal.abort() }))).toBe("aborted");
+});
+
+test("the mirror example of docs/client.md runs as documented", async () => {
+  const { client } = await begin();
+  const [, code] = /\/\/ example: mirror\n(.*?)```/s.exec(readPage("docs/client.md"));
+  const logged: unknown[] = [];
+  const run = new Function("client", "console", `return (async () => {${code}})();`);
+  await run(client, { log: (line: unknown) => logged.push(line) });
+  expect(logged).toEqual([[{ key: "dark", value: true, previous: undefined }], true]);
 });

@@ -1,6 +1,6 @@
 /** Runs the recipes of docs/coordination.md unchanged. */
 import { afterAll, beforeEach, expect, test } from "bun:test";
-import { createClient, isClientError } from "../../src/client";
+import { createClient } from "../../src/client";
 import { testApi } from "../api/test-api";
 import { readPage } from "../markdown";
 
@@ -34,14 +34,6 @@ function run(name: string, { wanted = "undefined", ...given }: Record<string, un
   const recipe = new AsyncFunction(...Object.keys(names), `${plain}\nreturn recipe();`);
   const ended: Promise<{ defined: never }> = recipe(...Object.values(names));
   return { ended, logged };
-}
-
-/**
- * A recipe that loops forever fails once the server has stopped, while other tests run. The code is
- * `no_answer` if the stop interrupted one of its writes.
- */
-function endsWithServer(error: unknown) {
-  if (!isClientError(error, "unreachable") && !isClientError(error, "no_answer")) throw error;
 }
 
 const until = async (isSo: () => boolean) => {
@@ -106,29 +98,11 @@ test("the rate limit recipe writes one operation per call, and counts per minute
   expect(await isAllowed("eve", 4)).toBe(true);
 });
 
-test("the queue recipe gives each job to one worker, in order", async () => {
-  const { defined } = await run("queue", { wanted: "{ add, take }" }).ended;
-  const { add, take } = defined as { add(job: string): Promise<void>; take(): Promise<unknown> };
-  const workers = [take(), take(), take()];
-  for (const job of ["a", "b", "c"]) await add(job);
-  expect((await Promise.all(workers)).toSorted()).toEqual(["a", "b", "c"]);
-  expect(node.items.size).toBe(0);
-});
-
-test("the worker recipe runs each job once if no worker dies", async () => {
-  const { work } = (await run("worker", { wanted: "{ work }" }).ended).defined;
-  for (const job of ["a", "b", "c"]) await client.set(`jobs/${job}`, job);
-  const done: unknown[] = [];
-  const first = work(async (job: unknown) => {
-    if (job === "b") throw new Error("it dies");
-    done.push(job);
-  });
-  await expect(first).rejects.toThrow("it dies");
-  const doing = async (job: unknown) => {
-    await Bun.sleep(2);
-    done.push(job);
-  };
-  for (const _ of "12") work(doing).catch(endsWithServer);
-  await until(() => node.items.size === 0);
-  expect(done.toSorted()).toEqual(["a", "b", "c"]);
+test("the queue recipe runs its job and deletes it", async () => {
+  const made: unknown[] = [];
+  const makeReport = (month: unknown) => made.push(month);
+  const worker = (await run("queue", { wanted: "worker", makeReport }).ended).defined;
+  await until(() => made.length === 1);
+  await worker.close();
+  expect([made, node.items.size]).toEqual([["2026-03"], 0]);
 });
