@@ -481,7 +481,7 @@ export class Namespace<Stored = StoredValue> {
    *
    * @example
    * const mail = client.queue<{ to: string }>("mail");
-   * await mail.add({ to: "ann@example.com" });
+   * await mail.add({ to: "ann" });
    */
   queue<Value = Stored>(name: string, options: SchemaOption<Value> = {}): Queue<Value> {
     this.calls.checkOptions("queue", options);

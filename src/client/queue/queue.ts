@@ -141,9 +141,8 @@ export class DeadLetters {
    * Iterates over the dead letters, ordered by ID.
    *
    * @example
-   * for await (const { id, error } of client.queue("mail").deadLetters.list()) {
-   *   console.log(id, error);
-   * }
+   * const letters = await Array.fromAsync(client.queue("mail").deadLetters.list());
+   * console.log(letters.map(({ id, error }) => `${id}: ${error}`));
    */
   async *list(options: CallOptions = {}): AsyncGenerator<DeadLetter, void, undefined> {
     const { store } = this;
