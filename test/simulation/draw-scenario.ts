@@ -15,6 +15,7 @@ import { apiRequest } from "./actions/api-request";
 import { changeRights } from "./actions/change-rights";
 import { clientFault } from "./actions/client-fault";
 import { sessionWriter } from "./actions/session-writer";
+import { transactors } from "./actions/transactors";
 import { ttlClient } from "./actions/ttl-client";
 import { upgrade } from "./actions/upgrade";
 import { useAccount } from "./actions/use-account";
@@ -73,7 +74,8 @@ export function drawScenario(seed: string): Scenario {
   const all = [...actions, ...memberChanges, ...upgrades, ...coordination, ...access, ...clients];
   all.push(drawSessionWriter(random.fork("sessions"), { setup, id: all.length }, pace));
   all.push(...drawBatches(random.fork("batches"), { setup, id: all.length }, pace));
-  all.push(drawTtlClient(random.fork("ttls"), { setup, id: all.length }, pace));
+  all.push(drawProgram(ttlClient, random.fork("ttls"), { setup, id: all.length }, pace));
+  all.push(drawProgram(transactors, random.fork("transactors"), { setup, id: all.length }, pace));
   return {
     seed,
     setup,
@@ -187,9 +189,10 @@ function drawSessionWriter(random: Seeded, plan: Plan, { durationMs }: Pace): Ac
   return { id: plan.id, atMs, kind: sessionWriter.name, params: sessionWriter.draw(random, plan) };
 }
 
-function drawTtlClient(random: Seeded, plan: Plan, { durationMs }: Pace): Action {
+/** Starts a program in the first half of the run. */
+function drawProgram(kind: ActionKind, random: Seeded, plan: Plan, { durationMs }: Pace): Action {
   const atMs = Math.round(random.between(0, durationMs / 2));
-  return { id: plan.id, atMs, kind: ttlClient.name, params: ttlClient.draw(random, plan) };
+  return { id: plan.id, atMs, kind: kind.name, params: kind.draw(random, plan) };
 }
 
 /** Every run has concurrent calls of the production client, which it sends in batches. */

@@ -28,6 +28,7 @@ import { WantedChanges } from "./requested-changes";
 import type { Action, Scenario, Target } from "./scenario";
 import { SessionWriters } from "./session-writers";
 import { FAILS_ON_STEP_DOWN, watchSteppedDown } from "./step-down-responses";
+import { Transactors } from "./transactors";
 import { TtlClients } from "./ttl-clients";
 import { Watchers } from "./watchers";
 import { WrongCopies } from "./wrong-copies";
@@ -48,6 +49,7 @@ export class Run implements World {
   readonly programs: Programs;
   readonly keyClients = new KeyClients(this);
   readonly sessionWriters = new SessionWriters(this);
+  readonly transactors = new Transactors(this);
   readonly past = new Past(this);
   readonly operators: Operators;
   readonly watchers = new Watchers(this);
@@ -142,6 +144,7 @@ export class Run implements World {
     this.past.checkHistory();
     this.keyClients.checkWrittenOnce();
     this.sessionWriters.check();
+    this.transactors.check();
     this.#checkLinearizability();
   }
 

@@ -51,6 +51,7 @@ import { slowDisk } from "./slow-disk";
 import { snapshot } from "./snapshot";
 import { stop } from "./stop";
 import { transact } from "./transact";
+import { transactors } from "./transactors";
 import { transfer } from "./transfer";
 import { ttlClient } from "./ttl-client";
 import { uncommittedChange } from "./uncommitted-change";
@@ -123,5 +124,6 @@ export const actionKinds: readonly ActionKind[] = [
   apiBatch,
   clientFault,
   sessionWriter,
+  transactors,
   ttlClient,
 ];
