@@ -17,7 +17,7 @@ export interface LevelWaitersOptions {
   readonly deadlines: Deadlines;
   readonly projection: Pick<KvProjection, "level">;
   readonly reader: Pick<StateReader, "catchUp">;
-  readonly levels: Pick<Levels, "heldBackBy">;
+  readonly levels: Pick<Levels, "heldBackBy" | "heldManuallyBy">;
 }
 
 interface Waiter {
@@ -78,7 +78,9 @@ export class LevelWaiters implements Module {
   #check(waiter: Waiter): void {
     const { clock, projection, levels } = this.#options;
     if (projection.level >= waiter.level) this.#settle(waiter, waiter.dueMs - clock.nowMs());
-    else if (levels.heldBackBy().length > 0) this.#settle(waiter, this.#notEnabled());
+    else if (levels.heldBackBy().length > 0 || levels.heldManuallyBy().length > 0) {
+      this.#settle(waiter, this.#notEnabled());
+    }
   }
 
   #settle(waiter: Waiter, result: number | RequestError): void {
@@ -88,7 +90,11 @@ export class LevelWaiters implements Module {
   }
 
   #notEnabled(): RequestError {
-    const members = this.#options.levels.heldBackBy();
+    const { levels } = this.#options;
+    const members = levels.heldBackBy();
+    if (members.length === 0 && levels.heldManuallyBy().length > 0) {
+      return notEnabled("this feature is off until an operator runs balsa upgrade finish");
+    }
     return notEnabled(
       members.length === 0
         ? "the cluster is about to enable this feature; retry in a second"

@@ -1,6 +1,7 @@
 /**
  * Tracks the command levels that members support. On the leader it appends the commands that must
- * precede all writes: the end of a restore, and the next level once every member supports it.
+ * precede all writes: the end of a restore, and the next level once every member supports it and
+ * none has `--upgrade manual`.
  */
 
 import { encodeCommand } from "../codec/commands";
@@ -23,6 +24,8 @@ export const defaultLevelLimits = {
   levelCheckMs: 1000,
   /** false makes a simulated node behave like a version without command levels. */
   raisesLevel: true,
+  /** Whether this node keeps every leader from raising the level until an operator does. */
+  upgradesManually: false,
 };
 export type LevelLimits = Readonly<typeof defaultLevelLimits>;
 
@@ -42,6 +45,8 @@ export class Levels implements Module {
   readonly #interval: Interval;
   /** The highest level of each connected peer; 0 for versions that announce none. */
   readonly #levels = new Map<NodeId, number>();
+  /** The peers whose last hello asked for a manual upgrade. */
+  readonly #manualPeers = new Set<NodeId>();
   /** The term and the cluster's level when this node last appended a prerequisite. */
   #prepared: { readonly term: Term; readonly level: number } | null = null;
   /** The cluster's level at the last check. */
@@ -72,8 +77,10 @@ export class Levels implements Module {
     if (projection.isRestoring) clock.defer(() => this.#prepareIfLeader());
   }
 
-  onPeerHello({ levelMax, nodeId }: Pick<Hello, "levelMax" | "nodeId">): void {
-    this.#levels.set(nodeId, levelMax);
+  onPeerHello(hello: Pick<Hello, "levelMax" | "nodeId" | "upgradesManually">): void {
+    this.#levels.set(hello.nodeId, hello.levelMax);
+    if (hello.upgradesManually) this.#manualPeers.add(hello.nodeId);
+    else this.#manualPeers.delete(hello.nodeId);
   }
 
   onPeerLost(peer: NodeId): void {
@@ -88,14 +95,32 @@ export class Levels implements Module {
   /** The members that do not support the next level, or are not known to. */
   heldBackBy(): readonly NodeId[] {
     const next = RAISED_LEVELS.find((level) => level > this.#options.projection.level);
-    return next === undefined ? [] : this.#membersWithout(next);
+    return next === undefined ? [] : this.membersWithout(next);
+  }
+
+  /**
+   * The members that hold the level until `finishUpgrade`. One is enough, and a disconnected member
+   * holds it in any case, so it does not matter which node leads.
+   */
+  heldManuallyBy(): readonly NodeId[] {
+    const { host, identity, limits, projection } = this.#options;
+    if (projection.level >= LEVEL_MAX || this.#isNewCluster) return [];
+    return membersOf(host.configuration)
+      .map((member) => member.id)
+      .filter((id) =>
+        id === identity.nodeId ? limits.upgradesManually : this.#manualPeers.has(id),
+      );
+  }
+
+  get #isNewCluster(): boolean {
+    const { cachedResultCount, level, revision } = this.#options.projection;
+    return level === BASE_LEVEL && revision === 0 && cachedResultCount === 0;
   }
 
   /** A new cluster ignores members that have not connected yet, and rejects outdated ones later. */
-  #membersWithout(level: number): readonly NodeId[] {
-    const { host, identity, projection } = this.#options;
-    const { cachedResultCount, revision } = projection;
-    const isNew = projection.level === BASE_LEVEL && revision === 0 && cachedResultCount === 0;
+  membersWithout(level: number): readonly NodeId[] {
+    const { host, identity } = this.#options;
+    const isNew = this.#isNewCluster;
     return membersOf(host.configuration)
       .map((member) => member.id)
       .filter((member) => member !== identity.nodeId && (!isNew || this.#levels.has(member)))
@@ -133,8 +158,9 @@ export class Levels implements Module {
       return { op: "finishRestore", idempotencyKey: null, clusterId, revision };
     }
     if (projection.level >= LEVEL_MAX || !limits.raisesLevel) return null;
+    if (this.heldManuallyBy().length > 0) return null;
     const level = RAISED_LEVELS.findLast(
-      (next) => next > projection.level && this.#membersWithout(next).length === 0,
+      (next) => next > projection.level && this.membersWithout(next).length === 0,
     );
     return level === undefined ? null : { op: "raiseLevel", idempotencyKey: null, level };
   }

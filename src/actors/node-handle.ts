@@ -4,7 +4,16 @@
  */
 import { type AccessTable, ANONYMOUS } from "../model/access";
 import type { CommandResult } from "../model/command";
-import { asNotApplied, compacted, RequestError, shuttingDown, timedOut } from "../model/errors";
+import {
+  asNotApplied,
+  compacted,
+  forbidden,
+  notEnabled,
+  RequestError,
+  shuttingDown,
+  timedOut,
+} from "../model/errors";
+import { LEVEL_MAX } from "../model/levels";
 import type {
   CommandRequest,
   Done,
@@ -15,6 +24,7 @@ import type {
   ResponseOf,
   TxnRequest,
   TxnResponse,
+  UpgradeResult,
 } from "../model/request";
 import { getRequestRules, REQUEST_KINDS } from "../model/request-kinds";
 import { type LogIndex, NO_ACCOUNT, revision, type SnapshotInfo } from "../model/types";
@@ -24,6 +34,7 @@ import type { NodeParts } from "./node-parts";
 import type { Release } from "./requests/admission";
 import { LocalStatus } from "./status/local-status";
 import { logPage } from "./status/node-facts";
+import { formatNodes } from "./status/phrases";
 
 type Options = Pick<
   NodeSettings,
@@ -133,6 +144,7 @@ export class NodeHandle {
       ),
     log: ({ from, limit }, _, done) => done(this.#logPage(from, limit)),
     snapshot: (_, { timeoutMs }, done) => this.#snapshot(timeoutMs, done),
+    finishUpgrade: (_, context, done) => this.#finishUpgrade(context, done),
     clusterStatus: (_, { timeoutMs }, done) => this.parts.view.status(timeoutMs, done),
     members: (_, { timeoutMs }, done) => this.parts.view.members(timeoutMs, done),
     changeMembers: ({ change }, context, done) =>
@@ -182,6 +194,29 @@ export class NodeHandle {
       this.#whenApplied(result, context, () => {
         const error = this.parts.reader.checkRevision(revision(request.command.revision));
         done(error === null ? result : asNotApplied(error));
+      });
+    });
+  }
+
+  /** Catches up first, so that the level and the members are current. */
+  #finishUpgrade({ account, timeoutMs }: RequestContext, done: Done<UpgradeResult>): void {
+    const { clock, projection } = this.options;
+    const { levels, proposals, reader } = this.parts;
+    const dueMs = clock.nowMs() + timeoutMs;
+    reader.catchUp(timeoutMs, (error) => {
+      if (error !== null) return done(asNotApplied(error));
+      if (projection.level >= LEVEL_MAX) return done({ level: projection.level, raised: false });
+      const older = levels.membersWithout(LEVEL_MAX);
+      if (older.length > 0) {
+        const detail = "the upgrade needs the new version running and reachable on";
+        return done(notEnabled(`${detail} ${formatNodes(older)}`));
+      }
+      const command = { op: "raiseLevel", idempotencyKey: null, level: LEVEL_MAX } as const;
+      const context = { account, timeoutMs: Math.max(1, dueMs - clock.nowMs()) };
+      proposals.propose(command, context, (result) => {
+        if (result instanceof RequestError) done(result);
+        else if (result.kind === "levelRaised") done({ level: result.level, raised: true });
+        else done(forbidden());
       });
     });
   }

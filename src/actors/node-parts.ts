@@ -154,7 +154,12 @@ export function assembleNode(
   const introduction = { apiAddress, etcdUrl, peerAddress, quotaBytes, sessionKey, startId };
   const handshake = new Handshake(
     identity,
-    { ...introduction, version: options.version, naming: announce(options.naming ?? null) },
+    {
+      ...introduction,
+      upgradesManually: options.limits.upgradesManually,
+      version: options.version,
+      naming: announce(options.naming ?? null),
+    },
     {
       context: () => host.context,
       level: () => projection.level,

@@ -262,6 +262,9 @@ export const StatusAnswer = named(
     level_held_back_by: Type.Optional(
       Type.Array(Count, { description: "Members whose version does not support the next level." }),
     ),
+    level_held_manually_by: Type.Optional(
+      Type.Array(Count, { description: "Members that wait for `balsa upgrade finish`." }),
+    ),
     quota: Type.Optional(
       responseObject({
         state: OneOf(QUOTA_STATES, {
@@ -315,6 +318,15 @@ export const TransferAnswer = named(
   "TransferAnswer",
   "The leader after a transfer of leadership.",
   { leader_id: Count },
+);
+export const UpgradeAnswer = named(
+  "UpgradeAnswer",
+  "The result of finishing an upgrade.",
+  {
+    level: Type.Integer({ description: "The cluster's level." }),
+    raised: Type.Boolean({ description: "False if the cluster already had this level." }),
+  },
+  { examples: [{ level: 5, raised: true }] },
 );
 export const SnapshotAnswer = named("SnapshotAnswer", "A snapshot that a node has taken.", {
   node: Count,

@@ -41,6 +41,7 @@ import type {
   SnapshotAnswer,
   StatusAnswer,
   TransferAnswer,
+  UpgradeAnswer,
 } from "./responses";
 import {
   isCompactAnswer,
@@ -49,6 +50,7 @@ import {
   isSnapshotAnswer,
   isStatusAnswer,
   isTransferAnswer,
+  isUpgradeAnswer,
 } from "./responses";
 import type { Acquired, Backup } from "./results";
 import { pause } from "./runtime";
@@ -296,6 +298,20 @@ export class Client extends Namespace {
     const send = jsonRequest({ method: "POST", path: "/v1/cluster/transfer-leadership", json });
     const call = { retryPolicy: "once", isLong: true, shape: isTransferAnswer, send } as const;
     return (await this.calls.run({ ...call, probe: "/readyz" }, options)).data;
+  }
+
+  /**
+   * Finishes an upgrade of nodes that run with `--upgrade manual`. They cannot return to the older
+   * version afterwards. Throws `not_enabled` unless every member runs the new version.
+   *
+   * @example
+   * const { level, raised } = await client.finishUpgrade();
+   */
+  async finishUpgrade(options: CallOptions = {}): Promise<UpgradeAnswer> {
+    this.calls.checkOptions("finishUpgrade", options);
+    const send = jsonRequest({ method: "POST", path: "/v1/cluster/upgrade/finish" });
+    const call = { retryPolicy: "repeatable", shape: isUpgradeAnswer, send } as const;
+    return (await this.calls.run(call, options)).data;
   }
 
   /**

@@ -70,6 +70,7 @@ export type {
   Transition,
   TransitionsAnswer,
   TxnAnswer,
+  UpgradeAnswer,
   WatchedChange,
   WhyAnswer,
 } from "./responses";

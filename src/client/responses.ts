@@ -334,6 +334,8 @@ export interface StatusAnswer {
   level?: number;
   /** Members whose version does not support the next level. */
   level_held_back_by?: number[];
+  /** Members that wait for `balsa upgrade finish`. */
+  level_held_manually_by?: number[];
   quota?: {
     /** `warning` from 80 % of the quota on; `full` if writes can be rejected. */
     state: "ok" | "warning" | "full";
@@ -355,6 +357,7 @@ export const isStatusAnswer: is.Shape<StatusAnswer> = is.shape(
     nodes: is.listOf(isNodeStatus),
     level: is.optional(is.number),
     level_held_back_by: is.optional(is.listOf(is.number)),
+    level_held_manually_by: is.optional(is.listOf(is.number)),
     quota: is.optional(is.object({ state: is.string, bytes: is.number, node_id: is.number })),
   }),
 );
@@ -365,6 +368,17 @@ export interface TransferAnswer {
 }
 export const isTransferAnswer: is.Shape<TransferAnswer> = is.shape(
   is.object({ leader_id: is.number }),
+);
+
+/** The result of finishing an upgrade. */
+export interface UpgradeAnswer {
+  /** The cluster's level. */
+  level: number;
+  /** False if the cluster already had this level. */
+  raised: boolean;
+}
+export const isUpgradeAnswer: is.Shape<UpgradeAnswer> = is.shape(
+  is.object({ level: is.number, raised: is.boolean }),
 );
 
 /** A change of a key: a new version, or its deletion. */

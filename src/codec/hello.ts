@@ -52,6 +52,7 @@ const helloType = object<Hello>({
   sessionKey: appended(orNull(text(HELLO_TEXT_MAX)), null),
   quotaBytes: appended(orNull(positive()), null),
   version: appended(orNull(text(HELLO_TEXT_MAX)), null),
+  upgradesManually: appended(boolean, false),
   naming: appended(object({ name: nodeName, listed: list(nodeName) }), undefined),
 });
 

@@ -25,6 +25,8 @@ export interface ClusterStatus {
   readonly level: number;
   /** Members that block the next level because they do not support it. */
   readonly levelHeldBackBy: readonly NodeId[];
+  /** The members that hold the level until an operator finishes the upgrade. */
+  readonly levelHeldManuallyBy: readonly NodeId[];
   readonly clusterId: ClusterId;
   readonly term: Term;
   readonly leaderId: NodeId | null;

@@ -196,6 +196,8 @@ export interface Hello {
   readonly sessionKey: string | null;
   /** The sender's memory quota; null if it has none. */
   readonly quotaBytes: number | null;
+  /** Whether the sender keeps the leader from raising the level; see `--upgrade manual`. */
+  readonly upgradesManually: boolean;
   /** The version of the sender's build; null from releases that do not send it. */
   readonly version: string | null;
   /** The sender's `--name` and the names in its `--peers`. Absent if it has none. */

@@ -217,6 +217,11 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
     audit: ({ to }) => ({ action: "transfer leadership", of: to === null ? [] : [to] }),
     isCheckedByLeader: true,
   },
+  finishUpgrade: {
+    ...WRITE,
+    right: canOperate,
+    audit: () => ({ action: "finish upgrade", of: [] }),
+  },
   snapshot: { ...WRITE, right: canOperate, audit: unaudited },
   backup: { ...READ, right: canReadEverything },
   log: { ...READ, right: canReadEverything },

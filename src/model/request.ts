@@ -130,6 +130,12 @@ export interface Backup {
   release(): void;
 }
 
+export interface UpgradeResult {
+  readonly level: number;
+  /** false if the cluster already had this level. */
+  readonly raised: boolean;
+}
+
 /** A request that becomes an entry of the log. Its `kind` is the `op` of its command. */
 export type CommandRequest =
   | TxnRequest
@@ -170,6 +176,8 @@ export type NodeRequest =
   | { readonly kind: "awaitMember"; readonly id: NodeId }
   /** null transfers to the most up-to-date voter. The leader checks the account's rights. */
   | { readonly kind: "transferLeadership"; readonly to: NodeId | null }
+  /** Raises the level despite `--upgrade manual`, if every member supports the highest one. */
+  | { readonly kind: "finishUpgrade" }
   /** Takes a snapshot on this node, unless nothing was applied since the last one. */
   | { readonly kind: "snapshot" }
   /** Contains everything that was acknowledged before the request, or the keys at `revision`. */
@@ -201,6 +209,7 @@ export interface Responses {
   awaitMember: boolean;
   /** The new leader. */
   transferLeadership: NodeId;
+  finishUpgrade: UpgradeResult;
   snapshot: SnapshotInfo;
   backup: Backup;
   log: LogPage;

@@ -11,10 +11,12 @@ import type { OnProgress, VerifiedBackup } from "../cli/commands/backup";
 import { StartupError } from "../model/errors";
 import { BackupBucket, downloadObject } from "../platform/backup-bucket";
 import { BackupDirectory } from "../platform/backup-directory";
-import { backupFile } from "../platform/files";
+import { backupFile, type DataDirectory } from "../platform/files";
+import { IDENTITY_FILE } from "../store/directory/identity";
 import { rehearseRestore } from "../store/directory/restore";
 import type { SnapshotSource } from "../store/snapshots/snapshot-loader";
 import { type BackupConfig, readLocation, readS3Access } from "./backup-config";
+import type { Config } from "./config";
 import type { Environment } from "./flags";
 
 const PROGRESS_INTERVAL_MS = 5000;
@@ -27,6 +29,11 @@ export function openSchedule(config: BackupConfig, environment: Environment): Ba
       ? new BackupDirectory(resolve(to))
       : new BackupBucket(to, readS3Access(environment));
   return { target, intervalMs, keep };
+}
+
+/** Reports missing credentials at once, for a node that may wait long for its peers. */
+export function checkS3Access(config: BackupConfig | null, environment: Environment): void {
+  if (config !== null && typeof config.to !== "string") readS3Access(environment);
 }
 
 interface DownloadOptions {
@@ -73,17 +80,19 @@ async function openBackup(path: string, options: DownloadOptions): Promise<Opene
 
 /** Opens the backup of `--restore`. Later starts download nothing, so they do not depend on S3. */
 export async function openRestore(
-  path: string,
-  options: Omit<DownloadOptions, "onProgress"> & { isFirstStart: boolean; logger: Logger },
-): Promise<OpenedBackup> {
-  if (!options.isFirstStart) return openFile(path);
+  { dataDirectory: folder, restoreFile: path }: Pick<Config, "dataDirectory" | "restoreFile">,
+  directory: DataDirectory,
+  logger: Logger,
+): Promise<OpenedBackup | null> {
+  if (path === null) return null;
+  if (directory.exists(IDENTITY_FILE)) return openFile(path);
   let loggedAtMs = performance.now();
   const onProgress: OnProgress = (_, bytes, totalBytes) => {
     if (performance.now() - loggedAtMs < PROGRESS_INTERVAL_MS) return;
     loggedAtMs = performance.now();
-    options.logger("info", "the backup is being downloaded", { bytes, total_bytes: totalBytes });
+    logger("info", "the backup is being downloaded", { bytes, total_bytes: totalBytes });
   };
-  return openBackup(path, { ...options, onProgress });
+  return openBackup(path, { environment: process.env, folder, onProgress });
 }
 
 /** Restores a backup in memory. Throws if a node could not restore it. */

@@ -5,6 +5,7 @@ import { formatAddress, type HostAndPort, parseHostAndPort } from "../base/addre
 import type { Naming } from "../model/enrollment";
 import type { Address, Member, NodeId } from "../model/types";
 import { LOG_FORMATS, type LogFormat } from "../observe/log-lines";
+import { BACKUP_FLAGS, type BackupConfig, readBackups } from "./backup-config";
 import {
   addEnvironment,
   badFlag,
@@ -53,6 +54,10 @@ export interface Config extends TlsConfig, TuningConfig {
   readonly dataDirectory: string;
   /** The backup to restore on the first start, or null for an empty cluster. */
   readonly restoreFile: string | null;
+  /** null if this node takes no scheduled backups. */
+  readonly backups: BackupConfig | null;
+  /** Whether the level stays as it is until `balsa upgrade finish`. */
+  readonly upgradesManually: boolean;
   readonly logLevel: LogLevel;
   readonly logFormat: LogFormat;
   /** Whether to turn authentication off at startup. */
@@ -90,7 +95,13 @@ export const FLAGS: readonly Flag[] = [
   ...TLS_FLAGS,
   flag("data", "data/<name> or data/<id>", "data directory"),
   ...TUNING_FLAGS,
-  flag("restore", "none", "first start only: the backup that every founding member restores"),
+  ...BACKUP_FLAGS,
+  flag(
+    "restore",
+    "none",
+    "first start only: the backup file or s3:// URL that every founder restores",
+  ),
+  flag("upgrade", "automatic", "manual keeps the way back open until balsa upgrade finish"),
   flag("log-level", "info", `minimum level of log lines: ${LOG_LEVELS.join(", ")}`),
   flag("log-format", "text", `format of log lines: ${LOG_FORMATS.join(", ")}`),
   flag("disable-accounts", "no", "yes turns authentication off, to recover from a lost token"),
@@ -172,6 +183,8 @@ function readSettings(
     dataDirectory: given.get("data") ?? `data/${id}`,
     ...readTuning(given),
     restoreFile: given.get("restore") ?? null,
+    backups: readBackups(given),
+    upgradesManually: readIsManual(valueOrDefault(given, "upgrade")),
     logLevel: readChoice(given, "log-level", LOG_LEVELS),
     logFormat: readChoice(given, "log-format", LOG_FORMATS),
     auditLog: given.get("audit-log") ?? null,
@@ -257,6 +270,11 @@ export function wantsJsonLog(args: readonly string[], environment: Environment):
   const words = args.flatMap((arg) => arg.split("="));
   const at = words.indexOf("--log-format");
   return (at < 0 ? environment.BALSA_LOG_FORMAT?.trim() : words[at + 1]) === "json";
+}
+
+function readIsManual(text: string): boolean {
+  if (text === "manual" || text === "automatic") return text === "manual";
+  throw badFlag(`--upgrade ${text} is neither automatic nor manual`);
 }
 
 const HELP: string = [

@@ -22,13 +22,16 @@ import { NodeMonitor } from "../observe/observatory";
 import { logStartup } from "../observe/startup-log";
 import { bunClock } from "../platform/clock";
 import { createCryptography } from "../platform/cryptography";
-import { backupFile, DataDirectory } from "../platform/files";
+import { DataDirectory } from "../platform/files";
 import { collectGarbageNear, detectMemoryLimit } from "../platform/memory";
 import type { Service } from "../service/service";
 import { IDENTITY_FILE, recordAddressChange } from "../store/directory/identity";
-import { openStore } from "../store/directory/open-store";
+import { type OpenedStore, openStore } from "../store/directory/open-store";
+import { RevisionTimesFile } from "../store/directory/revision-times-file";
 import { BufferingLog } from "../store/log/buffering-log";
 import type { Identity } from "../store/ports";
+import type { SnapshotSource } from "../store/snapshots/snapshot-loader";
+import { checkS3Access, openRestore, openSchedule } from "./backups";
 import { type Config, type NamedConfig, readInvocation, VARIABLES, wantsJsonLog } from "./config";
 import { describeIgnoredSettings } from "./env-files";
 import {
@@ -100,6 +103,7 @@ async function run(config: Config): Promise<void> {
 function runNamed(config: NamedConfig): void {
   const { name } = config.naming;
   startLogging({ node: name, level: config.logLevel, format: config.logFormat });
+  checkS3Access(config.backups, process.env);
   const launch = async (own: Config, start: NamedStart) => {
     const removal = Promise.withResolvers<string>();
     // A removal in the recovered log is reported before the node has finished starting.
@@ -147,7 +151,9 @@ export async function launchNode(
   let created: ObservedNode | null = null;
   let service: Service | null = null;
   try {
+    await using restoreFrom = await openRestore(config, directory, logger);
     created = createNode(config, {
+      restoreFrom,
       memory: planMemory(memoryLimitBytes, config.quotaBytes),
       directory,
       logger,
@@ -229,6 +235,7 @@ async function resolveJoinInfo(
 }
 
 interface NodeDependencies {
+  readonly restoreFrom: SnapshotSource | null;
   readonly memory: MemoryPlan;
   readonly directory: DataDirectory;
   readonly logger: Logger;
@@ -246,23 +253,34 @@ interface ObservedNode {
   readonly observatory: NodeMonitor;
 }
 
-/** Opens the store and creates the node. Throws a `StartupError` or a `FatalError`. */
-function createNode(config: Config, dependencies: NodeDependencies): ObservedNode {
-  const { joinInfo, certificates, directory, logger, memory, network, host } = dependencies;
-  const { clusterToken, nodeId, restoreFile } = config;
-  const opened = openStore(directory, {
+/** The store reports to `node` only after the node has started. */
+function openNodeStore(
+  config: Config,
+  { directory, host, joinInfo, restoreFrom }: NodeDependencies,
+  node: () => NodeActor,
+): OpenedStore {
+  const { clusterToken, nodeId } = config;
+  return openStore(directory, {
     nodeId,
     clusterId: joinInfo?.clusterId ?? null,
     founders: joinInfo?.founders ?? null,
     ...(joinInfo && { peerPort: firstPeerPort(config, joinInfo.peerAddress) }),
     resolveClusterId: ({ voters }, backup) => deriveClusterId(clusterToken, voters, backup),
-    restoreFrom: restoreFile === null ? null : backupFile(restoreFile),
+    restoreFrom,
     generateDiskId: () => joinInfo?.diskId ?? diskId(randomBytes(16).toString("hex")),
-    onDurable: (lastIndex, generation) => node.onLogDurable(lastIndex, generation),
-    onSyncing: () => node.onLogSyncing(),
-    onReserveUsed: () => node.onReserveUsed(),
+    onDurable: (lastIndex, generation) => node().onLogDurable(lastIndex, generation),
+    onSyncing: () => node().onLogSyncing(),
+    onReserveUsed: () => node().onReserveUsed(),
     onFatal: host.onFatal,
   });
+}
+
+/** Opens the store and creates the node. Throws a `StartupError` or a `FatalError`. */
+function createNode(config: Config, dependencies: NodeDependencies): ObservedNode {
+  const { certificates, directory, logger, memory, network, host } = dependencies;
+  const { nodeId, upgradesManually } = config;
+  const backups = config.backups && openSchedule(config.backups, process.env);
+  const opened = openNodeStore(config, dependencies, () => node);
   const { identity, projection, recovered, snapshots, store } = opened;
   logStartup(logger, identity, recovered);
   const configuredAddresses = givenAddresses(config, identity, recovered);
@@ -289,6 +307,7 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
     onInquiry: (inquiry, reply) =>
       node.parts.roster.answer(inquiry, enrollThrough(dependencies.service()), reply),
   });
+  const announced = config.naming?.address ?? announcedAddress(listen, identity);
   const node: NodeActor = new NodeActor({
     identity,
     startId: startId(randomInt(1, START_ID_LIMIT)),
@@ -303,17 +322,15 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
     clock: host.clock,
     logger,
     timing: config,
-    limits: memory.limits,
+    limits: { ...memory.limits, upgradesManually },
+    backups,
+    revisionTimesFile: new RevisionTimesFile(directory),
     apiAddress: apiAddressOf(config),
     etcdUrl: etcdUrlOf(config),
     sessionKey: dependencies.sessionKey,
     version: VERSION,
     naming: config.naming,
-    peerAddress:
-      config.naming?.address ??
-      announcedAddress(listen, identity) ??
-      configuredAddresses.get(nodeId) ??
-      null,
+    peerAddress: announced ?? configuredAddresses.get(nodeId) ?? null,
     givenAddresses: configuredAddresses,
     onFailure: host.onFatal,
     onRemoved: host.onRemoved,

@@ -48,7 +48,7 @@ function viewing(members: readonly NodeId[] = [ONE, TWO, THREE]) {
       roleStatus: { leaderId: TWO },
     },
     projection: { appliedIndex: 9, clusterId: null, level: 4 },
-    levels: { heldBackBy: () => [] },
+    levels: { heldBackBy: () => [], heldManuallyBy: () => [] },
   });
   const answerFrom = (peer: NodeId, index: number) => {
     const id = world.sentRequests.find(({ to }) => to === peer)?.id ?? 0;

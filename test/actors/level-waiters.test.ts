@@ -14,7 +14,7 @@ function waiting() {
     deadlines: new Deadlines(clock),
     projection,
     reader: { catchUp: (_, done) => done(null) },
-    levels: { heldBackBy: () => oldMembers },
+    levels: { heldBackBy: () => oldMembers, heldManuallyBy: () => [] },
   });
   const ends = [];
   waiters.wait(4, 1000, (end) => ends.push(describeResult(end)));

@@ -98,6 +98,7 @@ const TABLE: Readonly<Record<string, Sample>> = {
   },
   "DELETE /v1/cluster/members/:id": { needs: "operate", path: "/v1/cluster/members/3" },
   "POST /v1/cluster/transfer-leadership": { needs: "operate" },
+  "POST /v1/cluster/upgrade/finish": { needs: "operate" },
   "POST /v1/snapshot": { needs: "operate" },
   "GET /v1/backup": { needs: "seeAll" },
   "GET /v1/log": { needs: "seeAll" },

@@ -128,6 +128,7 @@ describe("GET /cluster/status", () => {
       quorum: { voters: 2, needed: 2, reachable: 1 },
       level: node.projection.level,
       level_held_back_by: [],
+      level_held_manually_by: [],
       nodes: [
         {
           id: 1,

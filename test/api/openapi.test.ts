@@ -91,6 +91,7 @@ describe("the OpenAPI document", () => {
       "post /v1/batch",
       "post /v1/cluster/members",
       "post /v1/cluster/transfer-leadership",
+      "post /v1/cluster/upgrade/finish",
       "post /v1/compact",
       "post /v1/elections/{name}",
       "post /v1/leases",

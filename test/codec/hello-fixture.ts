@@ -27,6 +27,7 @@ export const helloOf = (id: number, differences: Partial<Hello> = {}): Hello => 
   checksForwardedAdminRequests: true,
   sessionKey: null,
   quotaBytes: null,
+  upgradesManually: false,
   version: null,
   ...differences,
 });

@@ -26,6 +26,7 @@ export interface AdvertisedInfo {
 
 interface Introduction extends AdvertisedInfo {
   readonly quotaBytes?: number | null;
+  readonly upgradesManually?: boolean;
   readonly naming?: Hello["naming"];
 }
 
@@ -76,6 +77,7 @@ export class Handshake {
       etcdUrl,
       checksForwardedAdminRequests: true,
       sessionKey: this.#introduction.sessionKey ?? null,
+      upgradesManually: this.#introduction.upgradesManually ?? false,
       quotaBytes: this.#introduction.quotaBytes ?? null,
       version: this.#introduction.version ?? null,
       ...(this.#introduction.naming && { naming: this.#introduction.naming }),

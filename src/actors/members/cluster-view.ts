@@ -42,7 +42,7 @@ export interface ClusterViewOptions {
   readonly transport: Pick<Transport, "links">;
   readonly projection: Pick<KvProjection, "appliedIndex" | "clusterId" | "level">;
   readonly host: Pick<RaftHost, "configuration" | "context" | "role" | "roleStatus">;
-  readonly levels: Pick<Levels, "heldBackBy">;
+  readonly levels: Pick<Levels, "heldBackBy" | "heldManuallyBy">;
 }
 
 export class ClusterView implements Module {
@@ -198,6 +198,7 @@ export class ClusterView implements Module {
       quorum: this.quorum(),
       level: projection.level,
       levelHeldBackBy: levels.heldBackBy(),
+      levelHeldManuallyBy: levels.heldManuallyBy(),
       nodes: [
         ...voters.map((member) => this.#nodeStatus(member, true)),
         ...learners.map((member) => this.#nodeStatus(member, false)),

@@ -25,6 +25,7 @@ import {
   responseJson,
   TransferAnswer,
 } from "../schemas";
+import { upgradeRoutes } from "./upgrade-routes";
 
 const tags = ["Cluster"];
 
@@ -58,6 +59,7 @@ export const clusterRoutes = (service: Service, replies: Replies) =>
       },
     )
     .use(changeRoutes(service, replies))
+    .use(upgradeRoutes(service, replies))
     .post(
       "/v1/cluster/transfer-leadership",
       async ({ body: { to }, credentials, query }) => {

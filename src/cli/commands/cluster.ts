@@ -1,4 +1,4 @@
-/** The `transfer` and `snapshot` commands. */
+/** The `transfer`, `snapshot` and `upgrade` commands. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { readPositive } from "../arguments";
 import { printResult, type Run } from "../context";
@@ -37,4 +37,21 @@ export function addClusterCommands(program: CommandUnknownOpts, run: Run): void 
       }),
     );
   withExamples(snapshot, ["balsa snapshot", "balsa snapshot --endpoints 127.0.0.1:8082"]);
+  addUpgrade(program, run);
+}
+
+function addUpgrade(program: CommandUnknownOpts, run: Run): void {
+  const finish = program
+    .command("upgrade")
+    .description("control an upgrade of nodes that run with --upgrade manual")
+    .command("finish")
+    .description("enable the features of the new version; there is no way back afterwards")
+    .action(() =>
+      run(async (context) => {
+        const result = await context.client.finishUpgrade({ signal: context.signal });
+        const state = result.raised ? "the upgrade is finished" : "there is no upgrade to finish";
+        return printResult(context, result, () => `${state}; the level is ${result.level}\n`);
+      }),
+    );
+  withExamples(finish, ["balsa upgrade finish"]);
 }

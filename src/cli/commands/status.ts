@@ -113,7 +113,15 @@ function describeQuota({ quota }: StatusAnswer, paint: Paint): string {
 }
 
 /** During an upgrade, lists the nodes on the older version and notes that rollback is possible. */
-function describeUpgrade({ level, level_held_back_by: older = [] }: StatusAnswer): string {
+function describeUpgrade(status: StatusAnswer): string {
+  const { level, level_held_back_by: older = [], level_held_manually_by: manual = [] } = status;
+  if (manual.length > 0) {
+    const first = older.length === 0 ? "" : `upgrade these nodes: ${older.join(", ")}. Then `;
+    return (
+      `\nTo complete the upgrade, ${first}run balsa upgrade finish.\n` +
+      "Until then you can go back to the older version.\n"
+    );
+  }
   if (level === undefined || older.length === 0) return "";
   const features = level === 0 ? "Transactions and history begin" : "The upgrade is complete";
   return (

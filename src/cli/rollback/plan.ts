@@ -82,7 +82,7 @@ function compare(old: Listed | undefined, now: Listed | undefined): Difference |
   };
 }
 
-/** A key that only has a later expiry time is left alone, so repeating a rollback writes nothing. */
+/** A key that differs only in its expiry time is left alone, so a repetition writes nothing. */
 const isEquivalent = (old: Listed, now: Listed): boolean =>
   old.item.mod_revision === now.item.mod_revision ||
   (old.item.lease === now.item.lease &&

@@ -27,6 +27,7 @@ export const HANDLERS: Handlers = {
   clusterStatus: passToNode<"clusterStatus">,
   members: passToNode<"members">,
   awaitMember: passToNode<"awaitMember">,
+  finishUpgrade: passToNode<"finishUpgrade">,
   snapshot: passToNode<"snapshot">,
   backup: passToNode<"backup">,
   log: passToNode<"log">,

@@ -1,6 +1,7 @@
 /** Tests a rolling upgrade from an earlier version under load. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
+import { join } from "node:path";
 import {
   type Client,
   type ClientErrorCode,
@@ -17,7 +18,7 @@ import { eventually, pause } from "../harness/deadline";
 import { checkOutVersion, hasVersion } from "../harness/earlier-version";
 import { installsOf, leaveBehind } from "../harness/left-behind";
 import { lead } from "../harness/members";
-import type { NodeProcess } from "../harness/node-process";
+import type { NodeOptions, NodeProcess } from "../harness/node-process";
 
 const RELEASED = "30e57bf";
 /** The first release with transactions, watches, leases and locks. */
@@ -375,5 +376,63 @@ test.skipIf(!canRun)("a lock request that is retried on the other version keeps 
       expect(results[0]).toMatchObject({ name, lease });
       expect(results[1]).toEqual(results[0]);
     }
+  }),
+);
+
+const MANUAL = [...flags, "--upgrade", "manual"];
+
+/** Restarts the nodes one by one. Each first writes a snapshot for the next version to read. */
+async function restartAll(cluster: Cluster, options: (id: number) => Partial<NodeOptions>) {
+  for (const node of cluster.nodes) {
+    await cluster.withClient(node, (client) => client.snapshot());
+    expect(await node.stop()).toBe(0);
+    await cluster.catchesUp(cluster.restarted(node, options(node.id)));
+  }
+}
+
+/** Expects the old version to restore a backup that the new version has written. */
+async function expectOldVersionRestores(cluster: Cluster): Promise<void> {
+  const { revision } = await createClientFor(cluster).set("backed up", "before");
+  await createClientFor(cluster).set("backed up", "after");
+  const file = join(cluster.folder, "manual.backup");
+  const written = await balsa(cluster.nodes, ["backup", file, "--revision", `${revision}`]);
+  expect(written.code).toBe(0);
+  const old = { size: 1, flags: ["--restore", file], version: versionWithLeases };
+  await withCluster(old, async (restored) => {
+    expect((await createClientFor(restored).get("backed up"))?.value).toBe("before");
+  });
+}
+
+test.skipIf(!canRun)(`a manual upgrade goes forward, back to ${WITH_LEASES} and forward`, () =>
+  withCluster({ flags, version: versionWithLeases }, async (cluster) => {
+    const level = async () => (await createClientFor(cluster).status()).level;
+    const finish = (id: number) => balsa([cluster.node(id)], ["upgrade", "finish"]);
+    const scenario = async () => {
+      // The members disagree: only node 2 has the flag.
+      await restartAll(cluster, (id) => ({ version: undefined, flags: id === 2 ? MANUAL : flags }));
+      for (const id of [1, 2, 3]) await leadFor(cluster, id);
+      await expectStatus(cluster, [1, 2], "balsa upgrade finish");
+      const withTtl = createClientFor(cluster).txn({ then: [{ set: "k", value: 1, ttl: "1m" }] });
+      await expect(withTtl).rejects.toMatchObject({ code: "not_enabled" });
+      await expectOldVersionRestores(cluster);
+      expect(await level()).toBe(4);
+
+      await restartAll(cluster, () => ({ version: versionWithLeases, flags }));
+      await expectEqualHashes(cluster);
+
+      expect(await cluster.node(1).stop()).toBe(0);
+      const first = cluster.restarted(cluster.node(1), { version: undefined, flags: MANUAL });
+      await cluster.catchesUp(first);
+      expect(await finish(1)).toMatchObject({ code: 1, err: expect.stringContaining("nodes 2") });
+      await restartAll(cluster, () => ({ version: undefined, flags: MANUAL }));
+      await leadFor(cluster, 1);
+      expect(await level()).toBe(4);
+      expect((await finish(2)).out).toBe("the upgrade is finished; the level is 5\n");
+      expect((await finish(3)).out).toBe("there is no upgrade to finish; the level is 5\n");
+    };
+    await whileServing(cluster, () => whileCoordinating(cluster, scenario));
+    await cluster.caughtUp();
+    await sameContents(cluster);
+    await expectEqualHashes(cluster);
   }),
 );

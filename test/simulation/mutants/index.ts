@@ -84,6 +84,7 @@ import { refusedAfterAWrite } from "./t3-refused-after-a-write";
 import { replayReadsThePresent } from "./t4-replay-reads-the-present";
 import { ttlMutants } from "./ttls";
 import { raisedTooEarly } from "./u1-raised-too-early";
+import { manualUpgradeIgnored } from "./u2-manual-upgrade-ignored";
 import { unfinishedEntryMutants } from "./unfinished-entries";
 import { watchMutants } from "./watches";
 
@@ -171,6 +172,7 @@ export const mutants: readonly Mutant[] = [
   freedAsSnapshotsAllow,
   releasedUnderAPin,
   raisedTooEarly,
+  manualUpgradeIgnored,
   statesNeverCompared,
   memoryNeverRead,
 ];
