@@ -54,7 +54,7 @@ export interface NewItem {
   readonly version: number;
   readonly lease: LeaseId;
   /** The cluster time at which the key expires. The default is `NO_DEADLINE`. */
-  readonly deadlineMs?: number;
+  readonly deadlineMs?: number | undefined;
 }
 
 /** Shared between calls, which is safe because encoding is synchronous. */
