@@ -1,7 +1,7 @@
 /**
- * `npm run build:rootfs [target]` writes `dist/rootfs`, the files of the container image: the binary
- * and this machine's C library. With a target such as `linux-arm64`, it writes only the binary, and
- * the image needs a base that has glibc.
+ * `npm run build:rootfs [target]` writes `dist/rootfs`, the files of the container image: the
+ * binary and this machine's C library. With a target such as `linux-arm64`, it writes only the
+ * binary, and the image needs a base that has glibc.
  */
 import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";

@@ -18,7 +18,8 @@ export async function buildImages(folder: string): Promise<void> {
   const store = ["--root", join(folder, "images"), "--runroot", join(folder, "images-run")];
   const build = async (file: string, context: string, image: string, archive: string) => {
     const buildah = ["buildah", ...store, "--storage-driver", "vfs"];
-    await $`${buildah} build --isolation chroot --pull-never -f ${file} -t ${image} ${context}`.quiet();
+    const flags = ["--isolation", "chroot", "--pull-never", "-f", file, "-t", image];
+    await $`${buildah} build ${flags} ${context}`.quiet();
     await $`${buildah} push ${image} docker-archive:${join(folder, archive)}:${image}`.quiet();
   };
   await $`${process.execPath} scripts/build-rootfs.ts`.cwd(projectRoot).quiet();

@@ -1,4 +1,4 @@
-/** The shipped image and chart, with TLS and accounts, under load, by `helm` and `kubectl` alone. */
+/** Operates the shipped image and chart under load, by `helm` and `kubectl` alone. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { disableDnsCache } from "../../src/net/dns";
 import { IMAGE_REPOSITORY } from "./images";

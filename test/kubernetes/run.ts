@@ -1,6 +1,6 @@
 /**
- * `npm run test:kubernetes` builds the image, and runs this folder's tests in network, mount and PID
- * namespaces of their own. When the tests exit, the kernel kills everything that they started.
+ * `npm run test:kubernetes` builds the image, and runs this folder's tests in network, mount and
+ * PID namespaces of their own. When the tests exit, the kernel kills everything that they started.
  */
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

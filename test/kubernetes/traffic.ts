@@ -42,7 +42,8 @@ export class Traffic {
 
   /** Describes the writes since the last call. */
   summarize(): string {
-    const failures = `${this.#failures} failed, longest pause ${Math.round(this.#longestPauseMs)} ms`;
+    const pauseMs = Math.round(this.#longestPauseMs);
+    const failures = `${this.#failures} failed, longest pause ${pauseMs} ms`;
     [this.#failures, this.#longestPauseMs] = [0, 0];
     return `${this.acknowledged.length} writes acknowledged so far, ${failures}`;
   }
