@@ -28,8 +28,9 @@ function findLibraries(binary: string): string[] {
 }
 
 function install(source: string, path: string): void {
-  mkdirSync(dirname(join(rootfs, path)), { recursive: true });
-  cpSync(source, join(rootfs, path), { dereference: true });
+  const copy = join(rootfs, "system", path);
+  mkdirSync(dirname(copy), { recursive: true });
+  cpSync(source, copy, { dereference: true });
 }
 
 if (rest.length > 0 || !(target ?? `${process.platform}-`).startsWith("linux-")) {
