@@ -35,7 +35,7 @@ services:
       <<: *environment
       BALSA_ADVERTISE_API: 127.0.0.1:8081
     ports: ["127.0.0.1:8081:8080"]
-    volumes: ["a:/data"]
+    volumes: ["data-a:/data"]
   b:
     <<: *node
     hostname: b
@@ -43,7 +43,7 @@ services:
       <<: *environment
       BALSA_ADVERTISE_API: 127.0.0.1:8082
     ports: ["127.0.0.1:8082:8080"]
-    volumes: ["b:/data"]
+    volumes: ["data-b:/data"]
   c:
     <<: *node
     hostname: c
@@ -51,9 +51,9 @@ services:
       <<: *environment
       BALSA_ADVERTISE_API: 127.0.0.1:8083
     ports: ["127.0.0.1:8083:8080"]
-    volumes: ["c:/data"]
+    volumes: ["data-c:/data"]
 
 volumes:
-  a:
-  b:
-  c:
+  data-a:
+  data-b:
+  data-c:
