@@ -57,6 +57,8 @@ function readPassword(name: string, path: string): string {
 
 export interface InitialAccountsDependencies {
   readonly cryptography: Pick<Cryptography, "hashPassword">;
+  /** Whether the node has been removed from its cluster. */
+  hasLeft(): boolean;
   /** Called after each attempt that failed. */
   onWaiting(reason: string): void;
   pause(delayMs: number): Promise<void>;
@@ -65,15 +67,16 @@ export interface InitialAccountsDependencies {
 /**
  * Resolves once this node has applied the cluster's first accounts, whichever node created them.
  * Opening the client ports only then leaves no moment in which they accept anonymous requests.
+ * It also resolves if the node is stopped or removed.
  */
 export async function establishAccounts(
   node: NodeHandle,
   initial: readonly InitialAccount[],
-  { cryptography, onWaiting, pause }: InitialAccountsDependencies,
+  { cryptography, hasLeft, onWaiting, pause }: InitialAccountsDependencies,
 ): Promise<void> {
   const isEstablished = () => node.access.index > 0;
   let accounts: readonly Account[] | undefined;
-  while (initial.length > 0 && !isEstablished()) {
+  while (initial.length > 0 && !isEstablished() && !node.status.stopping && !hasLeft()) {
     let failure = await catchUp(node, ATTEMPT_TIMEOUT_MS);
     if (failure === null && !isEstablished()) {
       accounts ??= await hashPasswords(initial, cryptography);

@@ -20,10 +20,11 @@ function read(passwords: { admin?: string; metrics?: string }) {
 }
 
 /** Returns the reasons for which the node had to wait. */
-async function establish(node: TestNode, admin: string): Promise<string[]> {
+async function establish(node: TestNode, admin: string, hasLeft = () => false): Promise<string[]> {
   const reasons: string[] = [];
   await establishAccounts(node.handle, read({ admin, metrics: "scrape" }), {
     cryptography: { hashPassword: async (password) => `hash of ${password}` },
+    hasLeft,
     onWaiting: (reason) => reasons.push(reason),
     pause: async (delayMs) => node.run(delayMs),
   });
@@ -68,6 +69,12 @@ describe("the first accounts", () => {
     expect(node.projection.access.access.accounts).toMatchObject([
       { name: "admin", authMethod: { hash: "hash of first" } },
     ]);
+  });
+
+  test("are no longer awaited by a node that was removed", async () => {
+    const node = testNode();
+    node.on("access", () => Promise.reject(noLeader("no quorum")));
+    expect(await establish(node, "secret", () => node.seen("access").length > 0)).toHaveLength(1);
   });
 
   test("are retried, and the reason is reported meanwhile", async () => {
