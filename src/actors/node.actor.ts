@@ -257,6 +257,11 @@ export class NodeActor {
     else leave();
   }
 
+  /** Whether this node has learned that it was removed from the cluster. */
+  get hasLeft(): boolean {
+    return this.#hasLeft;
+  }
+
   /** Reports this node's removal once, even if several peers announce it. */
   #leave(why: string): void {
     if (this.#hasLeft) return;

@@ -26,6 +26,7 @@ import {
   readYes,
   toggle,
 } from "./flags";
+import { ACCOUNT_FLAGS, type InitialAccount, readInitialAccounts } from "./initial-accounts";
 import { NAMING_FLAGS, readNaming, SINGLE_NODE_ADDRESS } from "./naming-config";
 import { readTls, TLS_FLAGS, type TlsConfig } from "./tls-config";
 import { readTuning, TUNING_FLAGS, type TuningConfig } from "./tuning-config";
@@ -60,6 +61,8 @@ export interface Config extends TlsConfig, TuningConfig {
   readonly upgradesManually: boolean;
   readonly logLevel: LogLevel;
   readonly logFormat: LogFormat;
+  /** The accounts of a cluster that has never had any. */
+  readonly initialAccounts: readonly InitialAccount[];
   /** Whether to turn authentication off at startup. */
   readonly disablesAccounts: boolean;
   /** The path of the audit log, or null for none. */
@@ -104,6 +107,7 @@ export const FLAGS: readonly Flag[] = [
   flag("upgrade", "automatic", "manual keeps the way back open until balsa upgrade finish"),
   flag("log-level", "info", `minimum level of log lines: ${LOG_LEVELS.join(", ")}`),
   flag("log-format", "text", `format of log lines: ${LOG_FORMATS.join(", ")}`),
+  ...ACCOUNT_FLAGS,
   flag("disable-accounts", "no", "yes turns authentication off, to recover from a lost token"),
   flag("audit-log", "none", "file that records each change that clients request"),
 ];
@@ -188,6 +192,7 @@ function readSettings(
     logLevel: readChoice(given, "log-level", LOG_LEVELS),
     logFormat: readChoice(given, "log-format", LOG_FORMATS),
     auditLog: given.get("audit-log") ?? null,
+    initialAccounts: readInitialAccounts(given),
     disablesAccounts: readYes(given, "disable-accounts"),
   };
 }

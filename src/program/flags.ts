@@ -30,7 +30,7 @@ export const toggle = (name: string, meaning: string): Flag => ({
 
 /** Formats a flag as one line of help. */
 export const describeFlag = ({ environment, fallback, meaning, name }: Flag): string =>
-  `  --${name.padEnd(20)}${environment.padEnd(28)}${meaning}${fallback ? ` (${fallback})` : ""}`;
+  `  --${name.padEnd(23)}${environment.padEnd(29)}${meaning}${fallback ? ` (${fallback})` : ""}`;
 
 /** Parses flags into a map, with an empty value for each switch. Throws `bad_flag`. */
 export function readFlags(args: readonly string[], flags: readonly Flag[]): Map<string, string> {

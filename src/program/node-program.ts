@@ -52,6 +52,7 @@ import {
   type FrontEnds,
   serveClients,
 } from "./front-ends";
+import { establishAccounts } from "./initial-accounts";
 import { awaitMembership, fetchMembers, type JoinInfo } from "./join";
 import { type MemoryPlan, planMemory, warnOfLargeQuota } from "./memory-plan";
 import { enrollThrough, type NamedStart, runNamedNode } from "./named-node";
@@ -168,6 +169,12 @@ export async function launchNode(
     await node.start();
     observatory.start();
     named?.onStarted(node, observatory.watch);
+    await establishAccounts(node.handle, config.initialAccounts, {
+      cryptography,
+      hasLeft: () => node.hasLeft,
+      onWaiting: (reason) => probes.report(reason),
+      pause: (delayMs) => Bun.sleep(delayMs),
+    });
     await probes.close();
     const server = serveClients(config, node.handle, {
       certificate,

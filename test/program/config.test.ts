@@ -62,6 +62,7 @@ describe("a command line", () => {
       historyAgeMs: 3_600_000,
       historyBytes: 256 * 1024 * 1024,
       ...{ logLevel: "info", logFormat: "text", auditLog: null, disablesAccounts: false },
+      initialAccounts: [],
     });
   });
 
