@@ -24,13 +24,13 @@ async function logOfFailedSync(format: string): Promise<readonly string[]> {
 
 test("a text log has a fatal error with a time and a level, and repeats it for scripts", async () => {
   const [logged, repeated = ""] = (await logOfFailedSync("text")).slice(-2);
-  expect(repeated).toMatch(/^balsa: \w+: .*EIO/);
+  expect(repeated).toMatch(/^balsa: fsync_failed: /);
   expect(logged?.replace(TIME, "")).toBe(repeated.replace("balsa:", " error node=1"));
 });
 
 test("a JSON log has nothing but JSON, and ends with the fatal error", async () => {
   const lines = (await logOfFailedSync("json")).map((line) => JSON.parse(line));
-  const [time, message] = [expect.stringMatching(TIME), expect.stringContaining("EIO")];
+  const [time, message] = [expect.stringMatching(TIME), expect.stringContaining("fsync_failed")];
   expect(lines.at(-1)).toEqual({ time, level: "error", node: 1, message });
 });
 
