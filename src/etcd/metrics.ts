@@ -16,7 +16,7 @@ const EQUIVALENTS: readonly (readonly [etcd: string, balsa: string, peerLabel?: 
     ["etcd_server_proposals_pending", "balsa_writes_under_way"],
     ["etcd_server_proposals_failed_total", "balsa_proposals_failed_total"],
     ["etcd_disk_wal_fsync_duration_seconds", "balsa_log_sync_duration_seconds"],
-    // There is no database file. The sync of the log is the only commit to disk that writes wait for.
+    // There is no database file, so the sync of the log is the only commit that writes wait for.
     ["etcd_disk_backend_commit_duration_seconds", "balsa_log_sync_duration_seconds"],
     ["etcd_debugging_mvcc_keys_total", "balsa_keys"],
     ["etcd_debugging_mvcc_watcher_total", "balsa_watches"],

@@ -20,7 +20,7 @@ const MESSAGE_LENGTH_MAX = 4_000;
 export const standardError = logStreamTo(2);
 
 let reason: string | null = null;
-/** Null until logging starts. Errors in the command line precede that, unless the format is JSON. */
+/** Null until logging starts. Only JSON logging starts before the flags are checked. */
 let log: { readonly logger: Logger; readonly isJson: boolean } | null = null;
 
 /** From now on, notices and fatal errors are logged with a time and a level. */

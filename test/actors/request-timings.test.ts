@@ -48,7 +48,7 @@ test("logs no fast write, and counts the slow ones that the rate limit suppresse
   expect(world.logged.map(({ suppressed }) => suppressed)).toEqual([0, 2]);
 });
 
-test("a write without a leader spends its time in the queue, and counts as a failed proposal", () => {
+test("a write without a leader waits in the queue, and counts as a failed proposal", () => {
   const { proposals, submit, world } = writing();
   submit({ timeoutMs: 1_000 });
   world.clock.advance(1_000);

@@ -18,6 +18,7 @@ const second = {
   stays_learner: false,
   healthy: true,
   last_log_index: expect.any(Number),
+  version: null,
 };
 const joining = {
   ...newcomer,
@@ -27,6 +28,7 @@ const joining = {
   stays_learner: false,
   healthy: false,
   last_log_index: null,
+  version: null,
 };
 
 /** Node 1 of three. Node 2 leads, and node 3 is down unless `isWhole`. */

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { defaultLinkLimits } from "../../../src/actors/links/link-environment";
 import { frameHeaderBytes } from "../../../src/codec/frames";
+import { Histogram } from "../../../src/model/histogram";
 import { nodeId } from "../../../src/model/types";
 import { addressOf, bytesOf, frame, Node, pair, world } from "./world";
 
@@ -24,6 +25,7 @@ describe("two nodes", () => {
         aliveMs: 0,
         hasInbound: true,
         refusal: null,
+        roundTrips: expect.any(Histogram),
         apiAddress: "127.0.0.1:8082",
       },
     ]);

@@ -1,4 +1,4 @@
-/** The series that etcd's standard alerts and Grafana dashboard query have data on the etcd port. */
+/** The series that etcd's standard alerts and dashboard query have data on the etcd port. */
 import { expect, test } from "bun:test";
 import { EVENT_MS_MAX } from "../../timeouts";
 import { withCluster } from "../harness/cluster";

@@ -22,7 +22,7 @@ async function logOfFailedSync(format: string): Promise<readonly string[]> {
   return log.trimEnd().split("\n");
 }
 
-test("a text log has a fatal error with a time and a level, and repeats it for scripts", async () => {
+test("a text log has a fatal error with time and level, and repeats it for scripts", async () => {
   const [logged, repeated = ""] = (await logOfFailedSync("text")).slice(-2);
   expect(repeated).toMatch(/^balsa: fsync_failed: /);
   expect(logged?.replace(TIME, "")).toBe(repeated.replace("balsa:", " error node=1"));

@@ -11,6 +11,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { VERSION } from "../../../src/program/version";
 import { projectRoot } from "../../architecture/source";
 import { EVENT_MS_MAX } from "../../timeouts";
 import { eventually, pause } from "../harness/deadline";
@@ -85,6 +86,7 @@ test.skipIf(!canIsolate)(
     expect((await send("/set", { method: "POST", body: '{"key":"k","value":1}' })).status).toBe(
       200,
     );
+    expect(await (await send("/metrics")).text()).toContain(`{version="${VERSION}`);
     const page = await (await send("/")).text();
     const files = [...page.matchAll(/"(\/dashboard\/[^"]+)"/g)].map(([, path = ""]) => path);
     expect(files.length).toBeGreaterThan(3);

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { VERSION } from "../../../src/program/version";
 import { projectRoot } from "../../architecture/source";
 import { EVENT_MS_MAX } from "../../timeouts";
 import { eventually } from "../harness/deadline";
@@ -68,6 +69,10 @@ for (const [name, find] of sources) {
       npx.kill(signal);
       // The log ends when the last process that can write to it has ended.
       expect(await log).toMatch(/stopping \| signal=SIGTERM.*stopped\n$/s);
+    });
+
+    test("prints the commit that it was built from", async () => {
+      expect(await run(app, balsa, "--version")).toStartWith(VERSION);
     });
 
     test("a cluster starts, serves programs, survives its leader and stops", async () => {
