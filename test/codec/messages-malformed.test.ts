@@ -15,7 +15,7 @@ describe("malformed peer messages", () => {
 
   test("rejects an unknown version", () => rejects([2, 7, true, 1], "version 2 is not supported"));
   test("rejects an unknown kind", () => rejects([1, 31, true, 1], "unknown kind 31"));
-  test("rejects an unknown request", () => rejects([1, 40, 1, 1], "unknown kind 40"));
+  test("rejects an unknown request", () => rejects([1, 47, 1, 1], "unknown kind 47"));
   test("rejects an unknown response", () => rejects([1, 1_000, 1], "unknown kind 1000"));
   test("rejects a non-array", () => rejects({ kind: 7 }, "a field is not a list"));
   test("rejects an extra field", () =>

@@ -1,7 +1,7 @@
 /**
- * Keeps the majority while a cluster of more than three members shrinks. A named voter asks the
- * leader before it stops. If the voters that stay would not be a majority, the leader first demotes
- * absent voters to learners. Like any learner, they are promoted again if they return.
+ * Keeps the majority while nodes stop. A named voter asks the leader before it stops. If the voters
+ * that stay would not be a majority, the leader first demotes absent voters to learners, or waits
+ * for a learner's promotion. Demoted voters are promoted again if they return.
  */
 import { isConfigurationPending, isVoter, majority } from "../../machines/raft/context";
 import { RequestError } from "../../model/errors";
@@ -50,7 +50,8 @@ export class Departures implements Module {
   announce(done: () => void): void {
     const { clock, host, id, isNamed, requests, roster } = this.options;
     const members = membersOf(host.configuration);
-    if (!isNamed || members.length <= VOTERS_MIN || !roster.supportsNames) {
+    const canHelp = members.length > VOTERS_MIN || this.#candidates().length > 0;
+    if (!isNamed || !canHelp || !roster.supportsNames) {
       done();
       return;
     }
@@ -86,7 +87,7 @@ export class Departures implements Module {
     if (!host.isServing || this.#stopping.has(own) || isConfigurationPending(host.context)) {
       return false;
     }
-    const { learners, voters } = host.configuration;
+    const { voters } = host.configuration;
     const others = voters.filter((voter) => voter.id !== id);
     const absent = others.filter((voter) => !this.#isPresent(voter.id));
     if (isVoter(host.context, id) && others.length - absent.length < majority(voters.length)) {
@@ -97,11 +98,15 @@ export class Departures implements Module {
         if (changes.inFlight === 0) this.#demote(demoted.id, id);
         return false;
       }
-      // A learner that is about to be promoted can take the place of an absent voter.
-      if (this.#remaining(learners.filter(({ stays }) => !stays)).length > 0) return false;
+      if (this.#candidates().length > 0) return false;
     }
     this.#released.add(id);
     return true;
+  }
+
+  /** Returns the learners that are about to be promoted, which makes room for a voter to stop. */
+  #candidates(): readonly Member[] {
+    return this.#remaining(this.options.host.configuration.learners.filter(({ stays }) => !stays));
   }
 
   /** Returns those of `members` that are present and not about to stop. */

@@ -177,7 +177,10 @@ function NodeCard({ node, place: position }: { node: NodeView; place: NodePositi
         chosenNode.value = node.id;
       }}
     >
-      <span class="node-name">Node {node.id}</span>
+      <span class="node-name" title={node.name}>
+        Node {node.id}
+        {node.name && ` · ${node.name}`}
+      </span>
       <span class="node-role">
         {isLost ? "No response" : roleTitle(role, state)}
         {!node.voter && !isLost && ", learner"}

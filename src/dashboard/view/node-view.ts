@@ -18,6 +18,7 @@ export interface LogIndexes {
 
 export interface NodeView {
   readonly id: number;
+  readonly name?: string;
   readonly address: string | null;
   readonly connectivity: Connectivity;
   readonly role: Role;
@@ -47,6 +48,7 @@ export function nodeView(status: NodeStatus, own: StreamState): NodeView {
   const usesStream = live !== null && connectivity !== "indirect";
   return {
     id: status.id,
+    ...(status.name !== undefined && { name: status.name }),
     address: status.address,
     connectivity,
     role: usesStream ? parseRole(live.state) : roleFromStatus(status),

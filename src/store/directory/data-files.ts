@@ -141,7 +141,8 @@ export function writeFailed(path: string, cause: unknown): FatalError {
 /** The next step after corruption that a restart cannot repair. */
 export const REPLACE_THIS_NODE =
   "keep this data directory for analysis, remove the node from the cluster and add a new one " +
-  "under a new id: the other nodes have all acknowledged writes";
+  "under a new id: the other nodes have all acknowledged writes. A node with --peers replaces " +
+  "itself if it starts with an empty directory";
 
 const FIX_PERMISSIONS = "give the node's user read and write permission";
 const USE_DIRECTORY = "pass a directory to --data, not a file";

@@ -100,3 +100,25 @@ namedTest("founders restore a backup, and a replacement ignores --restore", asyn
   await nodes.settled("abc");
   expect(await nodes.client("a").count("")).toBe(2);
 });
+
+namedTest(
+  "after two of three disks are lost, the nodes join a recovered survivor",
+  async (nodes) => {
+    nodes.start("abc");
+    const { cluster_id } = await nodes.settled("abc");
+    await nodes.client("a").set("key", "kept");
+    await nodes.ready("a");
+    await nodes.wipe("b");
+    await nodes.node("c").kill();
+    nodes.start("b", "abc");
+    await nodes.logs("b", "run `balsa recover` on a survivor");
+    await nodes.stop("a");
+    await balsa("recover", "--data", nodes.node("a").options.dataDirectory, "--yes");
+    // The third disk turns up again, with a log from before the recovery.
+    nodes.start("a", "abc");
+    await nodes.settled("ab");
+    nodes.start("c", "abc");
+    expect(await nodes.settled("abc")).toMatchObject({ cluster_id });
+    expect((await nodes.client("c").get("key"))?.value).toBe("kept");
+  },
+);

@@ -176,6 +176,18 @@ describe("scaling", () => {
     expect(d.disk.has("removed-identity.balsa")).toBe(true);
   });
 
+  test("a node that stops just after a replacement waits for its promotion", () => {
+    const { b, c, cluster, three } = founded("1");
+    c.wipe();
+    c.start(three);
+    cluster.demand("it is ready", () => c.running?.actor.raft.hasLeader === true);
+    cluster.run(50);
+    watchMajority(cluster);
+    b.terminate();
+    cluster.demand("it stops", () => !b.isUp);
+    expect(cluster.isVoter(c)).toBe(true);
+  });
+
   test("stopping all five nodes at once demotes none", () => {
     const { cluster, five } = founded("1", 5);
     for (const node of five) node.terminate();
