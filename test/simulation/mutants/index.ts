@@ -82,6 +82,7 @@ import { readsBeforeTheTransaction } from "./t1-reads-before-the-transaction";
 import { revisionWithoutAChange } from "./t2-revision-without-a-change";
 import { refusedAfterAWrite } from "./t3-refused-after-a-write";
 import { replayReadsThePresent } from "./t4-replay-reads-the-present";
+import { transactMutants } from "./transact-function";
 import { ttlMutants } from "./ttls";
 import { raisedTooEarly } from "./u1-raised-too-early";
 import { manualUpgradeIgnored } from "./u2-manual-upgrade-ignored";
@@ -163,6 +164,7 @@ export const mutants: readonly Mutant[] = [
   ...electionMutants,
   ...clientMutants,
   ...sessionMutants,
+  ...transactMutants,
   ...ttlMutants,
   readsBeforeTheTransaction,
   revisionWithoutAChange,
