@@ -3,8 +3,8 @@ import type { CallOptions } from "../call";
 import { invalidRequestError } from "../error-mapping";
 import { readPage } from "../pages";
 import { type StandardSchema, validated } from "../schema";
-import { storable } from "../storable";
-import { JsonText, type Storable, type StoredValue } from "../values";
+import { parseValue, storable } from "../storable";
+import type { Storable, StoredValue } from "../values";
 import {
   type AddOptions,
   checkedDelay,
@@ -75,7 +75,7 @@ export class Queue<Value = StoredValue> {
     const stored = storable(value);
     if (this.schema) {
       const key = this.store.key("jobs", id);
-      await validated(key, asRead(stored), this.schema, "not_applied");
+      await validated(key, parseValue(stored), this.schema, "not_applied");
     }
     return { id, added: await this.store.add(id, stored, delayMs, { signal, timeoutMs }) };
   }
@@ -188,9 +188,3 @@ export class DeadLetters {
 }
 
 const checkedId = (id: string): string => checkedName("a job's id", id, JOB_ID_BYTES_MAX);
-
-/** Returns a value as a worker will read it. */
-function asRead(stored: ReturnType<typeof storable>): StoredValue {
-  if (stored instanceof Uint8Array) return stored;
-  return JSON.parse(stored instanceof JsonText ? stored.text : JSON.stringify(stored));
-}
