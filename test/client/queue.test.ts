@@ -187,23 +187,26 @@ describe("a worker", () => {
     expect([typesOf("job"), attempts]).toEqual([["started", "abandoned"], [2]]);
   });
 
-  test("that a job kills every time leaves a dead letter", async () => {
+  test("that a job kills every time leaves only that job as a dead letter", async () => {
     const { queue } = await begin();
-    await queue.add("poison");
+    for (const job of ["before", "poison", "after"]) await queue.add(job);
     let deaths = 0;
     for (let count = 0; count < 4; count++) {
       const own = balsa.createClient();
-      const die = () => {
+      const die = ({ value }: Job<unknown>) => {
+        if (value !== "poison") return;
         deaths++;
         balsa.crash(own);
         return forever();
       };
-      await own.queue("q").work(die, { maxAttempts: 3, ttlMs: 2000, backoffMs: 10 });
+      await own.queue("q").work(die, { concurrency: 3, maxAttempts: 3, ttlMs: 2000, backoffMs: 0 });
       await balsa.advance(3500);
     }
     expect(deaths).toBe(3);
     const letters = await Array.fromAsync(queue.deadLetters.list());
-    expect(letters).toMatchObject([{ attempts: 3, error: expect.stringContaining("died") }]);
+    const error = expect.stringContaining("died");
+    expect(letters).toMatchObject([{ value: "poison", attempts: 3, error }]);
+    expect(await queue.counts()).toEqual({ ...EMPTY, dead: 1 });
   });
 
   test("that is cut off loses its claim, cannot use it, and joins again", async () => {

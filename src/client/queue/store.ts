@@ -42,6 +42,8 @@ export interface Entry {
   readonly revision: number;
   /** How often the job has been claimed. */
   readonly attempts: number;
+  /** Whether the job may be what killed its last worker. */
+  readonly isSuspect: boolean;
 }
 
 /** A job that is ready or delayed. */
@@ -60,7 +62,7 @@ export interface Claim extends Entry {
 /** What becomes of a job when its claim ends. */
 export type Disposition =
   | { readonly type: "completed" }
-  | { readonly type: "failed"; readonly error: string; readonly delayMs: number }
+  | { readonly type: "failed"; readonly delayMs: number; readonly isSuspect: boolean }
   | { readonly type: "dead"; readonly error: string };
 
 const TIME_DIGITS = 15;
@@ -82,7 +84,7 @@ export class QueueStore {
   /** Returns false if a job with this ID exists. */
   async add(id: string, value: InputValue, delayMs: number, options: CallOptions) {
     const key = this.key("jobs", id);
-    const then = [{ set: key, value }, this.enqueue({ id, attempts: 0 }, delayMs)];
+    const then = [{ set: key, value }, this.enqueue(id, delayMs)];
     return (await this.client.txn({ if: [{ key, exists: false }], then }, options)).succeeded;
   }
 
@@ -166,8 +168,7 @@ export class QueueStore {
   /** Makes a dead job ready again, or deletes it. Returns false if no such job is dead. */
   async resolveDead(id: string, action: "retry" | "remove", options: CallOptions) {
     const key = this.key("dead", id);
-    const next =
-      action === "retry" ? this.enqueue({ id, attempts: 0 }, 0) : { delete: this.key("jobs", id) };
+    const next = action === "retry" ? this.enqueue(id, 0) : { delete: this.key("jobs", id) };
     const txn = { if: [{ key, exists: true }], then: [{ delete: key }, next] };
     return (await this.client.txn(txn, options)).succeeded;
   }
@@ -189,20 +190,23 @@ export class QueueStore {
     const { id, attempts } = claim;
     const release = { delete: claim.key };
     if (disposition.type === "completed") return [release, { delete: this.key("jobs", id) }];
-    if (disposition.type === "failed") return [release, this.enqueue(claim, disposition.delayMs)];
+    if (disposition.type === "failed") {
+      const state = { attempts, ...(disposition.isSuspect && { suspect: true }) };
+      return [release, this.enqueue(id, disposition.delayMs, state)];
+    }
     const error = disposition.error.slice(0, ERROR_LENGTH_MAX).toWellFormed();
     const failedAtMs = Math.floor(this.client.calls.runtime.wallMs());
     return [release, { set: this.key("dead", id), value: { attempts, error, failedAtMs } }];
   }
 
-  private enqueue({ id, attempts }: Pick<Entry, "id" | "attempts">, delayMs: number): Operation {
+  private enqueue(id: string, delayMs: number, state = { attempts: 0 }): Operation {
     const { client } = this;
     const atMs = Math.max(0, Math.ceil(client.calls.runtime.wallMs() + delayMs));
     client.sequence = (client.sequence + 1) % 10 ** SEQUENCE_DIGITS;
     const position =
       `${atMs}`.padStart(TIME_DIGITS, "0") + `${client.sequence}`.padStart(SEQUENCE_DIGITS, "0");
     const key = this.key(delayMs > 0 ? "delayed" : "ready", `${position}/${id}`);
-    return { set: key, value: { attempts } };
+    return { set: key, value: state };
   }
 
   private claimOf(item: ListedKey): Claim[] {
@@ -214,9 +218,10 @@ export class QueueStore {
   private parse(folder: Folder, item: ListedKey): [part: string, entry: Entry | null] {
     const { key, mod_revision: revision } = item;
     const [part = "", ...rest] = key.slice(this.key(folder).length).split("/");
-    const { attempts } = Object(item.value);
+    const { attempts, suspect } = Object(item.value);
     const isEntry = rest.length > 0 && Number.isSafeInteger(attempts);
-    return [part, isEntry ? { id: rest.join("/"), key, revision, attempts } : null];
+    const entry = { id: rest.join("/"), key, revision, attempts, isSuspect: suspect === true };
+    return [part, isEntry ? entry : null];
   }
 }
 

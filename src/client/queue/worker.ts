@@ -38,6 +38,11 @@ export class QueueWorker {
    * worker wins a job, so that busy workers do not all compete for the first one.
    */
   private spread = 0;
+  /**
+   * Jobs that were running when a worker died become due together. If they always ran together, one
+   * that kills workers would use up the attempts of all. So a worker runs one suspect at a time.
+   */
+  private isRunningSuspect = false;
 
   /** @internal */
   constructor(
@@ -147,10 +152,12 @@ export class QueueWorker {
     const { entries, revision } = await session.retry((bounds) => store.readHead(limit, bounds));
     session.markRead(revision);
     const nowMs = this.calls.runtime.wallMs();
-    const due = entries.filter(({ dueAtMs }) => dueAtMs <= nowMs).slice(0, limit);
+    const suspect = this.isRunningSuspect ? null : entries.find(({ isSuspect }) => isSuspect);
+    const eligible = entries.filter((entry) => !entry.isSuspect || entry === suspect);
+    const due = eligible.filter(({ dueAtMs }) => dueAtMs <= nowMs).slice(0, limit);
     if (due.length === 0 || this.closing.signal.aborted) {
       this.spread = 0;
-      return entries[0]?.dueAtMs ?? Number.POSITIVE_INFINITY;
+      return eligible[0]?.dueAtMs ?? Number.POSITIVE_INFINITY;
     }
     const chosen = this.choose(due, wanted);
     const claims = await session.retry((bounds) => store.claim(session.id, chosen, bounds));
@@ -160,14 +167,22 @@ export class QueueWorker {
     this.spread = hasLostRace
       ? Math.min(SPREAD_MAX, 2 * this.spread + wanted)
       : Math.floor(this.spread * 0.9);
-    for (const claim of claims ?? []) {
-      const run = this.runJob(session, claim).finally(() => {
-        this.running.delete(run);
-        this.session?.wake();
-      });
-      this.running.add(run);
-    }
+    for (const claim of claims ?? []) this.startJob(session, claim, claim.id === suspect?.id);
     return 0;
+  }
+
+  private startJob(session: WorkerSession, claim: Claim, isSuspect: boolean): void {
+    this.isRunningSuspect ||= isSuspect;
+    const run = this.runJob(session, claim).finally(() => {
+      this.running.delete(run);
+      if (isSuspect) {
+        this.isRunningSuspect = false;
+        // Another suspect may be waiting, which no event would announce.
+        this.session?.markRead(0);
+      }
+      this.session?.wake();
+    });
+    this.running.add(run);
   }
 
   /** Returns `count` of the entries at random, in their order. */
@@ -226,20 +241,21 @@ export class QueueWorker {
     for (const worker of session.deadWorkers) {
       session.deadWorkers.delete(worker);
       for (const claim of await session.retry((bounds) => store.readOrphans(worker, bounds))) {
-        const next = this.afterFailure(claim, error);
+        // After an ordinary crash, the jobs run in parallel again.
+        const isSuspect = claim.attempts >= Math.min(2, this.settings.maxAttempts - 1);
+        const next = this.afterFailure(claim, error, isSuspect);
         const isRecovered = await session.retry((bounds) => store.recover(claim, next, bounds));
         if (isRecovered) this.report(next.type, claim, { error });
       }
     }
   }
 
-  private afterFailure({ attempts }: Claim, cause: unknown): Disposition {
+  private afterFailure({ attempts }: Claim, cause: unknown, isSuspect = false): Disposition {
     const { backoffMs, maxAttempts, maxBackoffMs } = this.settings;
-    const error = messageOf(cause);
-    if (attempts >= maxAttempts) return { type: "dead", error };
+    if (attempts >= maxAttempts) return { type: "dead", error: messageOf(cause) };
     // The jitter separates jobs that failed together. The exponent is capped, as 0 × ∞ is NaN.
     const factor = 2 ** Math.min(attempts - 1, 64) * (1 + this.calls.runtime.random() / 4);
-    return { type: "failed", error, delayMs: Math.min(maxBackoffMs, backoffMs * factor) };
+    return { type: "failed", isSuspect, delayMs: Math.min(maxBackoffMs, backoffMs * factor) };
   }
 
   private report(type: JobEventType, claim: Claim, failed: { error: unknown } | null): void {
