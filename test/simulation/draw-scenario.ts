@@ -14,6 +14,7 @@ import { apiQuery } from "./actions/api-query";
 import { apiRequest } from "./actions/api-request";
 import { changeRights } from "./actions/change-rights";
 import { clientFault } from "./actions/client-fault";
+import { runQueue } from "./actions/run-queue";
 import { sessionWriter } from "./actions/session-writer";
 import { transactors } from "./actions/transactors";
 import { ttlClient } from "./actions/ttl-client";
@@ -76,6 +77,7 @@ export function drawScenario(seed: string): Scenario {
   all.push(...drawBatches(random.fork("batches"), { setup, id: all.length }, pace));
   all.push(drawProgram(ttlClient, random.fork("ttls"), { setup, id: all.length }, pace));
   all.push(drawProgram(transactors, random.fork("transactors"), { setup, id: all.length }, pace));
+  all.push(drawQueue(random.fork("queue"), { setup, id: all.length }, pace));
   return {
     seed,
     setup,
@@ -193,6 +195,11 @@ function drawSessionWriter(random: Seeded, plan: Plan, { durationMs }: Pace): Ac
 function drawProgram(kind: ActionKind, random: Seeded, plan: Plan, { durationMs }: Pace): Action {
   const atMs = Math.round(random.between(0, durationMs / 2));
   return { id: plan.id, atMs, kind: kind.name, params: kind.draw(random, plan) };
+}
+
+function drawQueue(random: Seeded, plan: Plan, { durationMs }: Pace): Action {
+  const atMs = Math.round(random.between(0, durationMs / 2));
+  return { id: plan.id, atMs, kind: runQueue.name, params: runQueue.draw(random, plan) };
 }
 
 /** Every run has concurrent calls of the production client, which it sends in batches. */

@@ -51,6 +51,7 @@ export function checkLiveness(run: Run, chosen?: Core): void {
   run.leaseHolders.killAll();
   if (core.length === 0) return;
   run.programs.moveTo(core);
+  run.queues.pause();
   const { cluster } = run;
   const healedMs = cluster.clock.nowMs;
   const untilMs = healedMs + PROGRESS_MS_MAX;
@@ -87,6 +88,7 @@ export function checkLiveness(run: Run, chosen?: Core): void {
   run.ttlClients.checkExpired();
   run.accountHolders.checkRights(core);
   run.sessionWriters.checkProgress(core);
+  run.queues.checkDrained(core);
   // Each of these two leaves the core damaged.
   if (!checkStableTerms(run, core)) checkClientProgress(run, core);
 }

@@ -24,6 +24,7 @@ import { LogOrder } from "./log-order";
 import { Operators } from "./operators";
 import { Past } from "./past";
 import { Programs } from "./programs";
+import { QueuePrograms } from "./queue-programs";
 import { WantedChanges } from "./requested-changes";
 import type { Action, Scenario, Target } from "./scenario";
 import { SessionWriters } from "./session-writers";
@@ -50,6 +51,7 @@ export class Run implements World {
   readonly keyClients = new KeyClients(this);
   readonly sessionWriters = new SessionWriters(this);
   readonly transactors = new Transactors(this);
+  readonly queues = new QueuePrograms(this);
   readonly past = new Past(this);
   readonly operators: Operators;
   readonly watchers = new Watchers(this);
@@ -144,6 +146,7 @@ export class Run implements World {
     this.past.checkHistory();
     this.keyClients.checkWrittenOnce();
     this.sessionWriters.check();
+    this.queues.model.check();
     this.transactors.check();
     this.#checkLinearizability();
   }

@@ -45,6 +45,7 @@ import { rot } from "./rot";
 import { rotNewest } from "./rot-newest";
 import { rotSlot } from "./rot-slot";
 import { rotSnapshot } from "./rot-snapshot";
+import { runQueue } from "./run-queue";
 import { sessionWriter } from "./session-writer";
 import { shortWrites } from "./short-writes";
 import { slowDisk } from "./slow-disk";
@@ -124,6 +125,7 @@ export const actionKinds: readonly ActionKind[] = [
   apiBatch,
   clientFault,
   sessionWriter,
+  runQueue,
   transactors,
   ttlClient,
 ];

@@ -77,6 +77,7 @@ import { transferAfterGivingUp } from "./m62-transfer-after-giving-up";
 import type { Mutant } from "./mutant";
 import { nameMutants } from "./names";
 import { ownerMutants } from "./owners";
+import { queueMutants } from "./queues";
 import { sessionMutants } from "./sessions";
 import { readsBeforeTheTransaction } from "./t1-reads-before-the-transaction";
 import { revisionWithoutAChange } from "./t2-revision-without-a-change";
@@ -163,6 +164,7 @@ export const mutants: readonly Mutant[] = [
   ...ownerMutants,
   ...electionMutants,
   ...clientMutants,
+  ...queueMutants,
   ...sessionMutants,
   ...transactMutants,
   ...ttlMutants,
