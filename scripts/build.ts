@@ -32,8 +32,8 @@ type Format = (typeof FORMATS)[number];
 
 /** Bun loads `balsa/server` from its source, so only other runtimes see this script. */
 const NEEDS_BUN =
-  'throw new Error("balsa/server needs Bun. On Node, run `balsa serve` and use createClient, " +\n' +
-  '  "or use balsa/testing in tests");\n';
+  'throw new Error("balsa/server needs Bun. On Node, run `balsa serve` and use " +\n' +
+  '  "createClient, or use balsa/testing in tests");\n';
 
 /** Imports the client instead of bundling it, so that its errors have the same classes. */
 const sharedClient = ({ script }: Format): BunPlugin => ({

@@ -136,6 +136,7 @@ function printExports(entry: string, client: string): string {
   const types = [...imports, ...texts].join("\n").replaceAll("Uint8Array<ArrayBuffer>", "Bytes");
   // `Symbol.asyncDispose` is not in the default library of any target before ESNext.
   const library = types.includes("[Symbol.async") ? DISPOSABLE_LIBRARY : "";
+  const bytes = 'type Bytes = ReturnType<Uint8Array["slice"]>;';
   // Without `export {}`, a declaration file exports everything.
-  return `${library}${types}\ntype Bytes = ReturnType<Uint8Array["slice"]>;\n${defaultExport}export {};\n`;
+  return `${library}${types}\n${bytes}\n${defaultExport}export {};\n`;
 }

@@ -157,7 +157,7 @@ class EmbeddedNode {
   }
 }
 
-/** Ignores the `BALSA_*` variables of a node, because the environment belongs to the application. */
+/** Ignores a node's `BALSA_*` variables, because the environment belongs to the application. */
 function readConfig(options: ServerOptions): Config {
   if (typeof options?.data !== "string" || options.data === "") {
     throw new TypeError('startServer needs a data directory: startServer({ data: "./data" })');
@@ -170,6 +170,9 @@ function readConfig(options: ServerOptions): Config {
   const given = [`--data=${data}`, ...(api === undefined ? [] : [`--api=${api}`]), ...flags];
   const fallback = (name: string, value: string) =>
     given.some((arg) => arg.split("=", 1)[0] === name) ? [] : [name, value];
+  if (given.some((arg) => /^--(name|peers)(=|$)/.test(arg))) {
+    throw badFlag("an embedded node cannot use --name and --peers: pass --id and --cluster");
+  }
   const args = withSingleNode(given, {});
   const isAlone = args.length > given.length;
   const defaults = [

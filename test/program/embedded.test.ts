@@ -36,6 +36,7 @@ test("a failed start reports its cause and releases the directory", async () => 
     [{ data, api: host }, "port_in_use"],
     [{ data, flags: ["--etcd", host] }, "port_in_use"],
     [{ data, flags: ["--nonsense"] }, "bad_flag"],
+    [{ data, flags: ["--name", "a"] }, "bad_flag"],
   ] as const;
   for (const [options, code] of failures) {
     await expect(startServer(options)).rejects.toMatchObject({ code });
