@@ -33,7 +33,7 @@ function startProxy(upstream: string) {
         const error = "<Error><Code>QuotaExceeded</Code><Message>It is full.</Message></Error>";
         return new Response(error, { status: 400 });
       }
-      return fetch(upstream + pathname + search, { body, headers, method });
+      return fetch(upstream + pathname + search, { body, headers, method, decompress: false });
     },
   });
   return { faults, server };
