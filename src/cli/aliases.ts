@@ -17,6 +17,7 @@ const ALIASES = buildTable({
   put: "set",
   "del, rm, unlink": "delete",
   ls: "list",
+  incr: "increment",
   compaction: "compact",
   "move-leader": "transfer",
   member: "members",
@@ -31,8 +32,7 @@ const ALIASES = buildTable({
   version: "--version",
 });
 
-const EXPIRY =
-  'keys expire with a lease: balsa set <key> <value> --lease "$(balsa lease grant 1m)"';
+const EXPIRY = "balsa set <key> <value> --ttl 60s sets a key that expires";
 const IF_ABSENT = "balsa set <key> <value> --if-revision 0 sets a key only if it is absent";
 
 const COMMAND_HINTS = buildTable({
@@ -46,11 +46,11 @@ const COMMAND_HINTS = buildTable({
   "alarm, check": "balsa why explains what is wrong with a cluster",
   "user, role, acl": "balsa auth manages accounts and their rights",
   exists: "balsa get <key> exits with 3 if the key is absent",
-  "expire, pexpire, setex, psetex": EXPIRY,
-  "ttl, pttl": "balsa get <key> --json prints the key's lease, balsa lease show <lease> its TTL",
+  "setex, psetex": EXPIRY,
+  "expire, pexpire": "balsa touch <key> --ttl 60s gives a key a new TTL",
+  "ttl, pttl": "balsa get <key> --json prints the remaining TTL as expires_in_ms",
   setnx: IF_ABSENT,
-  "incr, incrby, decr, decrby":
-    "read the key with balsa get --json, and write it back with balsa set --if-revision",
+  "incrby, decr, decrby": "balsa increment <key> --by <integer> adds to a counter, or subtracts",
   "mget, mset, multi, exec": "balsa txn reads and writes several keys atomically",
   scan: "balsa list <prefix> --keys-only lists keys",
   "subscribe, psubscribe, monitor": "balsa watch <prefix> --prefix prints changes as they happen",
@@ -68,7 +68,9 @@ const OPTION_HINTS = buildTable({
   "--host, --port, -p, -u": "use --endpoints host:port",
   "--peer-urls": "pass the peer address as an argument: balsa members add <id> <host:port>",
   "--cluster": "balsa status always shows all nodes",
-  "--ttl, --ex": EXPIRY,
+  "--ex": EXPIRY,
+  "--count-only": "balsa list <prefix> --count prints the number of keys",
+  "--from-key, --order": "list takes --start, --end and --reverse",
   "--nx": IF_ABSENT,
 });
 

@@ -56,6 +56,13 @@ export const readRevision = integerFrom(0);
 /** Parses an ID, an index or a count. */
 export const readPositive = integerFrom(1);
 
+/** Parses an integer that may be negative. */
+export function readInteger(text: string): number {
+  const number = /^[-+]?[0-9]+$/.test(text) ? Number(text) : Number.NaN;
+  if (Number.isSafeInteger(number)) return number;
+  throw new InvalidArgumentError(`it is not an integer within ±${Number.MAX_SAFE_INTEGER}`);
+}
+
 const REPLACEMENT = "\uFFFD";
 const ENCODING_HINT =
   "convert it to UTF-8, or store bytes from standard input: balsa set <key> - --as bytes < <file>";

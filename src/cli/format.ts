@@ -15,6 +15,12 @@ export function formatAge(ms: number): string {
   return `${Math.round(ms / HOUR)}h`;
 }
 
+/** Like `formatAge`, but long times are in days. */
+export const formatTtl = (ms: number): string =>
+  ms < 100 * HOUR ? formatAge(ms) : `${Math.round(ms / (24 * HOUR))}d`;
+
+export const formatKeyCount = (count: number): string => (count === 1 ? "1 key" : `${count} keys`);
+
 const KIB = 1_024;
 const UNITS = ["bytes", "KiB", "MiB", "GiB", "TiB"] as const;
 

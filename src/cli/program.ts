@@ -12,7 +12,9 @@ import { addAuth } from "./commands/auth";
 import { addBackup } from "./commands/backup";
 import { addCerts } from "./commands/certs";
 import { addClusterCommands } from "./commands/cluster";
+import { addExport } from "./commands/export";
 import { addHistoryCommands } from "./commands/history";
+import { addImport } from "./commands/import";
 import { addInspect } from "./commands/inspect";
 import { addKeyCommands } from "./commands/keys";
 import { addLease } from "./commands/leases";
@@ -23,6 +25,7 @@ import { addMembers } from "./commands/members";
 import { addDev, addNodeCommands, type NodeProgram } from "./commands/node";
 import { addRollback } from "./commands/rollback";
 import { addStatus, addWhy } from "./commands/status";
+import { addIncrement, addTouch } from "./commands/touch-increment";
 import { addWatch } from "./commands/watch";
 import { completeFrom } from "./completion";
 import type { CommandBody, Context, Run } from "./context";
@@ -123,7 +126,11 @@ export async function runCommandLine(
 /** The commands that send requests to a cluster. */
 function addClientCommands(program: CommandUnknownOpts, run: Run): void {
   addKeyCommands(program, run);
+  addTouch(program, run);
+  addIncrement(program, run);
   addList(program, run);
+  addExport(program, run);
+  addImport(program, run);
   addHistoryCommands(program, run);
   addRollback(program, run);
   addWatch(program, run);

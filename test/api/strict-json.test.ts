@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { parseStrictJson } from "../../src/api/http/strict-json";
 import { RequestError } from "../../src/model/errors";
+import { parseStrictJson } from "../../src/model/strict-json";
 import { seededRandom } from "../seeded-random";
 
 describe("a number", () => {

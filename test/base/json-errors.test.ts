@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { parseStrictJson } from "../../src/api/http/strict-json";
 import { describeJsonError } from "../../src/base/json-errors";
+import { parseStrictJson } from "../../src/model/strict-json";
 
 test("names the line, the column and what was expected", () => {
   const expected = {

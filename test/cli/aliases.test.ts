@@ -47,7 +47,7 @@ test("a command without an exact equivalent prints a hint", async () => {
     "snapshot restore file": "balsa restore <file>",
     "member update 1": "balsa members move",
     "lease grant 60": "as in 60s",
-    "set k v EX 10": "--lease",
+    "set k v EX 10": "--ttl",
     "setnx k v": "--if-revision 0",
     "keys a*b": "only prefixes",
     "get k --rev=3": "--revision",

@@ -7,6 +7,7 @@ import { parseDurationMs } from "../../base/durations";
 import { invalidRequest, refused } from "../../model/errors";
 import { LOCK_TTL_MS_DEFAULT, SMALL_BODY_BYTES_MAX } from "../../model/limits";
 import type { LockRequest } from "../../model/service-request";
+import { fieldSource, parseStrictJson, type StrictJson } from "../../model/strict-json";
 import type { PutTtl, Txn } from "../../model/txn";
 import type { Key, LeaseId, Value } from "../../model/types";
 import { keyFromText } from "../../service/validation";
@@ -18,7 +19,6 @@ import { SetBody } from "../request-schemas";
 import { schemaError } from "./problem";
 import { readLease } from "./requests";
 import { nextTurn } from "./streams";
-import { fieldSource, parseStrictJson, type StrictJson } from "./strict-json";
 
 /** Reads the body as JSON, regardless of its content type. */
 export async function readJsonBody(request: Request, clock: Clock): Promise<unknown> {

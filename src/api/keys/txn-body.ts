@@ -6,6 +6,7 @@ import { utf8Bytes } from "../../base/bytes";
 import { splitJson } from "../../base/json-parts";
 import { invalidRequest, RequestError } from "../../model/errors";
 import { LIST_ITEMS_MAX, TXN_DEPTH_MAX, TXN_OPERATIONS_MAX } from "../../model/limits";
+import type { JsonTree, StrictJson } from "../../model/strict-json";
 import {
   type Compare,
   type KeySpan,
@@ -18,7 +19,6 @@ import { type LeaseId, NO_LEASE, type Value } from "../../model/types";
 import { prefixFromText } from "../../service/validation";
 import { schemaError } from "../http/problem";
 import { readLease } from "../http/requests";
-import type { JsonTree, StrictJson } from "../http/strict-json";
 import { parseBase64, readKey } from "./json";
 import { readPutTtl, readTtlMs } from "./ttl";
 import { ConditionBody, OPERATION_BODIES, TxnBody } from "./txn-schemas";

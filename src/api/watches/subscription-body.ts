@@ -5,10 +5,10 @@ import type { Clock } from "../../actors/clock";
 import { splitJson } from "../../base/json-parts";
 import { invalidRequest, refused } from "../../model/errors";
 import { SUBSCRIPTIONS_BYTES_MAX, SUBSCRIPTIONS_MAX } from "../../model/limits";
+import { parseStrictJson } from "../../model/strict-json";
 import type { Value } from "../../model/types";
 import { schemaError } from "../http/problem";
 import { nextTurn } from "../http/streams";
-import { parseStrictJson } from "../http/strict-json";
 import { parseBase64 } from "../keys/json";
 import { ElectionSubscription, LockSubscription, WatchSubscription } from "./subscription-schemas";
 

@@ -1,11 +1,12 @@
 /** The `get`, `set` and `delete` commands. */
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { isClientError, JsonText, type KeyValue, type NewValue } from "../../client/index";
-import { readExitCode, readPositive, readRevision } from "../arguments";
+import { readDuration, readExitCode, readPositive, readRevision } from "../arguments";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { EXIT, type ExitCode, UsageError } from "../exit-codes";
 import { reportFailure } from "../failure";
+import { formatTtl } from "../format";
 import { keyOrPrefix, prefixOption } from "../prefix-option";
 import {
   printableValue,
@@ -63,10 +64,17 @@ async function printItem(context: Context, key: string, found: KeyValue | null, 
   // Only a terminal gets a trailing newline. A file or pipe gets the exact value.
   else if (terminal.isInteractive) await terminal.write(`${printableValue(found.value)}\n`);
   else await terminal.write(rawValue(found.value));
+  if (!isJson && terminal.isInteractive && found.expires_in_ms !== undefined) {
+    terminal.printError(context.paint("dim", `expires in ${formatTtl(found.expires_in_ms)}`));
+  }
   return EXIT.ok;
 }
 
-function reportNotFound({ isJson, terminal }: Context, key: string, revision?: number): ExitCode {
+export function reportNotFound(
+  { isJson, terminal }: Context,
+  key: string,
+  revision?: number,
+): ExitCode {
   const detail = `there is no key ${JSON.stringify(key)}`;
   const code = "key_not_found";
   const suffix = revision === undefined ? "" : ` at revision ${revision}`;
@@ -124,15 +132,26 @@ function addSet(program: CommandUnknownOpts, run: Run): void {
     .argument("<key>")
     .argument("<value>", "the value, or - to read it from standard input")
     .addOption(new Option("--as <kind>", "type of the value").choices(VALUE_KINDS).default("text"))
+    .addOption(
+      new Option("--ttl <duration>", "delete the key after this time")
+        .argParser(readDuration)
+        .conflicts("keepTtl"),
+    )
+    .option("--keep-ttl", "keep the key's expiry time, which a set otherwise removes")
     .option("--lease <lease>", "attach the key to this lease")
     .addOption(ifRevision())
     .addOption(idempotencyKey())
     .addOption(conflictCode())
-    .action((key, value, { as, conflictCode: conflict, ...options }) =>
+    .action((key, value, { as, conflictCode: conflict, keepTtl, ttl: ttlMs, ...options }) =>
       run(async (context) => {
         const { client, signal, terminal } = context;
         const stored = await readValueArgument(value, as, terminal.readInput);
-        const write = client.set(key, stored, { ...toWriteOptions(options), signal });
+        const write = client.set(key, stored, {
+          ...toWriteOptions(options),
+          keepTtl,
+          signal,
+          ttlMs,
+        });
         const result = await awaitWrite(context, write, conflict);
         if (typeof result === "number") return result;
         return printResult(context, result, () => `set at revision ${result.revision}\n`);
@@ -140,6 +159,7 @@ function addSet(program: CommandUnknownOpts, run: Run): void {
     );
   withExamples(set, [
     "balsa set name balsa",
+    "balsa set sessions/a ann --ttl 30m",
     "balsa set limits '{\"users\":20}' --as json",
     "balsa set img/logo - --as bytes < logo.png",
     "balsa set lock mine --if-revision 0 --conflict-code 5",

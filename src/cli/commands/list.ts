@@ -1,11 +1,11 @@
 /** The `list` command. It prints page by page, so that it works for a store of any size. */
-import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { escapeControls } from "../../base/control-characters";
 import type { ListedKey, ListOptions } from "../../client/index";
 import { readPositive } from "../arguments";
-import type { Context, Run } from "../context";
+import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
-import { formatKey } from "../format";
+import { formatKey, formatTtl } from "../format";
 import { keyOrPrefix, prefixOption } from "../prefix-option";
 import { type Column, renderTable } from "../table";
 import { formatValueCell, toJson } from "../values";
@@ -15,20 +15,27 @@ export function addList(program: CommandUnknownOpts, run: Run): void {
     .command("list")
     .description("list keys in byte order")
     .argument("[prefix]", "only keys with this prefix")
+    .option("--start <key>", "only keys from this one on")
+    .option("--end <key>", "only keys before this one")
+    .option("--reverse", "list in descending order")
+    .addOption(new Option("--count", "print only the number of keys").conflicts("limit"))
     .option("--keys-only", "print keys without values, one per line")
     .option("--stale", "read one node's local state, which may be out of date")
     .option("--revision <revision>", "list the keys at this revision", readPositive)
     .option("--limit <count>", "at most this many keys (default: all)", readPositive)
     .addOption(prefixOption("only keys with this prefix"))
-    .action((arg, { prefix: option, ...options }) =>
+    .action((arg, { count, prefix: option, ...options }) =>
       run((context) => {
         const isAll = arg === undefined && option === undefined;
-        return listKeys(context, isAll ? undefined : keyOrPrefix(arg, option).text, options);
+        const prefix = isAll ? undefined : keyOrPrefix(arg, option).text;
+        return count ? countKeys(context, prefix, options) : listKeys(context, prefix, options);
       }),
     );
   withExamples(list, [
     "balsa list",
     "balsa list img/ --keys-only",
+    "balsa list logs/ --reverse --limit 10",
+    "balsa list --start a --end n --count",
     "balsa list --json | jq .items",
   ]);
 }
@@ -38,21 +45,32 @@ interface ListFlags {
   readonly limit?: number;
   readonly revision?: number;
   readonly stale?: true;
+  readonly start?: string;
+  readonly end?: string;
+  readonly reverse?: true;
+}
+
+const toRange = ({ signal }: Context, { end, revision, stale, start }: ListFlags) => ({
+  consistency: stale && ("stale" as const),
+  end,
+  revision,
+  signal,
+  start,
+});
+
+async function countKeys(context: Context, prefix: string | undefined, flags: ListFlags) {
+  const count = await context.client.count(prefix, toRange(context, flags));
+  return printResult(context, { count }, () => `${count}\n`);
 }
 
 /** Prints the keys with `prefix`, for `list` and `get --prefix`. */
 export function listKeys(
   context: Context,
   prefix: string | undefined,
-  { keysOnly, limit, revision, stale }: ListFlags,
+  flags: ListFlags,
 ): Promise<undefined> {
-  const listOptions = {
-    ...(prefix !== undefined && { prefix }),
-    ...(keysOnly === true && { keysOnly }),
-    ...(stale === true && { consistency: "stale" as const }),
-    ...(revision !== undefined && { revision }),
-    signal: context.signal,
-  };
+  const { keysOnly, limit, reverse } = flags;
+  const listOptions = { ...toRange(context, flags), keysOnly, prefix, reverse };
   const pages = readPages(context, listOptions, limit ?? Number.POSITIVE_INFINITY);
   return context.isJson ? printJson(context, pages) : printRows(context, pages, listOptions);
 }
@@ -97,6 +115,18 @@ const COLUMNS: readonly Column<ListedKey>[] = [
   { heading: "VALUE", cell: ({ value }) => (value === undefined ? "" : formatValueCell(value)) },
 ];
 
+const TTL_COLUMN: Column<ListedKey> = {
+  heading: "TTL",
+  cell: ({ expires_in_ms: leftMs }) => (leftMs === undefined ? "-" : formatTtl(leftMs)),
+  isNumber: true,
+};
+
+/** The TTL column appears only if a key has one. */
+const columnsFor = (items: readonly ListedKey[]): readonly Column<ListedKey>[] =>
+  items.some((item) => item.expires_in_ms !== undefined)
+    ? COLUMNS.toSpliced(-1, 0, TTL_COLUMN)
+    : COLUMNS;
+
 /** Prints one table per page, because the column widths of later pages are unknown. */
 async function printRows(
   context: Context,
@@ -108,7 +138,7 @@ async function printRows(
     if (items.length === 0) continue;
     const text = keysOnly
       ? items.map((item) => `${escapeControls(formatKey(item))}\n`).join("")
-      : renderTable(items, COLUMNS, context);
+      : renderTable(items, columnsFor(items), context);
     await terminal.write(text);
   }
 }

@@ -3,10 +3,10 @@
  * differently: duplicate names, and numbers that do not fit in a double.
  */
 
-import { describeJsonError, describePosition, findRepeatedName } from "../../base/json-errors";
-import { type JsonLayout, scanJsonLayout } from "../../base/json-parts";
-import { invalidRequest, refused } from "../../model/errors";
-import { JSON_DEPTH_MAX, TXN_BYTES_MAX } from "../../model/limits";
+import { describeJsonError, describePosition, findRepeatedName } from "../base/json-errors";
+import { type JsonLayout, scanJsonLayout } from "../base/json-parts";
+import { invalidRequest, refused } from "./errors";
+import { JSON_DEPTH_MAX, TXN_BYTES_MAX } from "./limits";
 
 export type JsonTree =
   | string

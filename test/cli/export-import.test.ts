@@ -1,0 +1,118 @@
+/** Tests of `export` and `import`. */
+import { describe, expect, test } from "bun:test";
+import { TestCli } from "./command-line";
+
+const RECORDS = [
+  '{"key":"bytes","value":"AP8=","encoding":"base64"}',
+  '{"key":"json","value":{"b":1.0,"2":[1e+21,-0,100000000000000000000],"c":"}\\"{"}}',
+  '{"key":"null","value":null}',
+  '{"key":"text/é","value":"42 \u0a0d 🎈\\r\\n"}',
+  '{"key":"/wA=","key_encoding":"base64","value":"binary key"}',
+];
+const CLEAN = `${RECORDS.join("\n")}\n`;
+const GOOD = '{"key":"good","value":1}\n';
+
+const utf16 = (text) => Buffer.from(text, "utf16le");
+const numbered = (count, value = "1") =>
+  Array.from({ length: count }, (_, at) => `{"key":"k${10_000 + at}","value":${value}}\n`).join("");
+
+describe("an export equals the imported records", () => {
+  test.each(
+    Object.entries({
+      clean: CLEAN,
+      "a BOM": `\ufeff${CLEAN}`,
+      "concatenated files with BOMs": RECORDS.map((line) => `\ufeff${line}\n`).join(""),
+      CRLF: CLEAN.replaceAll("\n", "\r\n"),
+      CR: CLEAN.replaceAll("\n", "\r"),
+      "blank lines and no final newline": `\n \n${RECORDS.join("\n\t\n")}`,
+      "UTF-16 from PowerShell": utf16(`\ufeff${CLEAN.replaceAll("\n", "\r\n")}`),
+      "UTF-16 without a BOM": utf16(CLEAN),
+      "big-endian UTF-16": utf16(`\ufeff${CLEAN}`).swap16(),
+      "an array": `[${RECORDS.join()}]`,
+      "an indented array": `[\n${RECORDS.join(",\n").replaceAll(',"', ',\n  "')}\n]\n`,
+    }),
+  )("%s", async (_, input) => {
+    const cli = new TestCli();
+    expect(await cli.run(["import"], { input })).toMatchObject({
+      code: 0,
+      out: "imported 5 keys; revision 1\n",
+    });
+    expect(await cli.run(["export"])).toMatchObject({
+      out: CLEAN,
+      err: "exported 5 keys at revision 1",
+    });
+  });
+});
+
+describe("import names the line and the cause, and writes nothing", () => {
+  test.each([
+    [Buffer.from('{"key":"caf\xe9","value":1}', "latin1"), "not valid UTF-8"],
+    ['{"key":"a","value":1\n{"key":"b","value":2}', "line 202, column 1: expected ','"],
+    ['{"key":"a","value":"cut', "expected a closing quote"],
+    ["{'key':'a'}", "a single quote"],
+    ["key,value", "expected a record"],
+    ['[{"key":"a","value":1},', "never closed"],
+    ['{"key":"a"}', 'no "value"'],
+    ['{"key":7,"value":1}', "must be a string"],
+    ['{"key":"","value":1}', "empty"],
+    [`{"key":"${"k".repeat(1_025)}","value":1}`, "1025 bytes"],
+    [`{"key":"a","value":"${"é".repeat(524_289)}"}`, "1048578 bytes"],
+    ['{"key":"a","value":9007199254740993}', "send a string (line 201, column 20)"],
+    ['{"key":"a","value":1,"value":2}', "same name"],
+    ['{"key":"a","value":"\\ud800"}', "surrogate"],
+    ['{"key":"a","value":"?","encoding":"base64"}', "not base64"],
+    ['{"key":"a","value":1,"ttl":60}', "as in 60s"],
+    ['{"key":"a","value":1,"expires_in_ms":1e15}', "285 years"],
+    ['{"key":"a","value":1,"TTL":"1m"}', 'unknown field "TTL"'],
+    ['{"key":"a","value":1,"lease":"4"}', "lease cannot be imported"],
+    [`{"key":"${btoa("k10001")}","key_encoding":"base64","value":1}`, "same key is on line 2"],
+  ])("case %#", async (last, cause) => {
+    const cli = new TestCli();
+    const input = Buffer.concat([Buffer.from(numbered(200)), Buffer.from(last)]);
+    const { code, err } = await cli.run(["import"], { input });
+    expect([code, err]).toEqual([2, expect.stringContaining(cause)]);
+    expect(err).toStartWith("balsa: standard input, line 201: ");
+    expect((await cli.run(["list", "--count"])).out).toBe("0\n");
+  });
+});
+
+test("TTLs survive a round trip, and leased keys are skipped", async () => {
+  const [source, target] = [new TestCli(), new TestCli()];
+  await source.run(["import"], { input: '{"key":"s","value":1,"ttl":"30m"}' });
+  const lease = (await source.run(["lease", "grant", "1h"])).out.trim();
+  await source.run(["set", "owner", "me", "--lease", lease]);
+  const { err, out: input } = await source.run(["export"]);
+  expect(err).toEndWith("; skipped 1 key with a lease");
+  await target.run(["import"], { input });
+  const { items } = (await target.json(["list"])).out;
+  expect(items).toMatchObject([{ key: "s", expires_in_ms: expect.closeTo(1_800_000, -4) }]);
+});
+
+test("an export stays at one revision while a client writes", async () => {
+  const cli = new TestCli();
+  const input = numbered(2_100);
+  await cli.run(["import"], { input });
+  const writes = [];
+  const onWrite = () => writes.push(cli.run(["delete", "--prefix", "k12"]));
+  const { out } = await cli.run(["export", "k"], { onWrite });
+  await Promise.all(writes);
+  expect(out).toBe(input);
+  expect((await cli.run(["list", "--count"])).out).toBe("2000\n");
+});
+
+test("large values are divided among transactions", async () => {
+  const input = numbered(3, `"${"v".repeat(700_000)}"`);
+  expect((await new TestCli().json(["import"], { input })).out).toEqual({
+    imported: 3,
+    revision: 3,
+  });
+});
+
+test("--dry-run and an empty input write nothing", async () => {
+  const cli = new TestCli();
+  expect((await cli.run(["import", "--dry-run"], { input: GOOD })).out).toBe(
+    "would import 1 key\n",
+  );
+  expect((await cli.run(["import"])).out).toBe("imported 0 keys\n");
+  expect((await cli.run(["export"])).out).toBe("");
+});
