@@ -170,9 +170,6 @@ function readConfig(options: ServerOptions): Config {
   const given = [`--data=${data}`, ...(api === undefined ? [] : [`--api=${api}`]), ...flags];
   const fallback = (name: string, value: string) =>
     given.some((arg) => arg.split("=", 1)[0] === name) ? [] : [name, value];
-  if (given.some((arg) => /^--(name|peers)(=|$)/.test(arg))) {
-    throw badFlag("an embedded node cannot use --name and --peers: pass --id and --cluster");
-  }
   const args = withSingleNode(given, {});
   const isAlone = args.length > given.length;
   const defaults = [
