@@ -123,7 +123,6 @@ class Declarations {
       });
     const checks = fields.map(({ check }) => check).join();
     const types = fields.map(({ type }) => type);
-    if (hasValue && "expires_in_ms" in properties) types.push(EXPIRES_IN_MS);
     return {
       type: `{\n${types.join("\n")}\n}`,
       check: `is.${hasValue ? "objectWithValue" : "object"}({${checks}})`,
@@ -133,8 +132,6 @@ class Declarations {
 }
 
 const VALUE: Code = { type: "Value", check: "is.present", isGeneric: true };
-/** The client adds this field to items. */
-const EXPIRES_IN_MS = "/** The same as `expires_in_ms`. */\nexpiresInMs?: number;";
 /** The field that distinguishes the objects of a union. */
 const TAG = "type";
 

@@ -64,7 +64,7 @@ test("the session recipe returns the user until the session is deleted", async (
   const { value } = await runExample("docs/coordination.md", "recipe: session", exported);
   const id = await value.createSession("ann");
   expect(await value.touchSession(id)).toBe("ann");
-  expect((await client.get(`sessions/${id}`))?.expiresInMs).toBeGreaterThan(1_700_000);
+  expect((await client.get(`sessions/${id}`))?.expires_in_ms).toBeGreaterThan(1_700_000);
   await client.delete(`sessions/${id}`);
   expect(await value.touchSession(id)).toBeNull();
 });

@@ -56,8 +56,6 @@ export interface KeyValue<Value = StoredValue> {
   lease?: string;
   /** The time until the key expires, if it has a TTL. Only reads report it. */
   expires_in_ms?: number;
-  /** The same as `expires_in_ms`. */
-  expiresInMs?: number;
 }
 export const isKeyValue: is.Shape<KeyValue> = is.shape(
   is.objectWithValue({
@@ -89,8 +87,6 @@ export interface ListedKey<Value = StoredValue> {
   lease?: string;
   /** The time until the key expires, if it has a TTL. Only reads report it. */
   expires_in_ms?: number;
-  /** The same as `expires_in_ms`. */
-  expiresInMs?: number;
 }
 export const isListedKey: is.Shape<ListedKey> = is.shape(
   is.objectWithValue({

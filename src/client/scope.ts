@@ -15,7 +15,6 @@ interface ScopedItem {
   readonly key: string;
   readonly key_encoding?: "base64";
   readonly value?: unknown;
-  readonly expires_in_ms?: number;
 }
 
 /** The values that a transaction sets, with their full keys. */
@@ -107,15 +106,14 @@ export class Scope {
     return presented;
   }
 
-  /** Removes the prefix from the key of an item, and adds `expiresInMs`. */
+  /** Removes the prefix from the key of an item. */
   relative<Item extends ScopedItem>(item: Item): Item {
-    const { expires_in_ms: expiresInMs, key, key_encoding } = item;
-    const timed = expiresInMs === undefined ? item : { ...item, expiresInMs };
-    if (this.prefix === "") return timed;
+    if (this.prefix === "") return item;
+    const { key, key_encoding } = item;
     const rest = key_encoding
       ? btoa(atob(key).slice(utf8Length(this.prefix)))
       : key.slice(this.prefix.length);
-    return { ...timed, key: rest };
+    return { ...item, key: rest };
   }
 
   relativeResults(results: readonly OperationAnswer[]): readonly OperationAnswer[] {

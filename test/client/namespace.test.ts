@@ -15,7 +15,7 @@ describe("TTLs and counters", () => {
       const keys = ["a", "b", "c"].slice(0, count);
       const setAll = async (options) => {
         await Promise.all(keys.map((key) => client.set(key, value, options)));
-        return (await client.getMany(keys)).map(({ expiresInMs }) => expiresInMs > 50_000);
+        return (await client.getMany(keys)).map(({ expires_in_ms }) => expires_in_ms > 50_000);
       };
       expect(await setAll({ ttlMs: 60_000.5 })).not.toContain(false);
       expect(await setAll({ keepTtl: true })).not.toContain(false);

@@ -104,7 +104,7 @@ describe("transact", () => {
     });
     const items = await client.getMany(["set", "kept", "new", "a", "absent"]);
     expect(items.map((item) => item?.value)).toEqual([2, 2, 2, 1, undefined]);
-    for (const item of items.slice(0, 4)) expect(item.expiresInMs).toBeGreaterThan(50_000);
+    for (const item of items.slice(0, 4)) expect(item.expires_in_ms).toBeGreaterThan(50_000);
   });
 
   test("writes nothing if the function throws or an increment fails", async () => {
@@ -197,9 +197,9 @@ describe("update", () => {
     await client.update("cart", (cart) => ({ ...cart, paid: true }));
     const item = await client.get("cart");
     expect(item).toMatchObject({ value: { size: 1, paid: true }, lease });
-    expect(item.expiresInMs).toBeWithin(40_000, 50_001);
+    expect(item.expires_in_ms).toBeWithin(40_000, 50_001);
     await client.update("cart", (cart) => cart, { ttlMs: 9_000 });
-    expect((await client.get("cart")).expiresInMs).toBeWithin(1, 9_001);
+    expect((await client.get("cart")).expires_in_ms).toBeWithin(1, 9_001);
   });
 
   test("does not run again after an unknown outcome", async () => {
