@@ -65,6 +65,8 @@ const RULES = {
   },
   "tx.get": { own: ["schema"], rejected: ["prefix", ...POSITIONS] },
   "tx.list": { own: ["prefix", "schema"], rejected: ["key", ...POSITIONS, "limit"] },
+  "tx.count": { rejected: [...SELECTORS, ...POSITIONS] },
+  "tx.delete": { rejected: [...CONDITIONS, ...BOUNDS, "prefix", "value", "idempotencyKey"] },
   "tx.set": { own: EXPIRY, rejected: [...CONDITIONS, "idempotencyKey"] },
   "tx.touch": { own: ["ttlMs"], rejected: [...CONDITIONS, ...EXPIRY] },
   "tx.increment": { own: ["by", "ttlMs"], rejected: [...CONDITIONS, "lease", "value", "limit"] },
@@ -202,8 +204,10 @@ export function describeInvalidOptions(
     if (value === undefined || (value === null && name !== "prefix")) continue;
     if (names.includes(name)) {
       const [description, fits] = TYPE_CHECKS.get(`${call}.${name}`) ?? TYPE_CHECKS.get(name) ?? [];
-      if (fits?.(value) === false)
-        return `${name} must be ${description}, not ${describeType(value)}`;
+      if (fits?.(value) === false) {
+        const isWrongNumber = typeof value === "number" && fits(1);
+        return `${name} must be ${description}, not ${isWrongNumber ? value : describeType(value)}`;
+      }
     } else if (IDENTITY.some((one) => one === name && `${client[one]}` === `${value}`)) {
       // The program passes one configuration object to the client and to its calls.
     } else if (rejected.includes(name)) {

@@ -108,7 +108,9 @@ export class TransactionState {
   }
 
   increment(key: string, by: number, ttlMs: number | undefined, scope: Scope): Promise<number> {
-    return this.change(key, (item) => {
+    return this.change(key, (stored) => {
+      // A counter whose TTL is over counts as absent, or the sum would be deleted with it.
+      const item = stored?.expires_in_ms === 0 ? null : stored;
       const sum = addToCounter(key, item === null ? 0 : item.value, by);
       const value = typeof item?.value === "string" ? `${sum}` : sum;
       const kept = item === null ? { ttlMs } : { keepTtl: true, lease: item.lease };

@@ -12,6 +12,9 @@ import { formatTtl, type TtlOptions, ttlFields } from "./ttl";
 import type { Txn } from "./txn";
 import type { StoredValue, Writable } from "./values";
 
+/** The client's call of the same name has options, which must not be ignored silently. */
+type NoOptions = Readonly<Record<string, never>>;
+
 /**
  * Reads see one revision and the transaction's own writes. Writes are buffered, and are committed
  * together when the function returns.
@@ -60,7 +63,8 @@ export class Transaction<Stored = StoredValue> {
   }
 
   /** Returns the number of keys with a prefix. */
-  async count(prefix = ""): Promise<number> {
+  async count(prefix = "", options: NoOptions = {}): Promise<number> {
+    this.calls.checkOptions("tx.count", options);
     return this.state.count(this.scope.fullPrefix(prefix));
   }
 
@@ -80,7 +84,8 @@ export class Transaction<Stored = StoredValue> {
   }
 
   /** Deletes a key when the transaction commits. */
-  delete(key: string): void {
+  delete(key: string, options: NoOptions = {}): void {
+    this.calls.checkOptions("tx.delete", options);
     this.state.write(this.scope.fullKey(key), { kind: "delete" });
   }
 

@@ -107,6 +107,27 @@ describe("transact", () => {
     for (const item of items.slice(0, 4)) expect(item.expires_in_ms).toBeGreaterThan(50_000);
   });
 
+  test("restarts a counter whose TTL is over, as client.increment does", async () => {
+    const { client, network } = await start();
+    await client.increment("calls", { by: 9, ttlMs: 1 });
+    network.backend.node.run(5);
+    await client.set("advances the cluster time", 1);
+    expect(await client.get("calls")).toMatchObject({ value: 9, expires_in_ms: 0 });
+    expect(await client.transact((tx) => tx.increment("calls", { ttlMs: 60_000 }))).toBe(1);
+    network.backend.node.run(1000);
+    expect((await client.get("calls")).value).toBe(1);
+  });
+
+  test.each([
+    [(tx) => tx.delete("a", { ifRevision: 9 }), 'tx.delete has no option "ifRevision"'],
+    [(tx) => tx.count("", { start: "p/" }), 'tx.count has no option "start"'],
+    [(tx) => tx.increment("a", { by: 1.5 }), "by must be an integer, not 1.5"],
+  ])("rejects an option that it cannot honor (%#)", async (work, message) => {
+    const { client, readValue } = await start();
+    await expect(client.transact(work)).rejects.toThrow(message);
+    expect(await readValue("a")).toBe(1);
+  });
+
   test("writes nothing if the function throws or an increment fails", async () => {
     const { client, readValue } = await start();
     const throwing = client.transact((tx) => {
