@@ -144,6 +144,11 @@ export class NodeActor {
     await new Promise<void>((resolve) => this.#options.log.close(resolve));
   }
 
+  /** Frees the keys of a stopped node, for a process that goes on to start another one. */
+  discardState(): void {
+    this.#options.projection.discardState();
+  }
+
   #onRoleChanged(after: RoleStatus, before: RoleStatus, cause: string): void {
     for (const module of this.parts.modules) module.onRoleChanged?.(after);
     const isNewLeader = after.leaderId !== before.leaderId && after.leaderId !== null;

@@ -17,6 +17,7 @@ import {
   integer,
   list,
   object,
+  optional,
   orNull,
   packFields,
   positive,
@@ -33,6 +34,10 @@ export const HELLO_TEXT_MAX = 512;
 const REFUSAL_DETAIL_MAX = 2_048;
 
 const address = text(HELLO_TEXT_MAX);
+
+const naming: FieldType<Hello["naming"]> = optional(
+  object({ name: nodeName, listed: list(nodeName) }),
+);
 
 const helloType = object<Hello>({
   protocolVersion: integer(),
@@ -53,7 +58,8 @@ const helloType = object<Hello>({
   quotaBytes: appended(orNull(positive()), null),
   version: appended(orNull(text(HELLO_TEXT_MAX)), null),
   upgradesManually: appended(boolean, false),
-  naming: appended(object({ name: nodeName, listed: list(nodeName) }), undefined),
+  // It is written as nil when absent, so that further fields can follow.
+  naming: { ...appended(naming, undefined), write: naming.write },
 });
 
 const REFUSAL_CODES: readonly RefusalCode[] = [

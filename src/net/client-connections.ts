@@ -19,8 +19,11 @@ const ACTIVE_REQUEST_IDLE_MS = 6_000;
 /** Longer than the interval at which etcd clients are pinged. */
 const ETCD_IDLE_MS = 65_000;
 
-/** Starts closing idle client connections whenever the process is short of file descriptors. */
-export function limitConnections(api: Listener, etcd: Listener | null): void {
+/**
+ * Starts closing idle client connections whenever the process is short of file descriptors. Returns
+ * a function that stops it.
+ */
+export function limitConnections(api: Listener, etcd: Listener | null): () => void {
   reserveFileDescriptors();
   const check = () => {
     if (!isShortOfFiles()) return;
@@ -37,7 +40,8 @@ export function limitConnections(api: Listener, etcd: Listener | null): void {
       ]),
     );
   };
-  setInterval(check, CHECK_MS).unref();
+  const timer = setInterval(check, CHECK_MS).unref();
+  return () => clearInterval(timer);
 }
 
 const parsePort = (address: Address) => parseHostAndPort(address)?.port ?? undefined;

@@ -112,12 +112,15 @@ function serve(options: ListenOptions, credentials?: Credentials): Server {
 function listenDirectly(options: ListenOptions): Listener {
   // With TLS too, the first server binds exclusively, to detect another program on the port.
   let server = serve(options);
+  let isStopped = false;
   const at = { host: options.at.host, port: server.port ?? 0 };
   if (options.tls !== null) {
     const { certificate } = options.tls;
     void server.stop(true);
     server = serve({ ...options, at }, certificate.credentials);
     certificate.onRenewed(() => {
+      // The process can outlive this listener, and a new server would share its successor's port.
+      if (isStopped) return;
       const old = server;
       server = serve({ ...options, at }, certificate.credentials);
       retire(old, options.fetch);
@@ -130,6 +133,7 @@ function listenDirectly(options: ListenOptions): Listener {
     },
     certificateName: () => null,
     async stop(graceMs) {
+      isStopped = true;
       await waitAtMost(server.stop(), graceMs);
       await server.stop(true);
     },

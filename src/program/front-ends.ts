@@ -106,7 +106,7 @@ export function serveClients(
     void server.stop(0);
     throw error;
   }
-  if (host.ownsProcess) limitConnections(server, etcd);
+  const stopLimiting = host.ownsProcess ? limitConnections(server, etcd) : null;
   logger("info", "serving", { api: server.address, ...(etcd && { etcd: etcd.address }) });
   void prepareAccess(config, node, { audit, logger });
   if (config.advertiseApi === null && isWildcard(config.api.host)) {
@@ -116,6 +116,7 @@ export function serveClients(
     apiAddress: server.address,
     service,
     async stop(graceMs) {
+      stopLimiting?.();
       await Promise.all([server.stop(graceMs), etcd?.stop(graceMs)]);
     },
   };

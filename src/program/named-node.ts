@@ -49,6 +49,7 @@ export function runNamedNode(config: NamedConfig, { clock, launch, logger }: Nam
   const stopNode = async () => {
     await node?.stop();
     await (await launched)?.();
+    node?.discardState();
     probes = newProbes();
     await probes.report("applying for membership again");
   };

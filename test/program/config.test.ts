@@ -30,10 +30,11 @@ function refusalOf(args: readonly string[], environment: Record<string, string> 
 describe("a command line", () => {
   test("from docs/configuration.md parses as documented", () => {
     const page = readPage("docs/configuration.md");
-    const [, shown = ""] = /balsa serve (.+?)\n```/s.exec(page) ?? [];
+    const [, shown = ""] = /balsa serve (--id .+?)\n```/s.exec(page) ?? [];
     const given = shown.replace(/["\\]/g, "").split(/\s+/);
     expect(configOf(given)).toEqual({
       nodeId: nodeId(2),
+      naming: null,
       founders: [
         { id: nodeId(1), peerAddress: "127.0.0.1:9081", diskId: null },
         { id: nodeId(2), peerAddress: "127.0.0.1:9082", diskId: null },

@@ -1,19 +1,24 @@
 /** The `transfer`, `snapshot` and `upgrade` commands. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import { readPositive } from "../arguments";
 import { printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { formatSize } from "../format";
+import { findMemberId, readMember } from "../member-names";
 
 export function addClusterCommands(program: CommandUnknownOpts, run: Run): void {
   const transfer = program
     .command("transfer")
     .description("transfer leadership to another voter")
-    .argument("[node]", "id of the new leader (default: the most up-to-date voter)", readPositive)
-    .action((node) =>
+    .argument(
+      "[node]",
+      "id or name of the new leader (default: the most up-to-date voter)",
+      readMember,
+    )
+    .action((member) =>
       run(async (context) => {
+        const node = member === undefined ? null : await findMemberId(context, member);
         const { client, signal } = context;
-        const result = await client.transferLeadership(node ?? null, { signal });
+        const result = await client.transferLeadership(node, { signal });
         return printResult(context, result, () => `node ${result.leader_id} leads\n`);
       }),
     );

@@ -84,6 +84,31 @@ namedTest("joining needs the node's own certificate and a token", async (nodes) 
   await nodes.settled("ab");
 });
 
+namedTest(
+  "a node that rejoined in the same process survives a certificate renewal",
+  async (nodes) => {
+    const certs = join(nodes.folder, "certs");
+    await balsa("certs", nodes.peersOf("abc"), "--out", certs);
+    nodes.clientOptions = { ca: readFileSync(join(certs, "ca.crt"), "utf8") };
+    nodes.flagsOf = (name) => [
+      ...["--tls-cert", `${certs}/node-${name}.crt`, "--tls-key", `${certs}/node-${name}.key`],
+      ...["--peer-tls-ca", `${certs}/ca.crt`],
+    ];
+    nodes.start("abc");
+    await nodes.settled("abc");
+    await nodes.stop("c");
+    await nodes.client("ab").members.remove(3);
+    nodes.start("c", "abc");
+    await nodes.settled("abc");
+    await balsa("certs", "--renew", "--out", certs);
+    await nodes.logs("c", "loaded a new certificate for the API");
+    const options = { tls: { ca: readFileSync(join(certs, "ca.crt")) }, keepalive: false };
+    for (let left = 20; left > 0; left--) {
+      expect((await fetch(`${nodes.urlOf("c")}/v1/cluster/members/4`, options)).status).toBe(200);
+    }
+  },
+);
+
 namedTest("founders restore a backup, and a replacement ignores --restore", async (nodes) => {
   const backup = join(nodes.folder, "backup");
   nodes.start("z");
