@@ -34,7 +34,6 @@ describe("a command line", () => {
     const given = shown.replace(/["\\]/g, "").split(/\s+/);
     expect(configOf(given)).toEqual({
       nodeId: nodeId(2),
-      naming: null,
       founders: [
         { id: nodeId(1), peerAddress: "127.0.0.1:9081", diskId: null },
         { id: nodeId(2), peerAddress: "127.0.0.1:9082", diskId: null },
