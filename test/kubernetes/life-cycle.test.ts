@@ -1,5 +1,6 @@
 /** Operates the shipped image and chart under load, by `helm` and `kubectl` alone. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { readdirSync } from "node:fs";
 import { disableDnsCache } from "../../src/net/dns";
 import { IMAGE_REPOSITORY } from "./images";
 import { OneNodeCluster, STEP_MS_MAX, until } from "./one-node";
@@ -20,6 +21,10 @@ interface Member {
 }
 
 const CHART = "deploy/helm/balsa";
+/** Five pods share one small node. */
+const ONE_NODE = "antiAffinity=preferred,resources.requests.cpu=50m";
+const VALUES = `image.repository=${IMAGE_REPOSITORY},${ONE_NODE}`;
+const BACKUPS = "backup.to=/backups,backup.existingClaim=backups,backup.every=10s";
 const DOMAIN = "balsa-peers.default.svc.cluster.local";
 const hosts = (count: number) => Array.from({ length: count }, (_, at) => `balsa-${at}.${DOMAIN}`);
 const urls = (count: number) => hosts(count).map((host) => `https://${host}:8080`);
@@ -40,6 +45,9 @@ const members = async (): Promise<Member[]> =>
   JSON.parse(await kubectl("exec balsa-0 -- balsa members --json")).members;
 const secret = async (name: string, key: string) =>
   atob(JSON.parse(await kubectl(`get secret ${name} -o json`)).data[key]);
+const install = (...settings: string[]) =>
+  cluster.helm("install", "balsa", CHART, "--set", [VALUES, ...settings].join());
+const uninstall = () => cluster.helm("uninstall", "balsa", "--cascade=foreground", "--wait");
 const upgrade = (setting: string) =>
   cluster.helm("upgrade", "balsa", CHART, "--reuse-values", "--set", setting);
 
@@ -75,10 +83,7 @@ function step(name: string, count: number, act: () => Promise<unknown>): void {
 }
 
 step("install", 3, async () => {
-  // Five pods share one small node.
-  const settings = ["antiAffinity=preferred", "resources.requests.cpu=50m"];
-  const values = [`image.repository=${IMAGE_REPOSITORY}`, ...settings].join();
-  await cluster.helm("install", "balsa", CHART, "--set", values);
+  await install();
   await settle(3);
   const ca = await secret("balsa-tls", "ca.crt");
   const token = await kubectl("exec balsa-0 -- balsa auth add load --read load/ --write load/");
@@ -97,7 +102,15 @@ step("install", 3, async () => {
 
 step("rolling update", 3, async () => {
   const before = (await pods()).map(({ metadata }) => metadata.uid);
-  await upgrade("extraArgs={--history-age=2h}");
+  const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
+  const claim = {
+    apiVersion: "v1",
+    kind: "PersistentVolumeClaim",
+    metadata: { name: "backups" },
+    spec,
+  };
+  await cluster.api.kubectl("create -f -", claim);
+  await upgrade(`${BACKUPS},etcd.enabled=true,extraArgs={--log-format=json}`);
   await settle(3);
   expect((await pods()).filter(({ metadata }) => before.includes(metadata.uid))).toEqual([]);
 });
@@ -120,3 +133,33 @@ step("restart all pods with new addresses", 5, async () => {
   await settle(5);
   expect((await pods()).filter(({ status }) => before.includes(status.podIP))).toEqual([]);
 });
+
+step("uninstall and install again", 5, async () => {
+  await uninstall();
+  await install(BACKUPS, "replicas=5");
+});
+
+test(
+  "restore a scheduled backup on empty volumes",
+  async () => {
+    if (hasFailed) throw new Error("an earlier step has failed");
+    await traffic.stop();
+    const last = "exec balsa-0 -- balsa set last write --json";
+    const { revision } = JSON.parse(await kubectl(last));
+    const volume = await kubectl("get pvc backups -o jsonpath={.spec.volumeName}");
+    const folder = await kubectl(`get pv ${volume} -o jsonpath={.spec.local.path}`);
+    const isComplete = (name: string) => new RegExp(`-r${revision}-i\\d+\\.backup$`).test(name);
+    const [file] = await until(async () => {
+      const files = readdirSync(folder).filter(isComplete);
+      expect(files).not.toEqual([]);
+      return files;
+    });
+
+    await uninstall();
+    await kubectl("delete pvc -l app.kubernetes.io/instance=balsa");
+    await install(BACKUPS, `backup.restore=/backups/${file}`);
+    await settle(3);
+    for (const url of urls(3)) expect(await traffic.missingAt(url)).toEqual([]);
+  },
+  3 * STEP_MS_MAX,
+);
