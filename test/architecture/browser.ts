@@ -27,8 +27,8 @@ const FOLDERS: Readonly<Record<string, readonly string[]>> = {
 const CLIENT = "src/client/index";
 
 const NODE_NAMES = new Set(["Bun", "process", "Buffer", "require"]);
-/** Reads stored JSON as it is written, for the page and the command line. */
-const JSON_PARTS = "src/base/json-parts";
+/** The parsers of stored JSON and of durations, which the page shares with the command line. */
+const SHARED_PARSERS = new Set(["src/base/json-parts", "src/base/durations"]);
 const BROWSER_NAMES = new Set([
   "Date",
   "EventSource",
@@ -61,7 +61,7 @@ function whyForbidden(source: Source, arrow: ImportArrow): string | null {
     if (!PACKAGES.has(specifier)) return `${specifier} is not among the packages of the page`;
     return folder === "view" ? "view is pure: it imports types of packages alone" : null;
   }
-  if (target === JSON_PARTS) return null;
+  if (SHARED_PARSERS.has(target)) return null;
   if (target === CLIENT) {
     return folder !== "view" || isType(arrow)
       ? null

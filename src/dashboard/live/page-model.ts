@@ -6,6 +6,7 @@ import { type Arrow, buildArrows, type ChartShapes, chartShapes, layoutInput } f
 import { aggregateLoad, type LoadColumns, withLoad } from "../view/load";
 import { findLeader } from "../view/node-view";
 import { parseRoute, type Route } from "../view/route";
+import type { TtlEdit } from "../view/ttl";
 import type { EditableValue } from "../view/values";
 import { attempt } from "./clients";
 import { startClock, wallMs } from "./clock";
@@ -17,6 +18,7 @@ import { token } from "./session";
 export interface StoredDraft {
   readonly name: Signal<string>;
   readonly value: Signal<EditableValue>;
+  readonly ttl: Signal<TtlEdit>;
   /** The stored value when editing began. A save fails if the key has changed since. */
   readonly base: Signal<KeyValue | null>;
 }

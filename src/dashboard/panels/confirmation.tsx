@@ -1,6 +1,6 @@
 /** Asks for confirmation; Escape cancels. */
 import { useSignal } from "@preact/signals";
-import { useEffect, useRef } from "preact/hooks";
+import { useModal } from "./use-modal";
 
 interface ConfirmationProps {
   readonly title: string;
@@ -28,10 +28,9 @@ export function Confirmation(props: ConfirmationProps) {
     description,
     title,
   } = props;
-  const dialog = useRef<HTMLDialogElement>(null);
+  const dialog = useModal();
   const choice = useSignal("");
   const isBusy = useSignal(false);
-  useEffect(() => dialog.current?.showModal(), []);
   const confirm = async () => {
     isBusy.value = true;
     await onConfirm(choice.value);

@@ -4,14 +4,16 @@ import { useEffect, useRef } from "preact/hooks";
 import type { ClientError, KeyValue } from "../../client/index";
 import { escapeInvisible, formatCount, truncate } from "../view/formats";
 import { keyHash } from "../view/route";
+import { isTtlChanged } from "../view/ttl";
 import { findJsonError, formatPreview, toEditableValue } from "../view/values";
 import { Choice } from "./choice";
 import { Confirmation } from "./confirmation";
 import { KeyHistory } from "./key-history";
+import { TimeLeft, TtlField } from "./key-ttl";
 import { Outcome } from "./outcome";
 import { usePage } from "./page-context";
 import { ReadStatus } from "./read-status";
-import { type KeyDraft, useKeyDraft } from "./use-key-draft";
+import { type KeyDraft, type TimedKey, useKeyDraft } from "./use-key-draft";
 
 const TITLE_LENGTH = 200;
 const FORMS = [
@@ -57,6 +59,7 @@ export function KeyEditor({ edited, onOpen, outcome }: KeyEditorProps) {
       </a>
       <NameField name={name} isNew={edited === null} />
       <ValueField draft={draft} />
+      <TtlField draft={draft} />
       <KeyButtons
         draft={draft}
         isNew={edited === null}
@@ -151,7 +154,7 @@ interface KeyButtonsProps {
 }
 
 function KeyButtons({ draft, isNew, onDelete }: KeyButtonsProps) {
-  const { current, isReady, refusal, value } = draft;
+  const { current, isReady, refusal, ttl, value } = draft;
   const syntaxError = validate(value.value);
   return (
     <div class="key-buttons">
@@ -171,7 +174,9 @@ function KeyButtons({ draft, isNew, onDelete }: KeyButtonsProps) {
       <button
         type="submit"
         class="main"
-        disabled={!isReady || syntaxError !== null || isBytes(current)}
+        disabled={
+          !isReady || syntaxError !== null || (isBytes(current) && !isTtlChanged(ttl.value))
+        }
       >
         Set
       </button>
@@ -194,7 +199,7 @@ function KeyState({ draft, isNew }: { draft: KeyDraft; isNew: boolean }) {
   );
 }
 
-const ConflictNotice = ({ draft: { current, keep, lease, take } }: { draft: KeyDraft }) => (
+const ConflictNotice = ({ draft: { current, hadTtl, keep, lease, take } }: { draft: KeyDraft }) => (
   <p class="notice">
     {current
       ? "This key has been changed since you opened it " +
@@ -203,6 +208,9 @@ const ConflictNotice = ({ draft: { current, keep, lease, take } }: { draft: KeyD
     {lease !== undefined &&
       current?.lease === undefined &&
       ` It no longer has lease ${lease}: if you set it again, it never expires.`}
+    {hadTtl &&
+      current?.expiresAtMs === undefined &&
+      " Its TTL is gone: enter a new one if it should expire."}
     <button type="button" class="quiet" onClick={take}>
       Show theirs
     </button>
@@ -215,10 +223,16 @@ const ConflictNotice = ({ draft: { current, keep, lease, take } }: { draft: KeyD
 const formatTimes = (count: number): string =>
   count === 1 ? "once" : `${formatCount(count)} times`;
 
-const KeyMetadata = ({ current }: { current: KeyValue }) => (
+const KeyMetadata = ({ current }: { current: TimedKey }) => (
   <p class="aside">
     Set {formatTimes(current.version)}, last at revision {formatCount(current.mod_revision)},
     created at revision {formatCount(current.create_revision)}.
+    {current.expiresAtMs !== undefined && (
+      <>
+        {" "}
+        Expires in <TimeLeft untilMs={current.expiresAtMs} />, also after an edit.
+      </>
+    )}
     {current.lease !== undefined && ` Expires with lease ${current.lease}, also after an edit.`}
   </p>
 );

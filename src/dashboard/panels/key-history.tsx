@@ -4,6 +4,7 @@ import type { KeyChange, KeyValue } from "../../client/index";
 import { listChanges } from "../live/listings";
 import { formatCount } from "../view/formats";
 import { formatPreview } from "../view/values";
+import { KeyComparison } from "./key-comparison";
 import { usePage } from "./page-context";
 import { useRead } from "./use-read";
 
@@ -21,6 +22,7 @@ interface KeyHistoryProps {
 export function KeyHistory({ current, of: key, onRestore }: KeyHistoryProps) {
   const { cluster } = usePage();
   const pages = useSignal(1);
+  const isComparing = useSignal(false);
   // Read again only when the key has changed, because a page may have megabytes of values.
   const query = current === undefined ? null : `${pages.value} ${current?.mod_revision}`;
   const { body: listed } = useRead(query, 0, () =>
@@ -29,7 +31,20 @@ export function KeyHistory({ current, of: key, onRestore }: KeyHistoryProps) {
   if (listed === undefined || listed.items.length === 0) return null;
   return (
     <section class="key-history" aria-labelledby="key-history-title">
-      <h3 id="key-history-title">History</h3>
+      <header>
+        <h3 id="key-history-title">History</h3>
+        {listed.items.length > 1 && (
+          <button
+            type="button"
+            class="quiet"
+            aria-expanded={isComparing.value}
+            onClick={() => (isComparing.value = !isComparing.value)}
+          >
+            Compare revisions
+          </button>
+        )}
+      </header>
+      {isComparing.value && <KeyComparison changes={listed.items} />}
       <ol>
         {listed.items.map((change) => (
           <ChangeLine key={change.mod_revision} change={change} onRestore={onRestore} />

@@ -11,8 +11,10 @@ import {
   type KeyRow,
   treeRows,
 } from "../view/key-tree";
+import { mayChange } from "../view/rights";
 import { keyHash } from "../view/route";
 import { formatPreview } from "../view/values";
+import { TimeLeft } from "./key-ttl";
 import { usePage } from "./page-context";
 import { useIsVisible } from "./use-is-visible";
 import { readKey } from "./use-key-draft";
@@ -33,9 +35,17 @@ interface KeyListProps {
   readonly edited: string | null;
   /** Called when the user opens a key. */
   readonly onOpen: () => void;
+  readonly onDeleteFolder: (folder: string) => void;
 }
 
-export function KeyList({ edited, isTruncated, names, onOpen, search }: KeyListProps) {
+export function KeyList({
+  edited,
+  isTruncated,
+  names,
+  onDeleteFolder,
+  onOpen,
+  search,
+}: KeyListProps) {
   const pages = useSignal(1);
   const { current: isInitiallyOpen } = useRef(names.length <= OPEN_KEYS_MAX);
   /** The folders whose state differs from the initial one. */
@@ -76,6 +86,7 @@ export function KeyList({ edited, isTruncated, names, onOpen, search }: KeyListP
                   isTruncated && names.at(-1)?.key.startsWith(row.parent + row.title) === true
                 }
                 onToggle={toggle}
+                onDeleteFolder={onDeleteFolder}
               />
             ),
           )}
@@ -99,29 +110,43 @@ const Title = ({ row: { parent, title } }: { row: FolderRow | KeyRow }) => (
   </span>
 );
 
-interface FolderLineProps {
+interface FolderLineProps extends Pick<KeyListProps, "onDeleteFolder"> {
   readonly row: FolderRow;
   readonly hasMore: boolean;
   readonly onToggle: (folder: string) => void;
 }
 
-const FolderLine = ({ hasMore, onToggle, row }: FolderLineProps) => (
-  <li style={indentStyle(row.depth)}>
-    <button
-      type="button"
-      class="key-line key-folder"
-      title={escapeInvisible(row.parent + row.title)}
-      aria-expanded={row.isOpen}
-      onClick={() => onToggle(row.parent + row.title)}
-    >
-      <Title row={row} />
-      <span class="key-preview">
-        {formatCount(row.count)}
-        {hasMore && "+"} {row.count === 1 ? "key" : "keys"}
-      </span>
-    </button>
-  </li>
-);
+function FolderLine({ hasMore, onDeleteFolder, onToggle, row }: FolderLineProps) {
+  const rights = usePage().cluster.rights.value;
+  const folder = row.parent + row.title;
+  return (
+    <li class="key-folder-row" style={indentStyle(row.depth)}>
+      <button
+        type="button"
+        class="key-line key-folder"
+        title={escapeInvisible(folder)}
+        aria-expanded={row.isOpen}
+        onClick={() => onToggle(folder)}
+      >
+        <Title row={row} />
+        <span class="key-preview">
+          {formatCount(row.count)}
+          {hasMore && "+"} {row.count === 1 ? "key" : "keys"}
+        </span>
+      </button>
+      {rights !== null && mayChange(rights, folder) && (
+        <button
+          type="button"
+          class="quiet key-folder-delete"
+          aria-label={`Delete the folder ${escapeInvisible(folder)}`}
+          onClick={() => onDeleteFolder(folder)}
+        >
+          Delete…
+        </button>
+      )}
+    </li>
+  );
+}
 
 interface KeyLineProps extends Pick<KeyListProps, "onOpen"> {
   readonly row: KeyRow;
@@ -143,21 +168,34 @@ function KeyLine({ isEdited, onOpen, row }: KeyLineProps) {
         onClick={onOpen}
       >
         <Title row={row} />
-        <span class="key-preview mono">{preview}</span>
+        <span class="key-summary">
+          <span class="key-preview mono">{preview?.text}</span>
+          {preview?.expiresAtMs !== undefined && (
+            <span class="key-expiry">
+              TTL <TimeLeft untilMs={preview.expiresAtMs} />
+            </span>
+          )}
+        </span>
       </a>
     </li>
   );
+}
+
+interface Preview {
+  readonly text: string;
+  readonly expiresAtMs: number | undefined;
 }
 
 /**
  * Returns a preview of a key's value at `revision` or later. It uses a stale read, because rows
  * that wait for a leader would use up the browser's connections.
  */
-function usePreview(key: string | null, revision: number): string | undefined {
+function usePreview(key: string | null, revision: number): Preview | undefined {
   const { cluster } = usePage();
-  return useRead<string>(key, revision, async () => {
+  return useRead<Preview>(key, revision, async () => {
     const { current, revision: readAt } = await readKey(cluster.client(), key ?? "", "stale");
     if (readAt < revision) return new Error("the node has not applied the change yet");
-    return current === null ? "" : formatPreview(current, PREVIEW_LENGTH);
+    const text = current === null ? "" : formatPreview(current, PREVIEW_LENGTH);
+    return { text, expiresAtMs: current?.expiresAtMs };
   }).body;
 }

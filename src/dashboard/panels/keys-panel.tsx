@@ -6,8 +6,10 @@ import { LISTED_MAX } from "../live/listings";
 import { formatCount } from "../view/formats";
 import { describeReadLimit } from "../view/rights";
 import { keyHash } from "../view/route";
+import { FolderDeletion } from "./folder-deletion";
 import { KeyEditor } from "./key-editor";
 import { KeyList } from "./key-list";
+import { Outcome } from "./outcome";
 import { usePage } from "./page-context";
 import { Panel } from "./panel";
 import { ReadStatus } from "./read-status";
@@ -54,6 +56,8 @@ interface KeyBrowserProps {
 function KeyBrowser({ edited, onNew, onOpen }: KeyBrowserProps) {
   const rights = usePage().cluster.rights.value;
   const search = useSignal("");
+  const deletedFolder = useSignal<string | null>(null);
+  const outcome = useSignal<string | ClientError | null>(null);
   const isLarge = useRef(false);
   const all = useKeyNames(isLarge.current && search.value !== "" ? null : "");
   isLarge.current = all.body?.isTruncated ?? false;
@@ -78,6 +82,14 @@ function KeyBrowser({ edited, onNew, onOpen }: KeyBrowserProps) {
           New key
         </button>
       </div>
+      <Outcome of={outcome} />
+      {deletedFolder.value !== null && (
+        <FolderDeletion
+          folder={deletedFolder.value}
+          outcome={outcome}
+          onDone={() => (deletedFolder.value = null)}
+        />
+      )}
       <ReadStatus subject="the keys" reading={reading} />
       {names !== undefined && (
         <KeyList
@@ -86,6 +98,7 @@ function KeyBrowser({ edited, onNew, onOpen }: KeyBrowserProps) {
           search={search.value}
           edited={edited}
           onOpen={onOpen}
+          onDeleteFolder={(folder) => (deletedFolder.value = folder)}
         />
       )}
       {listed?.items.length === 0 && rightsNotice === null && search.value === "" && (

@@ -1,7 +1,7 @@
 /** Shows leases with their remaining TTL, and locks with their holders and waiters. */
 import { useSignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
-import type { Client, LeaseStatus, LockQueue } from "../../client/index";
+import type { Client, ClientError, LeaseStatus, LockQueue } from "../../client/index";
 import { fitsInPath } from "../live/clients";
 import { nowMs } from "../live/clock";
 import { LISTED_MAX, type Listing, listLeases } from "../live/listings";
@@ -16,6 +16,8 @@ import {
 import { listLockNames, locksAmong } from "../view/leases";
 import { describeReadLimit, mayOperate, mayRead } from "../view/rights";
 import { formatPreview } from "../view/values";
+import { LeaseRevocation } from "./lease-revocation";
+import { Outcome } from "./outcome";
 import { usePage } from "./page-context";
 import { Panel } from "./panel";
 import { ReadStatus } from "./read-status";
@@ -155,6 +157,8 @@ const formatQueueEntry = (entry: NonNullable<LockQueue["holder"]>): string =>
 
 function LeasesPanel({ leases }: { leases: ReadState<Listing<LeaseStatus>> }) {
   const search = useSignal("");
+  const revoked = useSignal<LeaseStatus | null>(null);
+  const outcome = useSignal<string | ClientError | null>(null);
   const text = search.value;
   const matches = (leases.body?.items ?? []).filter(
     ({ keys, lease }) => lease.includes(text) || keys.some(({ key }) => key.includes(text)),
@@ -167,18 +171,36 @@ function LeasesPanel({ leases }: { leases: ReadState<Listing<LeaseStatus>> }) {
       tools={<SearchField label="Lease or key" placeholder="Search leases" text={search} />}
     >
       <ReadStatus subject="the leases" reading={leases} />
-      {matches.length > 0 && <Leases leases={matches.slice(0, LEASES_SHOWN)} />}
+      {matches.length > 0 && (
+        <Leases
+          leases={matches.slice(0, LEASES_SHOWN)}
+          onRevoke={(status) => (revoked.value = status)}
+        />
+      )}
       {matches.length === 0 && leases.body !== undefined && leases.failure === null && (
         <p class="empty">{text === "" ? "There are no leases." : "No lease matches."}</p>
       )}
       {leases.body?.isTruncated && (
         <p class="aside">Only the first {formatCount(LISTED_MAX)} leases were read.</p>
       )}
+      <Outcome of={outcome} />
+      {revoked.value !== null && (
+        <LeaseRevocation
+          status={revoked.value}
+          outcome={outcome}
+          onDone={() => (revoked.value = null)}
+        />
+      )}
     </Panel>
   );
 }
 
-const Leases = ({ leases }: { leases: readonly LeaseStatus[] }) => (
+interface LeasesProps {
+  readonly leases: readonly LeaseStatus[];
+  readonly onRevoke: (status: LeaseStatus) => void;
+}
+
+const Leases = ({ leases, onRevoke }: LeasesProps) => (
   // biome-ignore lint/a11y/noNoninteractiveTabindex: Justification: it scrolls.
   <section class="scroll leases-scroll" tabIndex={0} aria-label="List of leases">
     <table>
@@ -192,19 +214,32 @@ const Leases = ({ leases }: { leases: readonly LeaseStatus[] }) => (
             TTL
           </th>
           <th scope="col">Keys</th>
+          <th scope="col">
+            <span class="unseen">Actions</span>
+          </th>
         </tr>
       </thead>
       <tbody>
-        {leases.map(({ expires_in_ms: leftMs, key_count: total, keys, lease, ttl_ms: ttlMs }) => (
-          <tr key={lease}>
-            <td class="mono">{lease}</td>
-            <td class="number">{formatDuration(leftMs)}</td>
-            <td class="number">{formatDuration(ttlMs)}</td>
+        {leases.map((status) => (
+          <tr key={status.lease}>
+            <td class="mono">{status.lease}</td>
+            <td class="number">{formatDuration(status.expires_in_ms)}</td>
+            <td class="number">{formatDuration(status.ttl_ms)}</td>
             <td class="mono entry-value">
               {formatNameList(
-                keys.map((key) => truncate(keyTitle(key), PREVIEW_LENGTH)),
-                total,
+                status.keys.map((key) => truncate(keyTitle(key), PREVIEW_LENGTH)),
+                status.key_count,
               )}
+            </td>
+            <td class="number">
+              <button
+                type="button"
+                class="quiet"
+                aria-label={`Revoke lease ${status.lease}`}
+                onClick={() => onRevoke(status)}
+              >
+                Revoke
+              </button>
             </td>
           </tr>
         ))}

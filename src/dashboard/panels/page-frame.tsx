@@ -5,6 +5,7 @@ import { token } from "../live/session";
 import { truncate } from "../view/formats";
 import { VIEWS } from "../view/route";
 import { headline, sentence, withoutAges } from "../view/sentences";
+import { AccountsPanel } from "./accounts-panel";
 import { ChangesPanel } from "./changes-panel";
 import { ChartPanel } from "./chart-panel";
 import { Choice } from "./choice";
@@ -57,6 +58,7 @@ export function Page() {
             <ChangesPanel />
           </>
         )}
+        {view === "accounts" && <AccountsPanel />}
         {view === "statecharts" && !mayInspect && <NoInspection />}
         {view === "statecharts" && mayInspect && (
           <>

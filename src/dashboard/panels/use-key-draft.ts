@@ -7,18 +7,26 @@ import { attempt, fitsInPath } from "../live/clients";
 import type { StoredDraft } from "../live/page-model";
 import { escapeInvisible, formatCount } from "../view/formats";
 import { mayChange, mayRead, type Rights } from "../view/rights";
+import { findTtlError, TTL_UNCHANGED, toTtlOptions } from "../view/ttl";
 import { type EditableValue, toEditableValue, toRequestBody } from "../view/values";
 import { usePage } from "./page-context";
 import { type ReadState, useRead } from "./use-read";
 
+export interface TimedKey extends KeyValue {
+  /** When the key's TTL ends, on the clock of `nowMs`. */
+  readonly expiresAtMs?: number;
+}
+
 /** A draft and its actions. */
 export interface KeyDraft extends Omit<StoredDraft, "base"> {
   /** The stored value. Null if the key does not exist, undefined until it is loaded. */
-  readonly current: KeyValue | null | undefined;
+  readonly current: TimedKey | null | undefined;
   /** Why the key cannot be read; null if it can. */
   readonly failure: string | null;
   /** The lease that the key had when it was read, and that a save keeps. */
   readonly lease: string | undefined;
+  /** Whether the key had a TTL when it was read. */
+  readonly hadTtl: boolean;
   /** Why the key cannot be set or deleted here; null if it can. */
   readonly refusal: string | null;
   /** Another client has changed or deleted the key since it was loaded. */
@@ -52,7 +60,8 @@ export function useKeyDraft(
 ): KeyDraft {
   const { cluster, drafts } = usePage();
   const kept = useMemo(() => getOrCreateDraft(drafts, key ?? ""), [key]);
-  const { base, name, value } = kept;
+  const { base, name, ttl, value } = kept;
+  const hadTtl = base.value?.expires_in_ms !== undefined;
   const { body: current, failure } = useKey(key);
   const { hasConflict, savedAt, take } = useDraftSync(kept, current);
   const rights = cluster.rights.value;
@@ -64,6 +73,8 @@ export function useKeyDraft(
   return {
     name,
     value,
+    ttl,
+    hadTtl,
     current,
     failure,
     lease: base.value?.lease,
@@ -71,6 +82,7 @@ export function useKeyDraft(
     hasConflict,
     isReady:
       refusal === null &&
+      findTtlError(ttl.value) === null &&
       (key === null ? name.value !== "" : base.value !== null || current === null),
     take,
     keep: () => {
@@ -79,10 +91,16 @@ export function useKeyDraft(
     save: async () => {
       // A new key must be absent. A set without the lease would detach the key from it.
       const options = { ifRevision: base.value?.mod_revision ?? 0, lease: base.value?.lease };
-      const json = new JsonText(toRequestBody(value.value));
-      const saved = await attempt(cluster.client().set(name.value, json, options));
+      const ttlOptions = toTtlOptions(ttl.value, hadTtl);
+      // Bytes cannot be edited, so only their TTL changes.
+      const stored = base.value?.value;
+      const body = stored instanceof Uint8Array ? stored : new JsonText(toRequestBody(value.value));
+      const saved = await attempt(
+        cluster.client().set(name.value, body, { ...options, ...ttlOptions }),
+      );
       if (saved instanceof Error) return showError(saved);
       savedAt(saved.revision);
+      ttl.value = TTL_UNCHANGED;
       if (key === null) drafts.delete("");
       return `Saved on a majority of nodes at revision ${formatCount(saved.revision)}.`;
     },
@@ -124,6 +142,7 @@ function getOrCreateDraft(drafts: Map<string, StoredDraft>, key: string): Stored
   const kept = drafts.get(key) ?? {
     name: signal(key),
     value: signal(EMPTY_VALUE),
+    ttl: signal(TTL_UNCHANGED),
     base: signal(null),
   };
   drafts.set(key, kept);
@@ -131,13 +150,13 @@ function getOrCreateDraft(drafts: Map<string, StoredDraft>, key: string): Stored
 }
 
 /** Reads a key, and again whenever the store changes. The result is null for a missing key. */
-function useKey(key: string | null): ReadState<KeyValue | null> {
+function useKey(key: string | null): ReadState<TimedKey | null> {
   const { cluster } = usePage();
   const rights = cluster.rights.value;
   const isRefused = key !== null && rights !== null && !mayRead(rights, key);
   const query = rights === null || isRefused ? null : key;
-  const last = useRef<KeyValue | null>(null);
-  const reading = useRead<KeyValue | null>(query, cluster.storeVersion.value, async () => {
+  const last = useRef<TimedKey | null>(null);
+  const reading = useRead<TimedKey | null>(query, cluster.storeVersion.value, async () => {
     const { current } = await readKey(cluster.client(), key ?? "", "linearizable");
     // An unchanged key stays the same object, so that nothing is derived from it again.
     if (current?.mod_revision !== last.current?.mod_revision) last.current = current;
@@ -153,9 +172,13 @@ export async function readKey(
   client: Client,
   key: string,
   consistency: "linearizable" | "stale",
-): Promise<{ readonly current: KeyValue | null; readonly revision: number }> {
+): Promise<{ readonly current: TimedKey | null; readonly revision: number }> {
   const { items, revision } = await client.page({ prefix: key, limit: 1, consistency });
   const [found] = items;
   const isFound = found?.key === key && found.key_encoding === undefined;
-  return { current: isFound ? found : null, revision };
+  if (!isFound) return { current: null, revision };
+  const leftMs = found.expires_in_ms;
+  const current =
+    leftMs === undefined ? found : { ...found, expiresAtMs: performance.now() + leftMs };
+  return { current, revision };
 }

@@ -4,6 +4,7 @@ export const VIEWS = [
   { id: "cluster", title: "Cluster" },
   { id: "keys", title: "Keys" },
   { id: "coordination", title: "Coordination" },
+  { id: "accounts", title: "Accounts" },
   { id: "statecharts", title: "Statecharts" },
 ] as const;
 

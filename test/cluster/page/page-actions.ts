@@ -29,8 +29,10 @@ export async function writeSome(cluster: Cluster, writes: number): Promise<void>
 }
 
 /** Opens another view by clicking its link. */
-export const show = (page: Page, view: "Cluster" | "Keys" | "Coordination" | "Statecharts") =>
-  page.getByRole("link", { name: view, exact: true }).click();
+export const show = (
+  page: Page,
+  view: "Cluster" | "Keys" | "Coordination" | "Accounts" | "Statecharts",
+) => page.getByRole("link", { name: view, exact: true }).click();
 
 /** Waits until `count` elements match `selector`. */
 export const waitForElements = (page: Page, selector: string, count: number) =>
