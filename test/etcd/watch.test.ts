@@ -4,6 +4,8 @@ import type { Draft } from "../../src/etcd/protocol/messages";
 import { WatchedKeys } from "../../src/etcd/watched-keys";
 import { type Key, revision } from "../../src/model/types";
 import type { WatchSink } from "../../src/model/watch";
+import { testApi, transact } from "../api/test-api";
+import { testNode } from "../api/test-node";
 import { bytes, complete, contextOf, kvText, testEtcd, textOf } from "./test-calls";
 
 type WatchResponse = Draft<"WatchResponse">;
@@ -60,6 +62,30 @@ describe("a watch", () => {
     await world.call("/etcdserverpb.KV/DeleteRange", { key: bytes("a") });
     expect(await stream.nextSummary()).toBe("0 at 3: PUT a=1 c2 m3 v2 was a=before c2 m2 v1");
     expect(await stream.nextSummary()).toBe("0 at 5: DELETE a m5 was a=1 c2 m3 v2");
+  });
+
+  test("sees a counter that restarts before its expiry as a new key, also in a replay", async () => {
+    const node = testNode({ limits: { keyExpiryDelayMsMin: 200 } });
+    const [{ send }, world] = [testApi({ node }), testEtcd({ node })];
+    const add = (by: number) => transact(send, { then: [{ increment: "n", by, ttl: "10ms" }] });
+    const live = streamOn(world);
+    await live.create({ key: bytes("n"), prev_kv: true });
+    await live.next();
+    await add(7);
+    node.run(50);
+    await add(1);
+    node.run(1000);
+    const replay = streamOn(world);
+    await replay.create({ key: bytes("n"), prev_kv: true, start_revision: 2 });
+    await replay.next();
+    for (const stream of [live, replay]) {
+      expect(await stream.nextSummary()).toEndWith("PUT n=7 c2 m2 v1");
+      expect(await stream.nextSummary()).toEndWith("PUT n=1 c3 m3 v1 was n=7 c2 m2 v1");
+      expect(await stream.nextSummary()).toEndWith("DELETE n m4 was n=1 c3 m3 v1");
+    }
+    const { items } = (await send("GET", "/v1/history?key=n")).json();
+    expect(items.map(({ value }) => value)).toEqual([undefined, 1, 7]);
+    expect((await send("GET", "/v1/kv/n?revision=1")).json()).toMatchObject({ value: 7 });
   });
 
   test("starts from a revision, and sends each revision in one response", async () => {

@@ -85,6 +85,11 @@ export function checkLiveness(run: Run, chosen?: Core): void {
   cluster.run(Math.max(0, healedMs + SLOW_SYNC_MS_MAX - cluster.clock.nowMs));
   run.watchers.checkDelivered(core);
   run.leaseHolders.checkExpired();
+  // A member that stays down can keep the cluster at an earlier level.
+  if (cluster.leader()?.running?.projection.level === LEVEL_MAX) {
+    run.transactors.runIfStarved(core, PROGRESS_MS_MAX);
+    run.ttlClients.runIfStarved(core, PROGRESS_MS_MAX);
+  }
   run.ttlClients.checkExpired();
   run.accountHolders.checkRights(core);
   run.sessionWriters.checkProgress(core);

@@ -47,6 +47,8 @@ export class Transactors {
   readonly #attempts = new Map<string, Attempt>();
   /** Entries up to this index have been checked. */
   #checkedIndex = 0;
+  /** The clients that have not made all their calls. */
+  #running = 0;
 
   constructor(run: Run) {
     this.#run = run;
@@ -55,6 +57,7 @@ export class Transactors {
   start(first: SimulatedNode, { calls, clients, pauseMs, timeoutMs }: TransactorOptions): void {
     const { programs } = this.#run;
     for (let started = 0; started < clients; started++) {
+      this.#running++;
       programs.start("transactor", async (host) => {
         const client = programs.client(host, started === 0 ? first : programs.anyNode(host));
         // Pauses between steps let the other clients interfere.
@@ -63,8 +66,22 @@ export class Transactors {
           await this.call(client, drawSteps(host.random), timeoutMs, think);
           await host.sleep(host.random.exponential(pauseMs));
         }
+        this.#running--;
       });
     }
+  }
+
+  /** If faults have prevented every commit, two more clients run on the healed `core`. */
+  runIfStarved([first]: readonly SimulatedNode[], waitMsMax: number): void {
+    this.check();
+    if (first === undefined || this.#attempts.size === 0 || this.commitCount > 0) return;
+    const running = this.#running;
+    this.start(first, { clients: 2, calls: 4, pauseMs: 5, timeoutMs: 3000 });
+    this.#run.cluster.runUntil(() => this.#running <= running, waitMsMax);
+  }
+
+  get commitCount(): number {
+    return [...this.#attempts.values()].filter(({ hasCommitted }) => hasCommitted).length;
   }
 
   /** Runs the steps in one call of `transact`, and awaits `afterStep` after each. */

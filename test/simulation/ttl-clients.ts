@@ -80,6 +80,36 @@ export class TtlClients {
     });
   }
 
+  /**
+   * If faults or a late upgrade have prevented every increment or every TTL, another client makes
+   * these calls on the healed `core`.
+   */
+  runIfStarved([first]: readonly SimulatedNode[], waitMsMax: number): void {
+    const { cluster, programs } = this.#run;
+    const hasWorked = this.incrementCount > 0 && this.ttlCount > 0;
+    if (first === undefined || this.#increments.size === 0 || hasWorked) return;
+    let isDone = false;
+    programs.start("last-ttl-client", async (host) => {
+      const client = programs.client(host, first);
+      const set = { set: host.random.pick(KEYS), value: "text" };
+      const increments = [null, null, 200].map((ttlMs) => this.increment(client, ttlMs, 3000));
+      const calls = [this.startTtl(client, set, 200, 3000), ...increments];
+      await Promise.all(calls.map((call) => call.catch(programs.tolerate)));
+      isDone = true;
+    });
+    cluster.runUntil(() => isDone, waitMsMax);
+  }
+
+  /** The increments that were applied. */
+  get incrementCount(): number {
+    return [...this.#increments.values()].filter((one) => one.applications.length > 0).length;
+  }
+
+  /** The TTLs that a set or touch has started. */
+  get ttlCount(): number {
+    return this.#reliedUntilMs.size;
+  }
+
   #drawCalls({ random }: ClientHost, client: Client, timeoutMs: number): Promise<void>[] {
     const key = random.pick(KEYS);
     const ttlMs = random.pick(TTLS_MS);
