@@ -138,9 +138,7 @@ export async function launchNode(
     named?.certificates ?? openCertificates(config, { logger, wallMs: bunClock.wallMs });
   const directory = new DataDirectory(config.dataDirectory);
   const cryptography = createCryptography();
-  const memoryLimitBytes = detectMemoryLimit();
-  warnOfLargeQuota(logger, memoryLimitBytes, config.quotaBytes);
-  if (host.ownsProcess) collectGarbageNear(memoryLimitBytes);
+  const memory = prepareMemory(config, host, logger);
   const certificate = certificates.api;
   const probes = named?.probes ?? new StartupProbes({ at: config.api, certificate });
   const joinInfo = named
@@ -155,7 +153,7 @@ export async function launchNode(
     await using restoreFrom = await openRestore(config, directory, logger);
     created = createNode(config, {
       restoreFrom,
-      memory: planMemory(memoryLimitBytes, config.quotaBytes),
+      memory,
       directory,
       logger,
       network: tcpNetwork(certificates.peer, config),
@@ -176,13 +174,8 @@ export async function launchNode(
       pause: (delayMs) => Bun.sleep(delayMs),
     });
     await probes.close();
-    const server = serveClients(config, node.handle, {
-      certificate,
-      cryptography,
-      host,
-      logger,
-      observatory,
-    });
+    const dependencies = { certificate, cryptography, host, logger, observatory };
+    const server = serveClients(config, node.handle, dependencies);
     service = server.service;
     return { node, observatory, server, logger };
   } catch (error) {
@@ -193,6 +186,14 @@ export async function launchNode(
     directory.unlock();
     throw error;
   }
+}
+
+/** Divides the available memory, and tunes the garbage collector if the node may. */
+function prepareMemory({ quotaBytes }: Config, host: NodeHost, logger: Logger): MemoryPlan {
+  const limitBytes = detectMemoryLimit();
+  warnOfLargeQuota(logger, limitBytes, quotaBytes);
+  if (host.ownsProcess) collectGarbageNear(limitBytes);
+  return planMemory(limitBytes, quotaBytes);
 }
 
 /** Drains requests for at most `drainMs`, then closes the ports and the data directory. */

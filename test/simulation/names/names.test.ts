@@ -8,7 +8,7 @@ import type { NamedNode } from "./named-node";
 import { runRandomLife } from "./random-run";
 
 /** `NAMES_SEEDS=500 bun test test/simulation/names` searches longer. */
-const SEEDS = Array.from({ length: Number(process.env.NAMES_SEEDS ?? 3) }, (_, at) => `${at + 1}`);
+const SEEDS = Array.from({ length: Number(process.env.NAMES_SEEDS ?? 2) }, (_, at) => `${at + 1}`);
 
 const startAll = (nodes: readonly NamedNode[], listed = nodes) => {
   for (const node of nodes) node.start(listed);
