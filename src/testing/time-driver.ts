@@ -30,9 +30,10 @@ const { clearTimeout, setTimeout } = globalThis;
 
 /**
  * How a pending call affects time. A `request` skips ahead to its response. A `timedWait` depends
- * on other code, which may be doing real work, so time passes at the speed of real time.
+ * on other code, which may be doing real work, so time passes at the speed of real time. A
+ * `notification` skips ahead although no request is in flight, because a node sends it by itself.
  */
-export type Demand = "request" | "timedWait";
+export type Demand = "request" | "timedWait" | "notification";
 
 /** A pending call or timer of one client process. */
 interface Claim {
@@ -41,7 +42,11 @@ interface Claim {
 
 export class TimeDriver {
   readonly #cluster: SimulatedCluster;
-  readonly #demands: Record<Demand, Set<Claim>> = { request: new Set(), timedWait: new Set() };
+  readonly #demands: Record<Demand, Set<Claim>> = {
+    request: new Set(),
+    timedWait: new Set(),
+    notification: new Set(),
+  };
   /** Resolves the pending calls of `advance`. */
   readonly #sleepers = new Set<() => void>();
   readonly #shortTimers = new Set<Claim>();
@@ -159,7 +164,8 @@ export class TimeDriver {
   /** Returns the time up to which events may run now. */
   #horizonMs(): number {
     const hasShortTimer = this.#shortTimers.size > 0;
-    if (this.#sleepers.size > 0 || (this.#demands.request.size > 0 && hasShortTimer)) {
+    const { notification, request } = this.#demands;
+    if (this.#sleepers.size > 0 || notification.size > 0 || (request.size > 0 && hasShortTimer)) {
       return Number.POSITIVE_INFINITY;
     }
     const quietAtMs = Math.min(this.#trafficAtMs + QUIET_MS, this.#settlesUntilMs);

@@ -68,7 +68,14 @@ class CallTracker {
       return CLEANUP.has(name) ? Promise.resolve() : Promise.reject(refusal);
     }
     call.begin();
-    return result.finally(() => call.end()).then(track);
+    const tracked = result.finally(() => call.end()).then(track);
+    // The result of `tx.list` is a promise that can also be iterated.
+    if (!(Symbol.asyncIterator in result)) return tracked;
+    return Object.assign(tracked, {
+      async *[Symbol.asyncIterator]() {
+        yield* (await tracked) as Iterable<unknown>;
+      },
+    });
   }
 
   /** While the application's callback runs, the call is not waiting for the cluster. */
@@ -125,6 +132,7 @@ class PendingCall {
 function demandOf(name: PropertyKey, args: readonly unknown[]): Demand | null {
   // Closing a worker waits for its handlers.
   if (CLEANUP.has(name)) return "timedWait";
+  if (name === "waitFor") return "notification";
   if (!LOCKS.has(name)) return "request";
   const { waitMs } = (args[2] ?? {}) as { readonly waitMs?: number };
   if (waitMs === 0) return "request";

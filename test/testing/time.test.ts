@@ -82,6 +82,25 @@ test("a limited wait for a lock ends by itself, but outlasts a holder's real wor
   expect(await Promise.all([1, 2, 3].map(contend))).toEqual([1, 2, 3]);
 });
 
+test("waiting for a mirror's next progress notification skips ahead", async () => {
+  await using balsa = await startBalsa();
+  const flags = await balsa.client.mirror("flags/");
+  const { revision } = await balsa.client.set("other", 1);
+  await flags.waitFor(revision);
+  const tooLate = flags.waitFor(revision + 1, { timeoutMs: 120_000 });
+  await expect(tooLate).rejects.toMatchObject({ code: "no_answer" });
+});
+
+test("a transaction can iterate over a listing", async () => {
+  await using balsa = await startBalsa();
+  await balsa.client.set("a", 1);
+  const keys: string[] = [];
+  await balsa.client.transact(async (tx) => {
+    for await (const { key } of tx.list()) keys.push(key);
+  });
+  expect(keys).toEqual(["a"]);
+});
+
 test("works under fake timers", async () => {
   jest.useFakeTimers();
   try {
