@@ -34,8 +34,16 @@ export type {
   SetOptions,
   WriteOptions,
 } from "./options";
-export type { AddOptions, Job, JobHandler, WorkerOptions } from "./queue/options";
+export type {
+  AddOptions,
+  AddResult,
+  Job,
+  JobHandler,
+  JobOptions,
+  WorkerOptions,
+} from "./queue/options";
 export type { DeadLetter, DeadLetters, Queue, QueueCounts } from "./queue/queue";
+export type { TransactionQueue } from "./queue/transaction-queue";
 export type { QueueWorker } from "./queue/worker";
 export type { Registration } from "./registration";
 export type {

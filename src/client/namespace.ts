@@ -305,7 +305,7 @@ export class Namespace<Stored = StoredValue> {
     calls.checkOptions("transact", options);
     const { signal, timeoutMs } = options;
     const commit = async (txn: Txn) => (await this.sendTxn(txn, { signal, timeoutMs })).succeeded;
-    return transact({ calls, commit, scope }, work, options);
+    return transact({ calls, commit, queueClient: this.shared.queueClient, scope }, work, options);
   }
 
   /**

@@ -41,7 +41,7 @@ export class TransactionState {
   private readonly counts = new Map<string, number>();
   /** The last write of each key, because a transaction can write a key only once. */
   private readonly writes = new Map<string, BufferedWrite>();
-  /** The last unfinished `increment` or `touch` of each key. A failed one stays here. */
+  /** The last unfinished `change` of each key. A failed one stays here. */
   private readonly pending = new Map<string, Promise<unknown>>();
 
   constructor(private readonly reader: RevisionReader) {}
@@ -119,7 +119,7 @@ export class TransactionState {
     });
   }
 
-  /** Waits for the increments and touches that are in progress. Throws if one has failed. */
+  /** Waits for the changes that are in progress. Throws if one has failed. */
   async settle(): Promise<void> {
     await Promise.all(this.pending.values());
   }
@@ -177,7 +177,7 @@ export class TransactionState {
   }
 
   /** Reads a key and passes it to `apply`, after the earlier changes of that key. */
-  private change<Result>(key: string, apply: (item: KeyValue | null) => Result): Promise<Result> {
+  change<Result>(key: string, apply: (item: KeyValue | null) => Result): Promise<Result> {
     this.assertOpen();
     const result = Promise.resolve(this.pending.get(key)).then(async () => {
       const [item = null] = await this.readMany([key]);
@@ -191,8 +191,8 @@ export class TransactionState {
     return result;
   }
 
-  /** `keepTtl` after another write of this run keeps what that write has left. */
-  private buffer(key: string, write: BufferedWrite): void {
+  /** Buffers a write from within `change`. `keepTtl` keeps what an earlier write has left. */
+  buffer(key: string, write: BufferedWrite): void {
     const earlier = this.writes.get(key);
     if (write.kind === "set" && write.keepTtl && earlier !== undefined) {
       const { keepTtl, ttlMs }: TtlOptions = earlier.kind === "delete" ? {} : earlier;

@@ -1,10 +1,15 @@
 /** Transactions as functions: the `tx` that `transact` passes, and the runs of the function. */
+
 import type { Calls } from "./calls";
 import { CONFLICT, type ConflictOptions, retryConflicts } from "./conflicts";
 import { invalidRequestError } from "./error-mapping";
 import type { IncrementOptions, SchemaOption } from "./options";
+import { checkedQueueName } from "./queue/options";
+import { type QueueClient, QueueStore } from "./queue/store";
+import { TransactionQueue } from "./queue/transaction-queue";
 import type { KeyValue } from "./responses";
 import { RevisionReader } from "./revision-reader";
+import type { StandardSchema } from "./schema";
 import type { Scope } from "./scope";
 import { storable } from "./storable";
 import { TransactionState } from "./transaction-state";
@@ -25,6 +30,7 @@ export class Transaction<Stored = StoredValue> {
     private readonly calls: Calls,
     private readonly state: TransactionState,
     private readonly scope: Scope,
+    private readonly queueClient: QueueClient,
   ) {}
 
   /** Returns a key, or null. A key that this transaction has set has 0 as its revisions. */
@@ -104,23 +110,34 @@ export class Transaction<Stored = StoredValue> {
     return state.increment(scope.fullKey(key), options.by ?? 1, options.ttlMs, scope);
   }
 
+  /** Returns a queue whose jobs are added when the transaction commits. */
+  queue<Value = Stored>(name: string, options: SchemaOption<Value> = {}): TransactionQueue<Value> {
+    const { calls, queueClient, scope, state } = this;
+    calls.checkOptions("queue", options);
+    const fullName = checkedQueueName(scope.prefix === "" ? name : scope.fullKey(name));
+    const schema = scope.schemaOf(options) as StandardSchema<Value> | undefined;
+    return new TransactionQueue(new QueueStore(queueClient, fullName), state, schema);
+  }
+
   /** Returns the same transaction for the keys with a prefix, as `client.namespace` does. */
   namespace<Value = Stored>(prefix: string, options: SchemaOption<Value> = {}): Transaction<Value> {
     this.calls.checkOptions("namespace", options);
-    return new Transaction(this.calls, this.state, this.scope.nested(prefix, options));
+    const scope = this.scope.nested(prefix, options);
+    return new Transaction(this.calls, this.state, scope, this.queueClient);
   }
 }
 
 interface TransactionHost {
   readonly calls: Calls;
   readonly scope: Scope;
+  readonly queueClient: QueueClient;
   /** Sends the transaction exactly once, and returns whether its conditions held. */
   commit(txn: Txn): Promise<boolean>;
 }
 
 /** Runs `work` until it commits without a conflict, and returns its result. */
 export function transact<Stored, Result>(
-  { calls, commit, scope }: TransactionHost,
+  { calls, commit, queueClient, scope }: TransactionHost,
   work: (tx: Transaction<Stored>) => Result | Promise<Result>,
   options: ConflictOptions,
 ): Promise<Result> {
@@ -131,7 +148,7 @@ export function transact<Stored, Result>(
     const state = new TransactionState(new RevisionReader(calls, options));
     let result: Result;
     try {
-      result = await work(new Transaction<Stored>(calls, state, scope));
+      result = await work(new Transaction<Stored>(calls, state, scope, queueClient));
       await state.settle();
     } catch (error) {
       if (state.isOutdated) return CONFLICT;

@@ -27,6 +27,48 @@ async function begin(nodes = 1) {
   return { client: balsa.client, queue: balsa.client.queue("q"), events, onEvent, typesOf };
 }
 
+describe("a job that is added in a transaction", () => {
+  test("runs once if the transaction commits, however often that was repeated", async () => {
+    const { client, queue } = await begin(3);
+    const seen: unknown[] = [];
+    await queue.work(({ value }) => seen.push(value));
+    const buy = () =>
+      client.transact(async (tx) => {
+        const order = await tx.increment("orders");
+        await tx.queue("q").add(order);
+        if (order > 4) throw new Error("sold out");
+      });
+    const purchases = Promise.allSettled(Array.from({ length: 6 }, buy));
+    await balsa.advance(5);
+    await balsa.killLeader();
+    await purchases;
+    await balsa.advance(10_000);
+    expect(seen.sort()).toEqual([1, 2, 3, 4]);
+    expect(await client.count("q/jobs/")).toBe(0);
+  });
+
+  test("is added once for an ID, by concurrent calls and by concurrent transactions", async () => {
+    const { client, queue } = await begin();
+    const addTwice = () =>
+      client.transact((tx) =>
+        Promise.all([1, 2].map((value) => tx.queue("q").add(value, { id: "a" }))),
+      );
+    const results = (await Promise.all([addTwice(), addTwice()])).flat();
+    expect(results.filter(({ added }) => added)).toHaveLength(1);
+    expect(await queue.counts()).toEqual({ ...EMPTY, ready: 1 });
+  });
+
+  test("follows the namespace, the schema and the delay, even if it is not awaited", async () => {
+    const { client } = await begin();
+    const shop = client.namespace("shop/", { schema: numbers });
+    const add = (value: unknown) =>
+      shop.transact((tx) => void tx.queue("q").add(value, { delayMs: 1000 }));
+    await add(1);
+    await expect(add("text")).rejects.toMatchObject({ code: "invalid_value" });
+    expect(await shop.queue("q").counts()).toEqual({ ...EMPTY, delayed: 1 });
+  });
+});
+
 describe("a queue", () => {
   test("runs jobs in order and leaves no key behind", async () => {
     const { client, onEvent, queue, typesOf } = await begin();
@@ -304,6 +346,8 @@ test("the examples of docs/queues.md run as documented", async () => {
   await client.queue("squares").add(3, { id: "three" });
   await balsa.advance(80_000);
   await run("dead letters");
+  await run("transactional job");
+  expect(await client.queue("receipts").counts()).toEqual({ ...EMPTY, ready: 1 });
   expect([sent, logged]).toEqual([["ann@example.com"], [{ to: "bob@example.com" }]]);
   expect((await client.get("results/three")).value).toBe(9);
   expect(await client.queue("mail").counts()).toEqual(EMPTY);

@@ -2,6 +2,7 @@
 import type { CallOptions } from "../call";
 import { invalidRequestError } from "../error-mapping";
 import type { EventOptions } from "../events";
+import type { ClientRuntime } from "../runtime";
 import type { Condition } from "../txn";
 
 /** The longest name of a queue and ID of a job. Together they fit in every key of the queue. */
@@ -10,11 +11,19 @@ export const JOB_ID_BYTES_MAX = 256;
 /** The longest delay and backoff: 100 years. */
 export const DELAY_MS_MAX = 100 * 365 * 86_400_000;
 
-export interface AddOptions extends CallOptions {
+export interface JobOptions {
   /** The job does not start before this time has passed, measured by the clients' wall clocks. */
   readonly delayMs?: number | undefined;
   /** The job is not added while the queue has one with this ID. Default: a random ID. */
   readonly id?: string | undefined;
+}
+
+export interface AddOptions extends CallOptions, JobOptions {}
+
+/** `added` is false if the queue already has a job with this ID. */
+export interface AddResult {
+  readonly id: string;
+  readonly added: boolean;
 }
 
 /** Options of a worker. `timeoutMs` and `signal` limit only its start. */
@@ -68,6 +77,17 @@ export function workerSettings(options: WorkerOptions): WorkerSettings {
   };
 }
 
+/** Returns the ID and the delay of a new job, or throws `invalid_request`. */
+export function jobSettings(options: JobOptions, runtime: ClientRuntime) {
+  const delayMs = checkedDelay("delayMs", options.delayMs ?? 0);
+  return { id: checkedId(options.id ?? runtime.drawIdempotencyKey()), delayMs };
+}
+
+export const checkedId = (id: string): string => checkedName("a job's id", id, JOB_ID_BYTES_MAX);
+
+export const checkedQueueName = (name: string): string =>
+  checkedName("a queue's name", name, QUEUE_NAME_BYTES_MAX);
+
 function checkedCount(name: string, count: number): number {
   if (count === Number.POSITIVE_INFINITY || (Number.isInteger(count) && count >= 1)) return count;
   throw invalidRequestError(`${name} must be an integer of at least 1`);
@@ -80,7 +100,7 @@ export function checkedDelay(name: string, delayMs: number): number {
 }
 
 /** Returns a text that becomes part of keys, or throws `invalid_request`. */
-export function checkedName(what: string, text: string, bytesMax: number): string {
+function checkedName(what: string, text: string, bytesMax: number): string {
   const isText = typeof text === "string" && text !== "" && text.isWellFormed();
   if (isText && new TextEncoder().encode(text).length <= bytesMax) return text;
   throw invalidRequestError(`${what} must be a string of 1 to ${bytesMax} bytes of UTF-8`);

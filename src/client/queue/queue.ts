@@ -7,11 +7,11 @@ import { parseValue, storable } from "../storable";
 import type { Storable, StoredValue } from "../values";
 import {
   type AddOptions,
-  checkedDelay,
-  checkedName,
-  JOB_ID_BYTES_MAX,
+  type AddResult,
+  checkedId,
+  checkedQueueName,
   type JobHandler,
-  QUEUE_NAME_BYTES_MAX,
+  jobSettings,
   type WorkerOptions,
 } from "./options";
 import { type Folder, type QueueClient, QueueStore } from "./store";
@@ -53,7 +53,7 @@ export class Queue<Value = StoredValue> {
     readonly name: string,
     private readonly schema: StandardSchema<Value> | undefined,
   ) {
-    this.store = new QueueStore(client, checkedName("a queue's name", name, QUEUE_NAME_BYTES_MAX));
+    this.store = new QueueStore(client, checkedQueueName(name));
     this.deadLetters = new DeadLetters(this.store);
   }
 
@@ -63,15 +63,11 @@ export class Queue<Value = StoredValue> {
    * @example
    * const { id } = await client.queue("mail").add({ to: "ann" }, { delayMs: 60_000 });
    */
-  async add(
-    value: Value & Storable<Value>,
-    options: AddOptions = {},
-  ): Promise<{ readonly id: string; readonly added: boolean }> {
+  async add(value: Value & Storable<Value>, options: AddOptions = {}): Promise<AddResult> {
     const { calls } = this.store.client;
     calls.checkOptions("queue.add", options);
     const { signal, timeoutMs } = options;
-    const delayMs = checkedDelay("delayMs", options.delayMs ?? 0);
-    const id = checkedId(options.id ?? calls.runtime.drawIdempotencyKey());
+    const { delayMs, id } = jobSettings(options, calls.runtime);
     const stored = storable(value);
     if (this.schema) {
       const key = this.store.key("jobs", id);
@@ -186,5 +182,3 @@ export class DeadLetters {
     return this.store.resolveDead(checkedId(id), action, { signal, timeoutMs });
   }
 }
-
-const checkedId = (id: string): string => checkedName("a job's id", id, JOB_ID_BYTES_MAX);

@@ -88,6 +88,17 @@ export class QueueStore {
     return (await this.client.txn({ if: [{ key, exists: false }], then }, options)).succeeded;
   }
 
+  /** Returns the operation that makes a job ready, or delayed. */
+  enqueue(id: string, delayMs: number, state = { attempts: 0 }) {
+    const { client } = this;
+    const atMs = Math.max(0, Math.ceil(client.calls.runtime.wallMs() + delayMs));
+    client.sequence = (client.sequence + 1) % 10 ** SEQUENCE_DIGITS;
+    const position =
+      `${atMs}`.padStart(TIME_DIGITS, "0") + `${client.sequence}`.padStart(SEQUENCE_DIGITS, "0");
+    const key = this.key(delayMs > 0 ? "delayed" : "ready", `${position}/${id}`);
+    return { set: key, value: state };
+  }
+
   /** Returns the first `limit` ready jobs and the first `limit` delayed ones, by position. */
   async readHead(limit: number, options: CallOptions) {
     const folders = ["ready", "delayed"] as const;
@@ -197,16 +208,6 @@ export class QueueStore {
     const error = disposition.error.slice(0, ERROR_LENGTH_MAX).toWellFormed();
     const failedAtMs = Math.floor(this.client.calls.runtime.wallMs());
     return [release, { set: this.key("dead", id), value: { attempts, error, failedAtMs } }];
-  }
-
-  private enqueue(id: string, delayMs: number, state = { attempts: 0 }): Operation {
-    const { client } = this;
-    const atMs = Math.max(0, Math.ceil(client.calls.runtime.wallMs() + delayMs));
-    client.sequence = (client.sequence + 1) % 10 ** SEQUENCE_DIGITS;
-    const position =
-      `${atMs}`.padStart(TIME_DIGITS, "0") + `${client.sequence}`.padStart(SEQUENCE_DIGITS, "0");
-    const key = this.key(delayMs > 0 ? "delayed" : "ready", `${position}/${id}`);
-    return { set: key, value: state };
   }
 
   private claimOf(item: ListedKey): Claim[] {
