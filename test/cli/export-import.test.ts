@@ -108,6 +108,17 @@ test("large values are divided among transactions", async () => {
   });
 });
 
+test("an import that a node refuses reports how far it got", async () => {
+  const cli = new TestCli();
+  const { token } = (await cli.json(["auth", "add", "app", "--write", "k"])).out;
+  await cli.run(["auth", "enable"]);
+  const input = numbered(128) + GOOD;
+  expect(await cli.run(["import"], { environment: { BALSA_TOKEN: token }, input })).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("stopped at line 129, after 128 of 129 keys"),
+  });
+});
+
 test("--dry-run and an empty input write nothing", async () => {
   const cli = new TestCli();
   expect((await cli.run(["import", "--dry-run"], { input: GOOD })).out).toBe(

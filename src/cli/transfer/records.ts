@@ -125,7 +125,7 @@ function readTtlMs({ expires_in_ms: leftMs = null, ttl = null }: Fields): number
     if (leftMs === null) return undefined;
     // A key that was due when it was exported has 0 ms left. It expires right after the import.
     if (typeof leftMs === "number" && leftMs >= 0) return boundedTtlMs(Math.max(1, leftMs));
-    throw new UsageError('"expires_in_ms" must be a number of at least 0');
+    throw new UsageError('"expires_in_ms" must be a number of at least 0, without quotes');
   }
   if (leftMs !== null) throw new UsageError('specify either "ttl" or "expires_in_ms", not both');
   const text = typeof ttl === "string" ? ttl : JSON.stringify(ttl);
