@@ -55,6 +55,8 @@ export class RevisionTimes implements Module {
     const { lastIndex, lastTerm } = host.context.log;
     this.#recovered = { lastIndex, lastTerm };
     this.#useFile((file) => {
+      // A node without a log may be about to join another cluster than the one that left the file.
+      if (lastIndex === 0) file.replace([]);
       this.#spans = file.read();
     });
     this.#revision = Math.max(projection.revision, this.#spans.at(-1)?.last ?? 0);

@@ -59,7 +59,14 @@ test("keeps the records before a damaged one", () => {
   for (const at of [1, 2, 3]) before.apply(at, at * 2000, at * 2000);
   const path = join(folder, REVISION_TIMES_FILE);
   truncateSync(path, statSync(path).size - 3);
-  expect(start().of(1, 2, 3)).toEqual([2000, 4000, null]);
+  expect(start(3).of(1, 2, 3)).toEqual([2000, 4000, null]);
+});
+
+test("discards the times of an earlier cluster in the same directory", () => {
+  start().apply(1, 100, 100);
+  const { apply, of } = start();
+  apply(1, 100, 900_000);
+  expect(of(1)).toEqual([900_000]);
 });
 
 test("has no time for entries from before its first start, or from a snapshot", () => {
@@ -75,7 +82,7 @@ test("bounds its file by making old times less precise", () => {
   const { apply } = start();
   const last = REVISION_SPANS_MAX + 10;
   for (let at = 1; at <= last; at++) apply(at, at * 1000, at * 1000);
-  expect(start().of(1, 2, 3, last)).toEqual([1000, 1000, 3000, last * 1000]);
+  expect(start(last).of(1, 2, 3, last)).toEqual([1000, 1000, 3000, last * 1000]);
   expect(statSync(join(folder, REVISION_TIMES_FILE)).size).toBeLessThan(40 * REVISION_SPANS_MAX);
 });
 

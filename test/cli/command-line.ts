@@ -26,6 +26,8 @@ export interface CliOptions {
   readonly ignoredSettings?: readonly string[];
   /** Simulates the check of whether an endpoint uses TLS. */
   readonly usesTls?: boolean;
+  /** Replaces the wall clock of the command. */
+  readonly wallMs?: () => number;
   /** Called with each chunk of output. */
   readonly onWrite?: (chunk: string) => void;
   /** Called at each pause. The command continues when it resolves. */
@@ -91,7 +93,7 @@ export class TestCli {
         commandLine: () => runOptions.commandLine ?? null,
         ignoredSettings: () => runOptions.ignoredSettings ?? [],
         usesTls: async () => runOptions.usesTls ?? false,
-        wallMs: () => this.network.now,
+        wallMs: runOptions.wallMs ?? (() => this.network.now),
         pause: async (delayMs) => onPause?.(delayMs),
         network: this.network.surroundings,
       }),
