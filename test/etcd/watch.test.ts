@@ -64,7 +64,7 @@ describe("a watch", () => {
     expect(await stream.nextSummary()).toBe("0 at 5: DELETE a m5 was a=1 c2 m3 v2");
   });
 
-  test("sees a counter that restarts before its expiry as a new key, also in a replay", async () => {
+  test("sees a restarted counter as a new key, also in a replay", async () => {
     const node = testNode({ limits: { keyExpiryDelayMsMin: 200 } });
     const [{ send }, world] = [testApi({ node }), testEtcd({ node })];
     const add = (by: number) => transact(send, { then: [{ increment: "n", by, ttl: "10ms" }] });
