@@ -19,6 +19,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from "../model/request";
+import { ALL_KEYS } from "../model/rights";
 import type { KeySpan } from "../model/txn";
 import { indexPlus, type Key, type LogIndex, type Revision } from "../model/types";
 import type { KvProjection } from "../store/kv/kv-projection";
@@ -272,7 +273,7 @@ export class StateReader implements Module {
     const account = access.get(keysFor.account);
     if (account === undefined) return () => false;
     if (keysFor.right === "use") return (key) => mayUseKey(account, owner, key);
-    return account.read.includes("" as Key) ? null : (key) => mayRead(account, { key, end: null });
+    return mayRead(account, ALL_KEYS) ? null : (key) => mayRead(account, { key, end: null });
   }
 
   #describeLease({ deadlineMs, id, owner, ttlMs }: Lease): Omit<LeaseStatus, "keyCount" | "keys"> {

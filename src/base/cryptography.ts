@@ -1,7 +1,8 @@
 /** Randomness, password hashing and signatures: real in production, seeded in the simulator. */
 export interface Cryptography {
   randomBytes(length: number): Uint8Array;
-  hashPassword(password: string): Promise<string>;
+  /** The default is Argon2id. It is also used for a password that is too long for bcrypt. */
+  hashPassword(password: string, scheme?: "argon2id" | "bcrypt"): Promise<string>;
   verifyPassword(password: string, hash: string): Promise<boolean>;
   /** Verifies this process's signatures. The node announces it to its peers. */
   readonly publicKey: string;

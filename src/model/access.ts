@@ -9,12 +9,20 @@ import {
   CLUSTER_RIGHTS,
   type ClusterRight,
   type Owner,
-  type Rights,
+  ROOT_ROLE,
+  type Role,
 } from "./account";
-import { endOfPrefix } from "./key";
-import { isEmptySpan, type KeySpan } from "./txn";
+import { combineRights, covers, type EffectiveRights, intersect } from "./rights";
+import type { KeySpan } from "./txn";
 import type { TxnSummary } from "./txn-summary";
 import { type AccountId, accountId, type Key, type LogIndex, logIndex, NO_ACCOUNT } from "./types";
+
+/** An account with the rights that it has directly or through its roles. */
+export interface Principal extends EffectiveRights, Pick<Account, "id" | "name" | "authMethod"> {
+  readonly stored: Account;
+}
+
+const IMPLICIT_ROOT: Role = { name: ROOT_ROLE, permissions: [], cluster: "none" };
 
 /** An immutable, indexed view of the accounts as of one log entry. */
 export class AccessTable {
@@ -22,6 +30,9 @@ export class AccessTable {
   readonly #byId = new Map<AccountId, Account>();
   readonly #byToken = new Map<string, Account>();
   readonly #byName = new Map<string, Account>();
+  readonly #roles = new Map([[ROOT_ROLE, IMPLICIT_ROOT]]);
+  /** Filled on first use, so that a change does not recompute the rights of idle accounts. */
+  readonly #principals = new Map<AccountId, Principal>();
 
   constructor(
     /** The index of the entry that last changed the accounts, or 0 if none has. */
@@ -29,6 +40,7 @@ export class AccessTable {
     readonly access: Access,
   ) {
     this.isEnabled = access.isEnabled;
+    for (const role of access.roles ?? []) this.#roles.set(role.name, role);
     for (const account of access.accounts) {
       this.#byId.set(account.id, account);
       this.#byName.set(account.name, account);
@@ -36,14 +48,28 @@ export class AccessTable {
     }
   }
 
-  get(id: AccountId): Account | undefined {
-    return this.#byId.get(id);
+  get(id: AccountId): Principal | undefined {
+    return this.#principals.get(id) ?? this.#resolve(this.#byId.get(id));
   }
-  named(name: string): Account | undefined {
-    return this.#byName.get(name);
+  named(name: string): Principal | undefined {
+    const account = this.#byName.get(name);
+    return account && this.get(account.id);
   }
-  withToken(hash: string): Account | undefined {
-    return this.#byToken.get(hash);
+  withToken(hash: string): Principal | undefined {
+    const account = this.#byToken.get(hash);
+    return account && this.get(account.id);
+  }
+  rolesOf({ roles = [] }: Account): Role[] {
+    return roles.flatMap((name) => this.#roles.get(name) ?? []);
+  }
+
+  #resolve(stored: Account | undefined): Principal | undefined {
+    if (stored === undefined) return undefined;
+    const { authMethod, id, name } = stored;
+    const rights = combineRights(stored, this.rolesOf(stored));
+    const principal = { id, name, authMethod, stored, ...rights };
+    this.#principals.set(id, principal);
+    return principal;
   }
 }
 
@@ -61,41 +87,36 @@ export const OPERATOR = accountId(Number.MAX_SAFE_INTEGER);
  */
 export const ANONYMOUS = accountId(Number.MAX_SAFE_INTEGER - 1);
 
-export const isExpired = ({ authMethod }: Account, clock: { wallMs(): number }): boolean =>
+export const isExpired = (
+  { authMethod }: Pick<Account, "authMethod">,
+  clock: { wallMs(): number },
+): boolean =>
   authMethod.kind === "token" &&
   authMethod.expiresMs !== null &&
   authMethod.expiresMs <= clock.wallMs();
 
-export const hasClusterRight = ({ cluster }: Rights, wanted: ClusterRight): boolean =>
+export const hasClusterRight = ({ cluster }: EffectiveRights, wanted: ClusterRight): boolean =>
   CLUSTER_RIGHTS.indexOf(cluster) >= CLUSTER_RIGHTS.indexOf(wanted);
 
-export const mayRead = ({ read }: Rights, span: KeySpan): boolean => covers(read, span);
+export const mayRead = ({ readable }: EffectiveRights, span: KeySpan): boolean =>
+  covers(readable, span);
 
-export const mayWrite = ({ write }: Rights, span: KeySpan): boolean => covers(write, span);
+export const mayWrite = ({ writable }: EffectiveRights, span: KeySpan): boolean =>
+  covers(writable, span);
 
 /** Requires both read and write access, because most writes reveal the previous state. */
-export const mayChange = ({ read, write }: Rights, span: KeySpan): boolean =>
-  covers(write, span) && covers(read, span);
-
-const covers = (prefixes: readonly Key[], { end, key }: KeySpan): boolean =>
-  // An empty span reveals nothing and changes nothing.
-  isEmptySpan({ end, key }) ||
-  prefixes.some((prefix) => {
-    if (!key.startsWith(prefix)) return false;
-    const limit = end === null ? "" : endOfPrefix(prefix);
-    return limit === "" || (end !== "" && end !== null && end <= limit);
-  });
+export const mayChange = ({ readable, writable }: EffectiveRights, span: KeySpan): boolean =>
+  covers(writable, span) && covers(readable, span);
 
 /** Whether two accounts have the same name, or some key is writable by both. */
-export const areRelated = (one: Account, other: Account): boolean =>
-  one.name === other.name ||
-  one.write.some((a) => other.write.some((b) => a.startsWith(b) || b.startsWith(a)));
+export const areRelated = (one: Principal, other: Principal): boolean =>
+  one.name === other.name || intersect(one.writable, other.writable);
 
 /**
  * Whether the lease's owner allows the account to use it. A lease whose owner was removed counts as
  * unowned, so that a replacement account can keep it alive.
  */
-export function mayShareLease(access: AccessTable, account: Account, owner: Owner): boolean {
+export function mayShareLease(access: AccessTable, account: Principal, owner: Owner): boolean {
   const other = owner === null ? undefined : access.named(owner);
   return other === undefined || account.cluster === "administer" || areRelated(account, other);
 }
@@ -106,7 +127,7 @@ export function mayShareLease(access: AccessTable, account: Account, owner: Owne
  */
 export function mayUseLease(
   access: AccessTable,
-  account: Account,
+  account: Principal,
   { keys, owner }: { readonly keys: Iterable<Key>; readonly owner: Owner },
 ): boolean {
   if (!mayShareLease(access, account, owner)) return false;
@@ -119,9 +140,12 @@ export function mayUseLease(
 }
 
 /** Whether the account's rights to this key let it use a lease that the key is attached to. */
-export const mayUseKey = (account: Account, owner: Owner, key: Key): boolean =>
+export const mayUseKey = (account: Principal, owner: Owner, key: Key): boolean =>
   (owner === null ? mayChange : mayWrite)(account, { key, end: null });
 
 /** Checks the keys of all branches, because the choice of a branch reveals something too. */
-export const mayTransact = ({ read, write }: Rights, { reads, writes }: TxnSummary): boolean =>
-  writes.every((span) => covers(write, span)) && reads.every((span) => covers(read, span));
+export const mayTransact = (
+  { readable, writable }: EffectiveRights,
+  { reads, writes }: TxnSummary,
+): boolean =>
+  writes.every((span) => covers(writable, span)) && reads.every((span) => covers(readable, span));

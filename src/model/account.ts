@@ -1,4 +1,6 @@
-/** Accounts and their rights, as stored in the replicated state. */
+/** Accounts, roles and their rights, as stored in the replicated state. */
+import { ACCOUNT_NAME_MAX } from "./limits";
+import type { KeySpan } from "./txn";
 import type { AccountId, Key, LogIndex } from "./types";
 
 /** Rights to the cluster in ascending order. Each includes the previous ones. */
@@ -13,6 +15,30 @@ export interface Rights {
   readonly cluster: ClusterRight;
 }
 
+/** Stored by name. The order is that of etcd's `Permission.Type`. */
+export const KEY_ACCESSES = ["read", "write", "readwrite"] as const;
+
+export type KeyAccess = (typeof KEY_ACCESSES)[number];
+
+/** Access to one key (`end` is null), to a range, or to all keys from `key` on (`end` is ""). */
+export interface Permission extends KeySpan {
+  readonly access: KeyAccess;
+}
+
+/** A named set of rights that accounts share. */
+export interface Role {
+  readonly name: string;
+  /** Sorted by key. No two have the same span. */
+  readonly permissions: readonly Permission[];
+  readonly cluster: ClusterRight;
+}
+
+/** As in etcd, this role grants every right, whatever it lists, and even if it was never added. */
+export const ROOT_ROLE = "root";
+
+/** The smallest key. As in etcd, a permission for all keys starts with it. */
+export const FIRST_KEY = "\0" as Key;
+
 /** The authentication method of an account. Secrets are stored only as hashes. */
 export type AuthMethod =
   | { readonly kind: "token"; readonly hash: string; readonly expiresMs: number | null }
@@ -25,7 +51,20 @@ export interface Account extends Rights {
   readonly id: AccountId;
   readonly name: string;
   readonly authMethod: AuthMethod;
+  /** The sorted names of its roles, whose rights it has in addition to its own. */
+  readonly roles?: readonly string[];
+  /** Whether a client certificate with its name can replace its password, as for etcd's users. */
+  readonly acceptsCertificate?: boolean;
 }
+
+/** `.` and `..` are excluded because URLs normalize them, so they could never be removed. */
+export const NAME_PATTERN = `^(?!\\.{1,2}$)[A-Za-z0-9_.@-]{1,${ACCOUNT_NAME_MAX}}$`;
+export const nameRule = (owner: "an account" | "a role"): string =>
+  `${owner}'s name has 1 to ${ACCOUNT_NAME_MAX} characters: ` +
+  "A to Z, a to z, 0 to 9 and any of _ . @ -, and is neither . nor ..";
+const nameFormat = new RegExp(NAME_PATTERN);
+
+export const isValidName = (name: string): boolean => nameFormat.test(name);
 
 /**
  * The name of the account that granted a lease or first used an idempotency key. It is not an ID,
@@ -38,7 +77,16 @@ export interface Access {
   readonly isEnabled: boolean;
   readonly lastId: AccountId;
   readonly accounts: readonly Account[];
+  /** Sorted by name. */
+  readonly roles?: readonly Role[];
 }
+
+/** Whether the account has a field that requires `ROLE_LEVEL`. */
+export const hasRoleFields = ({ acceptsCertificate = false, roles = [] }: Account): boolean =>
+  acceptsCertificate || roles.length > 0;
+
+export const needsRoleLevel = ({ accounts, roles = [] }: Access): boolean =>
+  roles.length > 0 || accounts.some(hasRoleFields);
 
 /** All accounts, with the index of the entry that last changed them. */
 export interface ReadAccess extends Access {

@@ -18,6 +18,8 @@ export const NAMES_LEVEL = OWNER_LEVEL;
 export const COUNT_LEVEL = OWNER_LEVEL;
 /** It also adds TTLs for keys, and the operations touch and increment. */
 export const TTL_LEVEL = OWNER_LEVEL;
+/** It also adds roles. */
+export const ROLE_LEVEL = OWNER_LEVEL;
 
 /** The highest level that this version can apply. The handshake reports it to other members. */
 export const LEVEL_MAX = OWNER_LEVEL;

@@ -91,9 +91,12 @@ export const LARGE_BYTES_MAX = 32 * 1024 * 1024;
 export const ACCOUNTS_MAX = 1_000;
 /** Maximum number of read prefixes per account, and likewise of write prefixes. */
 export const ACCOUNT_PREFIXES_MAX = 100;
-/** Maximum total size of the prefixes of all accounts, which must fit in one log entry. */
+export const ROLES_MAX = 1_000;
+export const ROLE_PERMISSIONS_MAX = 1_000;
+export const ACCOUNT_ROLES_MAX = 100;
+/** Maximum total size of the rights of all accounts and roles, which must fit in one log entry. */
 export const ACCOUNT_PREFIX_BYTES_MAX = 2 * 1024 * 1024;
-/** Maximum length of an account name, in characters. */
+/** Maximum length of the name of an account or role, in characters. */
 export const ACCOUNT_NAME_MAX = 64;
 export const PASSWORD_LENGTH_MAX = 1_024;
 

@@ -1,11 +1,12 @@
 /** The rules for every kind of request. A kind without a row does not compile. */
 import { hasClusterRight, mayRead, mayTransact } from "./access";
-import type { Rights } from "./account";
+import { needsRoleLevel } from "./account";
 import type { Command, TxnCommand, TxnResult } from "./command";
 import type { Outcome } from "./errors";
 import { textOfKey } from "./key";
-import { BASE_LEVEL, HISTORY_LEVEL, SESSION_LEVEL } from "./levels";
+import { BASE_LEVEL, HISTORY_LEVEL, ROLE_LEVEL, SESSION_LEVEL } from "./levels";
 import type { CommandRequest } from "./request";
+import type { EffectiveRights } from "./rights";
 import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "./service-request";
 import { findSingleWrite, toBaseCondition } from "./single-key";
 import { type KeySpan, spanOfPrefix } from "./txn";
@@ -24,7 +25,7 @@ export interface AuditLine {
 
 export interface RequestRules<Kind extends ServiceKind> {
   /** Whether an account's rights suffice. null if the request needs no account. */
-  readonly right: ((rights: Rights, request: ServiceRequestOf<Kind>) => boolean) | null;
+  readonly right: ((rights: EffectiveRights, request: ServiceRequestOf<Kind>) => boolean) | null;
   /** The command level that the node waits for before it executes the request. */
   readonly level: (request: ServiceRequestOf<Kind>) => number;
   /** For a read, the right is checked again before responding, once this node has caught up. */
@@ -61,14 +62,14 @@ const always = () => true;
 const never = () => false;
 
 const anyAccount = always;
-const canOperate = (rights: Rights) => hasClusterRight(rights, "operate");
-const canAdminister = (rights: Rights) => hasClusterRight(rights, "administer");
+const canOperate = (rights: EffectiveRights) => hasClusterRight(rights, "operate");
+const canAdminister = (rights: EffectiveRights) => hasClusterRight(rights, "administer");
 /** The log and backups contain every value, and the hash can confirm a guess about one. */
-const canReadEverything = (rights: Rights) =>
+const canReadEverything = (rights: EffectiveRights) =>
   canOperate(rights) && mayRead(rights, spanOfPrefix("" as Key));
 /** The number of keys would reveal to a write-only account whether a key that it sets existed. */
-const canReadTotals = (rights: Rights) =>
-  canOperate(rights) || rights.write.every((prefix) => mayRead(rights, spanOfPrefix(prefix)));
+const canReadTotals = (rights: EffectiveRights) =>
+  canOperate(rights) || rights.writable.every((range) => mayRead(rights, range));
 
 const unaudited = () => null;
 const anyLevel = () => BASE_LEVEL;
@@ -88,7 +89,7 @@ const COMMAND = {
  */
 const lockChange = (action: string) => ({
   ...STEPS,
-  right: (rights: Rights, { name }: { name: Key }) =>
+  right: (rights: EffectiveRights, { name }: { name: Key }) =>
     mayRead(rights, spanOfPrefix(`${name}/` as Key)),
   auditRefusal: ({ name }: { name: Key }) => ({ action, of: [auditKey(name)] }),
 });
@@ -235,7 +236,7 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
   access: {
     ...accountChange("replace accounts"),
     ...COMMAND,
-    level: historyLevel,
+    level: ({ command }) => (needsRoleLevel(command.access) ? ROLE_LEVEL : HISTORY_LEVEL),
     isAllowedOnFullDisk: never,
   },
   enableAuth: {

@@ -1,21 +1,41 @@
-/** The real cryptography: Argon2id for passwords and Ed25519 for signatures. */
+/** The real cryptography: Argon2id or bcrypt for passwords, and Ed25519 for signatures. */
 import { createPublicKey, generateKeyPairSync, randomBytes, sign, verify } from "node:crypto";
 import type { Cryptography } from "../base/cryptography";
+import {
+  BCRYPT_PASSWORD_BYTES_MAX,
+  checkImportedHash,
+  isBcrypt,
+  type PasswordScheme,
+} from "../model/password-hash";
 
 /** Source: OWASP's minimum settings for Argon2id. */
 const PASSWORD_HASH = { algorithm: "argon2id", memoryCost: 19_456, timeCost: 2 } as const;
+/** Source: etcd's default for `--bcrypt-cost`. */
+const BCRYPT_HASH = { algorithm: "bcrypt", cost: 10 } as const;
 
 /** Generates a new key pair. */
 export function createCryptography(): Cryptography {
   const { privateKey, publicKey } = generateKeyPairSync("ed25519");
   return {
     randomBytes: (length) => randomBytes(length),
-    hashPassword: (password) => Bun.password.hash(password, PASSWORD_HASH),
-    verifyPassword: (password, hash) => Bun.password.verify(password, hash),
+    hashPassword,
+    verifyPassword,
     publicKey: publicKey.export({ format: "der", type: "spki" }).toString("base64"),
     sign: (text) => sign(null, Buffer.from(text), privateKey).toString("base64url"),
     verify: isSignedBy,
   };
+}
+
+function hashPassword(password: string, scheme?: PasswordScheme): Promise<string> {
+  const isShort = Buffer.byteLength(password) <= BCRYPT_PASSWORD_BYTES_MAX;
+  return Bun.password.hash(password, scheme === "bcrypt" && isShort ? BCRYPT_HASH : PASSWORD_HASH);
+}
+
+async function verifyPassword(password: string, hash: string): Promise<boolean> {
+  if (!isBcrypt(hash)) return Bun.password.verify(password, hash);
+  if (checkImportedHash(hash) !== null) return false;
+  // etcd truncates a long password, whereas Bun would hash it first.
+  return Bun.password.verify(Buffer.from(password).subarray(0, BCRYPT_PASSWORD_BYTES_MAX), hash);
 }
 
 function isSignedBy(publicKey: string, text: string, signature: string): boolean {

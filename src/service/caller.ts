@@ -10,8 +10,8 @@ import type { Clock } from "../actors/clock";
 import type { NodeHandle } from "../actors/node-handle";
 import { toBase64Url } from "../base/bytes";
 import type { Cryptography } from "../base/cryptography";
+import type { Principal } from "../model/access";
 import { ANONYMOUS, isExpired } from "../model/access";
-import type { Account } from "../model/account";
 import {
   forbidden,
   type Outcome,
@@ -81,7 +81,7 @@ export class Caller {
     readonly options: CallOptions,
   ) {}
 
-  get account(): Account | undefined {
+  get account(): Principal | undefined {
     return this.environment.node.access.get(this.accountId);
   }
 
@@ -167,7 +167,7 @@ export class Caller {
   }
 
   /** Like `refusal`, for a right that depends on the state, such as the keys of a lease. */
-  checkPermission(isAllowed: (account: Account) => boolean): RequestError | null {
+  checkPermission(isAllowed: (account: Principal) => boolean): RequestError | null {
     const { clock, node } = this.environment;
     if (!node.access.isEnabled) return null;
     const { account } = this;

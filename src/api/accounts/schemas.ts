@@ -1,18 +1,14 @@
 /** Request and response schemas of the account routes. */
 import { Type } from "@sinclair/typebox";
 import { t } from "elysia";
-import { CLUSTER_RIGHTS } from "../../model/account";
+import { CLUSTER_RIGHTS, NAME_PATTERN, nameRule } from "../../model/account";
 import { ACCOUNT_PREFIXES_MAX, PASSWORD_LENGTH_MAX } from "../../model/limits";
-import {
-  ACCOUNT_NAME_PATTERN,
-  ACCOUNT_NAME_RULE,
-  PASSWORD_RULE,
-} from "../../service/handlers/accounts";
+import { PASSWORD_RULE } from "../../service/handlers/accounts";
 import { named, noExtraProperties, OneOf, OrNull } from "../schemas";
 
 const Name = Type.String({
-  pattern: ACCOUNT_NAME_PATTERN,
-  error: ACCOUNT_NAME_RULE,
+  pattern: NAME_PATTERN,
+  error: nameRule("an account"),
   description: "Letters, digits and any of `_ . @ -`. For a certificate, use its common name.",
   examples: ["worker"],
 });

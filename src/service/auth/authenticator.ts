@@ -2,8 +2,8 @@
 import type { Clock } from "../../actors/clock";
 import type { NodeHandle } from "../../actors/node-handle";
 import type { Cryptography } from "../../base/cryptography";
+import type { Principal } from "../../model/access";
 import { isExpired } from "../../model/access";
-import type { Account } from "../../model/account";
 import { unauthenticated } from "../../model/errors";
 import { ACCOUNTS_MAX } from "../../model/limits";
 import type { Login } from "../../model/service-request";
@@ -195,11 +195,12 @@ export class Authenticator {
     );
   }
 
-  #findAccount({ certificate, token }: Credentials): Account | undefined {
+  #findAccount({ certificate, token }: Credentials): Principal | undefined {
     const { access } = this.#node;
     if (!token) {
       const named = certificate ? access.named(certificate) : undefined;
-      return named?.authMethod.kind === "certificate" ? named : undefined;
+      const accepts = named?.authMethod.kind === "certificate" || named?.stored.acceptsCertificate;
+      return accepts ? named : undefined;
     }
     const id = isSessionToken(token) ? this.#useSession(token) : this.#verified.get(token);
     const known = id === undefined ? undefined : access.get(id);
@@ -209,7 +210,7 @@ export class Authenticator {
     return account;
   }
 
-  #remember(token: string, { id }: Account): void {
+  #remember(token: string, { id }: Principal): void {
     if (this.#verified.size >= VERIFIED_MAX) this.#verified.clear();
     this.#verified.set(token, id);
   }

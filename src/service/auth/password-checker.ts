@@ -9,7 +9,7 @@ import type { Clock } from "../../actors/clock";
 import type { Cryptography } from "../../base/cryptography";
 import { type Deferred, deferred } from "../../base/deferred";
 import { hmacSha256 } from "../../base/sha256";
-import type { Account } from "../../model/account";
+import type { Principal } from "../../model/access";
 import { overloaded } from "../../model/errors";
 import { ACCOUNTS_MAX, PASSWORD_LENGTH_MAX } from "../../model/limits";
 import type { Login } from "../../model/service-request";
@@ -28,7 +28,7 @@ const CACHED_MAX = 2 * ACCOUNTS_MAX;
 
 interface Attempt {
   readonly password: string;
-  readonly account: Account | undefined;
+  readonly account: Principal | undefined;
   /** A fast hash of the name, the account ID and the password. */
   readonly digest: string;
   readonly sinceMs: number;
@@ -54,12 +54,12 @@ export class PasswordChecker {
   }
 
   /** Whether `check` has rejected this login for this account. */
-  isKnownWrong(login: Login, account: Account | undefined): boolean {
+  isKnownWrong(login: Login, account: Principal | undefined): boolean {
     return this.#wrong.has(this.#digest(login, account));
   }
 
   /** `account` is the account with the login's name, if any. Throws `overloaded`. */
-  async check(login: Login, account: Account | undefined): Promise<boolean> {
+  async check(login: Login, account: Principal | undefined): Promise<boolean> {
     const { name, password } = login;
     const digest = this.#digest(login, account);
     if (account !== undefined && this.#correct.get(account.id) === digest) return true;
@@ -99,7 +99,7 @@ export class PasswordChecker {
     return false;
   }
 
-  async #matches({ digest, password }: Attempt, { id, authMethod }: Account): Promise<boolean> {
+  async #matches({ digest, password }: Attempt, { id, authMethod }: Principal): Promise<boolean> {
     const correctDigest = this.#correct.get(id);
     if (correctDigest !== undefined) return correctDigest === digest;
     const isPossible = password !== "" && password.length <= PASSWORD_LENGTH_MAX;
@@ -116,7 +116,7 @@ export class PasswordChecker {
     return (await hashed).isCorrect;
   }
 
-  #digest({ name, password }: Login, account: Account | undefined): string {
+  #digest({ name, password }: Login, account: Principal | undefined): string {
     return hmacSha256(this.#digestKey, `${account?.id}:${name}:${password}`);
   }
 }

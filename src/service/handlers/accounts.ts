@@ -1,16 +1,22 @@
 /** Accounts and their rights. Each change replaces all accounts with one compare-and-swap. */
-import { hasClusterRight, isExpired } from "../../model/access";
-import type { Access, Account, AuthMethod, Rights } from "../../model/account";
+import { AccessTable, isExpired } from "../../model/access";
+import {
+  type Access,
+  type Account,
+  type AuthMethod,
+  isValidName,
+  nameRule,
+  type Rights,
+} from "../../model/account";
 import { asNotApplied, invalidRequest, notFound, RequestError, refused } from "../../model/errors";
 import {
-  ACCOUNT_NAME_MAX,
   ACCOUNT_PREFIX_BYTES_MAX,
   ACCOUNT_PREFIXES_MAX,
   ACCOUNTS_MAX,
   PASSWORD_LENGTH_MAX,
 } from "../../model/limits";
 import type { AccountInfo, NewAccount, NewAuthMethod } from "../../model/service-request";
-import { accountId, type Key, type Revision } from "../../model/types";
+import { accountId, type Key, logIndex, type Revision } from "../../model/types";
 import { hashToken, makeToken } from "../auth/secrets";
 import type { Caller, Handlers } from "../caller";
 import { unwrapResult } from "../rejections";
@@ -36,7 +42,7 @@ export const accountHandlers: Handlers<
 > = {
   signIn: (caller, login) => caller.environment.authenticator.startSession(login),
 
-  ownAccount: async ({ account }) => (account === undefined ? null : toAccountInfo(account)),
+  ownAccount: async ({ account }) => (account === undefined ? null : toAccountInfo(account.stored)),
 
   async accounts(caller, request, timeoutMs) {
     const { accounts, isEnabled } = await caller.execute(request, timeoutMs);
@@ -49,7 +55,7 @@ export const accountHandlers: Handlers<
   enableAuth: (caller, { administrator: name }) =>
     update<{ administrator: NewAccount | null }>(caller, async (access) => {
       if (access.isEnabled) throw refused("access_conflict", "authentication is already on");
-      if (access.accounts.some(isAdministrator)) {
+      if (hasAdministrator(access)) {
         return [{ ...access, isEnabled: true }, { administrator: null }];
       }
       const authMethod = { kind: "token", expiresMs: null } as const;
@@ -126,8 +132,9 @@ async function update<Response>(
   }
 }
 
-function assertAcceptable({ accounts, isEnabled }: Access, before: Access): void {
-  if (isEnabled && !accounts.some(isAdministrator)) {
+function assertAcceptable(access: Access, before: Access): void {
+  const { accounts, isEnabled } = access;
+  if (isEnabled && !hasAdministrator(access)) {
     throw refused("access_conflict", "this change would leave no administrator");
   }
   const actual = totalPrefixBytes(accounts);
@@ -137,12 +144,6 @@ function assertAcceptable({ accounts, isEnabled }: Access, before: Access): void
 }
 
 export const PASSWORD_RULE = `a password has 1 to ${PASSWORD_LENGTH_MAX} characters`;
-/** `.` and `..` are excluded because URLs normalize them, so they could never be removed. */
-export const ACCOUNT_NAME_PATTERN = `^(?!\\.{1,2}$)[A-Za-z0-9_.@-]{1,${ACCOUNT_NAME_MAX}}$`;
-export const ACCOUNT_NAME_RULE =
-  `an account's name has 1 to ${ACCOUNT_NAME_MAX} characters: ` +
-  "A to Z, a to z, 0 to 9 and any of _ . @ -, and is neither . nor ..";
-const nameForm = new RegExp(ACCOUNT_NAME_PATTERN);
 
 async function add(
   caller: Caller,
@@ -152,7 +153,7 @@ async function add(
   const { clock, cryptography } = caller.environment;
   const { name, rights } = requested;
   const { accounts, lastId } = access;
-  if (!nameForm.test(name)) throw invalidRequest(ACCOUNT_NAME_RULE);
+  if (!isValidName(name)) throw invalidRequest(nameRule("an account"));
   if (accounts.some((account) => account.name === name)) {
     throw refused("access_conflict", `account ${name} already exists`);
   }
@@ -227,6 +228,11 @@ const toAccountInfo = ({ cluster, name, authMethod, read, write }: Account): Acc
 });
 
 /** An administrator whose token expires does not count. */
-const isAdministrator = (account: Account): boolean =>
-  hasClusterRight(account, "administer") &&
-  (account.authMethod.kind !== "token" || account.authMethod.expiresMs === null);
+function hasAdministrator(access: Access): boolean {
+  const table = new AccessTable(logIndex(0), access);
+  return access.accounts.some(
+    ({ authMethod, id }) =>
+      table.get(id)?.cluster === "administer" &&
+      (authMethod.kind !== "token" || authMethod.expiresMs === null),
+  );
+}

@@ -9,6 +9,7 @@
 import type { Sliced } from "../../base/sliced";
 import type { StoredCommand } from "../../codec/commands";
 import { fromLongForm } from "../../codec/single-key";
+import type { Principal } from "../../model/access";
 import {
   hasClusterRight,
   mayChange,
@@ -18,7 +19,6 @@ import {
   mayWrite,
   OPERATOR,
 } from "../../model/access";
-import type { Account } from "../../model/account";
 import { OWNER_LEVEL } from "../../model/levels";
 import { spanOfPrefix } from "../../model/txn";
 import { summarize } from "../../model/txn-summary";
@@ -77,7 +77,7 @@ const isInternalCommand = (command: StoredCommand): boolean =>
   command.op === "renew" ||
   (command.op === "revoke" && command.isExpiry);
 
-function* mayUseAll(state: KvState, account: Account, ids: readonly LeaseId[]): Sliced<boolean> {
+function* mayUseAll(state: KvState, account: Principal, ids: readonly LeaseId[]): Sliced<boolean> {
   for (const id of new Set(ids)) {
     const owner = state.leases.get(id)?.owner ?? null;
     if (!mayShareLease(state.access, account, owner)) return false;
@@ -93,7 +93,11 @@ function* mayUseAll(state: KvState, account: Account, ids: readonly LeaseId[]): 
 }
 
 /** Revoking deletes all keys of the lease, including those that other accounts have attached. */
-function* mayRevokeAll(state: KvState, account: Account, ids: readonly LeaseId[]): Sliced<boolean> {
+function* mayRevokeAll(
+  state: KvState,
+  account: Principal,
+  ids: readonly LeaseId[],
+): Sliced<boolean> {
   const mayChangeAll = mayChange(account, spanOfPrefix("" as Key));
   for (const id of ids) {
     if (!mayShareLease(state.access, account, state.leases.get(id)?.owner ?? null)) return false;

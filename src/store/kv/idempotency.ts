@@ -6,8 +6,8 @@
 import type { ByteReader } from "../../codec/byte-reader";
 import type { ByteWriter } from "../../codec/byte-writer";
 import { encodeCommand, type ShortCommand, type StoredCommand } from "../../codec/commands";
+import type { Principal } from "../../model/access";
 import { type AccessTable, areRelated } from "../../model/access";
-import type { Account } from "../../model/account";
 import type { CommandResult } from "../../model/command";
 import { TXN_REFUSALS } from "../../model/txn";
 import { leaseId, logIndex, revision, term } from "../../model/types";
@@ -174,7 +174,7 @@ export function findEarlierUse(
   cachedResults: readonly CachedResult[],
   { fingerprint, isGrant }: { readonly fingerprint: Fingerprint; readonly isGrant: boolean },
   access: AccessTable,
-  account: Account | undefined,
+  account: Principal | undefined,
 ): CachedResult | "mismatch" | null {
   let found: CachedResult | "mismatch" | null = null;
   for (const cached of cachedResults) {

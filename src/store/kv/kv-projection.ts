@@ -7,8 +7,9 @@ import { assert } from "../../base/assert";
 import { andThen, isSliced, runSlice, runToEnd, type Sliced } from "../../base/sliced";
 import type { ShortCommand, ShortSet, StoredCommand } from "../../codec/commands";
 import { decodeEntryAccount, decodeStoredEntryCommand } from "../../codec/entries";
+import type { Principal } from "../../model/access";
 import { AccessTable } from "../../model/access";
-import type { Account, Owner } from "../../model/account";
+import type { Owner } from "../../model/account";
 import { isProvisional } from "../../model/cluster-id";
 import type {
   AccessCommand,
@@ -397,7 +398,7 @@ export class KvProjection {
 
   #applyCommand(command: StoredCommand, entry: LogEntry): Execution {
     const { access, level } = this.state;
-    let account: Account | undefined;
+    let account: Principal | undefined;
     if (access.isEnabled) {
       const id = decodeEntryAccount(entry);
       if (level >= OWNER_LEVEL) account = access.get(id);
@@ -408,20 +409,20 @@ export class KvProjection {
     return this.#executeAs(command, account);
   }
 
-  #executeIf(permission: Sliced<boolean>, command: StoredCommand, account?: Account): Execution {
+  #executeIf(permission: Sliced<boolean>, command: StoredCommand, account?: Principal): Execution {
     return andThen(permission, (isPermitted) =>
       isPermitted ? this.#executeAs(command, account) : this.#refuse("forbidden"),
     );
   }
 
-  #executeAs(command: StoredCommand, account?: Account): Execution {
+  #executeAs(command: StoredCommand, account?: Principal): Execution {
     const key = command.idempotencyKey;
     if (key === null) return this.#execute(command, account?.name ?? null);
     return this.#executeOnce(command, key, account);
   }
 
   /** Executes a command at most once. A retry gets the first result, even a failed condition. */
-  #executeOnce(command: StoredCommand, key: string, account?: Account): Execution {
+  #executeOnce(command: StoredCommand, key: string, account?: Principal): Execution {
     const { access, cachedResults, lastTimeMs: timeMs } = this.state;
     const fingerprint = computeFingerprint(command);
     const request = { fingerprint, isGrant: command.op === "grant" };

@@ -1,6 +1,7 @@
 /** Decides whether a write with a session key is new, a retry, or too late. */
+
+import type { Principal } from "../../model/access";
 import { mayShareLease } from "../../model/access";
-import type { Account } from "../../model/account";
 import type { SessionKey } from "../../model/session";
 import type { CachedResult, Fingerprint } from "./cached-result";
 import { sameFingerprint } from "./idempotency";
@@ -17,7 +18,7 @@ export function findSessionUse(
   { access, sessions }: Pick<KvState, "access" | "sessions">,
   key: SessionKey,
   fingerprint: Fingerprint,
-  account: Account | undefined,
+  account: Principal | undefined,
 ): CachedResult | "mismatch" | "expired" | null {
   const session = sessions.get(key.session);
   if (session === undefined) return "expired";

@@ -1,12 +1,12 @@
 /** Authorization bugs in which a revoked right remains in effect. */
 
 import { decodeEntryAccount, decodeEntryCommand } from "../../../src/codec/entries";
-import { AccessTable, mayTransact, NO_ACCESS } from "../../../src/model/access";
-import type { Account, Rights } from "../../../src/model/account";
+import { AccessTable, mayTransact, NO_ACCESS, type Principal } from "../../../src/model/access";
 import type { Command, CommandResult } from "../../../src/model/command";
 import { HISTORY_LEVEL } from "../../../src/model/levels";
 import type { RangeRequest, TxnRequest } from "../../../src/model/request";
 import { REQUEST_KINDS } from "../../../src/model/request-kinds";
+import type { EffectiveRights } from "../../../src/model/rights";
 import { summarize } from "../../../src/model/txn-summary";
 import { accountId, type LogEntry } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
@@ -99,11 +99,11 @@ const openToAccounts =
 const firstKeyOnly = <Part extends object>(part: Part): Part =>
   "end" in part && part.end === "" ? { ...part, end: null } : part;
 
-type Right<Request> = (rights: Rights, request: Request) => boolean;
+type Right<Request> = (rights: EffectiveRights, request: Request) => boolean;
 
 /** A projection that executes some commands without authorizing them. */
 const sparing =
-  (isSpared: (command: Command, account: Account) => boolean): NonNullable<Mutant["ports"]> =>
+  (isSpared: (command: Command, account: Principal) => boolean): NonNullable<Mutant["ports"]> =>
   (countCall) => ({
     makeProjection: (limits) =>
       new (class extends KvProjection {
