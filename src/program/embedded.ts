@@ -167,6 +167,11 @@ function readConfig(options: ServerOptions): Config {
     throw new TypeError(`startServer has no option ${unknown}; it has ${OPTIONS.join(", ")}`);
   }
   const { api, data, flags = [] } = options;
+  if (!Array.isArray(flags)) throw new TypeError('flags must be an array: ["--flag", "value"]');
+  for (const name of ["log", "onFailure"] as const) {
+    const isValid = options[name] === undefined || typeof options[name] === "function";
+    if (!isValid) throw new TypeError(`${name} must be a function`);
+  }
   const given = [`--data=${data}`, ...(api === undefined ? [] : [`--api=${api}`]), ...flags];
   const fallback = (name: string, value: string) =>
     given.some((arg) => arg.split("=", 1)[0] === name) ? [] : [name, value];

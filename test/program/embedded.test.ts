@@ -43,6 +43,8 @@ test("a failed start reports its cause and releases the directory", async () => 
   }
   await expect(startServer({ data: "" })).rejects.toThrow("needs a data directory");
   await expect(startServer({ data, client: { timeoutMs: -1 } })).rejects.toThrow(RangeError);
+  await expect(startServer({ data, flags: "--id 1" } as never)).rejects.toThrow("an array");
+  await expect(startServer({ data, log: console } as never)).rejects.toThrow("log must be a");
   await using retried = await startServer({ data });
   expect(await retried.client.get("a")).toBeNull();
 });
