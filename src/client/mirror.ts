@@ -51,7 +51,7 @@ export class Mirror<Value = StoredValue> {
   private readonly schema: StandardSchema<Value> | undefined;
   private appliedRevision = 0;
   private confirmedAtMs = 0;
-  private isConnected = false;
+  private isSynced = false;
 
   /** @internal */
   constructor(
@@ -147,8 +147,9 @@ export class Mirror<Value = StoredValue> {
   async waitFor(revision: number, options: CallOptions = {}): Promise<void> {
     this.calls.checkOptions("mirror.waitFor", options);
     if (!Number.isSafeInteger(revision)) throw invalidRequestError("revision must be an integer");
-    if (this.appliedRevision >= revision) return;
     const { signal, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
+    if (!(timeoutMs >= 0)) throw invalidRequestError("timeoutMs must be a number from 0 up");
+    if (this.appliedRevision >= revision) return;
     const reached = new AbortController();
     const check = () => this.appliedRevision >= revision && reached.abort();
     const stop = AbortSignal.any([reached.signal, this.closed.signal, ...(signal ? [signal] : [])]);
@@ -209,8 +210,10 @@ export class Mirror<Value = StoredValue> {
   private async follow(timeoutMs: number | undefined): Promise<void> {
     const { prefix } = this;
     const { signal } = this.closed;
+    let isReconnecting = false;
     const onLost = (message: string) => {
-      this.isConnected = false;
+      this.isSynced = false;
+      isReconnecting = true;
       this.emit({ source: "mirror", type: "retrying", name: prefix, ...failure(Error(message)) });
     };
     const options = { prefix, progress: true, onLost, signal, timeoutMs };
@@ -218,8 +221,12 @@ export class Mirror<Value = StoredValue> {
       const receivedAtMs = this.calls.runtime.nowMs();
       const checked = await this.check(update);
       if (signal.aborted) return;
-      this.confirmedAtMs = receivedAtMs;
-      this.apply(checked, update.revision);
+      // Even a node without a leader opens a watch with a progress notification, so that one does
+      // not prove that the copy is current.
+      const isOpening = isReconnecting && update.events.length === 0;
+      if (isOpening) isReconnecting = false;
+      else this.confirmedAtMs = receivedAtMs;
+      this.apply(checked, update.revision, !isOpening);
     }
   }
 
@@ -243,7 +250,7 @@ export class Mirror<Value = StoredValue> {
     return checked;
   }
 
-  private apply(checked: readonly Checked<Value>[], revision: number): void {
+  private apply(checked: readonly Checked<Value>[], revision: number, isCurrent: boolean): void {
     const changes: MirrorChange<Value>[] = [];
     for (const change of checked) {
       const { key } = change;
@@ -260,8 +267,10 @@ export class Mirror<Value = StoredValue> {
     this.appliedRevision = revision;
     // Callbacks run only now, so that none of them sees part of a revision.
     const mirror = { source: "mirror", name: this.prefix } as const;
-    if (!this.isConnected) this.emit({ ...mirror, type: "synced", message: `at ${revision}` });
-    this.isConnected = true;
+    if (isCurrent && !this.isSynced) {
+      this.isSynced = true;
+      this.emit({ ...mirror, type: "synced", message: `at ${revision}` });
+    }
     for (const change of checked) {
       if ("error" in change) this.emit({ ...mirror, type: "invalid", ...failure(change.error) });
     }

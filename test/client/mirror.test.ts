@@ -81,6 +81,22 @@ test("a mirror ages during an outage, and catches up although history was compac
   expect(types().slice(-2)).toEqual(["retrying", "synced"]);
 });
 
+test("a mirror keeps aging while it reconnects to nodes that have no leader", async () => {
+  balsa = await startBalsa({ nodes: 3 });
+  const types: string[] = [];
+  const mirror = await balsa.client.mirror("m/", { onEvent: ({ type }) => types.push(type) });
+  balsa.isolate(1);
+  balsa.isolate(2);
+  await balsa.advance(40_000);
+  expect(mirror.ageMs).toBeGreaterThan(35_000);
+  expect(types.slice(0, 3)).toEqual(["synced", "retrying", "retrying"]);
+  balsa.heal();
+  await balsa.advance(15_000);
+  expect([mirror.ageMs < 5100, types.at(-1)]).toEqual([true, "synced"]);
+  const invalid = mirror.waitFor(99, { timeoutMs: Number.NaN });
+  await expect(invalid).rejects.toMatchObject({ code: "invalid_request" });
+});
+
 test("a mirror reaches a revision that changed none of its keys", async () => {
   const { client, mirror } = await begin();
   const { revision } = await client.set("other", 2);
