@@ -7,8 +7,12 @@ import { linksIn, readPage } from "./markdown";
 const manifest: { files: string[] } = JSON.parse(readPage("package.json"));
 // npm always includes these three files.
 const patterns = ["README.md", "LICENSE", "package.json", ...manifest.files];
+const matches = (path: string, pattern: string) =>
+  path.startsWith(`${pattern}/`) || new Bun.Glob(pattern).match(path);
+/** The last pattern that matches decides. One that starts with `!` excludes. */
 const isPackaged = (path: string) =>
-  patterns.some((pattern) => path.startsWith(`${pattern}/`) || new Bun.Glob(pattern).match(path));
+  patterns.findLast((pattern) => matches(path, pattern.replace(/^!/, "")))?.startsWith("!") ===
+  false;
 const pages = ["*.md", "bench/*.md", "docs/*.md"]
   .flatMap((pattern) => [...new Bun.Glob(pattern).scanSync(projectRoot)])
   .filter(isPackaged);
