@@ -138,6 +138,7 @@ export class NodeHandle {
       ),
     backup: ({ revision = null }, { timeoutMs }, done) =>
       this.parts.backupSource.open(revision, timeoutMs, done),
+    image: (_, { timeoutMs }, done) => this.parts.backupSource.openImage(timeoutMs, done),
     hash: (_, { timeoutMs }, done) =>
       this.parts.reader.betweenEntries(this.options.clock.nowMs() + timeoutMs, (error) =>
         done(error ?? this.options.projection.contentHash),

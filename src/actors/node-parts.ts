@@ -374,10 +374,10 @@ function stateParts(
 
 function backupParts(
   { backups: schedule, clock, identity, limits, logger, projection }: NodeSettings,
-  { host, view }: ClusterParts,
+  { host, time, view }: ClusterParts,
   { reader }: RequestParts,
 ): BackupParts {
-  const source = new BackupSource({ clock, host, identity, limits, projection, reader });
+  const source = new BackupSource({ clock, host, identity, limits, projection, reader, time });
   const backupScheduler = schedule
     ? new BackupScheduler({ clock, host, logger, projection, schedule, source, view })
     : null;

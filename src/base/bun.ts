@@ -7,7 +7,7 @@ interface BunGlobal {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly hash: { readonly crc32: (bytes: Uint8Array, before?: number) => number };
   readonly CryptoHasher: {
-    new (algorithm: "sha256", key: Uint8Array): Hasher;
+    new (algorithm: "sha256", key?: Uint8Array): Hasher;
     hash(algorithm: "sha256", text: string, encoding: "base64url"): string;
   };
   gc(isSynchronous: boolean): void;
@@ -16,7 +16,8 @@ interface BunGlobal {
 }
 
 interface Hasher {
-  update(text: string): Hasher;
+  update(data: string | Uint8Array): Hasher;
+  digest(): Uint8Array;
   digest(encoding: "base64url"): string;
 }
 

@@ -85,6 +85,12 @@ export const {
   utf8Length,
 }: Conversions = bunBuffer === undefined ? portable : native(bunBuffer);
 
+export function isUtf8(bytes: Uint8Array): boolean {
+  const text = readUtf8(bytes);
+  // Invalid bytes decode to the replacement character, but valid text may contain it too.
+  return !text.includes("\ufffd") || compareBytes(utf8Bytes(text), bytes) === 0;
+}
+
 /** Base64 with the URL-safe alphabet and without padding. */
 export const toBase64Url = (bytes: Uint8Array): string =>
   toBase64(bytes).replace(/=+$/, "").replaceAll("+", "-").replaceAll("/", "_");

@@ -24,3 +24,12 @@ export const { hmacSha256, sha256 }: Hashes =
         sha256: (text) => Hasher.hash("sha256", text, "base64url"),
         hmacSha256: (key, text) => new Hasher("sha256", key).update(text).digest("base64url"),
       };
+
+export interface Sha256Stream {
+  update(bytes: Uint8Array): void;
+  digest(): Uint8Array;
+}
+
+/** Hashes bytes that arrive in chunks. */
+export const createSha256 = (): Sha256Stream =>
+  Hasher === undefined ? nobleSha256.create() : new Hasher("sha256");

@@ -41,7 +41,6 @@ const ERRORS = {
   authNotEnabled: [STATUS.FAILED_PRECONDITION, "authentication is not enabled"],
   managedElsewhere: [STATUS.UNIMPLEMENTED, "accounts are managed by balsa auth"],
   authEnabled: [STATUS.UNAVAILABLE, "authentication was turned on; retry the call"],
-  noSnapshot: [STATUS.UNIMPLEMENTED, "no snapshot in etcd's format; use balsa backup"],
 } as const;
 export type EtcdErrorName = keyof typeof ERRORS;
 

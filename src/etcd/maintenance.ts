@@ -1,4 +1,4 @@
-/** Handlers of etcd's Maintenance service: status, alarms, hashes and leadership transfer. */
+/** Handlers of etcd's Maintenance service: status, alarms, hashes, snapshots and leadership transfer. */
 import { utf8Bytes } from "../base/bytes";
 import { crc32 } from "../base/crc32";
 import { nodeId } from "../model/types";
@@ -8,6 +8,7 @@ import { LOCAL_VIEW } from "./cluster";
 import { etcdError, withErrors } from "./errors";
 import { toEtcdRevision } from "./mapping";
 import type { Draft } from "./protocol/messages";
+import { streamSnapshot } from "./snapshot/snapshot-call";
 
 /**
  * The version that a node reports. kube-apiserver requests watch progress from 3.5.13 on, and
@@ -57,9 +58,7 @@ export const maintenanceHandlers = {
     return { ...(await hash(call)), hash_revision: current };
   },
 
-  "/etcdserverpb.Maintenance/Snapshot": () => {
-    throw etcdError("noSnapshot");
-  },
+  "/etcdserverpb.Maintenance/Snapshot": (_, call) => streamSnapshot(call),
 
   "/etcdserverpb.Maintenance/MoveLeader": async ({ targetID }, call) => {
     await withErrors(call.send({ kind: "transferLeadership", to: nodeId(Number(targetID)) }), {

@@ -6,10 +6,17 @@
 import { type ClusterId, clusterId } from "./types";
 
 const PROVISIONAL_PREFIX = "0".repeat(16);
+/** Marks a state that was imported from etcd, for which `finishRestore` keeps the revision. */
+const IMPORTED_PREFIX = `${"0".repeat(15)}1`;
 
 const getSuffix = (id: ClusterId): string => id.slice(PROVISIONAL_PREFIX.length);
 
-export const isProvisional = (id: ClusterId): boolean => id.startsWith(PROVISIONAL_PREFIX);
+export const isImported = (id: ClusterId): boolean => id.startsWith(IMPORTED_PREFIX);
+
+export const isProvisional = (id: ClusterId): boolean =>
+  id.startsWith(PROVISIONAL_PREFIX) || isImported(id);
+
+export const importedId = (id: ClusterId): ClusterId => clusterId(IMPORTED_PREFIX + getSuffix(id));
 
 export const provisionalId = (id: ClusterId): ClusterId =>
   clusterId(PROVISIONAL_PREFIX + getSuffix(id));

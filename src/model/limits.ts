@@ -55,6 +55,8 @@ export const SHARED_STREAM_BYTES_MAX = 2 * 1024 * 1024;
 /** A shorter TTL is raised to the minimum. The maximum is the same as etcd's. */
 export const LEASE_TTL_MS_MIN = 2_000;
 export const LEASE_TTL_MS_MAX = 9_000_000_000_000;
+/** Maximum number of leases in a cluster. */
+export const LEASES_MAX = 1_000_000;
 /** The range of the TTL of a key. */
 export const KEY_TTL_MS_MIN = 1;
 export const KEY_TTL_MS_MAX = LEASE_TTL_MS_MAX;

@@ -225,6 +225,7 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
   },
   snapshot: { ...WRITE, right: canOperate, audit: unaudited },
   backup: { ...READ, right: canReadEverything },
+  image: { ...READ, right: canReadEverything },
   log: { ...READ, right: canReadEverything },
   hash: { ...READ, right: canReadEverything },
   inspect: { ...READ, right: canReadTotals },

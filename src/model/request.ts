@@ -2,6 +2,7 @@
  * Every request that a node executes, and the response to each. `request-kinds.ts` defines each
  * kind's required permission, cluster level, audit record, retries and behavior on a full disk.
  */
+
 import type { Sequence } from "../base/sequence";
 import type { ReadAccess } from "./account";
 import type { ClusterStatus, Members, MembershipResult } from "./cluster-status";
@@ -19,6 +20,7 @@ import type {
 } from "./command";
 import type { RequestError } from "./errors";
 import type { LeaseKeyFilter, LeaseRange, LeaseStatus } from "./lease";
+import type { PinnedImage } from "./store-image";
 import type { HistoryQuery, KeyChange, RangeQuery } from "./txn";
 import type {
   AccountId,
@@ -182,6 +184,8 @@ export type NodeRequest =
   | { readonly kind: "snapshot" }
   /** Contains everything that was acknowledged before the request, or the keys at `revision`. */
   | { readonly kind: "backup"; readonly revision?: Revision | null }
+  /** Like `backup`, for writing in etcd's format. */
+  | { readonly kind: "image" }
   /** This node's committed entries; null starts at the first one that it retains. */
   | { readonly kind: "log"; readonly from: LogIndex | null; readonly limit: number }
   /** Hash of keys, leases and cached results. Equal on all nodes that applied the same writes. */
@@ -212,6 +216,7 @@ export interface Responses {
   finishUpgrade: UpgradeResult;
   snapshot: SnapshotInfo;
   backup: Backup;
+  image: PinnedImage;
   log: LogPage;
   hash: string;
 }

@@ -8,12 +8,14 @@ import { setImmediate } from "node:timers/promises";
 import type { BackupSchedule } from "../actors/backups/backup-scheduler";
 import type { Logger } from "../actors/logger";
 import type { OnProgress, VerifiedBackup } from "../cli/commands/backup";
+import { isBoltFile } from "../etcd/snapshot/bolt-reader";
+import { EtcdSnapshot } from "../etcd/snapshot/snapshot-reader";
 import { StartupError } from "../model/errors";
 import { BackupBucket, downloadObject } from "../platform/backup-bucket";
 import { BackupDirectory } from "../platform/backup-directory";
 import { backupFile, type DataDirectory } from "../platform/files";
 import { IDENTITY_FILE } from "../store/directory/identity";
-import { rehearseRestore } from "../store/directory/restore";
+import { type RestoreSource, rehearseRestore } from "../store/directory/restore";
 import type { SnapshotSource } from "../store/snapshots/snapshot-loader";
 import { type BackupConfig, readLocation, readS3Access } from "./backup-config";
 import type { Config } from "./config";
@@ -41,20 +43,36 @@ interface DownloadOptions {
   /** Holds the download. */
   readonly folder: string;
   readonly onProgress: OnProgress;
+  readonly warn: Warn;
 }
 
-/** A backup that is readable until it is closed. */
-export interface OpenedBackup extends SnapshotSource, AsyncDisposable {}
+/** Receives what an import from etcd changes or leaves out. */
+type Warn = (message: string) => void;
 
-const openFile = (path: string): OpenedBackup => ({
-  ...backupFile(path),
+/** A backup that is readable until it is closed. */
+export interface OpenedBackup extends RestoreSource, AsyncDisposable {}
+
+function withEtcdFormat(file: SnapshotSource, warn: Warn): RestoreSource {
+  const isEtcdFormat = () => {
+    try {
+      return isBoltFile(file);
+    } catch {
+      // The loader of backups reports why the file cannot be read.
+      return false;
+    }
+  };
+  return { ...file, asImage: () => (isEtcdFormat() ? new EtcdSnapshot(file, warn) : null) };
+}
+
+const openFile = (path: string, warn: Warn): OpenedBackup => ({
+  ...withEtcdFormat(backupFile(path), warn),
   async [Symbol.asyncDispose]() {},
 });
 
 /** Opens a file, or downloads an S3 object. Throws `bad_flag` or `data_unreadable`. */
 async function openBackup(path: string, options: DownloadOptions): Promise<OpenedBackup> {
   const location = readLocation(path);
-  if (typeof location === "string") return openFile(path);
+  if (typeof location === "string") return openFile(path, options.warn);
   const access = readS3Access(options.environment);
   const copy = join(options.folder, `download-${randomUUID()}`);
   const file = await open(copy, "wx+", 0o600);
@@ -75,7 +93,8 @@ async function openBackup(path: string, options: DownloadOptions): Promise<Opene
     const reason = error instanceof Error ? error.message : String(error);
     throw new StartupError("data_unreadable", `${path} cannot be downloaded: ${reason}`);
   }
-  return { ...backupFile(path, file.fd), [Symbol.asyncDispose]: () => file.close() };
+  const source = withEtcdFormat(backupFile(path, file.fd), options.warn);
+  return { ...source, [Symbol.asyncDispose]: () => file.close() };
 }
 
 /** Opens the backup of `--restore`. Later starts download nothing, so they do not depend on S3. */
@@ -85,14 +104,15 @@ export async function openRestore(
   logger: Logger,
 ): Promise<OpenedBackup | null> {
   if (path === null) return null;
-  if (directory.exists(IDENTITY_FILE)) return openFile(path);
+  const warn: Warn = (message) => logger("warn", message);
+  if (directory.exists(IDENTITY_FILE)) return openFile(path, warn);
   let loggedAtMs = performance.now();
   const onProgress: OnProgress = (_, bytes, totalBytes) => {
     if (performance.now() - loggedAtMs < PROGRESS_INTERVAL_MS) return;
     loggedAtMs = performance.now();
     logger("info", "the backup is being downloaded", { bytes, total_bytes: totalBytes });
   };
-  return openBackup(path, { environment: process.env, folder, onProgress });
+  return openBackup(path, { environment: process.env, folder, onProgress, warn });
 }
 
 /** Restores a backup in memory. Throws if a node could not restore it. */
@@ -101,11 +121,13 @@ export async function verifyBackup(
   environment: Environment,
   onProgress: OnProgress,
 ): Promise<VerifiedBackup> {
-  await using backup = await openBackup(path, { environment, folder: tmpdir(), onProgress });
+  const warnings: string[] = [];
+  const warn: Warn = (message) => warnings.push(message);
+  await using backup = await openBackup(path, { environment, folder: tmpdir(), onProgress, warn });
   const bytes = backup.size();
   const steps = rehearseRestore(backup);
   for (let step = steps.next(); ; step = steps.next()) {
-    if (step.done) return { ...step.value, bytes };
+    if (step.done) return { ...step.value, bytes, warnings };
     onProgress("verified", step.value, bytes);
     // Lets Ctrl-C arrive.
     await setImmediate();

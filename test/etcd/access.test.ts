@@ -22,7 +22,6 @@ const OPEN: readonly MethodPath[] = [
   "/etcdserverpb.Lease/LeaseTimeToLive",
   "/etcdserverpb.Maintenance/Alarm",
   "/etcdserverpb.Maintenance/Defragment",
-  "/etcdserverpb.Maintenance/Snapshot",
   "/etcdserverpb.Maintenance/Status",
 ];
 const REQUESTS: Partial<Record<MethodPath, object>> = {

@@ -1,6 +1,7 @@
 /** Opens backups of this node's state, for downloads and for the schedule. */
 import { configurationAt } from "../../machines/raft/context";
 import type { Backup, Done } from "../../model/request";
+import type { PinnedImage } from "../../model/store-image";
 import type { Revision } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
 import type { Identity } from "../../store/ports";
@@ -10,6 +11,7 @@ import {
   type SnapshotOrigin,
 } from "../../store/snapshots/snapshot-format";
 import type { Clock } from "../clock";
+import type { ClusterTime } from "../leases/cluster-time";
 import type { RaftHost } from "../raft-host";
 import { runInSlices } from "../slices";
 import type { StateReader } from "../state-reader";
@@ -21,6 +23,7 @@ export interface BackupSourceOptions {
   readonly limits: { readonly applySliceUnits: number };
   readonly projection: KvProjection;
   readonly reader: Pick<StateReader, "betweenEntries" | "catchUp" | "checkRevision">;
+  readonly time: Pick<ClusterTime, "timeMs">;
 }
 
 export class BackupSource {
@@ -35,16 +38,29 @@ export class BackupSource {
    * acknowledged before the call. Fails with the errors of a read.
    */
   open(at: Revision | null, timeoutMs: number, done: Done<Backup>): void {
-    const { clock, projection, reader } = this.#options;
-    const dueMs = clock.nowMs() + timeoutMs;
-    const respond: Done<null> = (readError) => {
+    const { projection, reader } = this.#options;
+    this.#whenCurrent(timeoutMs, (readError) => {
       const error = readError ?? reader.checkRevision(at);
       if (error !== null) done(error);
       else if (at === null || at === projection.revision) done(this.#openCurrent());
       else this.#openPast(at, done);
-    };
+    });
+  }
+
+  /** Like `open` at the current revision, but leaves the encoding to the caller. */
+  openImage(timeoutMs: number, done: Done<PinnedImage>): void {
+    const { clock, limits, projection, time } = this.#options;
+    this.#whenCurrent(timeoutMs, (error) => {
+      if (error !== null) done(error);
+      else runInSlices(clock, limits.applySliceUnits, projection.openImage(time.timeMs), done);
+    });
+  }
+
+  #whenCurrent(timeoutMs: number, done: Done<null>): void {
+    const { clock, reader } = this.#options;
+    const dueMs = clock.nowMs() + timeoutMs;
     reader.catchUp(timeoutMs, (error) =>
-      error === null ? reader.betweenEntries(dueMs, respond) : done(error),
+      error === null ? reader.betweenEntries(dueMs, done) : done(error),
     );
   }
 

@@ -19,10 +19,13 @@ export type OnProgress = (step: "downloaded" | "verified", bytes: number, total:
 /** What a restorable backup contains. */
 export interface VerifiedBackup {
   readonly bytes: number;
-  readonly clusterId: string;
+  /** Null for a snapshot in etcd's format. */
+  readonly clusterId: string | null;
   readonly revision: number;
   readonly keys: number;
   readonly hasAuthentication: boolean;
+  /** What an import from etcd would change or leave out. */
+  readonly warnings: readonly string[];
 }
 
 /** Restores a file or an `s3://` URL in memory. Throws if that fails. */
@@ -67,13 +70,16 @@ async function verify(context: Context, file: string, verifyBackup: VerifyBackup
     context.signal.throwIfAborted();
     progress(() => `${step} ${formatSize(bytes)} of ${formatSize(total)}`);
   });
-  const { bytes, clusterId, hasAuthentication, keys, revision } = found;
+  const { bytes, clusterId, hasAuthentication, keys, revision, warnings } = found;
   const contents = `${keys} ${keys === 1 ? "key" : "keys"} at revision ${revision}`;
+  const inEtcd = clusterId === null ? ` (${revision + 1} in etcd's API)` : "";
+  const listed = warnings.map((warning) => `warning: ${escapeControls(warning)}\n`).join("");
   const accounts = hasAuthentication ? ", with authentication on" : "";
+  const result = { file, bytes, revision, keys, cluster_id: clusterId };
   return printResult(
     context,
-    { file, bytes, revision, keys, cluster_id: clusterId, authentication: hasAuthentication },
-    () => `${escapeControls(file)} restores ${contents}${accounts}\n`,
+    { ...result, authentication: hasAuthentication, ...(clusterId === null && { warnings }) },
+    () => `${escapeControls(file)} restores ${contents}${inEtcd}${accounts}\n${listed}`,
   );
 }
 

@@ -30,6 +30,7 @@ export const HANDLERS: Handlers = {
   finishUpgrade: passToNode<"finishUpgrade">,
   snapshot: passToNode<"snapshot">,
   backup: passToNode<"backup">,
+  image: passToNode<"image">,
   log: passToNode<"log">,
   hash: passToNode<"hash">,
   inspect: async () => null,

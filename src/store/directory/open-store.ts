@@ -26,7 +26,6 @@ import {
 } from "../ports";
 import { findSnapshots, keepOnly } from "../snapshots/snapshot-file";
 import { SnapshotFiles } from "../snapshots/snapshot-files";
-import type { SnapshotSource } from "../snapshots/snapshot-loader";
 import { type CorruptionMarker, discardCorruptState } from "./corruption-marker";
 import { adviceForError, removeTemporaryFiles } from "./data-files";
 import { HARD_STATE_FILE, HardStateFile } from "./hard-state";
@@ -40,7 +39,7 @@ import {
   writeIdentity,
 } from "./identity";
 import { Reserve, withReserve } from "./reserve";
-import { isAnotherBackup, type Restored, restoreSnapshot } from "./restore";
+import { isAnotherBackup, type Restored, type RestoreSource, restoreSnapshot } from "./restore";
 import { cleanUpSnapshots, type RecoveredState, recoverState } from "./state-recovery";
 
 export interface StoreOptions extends ClaimedIdentity {
@@ -56,7 +55,7 @@ export interface StoreOptions extends ClaimedIdentity {
   /** Stored with the identity on the first start. */
   readonly peerPort?: PeerAddresses;
   /** A backup to restore on the first start. */
-  readonly restoreFrom?: SnapshotSource | null;
+  readonly restoreFrom?: RestoreSource | null;
   /** Keeps a state marked as corrupt, for disaster recovery; see `corruption-marker.ts`. */
   readonly keepsCorruptState?: boolean;
   /** Creates an empty store, at startup and for each received snapshot. */
@@ -249,7 +248,7 @@ function restore(
  * A restart may repeat `--restore` with the original backup, even if that file is gone. Any other
  * backup is rejected, because it would appear to be restored but be ignored.
  */
-function checkBackup(stored: StoredIdentity, backup: SnapshotSource, directory: string): void {
+function checkBackup(stored: StoredIdentity, backup: RestoreSource, directory: string): void {
   if (stored.restoredFrom === null) {
     const message =
       `${directory} already has cluster data: --restore creates a new cluster, so it needs ` +

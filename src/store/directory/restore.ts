@@ -9,23 +9,31 @@
  * All founding members must write the same snapshot, so this step cannot distinguish two restores
  * of one backup. The first leader does that with a `finishRestore` entry, which contains a random
  * cluster ID and a revision derived from its clock. Writes and linearizable reads wait for it.
+ *
+ * A snapshot that etcd wrote is a move and not a recovery, so it keeps its revision and history,
+ * and clients resume where they stopped.
  */
-import { provisionalId } from "../../model/cluster-id";
+import { runToEnd } from "../../base/sliced";
+import { importedId, provisionalId } from "../../model/cluster-id";
 import { StartupError } from "../../model/errors";
+import type { ImageFile } from "../../model/store-image";
 import {
   type ClusterId,
   type Configuration,
+  clusterId,
   indexPlus,
+  initialConfiguration,
   logIndex,
   type Revision,
   revision,
   term,
 } from "../../model/types";
+import { importImage } from "../kv/image-import";
 import { KvProjection } from "../kv/kv-projection";
 import { type FileSystem, SnapshotDamagedError } from "../ports";
 import { snapshotName } from "../snapshots/snapshot-file";
 import { END_BYTES, encodeSnapshot, readEnd } from "../snapshots/snapshot-format";
-import { loadSnapshot, SnapshotLoader, type SnapshotSource } from "../snapshots/snapshot-loader";
+import { SnapshotLoader, type SnapshotSource } from "../snapshots/snapshot-loader";
 import { replaceFile } from "./data-files";
 import { HardStateFile } from "./hard-state";
 
@@ -36,6 +44,7 @@ import { HardStateFile } from "./hard-state";
 export const RESTORE_STEP = 1_000_000_000;
 /** The term of the restored snapshot. The first leader has a higher term. */
 const RESTORED_TERM = term(1);
+const UNKNOWN_CLUSTER = clusterId("0".repeat(32));
 
 /** An upper bound for any cluster's write rate. */
 const REVISIONS_PER_MS = 1000;
@@ -57,8 +66,14 @@ export function restoredRevision(
   return revision(Math.min(Math.max(since(REVISION_EPOCH_MS), byAge), RESTORED_REVISION_MAX));
 }
 
+/** A backup, or a snapshot in etcd's format. */
+export interface RestoreSource extends SnapshotSource {
+  /** Returns null unless the file is in etcd's format. */
+  readonly asImage?: () => ImageFile | null;
+}
+
 export interface RestoreOptions {
-  readonly backup: SnapshotSource;
+  readonly backup: RestoreSource;
   /** Derives the new cluster's ID from the backup's checksum. */
   readonly resolveClusterId: (checksum: number) => ClusterId;
   readonly founders: Configuration;
@@ -79,9 +94,9 @@ export interface Restored {
  */
 export function restoreSnapshot(fileSystem: FileSystem, options: RestoreOptions): Restored {
   const { backup, resolveClusterId, founders, snapshotBlockBytes } = options;
-  const { info, state } = loadBackup(backup);
-  const clusterId = provisionalId(resolveClusterId(info.checksum));
-  rebase(state, clusterId);
+  const loaded = loadBackupNow(backup);
+  const { checksum, state } = loaded;
+  const clusterId = rebase(loaded, resolveClusterId(checksum));
   const configuration = { index: logIndex(0), configuration: founders };
   const view = state.openView();
   const chunks = encodeSnapshot(view, { clusterId, configuration }, snapshotBlockBytes);
@@ -89,53 +104,87 @@ export function restoreSnapshot(fileSystem: FileSystem, options: RestoreOptions)
   const hardState = HardStateFile.open(fileSystem, () => {});
   hardState.writeNow({ hardState: { term: RESTORED_TERM, votedFor: null } });
   hardState.close();
-  return { clusterId, checksum: info.checksum };
+  return { clusterId, checksum };
 }
 
-function rebase(state: KvProjection, clusterId: ClusterId): void {
+/** Moves the state to the start of a new cluster, and returns that cluster's provisional ID. */
+function rebase({ isFromEtcd, state }: LoadedBackup, id: ClusterId): ClusterId {
+  const clusterId = isFromEtcd ? importedId(id) : provisionalId(id);
   state.rebase({
     clusterId,
     index: indexPlus(state.appliedIndex, RESTORE_STEP),
     term: RESTORED_TERM,
-    revision: revision(state.revision + RESTORE_STEP),
+    revision: isFromEtcd ? null : revision(state.revision + RESTORE_STEP),
   });
+  return clusterId;
 }
 
 /**
  * Does the work of a restore, but writes nothing. Yields how many bytes of the backup it has read,
- * and returns what the backup contains. Throws like `SnapshotLoader.step`.
+ * and returns what the backup contains. Throws like `SnapshotLoader.step` or `ImageFile`.
  */
-export function* rehearseRestore(file: SnapshotSource) {
-  const loader = new SnapshotLoader({
-    file,
-    expected: {},
-    makeProjection: () => new KvProjection(),
-  });
-  let loaded = loader.step();
-  for (; loaded === null; loaded = loader.step()) yield loader.readBytes;
-  const { head, state } = loaded;
-  rebase(state, provisionalId(head.clusterId));
-  for (const _ of encodeSnapshot(state.openView(), head)) yield loader.readBytes;
-  const { access, clusterId, keyCount: keys, revision } = head;
-  return { clusterId, revision, keys, hasAuthentication: access.isEnabled };
+export function* rehearseRestore(file: RestoreSource) {
+  const loaded = yield* loadBackup(file);
+  const { access, revision, size: keys } = loaded.state;
+  const clusterId = rebase(loaded, loaded.clusterId ?? UNKNOWN_CLUSTER);
+  const configuration = { index: logIndex(0), configuration: initialConfiguration([]) };
+  const chunks = encodeSnapshot(loaded.state.openView(), { clusterId, configuration });
+  for (const _ of chunks) yield file.size();
+  return { clusterId: loaded.clusterId, revision, keys, hasAuthentication: access.isEnabled };
 }
 
 /** Whether `backup` is a readable backup with a different checksum. */
-export function isAnotherBackup(backup: SnapshotSource, checksum: number): boolean {
-  let tail: Uint8Array;
+export function isAnotherBackup(backup: RestoreSource, checksum: number): boolean {
+  let found: number | undefined;
   try {
-    tail = backup.read(Math.max(0, backup.size() - END_BYTES), END_BYTES);
+    found =
+      backup.asImage?.()?.checksum() ??
+      readEnd(backup.read(Math.max(0, backup.size() - END_BYTES), END_BYTES))?.checksum;
   } catch {
     // The backup was moved or deleted after the restore. It is no longer needed.
     return false;
   }
-  const end = readEnd(tail);
-  return end !== null && end.checksum !== checksum;
+  return found !== undefined && found !== checksum;
 }
 
-function loadBackup(file: SnapshotSource) {
+interface LoadedBackup {
+  readonly state: KvProjection;
+  readonly checksum: number;
+  /** Null in etcd's format. */
+  readonly clusterId: ClusterId | null;
+  /** False for a file in etcd's format that Balsa wrote, which is a backup like any other. */
+  readonly isFromEtcd: boolean;
+}
+
+/** Yields how many bytes it has read. */
+function* loadBackup(file: RestoreSource): Generator<number, LoadedBackup> {
+  const imageFile = file.asImage?.();
+  if (imageFile) return yield* loadImage(imageFile);
+  const makeProjection = () => new KvProjection();
+  const loader = new SnapshotLoader({ file, expected: {}, makeProjection });
+  let loaded = loader.step();
+  for (; loaded === null; loaded = loader.step()) yield loader.readBytes;
+  const { head, state } = loaded;
+  const { checksum } = loader.toSnapshotInfo(head);
+  return { state, checksum, clusterId: head.clusterId, isFromEtcd: false };
+}
+
+function* loadImage(file: ImageFile): Generator<number, LoadedBackup> {
+  function* withProgress<Result>(steps: Generator<unknown, Result>): Generator<number, Result> {
+    for (let step = steps.next(); ; step = steps.next()) {
+      if (step.done) return step.value;
+      yield file.readBytes;
+    }
+  }
+  const image = yield* withProgress(file.open());
+  const state = new KvProjection();
+  state.restore(yield* withProgress(importImage(image, file.warn)));
+  return { state, checksum: file.checksum(), clusterId: null, isFromEtcd: image.timeMs === null };
+}
+
+function loadBackupNow(file: RestoreSource): LoadedBackup {
   try {
-    return loadSnapshot({ file, expected: {}, makeProjection: () => new KvProjection() });
+    return runToEnd(loadBackup(file));
   } catch (error) {
     if (!(error instanceof SnapshotDamagedError)) throw error;
     const advice = "it is not a valid backup; pass another one to --restore";

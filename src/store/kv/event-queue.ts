@@ -40,9 +40,10 @@ export class EventQueue {
     this.#base += CHUNK_EVENTS;
   }
 
-  /** Returns a view of the current events that later changes do not affect. */
-  range(): Iterable<Slot> {
-    return eventsIn([...this.#chunks], this.first - this.#base, this.end - this.#base);
+  /** Returns a view of the events from position `from` on that later changes do not affect. */
+  range(from = this.first): Iterable<Slot> {
+    const [chunks, start, end] = [[...this.#chunks], from - this.#base, this.end - this.#base];
+    return { [Symbol.iterator]: () => eventsIn(chunks, start, end) };
   }
 }
 

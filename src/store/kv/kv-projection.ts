@@ -10,7 +10,7 @@ import { decodeEntryAccount, decodeStoredEntryCommand } from "../../codec/entrie
 import type { Principal } from "../../model/access";
 import { AccessTable } from "../../model/access";
 import type { Owner } from "../../model/account";
-import { isProvisional } from "../../model/cluster-id";
+import { isImported, isProvisional } from "../../model/cluster-id";
 import type {
   AccessCommand,
   CommandResult,
@@ -27,6 +27,7 @@ import { HISTORY_LEVEL, OWNER_LEVEL, SESSION_LEVEL } from "../../model/levels";
 import { LIST_BYTES_MAX } from "../../model/limits";
 import { parseSessionKey, sessionId } from "../../model/session";
 import type { BaseCondition } from "../../model/single-key";
+import type { PinnedImage } from "../../model/store-image";
 import type { HistoryQuery, KeySpan, RangeQuery, Txn, TxnRefusal } from "../../model/txn";
 import {
   type ClusterId,
@@ -52,11 +53,12 @@ import {
   IDEMPOTENCY_LIMITS,
   type IdempotencyLimits,
 } from "./idempotency";
+import { exportImage } from "./image-export";
 import type { ItemFields } from "./item-bytes";
 import { type DueKeysQuery, expireKeys, findDueKeys } from "./key-expiry";
 import type { KeyId } from "./key-index";
 import { KvState } from "./kv-state";
-import { grant, renew, revoke } from "./lease-commands";
+import { grant, renew, renewAll, revoke } from "./lease-commands";
 import type { LeaseTable } from "./leases";
 import {
   classifyKey,
@@ -281,6 +283,11 @@ export class KvProjection {
     return new PastView(this.state, at);
   }
 
+  /** See `exportImage`. */
+  openImage(nowMs: number): Sliced<PinnedImage> {
+    return exportImage(this.state, nowMs);
+  }
+
   /**
    * Applies the next entry. Returns null if it has no command. Throws `MalformedError` for an
    * invalid command, without changing the state. If the entry takes more than `unitsMax` of work,
@@ -366,7 +373,8 @@ export class KvProjection {
   rebase(at: {
     readonly index: LogIndex;
     readonly term: Term;
-    readonly revision: Revision;
+    /** Null keeps the revision and the history. */
+    readonly revision: Revision | null;
     /** A provisional ID, which makes the state wait for `finishRestore`. */
     readonly clusterId?: ClusterId;
   }): void {
@@ -374,11 +382,12 @@ export class KvProjection {
     state.clearCachedResults();
     state.lastIndex = at.index;
     state.lastTerm = at.term;
-    state.currentRevision = at.revision;
+    state.currentRevision = at.revision ?? state.currentRevision;
     if (at.clusterId !== undefined) {
       state.raiseLevel(OWNER_LEVEL);
       state.clusterId = at.clusterId;
     }
+    if (at.revision === null) return;
     // The history lacks the old cluster's writes after the backup, so it must not be served.
     state.beginHistory();
     while (state.hasHistoryToFree) state.freeCompacted(0, true);
@@ -498,13 +507,20 @@ export class KvProjection {
     return { kind: "compacted", compactedRevision, ...this.#decision() };
   }
 
-  /** Takes effect once. Revisions of other restores of the backup then count as compacted. */
-  #finishRestore(command: FinishRestoreCommand): CommandResult {
+  /**
+   * Takes effect once. Revisions of other restores of the backup then count as compacted. A state
+   * from etcd keeps its revision instead. It had no cluster time, so its leases start now.
+   */
+  *#finishRestore(command: FinishRestoreCommand): Sliced<CommandResult> {
     const state = this.state;
     if (!this.isRestoring) return this.#refuse("forbidden");
+    if (state.clusterId !== null && isImported(state.clusterId)) {
+      yield* renewAll(state);
+    } else {
+      state.currentRevision = revision(Math.max(state.currentRevision, command.revision));
+      state.beginHistory();
+    }
     state.clusterId = command.clusterId;
-    state.currentRevision = revision(Math.max(state.currentRevision, command.revision));
-    state.beginHistory();
     return { kind: "compacted", compactedRevision: state.compactedRevision, ...this.#decision() };
   }
 

@@ -4,6 +4,7 @@ import { type Sliced, sortInSlices } from "../../base/sliced";
 import type { Owner } from "../../model/account";
 import type { GrantCommand, RenewCommand, RevokeCommand } from "../../model/command";
 import { OWNER_LEVEL } from "../../model/levels";
+import { LEASES_MAX } from "../../model/limits";
 import { type KeySpan, overlaps } from "../../model/txn";
 import {
   type Key,
@@ -16,9 +17,6 @@ import {
 import { NO_SLOT } from "./item-memory";
 import { NO_KEY } from "./key-index";
 import type { ChangedKeys, KvState } from "./kv-state";
-
-/** Maximum number of leases in a cluster. */
-export const LEASES_MAX = 1_000_000;
 
 /** Returns the ID of the new lease, or the reason for rejecting it. */
 export function grant(
@@ -47,6 +45,14 @@ export function renew(state: KvState, { leases }: RenewCommand): readonly number
     state.setLease({ id, ttlMs, deadlineMs: state.lastTimeMs + ttlMs, owner });
     return ttlMs;
   });
+}
+
+/** Gives every lease its full TTL, from the time of the current entry. */
+export function* renewAll(state: KvState): Sliced<void> {
+  for (const lease of state.leases.all()) {
+    state.setLease({ ...lease, deadlineMs: state.lastTimeMs + lease.ttlMs });
+    yield 1;
+  }
 }
 
 /**

@@ -25,7 +25,7 @@ export function hasPrograms(
   return false;
 }
 
-/** An empty etcd cluster. */
+/** An etcd cluster. */
 export class Etcd {
   readonly ports: readonly number[];
   readonly #folder = mkdtempSync(join(tmpdir(), "balsa-etcd-"));
@@ -35,16 +35,23 @@ export class Etcd {
     this.ports = Array.from({ length: size }, freePort);
   }
 
-  async start(): Promise<void> {
+  /** It starts empty, or from a snapshot. */
+  async start(snapshot?: string): Promise<void> {
     const urlAt = (port: number) => `http://127.0.0.1:${port}`;
     const peers = this.ports.map(() => urlAt(freePort()));
     const cluster = peers.map((peer, at) => `node-${at + 1}=${peer}`).join(",");
     for (const [at, peer] of peers.entries()) {
       const [name, client] = [`node-${at + 1}`, urlAt(this.ports[at] ?? 0)];
-      const flags = [
+      const member = [
         ...["--name", name, "--data-dir", join(this.#folder, name), "--initial-cluster", cluster],
+        ...["--initial-advertise-peer-urls", peer],
+      ];
+      if (snapshot !== undefined)
+        await Bun.$`etcdctl snapshot restore ${snapshot} ${member}`.quiet();
+      const flags = [
+        ...member,
         ...["--listen-client-urls", client, "--advertise-client-urls", client],
-        ...["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer],
+        ...["--listen-peer-urls", peer],
       ];
       this.#members.push(Bun.spawn(["etcd", ...flags], { stdio: ["ignore", "ignore", "ignore"] }));
     }
@@ -63,6 +70,13 @@ export class Etcd {
       return;
     }
     throw new Error("no member of etcd says that it leads");
+  }
+
+  /** Stops the members cleanly, and returns the path of the first one's database. */
+  async shutDown(): Promise<string> {
+    for (const member of this.#members) member.kill("SIGTERM");
+    await Promise.all(this.#members.map((member) => member.exited));
+    return join(this.#folder, "node-1/member/snap/db");
   }
 
   async stop(): Promise<void> {

@@ -1,0 +1,96 @@
+/**
+ * Presents the state as a `StoreImage`. It pins the retained revisions instead of copying keys, and
+ * holds one number for each key that is older than the history.
+ */
+import { type Sliced, sortInSlices } from "../../base/sliced";
+import { HISTORY_LEVEL } from "../../model/levels";
+import type { ImageVersion, PinnedImage } from "../../model/store-image";
+import { type LeaseId, leaseId, NO_LEASE, revision } from "../../model/types";
+import { ChangeReader } from "./change-reader";
+import { NO_DEADLINE } from "./item-bytes";
+import { NO_SLOT, type Slot } from "./item-memory";
+import type { KvState } from "./kv-state";
+import type { Lease } from "./leases";
+
+/** The first ID of the leases that stand in for the TTLs of keys. */
+const FIRST_TTL_LEASE = 0x7ba1_5a00_0000_0000n;
+
+/** Captures the state in its first step. `nowMs` is the cluster time. */
+export function* exportImage(state: KvState, nowMs: number): Sliced<PinnedImage> {
+  const { access, currentRevision, lastTimeMs, level, versions } = state;
+  const hasHistory = level >= HISTORY_LEVEL;
+  const compactedRevision = hasHistory ? state.compactedRevision : currentRevision;
+  const base = hasHistory ? revision(state.eventsFrom - 1) : currentRevision;
+  const pin = versions.pin(base, currentRevision);
+  const events = state.events.range(new ChangeReader(() => state).find(revision(base + 1)));
+  const granted = state.leases.all();
+  const ttlLeases = new TtlLeases(Math.max(nowMs, lastTimeMs));
+  for (const lease of granted) yield ttlLeases.avoid(lease);
+
+  const older: Slot[] = [];
+  for (const run of versions.runs()) {
+    for (const id of run) {
+      const [first, last] = [versions.at(id, base), versions.at(id, currentRevision)];
+      if (first !== NO_SLOT && !versions.open(first).isTombstone) older.push(first);
+      if (last !== NO_SLOT) ttlLeases.resolve(versions.open(last).deadlineMs);
+    }
+    yield run.length;
+  }
+  const sorted = yield* sortInSlices(
+    older,
+    (a, b) => versions.revisionOf(a) - versions.revisionOf(b),
+  );
+  const leases = yield* sortInSlices([...granted, ...ttlLeases.all()], (a, b) =>
+    a.id < b.id ? -1 : 1,
+  );
+
+  const readVersion = (slot: Slot): ImageVersion => {
+    const newer = versions.after(slot);
+    const isCurrent = newer === NO_SLOT || versions.revisionOf(newer) > currentRevision;
+    const item = versions.open(slot);
+    const { createRevision, modRevision, version } = item;
+    const value = item.isTombstone ? null : item.bytes.subarray(item.valueStart, item.valueEnd);
+    const lease = item.lease || (isCurrent ? ttlLeases.resolve(item.deadlineMs) : NO_LEASE);
+    return { key: item.key(), value, createRevision, modRevision, version, lease };
+  };
+  return {
+    revision: currentRevision,
+    compactedRevision,
+    leases,
+    access: access.access,
+    timeMs: lastTimeMs,
+    *versions() {
+      for (const slot of sorted) yield readVersion(slot);
+      for (const slot of events) yield readVersion(slot);
+    },
+    release: pin.release,
+  };
+}
+
+/** An image has no TTLs of keys. Keys that expire in the same second share a lease instead. */
+class TtlLeases {
+  readonly #idsByTtlMs = new Map<number, LeaseId>();
+  readonly #taken = new Set<LeaseId>();
+  #nextId = FIRST_TTL_LEASE;
+
+  constructor(private readonly nowMs: number) {}
+
+  /** Returns its cost in the units of `Sliced`. */
+  avoid({ id }: Lease): number {
+    if (id >= FIRST_TTL_LEASE) this.#taken.add(id);
+    return 1;
+  }
+
+  resolve(deadlineMs: number): LeaseId {
+    if (deadlineMs === NO_DEADLINE) return NO_LEASE;
+    const ttlMs = 1000 * Math.max(1, Math.ceil((deadlineMs - this.nowMs) / 1000));
+    let id = this.#idsByTtlMs.get(ttlMs);
+    while (id === undefined || this.#taken.has(id)) id = leaseId(this.#nextId++);
+    this.#idsByTtlMs.set(ttlMs, id);
+    return id;
+  }
+
+  all() {
+    return Array.from(this.#idsByTtlMs, ([ttlMs, id]) => ({ id, ttlMs }));
+  }
+}

@@ -1,0 +1,191 @@
+/** Moves a real etcd to Balsa and back with snapshots, as docs/etcd.md describes. */
+import { afterAll, expect, test } from "bun:test";
+import { createHash } from "node:crypto";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { EVENT_MS_MAX } from "../../timeouts";
+import { Cluster, timeoutsOf } from "../harness/cluster";
+import { balsa } from "../harness/command";
+import { eventually } from "../harness/deadline";
+import { freePort } from "../harness/ports";
+import { Etcd, hasPrograms } from "./programs";
+
+const isPossible = hasPrograms({ etcd: "etcd-server", etcdctl: "etcd-client" });
+const KEYS = 100_000;
+const TXN_KEYS = 125;
+const COMPACTED = 400;
+/** They need more than 53 bits. */
+const LEASES = ["7587869274423312396", "7587869274423312397", "9223372036854775806"];
+const ROOT = ["--user", "root:secret"];
+const TEST_MS_MAX = 600_000;
+
+const folder = mkdtempSync(join(tmpdir(), "balsa-move-"));
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+async function tryEtcdctl(port: number, ...args: readonly string[]) {
+  const flags = [
+    "--endpoints",
+    `127.0.0.1:${port}`,
+    "--command-timeout=120s",
+    "--dial-timeout=30s",
+  ];
+  const child = Bun.spawn(["etcdctl", ...flags, ...args], { stdout: "pipe", stderr: "pipe" });
+  const [out, err] = await Promise.all([child.stdout.text(), child.stderr.text()]);
+  return { out, err, code: await child.exited };
+}
+
+async function etcdctl(port: number, ...args: readonly string[]): Promise<string> {
+  const { code, err, out } = await tryEtcdctl(port, ...args);
+  if (code !== 0) throw new Error(`etcdctl ${args.join(" ")}: ${err}`);
+  return out;
+}
+
+async function post(port: number, path: string, request: object): Promise<void> {
+  const body = JSON.stringify(request);
+  const response = await fetch(`http://127.0.0.1:${port}/v3/${path}`, { method: "POST", body });
+  if (!response.ok) throw new Error(`${path}: ${await response.text()}`);
+}
+
+const keyOf = (at: number) => btoa(`app/${`${(at * 7919) % KEYS}`.padStart(6, "0")}`);
+
+/** Writes keys, then overwrites and deletes some, with a compaction in between. */
+async function fill(port: number): Promise<void> {
+  for (const ID of LEASES) await post(port, "lease/grant", { ID, TTL: 3600 });
+  const write = async (count: number, toOperation: (at: number) => object) => {
+    for (let first = 0; first < count; first += TXN_KEYS) {
+      const success = Array.from({ length: TXN_KEYS }, (_, at) => toOperation(first + at));
+      await post(port, "kv/txn", { success });
+    }
+  };
+  const put = (at: number, value: string) => ({
+    request_put: { key: keyOf(at), value: btoa(value), lease: LEASES[at % 1000] },
+  });
+  await write(KEYS, (at) => put(at, at % 3 === 0 ? `\xff\0${at}` : `value ${at}`));
+  await post(port, "kv/compaction", { revision: COMPACTED });
+  await write(5000, (at) => put(at * 3, "second"));
+  await write(2000, (at) => ({ request_delete_range: { key: keyOf(at * 2) } }));
+  await write(2000, (at) => put(at * 2, "again"));
+  await post(port, "kv/put", { key: btoa("\0\xfe"), value: btoa("\xfe".repeat(1_200_000)) });
+  await post(port, "kv/put", { key: btoa("empty") });
+  await post(port, "kv/put", { key: btoa("gone") });
+  await post(port, "kv/deleterange", { key: btoa("gone") });
+}
+
+async function addUsers(port: number): Promise<void> {
+  for (const command of [
+    "user add root:secret",
+    "user grant-role root root",
+    "role add reader",
+    "role grant-permission reader read app/000 --prefix",
+    "role grant-permission reader readwrite own",
+    "user add ann:hers",
+    "user grant-role ann reader",
+    "auth enable",
+  ]) {
+    await etcdctl(port, ...command.split(" "));
+  }
+}
+
+async function describeAccess(port: number) {
+  const attempts = [
+    "--user ann:hers get app/000001",
+    "--user ann:hers del own",
+    "--user ann:hers get app/001000",
+    "--user ann:hers del app/000001",
+    "--user ann:wrong get app/000001",
+    "get app/000001",
+  ];
+  const outcomes: string[] = [];
+  for (const attempt of attempts) {
+    const { code, err } = await tryEtcdctl(port, ...attempt.split(" "));
+    outcomes.push(code === 0 ? "allowed" : (/Error: etcdserver: ([a-z ]+)/.exec(err)?.[1] ?? err));
+  }
+  return outcomes;
+}
+
+/** Everything that `etcdctl` shows about keys and leases. Long lists are hashed. */
+async function describeStore(port: number) {
+  const run = (...args: readonly string[]) => etcdctl(port, ...ROOT, ...args);
+  const get = async (revision: number) => {
+    const json = await run("get", "", "--prefix", "-w", "json", `--rev=${revision}`);
+    // Parsing would round the lease IDs.
+    const hash = createHash("sha256").update(json.slice(json.indexOf('"kvs"')));
+    const [current, count] = [/"revision":(\d+)/, /"count":(\d+)/].map((at) => at.exec(json)?.[1]);
+    return { revision: Number(current), count: Number(count), hash: hash.digest("hex") };
+  };
+  const leases: string[][] = [];
+  for (const id of (await run("lease", "list")).match(/^[0-9a-f]{16}$/gm)?.sort() ?? []) {
+    const text = await run("lease", "timetolive", "--keys", id);
+    leases.push([id, ...(text.match(/TTL\(\d+s\)|app\/\d+/g)?.sort() ?? [])]);
+  }
+  const { err } = await tryEtcdctl(port, ...ROOT, "get", "a", `--rev=${COMPACTED - 1}`);
+  return {
+    current: await get(0),
+    earlier: [await get(COMPACTED), await get(850)],
+    isCompacted: err.includes("has been compacted"),
+    leases,
+    access: await describeAccess(port),
+  };
+}
+
+function restoreBalsa(file: string, size: number) {
+  const ports = Array.from({ length: size }, freePort);
+  const flagsOf = (id: number) => ["--etcd", `127.0.0.1:${ports[id - 1]}`];
+  const cluster = new Cluster({ size, flags: ["--restore", file], flagsOf });
+  cluster.start();
+  const isReady = async (port: number) =>
+    (await fetch(`http://127.0.0.1:${port}/readyz`)).ok || null;
+  const ready = Promise.all(
+    ports.map((port) => eventually("Balsa", 4 * EVENT_MS_MAX, () => isReady(port))),
+  );
+  return { cluster, port: ports[0] ?? 0, ready };
+}
+
+test.skipIf(!isPossible)(
+  "etcd moves to Balsa and back with its keys, history, leases and users",
+  async () => {
+    await using cleanup = new AsyncDisposableStack();
+    const [there, back] = [join(folder, "there.db"), join(folder, "back.db")];
+    const [source, target] = [new Etcd(), new Etcd()];
+    const [[from = 0], [to = 0]] = [source.ports, target.ports];
+    for (const etcd of [source, target]) cleanup.defer(() => etcd.stop());
+    await source.start();
+    await fill(from);
+    await addUsers(from);
+    const expected = await describeStore(from);
+    expect(expected).toMatchObject({ current: { count: KEYS + 2 }, isCompacted: true });
+    expect(expected.access.join()).toBe(
+      "allowed,allowed,permission denied,permission denied,authentication failed,user name is empty",
+    );
+    expect(expected.leases.map(({ length }) => length > 50)).toEqual([true, true, true]);
+    await etcdctl(from, ...ROOT, "snapshot", "save", there);
+
+    const verified = await balsa([], ["backup", "verify", await source.shutDown()]);
+    expect(verified.out).toContain(`${KEYS + 2} keys at revision ${expected.current.revision - 1}`);
+    expect(verified.out).toContain("warning: the file has no SHA-256");
+
+    const { cluster, port, ready } = restoreBalsa(there, 3);
+    cleanup.defer(() => cluster.dispose());
+    await ready;
+    expect(await describeStore(port)).toEqual(expected);
+    const timeouts = timeoutsOf(cluster.nodes);
+    await etcdctl(port, ...ROOT, "snapshot", "save", back);
+    expect(timeoutsOf(cluster.nodes)).toBe(timeouts);
+    await cluster.dispose();
+
+    const status = JSON.parse(await etcdctl(to, "snapshot", "status", back, "-w", "json"));
+    expect(status.revision).toBe(expected.current.revision);
+    await target.start(back);
+    expect(await describeStore(to)).toEqual(expected);
+
+    // These make bbolt split, merge and free the pages that Balsa wrote.
+    await etcdctl(to, ...ROOT, "del", "app/", "--prefix");
+    await etcdctl(to, ...ROOT, "compact", "--physical", `${expected.current.revision + 1}`);
+    await etcdctl(to, ...ROOT, "snapshot", "save", there);
+    await etcdctl(to, "snapshot", "status", there);
+    const again = await balsa([], ["backup", "verify", there]);
+    expect(again.out).toContain(`2 keys at revision ${expected.current.revision} `);
+  },
+  TEST_MS_MAX,
+);
