@@ -110,7 +110,7 @@ test("large values are divided among transactions", async () => {
 
 test("an import that a node refuses reports how far it got", async () => {
   const cli = new TestCli();
-  const { token } = (await cli.json(["auth", "add", "app", "--write", "k"])).out;
+  const { token } = (await cli.json(["auth", "add", "app", "--read", "k", "--write", "k"])).out;
   await cli.run(["auth", "enable"]);
   const input = numbered(128) + GOOD;
   expect(await cli.run(["import"], { environment: { BALSA_TOKEN: token }, input })).toMatchObject({

@@ -69,12 +69,7 @@ function Administration() {
         </button>
       }
     >
-      {body?.enabled === false && (
-        <p class="notice">
-          Anyone who can reach a node has all rights. These accounts take effect after{" "}
-          <code>balsa auth enable</code>.
-        </p>
-      )}
+      {body?.enabled === false && <AuthenticationOff />}
       {added.value !== null && (
         <NewToken account={added.value} onDismiss={() => (added.value = null)} />
       )}
@@ -104,6 +99,13 @@ function Administration() {
     </Panel>
   );
 }
+
+const AuthenticationOff = () => (
+  <p class="notice">
+    Anyone who can reach a node has all rights. These accounts take effect after{" "}
+    <code>balsa auth enable</code>.
+  </p>
+);
 
 /** Shows a token, selected for copying. The clipboard API is unavailable without TLS. */
 function NewToken({ account, onDismiss }: { account: MadeAccount; onDismiss: () => void }) {
