@@ -3,9 +3,10 @@
 import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
 import type { Shape } from "./checks";
+import { invalidRequestError } from "./error-mapping";
 import { checkFields } from "./option-checks";
 import { type ApiRequest, jsonRequest } from "./requests";
-import type { Account, MadeAccount } from "./responses";
+import type { Account, MadeAccount, OwnAccess, Permission, Role } from "./responses";
 import {
   isAccount,
   isAccountList,
@@ -13,11 +14,16 @@ import {
   isMadeAccount,
   isOwnAccess,
   isRemovedAccount,
+  isRemovedRole,
+  isRole,
+  isRoleList,
 } from "./responses";
 import type { Rights } from "./results";
 
 export interface NewAccount extends Partial<Rights> {
   readonly name: string;
+  /** The roles whose rights the account has in addition to its own. */
+  readonly roles?: readonly string[] | undefined;
   /** When the token expires, in UTC. */
   readonly expires_at?: string | undefined;
   /** Authenticates the account with a password instead of a token. */
@@ -26,11 +32,17 @@ export interface NewAccount extends Partial<Rights> {
   readonly certificate?: true | undefined;
 }
 
+/** The rights of a role. By default it has none. */
+export interface RoleRights {
+  readonly permissions?: readonly Permission[] | undefined;
+  readonly cluster?: Role["cluster"] | undefined;
+}
+
 const PATH = "/v1/auth";
 const RIGHTS_FIELDS = ["read", "write", "cluster"];
-const ACCOUNT_FIELDS = ["name", ...RIGHTS_FIELDS, "expires_at", "password", "certificate"];
+const ACCOUNT_FIELDS = ["name", ...RIGHTS_FIELDS, "roles", "expires_at", "password", "certificate"];
 
-/** Manages authentication and accounts. Every method can throw a `ClientError`. */
+/** Manages authentication, accounts and roles. Every method can throw a `ClientError`. */
 export class Accounts {
   /** @internal */
   constructor(private readonly calls: Calls) {}
@@ -41,7 +53,7 @@ export class Accounts {
    * @example
    * const { enabled, account } = await client.accounts.own();
    */
-  own(options: CallOptions = {}): Promise<{ enabled: boolean; account: Account | null }> {
+  own(options: CallOptions = {}): Promise<OwnAccess> {
     return this.run(isOwnAccess, { path: PATH, isUntimed: true }, options);
   }
 
@@ -93,7 +105,7 @@ export class Accounts {
   }
 
   /**
-   * Replaces the rights of an account.
+   * Replaces an account's own rights. It keeps its roles.
    *
    * @example
    * await client.accounts.grant("worker", { read: ["jobs/"], write: [], cluster: "none" });
@@ -125,6 +137,65 @@ export class Accounts {
     return this.run(isRemovedAccount, { method: "DELETE", path: accountPath(name) }, options);
   }
 
+  /**
+   * Lists all roles.
+   *
+   * @example
+   * for (const { name } of (await client.accounts.listRoles()).items) console.log(name);
+   */
+  listRoles(options: CallOptions = {}): Promise<{ items: Role[] }> {
+    return this.run(isRoleList, { path: `${PATH}/roles` }, options);
+  }
+
+  /**
+   * Creates a role, or replaces its rights for all accounts that have it.
+   *
+   * @example
+   * await client.accounts.setRole("jobs", { permissions: [{ access: "read", prefix: "jobs/" }] });
+   */
+  async setRole(role: string, rights: RoleRights, options: CallOptions = {}): Promise<Role> {
+    checkFields("the rights object", rights, ["permissions", "cluster"]);
+    return this.run(isRole, { method: "PUT", path: rolePath(PATH, role), json: rights }, options);
+  }
+
+  /**
+   * Deletes a role, and revokes it from all accounts.
+   *
+   * @example
+   * await client.accounts.setRole("interns", {});
+   * await client.accounts.removeRole("interns");
+   */
+  async removeRole(
+    role: string,
+    options: CallOptions = {},
+  ): Promise<{ name: string; removed: boolean }> {
+    return this.run(isRemovedRole, { method: "DELETE", path: rolePath(PATH, role) }, options);
+  }
+
+  /**
+   * Gives an account the rights of a role. The role `root` always exists and has all rights.
+   *
+   * @example
+   * await client.accounts.add({ name: "bob", certificate: true });
+   * await client.accounts.grantRole("bob", "root");
+   */
+  async grantRole(name: string, role: string, options: CallOptions = {}): Promise<Account> {
+    const path = rolePath(accountPath(name), role);
+    return this.run(isAccount, { method: "PUT", path }, options);
+  }
+
+  /**
+   * Takes a role from an account.
+   *
+   * @example
+   * await client.accounts.add({ name: "carol", roles: ["root"] });
+   * await client.accounts.revokeRole("carol", "root");
+   */
+  async revokeRole(name: string, role: string, options: CallOptions = {}): Promise<Account> {
+    const path = rolePath(accountPath(name), role);
+    return this.run(isAccount, { method: "DELETE", path }, options);
+  }
+
   /** Never retries a change whose outcome is unknown, because a token is returned only once. */
   private async run<Data>(
     shape: Shape<Data>,
@@ -140,3 +211,9 @@ export class Accounts {
 }
 
 const accountPath = (name: string): string => `${PATH}/accounts/${encodeURIComponent(name)}`;
+
+/** A URL drops the segments `.` and `..`, so such a request would reach the account instead. */
+function rolePath(parent: string, role: string): string {
+  if (/^\.{0,2}$/.test(role)) throw invalidRequestError(`"${role}" is not the name of a role`);
+  return `${parent}/roles/${encodeURIComponent(role)}`;
+}

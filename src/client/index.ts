@@ -1,5 +1,5 @@
 /** The typed client of a Balsa cluster. */
-export type { Accounts, NewAccount } from "./accounts";
+export type { Accounts, NewAccount, RoleRights } from "./accounts";
 export type { CallOptions } from "./call";
 export { type Client, createClient } from "./client";
 export type { ConflictOptions } from "./conflicts";
@@ -70,7 +70,9 @@ export type {
   NodeStatus,
   OperationAnswer,
   OwnAccess,
+  Permission,
   RemovedAnswer,
+  Role,
   SetAnswer,
   SnapshotAnswer,
   StatusAnswer,

@@ -755,6 +755,8 @@ export interface Account {
   cluster: "none" | "operate" | "administer";
   /** A time in UTC. */
   expires_at: string | null;
+  /** The roles whose rights the account has in addition to its own. */
+  roles?: string[];
 }
 export const isAccount: is.Shape<Account> = is.shape(
   is.object({
@@ -764,6 +766,7 @@ export const isAccount: is.Shape<Account> = is.shape(
     write: is.listOf(is.string),
     cluster: is.string,
     expires_at: is.anyOf(is.string, is.equal(null)),
+    roles: is.optional(is.listOf(is.string)),
   }),
 );
 
@@ -793,6 +796,8 @@ export interface MadeAccount {
   cluster: "none" | "operate" | "administer";
   /** A time in UTC. */
   expires_at: string | null;
+  /** The roles whose rights the account has in addition to its own. */
+  roles?: string[];
   /** Returned only once; null if the account has no token. */
   token: string | null;
 }
@@ -804,6 +809,7 @@ export const isMadeAccount: is.Shape<MadeAccount> = is.shape(
     write: is.listOf(is.string),
     cluster: is.string,
     expires_at: is.anyOf(is.string, is.equal(null)),
+    roles: is.optional(is.listOf(is.string)),
     token: is.anyOf(is.string, is.equal(null)),
   }),
 );
@@ -818,14 +824,60 @@ export const isEnabledAnswer: is.Shape<EnabledAnswer> = is.shape(
   is.object({ enabled: is.boolean, administrator: is.anyOf(isMadeAccount, is.equal(null)) }),
 );
 
+/** Access to one key, to the keys with a prefix, or to a range. */
+export interface Permission {
+  access: "read" | "write" | "readwrite";
+  /** A single key. */
+  key?: string;
+  /** An empty prefix matches all keys. */
+  prefix?: string;
+  /** The first key of a range. */
+  start?: string;
+  /** The exclusive end of the range. Without it, the range has no end. */
+  end?: string;
+  /** Present if these keys are base64-encoded bytes. */
+  key_encoding?: "base64";
+}
+export const isPermission: is.Shape<Permission> = is.shape(
+  is.object({
+    access: is.string,
+    key: is.optional(is.string),
+    prefix: is.optional(is.string),
+    start: is.optional(is.string),
+    end: is.optional(is.string),
+    key_encoding: is.optional(is.string),
+  }),
+);
+
+/** A named set of rights. */
+export interface Role {
+  /** Letters, digits and any of `_ . @ -`. The role `root` has all rights. */
+  name: string;
+  permissions: Permission[];
+  /**
+   * `operate` allows membership changes, snapshots and compaction. `administer` adds
+   * accounts.
+   */
+  cluster: "none" | "operate" | "administer";
+}
+export const isRole: is.Shape<Role> = is.shape(
+  is.object({ name: is.string, permissions: is.listOf(isPermission), cluster: is.string }),
+);
+
 /** Whether authentication is on, and the caller's account. */
 export interface OwnAccess {
   /** Whether authentication is on. */
   enabled: boolean;
   account: Account | null;
+  /** The roles of this account. */
+  roles?: Role[];
 }
 export const isOwnAccess: is.Shape<OwnAccess> = is.shape(
-  is.object({ enabled: is.boolean, account: is.anyOf(isAccount, is.equal(null)) }),
+  is.object({
+    enabled: is.boolean,
+    account: is.anyOf(isAccount, is.equal(null)),
+    roles: is.optional(is.listOf(isRole)),
+  }),
 );
 
 /** The result of removing an account. */
@@ -837,6 +889,22 @@ export interface RemovedAccount {
 export const isRemovedAccount: is.Shape<RemovedAccount> = is.shape(
   is.object({ name: is.string, removed: is.boolean }),
 );
+
+/** The result of removing a role. */
+export interface RemovedRole {
+  /** Letters, digits and any of `_ . @ -`. The role `root` has all rights. */
+  name: string;
+  removed: boolean;
+}
+export const isRemovedRole: is.Shape<RemovedRole> = is.shape(
+  is.object({ name: is.string, removed: is.boolean }),
+);
+
+/** All roles. */
+export interface RoleList {
+  items: Role[];
+}
+export const isRoleList: is.Shape<RoleList> = is.shape(is.object({ items: is.listOf(isRole) }));
 
 /** The definition of a machine. */
 export interface ChartAnswer {

@@ -1,5 +1,6 @@
 /** etcd's errors. Its clients compare both the status code and the exact message. */
 import { GrpcError, STATUS } from "../grpc/calls";
+import { AccessError, type AccessErrorReason } from "../model/access-errors";
 import { RequestError } from "../model/errors";
 
 /** Source: `api/v3rpc/rpctypes/error.go` of etcd-io/etcd. Every text begins with `etcdserver: `. */
@@ -39,7 +40,17 @@ const ERRORS = {
   invalidToken: [STATUS.UNAUTHENTICATED, "invalid auth token"],
   forbidden: [STATUS.PERMISSION_DENIED, "permission denied"],
   authNotEnabled: [STATUS.FAILED_PRECONDITION, "authentication is not enabled"],
-  managedElsewhere: [STATUS.UNIMPLEMENTED, "accounts are managed by balsa auth"],
+  noRole: [STATUS.INVALID_ARGUMENT, "role name is empty"],
+  noPermission: [STATUS.INVALID_ARGUMENT, "permission not given"],
+  invalidAuthChange: [STATUS.INVALID_ARGUMENT, "invalid auth management"],
+  noRootUser: [STATUS.FAILED_PRECONDITION, "root user does not exist"],
+  noRootRole: [STATUS.FAILED_PRECONDITION, "root user does not have root role"],
+  accountExists: [STATUS.FAILED_PRECONDITION, "user name already exists"],
+  accountNotFound: [STATUS.FAILED_PRECONDITION, "user name not found"],
+  roleExists: [STATUS.FAILED_PRECONDITION, "role name already exists"],
+  roleNotFound: [STATUS.FAILED_PRECONDITION, "role name not found"],
+  roleNotGranted: [STATUS.FAILED_PRECONDITION, "role is not granted to the user"],
+  permissionNotGranted: [STATUS.FAILED_PRECONDITION, "permission is not granted to the role"],
   authEnabled: [STATUS.UNAVAILABLE, "authentication was turned on; retry the call"],
 } as const;
 export type EtcdErrorName = keyof typeof ERRORS;
@@ -65,9 +76,21 @@ const ETCD_ERROR_BY_CODE: Partial<Record<RequestError["code"], EtcdErrorName>> =
   too_large: "tooLarge",
 };
 
+const ETCD_ERROR_BY_REASON: Partial<Record<AccessErrorReason, EtcdErrorName>> = {
+  accountExists: "accountExists",
+  accountNotFound: "accountNotFound",
+  roleExists: "roleExists",
+  roleNotFound: "roleNotFound",
+  roleNotGranted: "roleNotGranted",
+  permissionNotGranted: "permissionNotGranted",
+  invalidPermission: "invalidAuthChange",
+  noAdministrator: "invalidAuthChange",
+};
+
 /** gRPC statuses for the errors that have no equivalent in etcd. */
 const STATUS_BY_CODE: Partial<Record<RequestError["code"], number>> = {
   membership_conflict: STATUS.FAILED_PRECONDITION,
+  access_conflict: STATUS.FAILED_PRECONDITION,
   not_enabled: STATUS.UNAVAILABLE,
 };
 
@@ -75,10 +98,12 @@ const STATUS_BY_CODE: Partial<Record<RequestError["code"], number>> = {
  * Translates an error for an etcd client. A write with an unknown outcome must be reported as a
  * timeout, because clients may retry after any other error.
  */
-export function toEtcdError({ code, facts }: RequestError): GrpcError {
+export function toEtcdError(error: RequestError): GrpcError {
+  const { code, facts } = error;
   if (code === "internal") return new GrpcError(STATUS.INTERNAL, "internal error");
   if (facts.outcome === "unknown") return etcdError("timeout");
-  const name = ETCD_ERROR_BY_CODE[code];
+  const name =
+    error instanceof AccessError ? ETCD_ERROR_BY_REASON[error.reason] : ETCD_ERROR_BY_CODE[code];
   if (name !== undefined) return etcdError(name);
   return new GrpcError(
     STATUS_BY_CODE[code] ?? STATUS.INVALID_ARGUMENT,

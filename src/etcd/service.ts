@@ -95,7 +95,9 @@ export function etcdCalls(service: Service, metrics = new CallMetrics()): Calls 
 
 /** Signing in and health checks need no account. Their requests are small and flat. */
 export const isPublicMethod = (path: string): boolean =>
-  path.startsWith("/etcdserverpb.Auth/") || path.startsWith("/grpc.health.v1.Health/");
+  path === "/etcdserverpb.Auth/Authenticate" ||
+  path === "/etcdserverpb.Auth/AuthStatus" ||
+  path.startsWith("/grpc.health.v1.Health/");
 
 /** Refuses an unknown caller before its request is decoded. */
 export function admit(service: Service, path: string, headers: CallHeaders): ReturnType<Admit> {

@@ -97,9 +97,12 @@ const lockChange = (action: string) => ({
 const accountChange = (action: string) => ({
   ...WRITE,
   right: canAdminister,
-  audit: (request: { kind: string; name?: string }, response?: { revision: Revision }) => ({
+  audit: (
+    request: { kind: string; name?: string; role?: string },
+    response?: { revision: Revision },
+  ) => ({
     action,
-    of: request.name === undefined ? [] : [request.name],
+    of: [request.name, request.role].filter((name) => name !== undefined),
     revision: response?.revision,
   }),
 });
@@ -232,6 +235,7 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
 
   // Accounts
   signIn: { ...READ, right: null },
+  authStatus: { ...READ, right: null },
   ownAccount: { ...READ, right: anyAccount },
   accounts: { ...READ, right: canAdminister },
   access: {
@@ -254,6 +258,13 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
   setRights: accountChange("change account"),
   setPassword: accountChange("change account"),
   removeAccount: accountChange("remove account"),
+  addRole: accountChange("add role"),
+  setRole: accountChange("set role"),
+  removeRole: accountChange("remove role"),
+  grantPermission: accountChange("set role"),
+  revokePermission: accountChange("set role"),
+  grantRole: accountChange("grant role"),
+  revokeRole: accountChange("revoke role"),
 };
 
 /** No client can request these commands. They enable the commands that free space. */

@@ -2,12 +2,14 @@
  * Every request that a client can make, and the response to each: those of the node
  * (`request.ts`), and those that the service builds from several of them.
  */
-import type { AuthMethod, Rights } from "./account";
+import type { AuthMethod, Permission, Rights, Role } from "./account";
 import type { MemberStatus } from "./cluster-status";
 import type { CommandResult, TxnResult } from "./command";
 import type { LeaseStatus } from "./lease";
+import type { PasswordScheme } from "./password-hash";
 import type { NodeRequest, ReadContext, Responses } from "./request";
-import type { Key, KeyValue, LeaseId, NodeId, Revision, Value } from "./types";
+import type { KeySpan } from "./txn";
+import type { Key, KeyValue, LeaseId, LogIndex, NodeId, Revision, Value } from "./types";
 import type { Watch, WatchMessage, WatchRequest, WatchSink } from "./watch";
 
 /** A lease that was just granted or renewed. */
@@ -54,17 +56,31 @@ export interface Login {
   readonly password: string;
 }
 
+export type NewPassword =
+  | { readonly password: string; readonly scheme?: PasswordScheme }
+  /** A bcrypt hash, or null for an account that no password can sign in to until it gets one. */
+  | { readonly hash: string | null };
+
 /** The authentication method of a new account. */
 export type NewAuthMethod =
   | { readonly kind: "token"; readonly expiresMs: number | null }
-  | { readonly kind: "password"; readonly password: string }
+  | (NewPassword & { readonly kind: "password" })
   | { readonly kind: "certificate" };
+
+export interface AccountRequest {
+  readonly name: string;
+  readonly rights: Rights;
+  readonly roles?: readonly string[];
+  readonly authMethod: NewAuthMethod;
+  readonly acceptsCertificate?: boolean;
+}
 
 /** An account without its secret. */
 export interface AccountInfo extends Rights {
   readonly name: string;
   readonly kind: AuthMethod["kind"];
   readonly expiresMs: number | null;
+  readonly roles: readonly string[];
 }
 
 export interface NewAccount {
@@ -121,22 +137,28 @@ export type ServiceRequest =
     }
   /** Checks the right to see metrics and diagnostics, which the front end then reads itself. */
   | { readonly kind: "inspect" }
+  | { readonly kind: "authStatus" }
   | { readonly kind: "ownAccount" }
   /** Exchanges a password for a session token. */
   | (Login & { readonly kind: "signIn" })
-  /** Also creates the account `administrator`, unless a permanent administrator exists. */
-  | { readonly kind: "enableAuth"; readonly administrator: string }
+  /** Also creates the account `administrator`, unless it is null or a permanent one exists. */
+  | { readonly kind: "enableAuth"; readonly administrator: string | null }
   | { readonly kind: "disableAuth" }
-  | {
-      readonly kind: "addAccount";
-      readonly name: string;
-      readonly rights: Rights;
-      readonly authMethod: NewAuthMethod;
-    }
+  | (AccountRequest & { readonly kind: "addAccount" })
   | { readonly kind: "setRights"; readonly name: string; readonly rights: Rights }
   /** Also revokes the account's session tokens and closes its streams. */
-  | (Login & { readonly kind: "setPassword" })
-  | { readonly kind: "removeAccount"; readonly name: string };
+  | (NewPassword & { readonly kind: "setPassword"; readonly name: string })
+  | { readonly kind: "removeAccount"; readonly name: string }
+  /** Adds a role without rights. Fails if it exists. */
+  | { readonly kind: "addRole"; readonly name: string }
+  /** Adds a role, or replaces its rights. */
+  | (Role & { readonly kind: "setRole" })
+  | { readonly kind: "removeRole"; readonly name: string }
+  /** Replaces the role's permission for the same span, if it has one. */
+  | { readonly kind: "grantPermission"; readonly name: string; readonly permission: Permission }
+  | { readonly kind: "revokePermission"; readonly name: string; readonly span: KeySpan }
+  | { readonly kind: "grantRole"; readonly name: string; readonly role: string }
+  | { readonly kind: "revokeRole"; readonly name: string; readonly role: string };
 
 type Applied<Kind extends CommandResult["kind"]> = Extract<CommandResult, { kind: Kind }>;
 type Changed<Members = unknown> = Members & { readonly revision: Revision };
@@ -153,7 +175,11 @@ interface OwnResponses {
   renew: readonly GrantedLease[];
   access: Applied<"accessChanged">;
   lease: LeaseStatus & Pick<ReadContext, "release">;
-  accounts: { readonly isEnabled: boolean; readonly accounts: readonly AccountInfo[] };
+  accounts: {
+    readonly isEnabled: boolean;
+    readonly accounts: readonly AccountInfo[];
+    readonly roles: readonly Role[];
+  };
   watch: Watch;
   lock: HeldLock;
   unlock: Revision;
@@ -167,8 +193,10 @@ interface OwnResponses {
   addMember: { readonly member: MemberStatus; readonly isSettled: boolean };
   updateMember: MemberStatus;
   inspect: null;
+  /** `index` is that of the last change of accounts or roles. */
+  authStatus: { readonly isEnabled: boolean; readonly index: LogIndex };
   /** null if the caller has no account and needs none. */
-  ownAccount: AccountInfo | null;
+  ownAccount: (AccountInfo & { readonly heldRoles: readonly Role[] }) | null;
   /** null while authentication is off. */
   signIn: string | null;
   enableAuth: Changed<{ readonly administrator: NewAccount | null }>;
@@ -177,6 +205,13 @@ interface OwnResponses {
   setRights: Changed<{ readonly account: AccountInfo }>;
   setPassword: Changed<{ readonly account: AccountInfo }>;
   removeAccount: Changed;
+  addRole: Changed<{ readonly role: Role }>;
+  setRole: Changed<{ readonly role: Role }>;
+  removeRole: Changed;
+  grantPermission: Changed<{ readonly role: Role }>;
+  revokePermission: Changed<{ readonly role: Role }>;
+  grantRole: Changed<{ readonly account: AccountInfo }>;
+  revokeRole: Changed<{ readonly account: AccountInfo }>;
 }
 
 export type ServiceKind = ServiceRequest["kind"];

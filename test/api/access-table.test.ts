@@ -115,6 +115,17 @@ const TABLE: Readonly<Record<string, Sample>> = {
     body: { password: "new" },
   },
   "DELETE /v1/auth/accounts/:account": { needs: "administer", path: "/v1/auth/accounts/none" },
+  "GET /v1/auth/roles": { needs: "administer" },
+  "PUT /v1/auth/roles/:role": { needs: "administer", path: "/v1/auth/roles/new", body: {} },
+  "DELETE /v1/auth/roles/:role": { needs: "administer", path: "/v1/auth/roles/none" },
+  "PUT /v1/auth/accounts/:account/roles/:role": {
+    needs: "administer",
+    path: "/v1/auth/accounts/none/roles/root",
+  },
+  "DELETE /v1/auth/accounts/:account/roles/:role": {
+    needs: "administer",
+    path: "/v1/auth/accounts/none/roles/root",
+  },
   "POST /v1/auth/enable": { needs: "administer" },
 };
 /** This route comes last, because it turns authentication off. */

@@ -37,6 +37,9 @@ const REQUESTS: Partial<Record<MethodPath, object>> = {
   "/etcdserverpb.Cluster/MemberUpdate": { ID: 1n, peerURLs: ["http://h:1"] },
   "/etcdserverpb.Cluster/MemberPromote": { ID: 2n },
   "/etcdserverpb.Maintenance/MoveLeader": { targetID: 1n },
+  "/etcdserverpb.Auth/UserAdd": { name: "new" },
+  "/etcdserverpb.Auth/RoleAdd": { name: "new" },
+  "/etcdserverpb.Auth/RoleGrantPermission": { perm: app },
   "/etcdserverpb.Watch/Watch": { create_request: app },
   "/v3lockpb.Lock/Lock": lock,
   "/v3lockpb.Lock/Unlock": app,
@@ -94,11 +97,11 @@ async function guarded(users: Readonly<Record<string, Partial<Rights>>>, isUnawa
   return { ...etcd, send, signIn };
 }
 
-test("every method except Auth and Health requires an account and has a rule", async () => {
+test("every method except the public ones requires an account and has a rule", async () => {
   const { send, calls, signIn } = await guarded({ known: {} });
   const known = await signIn("known");
   const all = Object.keys(calls) as MethodPath[];
-  const paths = all.filter((path) => !/^.(etcdserverpb.Auth|grpc.health)/.test(path));
+  const paths = all.filter((path) => !/Authenticate|AuthStatus|grpc.health/.test(path));
   const found: Record<string, string> = {};
   const due: Record<string, string> = {};
   for (const path of paths) {
@@ -109,14 +112,11 @@ test("every method except Auth and Health requires an account and has a rule", a
   expect(found).toEqual(due);
 });
 
-test("reports whether authentication is on, and refers account changes to balsa auth", async () => {
+test("reports whether authentication is on", async () => {
   const AUTH_STATUS = "/etcdserverpb.Auth/AuthStatus";
   expect((await testEtcd().call(AUTH_STATUS, {})).enabled).toBeFalse();
-  const { call, refusal } = await guarded({});
+  const { call } = await guarded({});
   expect((await call(AUTH_STATUS, {})).enabled).toBeTrue();
-  const elsewhere = "12 etcdserver: accounts are managed by balsa auth";
-  expect(await refusal("/etcdserverpb.Auth/UserAdd", {})).toBe(elsewhere);
-  expect(await refusal("/etcdserverpb.Auth/AuthDisable", {})).toBe(elsewhere);
 });
 
 test("cancels an idle watch when its account is removed", async () => {

@@ -1,15 +1,16 @@
 /** Routes for authentication, accounts and their rights. */
 import { Elysia } from "elysia";
 import { invalidRequest } from "../../model/errors";
-import type { AccountInfo, NewAccount, NewAuthMethod } from "../../model/service-request";
+import type { NewAccount, NewAuthMethod } from "../../model/service-request";
 import type { Service } from "../../service/service";
 import { prefixFromText } from "../../service/validation";
 import { readJsonBody, readOptionalJsonBody } from "../http/bodies";
 import type { Replies } from "../http/replies";
 import { callOptions, requestState } from "../http/requests";
-import { displayKey } from "../keys/json";
 import { NoQuery, TimeoutQuery } from "../request-schemas";
 import { anyProblems, changeProblems, Problem, responseJson } from "../schemas";
+import { accountFields, roleFields } from "./json";
+import { roleRoutes } from "./role-routes";
 import {
   AccountAnswer,
   AccountBody,
@@ -36,6 +37,7 @@ export const accessRoutes = (service: Service, replies: Replies) =>
         const fields = {
           enabled: service.node.access.isEnabled,
           account: own && accountFields(own),
+          roles: own?.heldRoles.map(roleFields) ?? [],
         };
         return replies.json(responseJson(OwnAccessAnswer, fields));
       },
@@ -83,7 +85,8 @@ export const accessRoutes = (service: Service, replies: Replies) =>
       },
     )
     .use(accountRoutes(service, replies))
-    .use(passwordRoutes(service, replies));
+    .use(passwordRoutes(service, replies))
+    .use(roleRoutes(service, replies));
 
 const accountRoutes = (service: Service, replies: Replies) =>
   new Elysia({ normalize: false })
@@ -104,12 +107,13 @@ const accountRoutes = (service: Service, replies: Replies) =>
     .post(
       "/v1/auth/accounts",
       async ({ body, credentials, query }) => {
-        const { cluster = "none", name, read = [], write = [] } = body;
+        const { cluster = "none", name, read = [], roles = [], write = [] } = body;
         const rights = readRights({ cluster, read, write });
         const request = {
           kind: "addAccount",
           name,
           rights,
+          roles,
           authMethod: readAuthMethod(body),
         } as const;
         const created = await service.call(credentials, request, callOptions(query));
@@ -119,7 +123,7 @@ const accountRoutes = (service: Service, replies: Replies) =>
         parse: ({ request }) => readJsonBody(request, service.clock),
         body: AccountBody,
         query: TimeoutQuery,
-        response: { 200: NewAccountAnswer, ...changeProblems, 413: Problem },
+        response: { 200: NewAccountAnswer, 404: Problem, ...changeProblems, 413: Problem },
         detail: { summary: "Add an account", tags },
       },
     )
@@ -198,14 +202,5 @@ function readAuthMethod(body: typeof AccountBody.static): NewAuthMethod {
   if (Number.isNaN(expiresMs)) throw invalidRequest("body: expires_at is not a valid time");
   return { kind: "token", expiresMs };
 }
-
-const accountFields = ({ cluster, expiresMs, kind, name, read, write }: AccountInfo) => ({
-  name,
-  proof: kind,
-  read: read.map(displayKey),
-  write: write.map(displayKey),
-  cluster,
-  expiresAt: expiresMs === null ? null : new Date(expiresMs).toISOString(),
-});
 
 const newAccountFields = ({ account, token }: NewAccount) => ({ ...accountFields(account), token });

@@ -1,8 +1,13 @@
 /** Request and response schemas of the account routes. */
 import { Type } from "@sinclair/typebox";
 import { t } from "elysia";
-import { CLUSTER_RIGHTS, NAME_PATTERN, nameRule } from "../../model/account";
-import { ACCOUNT_PREFIXES_MAX, PASSWORD_LENGTH_MAX } from "../../model/limits";
+import { CLUSTER_RIGHTS, KEY_ACCESSES, NAME_PATTERN, nameRule } from "../../model/account";
+import {
+  ACCOUNT_PREFIXES_MAX,
+  ACCOUNT_ROLES_MAX,
+  PASSWORD_LENGTH_MAX,
+  ROLE_PERMISSIONS_MAX,
+} from "../../model/limits";
 import { PASSWORD_RULE } from "../../service/handlers/accounts";
 import { named, noExtraProperties, OneOf, OrNull } from "../schemas";
 
@@ -12,6 +17,18 @@ const Name = Type.String({
   description: "Letters, digits and any of `_ . @ -`. For a certificate, use its common name.",
   examples: ["worker"],
 });
+const RoleName = Type.String({
+  pattern: NAME_PATTERN,
+  error: nameRule("a role"),
+  description: "Letters, digits and any of `_ . @ -`. The role `root` has all rights.",
+  examples: ["jobs"],
+});
+const RoleNames = Type.Optional(
+  Type.Array(RoleName, {
+    maxItems: ACCOUNT_ROLES_MAX,
+    description: "The roles whose rights the account has in addition to its own.",
+  }),
+);
 const prefixes = (verb: string) =>
   Type.Array(Type.String(), {
     maxItems: ACCOUNT_PREFIXES_MAX,
@@ -53,6 +70,7 @@ export const AccountBody = Type.Object(
   {
     name: Name,
     ...Type.Partial(Type.Object(rights)).properties,
+    roles: RoleNames,
     expires_at: Type.Optional(ExpiresAt),
     password: Type.Optional(Password),
     certificate: Type.Optional(Type.Literal(true)),
@@ -64,11 +82,47 @@ export const AccountBody = Type.Object(
   },
 );
 
+const optionalText = (description: string) => Type.Optional(Type.String({ description }));
+export const PermissionFields = named(
+  "Permission",
+  "Access to one key, to the keys with a prefix, or to a range.",
+  {
+    access: OneOf(KEY_ACCESSES),
+    key: optionalText("A single key."),
+    prefix: optionalText("An empty prefix matches all keys."),
+    start: optionalText("The first key of a range."),
+    end: optionalText("The exclusive end of the range. Without it, the range has no end."),
+    key_encoding: Type.Optional(
+      Type.Literal("base64", { description: "Present if these keys are base64-encoded bytes." }),
+    ),
+  },
+);
+const roleRights = {
+  permissions: Type.Array(PermissionFields, { maxItems: ROLE_PERMISSIONS_MAX }),
+  cluster: rights.cluster,
+};
+export const RoleParams = t.Object({ role: RoleName });
+export const AccountRoleParams = t.Object({ account: Name, role: RoleName });
+export const RoleBody = Type.Object(
+  { permissions: Type.Optional(roleRights.permissions), cluster: Type.Optional(rights.cluster) },
+  { ...noExtraProperties, examples: [{ permissions: [{ access: "readwrite", prefix: "jobs/" }] }] },
+);
+export const RoleAnswer = named("Role", "A named set of rights.", {
+  name: RoleName,
+  ...roleRights,
+});
+export const RolesAnswer = named("RoleList", "All roles.", { items: Type.Array(RoleAnswer) });
+export const RemovedRoleAnswer = named("RemovedRole", "The result of removing a role.", {
+  name: RoleName,
+  removed: Type.Boolean(),
+});
+
 const accountFields = {
   name: Name,
   proof: OneOf(["token", "password", "certificate"]),
   ...rights,
   expires_at: OrNull(ExpiresAt),
+  roles: RoleNames,
 };
 export const AccountAnswer = named("Account", "An account and its rights.", accountFields);
 export const NewAccountAnswer = named("MadeAccount", "An account that was just created.", {
@@ -84,6 +138,7 @@ export const OwnAccessAnswer = named(
   {
     enabled,
     account: OrNull(AccountAnswer),
+    roles: Type.Optional(Type.Array(RoleAnswer, { description: "The roles of this account." })),
   },
 );
 export const AccountsAnswer = named("AccountList", "All accounts.", {

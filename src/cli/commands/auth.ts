@@ -8,11 +8,12 @@ import { escapeControls } from "../format";
 import { type Column, renderTable } from "../table";
 import type { Terminal } from "../terminal";
 import { readText } from "../values";
+import { addRoleCommands, clusterRight } from "./roles";
 
 export function addAuth(program: CommandUnknownOpts, run: Run): void {
   const auth = program
     .command("auth")
-    .description("list accounts; subcommands manage accounts and authentication")
+    .description("list accounts; subcommands manage accounts, roles and authentication")
     .action(() => run(list));
   withExamples(auth, [
     "balsa auth enable",
@@ -47,6 +48,7 @@ export function addAuth(program: CommandUnknownOpts, run: Run): void {
     );
   addAccountChangeCommands(auth, run);
   addPasswd(auth, run);
+  addRoleCommands(auth, run);
 }
 
 function addPasswd(auth: CommandUnknownOpts, run: Run): void {
@@ -78,13 +80,6 @@ const writeRight = () =>
   )
     .argParser(collect)
     .default(none);
-const clusterRight = () =>
-  new Option(
-    "--cluster <right>",
-    "'operate' manages members and snapshots; 'administer' also manages accounts",
-  )
-    .choices(["none", "operate", "administer"] as const)
-    .default("none" as const);
 
 function addAccountChangeCommands(auth: CommandUnknownOpts, run: Run): void {
   auth
@@ -94,13 +89,14 @@ function addAccountChangeCommands(auth: CommandUnknownOpts, run: Run): void {
     .addOption(readRight())
     .addOption(writeRight())
     .addOption(clusterRight())
+    .option("--role <role>", "role whose rights the account also has; repeatable", collect, none)
     .option("--expires <duration>", "how long its token is valid, such as 90d", readLifetime)
     .option("--password", "authenticate with a password, from a prompt or standard input")
     .option("--certificate", "authenticate with a client certificate that has this name")
     .action((name, options) => run((context) => add(context, name, options)));
   auth
     .command("grant")
-    .description("replace the rights of an account")
+    .description("replace an account's own rights; it keeps its roles")
     .argument("<name>", "the account")
     .addOption(readRight())
     .addOption(writeRight())
@@ -110,7 +106,7 @@ function addAccountChangeCommands(auth: CommandUnknownOpts, run: Run): void {
         const result = await context.client.accounts.grant(name, rights, {
           signal: context.signal,
         });
-        return printResult(context, result, () => renderTable([result], COLUMNS, context));
+        return printResult(context, result, () => renderAccounts([result], context));
       }),
     );
   auth
@@ -126,19 +122,21 @@ function addAccountChangeCommands(auth: CommandUnknownOpts, run: Run): void {
 }
 
 interface AddOptions extends Rights {
+  readonly role: readonly string[];
   readonly expires?: number | undefined;
   readonly password?: true | undefined;
   readonly certificate?: true | undefined;
 }
 
 async function add(context: Context, name: string, options: AddOptions): Promise<undefined> {
-  const { certificate, expires, password: usesPassword, ...rights } = options;
+  const { certificate, expires, password: usesPassword, role: roles, ...rights } = options;
   const { client, signal, terminal, wallMs } = context;
   // The password is never an argument, because other users can see the process list.
   const password = usesPassword && (await readPassword(terminal, name));
   const account = {
     name,
     ...rights,
+    ...(roles.length > 0 && { roles }),
     ...(certificate && { certificate }),
     ...(password !== undefined && { password }),
     ...(expires !== undefined && { expires_at: new Date(wallMs() + expires).toISOString() }),
@@ -174,11 +172,18 @@ const COLUMNS: readonly Column<Account>[] = [
   { heading: "WRITES", cell: ({ write }) => formatPrefixes(write) },
 ];
 
+const ROLES: Column<Account> = { heading: "ROLES", cell: ({ roles }) => roles?.join(" ") || "-" };
+
+function renderAccounts(accounts: readonly Account[], context: Context): string {
+  const hasRoles = accounts.some(({ roles = [] }) => roles.length > 0);
+  return renderTable(accounts, hasRoles ? [...COLUMNS, ROLES] : COLUMNS, context);
+}
+
 async function list(context: Context): Promise<undefined> {
   const result = await context.client.accounts.list({ signal: context.signal });
   const { enabled, items } = result;
   const state = enabled ? "" : "Authentication is disabled: balsa auth enable turns it on\n";
   return printResult(context, result, () =>
-    items.length === 0 ? state : `${state}${renderTable(items, COLUMNS, context)}`,
+    items.length === 0 ? state : `${state}${renderAccounts(items, context)}`,
   );
 }

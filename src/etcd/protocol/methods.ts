@@ -22,8 +22,6 @@ const streaming = <Q extends MessageName, A extends MessageName>(
   ...routes: readonly string[]
 ) => ({ kind: "streaming", request, response, routes }) as const;
 
-const account = (route: string) => unary("AccountRequest", "AccountResponse", route);
-
 /** The methods by gRPC path. Source: the services and HTTP annotations of `rpc.proto`. */
 export const METHODS = {
   "/etcdserverpb.KV/Range": unary("RangeRequest", "RangeResponse", "/kv/range"),
@@ -127,21 +125,45 @@ export const METHODS = {
     "/auth/authenticate",
   ),
   "/etcdserverpb.Auth/AuthStatus": unary("AuthStatusRequest", "AuthStatusResponse", "/auth/status"),
-  "/etcdserverpb.Auth/AuthEnable": account("/auth/enable"),
-  "/etcdserverpb.Auth/AuthDisable": account("/auth/disable"),
-  "/etcdserverpb.Auth/UserAdd": account("/auth/user/add"),
-  "/etcdserverpb.Auth/UserGet": account("/auth/user/get"),
-  "/etcdserverpb.Auth/UserList": account("/auth/user/list"),
-  "/etcdserverpb.Auth/UserDelete": account("/auth/user/delete"),
-  "/etcdserverpb.Auth/UserChangePassword": account("/auth/user/changepw"),
-  "/etcdserverpb.Auth/UserGrantRole": account("/auth/user/grant"),
-  "/etcdserverpb.Auth/UserRevokeRole": account("/auth/user/revoke"),
-  "/etcdserverpb.Auth/RoleAdd": account("/auth/role/add"),
-  "/etcdserverpb.Auth/RoleGet": account("/auth/role/get"),
-  "/etcdserverpb.Auth/RoleList": account("/auth/role/list"),
-  "/etcdserverpb.Auth/RoleDelete": account("/auth/role/delete"),
-  "/etcdserverpb.Auth/RoleGrantPermission": account("/auth/role/grant"),
-  "/etcdserverpb.Auth/RoleRevokePermission": account("/auth/role/revoke"),
+  "/etcdserverpb.Auth/AuthEnable": unary("AuthRequest", "AuthResponse", "/auth/enable"),
+  "/etcdserverpb.Auth/AuthDisable": unary("AuthRequest", "AuthResponse", "/auth/disable"),
+  "/etcdserverpb.Auth/UserAdd": unary("AuthUserAddRequest", "AuthResponse", "/auth/user/add"),
+  "/etcdserverpb.Auth/UserGet": unary("AuthNameRequest", "AuthRolesResponse", "/auth/user/get"),
+  "/etcdserverpb.Auth/UserList": unary("AuthRequest", "AuthUsersResponse", "/auth/user/list"),
+  "/etcdserverpb.Auth/UserDelete": unary("AuthNameRequest", "AuthResponse", "/auth/user/delete"),
+  "/etcdserverpb.Auth/UserChangePassword": unary(
+    "AuthPasswordRequest",
+    "AuthResponse",
+    "/auth/user/changepw",
+  ),
+  "/etcdserverpb.Auth/UserGrantRole": unary(
+    "AuthGrantRoleRequest",
+    "AuthResponse",
+    "/auth/user/grant",
+  ),
+  "/etcdserverpb.Auth/UserRevokeRole": unary(
+    "AuthRevokeRoleRequest",
+    "AuthResponse",
+    "/auth/user/revoke",
+  ),
+  "/etcdserverpb.Auth/RoleAdd": unary("AuthNameRequest", "AuthResponse", "/auth/role/add"),
+  "/etcdserverpb.Auth/RoleGet": unary(
+    "AuthRoleRequest",
+    "AuthPermissionsResponse",
+    "/auth/role/get",
+  ),
+  "/etcdserverpb.Auth/RoleList": unary("AuthRequest", "AuthRolesResponse", "/auth/role/list"),
+  "/etcdserverpb.Auth/RoleDelete": unary("AuthRoleRequest", "AuthResponse", "/auth/role/delete"),
+  "/etcdserverpb.Auth/RoleGrantPermission": unary(
+    "AuthGrantPermissionRequest",
+    "AuthResponse",
+    "/auth/role/grant",
+  ),
+  "/etcdserverpb.Auth/RoleRevokePermission": unary(
+    "AuthRevokePermissionRequest",
+    "AuthResponse",
+    "/auth/role/revoke",
+  ),
 
   "/v3lockpb.Lock/Lock": unary("LockRequest", "LockResponse", "/lock/lock"),
   "/v3lockpb.Lock/Unlock": unary("UnlockRequest", "UnlockResponse", "/lock/unlock"),

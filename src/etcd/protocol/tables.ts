@@ -1,6 +1,6 @@
 /**
  * The messages of etcd's API as tables of `name: [number, type]`. Source: `rpc.proto`, `kv.proto`,
- * `v3lock.proto` and `v3election.proto` of etcd-io/etcd, `health.proto` of grpc/grpc.
+ * `auth.proto`, `v3lock.proto` and `v3election.proto` of etcd-io/etcd, `health.proto` of grpc/grpc.
  */
 
 /** The names of each enum's values, indexed by number. */
@@ -13,6 +13,7 @@ export const ENUMS = {
   FilterType: ["NOPUT", "NODELETE"],
   AlarmType: ["NONE", "NOSPACE", "CORRUPT"],
   AlarmAction: ["GET", "ACTIVATE", "DEACTIVATE"],
+  PermissionType: ["READ", "WRITE", "READWRITE"],
   ServingStatus: ["UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"],
 } as const;
 
@@ -209,9 +210,31 @@ export const MESSAGES = {
   AuthenticateResponse: { ...HEADER, token: [2, "string"] },
   AuthStatusRequest: {},
   AuthStatusResponse: { ...HEADER, enabled: [2, "bool"], authRevision: [3, "uint64"] },
-  /** A placeholder for all account management requests, which are rejected unread. */
-  AccountRequest: {},
-  AccountResponse: HEADER,
+  // The Auth messages that have the same fields share one table.
+  AuthRequest: {},
+  AuthNameRequest: { name: [1, "string"] },
+  AuthRoleRequest: { role: [1, "string"] },
+  UserAddOptions: { no_password: [1, "bool"] },
+  AuthUserAddRequest: {
+    name: [1, "string"],
+    password: [2, "string"],
+    options: [3, "UserAddOptions"],
+    hashedPassword: [4, "string"],
+  },
+  AuthPasswordRequest: {
+    name: [1, "string"],
+    password: [2, "string"],
+    hashedPassword: [3, "string"],
+  },
+  AuthGrantRoleRequest: { user: [1, "string"], role: [2, "string"] },
+  AuthRevokeRoleRequest: { name: [1, "string"], role: [2, "string"] },
+  Permission: { permType: [1, "PermissionType"], key: [2, "bytes"], range_end: [3, "bytes"] },
+  AuthGrantPermissionRequest: { name: [1, "string"], perm: [2, "Permission"] },
+  AuthRevokePermissionRequest: { role: [1, "string"], key: [2, "bytes"], range_end: [3, "bytes"] },
+  AuthResponse: HEADER,
+  AuthUsersResponse: { ...HEADER, users: [2, "repeated string"] },
+  AuthRolesResponse: { ...HEADER, roles: [2, "repeated string"] },
+  AuthPermissionsResponse: { ...HEADER, perm: [2, "repeated Permission"] },
 
   LockRequest: { name: [1, "bytes"], lease: [2, "bigint64"] },
   LockResponse: { ...HEADER, key: [2, "bytes"] },

@@ -6,6 +6,7 @@ import { keyHandlers } from "./keys";
 import { leaseHandlers } from "./leases";
 import { lockHandlers } from "./locks";
 import { memberHandlers } from "./members";
+import { roleHandlers } from "./roles";
 import { sessionHandlers } from "./sessions";
 
 const passToNode = <Kind extends RequestKind>(
@@ -21,6 +22,7 @@ export const HANDLERS: Handlers = {
   ...lockHandlers,
   ...memberHandlers,
   ...accountHandlers,
+  ...roleHandlers,
   range: passToNode<"range">,
   history: passToNode<"history">,
   catchUp: passToNode<"catchUp">,
