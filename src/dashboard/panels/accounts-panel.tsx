@@ -12,6 +12,7 @@ import { Outcome } from "./outcome";
 import { usePage } from "./page-context";
 import { Panel } from "./panel";
 import { ReadStatus } from "./read-status";
+import { RoleTable } from "./role-table";
 import { useRead } from "./use-read";
 
 const REFRESH_MS = 3_000;
@@ -79,6 +80,7 @@ function Administration() {
       {body !== undefined && body.items.length > 0 && (
         <AccountTable accounts={body.items} onAction={(chosen) => (action.value = chosen)} />
       )}
+      <Roles />
       {open?.kind === "add" && <AddAccount onAdded={onAdded} onDone={onDone} />}
       {open?.kind === "rights" && (
         <EditRights account={open.account} onSaved={report} onDone={onDone} />
@@ -106,6 +108,15 @@ const AuthenticationOff = () => (
     <code>balsa auth enable</code>.
   </p>
 );
+
+/** Shows nothing without roles, and on a node of a version that has none. */
+function Roles() {
+  const { cluster } = usePage();
+  const { body } = useRead("roles", Math.floor(nowMs.value / REFRESH_MS), () =>
+    cluster.client().accounts.listRoles(),
+  );
+  return body === undefined || body.items.length === 0 ? null : <RoleTable roles={body.items} />;
+}
 
 /** Shows a token, selected for copying. The clipboard API is unavailable without TLS. */
 function NewToken({ account, onDismiss }: { account: MadeAccount; onDismiss: () => void }) {
@@ -162,6 +173,7 @@ function AccountTable({ accounts, onAction }: AccountTableProps) {
           <th scope="col">Reads</th>
           <th scope="col">Writes</th>
           <th scope="col">Cluster right</th>
+          <th scope="col">Roles</th>
           <th scope="col">
             <span class="unseen">Actions</span>
           </th>
@@ -181,6 +193,9 @@ function AccountTable({ accounts, onAction }: AccountTableProps) {
               {describePrefixes(account.write)}
             </td>
             <td data-label="cluster right">{account.cluster}</td>
+            <td class="mono" data-label="roles">
+              {account.roles?.join(", ") || "none"}
+            </td>
             <td class="number">
               {account.proof === "password" &&
                 button({ kind: "password", account }, "Password", "Change the password of")}

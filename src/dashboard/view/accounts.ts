@@ -1,5 +1,7 @@
-/** Converts the key prefixes of an account between the API and the form. */
+/** Formats the rights of accounts and roles, and parses the prefixes of the form. */
+import type { Permission, Role } from "../../client/index";
 import { escapeInvisible } from "./formats";
+import { permissionsTo, ROOT_ROLE } from "./rights";
 import { findJsonError } from "./values";
 
 export interface PrefixesEdit {
@@ -35,4 +37,17 @@ export function toPrefixes({ isAll, text }: PrefixesEdit): string[] {
 export function describePrefixes(prefixes: readonly string[]): string {
   if (prefixes.length === 0) return "no keys";
   return prefixes.includes("") ? "all keys" : prefixes.map(formatPrefix).join(", ");
+}
+
+function describeSpan({ end, key, key_encoding, prefix, start = "" }: Permission): string {
+  const format = (text: string) => (key_encoding ? `base64:${text}` : formatPrefix(text));
+  if (prefix !== undefined) return format(prefix);
+  if (key !== undefined) return `key ${format(key)}`;
+  return end === undefined ? `from ${format(start)}` : `from ${format(start)} to ${format(end)}`;
+}
+
+export function describePermissions(role: Role, wanted: "read" | "write"): string {
+  const permissions = permissionsTo(role, wanted);
+  if (role.name === ROOT_ROLE || permissions.some(({ prefix }) => prefix === "")) return "all keys";
+  return permissions.map(describeSpan).join(", ") || "no keys";
 }

@@ -1,5 +1,5 @@
 /** What the signed-in account may do. The nodes enforce it; the page avoids refused requests. */
-import type { OwnAccess } from "../../client/index";
+import type { OwnAccess, Permission, Role } from "../../client/index";
 import { escapeInvisible } from "./formats";
 
 export type Rights = Pick<NonNullable<OwnAccess["account"]>, "cluster" | "read" | "write">;
@@ -7,9 +7,23 @@ export type Rights = Pick<NonNullable<OwnAccess["account"]>, "cluster" | "read" 
 /** The permissions of every user while authentication is off. */
 export const ALL_RIGHTS: Rights = { cluster: "administer", read: [""], write: [""] };
 
-export function accessToRights({ account, enabled }: OwnAccess): Rights {
-  if (!enabled || account === null) return ALL_RIGHTS;
-  return { cluster: account.cluster, read: account.read, write: account.write };
+export const ROOT_ROLE = "root";
+
+export const permissionsTo = ({ permissions }: Role, wanted: "read" | "write"): Permission[] =>
+  permissions.filter(({ access }) => access === wanted || access === "readwrite");
+
+/** The page lists and watches prefixes, so it ignores the single keys and ranges of roles. */
+export function accessToRights({ account, enabled, roles = [] }: OwnAccess): Rights {
+  if (!enabled || account === null || account.roles?.includes(ROOT_ROLE)) return ALL_RIGHTS;
+  const prefixes = (wanted: "read" | "write") => [
+    ...account[wanted],
+    ...roles
+      .flatMap((role) => permissionsTo(role, wanted))
+      .flatMap(({ key_encoding, prefix }) => (key_encoding === undefined ? (prefix ?? []) : [])),
+  ];
+  const held = [account, ...roles].map(({ cluster }) => cluster);
+  const cluster = (["administer", "operate"] as const).find((right) => held.includes(right));
+  return { cluster: cluster ?? "none", read: prefixes("read"), write: prefixes("write") };
 }
 
 const covers = (prefixes: readonly string[], key: string): boolean =>
