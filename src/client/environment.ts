@@ -1,5 +1,5 @@
 /** The defaults of a client that is created without endpoints. */
-import { LOCAL_ENDPOINTS } from "./endpoints";
+import { LOCAL_ENDPOINTS, parseEndpoint } from "./endpoints";
 import type { ClientOptions } from "./options";
 
 /** Browsers have no `process`. */
@@ -18,7 +18,19 @@ export function withEnvironment(options: ClientOptions): ClientOptions {
   const { BALSA_ENDPOINTS, BALSA_TOKEN } = (globalThis as Globals).process?.env ?? {};
   return {
     ...options,
-    endpoints: (BALSA_ENDPOINTS || LOCAL_ENDPOINTS).split(","),
+    endpoints: splitEndpoints(BALSA_ENDPOINTS || LOCAL_ENDPOINTS),
     token: options.token ?? (BALSA_TOKEN || undefined),
   };
+}
+
+/** Throws a `TypeError` that names the variable, because the caller has passed no endpoints. */
+function splitEndpoints(text: string): readonly string[] {
+  const endpoints = text.split(",");
+  const invalid = endpoints.find((endpoint) => parseEndpoint(endpoint) === null);
+  if (invalid === undefined) return endpoints;
+  // The text is not repeated if it may contain a password.
+  const detail = text.includes("@")
+    ? "an endpoint must not contain credentials: use BALSA_TOKEN"
+    : `${JSON.stringify(invalid)} is not an endpoint such as 127.0.0.1:8081`;
+  throw new TypeError(`BALSA_ENDPOINTS: ${detail}`);
 }

@@ -30,3 +30,11 @@ test("sends the environment's token only to the environment's endpoints", async 
     undefined,
   ]);
 });
+
+test.each([
+  ["a:1,b:2,", '"" is not an endpoint such as 127.0.0.1:8081'],
+  ["http://me:se,cret@a:1", "an endpoint must not contain credentials: use BALSA_TOKEN"],
+])("names the variable when it rejects %s", (text, detail) => {
+  setEnvironment({ BALSA_ENDPOINTS: text });
+  expect(() => createClient()).toThrow(new TypeError(`BALSA_ENDPOINTS: ${detail}`));
+});
