@@ -42,8 +42,11 @@ export function readBackups(given: ReadonlyMap<string, string>): BackupConfig | 
 
 /** Parses an `s3://` URL, and returns a path unchanged. Throws `bad_flag` for any other URL. */
 export function readLocation(text: string): string | S3Location {
-  if (!/^[a-z][a-z0-9+]*:\/\//i.test(text)) return text;
+  // A mistyped `s3:/bucket` must not become a local directory.
+  if (!/^(?:[a-z][a-z0-9+]*:\/\/|s3:)/i.test(text)) return text;
   const [, bucket, path = ""] = /^s3:\/\/([\w.-]+)(?:\/+(.*))?$/.exec(text) ?? [];
+  // Bun replaces backslashes in uploads but not in listings, so retention would find no backup.
+  if (path.includes("\\")) throw badFlag("the path of an s3:// URL must not contain a backslash");
   if (bucket !== undefined) return { bucket, path };
   // The text is not repeated, because a URL can contain a secret.
   throw badFlag("the location of backups is a path or s3://bucket/path, and no other URL");

@@ -22,6 +22,8 @@ test.each([
   [{ "backup-every": "1h" }, "without --backup-to"],
   [{ "backup-to": "gs://bucket" }, "no other URL"],
   [{ "backup-to": "s3://user:secret@bucket" }, "no other URL"],
+  [{ "backup-to": "s3:/bucket/path" }, "no other URL"],
+  [{ "backup-to": "s3://bucket/a\\b" }, "backslash"],
   [{ "backup-to": "b", "backup-every": "999ms" }, "at least 1s"],
   [{ "backup-to": "b", "backup-every": "60" }, "add a unit"],
   [{ "backup-to": "b", "backup-keep": "0" }, "positive number"],
