@@ -96,6 +96,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The data of {{ $labels.job }} uses over 80 % of the memory quota."
+      - alert: BalsaMemoryNearLimit
+        # A node collects garbage from 70 % of its limit on, so what remains above that is in use.
+        expr: process_resident_memory_bytes / balsa_memory_limit_bytes > 0.9
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory limit."
       - alert: BalsaDiskFull
         expr: balsa_disk_has_room == 0
         for: 1m

@@ -33,6 +33,7 @@ const RAISED_BY = {
   slowDisk: ["BalsaSlowDisk", "BalsaSlowRequests"],
   starvedNode: ["BalsaSlowPeer", "BalsaEventLoopDelayed"],
   tooMuchData: ["BalsaQuotaNearlyFull", "BalsaQuotaFull"],
+  memoryLeak: ["BalsaMemoryNearLimit"],
   fullDisk: ["BalsaDiskFull"],
   manyConnections: ["BalsaFileDescriptorsLow"],
   wrongValue: ["BalsaStatesDiffer"],
@@ -306,6 +307,23 @@ describe.skipIf(!hasPrometheus)("Prometheus", () => {
       await expectAlerts(prometheus, RAISED_BY.shortCertificate, {
         cause: () => renew(13),
         cure: () => renew(365),
+      });
+    });
+  });
+
+  test("alerts on a process near its memory limit", () => {
+    const preload = join(projectRoot, "test/process/leaking-node.ts");
+    const wrapper = () => bash(`exec "$1" --preload ${preload} "\${@:2}"`);
+    return withCluster({ size: 1, wrapper }, async (cluster) => {
+      await using prometheus = await scrape(cluster);
+      const node = cluster.node(1);
+      await expectAlerts(prometheus, RAISED_BY.memoryLeak, {
+        cause: () => node.signal("SIGUSR2"),
+        async cure() {
+          await node.kill();
+          node.start();
+          await cluster.writable();
+        },
       });
     });
   });

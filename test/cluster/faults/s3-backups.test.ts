@@ -10,6 +10,7 @@ import { type Cluster, withCluster } from "../harness/cluster";
 import { balsa } from "../harness/command";
 import { eventually } from "../harness/deadline";
 import { freePort } from "../harness/ports";
+import { hasPrometheus, Prometheus } from "../harness/prometheus";
 
 const minio = Bun.which("minio");
 if (minio === null) console.warn("S3 backups are skipped: minio is not on the PATH");
@@ -171,6 +172,26 @@ test.skipIf(minio === null)(
     });
   },
 );
+
+test.skipIf(minio === null || !hasPrometheus)("a failed upload raises the alerts", () => {
+  const alerts = ["BalsaBackupFailing", "BalsaBackupTooOld"];
+  const flags = ["--backup-to", "s3://backups/alerts", ...SCHEDULE];
+  const list = async () => (await listObjects()).filter((name) => name.startsWith("alerts/"));
+  return withCluster({ size: 1, flags }, async (cluster) => {
+    await using prometheus = await Prometheus.scraping([cluster.node(1).apiPort]);
+    await eventually("a first backup", EVENT_MS_MAX, async () => (await list())[0] ?? null);
+    await backedUp(cluster, list, 2);
+    const before = await list();
+    await prometheus.clear(alerts);
+    proxy.faults.failsUploads = true;
+    await clientOf(cluster).set("latest", "not backed up");
+    await prometheus.firing(alerts);
+    expect(await list()).toEqual(before);
+    proxy.faults.failsUploads = false;
+    await prometheus.clear(alerts);
+    expect(await list()).not.toEqual(before);
+  });
+});
 
 test("backups go to a directory, and history keeps its times across a crash", () => {
   const folder = join(root, "new", "folder");
