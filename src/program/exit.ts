@@ -21,13 +21,26 @@ export const standardError = logStreamTo(2);
 
 let reason: string | null = null;
 /** Null until logging starts. Only JSON logging starts before the flags are checked. */
-let log: { readonly logger: Logger; readonly isJson: boolean } | null = null;
+let log: {
+  readonly logger: Logger;
+  readonly isJson: boolean;
+  readonly logsRefusals: boolean;
+} | null = null;
+
+interface LoggingOptions extends Omit<LogLinesOptions, "wallMs" | "write"> {
+  /**
+   * Whether a text log has a refusal to start with a time and a level too. Nodes with `--id` print
+   * only the `balsa:` line, because released versions promise a single line.
+   */
+  readonly logsRefusals?: boolean;
+}
 
 /** From now on, notices and fatal errors are logged with a time and a level. */
-export function startLogging(options: Omit<LogLinesOptions, "wallMs" | "write">): void {
+export function startLogging({ logsRefusals = false, ...options }: LoggingOptions): void {
   const write = (line: string) => standardError.write(line);
   const logger = logLines({ ...options, wallMs: bunClock.wallMs, write });
-  log = { logger, isJson: options.format === "json" };
+  const isJson = options.format === "json";
+  log = { logger, isJson, logsRefusals: logsRefusals || isJson };
 }
 
 /**
@@ -46,8 +59,7 @@ export const exitReason = (): string | null => reason;
 export function exitWith(error: unknown): never {
   if (reason === null) {
     reason = describeFatalError(error);
-    // In a text log, a refusal to start is a single line for the person who configures the node.
-    if (error instanceof StartupError && !log?.isJson) log = null;
+    if (error instanceof StartupError && !log?.logsRefusals) log = null;
     announce("error", reason);
     standardError.finish(FINISH_MS);
   }

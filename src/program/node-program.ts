@@ -103,7 +103,12 @@ async function run(config: Config): Promise<void> {
 
 function runNamed(config: NamedConfig): void {
   const { name } = config.naming;
-  startLogging({ node: name, level: config.logLevel, format: config.logFormat });
+  startLogging({
+    node: name,
+    level: config.logLevel,
+    format: config.logFormat,
+    logsRefusals: true,
+  });
   checkS3Access(config.backups, process.env);
   const launch = async (own: Config, start: NamedStart) => {
     const removal = Promise.withResolvers<string>();

@@ -47,6 +47,7 @@ namedTest("a cluster with IDs switches to names, and then replaces a lost disk",
   nodes.startWith("b", ["--name", "x", "--peers", nodes.peersOf("ab").replace("b=", "x=")]);
   expect(await nodes.node("b").exitCode(EVENT_MS_MAX)).toBe(2);
   expect(nodes.node("b").log()).toContain("belongs to b, not to x");
+  expect(nodes.node("b").log()).toMatch(/\dZ error node=x (.+)\nbalsa: \1\n$/);
 });
 
 namedTest("joining needs the node's own certificate and a token", async (nodes) => {
