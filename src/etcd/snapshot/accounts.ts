@@ -74,6 +74,7 @@ export function readAccounts(database: BoltReader, warn: Warn): Access {
   if (isEnabled && !accounts.some((account) => account.roles?.includes(ROOT_ROLE))) {
     throw new UnsupportedFile("authentication is on, but no user with the role root is imported");
   }
+  if (!isEnabled && accounts.length > 0) warn("the file has users, but authentication is off");
   return { isEnabled, lastId: accountId(accounts.length), accounts, roles };
 }
 

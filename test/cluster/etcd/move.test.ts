@@ -104,6 +104,18 @@ async function describeAccess(port: number) {
   return outcomes;
 }
 
+/** Replays the put and the delete of the key `gone`, as a watch does that resumes after a move. */
+async function watchGone(port: number): Promise<string> {
+  const flags = ["--endpoints", `127.0.0.1:${port}`, ...ROOT, "--rev=850"];
+  await using watch = Bun.spawn(["etcdctl", "watch", "gone", ...flags], { stdout: "pipe" });
+  let text = "";
+  for await (const chunk of watch.stdout) {
+    text += Buffer.from(chunk).toString();
+    if (text.includes("DELETE\ngone")) break;
+  }
+  return text.trim();
+}
+
 /** Everything that `etcdctl` shows about keys and leases. Long lists are hashed. */
 async function describeStore(port: number) {
   const run = (...args: readonly string[]) => etcdctl(port, ...ROOT, ...args);
@@ -125,6 +137,7 @@ async function describeStore(port: number) {
     earlier: [await get(COMPACTED), await get(850)],
     isCompacted: err.includes("has been compacted"),
     leases,
+    events: await watchGone(port),
     access: await describeAccess(port),
   };
 }
@@ -155,6 +168,7 @@ test.skipIf(!isPossible)(
     await addUsers(from);
     const expected = await describeStore(from);
     expect(expected).toMatchObject({ current: { count: KEYS + 2 }, isCompacted: true });
+    expect(expected.events).toBe("PUT\ngone\n\nDELETE\ngone");
     expect(expected.access.join()).toBe(
       "allowed,allowed,permission denied,permission denied,authentication failed,user name is empty",
     );
@@ -186,6 +200,56 @@ test.skipIf(!isPossible)(
     await etcdctl(to, "snapshot", "status", there);
     const again = await balsa([], ["backup", "verify", there]);
     expect(again.out).toContain(`2 keys at revision ${expected.current.revision} `);
+  },
+  TEST_MS_MAX,
+);
+
+test.skipIf(!isPossible)(
+  "Balsa's TTLs and accounts move to etcd, and return from a backup job",
+  async () => {
+    await using cleanup = new AsyncDisposableStack();
+    const [file, from] = [join(folder, "own.db"), freePort()];
+    const source = new Cluster({ size: 1, flags: ["--etcd", `127.0.0.1:${from}`] });
+    const target = new Etcd();
+    const [to = 0] = target.ports;
+    cleanup.defer(() => source.dispose());
+    cleanup.defer(() => target.stop());
+    source.start();
+    await source.writable();
+    const run = async (command: string, input = "") => {
+      const { code, err, out } = await balsa(source.nodes, command.split(" "), Buffer.from(input));
+      expect([code, code === 0 ? "" : err]).toEqual([0, ""]);
+      return out;
+    };
+    await run("set app/session ann --ttl 1h");
+    await run("auth add ann --password --read app/", "first");
+    await run("auth add eve --password --read app/", "argon");
+    for (const command of [
+      "user passwd ann",
+      "user add root:secret",
+      "user grant-role root root",
+      "auth enable",
+    ]) {
+      const input = Buffer.from("hers\n");
+      const flags = command.includes("passwd") ? ["--interactive=false"] : [];
+      await Bun.$`etcdctl --endpoints 127.0.0.1:${from} ${command.split(" ")} ${flags} < ${input}`.quiet();
+    }
+    await etcdctl(from, ...ROOT, "snapshot", "save", file);
+    await source.dispose();
+
+    await target.start(file);
+    const get = (port: number, login: string, key = "app/session") =>
+      tryEtcdctl(port, "--user", login, "get", key, "-w", "fields");
+    const lease = /"Lease" : (\d+)/.exec((await get(to, "ann:hers")).out)?.[1] ?? "0";
+    const ttl = await etcdctl(to, ...ROOT, "lease", "timetolive", BigInt(lease).toString(16));
+    expect(ttl).toMatch(/granted with TTL\(3\d{3}s\)/);
+    expect((await get(to, "ann:hers", "probe")).err).toContain("permission denied");
+    expect((await get(to, "eve:argon")).err).toContain("authentication failed");
+
+    const { cluster, port, ready } = restoreBalsa(file, 1);
+    cleanup.defer(() => cluster.dispose());
+    await ready;
+    expect((await get(port, "eve:argon")).out).toMatch(/"Revision" : \d{14}.*"Value" : "ann"/s);
   },
   TEST_MS_MAX,
 );
