@@ -8,7 +8,6 @@
  * revision and needs no commit.
  */
 import { readLatin1, utf8Bytes } from "../base/bytes";
-import { TXN_CONDITIONS_MAX, TXN_OPERATIONS_MAX } from "../model/limits";
 import { invalidRequestError, unsentError } from "./error-mapping";
 import { isClientError } from "./errors";
 import type { KeyValue } from "./responses";
@@ -131,10 +130,6 @@ export class TransactionState {
   /** Returns the transaction that commits the run, or null if it has no writes. */
   async prepareCommit(): Promise<Txn | null> {
     if (this.writes.size === 0) return null;
-    if (this.writes.size > TXN_OPERATIONS_MAX) {
-      const limit = `at most ${TXN_OPERATIONS_MAX} are allowed`;
-      throw invalidRequestError(`the transaction writes ${this.writes.size} keys; ${limit}`);
-    }
     const conditions = this.conditions();
     const then: Operation[] = [];
     for (const [key, write] of this.writes) {
@@ -156,11 +151,7 @@ export class TransactionState {
     for (const [prefix, { length }] of this.listings) {
       conditions.push({ prefix, count: length }, { prefix, lt });
     }
-    if (conditions.length <= TXN_CONDITIONS_MAX) return conditions;
-    throw invalidRequestError(
-      `the reads of the transaction need ${conditions.length} conditions; at most ` +
-        `${TXN_CONDITIONS_MAX} are allowed. A key needs one, and a listed prefix of any size two`,
-    );
+    return conditions;
   }
 
   /** Returns the items with the writes that were buffered before this call. */

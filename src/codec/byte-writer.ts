@@ -48,7 +48,7 @@ export const SHORT_INTEGER_MAX = 0x7f;
 /** Size of the length and checksum that precede each record's payload. */
 export const RECORD_HEADER_BYTES = 8;
 /** Maximum payload size. A header with a larger length is corrupt. */
-export const RECORD_PAYLOAD_BYTES_MAX = 16 * 1024 * 1024;
+export const RECORD_PAYLOAD_BYTES_MAX = 24 * 1024 * 1024;
 
 export const UTF8_BYTES_PER_UNIT_MAX = 3;
 /** Initial buffer size in bytes. A buffer above `CAPACITY_KEPT` shrinks to it when emptied. */

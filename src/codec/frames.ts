@@ -41,7 +41,8 @@ export interface FrameLimits {
 /** Extra queue space for handshakes, pings and pongs, so that a busy peer does not appear dead. */
 export const controlBytesReserve = 64 * 1024;
 export const defaultFrameLimits: FrameLimits = {
-  frameBytesMax: 8 * 1024 * 1024,
+  // Earlier releases accept 8 MiB. Only commands of `LARGE_REQUEST_LEVEL` need more.
+  frameBytesMax: 16 * 1024 * 1024,
   queueBytesMax: 32 * 1024 * 1024,
 };
 

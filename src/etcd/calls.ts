@@ -1,6 +1,5 @@
 /** The types of the etcd handlers, and `Call`, through which they reach the service. */
 import type { CallContext, Streaming, Unary } from "../grpc/calls";
-import { TXN_BYTES_MAX } from "../model/limits";
 import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "../model/service-request";
 import type { CallOptions, Credentials, Service } from "../service/service";
 import type { Headers } from "./mapping";
@@ -45,7 +44,7 @@ export class Call {
     { bodyBytes = 0, timeoutMs = this.#timeLeftMs() }: Partial<CallOptions> = {},
   ): Promise<ServiceResponseOf<Kind>> {
     // For etcd, a value may be as large as a whole request.
-    const valueBytesMax = TXN_BYTES_MAX;
+    const valueBytesMax = this.service.limits.requestBytesMax;
     const options = { timeoutMs, bodyBytes, connection: this.context, valueBytesMax };
     return this.service.call<Kind>(this.credentials, request, options);
   }

@@ -15,6 +15,7 @@ import type { Service } from "../service/service";
 import { CallMetrics } from "./call-metrics";
 import type { Calls } from "./calls";
 import { etcdError } from "./errors";
+import { gatewayLimits } from "./message-limits";
 import { metricsResponse } from "./metrics";
 import { handleProbe } from "./probes";
 import { fromJson, type JsonObject, toJson, toJsonPieces } from "./protocol/json";
@@ -38,13 +39,6 @@ const HTTP_STATUS: Readonly<Record<number, number>> = {
 /** Matches `/v3`, and the prefixes that earlier versions of etcd used. */
 const PREFIX = /^\/v3(alpha|beta)?(?=\/)/;
 
-/** Fits the largest gRPC message in base64, with the JSON around it. */
-export const GATEWAY_BODY_BYTES_MAX = 3 * 1024 * 1024;
-/**
- * The maximum number of objects, arrays and commas in a body, which determine the cost of parsing.
- * The largest valid transaction has less than a quarter of this.
- */
-export const GATEWAY_BODY_ITEMS_MAX = 32_768;
 /** HAProxy checks health with OPTIONS unless it is configured otherwise. */
 const PROBE_METHODS: readonly string[] = ["GET", "HEAD", "OPTIONS"];
 
@@ -116,10 +110,11 @@ export class Gateway {
       abort: ({ code, message }) => client.abort(new GrpcError(code, message)),
       whenSent: (callback) => void onSent.push(callback),
     };
-    const bytesMax = isPublicMethod(path) ? SMALL_BODY_BYTES_MAX : GATEWAY_BODY_BYTES_MAX;
+    const limits = gatewayLimits(this.service.limits);
+    const bytesMax = isPublicMethod(path) ? SMALL_BODY_BYTES_MAX : limits.bytesMax;
     if (Number(request.headers.get("content-length")) > bytesMax) throw etcdError("tooLarge");
     await this.metrics.countRefusal(path, admit(this.service, path, context));
-    const message = fromJson(method.request, await readBody(request, bytesMax));
+    const message = fromJson(method.request, await readBody(request, bytesMax, limits.itemsMax));
     if (method.kind === "unary") {
       const release = () => {
         for (const callback of onSent) callback();
@@ -203,7 +198,7 @@ const parseUrl = ({ url }: Request): URL =>
   new URL(`http://localhost/${url.replace(/^(?:https?:\/\/[^/]*)?\/?/, "")}`);
 
 /** Stops reading at `bytesMax`, because a chunked body declares no length. */
-async function readBody({ body }: Request, bytesMax: number): Promise<string> {
+async function readBody({ body }: Request, bytesMax: number, itemsMax: number): Promise<string> {
   const parts: Uint8Array[] = [];
   let bytes = 0;
   try {
@@ -219,7 +214,7 @@ async function readBody({ body }: Request, bytesMax: number): Promise<string> {
   const text = new TextDecoder().decode(concatBytes(parts));
   const item = /[{[,]/g;
   for (let count = 1; item.test(text); count++) {
-    if (count > GATEWAY_BODY_ITEMS_MAX) throw etcdError("tooLarge");
+    if (count > itemsMax) throw etcdError("tooLarge");
   }
   return text;
 }

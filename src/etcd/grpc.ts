@@ -1,10 +1,18 @@
 /** etcd's API as a gRPC service. */
+
 import type { Admit } from "../grpc/calls";
 import { STATUS } from "../grpc/calls";
-import { type AcceptCall, serveGrpc } from "../grpc/grpc";
+import {
+  type AcceptCall,
+  DEFAULT_MESSAGE_LIMITS,
+  type MessageLimits,
+  serveGrpc,
+} from "../grpc/grpc";
+import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from "../model/request-limits";
 import { CallMetrics } from "./call-metrics";
 import type { Calls } from "./calls";
 import { etcdError } from "./errors";
+import { limitGrowth } from "./message-limits";
 import { protobuf } from "./protocol/binary";
 import { METHODS, type MethodPath } from "./protocol/methods";
 
@@ -13,6 +21,7 @@ export const etcdGrpc = (
   calls: Calls,
   admit: Admit = () => null,
   metrics = new CallMetrics(),
+  limits = DEFAULT_REQUEST_LIMITS,
 ): AcceptCall =>
   serveGrpc({
     protobuf,
@@ -21,5 +30,15 @@ export const etcdGrpc = (
     admit: (path, headers) => metrics.countRefusal(path as MethodPath, admit(path, headers)),
     traffic: metrics.traffic,
     stopped: { code: STATUS.UNAVAILABLE, message: "etcdserver: server stopped" },
+    limits: grpcLimits(limits),
     tooManyMessages: etcdError("tooManyOperations"),
   });
+
+/** Each further operation allows a comparison, and an operation in both branches. */
+function grpcLimits(limits: RequestLimits): MessageLimits {
+  const { bytes, operations } = limitGrowth(limits);
+  return {
+    messageBytesMax: DEFAULT_MESSAGE_LIMITS.messageBytesMax + bytes + 128 * operations,
+    nestedMessagesMax: DEFAULT_MESSAGE_LIMITS.nestedMessagesMax + 5 * operations,
+  };
+}

@@ -59,7 +59,7 @@ async function put(request: Message<"PutRequest">, call: Call): Promise<Draft<"P
     return { header, prev_kv: responses?.[0]?.response_put?.prev_kv };
   }
   const txn = setTxn(bytesToKey(key), bytesToValue(value), undefined, fromEtcdLease(lease));
-  const { revision } = await commit(txn, value.length, call);
+  const { revision } = await commit(txn, key.length + value.length, call);
   return { header: call.headers.at(revision) };
 }
 
@@ -79,7 +79,7 @@ async function deleteRange(
 }
 
 async function transact(request: Message<"TxnRequest">, call: Call): Promise<Draft<"TxnResponse">> {
-  const txn = fromEtcdTxn(request);
+  const txn = fromEtcdTxn(request, call.service.limits.txnOperationsMax);
   const { bytes, readsHistory } = summarize(txn);
   const { release, results, revision, succeeded } = await withErrors(
     commit(txn, bytes, call),

@@ -4,7 +4,6 @@ import { AssertionError } from "../base/assert";
 import { UNRECOGNIZED } from "../grpc/schema";
 import { RequestError } from "../model/errors";
 import { bytesToKey } from "../model/key";
-import { TXN_OPERATIONS_MAX } from "../model/limits";
 import type {
   Compare,
   Operation,
@@ -30,8 +29,8 @@ import type { Draft, Message } from "./protocol/messages";
 import { assertRange, rangeReadOptions, toRangeResponse } from "./range";
 
 /** Translates a transaction. Throws etcd's errors for an invalid request. */
-export function fromEtcdTxn(request: Message<"TxnRequest">): Txn {
-  const txn = translateTxn(request, TXN_OPERATIONS_MAX);
+export function fromEtcdTxn(request: Message<"TxnRequest">, operationsMax: number): Txn {
+  const txn = translateTxn(request, operationsMax);
   try {
     assertWrittenOnce(txn);
   } catch (error) {

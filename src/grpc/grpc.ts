@@ -28,12 +28,28 @@ import { DEFAULT_WINDOW } from "./h2/frames";
 import type { RequestFields } from "./h2/request-fields";
 import type { Http2Stream, StreamHandler } from "./h2/stream";
 import { MessageQueue } from "./message-queue";
-import { MessageReader, PREFIX_BYTES, RESPONSE_BYTES_MAX, writeLength } from "./message-stream";
+import {
+  MESSAGE_BYTES_MAX,
+  MessageReader,
+  PREFIX_BYTES,
+  RESPONSE_BYTES_MAX,
+  writeLength,
+} from "./message-stream";
 import { type Protobuf, TooManyMessages } from "./protobuf";
 import { MalformedMessage } from "./schema";
 
 /** Bounds the cost of decoding. Only a transaction nests many, and far fewer than this. */
 export const NESTED_MESSAGES_MAX = 16_384;
+
+/** Limits on each request message. */
+export interface MessageLimits {
+  readonly messageBytesMax: number;
+  readonly nestedMessagesMax: number;
+}
+export const DEFAULT_MESSAGE_LIMITS: MessageLimits = {
+  messageBytesMax: MESSAGE_BYTES_MAX,
+  nestedMessagesMax: NESTED_MESSAGES_MAX,
+};
 
 /** The work per turn of the event loop while a large response is measured. */
 const MEASURE_SLICE_UNITS = 1024;
@@ -68,7 +84,8 @@ export interface GrpcService {
   readonly traffic?: Traffic;
   /** The status of streaming calls that are aborted because the server stops. */
   readonly stopped: Status;
-  /** The status for a request with more than `NESTED_MESSAGES_MAX` messages. */
+  readonly limits: MessageLimits;
+  /** The status for a request with more than `nestedMessagesMax` messages. */
   readonly tooManyMessages: Status;
 }
 
@@ -116,7 +133,7 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
     readonly metadata: RequestFields,
     readonly certificateName: string | null,
   ) {
-    this.reader = new MessageReader(readEncoding(metadata));
+    this.reader = new MessageReader(readEncoding(metadata), method.service.limits.messageBytesMax);
     const timeoutMs = parseGrpcTimeout(metadata.get("grpc-timeout") ?? "");
     this.deadlineMs = timeoutMs === null ? null : performance.now() + timeoutMs;
     this.timer =
@@ -141,7 +158,7 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
       for (const message of this.reader.read(bytes)) {
         if (service.traffic) service.traffic.receivedBytes += message.length;
         this.onMessage(
-          service.protobuf.decode(request, message, NESTED_MESSAGES_MAX),
+          service.protobuf.decode(request, message, service.limits.nestedMessagesMax),
           message.length,
         );
       }

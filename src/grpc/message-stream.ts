@@ -3,7 +3,7 @@ import { gunzipSync } from "node:zlib";
 import { GrpcError, STATUS } from "./calls";
 import { uint32 } from "./h2/frame-reader";
 
-/** Fits 1.5 MiB of keys and values with the fields around them. */
+/** The default limit. It fits 1.5 MiB of keys and values with the fields around them. */
 export const MESSAGE_BYTES_MAX = 2_097_152;
 /** The largest message that gRPC clients can receive. */
 export const RESPONSE_BYTES_MAX = 2 ** 31 - 1;
@@ -18,7 +18,10 @@ export class MessageReader {
   private needed = PREFIX_BYTES;
 
   /** `encoding` is the call's `grpc-encoding`: `gzip` or `identity`. */
-  constructor(private readonly encoding: string) {}
+  constructor(
+    private readonly encoding: string,
+    private readonly bytesMax = MESSAGE_BYTES_MAX,
+  ) {}
 
   /** How many bytes of the current message are still missing. */
   get missingBytes(): number {
@@ -42,7 +45,7 @@ export class MessageReader {
     let at = 0;
     this.needed = PREFIX_BYTES;
     while (all.length - at >= PREFIX_BYTES) {
-      this.needed = PREFIX_BYTES + readLength(all, at);
+      this.needed = PREFIX_BYTES + readLength(all, at, this.bytesMax);
       if (all.length - at < this.needed) break;
       const message = all.subarray(at + PREFIX_BYTES, at + this.needed);
       messages.push(all[at] === 0 ? message : this.decompressed(message));
@@ -59,26 +62,26 @@ export class MessageReader {
       throw new GrpcError(STATUS.INTERNAL, "a message is compressed without grpc-encoding");
     }
     try {
-      return gunzipSync(message, { maxOutputLength: MESSAGE_BYTES_MAX });
+      return gunzipSync(message, { maxOutputLength: this.bytesMax });
     } catch (error) {
       const isTooLarge =
         error instanceof Error && "code" in error && error.code === "ERR_BUFFER_TOO_LARGE";
       throw isTooLarge
         ? new GrpcError(
             STATUS.RESOURCE_EXHAUSTED,
-            `grpc: received message after decompression larger than max ${MESSAGE_BYTES_MAX}`,
+            `grpc: received message after decompression larger than max ${this.bytesMax}`,
           )
         : new GrpcError(STATUS.INTERNAL, "grpc: failed to decompress the received message");
     }
   }
 }
 
-function readLength(body: Uint8Array, at: number): number {
+function readLength(body: Uint8Array, at: number, bytesMax: number): number {
   const length = uint32(body, at + 1);
-  if (length > MESSAGE_BYTES_MAX) {
+  if (length > bytesMax) {
     throw new GrpcError(
       STATUS.RESOURCE_EXHAUSTED,
-      `grpc: received message larger than max (${length} vs. ${MESSAGE_BYTES_MAX})`,
+      `grpc: received message larger than max (${length} vs. ${bytesMax})`,
     );
   }
   return length;

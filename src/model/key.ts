@@ -2,6 +2,7 @@
  * Keys are byte strings. In memory each byte is one character, so JavaScript's string comparison
  * sorts keys in byte order, and an ASCII key equals its text.
  */
+import { readLatin1 } from "../base/bytes";
 import type { Key } from "./types";
 
 const NOT_ASCII = /[^\0-\x7f]/;
@@ -14,14 +15,13 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 export const textToKey = (text: string): Key =>
   (NOT_ASCII.test(text) ? bytesToKey(encoder.encode(text)) : text) as Key;
 
-export function bytesToKey(bytes: Uint8Array): Key {
-  let key = "";
-  for (let at = 0; at < bytes.length; at++) key += String.fromCharCode(bytes[at] ?? 0);
-  return key as Key;
-}
+export const bytesToKey = (bytes: Uint8Array): Key => readLatin1(bytes) as Key;
 
-export const keyToBytes = (key: Key): Uint8Array<ArrayBuffer> =>
-  Uint8Array.from(key, (character) => character.charCodeAt(0));
+export function keyToBytes(key: Key): Uint8Array<ArrayBuffer> {
+  const bytes = new Uint8Array(key.length);
+  for (let at = 0; at < key.length; at++) bytes[at] = key.charCodeAt(at);
+  return bytes;
+}
 
 /** Decodes a key as UTF-8. Returns null if it is not valid UTF-8. */
 export function textOfKey(key: Key): string | null {

@@ -20,6 +20,10 @@ export const COUNT_LEVEL = OWNER_LEVEL;
 export const TTL_LEVEL = OWNER_LEVEL;
 /** It also adds roles. */
 export const ROLE_LEVEL = OWNER_LEVEL;
+/** It also adds long keys, and requests beyond the default limits. */
+export const LARGE_REQUEST_LEVEL = OWNER_LEVEL;
+/** It also adds alarms that an operator raises. */
+export const ALARM_LEVEL = OWNER_LEVEL;
 
 /** The highest level that this version can apply. The handshake reports it to other members. */
 export const LEVEL_MAX = OWNER_LEVEL;

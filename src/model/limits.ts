@@ -1,11 +1,13 @@
-/** All limits that apply to requests. */
+/** All limits that apply to requests. Some are defaults: see `request-limits.ts`. */
 
 /** Maximum size of a request body. Bun itself rejects larger bodies with 413. */
 export const BODY_BYTES_MAX = 8 * 1024 * 1024;
 /** Maximum size of a value as UTF-8, raw bytes or compact JSON. */
 export const VALUE_BYTES_MAX = 1024 * 1024;
 /** Maximum size of a key in UTF-8. A key cannot be empty. */
-export const KEY_BYTES_MAX = 1024;
+export const KEY_BYTES_MAX = 1024 * 1024;
+/** Maximum size of a key in earlier releases. It still limits lock names and prefixes of rights. */
+export const SHORT_KEY_BYTES_MAX = 1024;
 /** Maximum size of an idempotency key. It cannot be empty. */
 export const IDEMPOTENCY_KEY_BYTES_MAX = 128;
 /** The slots of a client session, which limit its concurrent writes. Equal on all nodes. */

@@ -1,4 +1,6 @@
 /** Builds the transactions for a set or delete of one key, with or without a condition. */
+import { utf8Length } from "../base/bytes";
+import { SHORT_KEY_BYTES_MAX, TXN_BYTES_MAX } from "./limits";
 import type { Compare, DeleteOperation, PutOperation, PutTtl, Txn } from "./txn";
 import { type Key, type LeaseId, NO_LEASE, type Revision, type Value } from "./types";
 
@@ -80,6 +82,7 @@ export function toBaseCondition(txn: Txn): BaseCondition | undefined {
   const write = success[0];
   if (isSingleKey !== true || write === undefined || write.op === "txn") return undefined;
   if (write.op === "put" && (write.lease !== NO_LEASE || write.ttl !== undefined)) return undefined;
+  if (isLargeWrite(write)) return undefined;
   const first = compares[0];
   if (first === undefined) return null;
   if (first.relation !== "equal") return undefined;
@@ -90,4 +93,15 @@ export function toBaseCondition(txn: Txn): BaseCondition | undefined {
     second?.target === "version" && second.relation === "greater" && second.operand === 0;
   const isExact = compares.length === 2 && first.target === "mod" && isPresent;
   return isExact ? (first.operand as Revision) : undefined;
+}
+
+/** Whether the write of a single key exceeds the fixed limits of earlier releases. */
+export function isLargeWrite(write: { readonly key: Key; readonly value?: Value | null }): boolean {
+  const { key, value = null } = write;
+  if (key.length > SHORT_KEY_BYTES_MAX) return true;
+  if (value === null) return false;
+  if (value.kind === "bytes") return value.bytes.length > TXN_BYTES_MAX;
+  const text = value.kind === "text" ? value.text : value.json;
+  // A UTF-16 code unit takes at most three bytes, so most values need not be measured.
+  return 3 * text.length > TXN_BYTES_MAX && utf8Length(text) > TXN_BYTES_MAX;
 }

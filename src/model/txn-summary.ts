@@ -1,7 +1,9 @@
 /** Analyzes a transaction in one pass, for authorization, limits, auditing and the disk check. */
+
 import { utf8Length } from "../base/bytes";
-import { BASE_LEVEL, COUNT_LEVEL, HISTORY_LEVEL, TTL_LEVEL } from "./levels";
-import { toBaseCondition } from "./single-key";
+import { BASE_LEVEL, COUNT_LEVEL, HISTORY_LEVEL, LARGE_REQUEST_LEVEL, TTL_LEVEL } from "./levels";
+import { SHORT_KEY_BYTES_MAX, TXN_BYTES_MAX, TXN_OPERATIONS_MAX } from "./limits";
+import { findSingleWrite, isLargeWrite, toBaseCondition } from "./single-key";
 import type { KeySpan, Operation, Txn } from "./txn";
 import type { LeaseId, Value } from "./types";
 
@@ -58,6 +60,18 @@ class Summary implements TxnSummary {
     this.operationCount = Math.max(
       this.#addBranch(txn.success, 1, isBlind),
       this.#addBranch(txn.failure, 1, isBlind),
+    );
+    const write = findSingleWrite(txn);
+    if (write === null ? this.#isLarge() : isLargeWrite(write)) this.level = LARGE_REQUEST_LEVEL;
+  }
+
+  /** Whether it exceeds the fixed limits of earlier releases. */
+  #isLarge(): boolean {
+    return (
+      Math.max(this.compareCount, this.operationCount) > TXN_OPERATIONS_MAX ||
+      this.bytes > TXN_BYTES_MAX ||
+      // Every key that a transaction writes is also among its reads.
+      this.reads.some(({ key }) => key.length > SHORT_KEY_BYTES_MAX)
     );
   }
 

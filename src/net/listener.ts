@@ -39,6 +39,8 @@ export interface ListenOptions {
   readonly fetch: HttpHandler;
   /** Handles HTTP/2 streams. Without it, the port speaks only HTTP/1. */
   readonly http2?: AcceptStream;
+  /** The largest HTTP/1 body. The default is `BODY_BYTES_MAX`. */
+  readonly bodyBytesMax?: number;
   /** Applies to HTTP/1 connections; 0 for none. */
   readonly idleTimeoutSeconds: number;
   /**
@@ -102,7 +104,7 @@ function serve(options: ListenOptions, credentials?: Credentials): Server {
     // Bun cannot change a server's certificate, so a renewal starts a second server on the port.
     ...(credentials === undefined ? { reusePort: false } : { reusePort: true, tls: credentials }),
     development: false,
-    maxRequestBodySize: BODY_BYTES_MAX,
+    maxRequestBodySize: options.bodyBytesMax ?? BODY_BYTES_MAX,
     idleTimeout: options.idleTimeoutSeconds,
   });
   options.onServer?.(server);

@@ -7,21 +7,33 @@ import type { HostAndPort } from "../base/addresses";
 import type { CallMetrics } from "../etcd/call-metrics";
 import type { Calls } from "../etcd/calls";
 import { etcdGrpc } from "../etcd/grpc";
+import { gatewayLimits } from "../etcd/message-limits";
 import type { Admit } from "../grpc/calls";
 import { isGrpc } from "../grpc/grpc";
 import { type HttpHandler, serveHttp } from "../grpc/h2/http-exchange";
 import { unauthenticated } from "../model/errors";
-import { IDLE_TIMEOUT_SECONDS } from "../model/limits";
+import { BODY_BYTES_MAX, IDLE_TIMEOUT_SECONDS } from "../model/limits";
+import {
+  DEFAULT_REQUEST_LIMITS,
+  httpBodyBytesMax,
+  type RequestLimits,
+} from "../model/request-limits";
 import { type Listener, type ListenerTls, listen } from "../net/listener";
 
 /** Opens the API port. Throws a `StartupError` on failure. */
-export const listenApi = (api: Api, at: HostAndPort, tls: ListenerTls | null = null): Listener =>
+export const listenApi = (
+  api: Api,
+  at: HostAndPort,
+  tls: ListenerTls | null = null,
+  limits = DEFAULT_REQUEST_LIMITS,
+): Listener =>
   listen({
     at,
     name: "the API address",
     flag: "--api",
     tls,
     fetch: api.fetch,
+    bodyBytesMax: httpBodyBytesMax(limits),
     idleTimeoutSeconds: IDLE_TIMEOUT_SECONDS,
     fetchUnverified: (request, reason) =>
       isPublicRequest(request) ? api.fetch(request) : notAdmitted(reason, request.method),
@@ -45,6 +57,7 @@ export interface EtcdPortOptions {
   /** Authenticates a gRPC call before its messages are decoded. */
   readonly admit?: Admit;
   readonly metrics?: CallMetrics;
+  readonly limits?: RequestLimits;
   /** Handles every request that is not gRPC, over HTTP/1 or HTTP/2. */
   readonly gateway: HttpHandler;
   readonly certificate?: ListenerTls["certificate"] | null;
@@ -52,14 +65,23 @@ export interface EtcdPortOptions {
 
 /** Opens the etcd port. Throws a `StartupError` on failure. */
 export function listenEtcd(options: EtcdPortOptions): Listener {
-  const { admit, at, calls, certificate, gateway, metrics } = options;
-  const acceptCall = etcdGrpc(calls, admit, metrics);
+  const {
+    admit,
+    at,
+    calls,
+    certificate,
+    gateway,
+    limits = DEFAULT_REQUEST_LIMITS,
+    metrics,
+  } = options;
+  const acceptCall = etcdGrpc(calls, admit, metrics, limits);
   return listen({
     at,
     name: "the etcd address",
     flag: "--etcd",
     tls: certificate ? { certificate, acceptsPlain: false } : null,
     fetch: gateway,
+    bodyBytesMax: Math.max(BODY_BYTES_MAX, gatewayLimits(limits).bytesMax),
     http2: (stream, fields, certificateName) =>
       fields === null || isGrpc(fields)
         ? acceptCall(stream, fields, certificateName)

@@ -83,6 +83,7 @@ export function serveClients(
     cryptography,
     requests: observatory.requests,
     audit,
+    limits: config.requestLimits,
     onInternalError,
     onFailedSignIns: (facts) => logger("warn", "sign-in failed", facts),
   });
@@ -98,7 +99,7 @@ export function serveClients(
     certificateName: (request) => server.certificateName(request),
   });
   const tls = certificate && { certificate, acceptsPlain: config.acceptsPlain };
-  const server = listenApi(api, config.api, tls);
+  const server = listenApi(api, config.api, tls, service.limits);
   let etcd: Listener | null;
   try {
     etcd = config.etcd && serveEtcd(config.etcd, service, certificate);
@@ -182,6 +183,7 @@ function serveEtcd(
     calls,
     admit: (path, headers) => admit(service, path, headers),
     metrics,
+    limits: service.limits,
     gateway: (request) => gateway.handle(request),
     certificate,
   });

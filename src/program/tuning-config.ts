@@ -1,5 +1,7 @@
-/** Parses the flags for timeouts, snapshots, history retention and the memory quota. */
+/** Parses the flags for timeouts, snapshots, history retention, the quota and request limits. */
+
 import { describeBadDuration, parseDurationMs } from "../base/durations";
+import { REQUEST_LIMIT_CEILINGS, type RequestLimits } from "../model/request-limits";
 import { badFlag, type Flag, flag, optional } from "./flags";
 
 export interface TuningConfig {
@@ -14,6 +16,7 @@ export interface TuningConfig {
   readonly historyAgeMs: number;
   /** null derives the quota from the memory limit. */
   readonly quotaBytes: number | null;
+  readonly requestLimits: RequestLimits;
 }
 
 /** Timers overflow at 2^31 ms, and the randomized timeout can be twice the configured one. */
@@ -22,6 +25,7 @@ const ELECTION_TIMEOUT_MS_MAX = 600_000;
 const SNAPSHOT_INTERVAL_MS_MIN = 100;
 const SNAPSHOT_INTERVAL_MS_MAX = 7 * 24 * 3_600_000;
 const SNAPSHOT_ENTRIES_MIN = 1;
+const REQUEST_BYTES_MIN = 1024;
 
 export const TUNING_FLAGS: readonly Flag[] = [
   flag(
@@ -39,6 +43,8 @@ export const TUNING_FLAGS: readonly Flag[] = [
   flag("history-bytes", "256MiB", "memory limit for old revisions of keys"),
   flag("history-age", "60m", "how long old revisions are kept; 0s: no age limit"),
   flag("quota-bytes", "from the memory limit", "memory for keys, history, leases and results"),
+  flag("max-txn-ops", "128", "most conditions, and operations per branch, in a transaction"),
+  flag("max-request-bytes", "1536KiB", "largest total size of the keys and values in a write"),
 ];
 
 type FlagValues = ReadonlyMap<string, string>;
@@ -52,7 +58,26 @@ export const readTuning = (given: FlagValues): TuningConfig => ({
   ...readSnapshots(given),
   ...readHistory(given),
   quotaBytes: optional(given, "quota-bytes", readSize),
+  requestLimits: readRequestLimits(given),
 });
+
+/** `--max-request-bytes` also takes a plain number of bytes, as in etcd. */
+function readRequestLimits(given: FlagValues): RequestLimits {
+  const { requestBytesMax: bytesCeiling, txnOperationsMax: ceiling } = REQUEST_LIMIT_CEILINGS;
+  const operations = valueOrDefault(given, "max-txn-ops");
+  const txnOperationsMax = /^[0-9]+$/.test(operations) ? Number(operations) : 0;
+  if (txnOperationsMax < 1 || txnOperationsMax > ceiling) {
+    throw badFlag(`--max-txn-ops ${operations} is not an integer from 1 to ${ceiling}`);
+  }
+  const size = valueOrDefault(given, "max-request-bytes");
+  const requestBytesMax = /^[0-9]+$/.test(size)
+    ? Number(size)
+    : readSize("--max-request-bytes", size);
+  if (requestBytesMax < REQUEST_BYTES_MIN || requestBytesMax > bytesCeiling) {
+    throw badFlag(`--max-request-bytes ${size} must be from 1KiB to ${bytesCeiling / 2 ** 20}MiB`);
+  }
+  return { txnOperationsMax, requestBytesMax };
+}
 
 function readTimes(given: FlagValues) {
   const electionTimeoutMs = readDuration(given, "election-timeout");

@@ -42,7 +42,7 @@ export interface CallOptions {
   readonly bodyBytes?: number;
   /** Its signal aborts when the client disconnects. Only read by requests that wait. */
   readonly connection?: { readonly signal: AbortSignal };
-  /** The default is `VALUE_BYTES_MAX`. */
+  /** The default is `httpValueBytesMax`. */
   readonly valueBytesMax?: number;
 }
 

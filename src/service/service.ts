@@ -1,4 +1,5 @@
 /** The single entry point for all front ends, which only translate requests and responses. */
+
 import type { Clock } from "../actors/clock";
 import type { NodeHandle } from "../actors/node-handle";
 import { crashIfAssertionFailed } from "../base/assert";
@@ -6,6 +7,7 @@ import { invalidRequest, RequestError, type RequestErrorCode, timedOut } from ".
 import { SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../model/limits";
 import type { Metric } from "../model/metric";
 import { getRequestRules } from "../model/request-kinds";
+import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from "../model/request-limits";
 import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "../model/service-request";
 import { type AccountId, NO_ACCOUNT } from "../model/types";
 import { Authenticator, type AuthenticatorOptions, type Credentials } from "./auth/authenticator";
@@ -36,6 +38,7 @@ export interface CallCounter {
 export interface ServiceOptions extends AuthenticatorOptions {
   readonly requests: CallCounter;
   readonly audit?: Audit | null;
+  readonly limits?: RequestLimits;
   /** Called with every unexpected error. A failed assertion also ends the process. */
   readonly onInternalError: (error: unknown) => void;
 }
@@ -47,6 +50,7 @@ export class Service {
   readonly node: PublicNodeState;
   readonly clock: Clock;
   readonly requests: CallCounter;
+  readonly limits: RequestLimits;
   readonly #environment: Environment;
   readonly #metricSources: (() => readonly Metric[])[] = [];
   readonly #onInternalError: ServiceOptions["onInternalError"];
@@ -57,6 +61,7 @@ export class Service {
     this.node = node;
     this.clock = clock;
     this.requests = options.requests;
+    this.limits = options.limits ?? DEFAULT_REQUEST_LIMITS;
     this.#environment = { node, clock, cryptography, authenticator, audit, handlers: HANDLERS };
     this.#onInternalError = options.onInternalError;
   }
@@ -86,7 +91,7 @@ export class Service {
         : (authenticator.identify(credentials) ?? (await authenticator.authenticate(credentials)));
       if (isTxn && this.#mustWait(options)) release = await this.#admit(options, startMs);
       const request = isUnread(pending) ? await pending.read() : pending;
-      validate(request, options.valueBytesMax);
+      validate(request, this.limits, options.valueBytesMax);
       isRead = rules.isRead(request);
       const timeoutMs = isTxn ? this.#timeLeftMs(options, startMs) : options.timeoutMs;
       try {

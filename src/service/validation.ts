@@ -1,30 +1,35 @@
 /** Checks requests against the limits of the API. Throws `invalid_request` or `too_large`. */
+
 import { utf8Length } from "../base/bytes";
-import { invalidRequest, refused } from "../model/errors";
+import { invalidRequest, type RequestError, refused } from "../model/errors";
 import { textOfKey, textToKey } from "../model/key";
 import {
   IDEMPOTENCY_KEY_BYTES_MAX,
   KEY_BYTES_MAX,
   LEASE_TTL_MS_MAX,
   LIST_ITEMS_MAX,
-  TXN_BYTES_MAX,
-  TXN_CONDITIONS_MAX,
+  SHORT_KEY_BYTES_MAX,
   TXN_DEPTH_MAX,
-  TXN_OPERATIONS_MAX,
   VALUE_BYTES_MAX,
   WATCH_SPANS_MAX,
 } from "../model/limits";
+import { httpValueBytesMax, type RequestLimits } from "../model/request-limits";
 import type { ServiceRequest } from "../model/service-request";
 import { findSingleWrite } from "../model/single-key";
 import { isWithin, type KeySpan, type Operation, type Txn } from "../model/txn";
 import { summarize, valueBytes } from "../model/txn-summary";
 import type { Key, Value } from "../model/types";
 
-export function validate(request: ServiceRequest, valueBytesMax?: number): void {
+/** `valueBytesMax` applies to the values of keys. */
+export function validate(
+  request: ServiceRequest,
+  limits: RequestLimits,
+  valueBytesMax = httpValueBytesMax(limits),
+): void {
   if ("command" in request) assertIdempotencyKey(request.command.idempotencyKey);
   switch (request.kind) {
     case "txn":
-      assertWrite(request.command, valueBytesMax);
+      assertWrite(request.command, limits, valueBytesMax);
       break;
     case "history":
       assertKeySize(request.key.length);
@@ -59,29 +64,36 @@ export function validate(request: ServiceRequest, valueBytesMax?: number): void 
 
 /**
  * A single-key write skips the transaction limits, because its condition may expand beyond them.
+ * Only a long key counts toward its size, once for each time that the command repeats it.
  */
-function assertWrite(txn: Txn, valueBytesMax?: number): void {
+function assertWrite(txn: Txn, limits: RequestLimits, valueBytesMax: number): void {
   const write = findSingleWrite(txn);
-  if (write === null) assertTxn(txn, valueBytesMax);
-  else assertKeySize(write.key.length);
-  if (write?.op === "put" && write.value !== null) assertValueSize(write.value, valueBytesMax);
+  if (write === null) {
+    assertTxn(txn, limits, valueBytesMax);
+    return;
+  }
+  assertKeySize(write.key.length);
+  if (write.op === "put" && write.value !== null) assertValueSize(write.value, valueBytesMax);
+  if (write.key.length > SHORT_KEY_BYTES_MAX) assertTotalBytes(summarize(txn).bytes, limits);
 }
 
-function assertTxn(txn: Txn, valueBytesMax?: number): void {
-  const { bytes: actual, ...summary } = summarize(txn);
-  assertCount(summary.compareCount, TXN_CONDITIONS_MAX, "conditions");
-  assertCount(summary.operationCount, TXN_OPERATIONS_MAX, "operations in one branch");
+function assertTxn(txn: Txn, limits: RequestLimits, valueBytesMax: number): void {
+  const summary = summarize(txn);
+  assertCount(summary.compareCount, limits.txnOperationsMax, "conditions");
+  assertCount(summary.operationCount, limits.txnOperationsMax, "operations in one branch");
   if (summary.depth > TXN_DEPTH_MAX) {
     throw invalidRequest(`transactions are nested more than ${TXN_DEPTH_MAX} deep`);
   }
   for (const span of [...summary.reads, ...summary.writes]) assertSpanSize(span);
   assertValueBytes(summary.largestValueBytes, valueBytesMax);
-  if (actual > TXN_BYTES_MAX) {
-    const detail = `the transaction has ${actual} bytes of keys and values; at most`;
-    const facts = { actual, limit: TXN_BYTES_MAX };
-    throw refused("too_large", `${detail} ${TXN_BYTES_MAX} are allowed`, facts);
-  }
+  assertTotalBytes(summary.bytes, limits);
   assertWrittenOnce(txn);
+}
+
+function assertTotalBytes(actual: number, { requestBytesMax: limit }: RequestLimits): void {
+  if (actual <= limit) return;
+  const detail = `the transaction has ${actual} bytes of keys and values; at most`;
+  throw refused("too_large", `${detail} ${limit} are allowed`, { actual, limit });
 }
 
 /** No branch may write a key twice, because a revision has one version of each key. */
@@ -104,22 +116,43 @@ interface Writes {
 
 /** Returns what a branch may write. Throws if it could write a key twice. */
 function collectWrites(operations: readonly Operation[]): Writes {
-  const puts = new Set<Key>();
-  const deletes: KeySpan[] = [];
-  for (const operation of operations) {
-    const next = collectOperationWrites(operation);
-    const twice =
-      [...next.puts].find((key) => puts.has(key) || deletes.some((span) => isWithin(key, span))) ??
-      [...puts].find((key) => next.deletes.some((span) => isWithin(key, span)));
-    if (twice !== undefined) {
-      const name = textOfKey(twice);
-      const key = name === null ? "the same key" : `the key ${JSON.stringify(name)}`;
-      throw invalidRequest(`two operations of the transaction write ${key}`);
+  const writes = operations.map(collectOperationWrites);
+  const writerOf = new Map<Key, Writes>();
+  for (const writer of writes) {
+    for (const key of writer.puts) {
+      if (writerOf.has(key)) throw writtenTwice(key);
+      writerOf.set(key, writer);
     }
-    for (const key of next.puts) puts.add(key);
-    deletes.push(...next.deletes);
   }
-  return { puts, deletes };
+  const deletes = writes.flatMap((writer) => writer.deletes);
+  // Sorted, because comparing every put with every delete would block the node for seconds.
+  const sorted = deletes.length === 0 ? [] : [...writerOf.keys()].sort();
+  for (const writer of writes) {
+    for (const span of writer.deletes) {
+      for (let at = countBefore(sorted, span.key); ; at++) {
+        const key = sorted[at];
+        if (key === undefined || !isWithin(key, span)) break;
+        if (writerOf.get(key) !== writer) throw writtenTwice(key);
+      }
+    }
+  }
+  return { puts: new Set(writerOf.keys()), deletes };
+}
+
+function countBefore(sorted: readonly Key[], key: Key): number {
+  let [low, high] = [0, sorted.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((sorted[middle] ?? key) < key) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+function writtenTwice(key: Key): RequestError {
+  const name = textOfKey(key);
+  const what = name === null ? "the same key" : `the key ${JSON.stringify(name)}`;
+  return invalidRequest(`two operations of the transaction write ${what}`);
 }
 
 function collectOperationWrites(operation: Operation): Writes {
@@ -159,7 +192,7 @@ function assertWatchable(spans: readonly KeySpan[]): void {
 }
 
 /** A lock's keys append a slash and a lease ID in hex to its name. */
-const LOCK_NAME_BYTES_MAX = KEY_BYTES_MAX - 15;
+const LOCK_NAME_BYTES_MAX = SHORT_KEY_BYTES_MAX - 15;
 
 function assertLockName({ length }: Key): void {
   if (length > 0 && length <= LOCK_NAME_BYTES_MAX) return;
@@ -179,7 +212,7 @@ function assertIdempotencyKey(key: string | null): void {
 
 function assertSpanSize({ end, key }: KeySpan): void {
   if (end === null) assertKeySize(key.length);
-  else assertPrefixSize(key.length);
+  else assertKeyPrefixSize(key.length);
 }
 
 export function assertKeySize(bytes: number): void {
@@ -189,17 +222,23 @@ export function assertKeySize(bytes: number): void {
   }
 }
 
-/** A prefix may be empty. */
-export function assertPrefixSize(bytes: number): void {
+/** A prefix of keys to read or delete. It may be empty. */
+function assertKeyPrefixSize(bytes: number): void {
   if (bytes <= KEY_BYTES_MAX) return;
   throw invalidRequest(`the prefix has ${bytes} bytes; a key has at most ${KEY_BYTES_MAX}`);
+}
+
+/** A prefix that grants rights. It may be empty. */
+export function assertPrefixSize(bytes: number): void {
+  if (bytes <= SHORT_KEY_BYTES_MAX) return;
+  throw invalidRequest(`the prefix has ${bytes} bytes; at most ${SHORT_KEY_BYTES_MAX} are allowed`);
 }
 
 function assertValueSize(value: Value, limit = VALUE_BYTES_MAX): void {
   assertValueBytes(valueBytes(value), limit);
 }
 
-function assertValueBytes(actual: number, limit = VALUE_BYTES_MAX): void {
+function assertValueBytes(actual: number, limit: number): void {
   if (actual <= limit) return;
   const detail = `the value has ${actual} bytes; at most ${limit} are allowed`;
   throw refused("too_large", detail, { actual, limit });
@@ -213,6 +252,6 @@ export function keyFromText(text: string): Key {
 
 /** Like `keyFromText`, but a prefix may be empty. */
 export function prefixFromText(text: string): Key {
-  assertPrefixSize(utf8Length(text));
+  assertKeyPrefixSize(utf8Length(text));
   return textToKey(text);
 }

@@ -43,7 +43,7 @@ describe("a key", () => {
   const json = { "Content-Type": "application/json" };
   const jsonOf = (response: { json(): unknown }) => response.json();
 
-  const TOO_LONG = `the key has 1025 bytes; at most 1024 are allowed`;
+  const TOO_LONG = `the key has 1048577 bytes; at most 1048576 are allowed`;
   const refusedPaths: readonly (readonly [segment: string, detail: string])[] = [
     ["", "the path's key is empty; a key has at least one byte"],
     ["%ff", "the path's key has an escape that is not UTF-8"],
@@ -52,8 +52,8 @@ describe("a key", () => {
     ["a%2", "the path's key has an escape that is not UTF-8"],
     ["%ed%a0%80", "the path's key has an escape that is not UTF-8"],
     ["%c0%af", "the path's key has an escape that is not UTF-8"],
-    ["x".repeat(1025), TOO_LONG],
-    [encodeURIComponent(`${"é".repeat(512)}a`), TOO_LONG],
+    ["x".repeat(2 ** 20 + 1), TOO_LONG],
+    [encodeURIComponent(`${"é".repeat(2 ** 19)}a`), TOO_LONG],
   ];
   for (const [segment, detail] of refusedPaths) {
     test(`${segment.slice(0, 12) || "that is empty"} is refused in every path`, async () => {
@@ -71,7 +71,7 @@ describe("a key", () => {
 
   const refusedBodies: readonly (readonly [key: string, detail: string])[] = [
     ['""', "the key is empty; a key has at least one byte"],
-    [JSON.stringify("x".repeat(1025)), TOO_LONG],
+    [JSON.stringify("x".repeat(2 ** 20 + 1)), TOO_LONG],
     ['"\\ud83c"', "a string in the JSON has an unpaired surrogate"],
     ["5", "body key: expected string"],
     ["null", "body key: expected string"],

@@ -191,7 +191,6 @@ describe("a list", () => {
     [`cursor=${cursorOf("1key")}=`, CURSOR],
     [`prefix=other&cursor=${cursorOf("1key")}`, CURSOR],
     ["prefix=%ff", "the query has an escape that is not UTF-8: %ff"],
-    [`prefix=${"x".repeat(1025)}`, "the prefix has 1025 bytes; a key has at most 1024"],
     ["order=desc", "query order: unexpected property"],
     ["__proto__=1", "query __proto__: unexpected property"],
     ["limit=1&limit=1", "the query has limit twice"],

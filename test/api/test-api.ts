@@ -7,6 +7,7 @@ import type { CertificateName } from "../../src/api/http/credentials";
 import type { AllowedOrigins } from "../../src/api/http/origins";
 import { TxnAnswer } from "../../src/api/keys/txn-schemas";
 import { Problem } from "../../src/api/schemas";
+import type { RequestLimits } from "../../src/model/request-limits";
 import { bunClock } from "../../src/platform/clock";
 import { createCryptography } from "../../src/platform/cryptography";
 import { staticFiles } from "../../src/program/static-files";
@@ -35,6 +36,7 @@ export interface TestApiOptions extends TestNodeOptions {
   readonly msPerReading?: number;
   readonly allowed?: AllowedOrigins;
   readonly audit?: Audit;
+  readonly requestLimits?: RequestLimits;
   readonly certificateName?: CertificateName;
 }
 
@@ -63,6 +65,7 @@ export function startService({ audit, msPerReading = 0, ...options }: TestApiOpt
     cryptography: createCryptography(),
     requests: observatory.requests,
     audit,
+    limits: options.requestLimits,
     onInternalError: (error) => internalErrors.push(error),
   });
   const elapse = (ms: number) => {

@@ -83,7 +83,7 @@ describe("a transaction is refused before it reaches the node", () => {
     [
       "for 129 operations",
       { then: many(129) },
-      "body then: expected array length to be less or equal to 128",
+      "body then: has 129 items; at most 128 are allowed by --max-txn-ops",
     ],
     [
       "for 129 operations in parts",
@@ -93,7 +93,7 @@ describe("a transaction is refused before it reaches the node", () => {
     [
       "for 129 conditions",
       { if: Array(129).fill({ key: "a", exists: true }) },
-      "body if: expected array length to be less or equal to 128",
+      "body if: has 129 items; at most 128 are allowed by --max-txn-ops",
     ],
     [
       "for 129 comparisons",

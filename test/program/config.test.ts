@@ -54,6 +54,7 @@ describe("a command line", () => {
       snapshotIntervalMs: 300_000,
       snapshotEntries: 100_000,
       quotaBytes: null,
+      requestLimits: { txnOperationsMax: 128, requestBytesMax: 1.5 * 1024 * 1024 },
       restoreFile: null,
       backups: null,
       naming: null,

@@ -21,7 +21,7 @@ test("sets, gets, lists and deletes binary keys", async () => {
 
 test("refuses keys and values of a wrong size before they reach the node", async () => {
   const { call, node } = testService();
-  for (const key of ["", "x".repeat(1_025)]) {
+  for (const key of ["", "x".repeat(2 ** 20 + 1)]) {
     expect(await codeOf(call(set(key)))).toBe("invalid_request");
     expect(await codeOf(call(remove(key)))).toBe("invalid_request");
   }
@@ -63,11 +63,11 @@ test("reports a failed condition with the key's revision", async () => {
   });
 });
 
-test("a text key is encoded as UTF-8 and limited to 1,024 bytes", () => {
+test("a text key is encoded as UTF-8 and limited to 1 MiB", () => {
   expect(keyFromText("é")).toBe(bytesToKey(new Uint8Array([0xc3, 0xa9])));
-  expect(keyFromText("é".repeat(512))).toHaveLength(1_024);
-  expect(() => keyFromText("é".repeat(513))).toThrow("the key has 1026 bytes; at most 1024");
+  expect(keyFromText("é".repeat(2 ** 19))).toHaveLength(2 ** 20);
+  expect(() => keyFromText("é".repeat(2 ** 19 + 1))).toThrow("has 1048578 bytes; at most 1048576");
   expect(() => keyFromText("")).toThrow("the key is empty");
   expect(prefixFromText("")).toHaveLength(0);
-  expect(() => prefixFromText("x".repeat(1_025))).toThrow("the prefix has 1025 bytes");
+  expect(() => prefixFromText("x".repeat(2 ** 20 + 1))).toThrow("the prefix has 1048577 bytes");
 });

@@ -10,7 +10,7 @@ test("a watch starts by the next revision, and has 1 to 128 valid spans", async 
   await node.put([["a", "1"]]);
   expect([await watch({}), await watch({ from: 2 })]).toEqual(["ok", "ok"]);
   expect(await watch({ from: 3 })).toBe("invalid_request");
-  const long = { key: "x".repeat(1025), end: "y" };
+  const long = { key: "x".repeat(2 ** 20 + 1), end: "y" };
   for (const spans of [[], Array(129).fill(a), [{ key: "", end: null }], [long]]) {
     expect(await watch({ spans })).toBe("invalid_request");
   }

@@ -87,7 +87,8 @@ const RUNNERS: { readonly [Name in Kind]: Runner<Name> } = {
   },
 
   async txn(batch, body, json) {
-    const txn = readTxn(parseStrictJson(fieldSource(json, "txn")));
+    const { txnOperationsMax } = batch.service.limits;
+    const txn = readTxn(parseStrictJson(fieldSource(json, "txn")), txnOperationsMax);
     const result = await write(batch, body, txn);
     const pieces = () => txnJsonPieces(txn, result);
     return { status: 200, body: () => txnJson(txn, result), pieces, release: result.release };

@@ -43,8 +43,12 @@ export async function readJsonText(
 }
 
 /** Reads the body of `POST /v1/txn`. */
-export const readTxnBody = async (request: Request, clock: Clock): Promise<Txn> =>
-  readTxn(parseStrictJson(decodeJson(await readBytes(request, clock))));
+export const readTxnBody = async (
+  request: Request,
+  clock: Clock,
+  operationsMax: number,
+): Promise<Txn> =>
+  readTxn(parseStrictJson(decodeJson(await readBytes(request, clock))), operationsMax);
 
 const setBody = TypeCompiler.Compile(SetBody);
 const lockBody = TypeCompiler.Compile(LockBody);

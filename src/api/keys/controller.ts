@@ -1,11 +1,13 @@
 /** Translates HTTP requests about keys into calls of the service, and the results into JSON. */
+
 import type { Clock } from "../../actors/clock";
 import type { TxnResult } from "../../model/command";
 import { invalidRequest, RequestError } from "../../model/errors";
 import { HISTORY_ITEMS_DEFAULT, LIST_BYTES_MAX, LIST_ITEMS_MAX } from "../../model/limits";
 import type { Consistency, RangeResponse, ReadContext, TxnRequest } from "../../model/request";
+import type { RequestLimits } from "../../model/request-limits";
 import { ALWAYS, deleteTxn, setTxn } from "../../model/single-key";
-import type { Txn } from "../../model/txn";
+import type { RangeQuery, Txn } from "../../model/txn";
 import { type Key, type Revision, revision } from "../../model/types";
 import { preconditionFailed } from "../../service/rejections";
 import type { CallOptions, Credentials, Service } from "../../service/service";
@@ -35,7 +37,7 @@ import {
   setJson,
   txnJsonPieces,
 } from "./json";
-import { encodeCursor, readListRange } from "./list-range";
+import { cursorAfter, type KeyFinder, readListRange } from "./list-range";
 
 interface GetRequest {
   readonly credentials: Credentials;
@@ -48,12 +50,14 @@ const BYTES_TYPE = "application/octet-stream";
 
 export class KeyController {
   readonly clock: Clock;
+  readonly limits: RequestLimits;
 
   constructor(
     private readonly service: Service,
     private readonly replies: Replies,
   ) {
     this.clock = service.clock;
+    this.limits = service.limits;
   }
 
   /** With `withETag`, adds an `ETag`, and returns the raw value if the client prefers bytes. */
@@ -92,30 +96,37 @@ export class KeyController {
   }
 
   async list(credentials: Credentials, query: (typeof ListQuery)["static"]): Promise<Response> {
-    const { pageRevision, remaining, selection } = readListRange(query);
     if (query.count && query.cursor !== undefined) {
       throw invalidRequest("count applies to the first page only; omit it with a cursor");
     }
     const consistency = readConsistency(query);
-    const range = {
-      kind: "range",
-      ...remaining,
-      selection,
-      consistency,
-      limit: query.limit ?? LIST_ITEMS_MAX,
-      bytesMax: LIST_BYTES_MAX,
-      countsAll: query.count ?? false,
-    } as const;
-    const readAt = (at: Revision | null) =>
-      this.service.call(credentials, { ...range, revision: at }, callOptions(query));
     const requestedRevision = readRevision(query);
-    // Later pages use the revision of the first, as long as this node can read it.
-    const page =
-      requestedRevision !== null || pageRevision === null
-        ? await readAt(requestedRevision)
-        : await readAt(pageRevision).catch((error) =>
+    const read = (range: RangeQuery, pageRevision: Revision | null) => {
+      const readAt = (at: Revision | null) =>
+        this.service.call(
+          credentials,
+          { kind: "range", ...range, consistency, revision: at },
+          callOptions(query),
+        );
+      // Later pages use the revision of the first, as long as this node can read it.
+      return requestedRevision !== null || pageRevision === null
+        ? readAt(requestedRevision)
+        : readAt(pageRevision).catch((error) =>
             isUnreadableRevision(error) ? readAt(null) : Promise.reject(error),
           );
+    };
+    const findKeys: KeyFinder = async (span, selection, at) => {
+      const { items, release } = await read({ ...span, selection, keysOnly: true }, at);
+      try {
+        return Array.from(items, ({ key }) => key);
+      } finally {
+        release?.();
+      }
+    };
+    const { pageRevision, remaining, selection } = await readListRange(query, findKeys);
+    const size = { limit: query.limit ?? LIST_ITEMS_MAX, bytesMax: LIST_BYTES_MAX };
+    const countsAll = query.count ?? false;
+    const page = await read({ ...remaining, selection, ...size, countsAll }, pageRevision);
     const texts = listJson(page, query, this.service.node.status.hasHistory);
     return this.json(texts, replyMetadata(page, consistency), page.release);
   }
@@ -238,10 +249,10 @@ function* listJson(
     yield separator + keyValueJson(item, options);
     separator = ",";
   }
-  const last = page.more ? page.items.at(-1)?.key : undefined;
+  const last = page.more ? page.items.at(-1) : undefined;
   const pageRevision = hasHistory ? page.revision : null;
   const isReverse = query.reverse ?? false;
-  const next = last === undefined ? "null" : `"${encodeCursor({ last, pageRevision, isReverse })}"`;
+  const next = last === undefined ? "null" : `"${cursorAfter(last, { pageRevision, isReverse })}"`;
   const count = query.count ? `,"count":${page.count}` : "";
   yield `],"next_cursor":${next},"revision":${page.revision}${count}}`;
 }

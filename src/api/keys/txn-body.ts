@@ -5,7 +5,7 @@ import { type TypeCheck, TypeCompiler } from "@sinclair/typebox/compiler";
 import { utf8Bytes } from "../../base/bytes";
 import { splitJson } from "../../base/json-parts";
 import { invalidRequest, RequestError } from "../../model/errors";
-import { LIST_ITEMS_MAX, TXN_DEPTH_MAX, TXN_OPERATIONS_MAX } from "../../model/limits";
+import { LIST_ITEMS_MAX, TXN_DEPTH_MAX } from "../../model/limits";
 import type { JsonTree, StrictJson } from "../../model/strict-json";
 import {
   type Compare,
@@ -44,12 +44,14 @@ const operationChecks = {
 } satisfies Record<keyof typeof OPERATION_BODIES, unknown>;
 
 /** Throws `invalid_request` with the path of the invalid field. */
-export const readTxn = ({ parsed, text }: StrictJson): Txn =>
-  new TxnReader().read({ parsed, text, path: "body" }, 1);
+export const readTxn = ({ parsed, text }: StrictJson, operationsMax: number): Txn =>
+  new TxnReader(operationsMax).read({ parsed, text, path: "body" }, 1);
 
 class TxnReader {
   /** Counted while reading, so that a body full of small operations is refused early. */
   #operations = 0;
+
+  constructor(private readonly operationsMax: number) {}
 
   read(part: BodyNode, depth: number): Txn {
     const body = validate(txnCheck, part);
@@ -60,6 +62,10 @@ class TxnReader {
     const items = (name: "if" | "then" | "else"): readonly BodyNode[] => {
       const parts = splitJson(texts.get(name) ?? "[]");
       const path = part.path === "body" ? name : `${part.path} ${name}`;
+      if (parts.length > this.operationsMax) {
+        const detail = `has ${parts.length} items; at most ${this.operationsMax} are allowed`;
+        throw invalidRequest(`${part.path} ${name}: ${detail} by --max-txn-ops`);
+      }
       return (body[name] ?? []).map((item, at) => ({
         parsed: item as JsonTree,
         text: parts[at] ?? "",
@@ -74,8 +80,8 @@ class TxnReader {
   }
 
   #operation(part: BodyNode, depth: number): Operation {
-    if (++this.#operations > 2 * TXN_OPERATIONS_MAX) {
-      throw invalidRequest(`a branch may have at most ${TXN_OPERATIONS_MAX} operations`);
+    if (++this.#operations > 2 * this.operationsMax) {
+      throw invalidRequest(`a branch may have at most ${this.operationsMax} operations`);
     }
     const names = typeof part.parsed === "object" ? Object.keys(part.parsed ?? {}) : [];
     if (names.includes("set")) return readSet(part);

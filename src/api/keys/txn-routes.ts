@@ -15,7 +15,9 @@ export const txnRoutes = (keys: KeyController) =>
     .post(
       "/v1/txn",
       ({ credentials, request, query }) =>
-        keys.transact({ credentials, request, query }, () => readTxnBody(request, keys.clock)),
+        keys.transact({ credentials, request, query }, () =>
+          readTxnBody(request, keys.clock, keys.limits.txnOperationsMax),
+        ),
       {
         // The handler reads the body itself, for the same reasons as in `POST /set`.
         parse: "none",

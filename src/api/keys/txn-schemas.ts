@@ -1,6 +1,6 @@
 /** Request and response schemas of `POST /v1/txn`. */
 import { type SchemaOptions, type TSchema, Type } from "@sinclair/typebox";
-import { LIST_ITEMS_MAX, TXN_CONDITIONS_MAX, TXN_OPERATIONS_MAX } from "../../model/limits";
+import { LIST_ITEMS_MAX, TXN_OPERATIONS_MAX } from "../../model/limits";
 import {
   Count,
   JsonValue,
@@ -109,9 +109,10 @@ const txnSchema = <Condition extends TSchema, Operation extends TSchema>(
   operation: Operation,
   options: SchemaOptions = {},
 ) => {
-  const operations = Type.Optional(Type.Array(operation, { maxItems: TXN_OPERATIONS_MAX }));
+  const limit = { description: `At most ${TXN_OPERATIONS_MAX}, or the node's --max-txn-ops.` };
+  const operations = Type.Optional(Type.Array(operation, limit));
   const fields = {
-    if: Type.Optional(Type.Array(condition, { maxItems: TXN_CONDITIONS_MAX })),
+    if: Type.Optional(Type.Array(condition, limit)),
     then: operations,
     else: operations,
   };

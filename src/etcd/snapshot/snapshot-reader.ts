@@ -1,4 +1,5 @@
 /** Reads a snapshot of etcd, or a copy of its `member/snap/db`, as a `StoreImage`. */
+
 import { compareBytes, readLatin1 } from "../../base/bytes";
 import { escapeControls } from "../../base/control-characters";
 import { createSha256 } from "../../base/sha256";
@@ -6,13 +7,8 @@ import { MalformedError } from "../../codec/byte-reader";
 import { MalformedMessage } from "../../grpc/schema";
 import { StartupError } from "../../model/errors";
 import { textOfKey } from "../../model/key";
-import {
-  KEY_BYTES_MAX,
-  LEASE_TTL_MS_MAX,
-  LEASE_TTL_MS_MIN,
-  LEASES_MAX,
-  TXN_BYTES_MAX,
-} from "../../model/limits";
+import { KEY_BYTES_MAX, LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN, LEASES_MAX } from "../../model/limits";
+import { REQUEST_LIMIT_CEILINGS } from "../../model/request-limits";
 import type { ImageFile, ImageLease, ImageVersion, StoreImage } from "../../model/store-image";
 import { type Key, NO_LEASE } from "../../model/types";
 import { fromEtcdLease, fromEtcdRevision } from "../mapping";
@@ -211,7 +207,9 @@ function readVersion({ isTombstone, main }: RevisionKey, entry: BoltEntry): Imag
   }
   const key = readLatin1(record.key, 0, record.key.length) as Key;
   if (key.length > KEY_BYTES_MAX) tooLarge(key, `has ${key.length}`, KEY_BYTES_MAX);
-  if (value.length > TXN_BYTES_MAX) tooLarge(key, `has a value of ${value.length}`, TXN_BYTES_MAX);
+  const { requestBytesMax } = REQUEST_LIMIT_CEILINGS;
+  if (value.length > requestBytesMax)
+    tooLarge(key, `has a value of ${value.length}`, requestBytesMax);
   return {
     key,
     value: isTombstone ? null : value,

@@ -5,7 +5,7 @@
  * the revision that created the key. Other keys under the name are never listed or changed.
  */
 import { notFound } from "../../model/errors";
-import { KEY_BYTES_MAX } from "../../model/limits";
+import { SHORT_KEY_BYTES_MAX } from "../../model/limits";
 import type { LockEntry } from "../../model/service-request";
 import type { Operation } from "../../model/txn";
 import { type Key, leaseId, NO_LEASE, type Revision, revision } from "../../model/types";
@@ -27,7 +27,7 @@ export const lockHandlers: Handlers<
 
   async unlockKey(caller, { key }) {
     const [, sign, digits] = /\/(-?)([1-9a-f][0-9a-f]{0,15})$/.exec(key) ?? [];
-    if (digits === undefined || key.length > KEY_BYTES_MAX) return null;
+    if (digits === undefined || key.length > SHORT_KEY_BYTES_MAX) return null;
     const lease = leaseId(BigInt.asUintN(64, BigInt(`0x${digits}`) * (sign ? -1n : 1n)));
     const result = await writeEntry(caller, {
       compares: [{ key, end: null, target: "lease", relation: "equal", operand: lease }],
