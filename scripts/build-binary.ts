@@ -1,12 +1,12 @@
 /**
- * `npm run build:binary [target …]` builds one executable with the server, the CLI, the dashboard
+ * `npm run build:binary [target …]` builds one executable with the server, the CLI, the web pages
  * and the Bun runtime. The default target is this machine. For `linux-x64`, `linux-arm64`,
  * `darwin-x64` and `darwin-arm64`, Bun downloads the matching runtime.
  */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { pageFiles, staticFiles } from "../src/program/static-files";
+import { pageFiles, playgroundFiles, staticFiles } from "../src/program/static-files";
 import { sourceCommit } from "./source-commit";
 
 const root = join(import.meta.dir, "..");
@@ -17,7 +17,8 @@ try {
   const swagger = ["swagger-ui-bundle.js", "swagger-ui.css"].map(
     async (name) => [name, await staticFiles.swagger(name).bytes()] as const,
   );
-  const contents = [...Object.entries(await pageFiles()), ...(await Promise.all(swagger))];
+  const pages = { ...(await pageFiles()), ...(await playgroundFiles()) };
+  const contents = [...Object.entries(pages), ...(await Promise.all(swagger))];
   for (const [name, bytes] of contents) {
     // Bun bundles `.js` and `.css` files, but embeds files with unknown extensions unchanged.
     files.push(join(folder, `${name}.embedded`));

@@ -23,6 +23,7 @@ import { addLockCommands } from "./commands/locks";
 import { addLog } from "./commands/log";
 import { addMembers } from "./commands/members";
 import { addDev, addNodeCommands, type NodeProgram } from "./commands/node";
+import { addPlayground } from "./commands/playground";
 import { addRollback } from "./commands/rollback";
 import { addStatus, addWhy } from "./commands/status";
 import { addIncrement, addTouch } from "./commands/touch-increment";
@@ -77,12 +78,12 @@ export async function runCommandLine(
   const isJson = () => program.opts().json === true || args.includes("--json");
   const program = baseProgram(dependencies, isJson);
   let exitCode: number = EXIT.ok;
-  const run = async (work: CommandBody): Promise<void> => {
-    const options = program.opts();
-    const found = hasEndpoints(options, dependencies)
-      ? undefined
-      : await dependencies.findNodes?.();
-    exitCode = (await work(createContext(options, dependencies, found))) ?? EXIT.ok;
+  const runWith = async (work: CommandBody, found?: string): Promise<void> => {
+    exitCode = (await work(createContext(program.opts(), dependencies, found))) ?? EXIT.ok;
+  };
+  const run: Run = async (work) => {
+    const isConfigured = hasEndpoints(program.opts(), dependencies);
+    return runWith(work, isConfigured ? undefined : await dependencies.findNodes?.());
   };
   addClientCommands(program, run);
   addBackup(program, run, node.verifyBackup);
@@ -93,6 +94,7 @@ export async function runCommandLine(
     },
   });
   addDev(program, node, run);
+  addPlayground(program, node.servePlayground, runWith);
   addCerts(program, run);
   // Both types describe the same class at runtime.
   tab(program as unknown as PlainCommand, { completionCommandName: "completion" });

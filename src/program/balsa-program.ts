@@ -53,6 +53,7 @@ export function runBalsa(args: readonly string[], inheritance: Inheritance): Pro
         return (await import("./dev-cluster")).runDev(options);
       },
       controlDev: async (...request) => (await import("./dev")).controlDev(...request),
+      servePlayground: async (port) => (await import("./playground")).servePlayground(port),
       run: async (args) => {
         handOver();
         // Imported lazily, so that client commands start quickly.

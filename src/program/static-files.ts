@@ -1,46 +1,62 @@
-/** Builds the dashboard and finds the files of Swagger UI, in the package or in the binary. */
+/**
+ * Builds the dashboard and the playground, and finds the files of Swagger UI, in the package or in
+ * the binary. A page is built for its first request. The bundler reads its sources as text, so none
+ * of its code runs in this process.
+ */
+import { join, parse } from "node:path";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
-import type { Asset, Assets, StaticFiles } from "../api/dashboard/assets";
+import {
+  type Asset,
+  type Assets,
+  PLAYGROUND_PATH,
+  type Playground,
+  type StaticFiles,
+} from "../api/dashboard/assets";
 
-const SCRIPT_TYPE = "text/javascript; charset=utf-8";
 const HASH_LENGTH = 16;
 
 const compress = promisify(gzip);
-const inPage = (file: string): string =>
-  Bun.fileURLToPath(import.meta.resolve(`../dashboard/${file}`));
+const inPage = (file: string): string => join(import.meta.dir, "../dashboard", file);
+const inPlayground = (file: string): string => join(import.meta.dir, "../playground", file);
 const resolvePackageFile = (file: string): string => Bun.fileURLToPath(import.meta.resolve(file));
 
-let building: Promise<Assets> | null = null;
+type Bytes = Uint8Array<ArrayBuffer>;
 
-export const staticFiles: StaticFiles = {
-  /** Builds the page for the first request. After a failure, the next request tries again. */
-  dashboard() {
+/** Builds on the first call and keeps the result. After a failure, the next call tries again. */
+function onFirstUse<Page>(build: () => Promise<Page>): () => Promise<Page> {
+  let building: Promise<Page> | null = null;
+  return () => {
     building ??= build().catch((error: unknown) => {
       building = null;
       throw error;
     });
     return building;
-  },
+  };
+}
+
+export const staticFiles: StaticFiles = {
+  dashboard: onFirstUse(buildDashboard),
+  playground: onFirstUse(buildPlayground),
   swagger: (name) =>
     findEmbeddedFile(name) ?? Bun.file(resolvePackageFile(`swagger-ui-dist/${name}`)),
 };
 
-async function build(): Promise<Assets> {
+async function buildDashboard(): Promise<Assets> {
   const isBuilt = findEmbeddedFile("page.js") !== undefined;
   const files = isBuilt ? await embeddedFiles() : await pageFiles();
   const [script, style, layoutWorker, streamWorker, icon] = await Promise.all([
-    asset("page", "js", files["page.js"]),
-    asset("page", "css", files["page.css"]),
-    asset("layout", "js", files["layout.js"]),
-    asset("streams", "js", files["streams.js"]),
-    asset("icon", "svg", files["icon.svg"]),
+    asset("page.js", files["page.js"]),
+    asset("page.css", files["page.css"]),
+    asset("layout.js", files["layout.js"]),
+    asset("streams.js", files["streams.js"]),
+    asset("icon.svg", files["icon.svg"]),
   ]);
   return { script, style, layoutWorker, streamWorker, icon };
 }
 
 const FILES = ["page.js", "page.css", "layout.js", "streams.js", "icon.svg"] as const;
-type PageFiles = Readonly<Record<(typeof FILES)[number], Uint8Array<ArrayBuffer>>>;
+type PageFiles = Readonly<Record<(typeof FILES)[number], Bytes>>;
 
 /** Returns a file that `npm run build:binary` embedded, or undefined outside the binary. */
 const findEmbeddedFile = (name: string): Blob | undefined =>
@@ -51,50 +67,94 @@ async function embeddedFiles(): Promise<PageFiles> {
   return Object.fromEntries(await Promise.all(pairs)) as PageFiles;
 }
 
-/** Bundles the page from its sources. */
+/** Bundles the dashboard from its sources. */
 export async function pageFiles(): Promise<PageFiles> {
   // Resolved first, because throwing after a bundle has started would leave its promise unhandled.
   const workerPath = resolvePackageFile("elkjs/lib/elk-worker.min.js");
-  const [page, streams, worker, icon] = await Promise.all([
-    bundle("page.tsx", "page.css"),
-    bundle("live/stream-worker.ts"),
-    Bun.file(workerPath).bytes(),
-    Bun.file(inPage("icon.svg")).bytes(),
+  const [script, style, streams, worker, icon] = await Promise.all([
+    compile(inPage("page.tsx")),
+    compile(inPage("page.css")),
+    compile(inPage("live/stream-worker.ts")),
+    compile(workerPath),
+    compile(inPage("icon.svg")),
   ]);
   return {
-    "page.js": page.js,
-    "page.css": page.css,
+    "page.js": script,
+    "page.css": style,
     "layout.js": worker,
-    "streams.js": streams.js,
+    "streams.js": streams,
     "icon.svg": icon,
   };
 }
 
-async function bundle(...entries: readonly string[]) {
+const PLAYGROUND_DOCUMENT = "index.html";
+/** An attribute of the playground's HTML that names a source file or a file of a package. */
+const REFERENCE = /(?<=\s(?:src|href|data-[a-z-]+-worker)=")[\w./-]+\.(?:tsx?|js|css|svg)(?=")/g;
+
+/** Returns `page.js` for `./page.tsx`. */
+const outputName = (reference: string): string => parse(reference).base.replace(/\.tsx?$/, ".js");
+const embeddedName = (reference: string): string => `playground-${outputName(reference)}`;
+
+/** Returns the playground's HTML or a file that it names, compiled for the browser. */
+async function readPlaygroundFile(reference: string): Promise<Bytes> {
+  const embedded = findEmbeddedFile(embeddedName(reference));
+  if (embedded !== undefined) return embedded.bytes();
+  const isOwn = reference.startsWith(".") || !reference.includes("/");
+  return compile(isOwn ? inPlayground(reference) : resolvePackageFile(reference));
+}
+
+async function readPlaygroundDocument() {
+  const html = new TextDecoder().decode(await readPlaygroundFile(PLAYGROUND_DOCUMENT));
+  return { html, references: [...new Set(html.match(REFERENCE))] };
+}
+
+/** Bundles the playground from its sources, under the names that the binary looks for. */
+export async function playgroundFiles(): Promise<Readonly<Record<string, Bytes>>> {
+  const { references } = await readPlaygroundDocument();
+  const pairs = [PLAYGROUND_DOCUMENT, ...references].map(
+    async (reference) => [embeddedName(reference), await readPlaygroundFile(reference)] as const,
+  );
+  return Object.fromEntries(await Promise.all(pairs));
+}
+
+async function buildPlayground(): Promise<Playground> {
+  const { html, references } = await readPlaygroundDocument();
+  const pairs = references.map(async (reference) => {
+    const built = await asset(outputName(reference), await readPlaygroundFile(reference));
+    return [reference, built] as const;
+  });
+  const assets = new Map(await Promise.all(pairs));
+  const toUrl = (reference: string) => `.${PLAYGROUND_PATH}/${assets.get(reference)?.name}`;
+  return { document: html.replace(REFERENCE, toUrl), assets: [...assets.values()] };
+}
+
+/** Bundles TypeScript and CSS for the browser, and returns other files unchanged. */
+async function compile(path: string): Promise<Bytes> {
+  if (!/\.(?:tsx?|css)$/.test(path)) return Bun.file(path).bytes();
   const { outputs } = await Bun.build({
-    entrypoints: entries.map(inPage),
+    entrypoints: [path],
     target: "browser",
     minify: true,
     jsx: { runtime: "automatic", importSource: "preact", development: false },
   });
-  const readOutput = async (extension: string) =>
-    new Uint8Array(
-      (await outputs.find(({ path }) => path.endsWith(extension))?.arrayBuffer()) ?? [],
-    );
-  return { js: await readOutput(".js"), css: await readOutput(".css") };
+  const [output, ...others] = outputs;
+  if (output === undefined || others.length > 0) throw new Error(`${path} must build one file`);
+  return new Uint8Array(await output.arrayBuffer());
 }
 
-const TYPES = { js: SCRIPT_TYPE, css: "text/css; charset=utf-8", svg: "image/svg+xml" } as const;
+const TYPES: Readonly<Record<string, string>> = {
+  ".js": "text/javascript; charset=utf-8",
+  ".css": "text/css; charset=utf-8",
+  ".svg": "image/svg+xml",
+};
 
-async function asset(
-  baseName: string,
-  extension: keyof typeof TYPES,
-  plain: Uint8Array<ArrayBuffer>,
-): Promise<Asset> {
+/** Compresses a file, and inserts a hash of its content before the extension of its name. */
+async function asset(file: string, plain: Bytes): Promise<Asset> {
   const hash = Bun.CryptoHasher.hash("sha256", plain, "hex").slice(0, HASH_LENGTH);
+  const { ext, name } = parse(file);
   return {
-    name: `${baseName}-${hash}.${extension}`,
-    type: TYPES[extension],
+    name: `${name}-${hash}${ext}`,
+    type: TYPES[ext] ?? "application/octet-stream",
     plain,
     gzipped: new Uint8Array(await compress(plain)),
     hash,

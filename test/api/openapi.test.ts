@@ -111,7 +111,9 @@ describe("the OpenAPI document", () => {
     const described = new Set(Object.keys(document.paths));
     const missing = api.routes
       .map(({ path }) => path.replace(/:(\w+)/, "{$1}"))
-      .filter((path) => !described.has(path) && !/\.(js|css)$|^\/dashboard\//.test(path));
+      .filter(
+        (path) => !described.has(path) && !/\.(js|css)$|^\/(dashboard|playground)\//.test(path),
+      );
     expect(missing).toEqual([]);
   });
 

@@ -1,6 +1,7 @@
 /** Runs the CLI in this process and captures its output and exit code. */
 import { runCommandLine } from "../../src/cli/program";
 import { verifyBackup } from "../../src/program/backups";
+import { servePlayground } from "../../src/program/playground";
 import type { TestNodeOptions } from "../api/test-node";
 import { FakeNetwork } from "../client/fake-network";
 
@@ -78,6 +79,7 @@ export class TestCli {
           recoverFlags: [{ name: "yes", meaning: "do it", fallback: null }],
           verifyBackup: (path, onProgress) => verifyBackup(path, environment, onProgress),
           runDev: async () => 0,
+          servePlayground,
           controlDev: async (...order) => `done: ${order.join(" ")}`,
           run: async (given) => {
             this.started.push(given);

@@ -1,7 +1,7 @@
-/** The dashboard's static files, HTML document and content security policy. */
+/** The static files, HTML documents and content security policies of the web pages. */
 import type { Address } from "../../model/types";
 
-/** A static file of the dashboard. Its name contains a hash of its content. */
+/** A static file of a page. Its name contains a hash of its content. */
 export interface Asset {
   /** Such as `page-1f0c….js`. */
   readonly name: string;
@@ -22,16 +22,27 @@ export interface Assets {
   readonly icon: Asset;
 }
 
+/** The playground, which runs a simulated cluster in the browser and needs only these files. */
+export interface Playground {
+  /** The HTML. It refers to each asset by the relative URL `playground/NAME`. */
+  readonly document: string;
+  readonly assets: readonly Asset[];
+}
+
 /** The files that the API serves. They are passed in because only Bun can bundle and read them. */
 export interface StaticFiles {
   /** Rejects if the dashboard fails to build. */
   dashboard(): Promise<Assets>;
+  /** Rejects if the playground fails to build. */
+  playground(): Promise<Playground>;
   /** A file of the package `swagger-ui-dist`. */
   swagger(name: string): Blob;
 }
 
 /** The URL path under which assets are served. */
 export const ASSET_PATH = "/dashboard/";
+/** The URL path of the playground's document, and the folder of its assets. */
+export const PLAYGROUND_PATH = "/playground";
 
 /** Matches addresses that a content security policy can express, which excludes IPv6. */
 const HOST_SOURCE = /^[A-Za-z0-9.-]+:\d{1,5}$/;
@@ -40,18 +51,17 @@ const HOST_SOURCE = /^[A-Za-z0-9.-]+:\d{1,5}$/;
 export const connectableAddresses = (announced: readonly Address[]): readonly Address[] =>
   [...new Set(announced)].filter((address) => HOST_SOURCE.test(address)).sort();
 
-/** Returns a policy that allows only the dashboard's own code, and connections to members. */
-export const pagePolicy = (members: readonly Address[]): string =>
+/** Returns a policy that allows only the page's own code, and connections to `sources`. */
+export const contentPolicy = (sources: readonly string[]): string =>
   [
     "default-src 'none'",
     "script-src 'self'",
     "worker-src 'self'",
     "style-src 'self'",
     "img-src 'self'",
-    ["connect-src 'self'", ...members].join(" "),
+    `connect-src ${sources.join(" ") || "'none'"}`,
     "base-uri 'none'",
     "form-action 'none'",
-    "frame-ancestors 'none'",
   ].join("; ");
 
 /** Renders the HTML. The addresses need no escaping because they match `HOST_SOURCE`. */

@@ -1,77 +1,55 @@
-/** The dashboard at `/` and its files. */
+/** The dashboard at `/`, the playground at `/playground`, and their files. */
 import { Elysia, t } from "elysia";
-import { sha256 } from "../../base/sha256";
-import type { KnownAddresses } from "../http/origins";
+import { type KnownAddresses, urlPath } from "../http/origins";
 import { pathNotFound } from "../http/problem";
 import type { Replies } from "../http/replies";
-import { hasTag, qualityValue } from "../http/requests";
 import { NoQuery } from "../request-schemas";
 import {
   ASSET_PATH,
-  type Asset,
   connectableAddresses,
+  PLAYGROUND_PATH,
   pageDocument,
-  pagePolicy,
   type StaticFiles,
 } from "./assets";
+import { assetReply, documentReply, type PageReply, playgroundReply } from "./page-replies";
 
-/** Assets are cached for a year, because their names change with their content. */
-const CACHE_FOREVER = "public, max-age=31536000, immutable";
-/** Browsers revalidate the document every time, because it refers to the current assets. */
-const REVALIDATE = "no-cache";
+type Serve = (files: StaticFiles, path: string, request: Request) => Promise<PageReply | null>;
 
 export const dashboardRoutes = (
   addresses: KnownAddresses,
   replies: Replies,
   files: StaticFiles | undefined,
 ) => {
-  const page = async (request: Request) => {
-    if (files === undefined) throw pathNotFound("/");
+  const respond = async (request: Request, serve: Serve) => {
+    const path = urlPath(request.url);
+    const reply = files === undefined ? null : await serve(files, path, request);
+    if (reply === null) throw pathNotFound(path);
+    return replies.body(reply.body, reply);
+  };
+  const dashboard: Serve = async (files, _, request) => {
     const members = connectableAddresses(addresses());
     const document = pageDocument(await files.dashboard(), members);
-    const tag = `"${sha256(document)}"`;
-    const headers = {
-      ...SECURITY_HEADERS,
-      "Cache-Control": REVALIDATE,
-      "Content-Security-Policy": pagePolicy(members),
-      ETag: tag,
-    };
-    const type = "text/html; charset=utf-8";
-    return hasTag(request, tag)
-      ? replies.body(null, { type, status: 304, headers })
-      : replies.body(document, { type, headers });
+    return documentReply(document, ["'self'", ...members], request);
   };
+  const hidden = { query: NoQuery, detail: { hide: true } };
+  const file = { ...hidden, params: t.Object({ file: t.String() }) };
 
   return new Elysia({ normalize: false })
-    .get("/", ({ request }) => page(request), {
+    .get("/", ({ request }) => respond(request, dashboard), {
       query: NoQuery,
       detail: { summary: "Open the dashboard", tags: ["Inspection"] },
     })
-    .get(
-      `${ASSET_PATH}:file`,
-      async ({ params, request }) => {
-        const assets: readonly Asset[] = Object.values((await files?.dashboard()) ?? {});
-        const asset = assets.find(({ name }) => name === params.file);
-        if (asset === undefined) throw pathNotFound(`${ASSET_PATH}${params.file}`);
-        return fileReply(replies, asset, request);
-      },
-      { params: t.Object({ file: t.String() }), query: NoQuery, detail: { hide: true } },
-    );
+    .get(`${ASSET_PATH}:file`, ({ request }) => respond(request, dashboardAsset), file)
+    .get(PLAYGROUND_PATH, ({ request }) => respond(request, playground), {
+      query: NoQuery,
+      detail: { summary: "Open the Raft playground", tags: ["Inspection"] },
+    })
+    .get(`${PLAYGROUND_PATH}/`, ({ request }) => respond(request, playground), hidden)
+    .get(`${PLAYGROUND_PATH}/:file`, ({ request }) => respond(request, playground), file);
 };
 
-const SECURITY_HEADERS = { "X-Content-Type-Options": "nosniff", "Referrer-Policy": "no-referrer" };
+const dashboardAsset: Serve = async (files, path, request) =>
+  assetReply(Object.values(await files.dashboard()), path.slice(ASSET_PATH.length), request);
 
-function fileReply(replies: Replies, { gzipped, hash, plain, type }: Asset, request: Request) {
-  const isGzipped = (qualityValue(request.headers.get("accept-encoding") ?? "", "gzip") ?? 0) > 0;
-  const tag = isGzipped ? `"${hash}-gzip"` : `"${hash}"`;
-  const headers = {
-    ...SECURITY_HEADERS,
-    "Cache-Control": CACHE_FOREVER,
-    ETag: tag,
-    Vary: "Accept-Encoding",
-    ...(isGzipped && { "Content-Encoding": "gzip" }),
-  };
-  return hasTag(request, tag)
-    ? replies.body(null, { type, status: 304, headers })
-    : replies.body(isGzipped ? gzipped : plain, { type, headers });
-}
+const playground: Serve = async (files, path, request) =>
+  playgroundReply(await files.playground(), path, request);

@@ -1,10 +1,12 @@
 /** Extracts the credentials from an HTTP request. */
 import type { Credentials } from "../../service/service";
-import { ASSET_PATH } from "../dashboard/assets";
+import { ASSET_PATH, PLAYGROUND_PATH } from "../dashboard/assets";
 import { urlPath } from "./origins";
 
-/** Paths that reveal nothing about the cluster or its keys: health, dashboard files, OpenAPI. */
-const OPEN_PATH = new RegExp(`^(?:/livez$|/readyz$|/$|/openapi$|/openapi/|${ASSET_PATH})`);
+/** Paths that reveal nothing about the cluster or its keys: health, web pages, OpenAPI. */
+const OPEN_PATH = new RegExp(
+  `^(?:/livez$|/readyz$|/$|/openapi$|/openapi/|${ASSET_PATH}|${PLAYGROUND_PATH}(?:/|$))`,
+);
 
 /** Whether a request needs no authentication. CORS preflights never carry credentials. */
 export const isPublicRequest = ({ method, url }: Request): boolean =>

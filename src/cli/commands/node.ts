@@ -6,6 +6,7 @@ import { printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
 import type { VerifyBackup } from "./backup";
+import type { PlaygroundServer } from "./playground";
 
 /** A flag of the node program, listed here for help and completion. */
 export interface NodeFlag {
@@ -25,6 +26,8 @@ export interface NodeProgram {
   }) => Promise<number>;
   /** Sends a kill or start request to a running `balsa dev`, and returns its message. */
   readonly controlDev: (data: string, action: string, node: string) => Promise<string>;
+  /** Serves the playground on the loopback interface until the process is stopped. */
+  readonly servePlayground: (port: number) => Promise<PlaygroundServer>;
   readonly verifyBackup: VerifyBackup;
   readonly serveFlags: readonly NodeFlag[];
   readonly recoverFlags: readonly NodeFlag[];

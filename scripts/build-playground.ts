@@ -1,0 +1,26 @@
+/**
+ * `npm run build:playground [folder]` writes the playground as static files, which work under any
+ * path of any web server. The default folder is `dist/playground`.
+ */
+import { join, resolve } from "node:path";
+import { contentPolicy, PLAYGROUND_PATH } from "../src/api/dashboard/assets";
+import { staticFiles } from "../src/program/static-files";
+
+const [given, ...excess] = process.argv.slice(2);
+if (given?.startsWith("-") || excess.length > 0) {
+  console.error("usage: npm run build:playground [folder]");
+  process.exit(2);
+}
+// npm runs scripts in the package's root, and reports the caller's directory in INIT_CWD.
+const folder =
+  given === undefined
+    ? join(import.meta.dir, "../dist/playground")
+    : resolve(process.env.INIT_CWD ?? "", given);
+
+const { assets, document } = await staticFiles.playground();
+for (const { name, plain } of assets) await Bun.write(join(folder, PLAYGROUND_PATH, name), plain);
+// A static host sends no policy header, so the document carries the policy.
+const policy = `<meta http-equiv="Content-Security-Policy" content="${contentPolicy([])}">`;
+const page = document.replace(/<meta charset[^>]*>/, (charset) => `${charset}\n${policy}`);
+await Bun.write(join(folder, "index.html"), page);
+console.log(folder);
