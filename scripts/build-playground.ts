@@ -3,7 +3,7 @@
  * path of any web server. The default folder is `dist/playground`.
  */
 import { join, resolve } from "node:path";
-import { contentPolicy, PLAYGROUND_PATH } from "../src/api/dashboard/assets";
+import { PLAYGROUND_PATH, PLAYGROUND_POLICY } from "../src/api/dashboard/assets";
 import { staticFiles } from "../src/program/static-files";
 
 const [given, ...excess] = process.argv.slice(2);
@@ -20,7 +20,7 @@ const folder =
 const { assets, document } = await staticFiles.playground();
 for (const { name, plain } of assets) await Bun.write(join(folder, PLAYGROUND_PATH, name), plain);
 // A static host sends no policy header, so the document carries the policy.
-const policy = `<meta http-equiv="Content-Security-Policy" content="${contentPolicy([])}">`;
+const policy = `<meta http-equiv="Content-Security-Policy" content="${PLAYGROUND_POLICY}">`;
 const page = document.replace(/<meta charset[^>]*>/, (charset) => `${charset}\n${policy}`);
 await Bun.write(join(folder, "index.html"), page);
 console.log(folder);

@@ -51,18 +51,28 @@ const HOST_SOURCE = /^[A-Za-z0-9.-]+:\d{1,5}$/;
 export const connectableAddresses = (announced: readonly Address[]): readonly Address[] =>
   [...new Set(announced)].filter((address) => HOST_SOURCE.test(address)).sort();
 
-/** Returns a policy that allows only the page's own code, and connections to `sources`. */
-export const contentPolicy = (sources: readonly string[]): string =>
+/** Returns a policy that allows nothing but the page's own files and the given sources. */
+const contentPolicy = (scripts: readonly string[], connections: readonly string[]): string =>
   [
     "default-src 'none'",
-    "script-src 'self'",
+    ["script-src 'self'", ...scripts].join(" "),
     "worker-src 'self'",
     "style-src 'self'",
     "img-src 'self'",
-    `connect-src ${sources.join(" ") || "'none'"}`,
+    ["connect-src", ...connections].join(" "),
     "base-uri 'none'",
     "form-action 'none'",
   ].join("; ");
+
+/** The dashboard may connect to the members. */
+export const pagePolicy = (members: readonly Address[]): string =>
+  contentPolicy([], ["'self'", ...members]);
+
+/**
+ * The playground may connect to nothing, not even to the node that served it. It runs the API's
+ * routes, which Elysia and TypeBox compile with `new Function`.
+ */
+export const PLAYGROUND_POLICY = contentPolicy(["'unsafe-eval'"], ["'none'"]);
 
 /** Renders the HTML. The addresses need no escaping because they match `HOST_SOURCE`. */
 export const pageDocument = (

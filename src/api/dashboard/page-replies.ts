@@ -1,7 +1,7 @@
 /** The responses for the documents and assets of the web pages, with their caching headers. */
 import { sha256 } from "../../base/sha256";
 import { hasTag, qualityValue } from "../http/requests";
-import { type Asset, contentPolicy, PLAYGROUND_PATH, type Playground } from "./assets";
+import { type Asset, PLAYGROUND_PATH, PLAYGROUND_POLICY, type Playground } from "./assets";
 
 export interface PageReply {
   readonly body: string | Uint8Array<ArrayBuffer> | null;
@@ -17,15 +17,11 @@ const REVALIDATE = "no-cache";
 const SECURITY_HEADERS = { "X-Content-Type-Options": "nosniff", "Referrer-Policy": "no-referrer" };
 const HTML_TYPE = "text/html; charset=utf-8";
 
-/** Serves a document whose scripts may connect only to `sources`. */
-export function documentReply(
-  document: string,
-  sources: readonly string[],
-  request: Request,
-): PageReply {
+/** Serves a document with its content security policy. */
+export function documentReply(document: string, policy: string, request: Request): PageReply {
   const headers = {
     "Cache-Control": REVALIDATE,
-    "Content-Security-Policy": `${contentPolicy(sources)}; frame-ancestors 'none'`,
+    "Content-Security-Policy": `${policy}; frame-ancestors 'none'`,
   };
   return unlessCached(request, sha256(document), { body: document, type: HTML_TYPE, headers });
 }
@@ -56,7 +52,7 @@ export function playgroundReply(
   request: Request,
 ): PageReply | null {
   const folder = `${PLAYGROUND_PATH}/`;
-  if (path === PLAYGROUND_PATH) return documentReply(document, [], request);
+  if (path === PLAYGROUND_PATH) return documentReply(document, PLAYGROUND_POLICY, request);
   // The document's relative URLs work only without the trailing slash.
   if (path === folder) return redirect(`..${PLAYGROUND_PATH}`);
   return path.startsWith(folder) ? assetReply(assets, path.slice(folder.length), request) : null;

@@ -9,6 +9,7 @@ import {
   connectableAddresses,
   PLAYGROUND_PATH,
   pageDocument,
+  pagePolicy,
   type StaticFiles,
 } from "./assets";
 import { assetReply, documentReply, type PageReply, playgroundReply } from "./page-replies";
@@ -29,7 +30,7 @@ export const dashboardRoutes = (
   const dashboard: Serve = async (files, _, request) => {
     const members = connectableAddresses(addresses());
     const document = pageDocument(await files.dashboard(), members);
-    return documentReply(document, ["'self'", ...members], request);
+    return documentReply(document, pagePolicy(members), request);
   };
   const hidden = { query: NoQuery, detail: { hide: true } };
   const file = { ...hidden, params: t.Object({ file: t.String() }) };
