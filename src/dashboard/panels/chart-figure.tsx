@@ -1,5 +1,4 @@
 /** Draws a chart, and lists its transitions. */
-import { useEffect, useRef } from "preact/hooks";
 import {
   type ArrowShape,
   type ChartShapes,
@@ -9,6 +8,7 @@ import {
   type StateShape,
   TITLE_HEIGHT,
 } from "../view/chart";
+import { ZoomFrame } from "./zoom-frame";
 
 interface ChartFigureProps {
   readonly shapes: ChartShapes;
@@ -20,20 +20,16 @@ interface ChartFigureProps {
   readonly label: string;
 }
 
-const MARGIN = 2;
+const MARGIN = 8;
 
 export function ChartFigure({ label, highlighted, shapes, taken, takenSeq }: ChartFigureProps) {
-  const { height, width } = shapes;
-  const scroll = useRef<HTMLElement>(null);
+  const size = { width: shapes.width + 2 * MARGIN, height: shapes.height + 2 * MARGIN };
+  const box = `${-MARGIN} ${-MARGIN} ${size.width} ${size.height}`;
   const active = [...highlighted].at(-1);
-  useEffect(() => {
-    if (scroll.current !== null) showActive(scroll.current);
-  }, [shapes, active]);
-  const box = `${-MARGIN} ${-MARGIN} ${width + 2 * MARGIN} ${height + 2 * MARGIN}`;
+  const followed = active === undefined ? null : `.state[data-state="${CSS.escape(active)}"]`;
   return (
-    // biome-ignore lint/a11y/noNoninteractiveTabindex: Justification: it scrolls.
-    <section ref={scroll} class="chart-scroll scroll" tabIndex={0} aria-label="Drawing">
-      <svg class="chart" viewBox={box} style={{ "--width": `${width}px` }} role="img">
+    <ZoomFrame label="Drawing" size={size} followed={followed}>
+      <svg class="chart" viewBox={box} role="img">
         <title>{label}</title>
         <defs>
           <marker
@@ -61,17 +57,8 @@ export function ChartFigure({ label, highlighted, shapes, taken, takenSeq }: Cha
           />
         ))}
       </svg>
-    </section>
+    </ZoomFrame>
   );
-}
-
-/** Scrolls the active state to the middle if the chart is wider than the screen. */
-function showActive(scroll: HTMLElement): void {
-  const state = [...scroll.querySelectorAll('.state[data-lit="true"]')].at(-1);
-  if (state === undefined) return;
-  const [box, frame] = [state.getBoundingClientRect(), scroll.getBoundingClientRect()];
-  const left = scroll.scrollLeft + box.left + box.width / 2 - frame.left - frame.width / 2;
-  scroll.scrollTo({ left });
 }
 
 function StateBox({ isHighlighted, state }: { state: StateShape; isHighlighted: boolean }) {

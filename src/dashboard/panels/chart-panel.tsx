@@ -40,18 +40,22 @@ export function ChartPanel() {
       note={`${name} on node ${node?.id ?? "?"}: ${state}`}
       tools={<NodeChoice />}
     >
-      {machines.length > 0 && <MachineList machines={machines} />}
       {node?.connectivity === "lost" && (
         <p class="aside">
           Node {node.id} does not respond.
           {machines.length > 0 && " These are its last known states."}
         </p>
       )}
-      {drawn === null ? (
-        <p class="empty chart-empty">Drawing the chart…</p>
-      ) : (
-        <ChartView drawn={drawn} machine={machine} last={last} name={name} />
-      )}
+      <div class="chart-columns">
+        {machines.length > 0 && <MachineList machines={machines} />}
+        <div class="chart-column">
+          {drawn === null ? (
+            <p class="empty chart-empty">Drawing the chart…</p>
+          ) : (
+            <ChartView drawn={drawn} machine={machine} last={last} name={name} />
+          )}
+        </div>
+      </div>
     </Panel>
   );
 }

@@ -108,6 +108,7 @@ function Masthead() {
               {title}
             </a>
           ))}
+          <a href="playground">Playground</a>
         </nav>
         {token.value !== "" && (
           <button type="button" class="quiet" onClick={() => cluster.signIn("")}>

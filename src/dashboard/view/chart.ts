@@ -23,24 +23,31 @@ export interface ArrowLine {
 
 /** Further events on an arrow are summarized as "and N more". */
 const LINES_MAX = 3;
-const CHARACTER_WIDTH = 6.5;
+const CHARACTER_WIDTH = 6.9;
 export const LINE_HEIGHT = 15;
 const STATE_HEIGHT = 34;
-const STATE_CHARACTER_WIDTH = 7.6;
-const STATE_MARGIN = 24;
+const STATE_CHARACTER_WIDTH = 8.6;
+const STATE_MARGIN = 34;
 export const TITLE_HEIGHT = 30;
 
+/** ELK does not pass these on to nested states, so each parent state repeats them. */
 const SPACING = {
-  "elk.algorithm": "layered",
-  "elk.hierarchyHandling": "INCLUDE_CHILDREN",
-  "elk.edgeRouting": "ORTHOGONAL",
   "elk.spacing.nodeNode": "20",
   "elk.spacing.edgeNode": "12",
   "elk.spacing.edgeEdge": "9",
   "elk.spacing.edgeLabel": "3",
-  "elk.layered.spacing.nodeNodeBetweenLayers": "18",
+  "elk.layered.spacing.nodeNodeBetweenLayers": "14",
   "elk.layered.spacing.edgeNodeBetweenLayers": "10",
   "elk.layered.spacing.edgeEdgeBetweenLayers": "7",
+  "elk.layered.nodePlacement.strategy": "LINEAR_SEGMENTS",
+} as const;
+
+const LAYOUT = {
+  "elk.algorithm": "layered",
+  // From left to right, a chart with readable labels is wider than a desktop screen.
+  "elk.direction": "DOWN",
+  "elk.hierarchyHandling": "INCLUDE_CHILDREN",
+  "elk.edgeRouting": "ORTHOGONAL",
   // States are declared in the order of the Raft paper, so only backward edges are reversed.
   "elk.layered.cycleBreaking.strategy": "MODEL_ORDER",
   "elk.layered.considerModelOrder.strategy": "NODES_AND_EDGES",
@@ -87,7 +94,7 @@ export function layoutInput(chart: ChartAnswer, arrows: readonly Arrow[]): ElkNo
   const root = chart.states.find(({ parent }) => parent === null);
   return {
     id: "chart",
-    layoutOptions: { ...SPACING, "elk.direction": "RIGHT", "elk.padding": padding(4, 4) },
+    layoutOptions: { ...LAYOUT, ...SPACING, "elk.padding": padding(4, 4) },
     children: chart.states
       .filter(({ parent }) => parent === root?.id)
       .map((top) => box(chart, top)),
@@ -105,6 +112,7 @@ function box(chart: ChartAnswer, state: ChartState): ElkNode {
   return {
     id: state.id,
     layoutOptions: {
+      ...SPACING,
       "elk.padding": padding(TITLE_HEIGHT + 6, 12),
       "elk.nodeSize.constraints": "MINIMUM_SIZE",
       "elk.nodeSize.minimum": `(${width}, ${STATE_HEIGHT})`,
