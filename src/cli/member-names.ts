@@ -6,7 +6,7 @@ import { UsageError } from "./exit-codes";
 import type { Column } from "./table";
 
 export const readMember = (text: string): number | string =>
-  isNodeName(text) ? text : readPositive(text);
+  isNodeName(text.toLowerCase()) ? text.toLowerCase() : readPositive(text);
 
 /** Returns the ID of a member. Throws if no member has the name. */
 export async function findMemberId(

@@ -12,6 +12,7 @@ import {
 } from "../../machines/enrollment/enrollment.machine";
 import type { Admission, Answer, Survey } from "../../machines/enrollment/survey";
 import type { InquiryReply, ListedPeer, Naming } from "../../model/enrollment";
+import { StartupError } from "../../model/errors";
 import type { Address, NodeId } from "../../model/types";
 import { readIdentity } from "../../store/directory/identity";
 import { hasNodeData, whileLocked } from "../../store/directory/open-store";
@@ -57,6 +58,8 @@ export class Enrollment {
   #earlySteps: Step[] = [];
   #closePort: () => void = () => {};
   #reportedReason = "";
+  /** Whether a node has run in this process, so that the data in the directory is its own. */
+  #hasRunNode = false;
 
   constructor(options: EnrollmentOptions) {
     this.#options = options;
@@ -206,10 +209,22 @@ export class Enrollment {
     this.#closePort = () => {};
     this.#reportedReason = "";
     if (admission !== null) {
+      whileLocked(files, () => {
+        if (!this.#hasRunNode && hasNodeData(files)) throw unexpectedData(files);
+        setAside(files);
+      });
       const action = admission.clusterId === null ? "founding a" : "joining the";
       logger("info", `${action} cluster as node ${admission.nodeId}`);
-      whileLocked(files, () => setAside(files));
     }
+    this.#hasRunNode = true;
     startNode(admission?.nodeId ?? readIdentity(files).nodeId, admission);
   }
 }
+
+/** A volume may have been mounted late, or another node may use the same directory. */
+const unexpectedData = (files: FileSystem): StartupError =>
+  new StartupError(
+    "wrong_node",
+    `${files.describe("")} was empty when this node started, but now has data: start the node ` +
+      "again to use that data, or use another --data directory",
+  );

@@ -27,6 +27,8 @@ import type { RaftHost, RoleStatus } from "../raft-host";
 export const ENROLL_TIMEOUT_MS = 3_000;
 /** How long an unlisted member must be absent before the leader removes it. */
 export const ABSENCE_MS = 10_000;
+/** A member that had a leader this recently cannot have been absent for that long. */
+const RECENT_MS = ABSENCE_MS / 2;
 const CHECK_MS = 500;
 
 /** Authorizes a change with the applicant's token and submits it. Calls back with any error. */
@@ -55,9 +57,13 @@ export class Roster implements Module {
   #absentSinceMs = new Map<NodeId, number>();
   #knowsLeader = false;
   #leaderLostMs = Number.NEGATIVE_INFINITY;
+  /** When the timer last ran, and when it last ran after a long pause of the process. */
+  #checkedMs: number;
+  #resumedMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: RosterOptions) {
     this.#options = options;
+    this.#checkedMs = options.clock.nowMs();
     this.#interval = every(options.clock, CHECK_MS, () => this.#check());
     this.#announced.set(options.identity.nodeId, announce(options.naming));
   }
@@ -83,7 +89,13 @@ export class Roster implements Module {
 
   /** If so, this node cannot have been removed for its absence. */
   hadLeaderRecently(): boolean {
-    return this.#knowsLeader || this.#options.clock.nowMs() - this.#leaderLostMs < ABSENCE_MS / 2;
+    // A process that was paused notices the loss of its leader only when it resumes.
+    if (!this.#isRecent(this.#checkedMs) || this.#isRecent(this.#resumedMs)) return false;
+    return this.#knowsLeader || this.#isRecent(this.#leaderLostMs);
+  }
+
+  #isRecent(atMs: number): boolean {
+    return this.#options.clock.nowMs() - atMs < RECENT_MS;
   }
 
   /** Whether all members can read names and the changes that go with them. */
@@ -126,13 +138,17 @@ export class Roster implements Module {
         reply(error === null ? this.state() : { kind: "failed", reason: describeError(error) }),
       );
     } else {
-      const reason = `names need command level ${NAMES_LEVEL}: finish the upgrade of all members`;
+      const reason =
+        `names need command level ${NAMES_LEVEL}: finish the upgrade of all members, and remove ` +
+        "any that lost its disk with `balsa members remove`";
       reply({ kind: "failed", reason });
     }
   }
 
   #check(): void {
     const { changes, clock, host, view } = this.#options;
+    if (!this.#isRecent(this.#checkedMs)) this.#resumedMs = clock.nowMs();
+    this.#checkedMs = clock.nowMs();
     const members = host.isServing ? membersOf(host.configuration) : [];
     const absent = members.filter(({ id }) => !view.isHealthy(id) && !view.isConnected(id));
     const since = this.#absentSinceMs;

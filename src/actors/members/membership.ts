@@ -79,6 +79,8 @@ export class Membership implements Module {
     ]);
     const peers: readonly Peer[] = [...addresses]
       .filter(([id]) => id !== own && !isRemoved(host.context, id))
+      // A replacement starts with a configuration that has its predecessor at its own address.
+      .filter(([, address]) => address !== host.context.peerAddress)
       .map(([id, address]) => ({ id, address }))
       .sort((a, b) => a.id - b.id);
     const peersJson = JSON.stringify(peers);

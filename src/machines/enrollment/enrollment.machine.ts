@@ -22,6 +22,7 @@ import {
   findFormerSelf,
   findFounders,
   findSponsor,
+  findSuccessor,
   hasLostFounders,
   hasRival,
   pledgeFor,
@@ -105,6 +106,7 @@ const enrollmentSetup = setup({
     hasData: ({ context }) => context.hasData,
     isAdmitted: ({ context }) => findAdmission(context.survey, context) !== null,
     hasRival: ({ context }) => hasRival(context.survey, context),
+    hasSuccessor: ({ context }) => findSuccessor(context.survey, context) !== null,
     isNameTaken: ({ context }) => findFormerSelf(context.survey, context) !== null,
     hasCluster: ({ context }) => findSponsor(context.survey, context) !== null,
     areAllEmpty: (args) => proposedPledge(args) !== null,
@@ -215,6 +217,7 @@ export const enrollmentMachine = enrollmentSetup.createMachine({
           always: [
             { guard: "isAdmitted", target: "#enrollment.member", actions: "accept" },
             { guard: "hasRival", target: "waiting", actions: "noteObstacle" },
+            { guard: "hasSuccessor", target: "waiting", actions: "noteObstacle" },
             { guard: "isNameTaken", target: "replacing" },
             { guard: "hasCluster", target: "joining" },
             { guard: "areAllEmpty", target: "founding" },

@@ -97,6 +97,21 @@ export function findFormerSelf(survey: Survey, applicant: Applicant): Member | n
   return (committed && findNamesake(membersOf(committed), applicant.naming)) ?? null;
 }
 
+/**
+ * Finds the member that has replaced this removed node on another machine. Two machines with one
+ * name would otherwise replace each other at every restart.
+ */
+export function findSuccessor(survey: Survey, applicant: Applicant): Member | null {
+  const { formerCluster, naming } = applicant;
+  if (formerCluster === null) return null;
+  const namesake = findFormerSelf(survey, applicant);
+  // The address may be a host name that now leads to the other machine.
+  const answersItself = survey.some(
+    ({ name, reply }) => name === naming.name && reply.kind !== "failed",
+  );
+  return namesake?.peerAddress === naming.address && answersItself ? null : namesake;
+}
+
 /** Returns the founders if this node and every listed peer are empty and have the same flags. */
 export function findFounders(survey: Survey, applicant: Applicant): Configuration | null {
   if (applicant.formerCluster !== null) return null;
@@ -133,6 +148,13 @@ export function describeObstacle(survey: Survey, applicant: Applicant): string {
   const { formerCluster, naming } = applicant;
   if (hasRival(survey, applicant)) {
     return `another process answers at ${naming.address}, the address of ${naming.name} in --peers`;
+  }
+  const successor = findSuccessor(survey, applicant);
+  if (successor !== null) {
+    return (
+      `node ${successor.id} at ${successor.peerAddress} has replaced this node: stop this one, ` +
+      "or stop the other and restart this one with an empty data directory"
+    );
   }
   const members = membersIn(survey, applicant);
   const details = othersIn(survey, applicant).flatMap((one) => describeAnswer(one, applicant));

@@ -94,7 +94,7 @@ export class NamedNode {
   /** Runs `work` as this node's process. */
   act(work: (actor: NodeActor) => void): void {
     const actor = this.running?.actor;
-    if (actor !== undefined) this.#life.run(() => work(actor));
+    if (actor !== undefined && !this.#life.isPaused) this.#life.run(() => work(actor));
   }
 
   start(listed: readonly ListedPeer[]): void {
@@ -140,6 +140,14 @@ export class NamedNode {
       const depart = () => actor.parts.departures.announce(() => later(0, () => this.kill()));
       void actor.handOver().then(() => later(SHUTDOWN_NOTICE_MS, depart));
     });
+  }
+
+  /** Freezes the process for `ms`, as a suspended virtual machine is. */
+  pause(ms: number): void {
+    const life = this.#life;
+    if (!life.isRunning) return;
+    life.pause();
+    this.world.clock.schedule(ms, () => this.world.clock.resume(life));
   }
 
   kill(how: "killed" | "powerLost" = "killed"): void {

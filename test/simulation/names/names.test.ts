@@ -86,6 +86,7 @@ describe("joining and replacing", () => {
       node.start(three);
       cluster.demand("it votes again", () => cluster.isVoter(node), 5_000);
       expect(idOf(node)).toBe(4 + at);
+      expect(hasLogged(node, "refuses this node")).toBe(false);
       cluster.settle(three);
     }
   });
@@ -132,6 +133,39 @@ describe("joining and replacing", () => {
     expect(hasLogged(twin, "node 3 has the name c, and it is still reachable")).toBe(true);
     expect(hasLogged(stranger, "another process answers at")).toBe(true);
     expect([twin.running, stranger.running, idOf(c)]).toEqual([null, null, 3]);
+  });
+
+  test("a replaced machine that returns does not displace its successor", () => {
+    const { a, b, c, cluster, three } = founded("1");
+    c.kill();
+    const successor = cluster.add("c");
+    const listed = [a, b, successor];
+    successor.start(listed);
+    cluster.settle(listed);
+    c.start(three);
+    cluster.run(3_000);
+    successor.kill();
+    cluster.run(5_000);
+    successor.start(listed);
+    cluster.settle(listed);
+    expect([c.running, idOf(successor)]).toEqual([null, 4]);
+    expect(hasLogged(c, `node 4 at ${successor.address} has replaced this node`)).toBe(true);
+  });
+
+  test("a node whose old disk returns replaces the member that ran in its place", () => {
+    const { a, b, c, cluster, three } = founded("1");
+    const { address } = c;
+    c.kill();
+    c.moveTo("unused:9080");
+    const substitute = cluster.add("c");
+    substitute.moveTo(address);
+    substitute.start([a, b, substitute]);
+    cluster.settle([a, b, substitute]);
+    substitute.kill();
+    substitute.moveTo("gone:9080");
+    c.moveTo(address);
+    c.start(three);
+    cluster.settle(three);
   });
 
   test("nodes find each other after all addresses have changed", () => {
@@ -206,6 +240,37 @@ describe("scaling", () => {
     d.kill();
     cluster.run(2 * ABSENCE_MS);
     expect(names(cluster)).toBe("abc");
+  });
+
+  test.each(["paused", "isolated", "isolated as a learner"])(
+    "a running node that was removed while it was %s rejoins",
+    (fault) => {
+      const { cluster, d, three } = founded("1");
+      const four = [...three, d];
+      d.start(four);
+      cluster.demand("it is ready", () => d.running?.actor.raft.hasLeader === true);
+      if (fault !== "isolated as a learner") cluster.settle(four);
+      if (fault === "paused") d.pause(2 * ABSENCE_MS);
+      else cluster.network.partition([three.map(({ host }) => host), [d.host]]);
+      cluster.demand("it is removed", () => names(cluster) === "abc");
+      cluster.network.heal();
+      cluster.settle(four);
+    },
+  );
+
+  test("a removed node rejoins after all members that it knew were replaced", () => {
+    const { cluster, d, three } = founded("1");
+    const four = [...three, d];
+    d.start(four);
+    cluster.settle(four);
+    d.kill();
+    for (const node of three) {
+      cluster.settle(three);
+      node.wipe();
+      node.start(three);
+    }
+    d.start(four);
+    cluster.settle(four);
   });
 
   test("a removed node keeps the only copy of the data, and founds nothing over it", () => {

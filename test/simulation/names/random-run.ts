@@ -38,6 +38,7 @@ export function runRandomLife(seed: string): NamedCluster {
       () => mayWipe(cluster, node) && node.wipe(),
       () => node.losePower(),
       () => node.terminate(),
+      () => node.pause(random.whole(100, 15_000)),
       () => Object.assign(node, { operationsUntilCrash: random.whole(1, 40) }),
       partition,
       () => cluster.network.heal(),
