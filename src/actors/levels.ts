@@ -51,6 +51,8 @@ export class Levels implements Module {
   #prepared: { readonly term: Term; readonly level: number } | null = null;
   /** The cluster's level at the last check. */
   #level: number;
+  /** The commit index at the start. Levels that were raised up to there are not news. */
+  #recoveredIndex = Number.POSITIVE_INFINITY;
   #isStopped = false;
 
   constructor(options: LevelsOptions) {
@@ -63,6 +65,7 @@ export class Levels implements Module {
   }
 
   start(): void {
+    this.#recoveredIndex = this.#options.host.context.commitIndex;
     this.#interval.start();
   }
 
@@ -74,6 +77,7 @@ export class Levels implements Module {
   /** Finishes a restore without waiting for a write or the timer, because reads wait for it too. */
   onApplied(): void {
     const { clock, projection } = this.#options;
+    if (projection.appliedIndex <= this.#recoveredIndex) this.#level = projection.level;
     if (projection.isRestoring) clock.defer(() => this.#prepareIfLeader());
   }
 

@@ -26,9 +26,14 @@ function leading({ history = defaultHistory, isNew = false, limits = {} } = {}) 
     proposed.push({ command: encodeCommand(command), settle });
   const role = {
     isServing: true,
+    commitIndex: 0,
     configuration: initialConfiguration(members),
     get context() {
-      return { currentTerm: 1, log: { lastIndex: projection.appliedIndex } };
+      return {
+        commitIndex: this.commitIndex,
+        currentTerm: 1,
+        log: { lastIndex: projection.appliedIndex },
+      };
     },
     step: ({ commands: [command] }) => proposed.push({ command, settle: () => {} }),
   };
@@ -144,6 +149,17 @@ describe("the downgrade warning", () => {
     start();
     clock.advance(3 * SECOND_MS);
     expect(lines).toHaveLength(1);
+  });
+
+  test("is not logged again when a restart replays the command", () => {
+    const { clock, levels, lines, log, projection, role, start } = leading();
+    levels.stop();
+    role.commitIndex = projection.appliedIndex + 1;
+    const restarted = start();
+    log.command(raised);
+    restarted.onApplied();
+    clock.advance(3 * SECOND_MS);
+    expect(lines).toEqual([]);
   });
 
   test("is not logged for a new cluster", () => {
