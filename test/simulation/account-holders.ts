@@ -3,11 +3,12 @@
  * against the rights that the account had in the log, whatever the node believed.
  */
 
-import type { Client } from "../../src/client";
+import type { Client, Permission } from "../../src/client";
 import { isClientError } from "../../src/client";
 import { GrpcError, STATUS } from "../../src/grpc/calls";
 import type { Account } from "../../src/model/account";
 import { textToKey } from "../../src/model/key";
+import { ROLE_LEVEL } from "../../src/model/levels";
 import {
   type Compare,
   type Operation,
@@ -30,7 +31,7 @@ import type { ClusterObserver, NodeRecipe, SimulatedNode } from "../../src/simul
 import type { SimulatedProcess } from "../../src/simulation/simulated-process";
 import { fitsRest, rangeOf, sendByEtcd, sendByRest, txnOf } from "./key-apis";
 import { ADMIN_TOKEN, type Via } from "./programs";
-import { type Demand, demandOf, reading } from "./rights-model";
+import { type Demand, demandOf, reading, writing } from "./rights-model";
 import type { Run } from "./run";
 
 /** Violated by a right that outlives its removal, or that never takes effect. */
@@ -60,6 +61,9 @@ export interface AccountOperation {
 }
 
 export const HOLDERS = 3;
+/** This holder gets its rights through a role, once the cluster has roles. */
+export const ROLE_HOLDER = 2;
+const ROLE = "holders";
 const TIMEOUT_MS = 500;
 /** How long a stream may stay open after its node has applied the removal of its right. */
 const STREAM_MS_MAX = 1000;
@@ -207,13 +211,24 @@ export class AccountHolders {
     const known = this.#holders[holder];
     const { rights: model } = order.model;
     const exists = known !== undefined && model.allows(known.id, () => true, model.lastChange);
+    const usesRole = holder === ROLE_HOLDER && (node.running?.projection.level ?? 0) >= ROLE_LEVEL;
+    if (usesRole && rights !== null) await accounts.setRole(ROLE, toRole(rights));
     if (rights === null) {
-      if (exists) await accounts.remove(known.name);
-    } else if (exists) await accounts.grant(known.name, { ...rights, cluster: "none" });
-    else {
+      // Removing the role leaves the account without rights; the next time it is removed itself.
+      if (usesRole && exists && model.rolesOf(known.name).length > 0)
+        await accounts.removeRole(ROLE);
+      else if (exists) await accounts.remove(known.name);
+    } else if (exists) {
+      if (!usesRole) await accounts.grant(known.name, { ...rights, cluster: "none" });
+      else if (model.rolesOf(known.name).length === 0) await accounts.grantRole(known.name, ROLE);
+    } else {
       const name = `holder-${this.#count++}`;
       const password = host.random.chance(0.3) ? `password of ${name}` : undefined;
-      const { token } = await accounts.add({ name, password, ...rights });
+      const { token } = await accounts.add({
+        name,
+        password,
+        ...(usesRole ? { roles: [ROLE] } : rights),
+      });
       this.#holders[holder] = {
         id: this.#ids.get(name) ?? NO_ACCOUNT,
         name,
@@ -262,10 +277,9 @@ export class AccountHolders {
       await this.#send(visit, via, txn);
       // A set without a condition needs no right to read, even with a lease.
       const isPlain = kind === "set" || kind === "attach";
-      const mayWrite: Demand = ({ write }) => write.some((prefix) => key.startsWith(prefix));
       this.#checkPermission(
         visit,
-        isPlain ? mayWrite : demandOf({ op: "txn", idempotencyKey: null, ...txn }),
+        isPlain ? writing(key) : demandOf({ op: "txn", idempotencyKey: null, ...txn }),
       );
     }
     this.#checkPermission(visit, () => true);
@@ -277,7 +291,7 @@ export class AccountHolders {
       await client.history(key);
       this.#checkPermission(visit, reading({ key, end: null }));
     } else {
-      const mayLock: Demand = ({ write }) => write.some((prefix) => key.startsWith(prefix));
+      const mayLock = writing(`${key}/`);
       await client.lock(key, () => this.#checkPermission(visit, mayLock), {
         ttlMs: 2000,
         waitMs: 0,
@@ -402,6 +416,23 @@ export class AccountHolders {
     return this.#run.cluster.violate(RIGHTS, detail);
   }
 }
+
+/** Expresses prefixes in all the forms that a permission can have. */
+const SPANS: Readonly<Record<string, readonly Omit<Permission, "access">[]>> = {
+  "acl/": [
+    { start: "acl/", end: "acl/a2" },
+    { start: "acl/a2", end: "acl0" },
+  ],
+  "acl/a1": [{ key: "acl/a1" }],
+};
+
+const toRole = (rights: NonNullable<RightsChangeOptions["rights"]>) => ({
+  permissions: (["read", "write"] as const).flatMap((access) =>
+    rights[access]
+      .flatMap((prefix) => SPANS[prefix] ?? [{ prefix }])
+      .map((span) => ({ ...span, access })),
+  ),
+});
 
 /** etcd reports a wrong name or password as an invalid argument. */
 const DENIALS: readonly number[] = [

@@ -19,7 +19,7 @@ const CATALOGUE = `
   J1 J2 J3 J4 J5 J6 J7 J8
   TT1 TT2 TT3 IN1 IN2 IN3
   L1 L2 L3 L4 L5 L6 W1 W2 W3 W4 W5 W6 W7 W8 W9 T1 T2 T3 T4 H1 H2 H3 U1 U2 C1 C2 A1 A2 A3 A4 A5 A6
-  A7 A8 B1 B2 BK1 BK2 BK3 E1 E2 K1 K2
+  A7 A8 A9 B1 B2 BK1 BK2 BK3 E1 E2 K1 K2
   N1 N2 N3 O1 O2 O3 O4 O5 UE1 UE2 X1 X2 X3`;
 
 /** How many random clusters a mutant without a script may survive here. */

@@ -1,15 +1,23 @@
 /** A model of the permissions in `docs/security.md`. It shares no code with the product. */
 
 import { fromLongForm } from "../../src/codec/single-key";
+import type { Access, Account } from "../../src/model/account";
 import type { AccessCommand, Command } from "../../src/model/command";
 import type { KeySpan, Operation, Txn } from "../../src/model/txn";
 import type { LeaseId } from "../../src/model/types";
 import type { WriteCall } from "../../src/simulation/write-call";
 
+/** The keys that an account may read, or write. */
+interface Keys {
+  readonly prefixes: readonly string[];
+  /** What its roles add; null if it has none. */
+  readonly spans: readonly KeySpan[] | null;
+}
 interface Rights {
   readonly name: string;
-  readonly read: readonly string[];
-  readonly write: readonly string[];
+  readonly roles: readonly string[];
+  readonly read: Keys;
+  readonly write: Keys;
   readonly cluster: string;
 }
 /** Whether some rights are enough. */
@@ -43,7 +51,9 @@ export class RightsModel {
   /** Returns false if another change intervened. */
   change({ access, expectedIndex }: AccessCommand, index: number): boolean {
     if (expectedIndex !== this.lastChange) return false;
-    const accounts = new Map(access.accounts.map((account) => [account.id as number, account]));
+    const accounts = new Map(
+      access.accounts.map((account) => [account.id as number, rightsOf(account, access)]),
+    );
     this.#tables.push({ from: index, isEnabled: access.isEnabled, accounts });
     return true;
   }
@@ -66,13 +76,19 @@ export class RightsModel {
   has(name: string | null): boolean {
     return this.#named(name) !== undefined;
   }
+  rolesOf(name: string): readonly string[] {
+    return this.#named(name)?.roles ?? [];
+  }
   administers(name: string | null): boolean {
     return this.#named(name)?.cluster === "administer";
   }
-  /** Whether some key is writable by both accounts. The longer of two prefixes is such a key. */
+  /** Whether some key is writable by both accounts. The start of some grant is such a key. */
   sharePrefix(first: string | null, second: string | null): boolean {
-    const [a = [], b = []] = [first, second].map((name) => this.#named(name)?.write);
-    return [...a, ...b].some((key) => begin(a, one(key)) && begin(b, one(key)));
+    const [a, b] = [first, second].map((name) => this.#named(name)?.write);
+    if (a === undefined || b === undefined) return false;
+    return [a, b]
+      .flatMap(({ prefixes, spans }) => [...prefixes, ...(spans ?? []).map(({ key }) => key)])
+      .some((key) => allowsKey(a, key) && allowsKey(b, key));
   }
 
   #named(name: string | null): Rights | undefined {
@@ -97,16 +113,53 @@ export class RightsModel {
   }
 }
 
-/** Whether a span lies within one of the prefixes. */
-const begin = (prefixes: readonly string[], { end, key }: KeySpan): boolean =>
+function rightsOf(account: Account, access: Access): Rights {
+  const { name, roles: held = [] } = account;
+  if (held.includes("root")) {
+    const all = { prefixes: [""], spans: null };
+    return { name, roles: held, read: all, write: all, cluster: "administer" };
+  }
+  const roles = (access.roles ?? []).filter((role) => held.includes(role.name));
+  const keys = (verb: "read" | "write"): Keys => ({
+    prefixes: account[verb],
+    spans:
+      held.length === 0
+        ? null
+        : roles.flatMap((role) => role.permissions).filter((one) => one.access.includes(verb)),
+  });
+  const rights = [account, ...roles].map(({ cluster }) => cluster as string);
+  const cluster = ["administer", "operate"].find((right) => rights.includes(right)) ?? "none";
+  return { name, roles: held, read: keys("read"), write: keys("write"), cluster };
+}
+
+const contains = ({ end, key }: KeySpan, wanted: string): boolean =>
+  end === null ? key === wanted : key <= wanted && (end === "" || wanted < end);
+
+const allowsKey = ({ prefixes, spans }: Keys, key: string): boolean =>
+  prefixes.some((prefix) => key.startsWith(prefix)) ||
+  (spans ?? []).some((span) => contains(span, key));
+
+/** With roles, a span may cross several grants. A gap can only start where a grant ends. */
+function begin(keys: Keys, span: KeySpan): boolean {
+  if (keys.spans === null) return isInOnePrefix(keys.prefixes, span);
+  const ends = [
+    ...keys.prefixes.map((prefix) => shiftLast(prefix, 1)),
+    ...keys.spans.map(({ end, key }) => end ?? `${key}\0`),
+  ];
+  return [span.key, ...ends.filter((end) => contains(span, end))].every((key) =>
+    allowsKey(keys, key),
+  );
+}
+
+const isInOnePrefix = (prefixes: readonly string[], { end, key }: KeySpan): boolean =>
   prefixes.some((prefix) => {
     if (end === null || prefix === "") return key.startsWith(prefix);
     // The whole range must be inside the prefix.
-    return key.startsWith(prefix) && end !== "" && lastBefore(end).startsWith(prefix);
+    return key.startsWith(prefix) && end !== "" && shiftLast(end, -1).startsWith(prefix);
   });
 
-const lastBefore = (end: string): string =>
-  `${end.slice(0, -1)}${String.fromCharCode(end.charCodeAt(end.length - 1) - 1)}`;
+const shiftLast = (end: string, by: number): string =>
+  `${end.slice(0, -1)}${String.fromCharCode(end.charCodeAt(end.length - 1) + by)}`;
 
 export const reading =
   (span: KeySpan): Demand =>
@@ -176,7 +229,7 @@ function blindSetting(stored: Txn, leases: Leases): readonly Demand[] | null {
   return leases.hasOwners ? [writing(put.key), using(put.lease, leases)] : null;
 }
 
-const writing =
+export const writing =
   (key: string): Demand =>
   ({ write }) =>
     begin(write, one(key));

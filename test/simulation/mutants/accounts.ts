@@ -2,8 +2,9 @@
 
 import { decodeEntryAccount, decodeEntryCommand } from "../../../src/codec/entries";
 import { AccessTable, mayTransact, NO_ACCESS, type Principal } from "../../../src/model/access";
+import type { Account, Role } from "../../../src/model/account";
 import type { Command, CommandResult } from "../../../src/model/command";
-import { HISTORY_LEVEL } from "../../../src/model/levels";
+import { HISTORY_LEVEL, ROLE_LEVEL } from "../../../src/model/levels";
 import type { RangeRequest, TxnRequest } from "../../../src/model/request";
 import { REQUEST_KINDS } from "../../../src/model/request-kinds";
 import type { EffectiveRights } from "../../../src/model/rights";
@@ -11,7 +12,12 @@ import { summarize } from "../../../src/model/txn-summary";
 import { accountId, type LogEntry } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { type AccountOperationKind, RIGHTS, type RightsChangeOptions } from "../account-holders";
+import {
+  type AccountOperationKind,
+  RIGHTS,
+  type RightsChangeOptions,
+  ROLE_HOLDER,
+} from "../account-holders";
 import { leaveBehind } from "./lagging";
 import { type Mutant, replace } from "./mutant";
 import { clockOf } from "./parts";
@@ -62,6 +68,21 @@ const requestOnPausedNode = (
     act(stage, sleeper, kind);
     kit.resume(sleeper);
     kit.run(1000);
+  },
+});
+
+/** An account uses a key through its role, and then the role loses that key. */
+const narrowRole = (kind: "read" | "watch"): Script => ({
+  seedsMax: 1,
+  play({ kit, run }) {
+    kit.until(() => (kit.leader().running?.projection.level ?? 0) >= ROLE_LEVEL);
+    const holder = ROLE_HOLDER;
+    for (const rights of [ALL, { read: ["acl/b"], write: [] }]) {
+      run.cluster.act(() => run.accountHolders.change(kit.leader(), { holder, rights }));
+      kit.run(400);
+      run.accountHolders.act(kit.leader(), { holder, kind, key: "acl/a1", other: "acl/a1" });
+      kit.run(1500);
+    }
   },
 });
 
@@ -285,5 +306,46 @@ export const accountMutants: readonly Mutant[] = [
     caughtBy: [RIGHTS],
     patches: openToAccounts("snapshot"),
     script: operating,
+  },
+  {
+    id: "A9",
+    bug: "An account keeps the rights that its role had when it was first used.",
+    source: "ours: effective rights are cached only until the next change of accounts or roles",
+    caughtBy: [RIGHTS, ORDER],
+    patches(countCall) {
+      const cached = new Map<string, Role>();
+      return [
+        replace<(account: Account) => Role[]>(
+          AccessTable.prototype,
+          "rolesOf",
+          (rolesOf) =>
+            function (this: AccessTable, account) {
+              return rolesOf.call(this, account).map((role) => {
+                countCall();
+                if (!cached.has(role.name)) cached.set(role.name, role);
+                return cached.get(role.name) ?? role;
+              });
+            },
+        ),
+      ];
+    },
+    script: narrowRole("read"),
+  },
+  {
+    id: "A9w",
+    bug: "Open watches are checked when an account changes, but not when only a role does.",
+    source: "ours: streams end within a second",
+    caughtBy: [RIGHTS],
+    ports: (countCall) => ({
+      changeActor({ handle }) {
+        const subscribe = handle.onAccessChanged.bind(handle);
+        const accounts = () => JSON.stringify(handle.access.access.accounts);
+        handle.onAccessChanged = (listener) => {
+          const before = accounts();
+          return subscribe(() => (accounts() === before ? countCall() : listener()));
+        };
+      },
+    }),
+    script: narrowRole("watch"),
   },
 ];
