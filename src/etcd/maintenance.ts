@@ -45,7 +45,7 @@ export const maintenanceHandlers = {
 
   /** Does nothing, because Balsa frees memory continuously. */
   "/etcdserverpb.Maintenance/Defragment": async (_, call) => {
-    await call.send(AUTHENTICATE);
+    await call.send({ kind: "defragment" });
     return { header: call.headers.current() };
   },
 

@@ -231,6 +231,7 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
   image: { ...READ, right: canReadEverything },
   log: { ...READ, right: canReadEverything },
   hash: { ...READ, right: canReadEverything },
+  defragment: { ...READ, right: canOperate },
   inspect: { ...READ, right: canReadTotals },
 
   // Accounts

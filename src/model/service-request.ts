@@ -137,6 +137,8 @@ export type ServiceRequest =
     }
   /** Checks the right to see metrics and diagnostics, which the front end then reads itself. */
   | { readonly kind: "inspect" }
+  /** Only checks the right, because there is nothing to defragment. */
+  | { readonly kind: "defragment" }
   | { readonly kind: "authStatus" }
   | { readonly kind: "ownAccount" }
   /** Exchanges a password for a session token. */
@@ -193,6 +195,7 @@ interface OwnResponses {
   addMember: { readonly member: MemberStatus; readonly isSettled: boolean };
   updateMember: MemberStatus;
   inspect: null;
+  defragment: null;
   /** `index` is that of the last change of accounts or roles. */
   authStatus: { readonly isEnabled: boolean; readonly index: LogIndex };
   /** null if the caller has no account and needs none. */

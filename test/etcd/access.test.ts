@@ -21,7 +21,6 @@ const OPEN: readonly MethodPath[] = [
   "/etcdserverpb.Lease/LeaseRevoke",
   "/etcdserverpb.Lease/LeaseTimeToLive",
   "/etcdserverpb.Maintenance/Alarm",
-  "/etcdserverpb.Maintenance/Defragment",
   "/etcdserverpb.Maintenance/Status",
 ];
 const REQUESTS: Partial<Record<MethodPath, object>> = {

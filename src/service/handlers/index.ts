@@ -36,4 +36,5 @@ export const HANDLERS: Handlers = {
   log: passToNode<"log">,
   hash: passToNode<"hash">,
   inspect: async () => null,
+  defragment: async () => null,
 };

@@ -3,7 +3,7 @@
  * own process, so that a failure cannot affect the next test.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { chmodSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { balsa } from "../../harness/command";
@@ -11,14 +11,14 @@ import { hasPrograms } from "../programs";
 
 const GOPATH = "/usr/share/gocode";
 const SOURCES = `${GOPATH}/src/go.etcd.io/etcd/tests/e2e`;
-const TEST_MS_MAX = 60_000;
+/** The common name that the tests expect in their client certificate. */
+const CLIENT = "example.com";
+const TEST_MS_MAX = 120_000;
 
 /** The first pattern that matches a test gives the reason for skipping it. */
 const SKIPPED: readonly (readonly [pattern: RegExp, reason: string])[] = [
   [/CRL/, "there are no lists of revoked certificates: an account is removed instead"],
   [/CipherSuites/, "cipher suites are no setting"],
-  [/Auth|Role|User/, "accounts and their rights are managed by balsa auth"],
-  [/Snapshot/, "a snapshot in etcd's format is not offered"],
   [/Migrate/, "there is no data of etcd's second version"],
   [/Alarm/, "there is no quota that could be exceeded"],
   [/GetFormat/, "it compares the number of etcd's own test cluster"],
@@ -40,7 +40,7 @@ async function namesOfTests(): Promise<readonly string[]> {
     stdio: ["ignore", "ignore", "inherit"],
   });
   if ((await build.exited) !== 0) throw new Error("etcd's tests cannot be built");
-  const list = Bun.spawnSync([program, "-test.list", "CtlV3|V3Curl"]);
+  const list = Bun.spawnSync([program, "-test.list", "CtlV3|V3Curl|Issue6361"]);
   return `${list.stdout}`.trim().split("\n");
 }
 const names = isPossible ? await namesOfTests() : [];
@@ -48,9 +48,17 @@ const names = isPossible ? await namesOfTests() : [];
 beforeAll(async () => {
   // The certificates that come with the tests have expired.
   const nodes = [1, 2, 3, 4, 5].map((id) => `${id}=localhost,${id}=127.0.0.1`);
-  const made = await balsa([], ["certs", ...nodes, "--out", folder, "--client", "server"]);
+  const clients = ["--client", CLIENT, "--client", "root"];
+  const made = await balsa([], ["certs", ...nodes, "--out", folder, ...clients]);
   expect(made).toMatchObject({ code: 0 });
-  symlinkSync("server.key", join(folder, "server.key.insecure"));
+  for (const name of ["server", "server3"]) {
+    symlinkSync(`${CLIENT}.crt`, join(folder, `${name}.crt`));
+    symlinkSync(`${CLIENT}.key`, join(folder, `${name}.key.insecure`));
+  }
+  // One test uses this file both as root's certificate and as the CA.
+  const chain = ["root.crt", "ca.crt"].map((name) => readFileSync(join(folder, name), "utf8"));
+  writeFileSync(join(folder, "CommonName-root.crt"), chain.join(""));
+  symlinkSync("root.key", join(folder, "CommonName-root.key"));
   const etcd = join(folder, "etcd");
   writeFileSync(etcd, `#!/bin/sh\nexec ${process.execPath} ${import.meta.dir}/etcd.ts "$@"\n`);
   chmodSync(etcd, 0o755);
