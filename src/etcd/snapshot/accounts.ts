@@ -4,6 +4,7 @@
  */
 import { latin1Bytes, readUtf8, utf8Bytes } from "../../base/bytes";
 import { escapeControls } from "../../base/control-characters";
+import { findExcessCount, rightsBytes } from "../../model/access-limits";
 import {
   type Access,
   type Account,
@@ -16,13 +17,7 @@ import {
   type Role,
 } from "../../model/account";
 import { endOfPrefix } from "../../model/key";
-import {
-  ACCOUNT_PREFIX_BYTES_MAX,
-  ACCOUNT_ROLES_MAX,
-  ACCOUNTS_MAX,
-  ROLE_PERMISSIONS_MAX,
-  ROLES_MAX,
-} from "../../model/limits";
+import { ACCOUNT_PREFIX_BYTES_MAX, ROLE_PERMISSIONS_MAX } from "../../model/limits";
 import { checkImportedHash, isBcrypt } from "../../model/password-hash";
 import { byKey } from "../../model/rights";
 import { isEmptySpan } from "../../model/txn";
@@ -52,7 +47,7 @@ export function readAccounts(database: BoltReader, warn: Warn): Access {
   for (const entry of database.entries("authRoles")) {
     const record = decodeRecord("Role", entry.value);
     const name = readName("role", entry, record, warn);
-    if (name !== null) checkLimit("roles", roles.push(readRole(name, record)), ROLES_MAX);
+    if (name !== null) roles.push(readRole(name, record));
   }
   const known = new Set([ROOT_ROLE, ...roles.map(({ name }) => name)]);
   const accounts: Account[] = [];
@@ -61,21 +56,19 @@ export function readAccounts(database: BoltReader, warn: Warn): Access {
     const name = readName("user", entry, record, warn);
     if (name === null) continue;
     const granted = [...new Set(record.roles)].filter((role) => known.has(role)).sort();
-    checkLimit(`roles for the user ${name}`, granted.length, ACCOUNT_ROLES_MAX);
     const id = accountId(accounts.length + 1);
     const rights = { read: [], write: [], cluster: "none", roles: granted } as const;
-    const account = { id, name, ...rights, ...readAuthMethod(name, record, warn) };
-    checkLimit("users", accounts.push(account), ACCOUNTS_MAX);
+    accounts.push({ id, name, ...rights, ...readAuthMethod(name, record, warn) });
   }
-  const bytes = roles
-    .flatMap(({ permissions }) => permissions)
-    .reduce((sum, { end, key }) => sum + key.length + (end?.length ?? 0), 0);
-  checkLimit("bytes of permissions", bytes, ACCOUNT_PREFIX_BYTES_MAX);
+  const access = { isEnabled, lastId: accountId(accounts.length), accounts, roles };
+  const excess = findExcessCount(access);
+  if (excess !== null) throw new UnsupportedFile(`in Balsa, ${excess}`);
+  checkLimit("bytes of permissions", rightsBytes(access), ACCOUNT_PREFIX_BYTES_MAX);
   if (isEnabled && !accounts.some((account) => account.roles?.includes(ROOT_ROLE))) {
     throw new UnsupportedFile("authentication is on, but no user with the role root is imported");
   }
   if (!isEnabled && accounts.length > 0) warn("the file has users, but authentication is off");
-  return { isEnabled, lastId: accountId(accounts.length), accounts, roles };
+  return access;
 }
 
 function checkLimit(what: string, count: number, limit: number): void {

@@ -1,5 +1,5 @@
 /** Writes a `StoreImage` as a snapshot that etcd 3.4 and 3.5 can restore. */
-import { concatBytes, latin1Bytes } from "../../base/bytes";
+import { freeBuffer, latin1Bytes } from "../../base/bytes";
 import { createSha256 } from "../../base/sha256";
 import type { Sliced } from "../../base/sliced";
 import type { StoreImage } from "../../model/store-image";
@@ -84,17 +84,21 @@ function metaEntries({ compactedRevision }: StoreImage): readonly BoltEntry[] {
 
 /** Joins small pages and splits large ones, which could exceed a client's message limit. */
 function* toChunks(pages: Iterable<Uint8Array>): Generator<Uint8Array, void> {
-  let parts: Uint8Array[] = [];
-  let free = CHUNK_BYTES;
-  for (let page of pages) {
-    while (page.length >= free) {
-      yield concatBytes([...parts, page.subarray(0, free)]);
-      [page, parts, free] = [page.subarray(free), [], CHUNK_BYTES];
+  let chunk = new Uint8Array(CHUNK_BYTES);
+  let length = 0;
+  for (const page of pages) {
+    for (let copied = 0; copied < page.length; ) {
+      const part = page.subarray(copied, copied + CHUNK_BYTES - length);
+      chunk.set(part, length);
+      copied += part.length;
+      length += part.length;
+      if (length < CHUNK_BYTES) continue;
+      yield chunk;
+      [chunk, length] = [new Uint8Array(CHUNK_BYTES), 0];
     }
-    parts.push(page);
-    free -= page.length;
+    freeBuffer(page);
   }
-  if (free < CHUNK_BYTES) yield concatBytes(parts);
+  if (length > 0) yield chunk.subarray(0, length);
 }
 
 function* withHash(chunks: Iterable<Uint8Array>): Generator<Uint8Array, void> {

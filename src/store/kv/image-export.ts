@@ -1,6 +1,6 @@
 /**
  * Presents the state as a `StoreImage`. It pins the retained revisions instead of copying keys, and
- * holds one number for each key that is older than the history.
+ * holds a few numbers for each key that is older than the history.
  */
 import { type Sliced, sortInSlices } from "../../base/sliced";
 import { HISTORY_LEVEL } from "../../model/levels";
@@ -11,6 +11,7 @@ import { NO_DEADLINE } from "./item-bytes";
 import { NO_SLOT, type Slot } from "./item-memory";
 import type { KvState } from "./kv-state";
 import type { Lease } from "./leases";
+import { sortSlots } from "./sort-slots";
 
 /** The first ID of the leases that stand in for the TTLs of keys. */
 const FIRST_TTL_LEASE = 0x7ba1_5a00_0000_0000n;
@@ -36,9 +37,11 @@ export function* exportImage(state: KvState, nowMs: number): Sliced<PinnedImage>
     }
     yield run.length;
   }
-  const sorted = yield* sortInSlices(
+  const sorted = yield* sortSlots(
+    versions,
     older,
-    (a, b) => versions.revisionOf(a) - versions.revisionOf(b),
+    { sortBy: "mod", isDescending: false },
+    Infinity,
   );
   const leases = yield* sortInSlices([...granted, ...ttlLeases.all()], (a, b) =>
     a.id < b.id ? -1 : 1,

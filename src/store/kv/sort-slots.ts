@@ -6,6 +6,8 @@ import type { ItemFields } from "./item-bytes";
 import { NO_SLOT, type Slot } from "./item-memory";
 import type { KeyVersions } from "./key-versions";
 
+type SortOrder = Pick<Selection, "isDescending" | "sortBy">;
+
 /** How many leading bytes of a value form its rank. A double holds them exactly. */
 const RANK_BYTES = 6;
 /** A comparison of two ranks costs this share of a unit of work. */
@@ -17,7 +19,7 @@ const STEP_UNITS = 16;
 export function* sortSlots(
   versions: KeyVersions,
   slots: readonly Slot[],
-  selection: Selection,
+  selection: SortOrder,
   limit: number,
 ): Sliced<Iterable<Slot>> {
   const { length } = slots;
@@ -46,7 +48,8 @@ export function* sortSlots(
     }
     [from, to] = [to, from];
   }
-  return slotsAt(slots, from.subarray(0, Math.min(length, limit)));
+  const positions = from.subarray(0, Math.min(length, limit));
+  return { [Symbol.iterator]: () => slotsAt(slots, positions) };
 }
 
 function* slotsAt(slots: readonly Slot[], positions: Uint32Array): Generator<Slot, void> {
@@ -62,7 +65,7 @@ class Order {
   constructor(
     private readonly versions: KeyVersions,
     private readonly slots: readonly Slot[],
-    private readonly selection: Selection,
+    private readonly selection: SortOrder,
   ) {
     this.#ranks = new Float64Array(slots.length);
   }

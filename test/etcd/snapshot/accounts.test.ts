@@ -91,7 +91,7 @@ test.each<[RegExp, BoltBuckets]>([
   [/whether authentication is on/, flag(3)],
   [/whether authentication is on/, flag(1, "authEnablec")],
   [/whether authentication is on/, {}],
-  [/more users than the limit/, { ...flag(0), authUsers: () => many }],
+  [/at most 1000 accounts/, { ...flag(0), authUsers: () => many }],
   [/unknown permission/, { ...flag(0), authRoles: () => [role("r", [7, "a", ""])] }],
 ])("refuses the file: %p", (cause, buckets) => {
   expect(() => read(buckets)).toThrow(cause);
