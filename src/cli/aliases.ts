@@ -44,7 +44,8 @@ const COMMAND_HINTS = buildTable({
   "save, bgsave": "every write is already durable; balsa backup <file> writes a backup",
   defrag: "nodes reclaim disk space by themselves; balsa snapshot does it now",
   "alarm, check": "balsa why explains what is wrong with a cluster",
-  "user, role, acl": "balsa auth manages accounts and their rights",
+  "user, role, acl":
+    "balsa auth manages accounts and their rights, and balsa auth role their roles",
   exists: "balsa get <key> exits with 3 if the key is absent",
   "setex, psetex": EXPIRY,
   "expire, pexpire": "balsa touch <key> --ttl 60s gives a key a new TTL",

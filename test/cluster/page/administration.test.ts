@@ -118,7 +118,8 @@ test.if(browserPath !== null)(
           await button(page, "Sign in").click();
         };
         await waitForElement(page, "text=authentication is off");
-        await signIn((await enableAccounts(home)).token);
+        const adminToken = (await enableAccounts(home)).token;
+        await signIn(adminToken);
 
         await button(page, "New account").click();
         await field(page, "Name").fill("no spaces");
@@ -158,6 +159,12 @@ test.if(browserPath !== null)(
         await button(page, "Remove").click();
         await waitForElements(page, ".accounts tbody tr", 2);
         await expect(worker.get("jobs/1")).rejects.toMatchObject({ code: "unauthenticated" });
+
+        await clientWith(adminToken).accounts.setRole("jobs", {
+          permissions: [{ access: "read", start: "a", end: "m" }],
+        });
+        await waitForElement(page, ".roles >> text=from a to m");
+        await expectUsable(page);
 
         await button(page, "Sign out").click();
         await signIn("ann:second passphrase");

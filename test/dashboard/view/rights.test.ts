@@ -33,3 +33,17 @@ test("an account has no limits while authentication is off", () => {
   expect(describeReadLimit(accessToRights({ enabled: true, account }))).toEndWith("outside a/");
   expect(describeReadLimit(rights([]))).toContain("any keys");
 });
+
+test("adds the prefixes and the cluster right of the account's roles", () => {
+  const account = { cluster: "none", read: ["own/"], write: [], roles: ["r"] };
+  const permissions = [
+    { access: "readwrite", prefix: "a/" },
+    { access: "read", key: "single" },
+  ];
+  const roles = [{ name: "r", cluster: "operate", permissions }];
+  expect(accessToRights({ enabled: true, account, roles } as never)).toEqual({
+    cluster: "operate",
+    read: ["own/", "a/"],
+    write: ["a/"],
+  });
+});
