@@ -1,8 +1,9 @@
 /** Lets a new node fetch the cluster's identity from the API of any member. */
 import { rootCertificates } from "node:tls";
+import { Type } from "@sinclair/typebox";
 import { Value } from "@sinclair/typebox/value";
 import type { Logger } from "../actors/logger";
-import { MembersAnswer, type Problem } from "../api/schemas";
+import { MemberAnswer, MembersAnswer, type Problem } from "../api/schemas";
 import type { Credentials } from "../base/certificates";
 import { authorizationHeader } from "../client/authorization";
 import { StartupError } from "../model/errors";
@@ -33,7 +34,12 @@ export interface JoinInfo {
   readonly diskId?: DiskId;
 }
 
-type MembersView = typeof MembersAnswer.static;
+/** The member list of any release. Nodes of earlier releases report no `version`. */
+const MembersView = Type.Object({
+  ...MembersAnswer.properties,
+  members: Type.Array(Type.Omit(MemberAnswer, ["version"])),
+});
+export type MembersView = typeof MembersView.static;
 
 export interface JoinOptions {
   readonly nodeId: NodeId;
@@ -165,8 +171,8 @@ export async function fetchMembers(
         });
   const body: unknown = await response.json().catch(() => null);
   // Newer releases may add fields.
-  const known: unknown = Value.Clean(MembersAnswer, structuredClone(body));
-  if (response.ok && Value.Check(MembersAnswer, known)) return known;
+  const known: unknown = Value.Clean(MembersView, structuredClone(body));
+  if (response.ok && Value.Check(MembersView, known)) return known;
   throw new Error(`it responded with ${response.status}${formatDetail(body)}`);
 }
 

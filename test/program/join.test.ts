@@ -1,11 +1,8 @@
 import { afterEach, describe, expect, test } from "bun:test";
-import type { MembersAnswer } from "../../src/api/schemas";
 import { StartupError } from "../../src/model/errors";
 import { clusterId, initialConfiguration, nodeId } from "../../src/model/types";
-import { awaitMembership, fetchMembers } from "../../src/program/join";
+import { awaitMembership, fetchMembers, type MembersView as View } from "../../src/program/join";
 import { credentialsOf } from "../certificates";
-
-type View = typeof MembersAnswer.static;
 
 const voter = {
   id: 1,
@@ -145,7 +142,7 @@ describe("fetching the member list over HTTP", () => {
     return { address: `127.0.0.1:${server.port}`, paths };
   };
 
-  test("accepts a valid member list", async () => {
+  test("accepts the member list of an earlier release, which has no versions", async () => {
     const { address, paths } = answering(added);
     expect(await fetchMembers(address)).toEqual(added);
     expect(paths).toEqual(["/v1/cluster/members"]);
