@@ -51,7 +51,11 @@ describe("POST /set rejects an invalid body and names the error", () => {
     ['{"key":"k"}', "body value: expected required property"],
     ['{"value":1}', "body key: expected required property"],
     ['{"key":1,"value":1}', "body key: expected string"],
-    ['{"key":"k","value":1,"ttl":5}', "body ttl: unexpected property"],
+    ['{"key":"k","value":1,"expires":5}', "body expires: unexpected property"],
+    [
+      '{"key":"k","value":1,"ttl":5}',
+      "ttl must be a duration from 1ms to 285 years, such as 500ms, 30m or 90d",
+    ],
     ['["k",1]', "body: expected object"],
     ["null", "body: expected object"],
   ] as const;
@@ -90,7 +94,11 @@ describe("POST /set parses JSON regardless of the content type", () => {
   const refused: readonly (readonly [body: string, detail: string])[] = [
     ['{"key":"k"}', "body value: expected required property"],
     ['{"value":1}', "body key: expected required property"],
-    ['{"key":"k","value":1,"ttl":5}', "body ttl: unexpected property"],
+    ['{"key":"k","value":1,"expires":5}', "body expires: unexpected property"],
+    [
+      '{"key":"k","value":1,"ttl":5}',
+      "ttl must be a duration from 1ms to 285 years, such as 500ms, 30m or 90d",
+    ],
     [
       '{"key":"k","key":"l","value":1}',
       "an object in the JSON has two members of the same name (line 1, column 12)",
