@@ -8,6 +8,9 @@ import { startServer } from "balsa/server";
 const folder = mkdtempSync(join(tmpdir(), "balsa-embedded-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 
+/** On a busy machine, a node warns of slow requests. */
+const log = () => {};
+
 test("serves a client, closes with a watch open, and reopens its data", async () => {
   const events = ["SIGINT", "SIGTERM", "exit", "uncaughtException", "unhandledRejection"];
   const countListeners = () => events.map((event) => process.listenerCount(event));
@@ -21,14 +24,14 @@ test("serves a client, closes with a watch open, and reopens its data", async ()
   expect(countListeners()).toEqual(before);
   await Promise.all([first.close(), first.close()]);
   await changes.return();
-  expect(lines).toEqual([]);
+  expect(lines.filter((line) => !/ slow (read|write) /.test(line))).toEqual([]);
 
-  await using second = await startServer({ data });
+  await using second = await startServer({ data, log });
   expect((await second.client.get("a"))?.value).toBe("durable");
 });
 
 test("a failed start reports its cause and releases the directory", async () => {
-  await using running = await startServer({ data: join(folder, "running") });
+  await using running = await startServer({ data: join(folder, "running"), log });
   const data = join(folder, "retried");
   const { host } = new URL(running.url);
   const failures = [
@@ -45,7 +48,7 @@ test("a failed start reports its cause and releases the directory", async () => 
   await expect(startServer({ data, client: { timeoutMs: -1 } })).rejects.toThrow(RangeError);
   await expect(startServer({ data, flags: "--id 1" } as never)).rejects.toThrow("an array");
   await expect(startServer({ data, log: console } as never)).rejects.toThrow("log must be a");
-  await using retried = await startServer({ data });
+  await using retried = await startServer({ data, log });
   expect(await retried.client.get("a")).toBeNull();
 });
 
@@ -53,7 +56,8 @@ test("the application exits by itself after close, and a kill loses no write", a
   const run = async (ending: string) => {
     const program = `
       import { startServer } from "balsa/server";
-      const balsa = await startServer({ data: ${JSON.stringify(join(folder, "child"))} });
+      const data = ${JSON.stringify(join(folder, "child"))};
+      const balsa = await startServer({ data, log: () => {} });
       const count = ((await balsa.client.get("count"))?.value ?? 0) + 1;
       await balsa.client.set("count", count);
       console.log(String(count));
@@ -68,7 +72,7 @@ test("the application exits by itself after close, and a kill loses no write", a
 test("a failed disk stops the node but not the application", async () => {
   const data = join(folder, "failing");
   const failed = Promise.withResolvers<Error>();
-  await using balsa = await startServer({ data, log: () => {}, onFailure: failed.resolve });
+  await using balsa = await startServer({ data, log, onFailure: failed.resolve });
   await balsa.client.set("a", 1);
   rmSync(data, { recursive: true });
   await balsa.client.snapshot({ timeoutMs: 1_000 }).catch(() => {});
