@@ -3,7 +3,7 @@ import { Protobuf } from "../../grpc/protobuf";
 import { viewOf } from "./bolt-format";
 import { damaged } from "./bolt-reader";
 
-/** A snapshot is the database followed by its SHA-256. Only its size shows that the hash is there. */
+/** A snapshot is the database and its SHA-256. Only the size shows that the hash is there. */
 export const HASH_BYTES = 32;
 export const SIZE_UNIT_BYTES = 512;
 

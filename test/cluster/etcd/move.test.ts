@@ -170,7 +170,8 @@ test.skipIf(!isPossible)(
     expect(expected).toMatchObject({ current: { count: KEYS + 2 }, isCompacted: true });
     expect(expected.events).toBe("PUT\ngone\n\nDELETE\ngone");
     expect(expected.access.join()).toBe(
-      "allowed,allowed,permission denied,permission denied,authentication failed,user name is empty",
+      "allowed,allowed,permission denied,permission denied," +
+        "authentication failed,user name is empty",
     );
     expect(expected.leases.map(({ length }) => length > 50)).toEqual([true, true, true]);
     await etcdctl(from, ...ROOT, "snapshot", "save", there);
@@ -232,7 +233,8 @@ test.skipIf(!isPossible)(
     ]) {
       const input = Buffer.from("hers\n");
       const flags = command.includes("passwd") ? ["--interactive=false"] : [];
-      await Bun.$`etcdctl --endpoints 127.0.0.1:${from} ${command.split(" ")} ${flags} < ${input}`.quiet();
+      const words = [...command.split(" "), ...flags];
+      await Bun.$`etcdctl --endpoints 127.0.0.1:${from} ${words} < ${input}`.quiet();
     }
     await etcdctl(from, ...ROOT, "snapshot", "save", file);
     await source.dispose();
