@@ -52,6 +52,8 @@ describe("the OpenAPI document", () => {
   test("lists every route of the API", () => {
     expect(operations.map(({ path, method }) => `${method} ${path}`).toSorted()).toEqual([
       "delete /v1/auth/accounts/{account}",
+      "delete /v1/auth/accounts/{account}/roles/{role}",
+      "delete /v1/auth/roles/{role}",
       "delete /v1/cluster/members/{id}",
       "delete /v1/elections/{name}",
       "delete /v1/kv/{key}",
@@ -67,6 +69,7 @@ describe("the OpenAPI document", () => {
       "get /readyz",
       "get /v1/auth",
       "get /v1/auth/accounts",
+      "get /v1/auth/roles",
       "get /v1/backup",
       "get /v1/cluster/members",
       "get /v1/cluster/members/{id}",
@@ -103,6 +106,8 @@ describe("the OpenAPI document", () => {
       "post /v1/txn",
       "put /v1/auth/accounts/{account}",
       "put /v1/auth/accounts/{account}/password",
+      "put /v1/auth/accounts/{account}/roles/{role}",
+      "put /v1/auth/roles/{role}",
       "put /v1/cluster/members/{id}",
       "put /v1/elections/{name}",
       "put /v1/kv/{key}",
