@@ -23,7 +23,7 @@ export interface ArrowLine {
 
 /** Further events on an arrow are summarized as "and N more". */
 const LINES_MAX = 3;
-const CHARACTER_WIDTH = 6.9;
+const CHARACTER_WIDTH = 7.2;
 export const LINE_HEIGHT = 15;
 const STATE_HEIGHT = 34;
 const STATE_CHARACTER_WIDTH = 8.6;
@@ -31,7 +31,7 @@ const STATE_MARGIN = 34;
 export const TITLE_HEIGHT = 30;
 
 /** ELK does not pass these on to nested states, so each parent state repeats them. */
-const SPACING = {
+const PLACEMENT = {
   "elk.spacing.nodeNode": "20",
   "elk.spacing.edgeNode": "12",
   "elk.spacing.edgeEdge": "9",
@@ -94,7 +94,7 @@ export function layoutInput(chart: ChartAnswer, arrows: readonly Arrow[]): ElkNo
   const root = chart.states.find(({ parent }) => parent === null);
   return {
     id: "chart",
-    layoutOptions: { ...LAYOUT, ...SPACING, "elk.padding": padding(4, 4) },
+    layoutOptions: { ...LAYOUT, ...PLACEMENT, "elk.padding": padding(4, 4) },
     children: chart.states
       .filter(({ parent }) => parent === root?.id)
       .map((top) => box(chart, top)),
@@ -112,7 +112,9 @@ function box(chart: ChartAnswer, state: ChartState): ElkNode {
   return {
     id: state.id,
     layoutOptions: {
-      ...SPACING,
+      ...PLACEMENT,
+      // This puts the initial state on top. ELK fails with MODEL_ORDER inside a parent state.
+      "elk.layered.cycleBreaking.strategy": "DEPTH_FIRST",
       "elk.padding": padding(TITLE_HEIGHT + 6, 12),
       "elk.nodeSize.constraints": "MINIMUM_SIZE",
       "elk.nodeSize.minimum": `(${width}, ${STATE_HEIGHT})`,

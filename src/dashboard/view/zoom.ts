@@ -28,8 +28,12 @@ export const scaleToFit = (drawing: Extent, frame: Extent): number =>
 /** A target that is closer than this to an edge is centered, so that its arrows are visible. */
 const EDGE_MARGIN = 32;
 
-/** Returns how far to scroll to center `target`, or 0 if it is well inside `frame`. */
+/**
+ * Returns how far to scroll to center `target`, or 0 if it is well inside `frame`. A target that is
+ * larger than the frame shows its start, where its title is.
+ */
 export function scrollToReveal(target: Span, frame: Span): number {
+  if (target.end - target.start > frame.end - frame.start) return target.start - frame.start;
   const isInside =
     target.start >= frame.start + EDGE_MARGIN && target.end <= frame.end - EDGE_MARGIN;
   return isInside ? 0 : (target.start + target.end - frame.start - frame.end) / 2;
