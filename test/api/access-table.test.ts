@@ -41,6 +41,9 @@ const rights = { read: [], write: [], cluster: "none" };
 const TABLE: Readonly<Record<string, Sample>> = {
   "GET /": { needs: "none" },
   "GET /dashboard/:file": { needs: "none" },
+  "GET /playground": { needs: "none" },
+  "GET /playground/": { needs: "none" },
+  "GET /playground/:file": { needs: "none" },
   "GET /livez": { needs: "none" },
   "GET /readyz": { needs: "none" },
   "GET /openapi": { needs: "none" },
