@@ -17,6 +17,7 @@ import {
   importsGoDown,
   xstateStaysInItsFolders,
 } from "./architecture/imports";
+import { playgroundIsIsolated } from "./architecture/playground";
 import { machinesArePure, timeIsInjected } from "./architecture/purity";
 import {
   fileNamesAreSpecific,
@@ -42,6 +43,7 @@ const rules: Readonly<Record<string, Rule>> = {
   "xstate stays in machines and actors": xstateStaysInItsFolders,
   "machines are pure": machinesArePure,
   "the page is of the browser": pageIsIsolated,
+  "no node imports the playground's rule switches": playgroundIsIsolated,
   "simulated code takes time and randomness as input": timeIsInjected,
   "functions are short": functionsAreShort,
   "lines are narrow": linesAreNarrow,
@@ -229,6 +231,19 @@ describe("the dashboard is browser code", () => {
     test(`${path}: ${text}`, () => {
       expect(objections(pageIsIsolated, path, text)).toBe(expected);
     });
+  }
+});
+
+test("only the playground and tests may import the rule switches", () => {
+  for (const [path, imported, expected] of [
+    ["src/program/node-program.ts", "../playground/engine/switches", 1],
+    ["src/simulation/node.ts", "../playground/engine/world", 1],
+    ["scripts/build.ts", "../src/playground/lessons/index", 1],
+    ["src/playground/engine/world.ts", "./switches", 0],
+  ] as const) {
+    for (const form of [`import { x } from "${imported}";`, `await import("${imported}");`]) {
+      expect(objections(playgroundIsIsolated, path, form), path).toBe(expected);
+    }
   }
 });
 

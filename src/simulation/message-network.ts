@@ -176,7 +176,7 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
     const copy = message.slice();
     if (!random.chance(dropProbability)) {
       const arrive = () => this.#arrive(link, copy);
-      const delayMs = random.exponential(delayMsMean);
+      const delayMs = (this.faults.latencyMs ?? 0) + random.exponential(delayMsMean);
       const dueMs = Math.max(link.lastDueMs + TICK_MS, clock.nowMs + delayMs);
       link.lastDueMs = dueMs;
       this.#carry(link, keepsOrder ? dueMs - clock.nowMs : delayMs, arrive);

@@ -14,6 +14,8 @@ import type { VirtualClock } from "./virtual-clock";
 /** Network fault settings. Probabilities apply per message, or per chunk on streams. */
 export interface NetworkFaults {
   readonly delayMsMean: number;
+  /** A fixed delay that is added to the random one. Applies only to whole messages. */
+  readonly latencyMs?: number;
   /** Streams retransmit, so a drop only delays them. */
   readonly dropProbability: number;
   /** Only Raft messages are duplicated. Forwarded requests are delivered at most once. */

@@ -18,6 +18,8 @@ export interface StoreLimits {
    * The amount of state that is encoded or loaded in one step. The event loop runs between steps.
    */
   readonly snapshotBlockBytes: number;
+  /** Browsers cannot compress. A simulation turns this off to get the same files everywhere. */
+  readonly compressesSnapshots: boolean;
   /** The number of retained snapshots. An older one is the fallback if the newest is corrupt. */
   readonly snapshotsKept: number;
 }
@@ -32,5 +34,6 @@ export const defaultStoreLimits: StoreLimits = {
   reserveBytes: 16 * MiB,
   markEveryBytes: 4 * MiB,
   snapshotBlockBytes: 64 * 1024,
+  compressesSnapshots: true,
   snapshotsKept: 2,
 };

@@ -4,6 +4,7 @@
  * `panels` render.
  */
 import { type ImportArrow, importsOf } from "./imports";
+import { PLAYGROUND } from "./playground";
 import { isReference } from "./purity";
 import { type Rule, type Source, type Violation, violationAt, walk } from "./source";
 
@@ -86,9 +87,9 @@ function namesAmiss(source: Source): readonly Violation[] {
   });
 }
 
-/** The page imports only browser code, and no other code imports the page. */
+/** The page imports only browser code, and only the playground imports the page. */
 export const pageIsIsolated: Rule = (source) => {
-  if (!source.path.startsWith("src/")) return [];
+  if (!source.path.startsWith("src/") || source.path.startsWith(PLAYGROUND)) return [];
   const arrows = importsOf(source);
   if (!source.path.startsWith(PAGE)) {
     return arrows

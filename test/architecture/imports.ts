@@ -23,6 +23,7 @@ export const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     "grpc",
     ...CORE,
   ],
+  playground: ["simulation", "dashboard", "client", "actors", "machines", "codec"],
   testing: ["simulation", "client", "actors/limits"],
   drivers: ["client"],
   simulation: [

@@ -59,12 +59,13 @@ export const machinesArePure: Rule = (source) => {
 
 /** The code that runs in the simulator, apart from `machines`, which has a stricter rule. */
 const SIMULATED = /^src\/(api|etcd|service|observe|actors|store|codec|model|simulation)\//;
+const PLAYGROUND_ENGINE = /^src\/playground\/(engine|lessons)\//;
 const REAL_TIMERS = new Set(["performance", "setInterval", "setTimeout"]);
 const REAL_SOURCES = new Set(["Date.now", "Math.random", "AbortSignal.timeout"]);
 
 /** Real time or unseeded randomness would make a simulated run depend on more than its seed. */
 export const timeIsInjected: Rule = (source) => {
-  if (!SIMULATED.test(source.path)) return [];
+  if (!SIMULATED.test(source.path) && !PLAYGROUND_ENGINE.test(source.path)) return [];
   return walk(source.program).flatMap(({ node, parent }) => {
     const member = node.type === "MemberExpression" && `${node.object.name}.${node.property.name}`;
     const isReal =

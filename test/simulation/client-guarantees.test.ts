@@ -6,12 +6,12 @@ import { encodeEntry } from "../../src/codec/entries";
 import { textOfKey, textToKey } from "../../src/model/key";
 import { logIndex, nodeId, term, type Value } from "../../src/model/types";
 import { SimulatedCluster } from "../../src/simulation/cluster";
+import { Ghost } from "../../src/simulation/invariants/ghost";
 import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 import { IDEMPOTENCY_LIMITS, type IdempotencyLimits } from "../../src/store/kv/idempotency";
 import { KvProjection } from "../../src/store/kv/kv-projection";
 import { pageOf } from "../store/kv/pages";
 import { Freshness } from "./freshness";
-import { Ghost } from "./ghost";
 import { LogOrder } from "./log-order";
 import { checkResponseTime } from "./response-time";
 

@@ -6,9 +6,9 @@
 import { raftKinds } from "../../src/codec/messages";
 import { type LogIndex, logIndex } from "../../src/model/types";
 import type { SimulatedCluster } from "../../src/simulation/cluster";
+import type { Ghost } from "../../src/simulation/invariants/ghost";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import type { SentMessage } from "../../src/simulation/observer";
-import type { Ghost } from "./ghost";
 import { roundOf } from "./numeric-keys";
 
 /** Times closer than this are equal, because the clock counts whole microseconds. */

@@ -1,9 +1,9 @@
 import type { SimulatedCluster } from "../../src/simulation/cluster";
+import type { Ghost } from "../../src/simulation/invariants/ghost";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import type { EarlierVersion } from "./earlier-version";
 import type { Fold } from "./fold";
 import type { Freshness } from "./freshness";
-import type { Ghost } from "./ghost";
 import type { WrongCopies } from "./wrong-copies";
 
 /** The state that an invariant can inspect. */

@@ -2,6 +2,7 @@
 
 import { type Configuration, membersOf, type NodeId } from "../../src/model/types";
 import { NODES_MAX, SimulatedCluster } from "../../src/simulation/cluster";
+import { Ghost } from "../../src/simulation/invariants/ghost";
 import { calmNetwork } from "../../src/simulation/network";
 import type { NodeRecipe, SimulatedNode } from "../../src/simulation/node";
 import type { Seeded } from "../../src/simulation/seeded";
@@ -12,7 +13,6 @@ import { Clients } from "./clients";
 import { EarlierVersion } from "./earlier-version";
 import { Fold } from "./fold";
 import { Freshness } from "./freshness";
-import { Ghost } from "./ghost";
 import type { World } from "./invariant";
 import { invariants } from "./invariants";
 import { KeyClients } from "./key-clients";

@@ -8,12 +8,12 @@ import { headline, sentence, withoutAges } from "../view/sentences";
 import { AccountsPanel } from "./accounts-panel";
 import { ChangesPanel } from "./changes-panel";
 import { ChartPanel } from "./chart-panel";
-import { Choice } from "./choice";
 import { ClusterPanel } from "./cluster-panel";
 import { KeysPanel } from "./keys-panel";
 import { LoadPanel } from "./load-panel";
 import { LocksPanels } from "./locks-panel";
 import { LogPanel } from "./log-panel";
+import { Logo, ThemeSelector } from "./masthead-parts";
 import { usePage } from "./page-context";
 import { SignIn } from "./sign-in";
 import { TimelinePanel } from "./timeline-panel";
@@ -119,43 +119,6 @@ function Masthead() {
       </div>
     </header>
   );
-}
-
-/** The logo: three nodes, one of which is the leader. */
-function Logo() {
-  return (
-    <svg class="mark" viewBox="0 0 24 24" aria-hidden="true">
-      <path d="M12 5 5 18.5M12 5l7 13.5M5 18.5h14" />
-      <circle cx="12" cy="5" r="3.4" />
-      <circle cx="5" cy="18.5" r="2.5" />
-      <circle cx="19" cy="18.5" r="2.5" />
-    </svg>
-  );
-}
-
-type Theme = "auto" | "light" | "dark";
-const THEME_KEY = "balsa-theme";
-const themes = [
-  { value: "auto", title: "Auto" },
-  { value: "light", title: "Light" },
-  { value: "dark", title: "Dark" },
-] as const;
-
-const storedTheme = (): Theme => {
-  const theme = localStorage.getItem(THEME_KEY);
-  return theme === "light" || theme === "dark" ? theme : "auto";
-};
-
-function ThemeSelector() {
-  const theme = useSignal<Theme>(storedTheme());
-  useEffect(() => {
-    document.documentElement.dataset.theme = theme.value;
-  }, [theme.value]);
-  const choose = (chosen: Theme) => {
-    theme.value = chosen;
-    localStorage.setItem(THEME_KEY, chosen);
-  };
-  return <Choice label="Theme" options={themes} chosen={theme.value} onChoose={choose} />;
 }
 
 /** Warnings about the page's own connection, such as the loss of the node that served it. */

@@ -230,7 +230,7 @@ export function activeStates(path: string | null): ReadonlySet<string> {
  */
 export function arrowTaken(
   arrows: readonly Arrow[],
-  { event, from, to }: Transition,
+  { event, from, to }: Pick<Transition, "event" | "from" | "to">,
 ): Arrow | null {
   const sources = activeStates(from);
   const targets = activeStates(to);

@@ -25,6 +25,7 @@ export interface SnapshotFilesOptions {
   readonly makeProjection: () => KvProjection;
   /** See `StoreLimits`. */
   readonly snapshotBlockBytes: number;
+  readonly compressesSnapshots: boolean;
   readonly snapshotsKept: number;
   /** Frees the disk reserve. Returns false if there is none. */
   readonly releaseReserve: () => boolean;
@@ -56,11 +57,16 @@ export class SnapshotFiles {
    * Starts writing a view of the state, and releases it when done. Only one write runs at a time.
    */
   write(view: StateView, about: Pick<SnapshotHead, "configuration">): SnapshotWriting {
-    const { clusterId, snapshotBlockBytes } = this.#options;
+    const { clusterId, compressesSnapshots, snapshotBlockBytes } = this.#options;
     const file = this.#createFile(snapshotName(view.head));
     return new SnapshotWriter({
       view,
-      chunks: encodeSnapshot(view, { ...about, clusterId }, snapshotBlockBytes),
+      chunks: encodeSnapshot(
+        view,
+        { ...about, clusterId },
+        snapshotBlockBytes,
+        compressesSnapshots,
+      ),
       file,
       publish: (info) => this.#publish(file, info, this.#selectRetained(info)),
     });

@@ -37,7 +37,7 @@ import { memoryCorrupted } from "../kv/state-scrub";
 import type { StateView } from "../kv/state-view";
 import { defaultStoreLimits } from "../limits";
 import type { SnapshotHead, StateHead } from "../ports";
-import { compress, decompress } from "./zstd";
+import { compress, decompress, store } from "./zstd";
 
 /**
  * The format depends on the state's level, so that every member can read it. Format 1 has keys and
@@ -145,9 +145,9 @@ export function decodeHead(payload: Uint8Array): SnapshotHead {
   return { ...head, ...history, access, configuration: { index, configuration } };
 }
 
-export function encodeBlock(kind: number, block: Uint8Array): Uint8Array {
+export function encodeBlock(kind: number, block: Uint8Array, pack = compress): Uint8Array {
   const start = writer.beginRecord();
-  return writer.u8(kind).u32(block.length).append(compress(block)).endRecord(start).take();
+  return writer.u8(kind).u32(block.length).append(pack(block)).endRecord(start).take();
 }
 
 /** Decompresses a block. Throws `MalformedError`. */
@@ -200,8 +200,12 @@ export function encodeSnapshot(
   view: StateView,
   about: SnapshotOrigin,
   blockBytes = defaultStoreLimits.snapshotBlockBytes,
+  compresses = true,
 ): Generator<Uint8Array, SnapshotInfo> {
-  return encodeFile(view.head, encodeRecords(view, about, blockBytes));
+  return encodeFile(
+    view.head,
+    encodeRecords(view, about, blockBytes, compresses ? compress : store),
+  );
 }
 
 /** Like `encodeSnapshot`, for an earlier revision. `head` comes from `view.computeHead`. */
@@ -249,13 +253,20 @@ function* encodeRecords(
   view: StateView,
   { clusterId, configuration }: SnapshotOrigin,
   blockBytes: number,
+  pack = compress,
 ): Generator<Uint8Array, void> {
   yield encodeHead({ clusterId: view.clusterId ?? clusterId, configuration, ...view.head });
-  yield* encodeBlocks(ITEMS, view.keys(), view.writeItem, blockBytes);
-  yield* encodeBlocks(CACHED_RESULTS, [view.cachedResults()], view.writeCachedResult, blockBytes);
-  yield* encodeBlocks(HISTORY, [view.events()], view.writeEvent, blockBytes);
-  yield* encodeBlocks(LEASES, [view.leases], view.writeLease, blockBytes);
-  yield* encodeBlocks(SESSIONS, [view.sessions], view.writeSession, blockBytes);
+  yield* encodeBlocks(ITEMS, view.keys(), view.writeItem, blockBytes, pack);
+  yield* encodeBlocks(
+    CACHED_RESULTS,
+    [view.cachedResults()],
+    view.writeCachedResult,
+    blockBytes,
+    pack,
+  );
+  yield* encodeBlocks(HISTORY, [view.events()], view.writeEvent, blockBytes, pack);
+  yield* encodeBlocks(LEASES, [view.leases], view.writeLease, blockBytes, pack);
+  yield* encodeBlocks(SESSIONS, [view.sessions], view.writeSession, blockBytes, pack);
   if (!view.matchesStateHash) throw memoryCorrupted();
 }
 
@@ -264,6 +275,7 @@ function* encodeBlocks<Part>(
   runs: Iterable<Iterable<Part>>,
   write: (writer: ByteWriter, part: Part) => void,
   blockBytes: number,
+  pack = compress,
 ): Generator<Uint8Array, void> {
   const writer = new ByteWriter(blockBytes);
   for (const run of runs) {
@@ -271,8 +283,8 @@ function* encodeBlocks<Part>(
       write(writer, part);
       if (writer.length < blockBytes) continue;
       assert(writer.length <= BLOCK_BYTES_MAX, "a block is within the size limit");
-      yield encodeBlock(kind, writer.takeSubarray());
+      yield encodeBlock(kind, writer.takeSubarray(), pack);
     }
   }
-  if (writer.length > 0) yield encodeBlock(kind, writer.takeSubarray());
+  if (writer.length > 0) yield encodeBlock(kind, writer.takeSubarray(), pack);
 }

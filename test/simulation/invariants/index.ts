@@ -1,10 +1,14 @@
 /** All invariants, in the order in which they are checked. */
+
+import { commitRule } from "../../../src/simulation/invariants/commit-rule";
+import { electionSafety } from "../../../src/simulation/invariants/election-safety";
+import { leaderCompleteness } from "../../../src/simulation/invariants/leader-completeness";
+import { logMatching } from "../../../src/simulation/invariants/log-matching";
 import type { Invariant } from "../invariant";
 import { acknowledgedIsDurable } from "./acknowledged-is-durable";
 import { campaignRequiresPreVote } from "./campaign";
 import { closedLinksReported } from "./closed-links-reported";
 import { clusterTime } from "./cluster-time";
-import { commitRule } from "./commit-rule";
 import { configurations } from "./configurations";
 import { configurationsOfLog } from "./configurations-of-log";
 import { confirmedAge } from "./confirmed-age";
@@ -12,14 +16,11 @@ import { durableImage } from "./durable-image";
 import { earlierVersion } from "./earlier-version";
 import { electedByMajority } from "./elected-by-majority";
 import { electionRestriction } from "./election-restriction";
-import { electionSafety } from "./election-safety";
 import { followerCommit } from "./follower-commit";
 import { indexOrder } from "./index-order";
 import { knownLeader } from "./known-leader";
 import { leaderAppendOnly } from "./leader-append-only";
-import { leaderCompleteness } from "./leader-completeness";
 import { linkIntegrity } from "./link-integrity";
-import { logMatching } from "./log-matching";
 import { matchIndexIsTrue } from "./match-index";
 import { membersOnly } from "./members-only";
 import { monotonicState } from "./monotonic-state";

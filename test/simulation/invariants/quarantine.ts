@@ -6,8 +6,8 @@ import {
   type NodeId,
   type Term,
 } from "../../../src/model/types";
+import type { Ghost } from "../../../src/simulation/invariants/ghost";
 import type { SimulatedNode } from "../../../src/simulation/node";
-import type { Ghost } from "../ghost";
 import type { Invariant } from "../invariant";
 
 /** The entries that one disk has acknowledged. `open` holds those not yet committed. */

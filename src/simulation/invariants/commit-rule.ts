@@ -1,11 +1,11 @@
-import { votersOf } from "../../../src/machines/raft/context";
-import type { Invariant } from "../invariant";
+import { votersOf } from "../../machines/raft/context";
+import type { SafetyProperty } from "./safety-property";
 
 /**
  * I7: a leader commits by counting replicas only for an entry of its current term (§5.4.2), and
  * only when the log up to it is durable on a majority of the current voters.
  */
-export const commitRule: Invariant = {
+export const commitRule: SafetyProperty = {
   name: "I7 commit rule",
   watch: ({ ghost }, violate) => ({
     onChanged(node, after, before) {

@@ -1,7 +1,7 @@
-import type { Invariant } from "../invariant";
+import type { SafetyProperty } from "./safety-property";
 
 /** I1: "at most one leader can be elected in a given term" (Raft figure 3). */
-export const electionSafety: Invariant = {
+export const electionSafety: SafetyProperty = {
   name: "I1 election safety",
   watch: ({ ghost }, violate) => ({
     onChanged(node, { currentTerm, leadership }) {

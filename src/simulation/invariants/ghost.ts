@@ -4,8 +4,8 @@
  * Records are write-once, and the invariants compare the nodes with them.
  */
 
-import { configurationOf, majority } from "../../src/machines/raft/context";
-import type { RaftContext } from "../../src/machines/raft/types";
+import { configurationOf, majority } from "../../machines/raft/context";
+import type { RaftContext } from "../../machines/raft/types";
 import {
   type Configuration,
   type ConfigurationEntry,
@@ -14,9 +14,9 @@ import {
   type Member,
   type NodeId,
   type Term,
-} from "../../src/model/types";
-import type { SimulatedCluster } from "../../src/simulation/cluster";
-import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
+} from "../../model/types";
+import type { SimulatedCluster } from "../cluster";
+import type { ClusterObserver, SimulatedNode } from "../node";
 
 /** An entry that some node has in its log. */
 interface SeenEntry {

@@ -1,13 +1,13 @@
-import type { Term } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
-import type { Invariant } from "../invariant";
+import type { Term } from "../../model/types";
+import type { SimulatedNode } from "../node";
+import type { SafetyProperty } from "./safety-property";
 
 /**
  * I6: a committed entry is in the log of every leader of a later term (Raft figure 3). A node that
  * was paused during its election may resume as the leader of an old term, and need not have later
  * commits.
  */
-export const leaderCompleteness: Invariant = {
+export const leaderCompleteness: SafetyProperty = {
   name: "I6 leader completeness",
   watch: ({ cluster, ghost }, violate) => {
     let checkedIndex = ghost.committedIndex;

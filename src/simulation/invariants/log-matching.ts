@@ -1,10 +1,10 @@
-import type { Invariant } from "../invariant";
+import type { SafetyProperty } from "./safety-property";
 
 /**
  * I5: "if two logs contain an entry with the same index and term, then the logs are identical in
  * all entries up through the given index" (Raft figure 3): payloads and times included.
  */
-export const logMatching: Invariant = {
+export const logMatching: SafetyProperty = {
   name: "I5 log matching",
   watch: ({ ghost }, violate) => ({
     onAppended(node, entries) {
