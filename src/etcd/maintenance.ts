@@ -1,4 +1,4 @@
-/** Handlers of etcd's Maintenance service: status, alarms, hashes, snapshots and `MoveLeader`. */
+/** etcd's Maintenance service: status, alarms, hashes, snapshots and `MoveLeader`. */
 import { utf8Bytes } from "../base/bytes";
 import { crc32 } from "../base/crc32";
 import { nodeId } from "../model/types";

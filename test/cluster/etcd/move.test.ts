@@ -225,16 +225,11 @@ test.skipIf(!isPossible)(
     await run("set app/session ann --ttl 1h");
     await run("auth add ann --password --read app/", "first");
     await run("auth add eve --password --read app/", "argon");
-    for (const command of [
-      "user passwd ann",
-      "user add root:secret",
-      "user grant-role root root",
-      "auth enable",
-    ]) {
-      const input = Buffer.from("hers\n");
-      const flags = command.includes("passwd") ? ["--interactive=false"] : [];
-      const words = [...command.split(" "), ...flags];
-      await Bun.$`etcdctl --endpoints 127.0.0.1:${from} ${words} < ${input}`.quiet();
+    await run("auth add root --password --role root", "secret");
+    await run("auth enable");
+    for (const [name, password] of Object.entries({ root: "secret", ann: "hers" })) {
+      const flags = ["--endpoints", `127.0.0.1:${from}`, ...ROOT, "--interactive=false"];
+      await Bun.$`etcdctl ${flags} user passwd ${name} < ${Buffer.from(`${password}\n`)}`.quiet();
     }
     await etcdctl(from, ...ROOT, "snapshot", "save", file);
     await source.dispose();
