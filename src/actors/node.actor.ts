@@ -73,6 +73,7 @@ export class NodeActor {
     const started = this.#options.transport.start({
       hello: () => handshake.hello(),
       validateHello: (hello) => handshake.validateHello(hello),
+      trustsName: (hello) => handshake.trustsName(hello),
       onHandshake: (hello) => this.#onPeerConnected(hello),
       onLost: (peer, reason) => this.#onLost(peer, reason),
       onInboundClosed: (peer) => this.#onInboundClosed(peer),

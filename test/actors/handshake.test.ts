@@ -165,3 +165,13 @@ test("a node that cannot apply the commands of this cluster is refused", () => {
   expect(gate.validateHello(greeting({ levelMax: 0 }))).toMatchObject({ code: "protocol_version" });
   expect(gate.validateHello(greeting({ levelMax: 1 }))).toBeNull();
 });
+
+test("a name identifies only a member that has it, or a newcomer to a cluster with names", () => {
+  const naming = { name: "b", listed: [] };
+  const trustedIds = (voters: Configuration) =>
+    [2, 3, 4].filter((id) => gateWith(voters).gate.trustsName(helloOf(id, { naming })));
+  const unnamed = votersUpTo(3);
+  expect(trustedIds(unnamed)).toEqual([]);
+  const voters = unnamed.voters.map((one) => (one.id === 2 ? { ...one, name: "b" } : one));
+  expect(trustedIds({ ...unnamed, voters })).toEqual([2, 4]);
+});

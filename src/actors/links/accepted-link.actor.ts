@@ -16,6 +16,8 @@ export interface AcceptedLinkHandlers {
   /** Returns this node's hello message. */
   hello(): Hello;
   validateHello(hello: Hello): Refusal | null;
+  /** See `TransportHandlers`. */
+  trustsName(hello: Hello): boolean;
   /** Returns the expected address of the peer, for checking its certificate. */
   addressOf(hello: Hello): Address;
   /** Called when the handshake succeeds, before any message. */
@@ -123,7 +125,8 @@ export class AcceptedLink implements FrameHandlers {
     const hello = decodeHello(body);
     const { handlers, stream } = this;
     const refusal =
-      stream.identify(hello, handlers.addressOf(hello)) ?? handlers.validateHello(hello);
+      stream.identify(hello, handlers.addressOf(hello), handlers.trustsName(hello)) ??
+      handlers.validateHello(hello);
     if (refusal !== null) {
       this.machine.send({ type: "greeting.refused", refusal });
       return;

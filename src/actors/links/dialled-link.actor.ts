@@ -18,6 +18,8 @@ export interface DialledLinkHandlers {
   hello(): Hello;
   /** Returns a refusal, or null if the peer's hello is acceptable. */
   validateHello(hello: Hello): Refusal | null;
+  /** See `TransportHandlers`. */
+  trustsName(hello: Hello): boolean;
   onOpen(hello: Hello): void;
   /** Called once for each `onOpen`, whatever closed the link. */
   onLost(reason: string): void;
@@ -141,7 +143,8 @@ export class DialledLink implements FrameHandlers {
   }
 
   private checkHello(hello: Hello): void {
-    const identityError = this.stream?.identify(hello, this.peer.address) ?? null;
+    const trustsName = this.handlers.trustsName(hello);
+    const identityError = this.stream?.identify(hello, this.peer.address, trustsName) ?? null;
     const refusal = identityError ?? this.handlers.validateHello(hello) ?? this.wrongTarget(hello);
     if (refusal === null) this.machine.send({ type: "greeting.accepted", hello });
     else this.machine.send({ type: "greeting.refused", refusal, by: "us" });

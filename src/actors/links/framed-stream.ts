@@ -55,8 +55,10 @@ export class FramedStream implements StreamHandlers {
   }
 
   /** Returns a refusal if the TLS certificate does not match the node at `address`. */
-  identify({ naming, nodeId }: Hello, address: Address): Refusal | null {
-    const detail = this.checkCertificate({ nodeId, name: naming?.name, address });
+  identify({ naming, nodeId }: Hello, address: Address, trustsName: boolean): Refusal | null {
+    const detail =
+      this.checkCertificate({ nodeId, name: naming?.name, address }) ??
+      (trustsName ? null : this.checkCertificate({ nodeId, address }));
     return detail === null ? null : { code: "impostor", detail };
   }
 

@@ -123,6 +123,20 @@ export class Handshake {
     return this.validateDisk(hello) ?? this.#validateName(hello);
   }
 
+  /**
+   * Whether a certificate for the name in a hello is enough to identify its sender. If not, the
+   * certificate must also be valid for the sender's ID, or any node could claim any ID.
+   */
+  trustsName({ nodeId }: Hello): boolean {
+    const members = membersOf(configurationOf(this.#context()));
+    const isNamed = this.#introduction.naming !== undefined;
+    // A node that is still joining has not yet read the entries that name the members.
+    if (isNamed && !members.some(({ id }) => id === this.#identity.nodeId)) return true;
+    const member = members.find(({ id }) => id === nodeId);
+    if (member !== undefined) return member.name !== undefined;
+    return isNamed || members.some(({ name }) => name !== undefined);
+  }
+
   /** A certificate can identify a node by the name that it claims, so that must be its own. */
   #validateName({ naming, nodeId }: Hello): Refusal | null {
     const members = membersOf(configurationOf(this.#context()));

@@ -128,6 +128,7 @@ export class PeerLinks implements Transport {
     const link: DialledLink = new DialledLink(peer, this.environment, {
       hello: () => handlers.hello(),
       validateHello: (hello) => this.validateHello(hello, handlers),
+      trustsName: (hello) => handlers.trustsName?.(hello) ?? false,
       onOpen: (hello) => this.onHandshake(hello, handlers),
       onLost: (reason) =>
         handlers.onLost(peer.id, this.closing.has(link) ? this.closeReason(peer) : reason),
@@ -158,7 +159,8 @@ export class PeerLinks implements Transport {
     const link: AcceptedLink = new AcceptedLink(stream, this.environment, {
       hello: () => handlers.hello(),
       validateHello: (hello) => this.validateHello(hello, handlers),
-      addressOf: (hello) => this.expectedAddress(hello),
+      trustsName: (hello) => handlers.trustsName?.(hello) ?? false,
+      addressOf: (hello) => this.expectedAddress(hello, handlers),
       onInquiry: this.options.onInquiry,
       onHandshake: (hello) => this.registerInbound(link, hello, handlers),
       onMessage: (from, message) => handlers.onMessage(from, message),
@@ -172,10 +174,10 @@ export class PeerLinks implements Transport {
   }
 
   /** A new member may not know every peer yet, so it falls back to the address in the hello. */
-  private expectedAddress(hello: Hello): Address {
+  private expectedAddress(hello: Hello, handlers: TransportHandlers): Address {
     const { apiAddress, configuredAddress, naming, nodeId, peerAddress } = hello;
     const listed = this.options.listedPeers?.find(({ name }) => name === naming?.name);
-    if (listed?.address === peerAddress) return listed.address;
+    if (listed?.address === peerAddress && handlers.trustsName?.(hello)) return listed.address;
     return this.dialled.get(nodeId)?.peer.address ?? configuredAddress ?? peerAddress ?? apiAddress;
   }
 

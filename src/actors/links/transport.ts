@@ -39,6 +39,8 @@ export interface TransportHandlers {
   hello(): Hello;
   /** Returns null to accept a hello, or a refusal that is sent to the peer before closing. */
   validateHello(hello: Hello): Refusal | null;
+  /** Whether a certificate for the hello's name is enough to identify its sender. Default: no. */
+  trustsName?(hello: Hello): boolean;
   /** A handshake succeeded on an inbound or outbound link. */
   onHandshake(hello: Hello): void;
   /** The outbound link closed. `reason` is human-readable. */
