@@ -42,6 +42,8 @@ export interface NodeOptions extends AdvertisedInfo {
   readonly givenAddresses?: ReadonlyMap<NodeId, Address>;
   /** Set if the node runs with `--name` and `--peers`. */
   readonly naming?: Naming | null;
+  /** This node enrolls only nodes that have the same `--cluster-token`. */
+  readonly clusterToken?: string;
   /** Replaces the Raft machine, so that tests can override its rules. */
   readonly machine?: typeof raftMachine;
   /** An optional observer of the node's machines. */

@@ -303,12 +303,12 @@ function requestParts(options: NodeSettings, cluster: ClusterParts): RequestPart
 }
 
 function namingParts(
-  { clock, identity, logger, naming = null, projection }: NodeSettings,
+  { clock, clusterToken = "", identity, logger, naming = null, projection }: NodeSettings,
   { host, requests, view }: ClusterParts,
   { changes }: RequestParts,
 ): NamingParts {
   const common = { changes, clock, host, logger, view };
-  const roster = new Roster({ ...common, identity, naming, projection });
+  const roster = new Roster({ ...common, clusterToken, identity, naming, projection });
   const own = { id: identity.nodeId, isNamed: naming !== null };
   return { roster, departures: new Departures({ ...common, ...own, requests, roster }) };
 }

@@ -41,6 +41,7 @@ const inquiryType = oneOf<Inquiry>({
     diskId,
     replaces: orNull(positive<NodeId>()),
     token: orNull(truncatedText(LONG_TEXT_MAX)),
+    clusterTokenHash: text(TEXT_MAX),
   },
 });
 

@@ -28,6 +28,8 @@ export type Inquiry = ListedPeer &
         readonly diskId: DiskId;
         /** The member that has the sender's name, or null if the name is new. */
         readonly replaces: NodeId | null;
+        /** The SHA-256 of the sender's `--cluster-token`. */
+        readonly clusterTokenHash: string;
         /** Required while accounts are on. */
         readonly token: string | null;
       }

@@ -56,7 +56,8 @@ export function runNamedNode(config: NamedConfig, { clock, launch, logger }: Nam
   const enrollment: Enrollment = new Enrollment({
     naming,
     listen: firstPeerPort(config, naming.address).listen ?? naming.address,
-    sharedSettings: [config.clusterToken, restoreFile !== null],
+    clusterToken: config.clusterToken,
+    sharedSettings: [restoreFile !== null],
     token: readToken(),
     diskSeed: randomBytes(12).toString("hex"),
     files: new DataDirectory(config.dataDirectory),

@@ -343,6 +343,7 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
     sessionKey: dependencies.sessionKey,
     version: VERSION,
     naming: config.naming,
+    clusterToken: config.clusterToken,
     peerAddress: announced ?? configuredAddresses.get(nodeId) ?? null,
     givenAddresses: configuredAddresses,
     onFailure: host.onFatal,

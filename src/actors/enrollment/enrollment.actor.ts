@@ -32,7 +32,9 @@ export interface EnrollmentOptions {
   readonly naming: Naming;
   /** The listen address of the peer port. */
   readonly listen: Address;
-  /** Settings besides the peer list on which all founders must agree. */
+  /** Founders must agree on it, and so must the member that admits this node. */
+  readonly clusterToken: string;
+  /** Further settings besides the peer list on which all founders must agree. */
   readonly sharedSettings: readonly (string | boolean)[];
   /** Authorizes the enrollment while accounts are on. */
   readonly token: string | null;
@@ -67,12 +69,12 @@ export class Enrollment {
 
   /** Throws a `StartupError` if the data directory or the peer port cannot be used. */
   start(): void {
-    const { diskSeed, files, links, naming, sharedSettings } = this.#options;
+    const { clusterToken, diskSeed, files, links, naming, sharedSettings } = this.#options;
     const hasData = whileLocked(files, () => {
       finishSettingAside(files);
       return hasNodeData(files);
     });
-    const plan = sha256(JSON.stringify([naming.peers, sharedSettings]));
+    const plan = sha256(JSON.stringify([naming.peers, clusterToken, sharedSettings]));
     this.#machine = hostMachine(enrollmentMachine, {
       id: "enrollment",
       input: { naming, plan, diskSeed, hasData },
@@ -181,12 +183,13 @@ export class Enrollment {
   }
 
   #enroll(to: Sponsor, replaces: NodeId | null): void {
-    const { links, naming, token } = this.#options;
+    const { clusterToken, links, naming, token } = this.#options;
     const state = this.#state();
     if (state.kind === "failed") return;
     const { address, name } = naming;
     const { diskId } = state;
-    const inquiry = { kind: "enroll", name, address, diskId, replaces, token } as const;
+    const tokens = { clusterTokenHash: sha256(clusterToken), token };
+    const inquiry = { kind: "enroll", name, address, diskId, replaces, ...tokens } as const;
     const timeoutMs = ENROLL_TIMEOUT_MS + links.limits.connection.handshakeTimeoutMs;
     const action = replaces === null ? "add this node" : `replace node ${replaces} with this node`;
     inquire(links, { to, inquiry, timeoutMs }, (reply) => {

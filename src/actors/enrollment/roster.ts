@@ -2,6 +2,7 @@
  * The part of enrollment that runs in every member. It answers inquiries. On the leader, it also
  * records the names that members announce, and removes members that are absent and unlisted.
  */
+import { sha256 } from "../../base/sha256";
 import { configurationAt } from "../../machines/raft/context";
 import type { Inquiry, InquiryReply, MemberState, Naming } from "../../model/enrollment";
 import { RequestError } from "../../model/errors";
@@ -39,6 +40,7 @@ export type SubmitEnrollment = (
 
 export interface RosterOptions {
   readonly naming: Naming | null;
+  readonly clusterToken: string;
   readonly identity: Pick<Identity, "diskId" | "founders" | "nodeId">;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -131,6 +133,8 @@ export class Roster implements Module {
   answer(inquiry: Inquiry, submit: SubmitEnrollment, reply: (reply: InquiryReply) => void): void {
     if (inquiry.kind === "state") {
       reply(this.state());
+    } else if (inquiry.clusterTokenHash !== sha256(this.#options.clusterToken)) {
+      reply({ kind: "failed", reason: "it has another --cluster-token" });
     } else if (this.supportsNames) {
       const { address: peerAddress, diskId, name, replaces, token } = inquiry;
       const change = { kind: "enroll", name, peerAddress, diskId, replaces } as const;

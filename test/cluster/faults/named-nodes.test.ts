@@ -148,3 +148,48 @@ namedTest(
     expect((await nodes.client("c").get("key"))?.value).toBe("kept");
   },
 );
+
+namedTest("a name does not let a certificate stand for another member's ID", async (nodes) => {
+  const certs = join(nodes.folder, "certs");
+  const withIds = (peers: string) => peers.replace("a=", "1=").replace("b=", "2=");
+  await balsa("certs", withIds(nodes.peersOf("abc")).replace("c=", "3="), "--out", certs);
+  await balsa("certs", nodes.peersOf("b"), "--out", certs);
+  nodes.clientOptions = { ca: readFileSync(join(certs, "ca.crt"), "utf8") };
+  const start = (name: string, owner: string, ...flags: readonly string[]) =>
+    nodes.startWith(name, [
+      ...["--tls-cert", `${certs}/${owner}.crt`, "--tls-key", `${certs}/${owner}.key`],
+      ...["--peer-tls-ca", `${certs}/ca.crt`, ...flags],
+    ]);
+  const peers = nodes.peersOf("ab");
+  start("a", "node-1", "--id", "1", "--cluster", withIds(peers));
+  start("b", "node-2", "--id", "2", "--cluster", withIds(peers));
+  await nodes.client("ab").set("key", "kept", { timeoutMs: EVENT_MS_MAX });
+  await nodes.stop("b");
+  start("b", "node-3", "--name", "node-3", "--peers", peers.replace("b=", "node-3="));
+  await nodes.logs("a", "node 2 presented the certificate of node-3");
+
+  // One node switches to its name with a new certificate, and the other keeps its old one.
+  await nodes.stop("b");
+  start("b", "node-b", "--name", "b", "--peers", peers);
+  await nodes.ready("b");
+  await nodes.stop("a");
+  start("a", "node-1", "--name", "a", "--peers", peers);
+  await nodes.settled("ab");
+});
+
+namedTest("a node with another --cluster-token neither joins nor replaces", async (nodes) => {
+  const startWithToken = (token: string, names: string, listed: string) => {
+    nodes.flagsOf = () => ["--cluster-token", token];
+    nodes.start(names, listed);
+  };
+  startWithToken("blue", "abc", "abc");
+  await nodes.settled("abc");
+  await nodes.wipe("c");
+  startWithToken("green", "cd", "abcd");
+  await nodes.logs("c", "cannot replace node 3 with this node: it has another --cluster-token");
+  await nodes.logs("d", "cannot add this node: it has another --cluster-token");
+  expect((await nodes.client("a").members.list()).members.map(({ id }) => id)).toEqual([1, 2, 3]);
+  await nodes.stop("cd");
+  startWithToken("blue", "c", "abc");
+  await nodes.settled("abc");
+});

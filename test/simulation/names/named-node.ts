@@ -117,6 +117,7 @@ export class NamedNode {
     };
     const enrollment: Enrollment = new Enrollment({
       ...{ naming, files, links, diskSeed, listen: naming.address, logger: this.#logger },
+      clusterToken: "",
       sharedSettings: [],
       token: null,
       startNode: (id, admission) =>
