@@ -201,6 +201,7 @@ function outcomeAt(index: LogIndex, result: CommandResult): EntryOutcome {
     case "compacted":
     case "levelRaised":
     case "sessionOpened":
+    case "alarmSet":
     case "granted":
     case "renewed":
     case "revoked":

@@ -120,6 +120,7 @@ export class NodeHandle {
     txn: (request, context, done) => this.#txn(request, context, done),
     compact: (request, context, done) => this.#compact(request, context, done),
     openSession: (request, context, done) => this.#commit(request, context, done),
+    alarm: (request, context, done) => this.#commit(request, context, done),
     grant: (request, context, done) => this.#commit(request, context, done),
     revoke: (request, context, done) => this.#commit(request, context, done),
     access: (request, context, done) => this.#commit(request, context, done),

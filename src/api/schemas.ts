@@ -100,7 +100,7 @@ export const OneOf = <const Word extends string | null>(
 export const OrNull = <Schema extends TSchema>(schema: Schema, options: SchemaOptions = {}) =>
   Type.Union([schema, Type.Null()], options);
 
-export const Key = Type.String({ description: "1 to 1,024 bytes of well-formed UTF-8." });
+export const Key = Type.String({ description: "1 byte to 1 MiB of well-formed UTF-8." });
 export const KeyEncoding = Type.Optional(
   Type.Literal("base64", { description: "Present if `key` is base64-encoded bytes." }),
 );

@@ -21,7 +21,7 @@ export const isCompactAnswer: is.Shape<CompactAnswer> = is.shape(
 
 /** The result of a delete, and its position in the log. */
 export interface DeleteAnswer {
-  /** 1 to 1,024 bytes of well-formed UTF-8. */
+  /** 1 byte to 1 MiB of well-formed UTF-8. */
   key: string;
   /** False if the key did not exist. */
   deleted: boolean;
@@ -41,7 +41,7 @@ export const isDeleteAnswer: is.Shape<DeleteAnswer> = is.shape(
 
 /** A key with its value and revisions. */
 export interface KeyValue<Value = StoredValue> {
-  /** 1 to 1,024 bytes of well-formed UTF-8. */
+  /** 1 byte to 1 MiB of well-formed UTF-8. */
   key: string;
   /** Present if `key` is base64-encoded bytes. */
   key_encoding?: "base64";
@@ -72,7 +72,7 @@ export const isKeyValue: is.Shape<KeyValue> = is.shape(
 
 /** A listed key. It has no value if only keys were requested. */
 export interface ListedKey<Value = StoredValue> {
-  /** 1 to 1,024 bytes of well-formed UTF-8. */
+  /** 1 byte to 1 MiB of well-formed UTF-8. */
   key: string;
   /** Present if `key` is base64-encoded bytes. */
   key_encoding?: "base64";
@@ -244,7 +244,7 @@ export const isRemovedAnswer: is.Shape<RemovedAnswer> = is.shape(
 
 /** The position of a write in the log, and the revision that it produced. */
 export interface SetAnswer {
-  /** 1 to 1,024 bytes of well-formed UTF-8. */
+  /** 1 byte to 1 MiB of well-formed UTF-8. */
   key: string;
   revision: number;
   term: number;
@@ -385,7 +385,7 @@ export const isUpgradeAnswer: is.Shape<UpgradeAnswer> = is.shape(
 export type KeyChange<Value = StoredValue> =
   | {
       type: "set";
-      /** 1 to 1,024 bytes of well-formed UTF-8. */
+      /** 1 byte to 1 MiB of well-formed UTF-8. */
       key: string;
       /** Present if `key` is base64-encoded bytes. */
       key_encoding?: "base64";
@@ -403,7 +403,7 @@ export type KeyChange<Value = StoredValue> =
     }
   | {
       type: "delete";
-      /** 1 to 1,024 bytes of well-formed UTF-8. */
+      /** 1 byte to 1 MiB of well-formed UTF-8. */
       key: string;
       /** Present if `key` is base64-encoded bytes. */
       key_encoding?: "base64";
@@ -461,7 +461,7 @@ export const isWatchProgress: is.Shape<WatchProgress> = is.shape(
 export type WatchedChange<Value = StoredValue> =
   | {
       type: "set";
-      /** 1 to 1,024 bytes of well-formed UTF-8. */
+      /** 1 byte to 1 MiB of well-formed UTF-8. */
       key: string;
       /** Present if `key` is base64-encoded bytes. */
       key_encoding?: "base64";
@@ -479,7 +479,7 @@ export type WatchedChange<Value = StoredValue> =
     }
   | {
       type: "delete";
-      /** 1 to 1,024 bytes of well-formed UTF-8. */
+      /** 1 byte to 1 MiB of well-formed UTF-8. */
       key: string;
       /** Present if `key` is base64-encoded bytes. */
       key_encoding?: "base64";
@@ -538,7 +538,7 @@ export const isSessionAnswer: is.Shape<SessionAnswer> = is.shape(
 
 /** The result of an operation. Only the fields of its kind are present. */
 export interface OperationAnswer<Value = StoredValue> {
-  /** 1 to 1,024 bytes of well-formed UTF-8. */
+  /** 1 byte to 1 MiB of well-formed UTF-8. */
   key?: string;
   /** Present if `key` is base64-encoded bytes. */
   key_encoding?: "base64";
@@ -599,7 +599,7 @@ export const isTxnAnswer: is.Shape<TxnAnswer> = is.shape(
 
 /** The holder of a lock, an elected leader, or a client that waits to be one. */
 export interface Leader<Value = StoredValue> {
-  /** 1 to 1,024 bytes of well-formed UTF-8. */
+  /** 1 byte to 1 MiB of well-formed UTF-8. */
   key: string;
   /** Present if `key` is base64-encoded bytes. */
   key_encoding?: "base64";
@@ -650,7 +650,7 @@ export interface LeaseStatus {
   key_count: number;
   /** The first 100 keys attached to the lease. */
   keys: {
-    /** 1 to 1,024 bytes of well-formed UTF-8. */
+    /** 1 byte to 1 MiB of well-formed UTF-8. */
     key: string;
     /** Present if `key` is base64-encoded bytes. */
     key_encoding?: "base64";
@@ -699,7 +699,7 @@ export const isLockQueue: is.Shape<LockQueue> = is.shape(
 /** A lock that was acquired. */
 export interface LockAnswer {
   name: string;
-  /** 1 to 1,024 bytes of well-formed UTF-8. */
+  /** 1 byte to 1 MiB of well-formed UTF-8. */
   key: string;
   /** Present if `key` is base64-encoded bytes. */
   key_encoding?: "base64";

@@ -14,6 +14,7 @@
  *     [2, 9, nonce]                                                       open a client session
  *     [2, 10]                                                             evict old cached results
  *     [2, 11, keys]                                                       delete expired keys
+ *     [2, 16, kind, member, isActive]                                     raise or clear an alarm
  *
  *     compare    [target, relation, key, end | nil, operand]
  *     operation  [0, key, end | nil, limit, revision, keysOnly, countOnly]     range
@@ -29,6 +30,7 @@
  */
 
 import { readLatin1 } from "../base/bytes";
+import { ALARM_KINDS } from "../model/alarm";
 import type { Command } from "../model/command";
 import { keyToBytes } from "../model/key";
 import { HISTORY_LEVEL, LEVEL_MAX } from "../model/levels";
@@ -72,8 +74,23 @@ const RAISE_FURTHER = 8;
 const OPEN_SESSION = 9;
 const EVICT_RESULTS = 10;
 const EXPIRE_KEYS = 11;
+const ALARM = 16;
 /** Number of fields by opcode, including the version and the opcode. */
-const COMMAND_FIELDS = [3, 4, 5, 4, 3, 4, 5, 4, 3, 3, 2, 3];
+const COMMAND_FIELDS: Readonly<Record<number, number>> = {
+  [RAISE_LEVEL]: 3,
+  [TXN]: 4,
+  [GRANT]: 5,
+  [REVOKE]: 4,
+  [RENEW]: 3,
+  [COMPACT]: 4,
+  [ACCESS]: 5,
+  [FINISH_RESTORE]: 4,
+  [RAISE_FURTHER]: 3,
+  [OPEN_SESSION]: 3,
+  [EVICT_RESULTS]: 2,
+  [EXPIRE_KEYS]: 3,
+  [ALARM]: 5,
+};
 
 const RANGE = 0;
 const PUT = 1;
@@ -105,6 +122,10 @@ function commandFields(command: Command): Field {
       return [VERSION_2, EVICT_RESULTS];
     case "expireKeys":
       return [VERSION_2, EXPIRE_KEYS, command.keys.map(keyToBytes)];
+    case "alarm": {
+      const { alarm, isActive } = command;
+      return [VERSION_2, ALARM, ALARM_KINDS.indexOf(alarm.kind), alarm.member, isActive];
+    }
     case "finishRestore":
       return [VERSION_2, FINISH_RESTORE, command.clusterId, command.revision];
     case "openSession":
@@ -228,6 +249,11 @@ function readCommand(reader: ByteReader, fields: number): Command {
       return { op: "evictResults", idempotencyKey: null };
     case EXPIRE_KEYS:
       return { op: "expireKeys", idempotencyKey: null, keys: reader.items(readKey) };
+    case ALARM: {
+      const kind = ALARM_KINDS[reader.integer()] ?? reader.fail("unknown kind of alarm");
+      const alarm = { kind, member: reader.integer() };
+      return { op: "alarm", idempotencyKey: null, alarm, isActive: reader.boolean() };
+    }
     case FINISH_RESTORE: {
       const fields = { clusterId: clusterId(reader.text()), revision: revision(reader.integer()) };
       return { op: "finishRestore", idempotencyKey: null, ...fields };

@@ -39,4 +39,5 @@ export const commandResult = oneOf<CommandResult>({
   revoked: { ...decision, changes: integer() },
   accessChanged: decision,
   sessionOpened: decision,
+  alarmSet: decision,
 });

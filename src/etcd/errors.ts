@@ -22,7 +22,11 @@ const ERRORS = {
   leaseNotFound: [STATUS.NOT_FOUND, "requested lease not found"],
   leaseExists: [STATUS.FAILED_PRECONDITION, "lease already exists"],
   leaseTtlTooLarge: [STATUS.OUT_OF_RANGE, "too large lease TTL"],
-  hashInThePast: [STATUS.UNIMPLEMENTED, "only the current revision can be hashed"],
+  corrupt: [STATUS.DATA_LOSS, "corrupt cluster"],
+  streamWithSelection: [
+    STATUS.UNIMPLEMENTED,
+    "RangeStream supports no sorting or revision filters",
+  ],
   memberNotFound: [STATUS.NOT_FOUND, "member not found"],
   notLeader: [STATUS.FAILED_PRECONDITION, "not leader"],
   badTransferee: [STATUS.FAILED_PRECONDITION, "bad leader transferee"],
@@ -62,6 +66,7 @@ export function etcdError(name: EtcdErrorName): GrpcError {
 
 const ETCD_ERROR_BY_CODE: Partial<Record<RequestError["code"], EtcdErrorName>> = {
   compacted: "compacted",
+  corrupt_alarm: "corrupt",
   forbidden: "forbidden",
   unauthenticated: "invalidToken",
   key_not_found: "keyNotFound",

@@ -1,4 +1,5 @@
 /** Handlers of etcd's KV service. Every read becomes a range, and every write a transaction. */
+
 import type { TxnResult } from "../model/command";
 import { bytesToKey } from "../model/key";
 import { deleteTxn, setTxn } from "../model/single-key";
@@ -9,10 +10,12 @@ import { etcdError, withErrors } from "./errors";
 import { bytesToValue, fromEtcdLease, fromEtcdRevision, NO_KEYS, toKeySpan } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
 import { assertRange, rangeReadOptions, toRangeResponse } from "./range";
+import { rangeStream } from "./range-pages";
 import { assertPut, fromEtcdTxn, toEtcdResponses } from "./txn";
 
 export const keyHandlers = {
   "/etcdserverpb.KV/Range": range,
+  "/etcdserverpb.KV/RangeStream": rangeStream,
   "/etcdserverpb.KV/Put": put,
   "/etcdserverpb.KV/DeleteRange": deleteRange,
   "/etcdserverpb.KV/Txn": transact,

@@ -3,11 +3,12 @@ import { utf8Bytes } from "../base/bytes";
 import { crc32 } from "../base/crc32";
 import { nodeId } from "../model/types";
 import type { PublicNodeState } from "../service/service";
+import { ALARM_NAMES, activeAlarms, handleAlarm } from "./alarms";
 import type { Call, Handlers } from "./calls";
 import { LOCAL_VIEW } from "./cluster";
-import { etcdError, withErrors } from "./errors";
-import { toEtcdRevision } from "./mapping";
+import { withErrors } from "./errors";
 import type { Draft } from "./protocol/messages";
+import { hashKeys } from "./range-pages";
 import { streamSnapshot } from "./snapshot/snapshot-call";
 
 /**
@@ -22,26 +23,10 @@ export function databaseBytes(node: PublicNodeState): number {
   return liveBytes + historyBytes;
 }
 
-/** Whether etcd's NOSPACE alarm applies, because the disk or the memory quota is full. */
-export function isOutOfSpace(node: PublicNodeState): boolean {
-  const { hasFreeDiskSpace, quota } = node.status.storageUsage();
-  return !hasFreeDiskSpace || quota?.state === "full";
-}
-
-/** For methods that any account may call, and that need nothing else from the service. */
-const AUTHENTICATE = { kind: "ownAccount" } as const;
-
 export const maintenanceHandlers = {
   "/etcdserverpb.Maintenance/Status": (_, call) => status(call),
 
-  /** An alarm clears by itself once there is free space. */
-  "/etcdserverpb.Maintenance/Alarm": async ({ action }, call) => {
-    await call.send(AUTHENTICATE);
-    const { node } = call.service;
-    const isRaised = action === "GET" && isOutOfSpace(node);
-    const alarm = { memberID: BigInt(node.status.vitals().id), alarm: "NOSPACE" } as const;
-    return { header: call.headers.current(), alarms: isRaised ? [alarm] : [] };
-  },
+  "/etcdserverpb.Maintenance/Alarm": handleAlarm,
 
   /** Does nothing, because Balsa frees memory continuously. */
   "/etcdserverpb.Maintenance/Defragment": async (_, call) => {
@@ -51,12 +36,7 @@ export const maintenanceHandlers = {
 
   "/etcdserverpb.Maintenance/Hash": (_, call) => hash(call),
 
-  "/etcdserverpb.Maintenance/HashKV": async ({ revision }, call) => {
-    const current = toEtcdRevision(call.headers.revision);
-    if (revision > current) throw etcdError("futureRevision");
-    if (revision > 0 && revision < current) throw etcdError("hashInThePast");
-    return { ...(await hash(call)), hash_revision: current };
-  },
+  "/etcdserverpb.Maintenance/HashKV": hashKeys,
 
   "/etcdserverpb.Maintenance/Snapshot": (_, call) => streamSnapshot(call),
 
@@ -87,7 +67,12 @@ async function status(call: Call): Promise<Draft<"StatusResponse">> {
     raftAppliedIndex: own?.appliedIndex ?? 0,
     raftTerm: term,
     isLearner: own?.voter === false,
-    errors: leaderId === null ? ["etcdserver: no leader"] : [],
+    errors: [
+      ...(leaderId === null ? ["etcdserver: no leader"] : []),
+      ...activeAlarms(node).map(
+        ({ kind, member }) => `memberID:${member} alarm:${ALARM_NAMES[kind]} `,
+      ),
+    ],
   };
 }
 

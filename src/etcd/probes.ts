@@ -3,8 +3,9 @@
 import { GrpcError, STATUS } from "../grpc/calls";
 import type { PublicNodeState } from "../service/service";
 import { sleep } from "../service/sleep";
+import { ALARM_NAMES, activeAlarms } from "./alarms";
 import type { Handlers } from "./calls";
-import { ETCD_VERSION, isOutOfSpace } from "./maintenance";
+import { ETCD_VERSION } from "./maintenance";
 
 /** How often a health watch checks for a change. */
 const HEALTH_POLL_MS = 250;
@@ -55,25 +56,55 @@ export function handleProbe(
       });
     case "/health":
       return health(node, searchParams);
-    case "/livez":
-      return new Response("ok\n");
-    case "/readyz": {
-      const reason = node.status.notReadyReason();
-      return reason === null ? new Response("ok\n") : new Response(`${reason}\n`, UNAVAILABLE);
-    }
     default:
-      return null;
+      return runChecks(node, pathname, searchParams);
   }
 }
 
 const UNAVAILABLE = { status: 503 } as const;
 
-/** `serializable=true` skips the check for a leader, and `exclude=NOSPACE` the check for space. */
+/** Each check returns why it fails, or null. */
+const CHECKS = {
+  data_corruption: ({ status }: PublicNodeState) =>
+    status.alarms.some(({ kind }) => kind === "corrupt") ? "alarm activated: CORRUPT" : null,
+  // The state is in memory, so a node that responds can read it.
+  serializable_read: () => null,
+  linearizable_read: ({ status }: PublicNodeState) => status.notReadyReason(),
+  non_learner: ({ status }: PublicNodeState) =>
+    status.isVoter ? null : "this member is a learner",
+};
+type CheckName = keyof typeof CHECKS;
+
+/** Unlike in etcd, `/readyz` omits `non_learner`, because a learner serves every request. */
+const CHECKS_BY_PATH = new Map<string, readonly CheckName[]>([
+  ["/livez", ["serializable_read"]],
+  ["/livez/serializable_read", ["serializable_read"]],
+  ["/readyz", ["data_corruption", "serializable_read", "linearizable_read"]],
+  ...(Object.keys(CHECKS) as CheckName[]).map((name) => [`/readyz/${name}`, [name]] as const),
+]);
+
+/** `exclude` skips a check, and `verbose` lists the checks even if all pass. */
+function runChecks(node: PublicNodeState, path: string, query: URLSearchParams): Response | null {
+  const names = CHECKS_BY_PATH.get(path)?.filter((name) => !query.getAll("exclude").includes(name));
+  if (names === undefined) return null;
+  const results = names.map((name) => ({ name, failure: CHECKS[name](node) }));
+  const report = results
+    .map(({ failure, name }) =>
+      failure === null ? `[+]${name} ok\n` : `[-]${name} failed: ${failure}\n`,
+    )
+    .join("");
+  if (results.some(({ failure }) => failure !== null)) return new Response(report, UNAVAILABLE);
+  return new Response(`${query.has("verbose") ? report : ""}ok\n`);
+}
+
+/** `serializable=true` skips the check for a leader, and `exclude=NOSPACE` ignores that alarm. */
 function health(node: PublicNodeState, query: URLSearchParams): Response {
-  const isFull = isOutOfSpace(node) && !query.getAll("exclude").includes("NOSPACE");
+  const alarm = activeAlarms(node)
+    .map(({ kind }) => ALARM_NAMES[kind])
+    .find((name) => !query.getAll("exclude").includes(name));
   const notReadyReason = query.get("serializable") === "true" ? null : node.status.notReadyReason();
   const hasNoLeader = notReadyReason !== null && node.status.vitals().leaderId === null;
-  const reason = isFull ? "ALARM NOSPACE" : hasNoLeader ? "RAFT NO LEADER" : (notReadyReason ?? "");
+  const reason = alarm ? `ALARM ${alarm}` : hasNoLeader ? "RAFT NO LEADER" : (notReadyReason ?? "");
   const body = { health: String(reason === ""), reason };
   return Response.json(body, reason === "" ? {} : UNAVAILABLE);
 }

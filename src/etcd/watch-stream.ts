@@ -12,7 +12,13 @@ import type { Call } from "./calls";
 import { etcdError, toEtcdError } from "./errors";
 import { fromEtcdRevision, type Headers, toEtcdRevision } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
-import { responseBytes, revisionAfter, WatchedKeys, watchedSpan } from "./watched-keys";
+import {
+  type ChangesMessage,
+  responseBytes,
+  revisionAfter,
+  WatchedKeys,
+  watchedSpan,
+} from "./watched-keys";
 
 type WatchResponse = Draft<"WatchResponse">;
 
@@ -28,6 +34,12 @@ const RETRY_MS = 1_000;
 /** The watch ID of a response that concerns no watch, or all watches. */
 const NO_ID = -1;
 
+/** A queued response to which further revisions of a watch can be added. */
+interface Batch {
+  readonly watched: WatchedKeys;
+  readonly events: Draft<"Event">[];
+}
+
 export class WatchStream {
   readonly #call: Call;
   readonly #headers: Headers;
@@ -35,6 +47,8 @@ export class WatchStream {
   readonly #queue: WatchResponse[] = [];
   /** Bytes of events queued since the queue was last empty. */
   #queuedBytes = 0;
+  /** Set while the last response in the queue is a batch. */
+  #batch: Batch | null = null;
   /** Watches that are paused until the client has read the queue. */
   readonly #paused = new Set<WatchedKeys>();
   /** Watches that must report their progress before a progress request can be answered. */
@@ -65,6 +79,7 @@ export class WatchStream {
     try {
       while (!signal.aborted) {
         const response = this.#queue.shift();
+        if (this.#queue.length === 0) this.#batch = null;
         if (response !== undefined) yield response;
         else if (this.#failure !== null) throw this.#failure.error;
         else if (this.#isHalfClosed && this.#watches.size === 0) return;
@@ -82,6 +97,7 @@ export class WatchStream {
     this.#queuedBytes = 0;
     this.#emptied?.resolve();
     for (const watched of this.#paused) {
+      watched.backlogEnd = this.#headers.revision;
       if (watched.needsRestart) this.#start(watched);
       else watched.watch?.resume();
     }
@@ -95,6 +111,7 @@ export class WatchStream {
   #send(response: WatchResponse, at?: Revision): void {
     // A lagging watch sends earlier revisions than the others.
     if (at !== undefined && at > this.#sentRevision) this.#sentRevision = at;
+    this.#batch = null;
     this.#queue.push({ header: this.#headers.at(at), ...response });
     this.#wake();
   }
@@ -183,6 +200,7 @@ export class WatchStream {
   /** Starts a watch, or restarts one that the node has closed. */
   async #start(watched: WatchedKeys): Promise<void> {
     watched.restart();
+    watched.backlogEnd = this.#headers.revision;
     const { next: from, request, span } = watched;
     const watchRequest = { spans: [span], from, wantsPrevious: request.prev_kv };
     const isActive = () => this.#watches.get(watched.id) === watched;
@@ -224,14 +242,9 @@ export class WatchStream {
   /** Handles a message of a watch. Returns false to pause the watch. */
   #onMessage(watched: WatchedKeys, message: WatchMessage): boolean {
     switch (message.kind) {
-      case "changes": {
-        const response = watched.toResponse(message);
-        if (response !== null) {
-          this.#queuedBytes += responseBytes(response);
-          this.#send(response, message.revision);
-        }
+      case "changes":
+        this.#onChanges(watched, message);
         break;
-      }
       case "progress":
         this.#onProgress(watched, message.revision);
         break;
@@ -242,6 +255,25 @@ export class WatchStream {
     if (this.#queue.length < QUEUE_MAX && this.#queuedBytes < QUEUE_BYTES_MAX) return true;
     this.#paused.add(watched);
     return false;
+  }
+
+  /** A watch that catches up gets whole revisions in batches, which the queue's size limits. */
+  #onChanges(watched: WatchedKeys, message: ChangesMessage): void {
+    const isWhole = !watched.isWithinFragments && !message.more;
+    const response = watched.toResponse(message);
+    if (response === null) return;
+    const bytes = responseBytes(response);
+    this.#queuedBytes += bytes;
+    if (!isWhole || message.revision > watched.backlogEnd || bytes > QUEUE_BYTES_MAX) {
+      this.#send(response, message.revision);
+      return;
+    }
+    const batch: Batch = this.#batch?.watched === watched ? this.#batch : { watched, events: [] };
+    // Replace the queued response, because the header must have the last event's revision.
+    if (batch === this.#batch) this.#queue.pop();
+    batch.events.push(...(response.events ?? []));
+    this.#send({ ...response, events: batch.events }, message.revision);
+    this.#batch = batch;
   }
 
   #onEnd(watched: WatchedKeys, message: Extract<WatchMessage, { kind: "end" }>): void {

@@ -28,9 +28,12 @@ export class WatchedKeys {
   needsRestart = false;
   /** Whether the watch has caught up with the store at least once. */
   hasCaughtUp = false;
+  /** The store's revision when the watch last started or resumed. Changes up to it are batched. */
+  backlogEnd = revision(0);
   /** Collects a revision that arrives in several messages. Other watches share the arrays. */
   readonly #parts: Changes[] = [];
-  #isWithinFragments = false;
+  /** Whether the client has received only some fragments of revision `next`. */
+  isWithinFragments = false;
   /** How many events of `next` were sent as fragments, and how many to skip after a restart. */
   #sent = 0;
   #toSkip = 0;
@@ -57,8 +60,8 @@ export class WatchedKeys {
     if (changes.length > 0) this.#parts.push(changes);
     if (!more) this.next = revisionAfter(at);
     if (more && !fragment) return null;
-    if (this.#parts.length === 0 && (more || !this.#isWithinFragments)) return null;
-    this.#isWithinFragments = more;
+    if (this.#parts.length === 0 && (more || !this.isWithinFragments)) return null;
+    this.isWithinFragments = more;
     const events = toEvents(this.#parts.splice(0), at);
     this.#sent = more ? this.#sent + events.length : 0;
     return { watch_id: this.id, events, fragment: more };

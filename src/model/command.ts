@@ -1,5 +1,7 @@
 /** The commands that change the replicated state, and their results. */
+
 import type { Access } from "./account";
+import type { Alarm } from "./alarm";
 import type { OperationResult, Txn, TxnRefusal } from "./txn";
 import type { ClusterId, Key, LeaseId, LogIndex, Revision, Term } from "./types";
 
@@ -77,6 +79,13 @@ export interface EvictResultsCommand {
   readonly op: "evictResults";
   readonly idempotencyKey: null;
 }
+/** Raises or clears an alarm. */
+export interface AlarmCommand {
+  readonly op: "alarm";
+  readonly idempotencyKey: null;
+  readonly alarm: Alarm;
+  readonly isActive: boolean;
+}
 /** A change to the replicated state. Raft treats its encoding as opaque bytes. */
 export type Command =
   | TxnCommand
@@ -89,6 +98,7 @@ export type Command =
   | RevokeCommand
   | ExpireKeysCommand
   | OpenSessionCommand
+  | AlarmCommand
   | AccessCommand;
 
 /** The revision and log position at which a command was first applied. Retries get the same. */
@@ -150,4 +160,5 @@ export type CommandResult =
   /** Leases were revoked or keys expired. `changes` is the number of deleted keys. */
   | ({ readonly kind: "revoked"; readonly changes: number } & CommitInfo)
   | ({ readonly kind: "sessionOpened" } & CommitInfo)
+  | ({ readonly kind: "alarmSet" } & CommitInfo)
   | ({ readonly kind: "accessChanged" } & CommitInfo);

@@ -36,6 +36,7 @@ export const REQUEST_ERROR_CODES = [
   "outcome_unknown",
   "timeout",
   "out_of_space",
+  "corrupt_alarm",
   "internal",
 ] as const;
 export type RequestErrorCode = (typeof REQUEST_ERROR_CODES)[number];

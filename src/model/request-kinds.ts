@@ -4,7 +4,7 @@ import { needsRoleLevel } from "./account";
 import type { Command, TxnCommand, TxnResult } from "./command";
 import type { Outcome } from "./errors";
 import { textOfKey } from "./key";
-import { BASE_LEVEL, HISTORY_LEVEL, ROLE_LEVEL, SESSION_LEVEL } from "./levels";
+import { ALARM_LEVEL, BASE_LEVEL, HISTORY_LEVEL, ROLE_LEVEL, SESSION_LEVEL } from "./levels";
 import type { CommandRequest } from "./request";
 import type { EffectiveRights } from "./rights";
 import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "./service-request";
@@ -225,6 +225,16 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
     ...WRITE,
     right: canOperate,
     audit: () => ({ action: "finish upgrade", of: [] }),
+  },
+  alarm: {
+    ...COMMAND,
+    level: () => ALARM_LEVEL,
+    right: canOperate,
+    audit: ({ command: { alarm, isActive } }) => ({
+      action: isActive ? "raise alarm" : "clear alarm",
+      of: [alarm.kind, alarm.member],
+    }),
+    isAllowedOnFullDisk: always,
   },
   snapshot: { ...WRITE, right: canOperate, audit: unaudited },
   backup: { ...READ, right: canReadEverything },

@@ -8,6 +8,7 @@ import type { ReadAccess } from "./account";
 import type { ClusterStatus, Members, MembershipResult } from "./cluster-status";
 import type {
   AccessCommand,
+  AlarmCommand,
   CommandResult,
   CompactCommand,
   GrantCommand,
@@ -143,6 +144,7 @@ export type CommandRequest =
   | TxnRequest
   | { readonly kind: "compact"; readonly command: CompactCommand }
   | { readonly kind: "openSession"; readonly command: OpenSessionCommand }
+  | { readonly kind: "alarm"; readonly command: AlarmCommand }
   | { readonly kind: "grant"; readonly command: GrantCommand }
   | { readonly kind: "revoke"; readonly command: RevokeCommand }
   /**
@@ -195,6 +197,7 @@ export interface Responses {
   txn: TxnResponse;
   compact: CommandResult;
   openSession: CommandResult;
+  alarm: CommandResult;
   grant: CommandResult;
   revoke: CommandResult;
   /** The TTL of each lease in ms, or 0 if the lease does not exist. */

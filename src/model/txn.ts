@@ -186,6 +186,10 @@ export const TXN_REFUSALS = [
   /** The next two reasons concern increments. */
   "notAnInteger",
   "integerOverflow",
+  /** The next three reasons concern alarms. */
+  "noSpaceAlarm",
+  "corruptAlarm",
+  "tooManyAlarms",
 ] as const;
 export type TxnRefusal = (typeof TXN_REFUSALS)[number];
 

@@ -5,6 +5,7 @@ import {
   compacted,
   forbidden,
   invalidRequest,
+  outOfSpace,
   overloaded,
   type RequestError,
   refused,
@@ -47,6 +48,8 @@ export function preconditionFailed(modRevision?: Revision): RequestError {
       });
 }
 
+const DISARM = "run etcdctl alarm disarm";
+
 function errorForReason(reason: TxnRefusal): RequestError {
   switch (reason) {
     case "tooManyKeys":
@@ -84,6 +87,12 @@ function errorForReason(reason: TxnRefusal): RequestError {
           "write; an earlier request with the key may have been applied",
         { outcome: "unknown" },
       );
+    case "noSpaceAlarm":
+      return outOfSpace(`an operator has raised the NOSPACE alarm; ${DISARM}`);
+    case "corruptAlarm":
+      return refused("corrupt_alarm", `an operator has raised the CORRUPT alarm; ${DISARM}`);
+    case "tooManyAlarms":
+      return invalidRequest(`the cluster has the maximum number of alarms; ${DISARM}`);
     case "forbidden":
       return forbidden();
     case "accessChanged":

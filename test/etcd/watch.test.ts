@@ -29,8 +29,17 @@ function streamOn({ calls }: ReturnType<typeof testEtcd>) {
   const responses = calls["/etcdserverpb.Watch/Watch"]?.(read(), contextOf(controller.signal));
   const iterator = responses?.[Symbol.asyncIterator]();
   const next = async (): Promise<WatchResponse> => (await iterator?.next())?.value ?? {};
+  const unread: string[] = [];
   return {
     next,
+    /** Like `nextSummary`, for one event of a response that may have several revisions. */
+    nextEvent: async () => {
+      const { events = [], watch_id } = unread.length === 0 ? await next() : {};
+      unread.push(
+        ...events.map((one) => `${watch_id} at ${one.kv?.mod_revision}: ${eventText(one)}`),
+      );
+      return unread.shift();
+    },
     create: (request: Draft<"WatchCreateRequest">) => writer.write({ create_request: request }),
     send: (request: Draft<"WatchRequest">) => writer.write(request),
     end: () => writer.close(),
@@ -45,6 +54,30 @@ function streamOn({ calls }: ReturnType<typeof testEtcd>) {
 const eventText = ({ kv, prev_kv, type }: Draft<"Event">): string =>
   (type === "DELETE" ? `DELETE ${textOf(kv?.key)} m${kv?.mod_revision}` : `PUT ${kvText(kv)}`) +
   (prev_kv ? ` was ${kvText(prev_kv)}` : "");
+
+describe("a watch that catches up", () => {
+  test("gets many revisions per response, and later changes one by one", async () => {
+    const world = testEtcd();
+    await world.node.put([["other", ""]]);
+    for (let count = 0; count < 200; count++) await world.put("w", "v".repeat(500));
+    const stream = streamOn(world);
+    await stream.create({ key: bytes("w"), start_revision: 2 });
+    await stream.next();
+    const revisions: unknown[] = [];
+    let responses = 0;
+    for (; revisions.length < 200; responses++) {
+      const { events = [], header } = await stream.next();
+      revisions.push(...events.map(({ kv }) => kv?.mod_revision));
+      expect(header?.revision).toBe(revisions.at(-1));
+    }
+    expect(revisions).toEqual(Array.from({ length: 200 }, (_, at) => at + 3));
+    // A response ends at about 64 KiB.
+    expect(responses).toBe(2);
+    await world.put("w", "a");
+    await world.put("w", "b");
+    expect(await stream.nextSummary()).toBe("0 at 203: PUT w=a c3 m203 v201");
+  });
+});
 
 describe("a watch", () => {
   test("confirms its creation and then sends later changes", async () => {
@@ -79,9 +112,9 @@ describe("a watch", () => {
     await replay.create({ key: bytes("n"), prev_kv: true, start_revision: 2 });
     await replay.next();
     for (const stream of [live, replay]) {
-      expect(await stream.nextSummary()).toEndWith("PUT n=7 c2 m2 v1");
-      expect(await stream.nextSummary()).toEndWith("PUT n=1 c3 m3 v1 was n=7 c2 m2 v1");
-      expect(await stream.nextSummary()).toEndWith("DELETE n m4 was n=1 c3 m3 v1");
+      expect(await stream.nextEvent()).toEndWith("PUT n=7 c2 m2 v1");
+      expect(await stream.nextEvent()).toEndWith("PUT n=1 c3 m3 v1 was n=7 c2 m2 v1");
+      expect(await stream.nextEvent()).toEndWith("DELETE n m4 was n=1 c3 m3 v1");
     }
     const { items } = (await send("GET", "/v1/history?key=n")).json();
     expect(items.map(({ value }) => value)).toEqual([undefined, 1, 7]);
@@ -125,7 +158,7 @@ describe("a watch", () => {
     expect([end.header?.revision, end.cancel_reason]).toEqual([0, undefined]);
     await stream.create({ key: bytes("a"), start_revision: 3 });
     expect(await stream.next()).toMatchObject({ watch_id: 1, created: true });
-    expect(await stream.nextSummary()).toBe("1 at 3: PUT a=2 c2 m3 v2");
+    expect(await stream.nextEvent()).toBe("1 at 3: PUT a=2 c2 m3 v2");
   });
 
   test("receives nothing before its start revision", async () => {
@@ -180,7 +213,7 @@ describe("progress", () => {
     expect([(await stream.next()).created, (await stream.next()).created]).toEqual([true, true]);
     resume();
     for (let at = 0; at < 100; at++)
-      expect(await stream.nextSummary()).toStartWith(`0 at ${at + 2}: PUT`);
+      expect(await stream.nextEvent()).toStartWith(`0 at ${at + 2}: PUT`);
     expect(await stream.nextSummary()).toBe("-1 at 101: ");
   });
 
@@ -227,7 +260,7 @@ test("an unread stream buffers little and loses no events", async () => {
   for (let at = 0; at < 500; at++) await world.put("a", `${at}`);
   await Bun.sleep(1);
   for (let at = 0; at < 500; at++)
-    expect(await stream.nextSummary()).toStartWith(`0 at ${at + 2}: PUT a=${at} `);
+    expect(await stream.nextEvent()).toStartWith(`0 at ${at + 2}: PUT a=${at} `);
 });
 
 test("a stream ends once its last watch is cancelled and no request can follow", async () => {

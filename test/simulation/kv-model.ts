@@ -75,6 +75,18 @@ interface Marks extends Pick<Expected, "revision" | "compacted"> {
   readonly timeMs: number;
 }
 
+/** Results of commands that take effect without a new revision. */
+const MAINTENANCE_KINDS = [
+  "compacted",
+  "levelRaised",
+  "granted",
+  "renewed",
+  "revoked",
+  "accessChanged",
+  "sessionOpened",
+  "alarmSet",
+];
+
 export class KvModel {
   readonly leases = new LeaseModel();
   readonly changes = new ChangeModel();
@@ -88,6 +100,8 @@ export class KvModel {
   /** The transaction of the entry being applied. */
   #txn: Plan | null = null;
   #expired: readonly LeaseId[] = [];
+  /** The active alarms, each as `kind member`. */
+  readonly #alarms = new Set<string>();
   #revision = 0;
   #timeMs = 0;
   #level = 0;
@@ -164,9 +178,7 @@ export class KvModel {
     const answer = command === null ? "" : this.#executeOnce(command, entry);
     const isMaintenance =
       answer.includes(`["index",${entry.index}]`) &&
-      /"kind","(compacted|levelRaised|granted|renewed|revoked|accessChanged|sessionOpened)"/.test(
-        answer,
-      );
+      MAINTENANCE_KINDS.some((kind) => answer.includes(`"kind","${kind}"`));
     const tookEffect = command === null || isMaintenance || this.#revision > before;
     if (this.#revision > before) this.#indexes[this.#revision] = entry.index;
     const after = { revision: this.#revision, compacted: this.#compacted };
@@ -232,7 +244,15 @@ export class KvModel {
         `entry ${entry.index} holds ${command.op}, which some members do not support`,
       );
     }
+    const alarm = this.#alarmAgainst(command);
+    if (alarm !== null) return this.#refuse(alarm, entry);
     switch (command.op) {
+      case "alarm": {
+        const name = `${command.alarm.kind} ${command.alarm.member}`;
+        if (command.isActive) this.#alarms.add(name);
+        else this.#alarms.delete(name);
+        return this.#answer({ kind: "alarmSet" }, entry);
+      }
       case "set":
       case "delete":
         return this.#execute(command, entry);
@@ -270,6 +290,20 @@ export class KvModel {
       case "finishRestore":
         throw new Error(`entry ${entry.index} finishes a restore, but there was none`);
     }
+  }
+
+  #alarmAgainst(command: Command | WriteCall): "corruptAlarm" | "noSpaceAlarm" | null {
+    const isActive = (kind: string) => [...this.#alarms].some((name) => name.startsWith(kind));
+    const stores = ({ failure, success }: Txn): boolean =>
+      [...success, ...failure].some((one) =>
+        one.op === "txn" ? stores(one) : one.op !== "range" && one.op !== "delete",
+      );
+    const { op } = command;
+    const adds = op === "set" || op === "grant" || (op === "txn" && stores(command));
+    const changes =
+      adds || op === "delete" || op === "txn" || (op === "revoke" && !command.isExpiry);
+    if (changes && isActive("corrupt")) return "corruptAlarm";
+    return adds && isActive("noSpace") ? "noSpaceAlarm" : null;
   }
 
   /** Deletes all keys of the leases at one revision. */

@@ -194,6 +194,7 @@ export function demandOf(command: Command | WriteCall, leases = NO_LEASES): Dema
     case "grant":
     case "renew":
       return () => true;
+    case "alarm":
     case "compact":
     case "raiseLevel":
       return ({ cluster }) => cluster !== "none";

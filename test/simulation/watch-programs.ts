@@ -127,12 +127,16 @@ export async function watchByEtcd(watching: Watching, first: SimulatedNode): Pro
 function checkEtcdResponse({ check, run }: Watching, response: Message<"WatchResponse">): void {
   const { created, events, fragment } = response;
   const text = (item: Message<"KeyValue"> | null) => item && etcdItemText(run.order.model, item);
-  const changes = events.map(({ kv, prev_kv, type }) =>
-    JSON.stringify([kv && keyOfEtcd(kv.key), type === "PUT" ? text(kv) : null, text(prev_kv)]),
-  );
-  const at = events[0]?.kv ? events[0].kv.mod_revision - 1 : revisionIn(response);
+  const toText = ({ kv, prev_kv, type }: Message<"Event">) =>
+    JSON.stringify([kv && keyOfEtcd(kv.key), type === "PUT" ? text(kv) : null, text(prev_kv)]);
+  // A watch that catches up gets several revisions in one response.
+  const byRevision = Map.groupBy(events, ({ kv }) => (kv?.mod_revision ?? 0) - 1);
+  const at = revisionIn(response);
   // As in etcd, a watch of the present starts at the revision of its node, which may be old.
   if (created) check.onStarted(at + 1, 0);
-  else if (changes.length > 0 || check.part !== null) check.onChanges(at, changes, fragment);
+  else if (events.length > 0) {
+    for (const [revision, some] of byRevision)
+      check.onChanges(revision, some.map(toText), fragment);
+  } else if (check.part !== null) check.onChanges(at, [], fragment);
   else check.onProgress(at);
 }

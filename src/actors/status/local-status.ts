@@ -1,8 +1,9 @@
 /** The node's local status. Every call is synchronous, and none reveals keys or values. */
+import type { Alarm } from "../../model/alarm";
 import type { NodeSummary, StorageUsage } from "../../model/cluster-status";
 import { HISTORY_LEVEL } from "../../model/levels";
 import type { Metric } from "../../model/metric";
-import { type Address, membersOf } from "../../model/types";
+import { type Address, membersOf, type Revision } from "../../model/types";
 import { getReachability, quorumAmong } from "../members/peer-reachability";
 import type { NodeSettings } from "../node-options";
 import type { NodeParts } from "../node-parts";
@@ -43,6 +44,21 @@ export class LocalStatus {
   /** Whether retained revisions before the current one can be read. */
   get hasHistory(): boolean {
     return this.#options.projection.level >= HISTORY_LEVEL;
+  }
+
+  /** The oldest revision that can be read. */
+  get compactedRevision(): Revision {
+    return this.#options.projection.compactedRevision;
+  }
+
+  /** The alarms that operators have raised, as far as this node has applied the log. */
+  get alarms(): readonly Alarm[] {
+    return this.#options.projection.alarms;
+  }
+
+  get isVoter(): boolean {
+    const { nodeId } = this.#options.identity;
+    return this.#parts.host.configuration.voters.some(({ id }) => id === nodeId);
   }
 
   /** Whether this node kept up with the last leader that it heard. False after a start. */

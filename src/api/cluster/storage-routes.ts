@@ -155,4 +155,5 @@ const COMMAND_NAMES = {
   revoke: "REVOKE LEASES",
   expireKeys: "EXPIRE KEYS",
   access: "ACCOUNTS",
+  alarm: "ALARM",
 } as const;

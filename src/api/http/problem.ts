@@ -23,6 +23,7 @@ const KINDS: Readonly<Record<RequestErrorCode, ProblemKind>> = {
   compacted: { status: 410, title: "Compacted" },
   precondition_failed: { status: 412, title: "The condition does not hold" },
   not_an_integer: { status: 409, title: "The value is not an integer" },
+  corrupt_alarm: { status: 409, title: "Corruption alarm" },
   integer_overflow: { status: 409, title: "Integer overflow" },
   too_large: { status: 413, title: "Too large" },
   unsupported_encoding: { status: 415, title: "Unsupported Content-Encoding" },

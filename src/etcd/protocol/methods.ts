@@ -25,6 +25,8 @@ const streaming = <Q extends MessageName, A extends MessageName>(
 /** The methods by gRPC path. Source: the services and HTTP annotations of `rpc.proto`. */
 export const METHODS = {
   "/etcdserverpb.KV/Range": unary("RangeRequest", "RangeResponse", "/kv/range"),
+  // Added in etcd 3.7, without a route in the gateway.
+  "/etcdserverpb.KV/RangeStream": streaming("RangeRequest", "RangeStreamResponse"),
   "/etcdserverpb.KV/Put": unary("PutRequest", "PutResponse", "/kv/put"),
   "/etcdserverpb.KV/DeleteRange": unary(
     "DeleteRangeRequest",

@@ -58,6 +58,7 @@ export const MESSAGES = {
     more: [3, "bool"],
     count: [4, "int64"],
   },
+  RangeStreamResponse: { range_response: [1, "RangeResponse"] },
   PutRequest: {
     key: [1, "bytes"],
     value: [2, "bytes"],

@@ -1,7 +1,9 @@
 /** The handler for every kind of request. A kind without one does not compile. */
+
 import type { RequestKind, RequestOf } from "../../model/request";
 import type { Caller, Handlers } from "../caller";
 import { accountHandlers } from "./accounts";
+import { alarmHandlers } from "./alarms";
 import { keyHandlers } from "./keys";
 import { leaseHandlers } from "./leases";
 import { lockHandlers } from "./locks";
@@ -22,6 +24,7 @@ export const HANDLERS: Handlers = {
   ...lockHandlers,
   ...memberHandlers,
   ...accountHandlers,
+  ...alarmHandlers,
   ...roleHandlers,
   range: passToNode<"range">,
   history: passToNode<"history">,

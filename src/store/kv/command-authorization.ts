@@ -55,6 +55,7 @@ export function isAllowed(
     case "grant":
     case "renew":
       return true;
+    case "alarm":
     case "compact":
     case "raiseLevel":
       return hasClusterRight(account, "operate");

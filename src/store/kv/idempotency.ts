@@ -271,6 +271,7 @@ function readResult(reader: ByteReader): CommandResult {
     case "renewed":
     case "revoked":
     case "sessionOpened":
+    case "alarmSet":
       return reader.fail("a cached result of a command that cannot have an idempotency key");
   }
 }

@@ -10,9 +10,11 @@ import { decodeEntryAccount, decodeStoredEntryCommand } from "../../codec/entrie
 import type { Principal } from "../../model/access";
 import { AccessTable } from "../../model/access";
 import type { Owner } from "../../model/account";
+import { ALARMS_MAX, type Alarm, isSameAlarm } from "../../model/alarm";
 import { isImported, isProvisional } from "../../model/cluster-id";
 import type {
   AccessCommand,
+  AlarmCommand,
   CommandResult,
   CommitInfo,
   ExpireKeysCommand,
@@ -43,6 +45,7 @@ import {
   type Term,
   term,
 } from "../../model/types";
+import { alarmRefusal } from "./alarms";
 import type { CachedResult } from "./cached-result";
 import { ChangeReader } from "./change-reader";
 import { isAllowed } from "./command-authorization";
@@ -170,6 +173,9 @@ export class KvProjection {
   }
   get access(): AccessTable {
     return this.state.access;
+  }
+  get alarms(): readonly Alarm[] {
+    return this.state.alarms;
   }
   get leases(): LeaseTable {
     return this.state.leases;
@@ -380,6 +386,8 @@ export class KvProjection {
   }): void {
     const state = this.state;
     state.clearCachedResults();
+    // Alarms concern the members of the old cluster.
+    state.setAlarms([]);
     state.lastIndex = at.index;
     state.lastTerm = at.term;
     state.currentRevision = at.revision ?? state.currentRevision;
@@ -455,6 +463,9 @@ export class KvProjection {
   }
 
   #execute(command: StoredCommand, owner: Owner): Execution {
+    // This follows the lookup of the idempotency key, so that a retry still gets its first result.
+    const refusal = alarmRefusal(this.state.alarms, command);
+    if (refusal !== null) return this.#refuse(refusal);
     if (command.op === "set" || command.op === "delete") return this.#write(command);
     switch (command.op) {
       case "txn":
@@ -473,6 +484,8 @@ export class KvProjection {
         return this.#expireKeys(command);
       case "access":
         return this.#changeAccess(command);
+      case "alarm":
+        return this.#setAlarm(command);
       case "evictResults":
         return this.#evictResults();
       case "finishRestore":
@@ -555,6 +568,13 @@ export class KvProjection {
     if (expectedIndex !== this.state.access.index) return this.#refuse("accessChanged");
     this.state.setAccess(new AccessTable(this.state.lastIndex, access));
     return { kind: "accessChanged", ...this.#decision() };
+  }
+
+  #setAlarm({ alarm, isActive }: AlarmCommand): CommandResult {
+    const others = this.state.alarms.filter((other) => !isSameAlarm(other, alarm));
+    if (isActive && others.length >= ALARMS_MAX) return this.#refuse("tooManyAlarms");
+    this.state.setAlarms(isActive ? [...others, alarm] : others);
+    return { kind: "alarmSet", ...this.#decision() };
   }
 
   #refuse(reason: TxnRefusal): CommandResult {

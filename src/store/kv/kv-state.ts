@@ -1,7 +1,9 @@
 /** The data of the replicated state machine. Only committed commands change it. */
+
 import { assert } from "../../base/assert";
 import type { Sliced } from "../../base/sliced";
 import { type AccessTable, NO_ACCESS } from "../../model/access";
+import type { Alarm } from "../../model/alarm";
 import type { CommandResult } from "../../model/command";
 import { HISTORY_LEVEL } from "../../model/levels";
 import type { KeySpan } from "../../model/txn";
@@ -58,6 +60,8 @@ export class KvState {
   readonly deadlines = new KeyDeadlines();
   /** The accounts and their rights. */
   access: AccessTable = NO_ACCESS;
+  /** Replaced on every change, so that views can keep the array. */
+  alarms: readonly Alarm[] = [];
   readonly hash = new StateHash();
   keyCount = 0;
   /** The total size of all keys and current values. */
@@ -256,6 +260,11 @@ export class KvState {
   removeLease(lease: Lease): void {
     this.leases.delete(lease.id);
     this.hash.removeLease(lease);
+  }
+
+  setAlarms(alarms: readonly Alarm[]): void {
+    this.hash.replaceAlarms(this.alarms, alarms);
+    this.alarms = alarms;
   }
 
   setAccess(access: AccessTable): void {

@@ -11,6 +11,7 @@
 import { encodeAccess } from "../../codec/access";
 import type { AccessTable } from "../../model/access";
 import type { Owner } from "../../model/account";
+import { ALARM_KINDS, type Alarm } from "../../model/alarm";
 import type { CommandResult } from "../../model/command";
 import { TXN_REFUSALS } from "../../model/txn";
 import { type LogIndex, NO_LEASE, type Revision, type Term } from "../../model/types";
@@ -26,6 +27,7 @@ const CACHED_RESULT = 2;
 const LEASE = 3;
 const ACCESS = 4;
 const SESSION = 5;
+const ALARM = 6;
 
 /** Result kinds are stored and hashed as their index in this list. Never reorder it. */
 export const RESULT_KINDS = [
@@ -42,6 +44,7 @@ export const RESULT_KINDS = [
   "revoked",
   "accessChanged",
   "sessionOpened",
+  "alarmSet",
 ] as const;
 
 /** The counters that the digest covers in addition to the contents. */
@@ -92,7 +95,7 @@ export class HashSum {
 export class StateHash {
   readonly #items = new HashSum();
   readonly cachedResults = new HashSum();
-  /** Covers leases, sessions and accounts. */
+  /** Covers leases, sessions, accounts and alarms. */
   readonly #others = new HashSum();
   /** The sum of the items that the scrub has read. Slots `#next` to `#last` are still unread. */
   #read = new HashSum();
@@ -122,6 +125,11 @@ export class StateHash {
   /** Adds a session without its results, or removes it if `sign` is -1. */
   addSession(session: Session, sign: 1 | -1 = 1): void {
     this.#others.add(hashSession(session), sign);
+  }
+
+  replaceAlarms(before: readonly Alarm[], after: readonly Alarm[]): void {
+    for (const alarm of before) this.#others.add(hashAlarm(alarm), -1);
+    for (const alarm of after) this.#others.add(hashAlarm(alarm));
   }
 
   replaceAccess(before: AccessTable, after: AccessTable): void {
@@ -187,6 +195,9 @@ export const hashLease = ({ deadlineMs, id, owner, ttlMs }: Lease): Hash128 =>
 export const hashSession = ({ id, owner, usedAtMs, useNumber }: Omit<Session, "slots">): Hash128 =>
   finishOwned(new Hash128().numbers(SESSION, usedAtMs).numbers(useNumber, 0).text(id), owner);
 
+export const hashAlarm = ({ kind, member }: Alarm): Hash128 =>
+  new Hash128().numbers(ALARM, ALARM_KINDS.indexOf(kind)).numbers(member, 0).finish();
+
 export const hashAccess = ({ access, index }: AccessTable): Hash128 =>
   new Hash128().numbers(ACCESS, index).bytes(encodeAccess(access)).finish();
 
@@ -251,6 +262,7 @@ export function resultDetail(result: CommandResult): number | bigint {
     case "revoked":
     case "accessChanged":
     case "sessionOpened":
+    case "alarmSet":
       return 0;
   }
 }

@@ -2,10 +2,13 @@
  * A point-in-time view of the state, which stays readable while entries are applied. It pins a
  * revision instead of copying keys, so creating it is cheap even for a large state.
  */
+
 import { assert } from "../../base/assert";
 import type { ByteWriter } from "../../codec/byte-writer";
+import type { Alarm } from "../../model/alarm";
 import { type ClusterId, type KeyValue, type Revision, revision } from "../../model/types";
 import type { StateHead } from "../ports";
+import { writeAlarm } from "./alarms";
 import type { CachedResult } from "./cached-result";
 import { writeCachedResult } from "./idempotency";
 import type { ItemFields } from "./item-bytes";
@@ -19,6 +22,7 @@ import {
   computeDigest,
   HashSum,
   hashAccess,
+  hashAlarm,
   hashCachedResult,
   hashItem,
   hashLease,
@@ -42,6 +46,7 @@ export class StateView {
   readonly clusterId: ClusterId | null;
   readonly leases: readonly Lease[];
   readonly sessions: readonly SessionRecord[];
+  readonly alarms: readonly Alarm[];
   readonly #versions: KeyVersions;
   readonly #pin: Pin;
   readonly #events: Iterable<Slot>;
@@ -74,6 +79,7 @@ export class StateView {
     this.clusterId = state.clusterId;
     this.leases = state.leases.all();
     this.sessions = state.sessions.view();
+    this.alarms = state.alarms;
     this.#marks = state.marks;
     this.#versions = state.versions;
     this.#events = state.events.range();
@@ -116,6 +122,11 @@ export class StateView {
     writeSession(writer, session);
     this.#written.add(hashSession(session));
     for (const cached of session.results) this.#written.add(hashCachedResult(cached));
+  };
+
+  readonly writeAlarm = (writer: ByteWriter, alarm: Alarm): void => {
+    writeAlarm(writer, alarm);
+    this.#written.add(hashAlarm(alarm));
   };
 
   /** All retained changes, oldest first. */

@@ -8,6 +8,7 @@
  *     record: HISTORY  · u32 length · compressed changes  repeated; from format 5 on
  *     record: LEASES   · u32 length · compressed leases   repeated; from format 5 on
  *     record: SESSIONS · u32 length · compressed sessions repeated; from format 6 on
+ *     record: ALARMS   · u32 length · compressed alarms   if any is active; from format 6 on
  *     record: END      · u32 records before it · u32 CRC-32 of all bytes before it
  *
  * Each record carries its own checksum (see `ByteWriter.beginRecord`). `length` is the block's
@@ -60,6 +61,7 @@ export const END = 4;
 export const HISTORY = 5;
 export const LEASES = 6;
 export const SESSIONS = 7;
+export const ALARMS = 12;
 
 /** Maximum uncompressed size of a block. */
 export const BLOCK_BYTES_MAX = RECORD_PAYLOAD_BYTES_MAX - 64 * 1024;
@@ -267,6 +269,7 @@ function* encodeRecords(
   yield* encodeBlocks(HISTORY, [view.events()], view.writeEvent, blockBytes, pack);
   yield* encodeBlocks(LEASES, [view.leases], view.writeLease, blockBytes, pack);
   yield* encodeBlocks(SESSIONS, [view.sessions], view.writeSession, blockBytes, pack);
+  yield* encodeBlocks(ALARMS, [view.alarms], view.writeAlarm, blockBytes, pack);
   if (!view.matchesStateHash) throw memoryCorrupted();
 }
 

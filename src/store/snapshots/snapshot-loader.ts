@@ -7,10 +7,12 @@ import { freeBuffer, readLatin1 } from "../../base/bytes";
 import { crc32 } from "../../base/crc32";
 import { ByteReader, MalformedError } from "../../codec/byte-reader";
 import { RECORD_HEADER_BYTES } from "../../codec/byte-writer";
+import type { Alarm } from "../../model/alarm";
 import { isSameCluster } from "../../model/cluster-id";
 import { OWNER_LEVEL } from "../../model/levels";
 import type { ClusterId, Key, LogIndex, SnapshotInfo, Term } from "../../model/types";
 import { hasPreamble, PREAMBLE_BYTES } from "../directory/data-files";
+import { readAlarm } from "../kv/alarms";
 import type { CachedResult, Session } from "../kv/cached-result";
 import { type IdempotencyLimits, readCachedResult } from "../kv/idempotency";
 import { ItemFields } from "../kv/item-bytes";
@@ -22,6 +24,7 @@ import { readSession } from "../kv/sessions";
 import { KEPT_VERSION, KEY_EVENT, VERSION_EVENT } from "../kv/state-view";
 import { type File, SnapshotDamagedError, type SnapshotHead } from "../ports";
 import {
+  ALARMS,
   CACHED_RESULTS,
   decodeBlock,
   decodeEnd,
@@ -162,6 +165,8 @@ export class SnapshotLoader {
       readBlock(payload, (reader) => builder.addLease(readLease(reader, head.level)));
     } else if (kind === SESSIONS && head !== null) {
       readBlock(payload, (reader) => builder.addSession(readSession(reader)));
+    } else if (kind === ALARMS && head !== null) {
+      readBlock(payload, (reader) => builder.addAlarm(readAlarm(reader)));
     } else {
       fail("a record is out of order");
     }
@@ -302,6 +307,10 @@ export class StateBuilder {
   addSession(session: Session): void {
     if (this.#state.sessions.get(session.id) !== undefined) fail("duplicate session");
     this.#state.sessions.add(session);
+  }
+
+  addAlarm(alarm: Alarm): void {
+    this.#state.setAlarms([...this.#state.alarms, alarm]);
   }
 
   /** Returns the state. Throws `MalformedError` if it does not match `head`. */

@@ -1,6 +1,7 @@
 /** The registry of known bugs. Each is a mutant or has a reason for not being one. */
 
 import { accountMutants } from "./accounts";
+import { alarmMutants } from "./alarms";
 import { backupMutants } from "./backups";
 import { statesNeverCompared } from "./c1-states-never-compared";
 import { memoryNeverRead } from "./c2-memory-never-read";
@@ -168,6 +169,7 @@ export const mutants: readonly Mutant[] = [
   ...sessionMutants,
   ...transactMutants,
   ...ttlMutants,
+  ...alarmMutants,
   readsBeforeTheTransaction,
   revisionWithoutAChange,
   refusedAfterAWrite,
