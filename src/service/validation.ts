@@ -16,7 +16,8 @@ import {
 import { httpValueBytesMax, type RequestLimits } from "../model/request-limits";
 import type { ServiceRequest } from "../model/service-request";
 import { findSingleWrite } from "../model/single-key";
-import { isWithin, type KeySpan, type Operation, type Txn } from "../model/txn";
+import { SpanSet } from "../model/span-set";
+import type { KeySpan, Operation, Txn } from "../model/txn";
 import { summarize, valueBytes } from "../model/txn-summary";
 import type { Key, Value } from "../model/types";
 
@@ -116,37 +117,24 @@ interface Writes {
 
 /** Returns what a branch may write. Throws if it could write a key twice. */
 function collectWrites(operations: readonly Operation[]): Writes {
-  const writes = operations.map(collectOperationWrites);
-  const writerOf = new Map<Key, Writes>();
-  for (const writer of writes) {
-    for (const key of writer.puts) {
-      if (writerOf.has(key)) throw writtenTwice(key);
-      writerOf.set(key, writer);
+  const puts = new Set<Key>();
+  const deletes: KeySpan[] = [];
+  const [putKeys, writtenKeys] = [new SpanSet(), new SpanSet()];
+  for (const operation of operations) {
+    const next = collectOperationWrites(operation);
+    for (const key of next.puts) if (writtenKeys.has(key)) throw writtenTwice(key);
+    for (const span of next.deletes) {
+      const key = putKeys.firstIn(span);
+      if (key !== null) throw writtenTwice(key);
+      writtenKeys.add(span);
+      deletes.push(span);
+    }
+    for (const key of next.puts) {
+      for (const keys of [putKeys, writtenKeys]) keys.add({ key, end: null });
+      puts.add(key);
     }
   }
-  const deletes = writes.flatMap((writer) => writer.deletes);
-  // Sorted, because comparing every put with every delete would block the node for seconds.
-  const sorted = deletes.length === 0 ? [] : [...writerOf.keys()].sort();
-  for (const writer of writes) {
-    for (const span of writer.deletes) {
-      for (let at = countBefore(sorted, span.key); ; at++) {
-        const key = sorted[at];
-        if (key === undefined || !isWithin(key, span)) break;
-        if (writerOf.get(key) !== writer) throw writtenTwice(key);
-      }
-    }
-  }
-  return { puts: new Set(writerOf.keys()), deletes };
-}
-
-function countBefore(sorted: readonly Key[], key: Key): number {
-  let [low, high] = [0, sorted.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((sorted[middle] ?? key) < key) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return { puts, deletes };
 }
 
 function writtenTwice(key: Key): RequestError {

@@ -3,10 +3,12 @@
  * branch as a whole, and then runs its operations in order. Each one sees the effects of earlier
  * ones. Conditions and deletes can cover any number of keys, so the work is sliced.
  */
+
 import { assert } from "../../base/assert";
 import type { Sliced } from "../../base/sliced";
 import { type ValueSlice, valueInPlace } from "../../codec/commands";
 import { OWNER_LEVEL } from "../../model/levels";
+import { SpanSet } from "../../model/span-set";
 import {
   type Compare,
   type IncrementOperation,
@@ -277,7 +279,9 @@ function writesKeyTwice(steps: readonly Step[]): boolean {
   if (steps.length < 2) return false;
   const keys = steps.flatMap((step) => (isKeyWrite(step) ? [step.key] : []));
   if (keys.length > 1 && new Set(keys).size < keys.length) return true;
-  return steps.some((step) => step.op === "delete" && keys.some((key) => isWithin(key, step)));
+  const deleted = new SpanSet();
+  for (const step of steps) if (step.op === "delete") deleted.add(step);
+  return keys.some((key) => deleted.has(key));
 }
 
 /** Whether a key's current version satisfies the comparison. */

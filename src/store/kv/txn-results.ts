@@ -14,19 +14,17 @@ import type {
   TxnResult,
 } from "../../model/command";
 import { findSingleWrite } from "../../model/single-key";
-import {
-  type DeleteOperation,
-  type IncrementOperation,
-  isWithin,
-  type KeySpan,
-  type Operation,
-  type OperationResult,
-  overlaps,
-  type PutOperation,
-  type RangeOperation,
-  type RangeQuery,
-  type TouchOperation,
-  type Txn,
+import { SpanSet } from "../../model/span-set";
+import type {
+  DeleteOperation,
+  IncrementOperation,
+  Operation,
+  OperationResult,
+  PutOperation,
+  RangeOperation,
+  RangeQuery,
+  TouchOperation,
+  Txn,
 } from "../../model/txn";
 import { type Key, type Revision, revision } from "../../model/types";
 import type { ReadView } from "./read-view";
@@ -233,7 +231,7 @@ class StepReader {
   readonly #before: Revision;
   readonly #at: Revision;
   /** The spans of the earlier writes. No key is written twice, so they are final. */
-  readonly #written: KeySpan[] = [];
+  readonly #written = new SpanSet();
   /** The deletes that have not been read yet, and the number of keys that they removed. */
   #deletesLeft: number;
   #deletedLeft: number;
@@ -264,7 +262,7 @@ class StepReader {
       case "touch":
       case "increment": {
         const result = storedResult(step, take(this.#returned));
-        this.#written.push({ key: step.key, end: null });
+        this.#written.add({ key: step.key, end: null });
         return () => result;
       }
     }
@@ -281,7 +279,7 @@ class StepReader {
 
   *#put({ key, wantsPrevious }: PutOperation): Sliced<Loader> {
     const found = wantsPrevious ? yield* this.#find({ key, end: null }) : null;
-    this.#written.push({ key, end: null });
+    this.#written.add({ key, end: null });
     const { state } = this.#view;
     const slot = versionAt(state, key, state.versions.idOf(key), this.#at);
     const { version } = state.versions.open(slot);
@@ -306,7 +304,7 @@ class StepReader {
       isLast && !wantsPrevious ? null : yield* this.#find({ key, end, limit, countsAll: true });
     const deleted = found?.count ?? this.#deletedLeft;
     this.#deletedLeft -= deleted;
-    this.#written.push({ key, end });
+    this.#written.add({ key, end });
     return (isLazy) => {
       return { op: "delete", deleted, previous: found === null ? [] : itemsOf(found, isLazy) };
     };
@@ -314,13 +312,12 @@ class StepReader {
 
   /** Reads at revision `at`, or by default the state after the preceding operations. */
   *#find(query: RangeQuery, at = revision(0)): Sliced<KeyRange> {
-    const written = at > 0 ? NONE : this.#written.filter((span) => overlaps(span, query));
-    const revisionOf = (key: Key) =>
-      written.some((span) => isWithin(key, span)) ? this.#at : this.#before;
+    const seesWrites = at === 0 && this.#written.firstIn(query) !== null;
+    const revisionOf = (key: Key) => (this.#written.has(key) ? this.#at : this.#before);
     const found = yield* findRange(
       this.#view,
       { ...query, revision: at || this.#before },
-      written.length > 0 ? revisionOf : undefined,
+      seesWrites ? revisionOf : undefined,
     );
     this.bytes += found.byteLength;
     this.items += found.slots.length;

@@ -1,0 +1,48 @@
+/** A union of key spans with logarithmic lookups, for transactions with thousands of operations. */
+import { isEmptySpan, type KeySpan } from "./txn";
+import type { Key } from "./types";
+
+/** Keys have only the characters of bytes, so this follows all of them. */
+const AFTER_ALL = "\u0100";
+
+const endOf = ({ end, key }: KeySpan): string => (end === null ? `${key}\0` : end || AFTER_ALL);
+
+export class SpanSet {
+  /** Sorted and disjoint. Each end is exclusive. */
+  readonly #ranges: { readonly start: Key; readonly end: string }[] = [];
+
+  add(span: KeySpan): void {
+    if (isEmptySpan(span)) return;
+    let start = span.key;
+    let end = endOf(span);
+    const first = this.#firstEndingAfter(start);
+    let last = first;
+    for (let next = this.#ranges[last]; next && next.start < end; next = this.#ranges[++last]) {
+      if (next.start < start) start = next.start;
+      if (next.end > end) end = next.end;
+    }
+    this.#ranges.splice(first, last - first, { start, end });
+  }
+
+  has(key: Key): boolean {
+    return this.firstIn({ key, end: null }) !== null;
+  }
+
+  /** Returns the smallest key of `span` that the set contains, or null. */
+  firstIn(span: KeySpan): Key | null {
+    const range = this.#ranges[this.#firstEndingAfter(span.key)];
+    if (range === undefined || isEmptySpan(span) || range.start >= endOf(span)) return null;
+    if (range.start > span.key) return range.start;
+    return span.key;
+  }
+
+  #firstEndingAfter(key: Key): number {
+    let [low, high] = [0, this.#ranges.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#ranges[middle]?.end ?? AFTER_ALL) <= key) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
