@@ -55,7 +55,7 @@ describe("import names the line and the cause, and writes nothing", () => {
     ['{"key":"a"}', 'no "value"'],
     ['{"key":7,"value":1}', "must be a string"],
     ['{"key":"","value":1}', "empty"],
-    [`{"key":"${"k".repeat(1_025)}","value":1}`, "1025 bytes"],
+    [`{"key":"${"k".repeat(2 ** 20 + 1)}","value":1}`, "1048577 bytes"],
     [`{"key":"a","value":"${"é".repeat(524_289)}"}`, "1048578 bytes"],
     ['{"key":"a","value":9007199254740993}', "send a string (line 201, column 20)"],
     ['{"key":"a","value":1,"value":2}', "same name"],

@@ -2,6 +2,8 @@ import { describe, expect, test } from "bun:test";
 import { crc32 } from "../../../src/base/crc32";
 import { RECORD_HEADER_BYTES } from "../../../src/codec/byte-writer";
 import { NO_ACCESS } from "../../../src/model/access";
+import { KEY_BYTES_MAX } from "../../../src/model/limits";
+import { REQUEST_LIMIT_CEILINGS } from "../../../src/model/request-limits";
 import { diskId, initialConfiguration, logIndex, nodeId, revision } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import {
@@ -157,7 +159,9 @@ describe("a snapshot file", () => {
   });
 
   test("fits the largest possible value in a block", () => {
-    expect(BLOCK_BYTES_MAX).toBeGreaterThan(9 * 1024 * 1024);
+    // A change is written together with the version that it replaced.
+    const itemBytes = KEY_BYTES_MAX + REQUEST_LIMIT_CEILINGS.requestBytesMax;
+    expect(BLOCK_BYTES_MAX).toBeGreaterThan(2 * itemBytes + 1024 * 1024);
     const kv = new KvProjection();
     const bytes = crypto.getRandomValues(Buffer.alloc(60_000));
     const big = Buffer.concat(new Array(140).fill(bytes));
