@@ -25,6 +25,7 @@ const OPEN: readonly MethodPath[] = [
 ];
 const REQUESTS: Partial<Record<MethodPath, object>> = {
   [RANGE]: app,
+  "/etcdserverpb.KV/RangeStream": app,
   "/etcdserverpb.KV/Put": app,
   "/etcdserverpb.KV/DeleteRange": app,
   "/etcdserverpb.KV/Txn": { success: [{ request_put: app }] },
