@@ -88,7 +88,9 @@ user list
 
 async function run(port: number, command: string) {
   const parts = command.split(" ").map((part) => (part === "_" ? "" : part));
-  const child = Bun.spawn(["etcdctl", "--endpoints", `127.0.0.1:${port}`, ...parts], {
+  // On a busy machine, checking a password can exceed the default timeouts.
+  const flags = ["--endpoints", `127.0.0.1:${port}`, "--dial-timeout=30s", "--command-timeout=30s"];
+  const child = Bun.spawn(["etcdctl", ...flags, ...parts], {
     stdio: ["ignore", "pipe", "pipe"],
     timeout: EVENT_MS_MAX,
   });
