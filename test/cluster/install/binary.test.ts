@@ -16,6 +16,7 @@ import { projectRoot } from "../../architecture/source";
 import { EVENT_MS_MAX } from "../../timeouts";
 import { eventually, pause } from "../harness/deadline";
 import { cleanEnvironment } from "../harness/node-process";
+import { expectPlaygroundAt, withPlaygroundCommand } from "../harness/playground-files";
 import { freePort } from "../harness/ports";
 
 const USER = 12_345;
@@ -92,6 +93,7 @@ test.skipIf(!canIsolate)(
     expect(files.length).toBeGreaterThan(3);
     for (const path of [...files, "/openapi/bundle.js"])
       expect((await send(path)).status).toBe(200);
+    await expectPlaygroundAt(`http://${api}/playground`);
     const [pid = ""] = Bun.spawnSync(["pgrep", "-P", `${outer.pid}`])
       .stdout.toString()
       .split("\n");
@@ -120,4 +122,8 @@ test.skipIf(!canIsolate)(
     }
     expect(await node.exited).toBe(0);
   },
+);
+
+test.skipIf(!canIsolate)("serves the playground without a cluster", () =>
+  withPlaygroundCommand([join(root, "balsa")], root, expectPlaygroundAt),
 );

@@ -10,6 +10,7 @@ import { VERSION } from "../../../src/program/version";
 import { projectRoot } from "../../architecture/source";
 import { EVENT_MS_MAX } from "../../timeouts";
 import { eventually } from "../harness/deadline";
+import { expectPlaygroundAt, withPlaygroundCommand } from "../harness/playground-files";
 import { freeDevPort } from "../harness/ports";
 import { environment, pack, run } from "./without-bun";
 
@@ -75,6 +76,9 @@ for (const [name, find] of sources) {
       expect(await run(app, balsa, "--version")).toStartWith(VERSION);
     });
 
+    test("serves the playground without a cluster", () =>
+      withPlaygroundCommand([balsa], app, expectPlaygroundAt));
+
     test("a cluster starts, serves programs, survives its leader and stops", async () => {
       const port = freeDevPort();
       const endpoints = [port, port + 1, port + 2].map((each) => `127.0.0.1:${each}`);
@@ -91,6 +95,7 @@ for (const [name, find] of sources) {
       try {
         await eventually("the dashboard", EVENT_MS_MAX, () => /dashboard http/.exec(output));
         await runPrograms(app, endpoints);
+        await expectPlaygroundAt(`http://${endpoints[0]}/playground`);
         const send = (...args: readonly string[]) =>
           run(app, balsa, "--endpoints", endpoints.join(), ...args);
         const { leader } = JSON.parse(await send("status", "--json"));
