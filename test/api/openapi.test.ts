@@ -66,6 +66,7 @@ describe("the OpenAPI document", () => {
       "get /metrics",
       "get /openapi",
       "get /openapi/json",
+      "get /playground",
       "get /readyz",
       "get /v1/auth",
       "get /v1/auth/accounts",
