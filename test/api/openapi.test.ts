@@ -116,7 +116,7 @@ describe("the OpenAPI document", () => {
     ]);
     const described = new Set(Object.keys(document.paths));
     const missing = api.routes
-      .map(({ path }) => path.replace(/:(\w+)/, "{$1}"))
+      .map(({ path }) => path.replace(/:(\w+)/g, "{$1}"))
       .filter(
         (path) => !described.has(path) && !/\.(js|css)$|^\/(dashboard|playground)\//.test(path),
       );
