@@ -4,7 +4,7 @@
  */
 import type { MembershipResult } from "../../src/model/cluster-status";
 import type { RequestError } from "../../src/model/errors";
-import { membersOf } from "../../src/model/types";
+import { membersOf, type NodeId } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { trusted } from "../../src/simulation/pending-request";
 import { leaversOf } from "./core";
@@ -53,6 +53,20 @@ export function checkRemovedNodesStop(run: Run, core: Core): void {
   if (run.cluster.runUntil(() => left().length === 0, GONE_MS_MAX)) return;
   const ids = left().map(({ id }) => id);
   run.cluster.violate("L departures", `removed nodes are still running: ${ids}`);
+}
+
+/** Removes the members outside the core one by one, as an operator would. */
+export function removeAbsentMembers(run: Run, core: Core): void {
+  const { cluster, operators } = run;
+  const isMember = (id: NodeId) => membersOf(run.configuration).some((one) => one.id === id);
+  for (const { id } of cluster.nodes.filter((node) => !core.includes(node))) {
+    for (const endMs = cluster.clock.nowMs + CHANGED_MS_MAX; isMember(id); ) {
+      if (cluster.clock.nowMs > endMs) cluster.violate("L changes", `node ${id} is not removed`);
+      const node = core.find((one) => one === cluster.leader()) ?? core[0] ?? cluster.first;
+      cluster.act(() => operators.change(node, { kind: "remove", id, force: false }, ATTEMPT_MS));
+      cluster.runUntil(() => !isMember(id), ATTEMPT_MS);
+    }
+  }
 }
 
 /** Checks that membership changes work, by resubmitting a member's address. */

@@ -18,6 +18,7 @@ import {
   checkLearnersPromoted,
   checkMembershipChange,
   checkRemovedNodesStop,
+  removeAbsentMembers,
 } from "./departures";
 import { checkFullDiskLiveness } from "./full-disk-liveness";
 import {
@@ -85,11 +86,9 @@ export function checkLiveness(run: Run, chosen?: Core): void {
   cluster.run(Math.max(0, healedMs + SLOW_SYNC_MS_MAX - cluster.clock.nowMs));
   run.watchers.checkDelivered(core);
   run.leaseHolders.checkExpired();
-  // A member that stays down can keep the cluster at an earlier level.
-  if (cluster.leader()?.running?.projection.level === LEVEL_MAX) {
-    run.transactors.runIfStarved(core, PROGRESS_MS_MAX);
-    run.ttlClients.runIfStarved(core, PROGRESS_MS_MAX);
-  }
+  finishUpgrade(run, core);
+  run.transactors.runIfStarved(core, PROGRESS_MS_MAX);
+  run.ttlClients.runIfStarved(core, PROGRESS_MS_MAX);
   run.ttlClients.checkExpired();
   run.accountHolders.checkRights(core);
   run.sessionWriters.checkProgress(core);
@@ -259,8 +258,21 @@ function checkLevel(run: Run, core: Core): void {
     checkConvergence(run, core, PROGRESS_MS_MAX);
   }
   const isWhole = membersOf(configuration).every(({ id }) => core.some((node) => node.id === id));
-  const isRaised = () => core.every(({ running }) => running?.projection.level === LEVEL_MAX);
-  if (!isWhole || cluster.runUntil(isRaised, PROGRESS_MS_MAX)) return;
+  if (isWhole) checkLevelRises(run, core);
+}
+
+/** Members that stay down can hold the level back. Removing them must finish the upgrade. */
+function finishUpgrade(run: Run, core: Core): void {
+  if (hasHighestLevel(core)) return;
+  removeAbsentMembers(run, core);
+  checkLevelRises(run, core);
+}
+
+const hasHighestLevel = (core: Core): boolean =>
+  core.every(({ running }) => running?.projection.level === LEVEL_MAX);
+
+function checkLevelRises({ cluster }: Run, core: Core): void {
+  if (cluster.runUntil(() => hasHighestLevel(core), PROGRESS_MS_MAX)) return;
   cluster.violate("L level", "the command level is not raised although all members support it");
 }
 

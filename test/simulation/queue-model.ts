@@ -49,6 +49,12 @@ export class QueueModel {
     return [...this.#jobs].flatMap(([id, job]) => (isOpen(job) ? [id] : []));
   }
 
+  /** The number of claims for which a handler has started. */
+  get startCount(): number {
+    const attempts = [...this.#jobs.values()].flatMap((job) => [...job.attempts.values()]);
+    return attempts.filter(({ handler }) => handler !== "not started").length;
+  }
+
   /** The last revision that changed the queue. */
   get lastChange(): number {
     this.check();

@@ -27,6 +27,8 @@ export interface JobPlan {
   readonly outcomes: readonly Outcome[];
 }
 
+const PLAIN_JOB: JobPlan = { pauseMs: 0, delayMs: 0, workMs: 0, outcomes: ["succeed"] };
+
 interface Handling {
   readonly attempt: Attempt;
   readonly host: ClientHost;
@@ -109,9 +111,13 @@ export class QueuePrograms {
     const { model } = this;
     if (core.every((node) => past.isKeptOn(node))) {
       for (const host of this.#producers) host.kill();
+      this.#producers.clear();
       for (const host of this.#hosts) host.resume();
+      // Faults or a late upgrade may have prevented every job.
+      const isStarved = this.#plans.size > 0 && model.startCount === 0;
+      if (isStarved) this.produce(core[0] ?? cluster.first, [PLAIN_JOB]);
       const isDrained = () => {
-        if (model.unfinished.length === 0) return true;
+        if (model.unfinished.length === 0) return this.#producers.size === 0;
         const hasWorker = [...this.#workers.keys()].some(({ life }) => !life.isOver);
         if (!hasWorker) this.work(core[0] ?? cluster.first, 2);
         return false;

@@ -21,6 +21,10 @@ describe("random scenarios satisfy all invariants", () => {
         throw new Error(`${location}: ${detail}\nreplay: ${replay(seed)}`, { cause: error });
       }
       expect(run.clients.ends).not.toBeEmpty();
+      expect(run.ttlClients.ttlCount).toBePositive();
+      expect(run.ttlClients.incrementCount).toBePositive();
+      expect(run.transactors.commitCount).toBePositive();
+      expect(run.queues.model.startCount).toBePositive();
     });
   }
 });
