@@ -328,9 +328,60 @@ async function expectEqualHashes(cluster: Cluster): Promise<void> {
   }
 }
 
+/** Expects an upgraded node to reject TTLs and increments. A client would retry these requests. */
+async function expectTtlsNotEnabled({ apiPort }: NodeProcess): Promise<void> {
+  const requests = [
+    ["PUT", "kv/early?ttl=1m", 1],
+    ["PUT", "kv/early?keep_ttl=true", 1],
+    ["POST", "txn", { then: [{ touch: "early", ttl: "1m" }] }],
+    ["POST", "txn", { then: [{ increment: "early" }] }],
+  ] as const;
+  for (const [method, path, body] of requests) {
+    const headers = { "content-type": "application/json" };
+    const url = `http://127.0.0.1:${apiPort}/v1/${path}`;
+    const response = await fetch(url, { method, headers, body: JSON.stringify(body) });
+    expect(await response.json()).toMatchObject({
+      code: "not_enabled",
+      outcome: "not_applied",
+      detail: expect.stringContaining("needs a newer version of Balsa on node 3"),
+    });
+  }
+}
+
+/** Expects an old node to reject TTLs and increments, and not to store the key without its TTL. */
+async function expectTtlsUnknown({ apiPort }: NodeProcess): Promise<void> {
+  const client = createClient({ endpoints: [`127.0.0.1:${apiPort}`] });
+  for (const call of [
+    () => client.set("early", 1, { ttlMs: 60_000 }),
+    () => client.set("early", 1, { keepTtl: true }),
+    () => client.touch("early", { ttlMs: 60_000 }),
+    () => client.increment("early"),
+  ]) {
+    const refusal = await call().catch((error: unknown) => error);
+    expect(refusal).toMatchObject({ code: "invalid_request", facts: { outcome: "not_applied" } });
+  }
+  expect(await client.get("early")).toBeNull();
+}
+
+/** Expects TTLs and increments to work through every node, also on a key of the old version. */
+async function expectTtls(cluster: Cluster): Promise<void> {
+  const clients = [0, 1, 2].map((first) => createClientFor(cluster, first));
+  const use = async (client: Client, at: number) => {
+    await client.set(`expiring/${at}`, at, { ttlMs: 600_000 });
+    expect((await client.get(`expiring/${at}`))?.expires_in_ms).toBeWithin(1, 600_001);
+    await client.touch(`expiring/${at}`, { ttlMs: 200 });
+    await eventually("the key to expire", EVENT_MS_MAX, async () =>
+      (await client.get(`expiring/${at}`)) === null ? true : null,
+    );
+    return client.increment("old number");
+  };
+  expect((await Promise.all(clients.map(use))).sort()).toEqual([41, 42, 43]);
+}
+
 test.skipIf(!canRun)(`a cluster of ${WITH_LEASES} is upgraded without a failed call`, () =>
   withCluster({ flags, version: versionWithLeases }, async (cluster) => {
     const upgrade = async () => {
+      await createClientFor(cluster).set("old number", 40);
       await leadFor(cluster, 1);
       await restartAs(cluster, 2);
       await leadFor(cluster, 2);
@@ -338,13 +389,17 @@ test.skipIf(!canRun)(`a cluster of ${WITH_LEASES} is upgraded without a failed c
       await expectEqualHashes(cluster);
       await restartAs(cluster, 1);
       await leadFor(cluster, 1);
+      await expectTtlsNotEnabled(cluster.node(1));
       await leadFor(cluster, 3);
+      await expectTtlsNotEnabled(cluster.node(2));
+      await expectTtlsUnknown(cluster.node(3));
       expect((await createClientFor(cluster).status()).level).toBe(4);
       await restartAs(cluster, 3);
       await leadFor(cluster, 3);
       await eventually("level 5", EVENT_MS_MAX, async () =>
         (await createClientFor(cluster).status()).level === 5 ? true : null,
       );
+      await expectTtls(cluster);
     };
     await whileServing(cluster, () => whileCoordinating(cluster, upgrade));
     await cluster.caughtUp();
