@@ -149,7 +149,8 @@ export class QueueModel {
 }
 
 /** A queue deletes only single keys. */
-const deletesRange = ({ failure, success }: Txn): boolean =>
+/** Whether either branch of a transaction deletes a range of keys. */
+export const deletesRange = ({ failure, success }: Txn): boolean =>
   [...success, ...failure].some((step) =>
     step.op === "txn" ? deletesRange(step) : step.op === "delete" && step.end !== null,
   );

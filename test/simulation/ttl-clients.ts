@@ -8,6 +8,7 @@ import type { ClientHost } from "../../src/simulation/client-network";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import { LATE_MS_MAX } from "./lease-holders";
 import { RESPONSES } from "./programs";
+import { deletesRange } from "./queue-model";
 import type { Run } from "./run";
 import { slotWriteOf } from "./session-model";
 import type { Version } from "./txn-model";
@@ -216,6 +217,9 @@ export class TtlClients {
   #recordIncrements(index: number): void {
     const { cluster, order } = this.#run;
     const { command, txn } = order.model.expected(index) ?? {};
+    // Other clients of a run sometimes delete every key. The sum then starts again at 0.
+    const isGone = order.model.versionAt(SUM, logIndex(index)).value === null;
+    if (isGone && command?.op === "txn" && deletesRange(command)) this.#sum = 0;
     const [operation] = txn && command?.op === "txn" ? command.success : [];
     if (operation?.op !== "increment" || ![SUM, WINDOW].includes(operation.key)) return;
     const increment = this.#increments.get(operation.by);
