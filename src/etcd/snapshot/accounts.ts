@@ -1,6 +1,7 @@
 /**
  * Converts between Balsa's accounts and the users and roles in etcd's database. Authentication
- * stays on or off as it was. What the other side cannot express is left out, never widened.
+ * stays on or off as it was. What the other side cannot express is left out, except that
+ * `administer` becomes the role `root`.
  */
 import { latin1Bytes, readUtf8, utf8Bytes } from "../../base/bytes";
 import { escapeControls } from "../../base/control-characters";
@@ -47,7 +48,7 @@ export function readAccounts(database: BoltReader, warn: Warn): Access {
   for (const entry of database.entries("authRoles")) {
     const record = decodeRecord("Role", entry.value);
     const name = readName("role", entry, record, warn);
-    if (name !== null) roles.push(readRole(name, record));
+    if (name !== null) roles.push(readRole(name, record, warn));
   }
   const known = new Set([ROOT_ROLE, ...roles.map(({ name }) => name)]);
   const accounts: Account[] = [];
@@ -91,10 +92,15 @@ function readName(
 }
 
 /** etcd can list a range twice, and then grants the access of both. */
-function readRole(name: string, { keyPermission }: EtcdRecord<"Role">): Role {
+function readRole(name: string, { keyPermission }: EtcdRecord<"Role">, warn: Warn): Role {
   checkLimit(`permissions in the role ${name}`, keyPermission.length, ROLE_PERMISSIONS_MAX);
   const permissions: Permission[] = [];
-  for (const { key, permType, range_end } of keyPermission) {
+  // etcd sorts the empty key after all others, so a range that starts there contains no key.
+  const effective = keyPermission.filter(({ key }) => key.length > 0);
+  if (effective.length < keyPermission.length) {
+    warn(`the role ${name} loses its permissions with an empty key, which grant nothing in etcd`);
+  }
+  for (const { key, permType, range_end } of effective) {
     const span = toKeySpan(key, range_end);
     const access = KEY_ACCESSES[permType] ?? damaged(`the role ${name} has an unknown permission`);
     const at = permissions.findIndex((other) => other.key === span.key && other.end === span.end);
@@ -173,7 +179,7 @@ function toPermissions({ read, write }: Account): readonly Permission[] {
 function encodeRole(name: string, permissions: readonly Permission[]): Uint8Array {
   const keyPermission = permissions.map(({ access, end, key }) => ({
     permType: KEY_ACCESSES.indexOf(access),
-    key: keyToBytes(key || FIRST_KEY),
+    key: keyToBytes(key),
     range_end: latin1Bytes(end === null ? "" : end || "\0"),
   }));
   return encodeRecord("Role", { name: utf8Bytes(name), keyPermission });

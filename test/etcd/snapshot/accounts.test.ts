@@ -78,6 +78,15 @@ test("imports users and roles, and lists what it leaves out", () => {
   ]);
 });
 
+test("leaves out a permission with an empty key, which grants nothing in etcd", () => {
+  const { roles, warnings } = read({
+    ...flag(0),
+    authRoles: () => [role("app", [READ, "", "\0"], [WRITE, "", "z"], [READ, "k", ""])],
+  });
+  expect(roles?.[0]?.permissions).toMatchObject([{ key: "k", end: null }]);
+  expect(warnings).toEqual([expect.stringMatching(/role app .* empty key/)]);
+});
+
 test("says so if there are users but authentication is off", () => {
   expect(read({ ...flag(0), authUsers: () => [ROOT] })).toMatchObject({
     isEnabled: false,
