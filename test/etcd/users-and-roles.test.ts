@@ -49,6 +49,22 @@ test("rejects a missing or empty permission with the errors of etcd 3.5", async 
   }
 });
 
+test("refuses an empty password for the last administrator", async () => {
+  const { call, node, service } = testEtcd();
+  const hashedPassword = btoa(await hashOf("secret"));
+  for (const name of ["root", "ann"]) {
+    await call(USER_ADD, { name, hashedPassword });
+    await call("/etcdserverpb.Auth/UserGrantRole", { user: name, role: "root" });
+  }
+  await call("/etcdserverpb.Auth/AuthEnable", {});
+  const root = { account: node.projection.access.named("root")?.id };
+  const clear = (name: string) =>
+    service.call(root, { kind: "setPassword", name, hash: null }, { timeoutMs: 1000 });
+  await clear("ann");
+  await service.call(root, { kind: "removeAccount", name: "ann" }, { timeoutMs: 1000 });
+  expect(await clear("root").catch((error) => error)).toMatchObject({ reason: "noAdministrator" });
+});
+
 test("limits the roles, their permissions and the roles of an account", () => {
   const many = (count: number) => Array(count).fill({ permissions: [] });
   const excess = (part: object) => findExcessCount({ accounts: [], ...part } as never);

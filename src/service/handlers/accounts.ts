@@ -107,11 +107,17 @@ export const accountHandlers: Handlers<
         const detail = `account ${name} signs in with a ${kind}, not with a password`;
         throw new AccessError("notAPassword", detail);
       }
+      const others = access.accounts.filter((other) => other !== old);
+      const isEmpty = "hash" in request && request.hash === null;
+      if (isEmpty && access.isEnabled && !hasAdministrator({ ...access, accounts: others })) {
+        const detail = "the last administrator could not sign in with an empty password";
+        throw new AccessError("noAdministrator", detail);
+      }
       // A user that came from etcd keeps bcrypt, so that it can move back.
       const scheme = isBcrypt(old.authMethod.hash) ? "bcrypt" : "argon2id";
       authMethod ??= { kind: "password", hash: await hashPassword(caller, { scheme, ...request }) };
       const account = { ...old, id: accountId(access.lastId + 1), authMethod };
-      const accounts = [...access.accounts.filter((other) => other !== old), account];
+      const accounts = [...others, account];
       return [{ ...access, accounts, lastId: account.id }, { account: toAccountInfo(account) }];
     });
   },
