@@ -54,6 +54,11 @@ export const SUBSCRIPTIONS_BYTES_MAX = 1024 * 1024;
 /** A shared stream ends subscriptions with `overflow` while its queue exceeds this size. */
 export const SHARED_STREAM_BYTES_MAX = 2 * 1024 * 1024;
 
+/** Maximum number of concurrent snapshots in etcd's format on a node. Each indexes all keys. */
+export const ETCD_SNAPSHOTS_MAX = 4;
+/** Such a download is aborted if its client reads nothing for this long. */
+export const ETCD_SNAPSHOT_STALL_MS = 60_000;
+
 /** A shorter TTL is raised to the minimum. The maximum is the same as etcd's. */
 export const LEASE_TTL_MS_MIN = 2_000;
 export const LEASE_TTL_MS_MAX = 9_000_000_000_000;

@@ -1,31 +1,47 @@
 /** The handler of `etcdctl snapshot save`. It does one slice of work per turn of the event loop. */
 import { runSlice } from "../../base/sliced";
 import { nextTurn } from "../../base/turns";
+import { ETCD_SNAPSHOT_STALL_MS } from "../../model/limits";
 import type { Call } from "../calls";
+import { etcdError } from "../errors";
 import type { Draft } from "../protocol/messages";
 import { planSnapshot } from "./snapshot-writer";
 
 const SLICE_UNITS = 1000;
 
 export async function* streamSnapshot(call: Call): AsyncGenerator<Draft<"SnapshotResponse">> {
-  const { signal } = call.context;
+  const { context, headers, service } = call;
+  const { signal } = context;
+  const { clock } = service;
   const image = await call.send({ kind: "image" });
+  let stallTimer: unknown;
+  const release = () => {
+    clock.clearTimeout(stallTimer);
+    image.release();
+  };
+  // An aborted call stays suspended at its `yield` for as long as the client does not read.
+  signal.addEventListener("abort", release);
   try {
+    if (signal.aborted) return;
     const planning = planSnapshot(image);
     let step = runSlice(planning, SLICE_UNITS);
     for (; !step.done; step = runSlice(planning, SLICE_UNITS)) {
-      await nextTurn(call.service.clock);
+      await nextTurn(clock);
       if (signal.aborted) return;
     }
-    const header = call.headers.at(image.revision);
+    const header = headers.at(image.revision);
+    const abort = () => context.abort(etcdError("timeout"));
     let remainingBytes = step.value.byteLength;
     for (const blob of step.value.chunks) {
       remainingBytes -= blob.length;
+      stallTimer = clock.setTimeout(abort, ETCD_SNAPSHOT_STALL_MS);
       yield { header, remaining_bytes: remainingBytes, blob };
-      await nextTurn(call.service.clock);
+      clock.clearTimeout(stallTimer);
+      await nextTurn(clock);
       if (signal.aborted) return;
     }
   } finally {
-    image.release();
+    signal.removeEventListener("abort", release);
+    release();
   }
 }
