@@ -40,6 +40,8 @@ export class Kubernetes {
   readonly #store: readonly string[];
   readonly #flags: readonly string[];
   readonly #programs = new Map<KubernetesProgram, Bun.Subprocess>();
+  /** kube-apiserver creates it when it first starts. */
+  #certificate = "";
 
   /** `store` holds the etcd URLs, and `flags` holds extra flags for kube-apiserver. */
   constructor(store: readonly string[], flags: readonly string[] = []) {
@@ -89,6 +91,14 @@ export class Kubernetes {
     });
   }
 
+  /** Stops the API, and leaves the controllers running. `start` starts it again. */
+  async stopApi(): Promise<void> {
+    const program = this.#programs.get("kube-apiserver");
+    // After SIGTERM, it would wait a minute for the controllers' watches to close.
+    program?.kill("SIGKILL");
+    await program?.exited;
+  }
+
   /** The path of the administrator's kubeconfig file. */
   get kubeconfig(): string {
     return this.#path("config");
@@ -109,10 +119,11 @@ export class Kubernetes {
 
   /** Sends a request to the API server. */
   fetch(path: string, init: RequestInit = {}): Promise<Response> {
+    this.#certificate ||= readFileSync(this.#path("apiserver.crt"), "utf8");
     return fetch(`${this.#url}${path}`, {
       ...init,
       headers: { Authorization: `Bearer ${TOKEN}`, "Content-Type": "application/json" },
-      tls: { ca: readFileSync(this.#path("apiserver.crt"), "utf8") },
+      tls: { ca: this.#certificate },
     });
   }
 
@@ -157,8 +168,13 @@ export class Kubernetes {
       .join("\n");
   }
 
-  async dispose(): Promise<void> {
+  /** Kills all programs without waiting for them, as an exit handler must. */
+  readonly kill = (): void => {
     for (const program of this.#programs.values()) program.kill("SIGKILL");
+  };
+
+  async dispose(): Promise<void> {
+    this.kill();
     await Promise.all([...this.#programs.values()].map((program) => program.exited));
     rmSync(this.#folder, { recursive: true, force: true });
   }
