@@ -125,11 +125,11 @@ export class Lab {
   }
 
   /** Runs a load and reports failed requests, elections and a saturated load generator. */
-  async observe(
+  async observe<Report extends DrivenReport>(
     peer: Peer,
-    drive: () => Promise<DrivenReport>,
+    drive: () => Promise<Report>,
     what: string,
-  ): Promise<DrivenReport> {
+  ): Promise<Report> {
     const { elections, report } = await this.undisturbed(async () => {
       const term = await peer.term();
       const report = await drive();

@@ -14,10 +14,18 @@ const firstLine = (...command: readonly string[]) =>
 /** Extracts a version number, or returns the whole line if it has none. */
 export const parseVersion = (line: string) => /\d+(\.\d+)+/.exec(line)?.[0] ?? line;
 
+const PROGRAMS = {
+  node: "node",
+  etcd: "etcd",
+  redis: "redis-server",
+  wrk: "wrk",
+  kubernetes: "kube-apiserver",
+};
+
 /** Returns the versions of the installed programs. A scenario may need only some of them. */
 const versions = () =>
   Object.fromEntries(
-    Object.entries({ node: "node", etcd: "etcd", redis: "redis-server", wrk: "wrk" })
+    Object.entries(PROGRAMS)
       .filter(([, program]) => isOnPath(program))
       .map(([name, program]) => [name, parseVersion(firstLine(program, "--version"))]),
   );

@@ -22,6 +22,8 @@ const metric = (title: string, unit: Metric["unit"], better: Metric["better"] = 
 export const METRICS = {
   ratePerSecond: metric("requests/s", "perSecond", "more"),
   withConnectingPerSecond: metric("with connecting", "perSecond", "more"),
+  meanMs: metric("mean", "ms", "less"),
+  eventMeanMs: metric("until the watch event, mean", "ms", "less"),
   p50Ms: metric("p50", "ms", "less"),
   p99Ms: metric("p99", "ms", "less"),
   p999Ms: metric("p99.9", "ms", "less"),

@@ -1,4 +1,5 @@
 /** Performance targets relative to other products. */
+import { KUBERNETES_LOADS } from "../load/kubernetes";
 import { METRICS, type PeerName } from "../measurement";
 import type { FigureKey } from "./figures";
 import type { Target } from "./target";
@@ -29,8 +30,13 @@ const large = { scenario: "large-requests", metric: "requestCpuMs" } as const;
 const count: Comparison = { ...large, variant: "count" };
 const page: Comparison = { ...large, variant: "page of 500, with count" };
 const memory: Comparison = { ...large, variant: "none", metric: "bytesPerNode" };
+const underKubernetes = KUBERNETES_LOADS.flatMap(({ name: variant }): [Comparison, string][] => [
+  [{ scenario: "kubernetes", variant, metric: "meanMs" }, `Kubernetes create, ${variant}`],
+  [{ scenario: "kubernetes", variant, metric: "eventMeanMs" }, `Kubernetes watch, ${variant}`],
+]);
 
 const titles = new Map([
+  ...underKubernetes,
   [clientSets64, "a program's sets, 64 callers"],
   [clientGets64, "a program's gets, 64 callers"],
   [clientSets1, "a program's sets, 1 caller"],
@@ -75,6 +81,7 @@ export const againstPeers: readonly Target[] = [
     [count, 0.2],
     [page, 0.2],
     [memory, 1],
+    ...underKubernetes.map(([comparison]) => [comparison, 1] as const),
   ]),
   ...comparedWith({ peer: "etcd", title: "etcd's JSON gateway", isGoal: false }, [
     [set64, 5],
