@@ -3,7 +3,7 @@
 import { encodeEntry } from "../codec/entries";
 import { encodePeerMessageView } from "../codec/messages";
 import type { RaftEffect } from "../machines/raft/types";
-import { HISTORY_LEVEL } from "../model/levels";
+import { HISTORY_LEVEL, WATCH_REPORT_LEVEL } from "../model/levels";
 import type { OutgoingRaftMessage, RaftMessage } from "../model/messages";
 import {
   type HardState,
@@ -27,6 +27,7 @@ import type { Reads } from "./requests/reads";
 import type { RoundClock } from "./requests/round-clock";
 import type { SnapshotInstaller } from "./snapshots/snapshot-installer";
 import type { RequestTimings } from "./status/request-timings";
+import type { Watches } from "./watches/watches";
 
 export const defaultOutboxLimits = {
   /**
@@ -57,6 +58,7 @@ export interface EffectRunnerOptions {
   readonly snapshots: SnapshotStore;
   readonly time: ClusterTime;
   readonly timings: RequestTimings;
+  readonly watches: Pick<Watches, "count">;
   readonly host: Pick<RaftHost, "context" | "step">;
 }
 
@@ -147,7 +149,11 @@ export class EffectRunner {
   }
 
   #attachPayload(outgoing: OutgoingRaftMessage): RaftMessage {
-    const { log, rounds, snapshots, time } = this.#options;
+    const { log, projection, rounds, snapshots, time, watches } = this.#options;
+    if (outgoing.type === "AppendEntriesReply" && outgoing.accepted) {
+      const reportsWatches = watches.count > 0 && projection.level >= WATCH_REPORT_LEVEL;
+      return reportsWatches ? { ...outgoing, hasWatches: true } : outgoing;
+    }
     if (outgoing.type === "InstallSnapshot") {
       const { byteLength, ...header } = outgoing;
       return { ...header, bytes: snapshots.read(header.snapshot, header.offset, byteLength) };

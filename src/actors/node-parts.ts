@@ -429,6 +429,7 @@ function effectRunner(options: NodeSettings, parts: CoreParts): EffectRunner {
     rounds: parts.rounds,
     time: parts.time,
     timings: parts.timings,
+    watches: parts.watches,
   });
 }
 

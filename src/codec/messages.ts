@@ -125,11 +125,14 @@ const appendEntriesReply: MessageTable<RaftMessage>["AppendEntriesReply"][1] = {
     fields.push(reply.term, reply.round, reply.accepted);
     if (reply.accepted) fields.push(reply.matchIndex, reply.counts);
     else rejected.write(fields, reply);
+    if (reply.accepted && reply.hasWatches !== undefined) fields.push(reply.hasWatches);
   },
   read(reader) {
     const header = { term: term.read(reader), round: reader.integer() };
     if (!reader.boolean()) return { ...header, accepted: false, ...rejected.read(reader) };
-    return { ...header, accepted: true, matchIndex: index.read(reader), counts: reader.boolean() };
+    const matchIndex = index.read(reader);
+    const reply = { ...header, accepted: true, matchIndex, counts: reader.boolean() } as const;
+    return reader.isAtEnd ? reply : { ...reply, hasWatches: reader.boolean() };
   },
 };
 

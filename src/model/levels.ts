@@ -24,6 +24,8 @@ export const ROLE_LEVEL = OWNER_LEVEL;
 export const LARGE_REQUEST_LEVEL = OWNER_LEVEL;
 /** It also adds alarms that an operator raises. */
 export const ALARM_LEVEL = OWNER_LEVEL;
+/** From it on, followers report to the leader whether they have watches. */
+export const WATCH_REPORT_LEVEL = OWNER_LEVEL;
 
 /** The highest level that this version can apply. The handshake reports it to other members. */
 export const LEVEL_MAX = OWNER_LEVEL;

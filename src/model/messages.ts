@@ -100,6 +100,8 @@ export type AppendEntriesReply = {
       readonly matchIndex: LogIndex;
       /** Whether it counts toward a quorum. False while the node may lack acknowledged entries. */
       readonly counts: boolean;
+      /** Requests a prompt notification of each commit. Sent from `WATCH_REPORT_LEVEL` on. */
+      readonly hasWatches?: boolean;
     }
   | {
       readonly accepted: false;

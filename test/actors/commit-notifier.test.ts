@@ -1,7 +1,9 @@
 /** How soon followers learn of a commit, and how many messages that takes. */
 import { expect, test } from "bun:test";
+import { defaultLimits } from "../../src/actors/limits";
 import { decodePeerMessage } from "../../src/codec/messages";
 import { textToKey } from "../../src/model/key";
+import { HISTORY_LEVEL } from "../../src/model/levels";
 import { NO_ACCOUNT } from "../../src/model/types";
 import { simulate } from "../../src/simulation";
 
@@ -9,10 +11,12 @@ import { simulate } from "../../src/simulation";
 const HEARTBEAT_MS = 2000;
 
 /** Three nodes. `drops` selects commit notifications to lose, as if the leader sent none. */
-function cluster(roundTripMs, { drops = false } = {}) {
+function cluster(roundTripMs, { drops = false, limits = defaultLimits } = {}) {
   const counts = { entries: 0, notifications: 0, heartbeats: 0, replies: 0 };
   const rounds = new Map();
+  const watchReports = [];
   function classify(to, { message }) {
+    if (message?.hasWatches !== undefined) watchReports.push(message);
     if (message?.type === "AppendEntriesReply") return "replies";
     if (message?.type !== "AppendEntries") return null;
     const isNewRound = rounds.get(to) !== message.round;
@@ -29,7 +33,7 @@ function cluster(roundTripMs, { drops = false } = {}) {
     },
   });
   const timing = { electionTimeoutMs: 3 * HEARTBEAT_MS, heartbeatIntervalMs: HEARTBEAT_MS };
-  const sim = simulate({ seed: "commit notifications", nodes: 3, timing, wrapTransport });
+  const sim = simulate({ seed: "commit notifications", nodes: 3, limits, timing, wrapTransport });
   sim.run(30_000);
   sim.cluster.network.clogMs = () => roundTripMs / 2;
   const heartbeats = counts.heartbeats;
@@ -37,7 +41,7 @@ function cluster(roundTripMs, { drops = false } = {}) {
   sim.run(2 * roundTripMs + 20);
   for (const kind of Object.keys(counts)) counts[kind] = 0;
   const leader = sim.leader();
-  return { sim, counts, leader, followers: sim.others(leader) };
+  return { sim, counts, leader, watchReports, followers: sim.others(leader) };
 }
 
 const put = {
@@ -108,3 +112,61 @@ test.each([1, 4, 64])(
     expect(applied).toEqual([leader.running.actor.appliedIndex, leader.running.actor.appliedIndex]);
   },
 );
+
+/** Opens a watch on the key that `transact` writes. */
+function watch(sim, node, onChange) {
+  const request = { spans: [{ key: put.key, end: null }], from: null, wantsPrevious: false };
+  const sink = ({ kind }) => {
+    if (kind === "changes") onChange();
+    return true;
+  };
+  let opened = null;
+  node.running.actor.handle.watch(request, 5000, sink, (result) => {
+    opened = result;
+  });
+  sim.until(() => opened !== null);
+  sim.run(10);
+  return opened;
+}
+
+test("a busy leader notifies a follower at once, but only while it has watches", () => {
+  const { sim, counts, followers, leader } = cluster(0.2);
+  sim.cluster.network.faults = { ...sim.cluster.network.faults, delayMsMean: 0.001 };
+  const [respondedMs, lagsMs] = [[], []];
+  /** One client that pauses for a millisecond, like kube-apiserver between two creates. */
+  const write = (count) => {
+    const end = respondedMs.length + count;
+    const next = () =>
+      transact(leader, () => {
+        if (respondedMs.push(sim.nowMs) < end) sim.cluster.clock.schedule(1, next);
+      });
+    counts.notifications = 0;
+    next();
+    sim.until(() => respondedMs.length === end);
+    sim.run(20);
+  };
+  const opened = watch(sim, followers[0], () =>
+    lagsMs.push(sim.nowMs - respondedMs[lagsMs.length]),
+  );
+  write(20);
+  expect(lagsMs).toHaveLength(20);
+  expect(Math.max(...lagsMs)).toBeLessThan(0.2);
+  expect(counts.notifications).toBeWithin(20, 23);
+  opened.cancel();
+  write(20);
+  expect(counts.notifications).toBeLessThanOrEqual(4);
+});
+
+test("a follower does not report its watches while the leader may be an earlier release", () => {
+  const { sim, followers, leader, watchReports } = cluster(0, {
+    limits: { ...defaultLimits, raisesLevel: false },
+  });
+  const command = { op: "raiseLevel", idempotencyKey: null, level: HISTORY_LEVEL };
+  leader.running.actor.handle.parts.proposals.proposeAsLeader(command, 5000, () => {});
+  sim.run(100);
+  let changes = 0;
+  watch(sim, followers[0], () => changes++);
+  transact(leader, () => {});
+  sim.until(() => changes === 1);
+  expect(watchReports).toEqual([]);
+});

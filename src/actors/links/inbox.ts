@@ -91,12 +91,15 @@ export class Inbox {
   }
 
   #onRaftMessage(sender: Sender, { hasFreeSpace, message: arrived }: RaftPeerMessage): void {
-    const { applier, host, lag, log, rounds, time } = this.#options;
+    const { applier, commitNotifier, host, lag, log, rounds, time } = this.#options;
     if (hasFreeSpace === host.context.fullDisks.has(sender.from))
       this.#onPeerDiskChanged(sender, hasFreeSpace);
     const message = log.isFull ? withoutEntries(arrived) : arrived;
     const before = host.context;
     if (message.type === "AppendEntries") time.onArrived(message.timeMs ?? 0);
+    else if (message.type === "AppendEntriesReply" && message.accepted) {
+      commitNotifier.onAcknowledged(sender.from, message.hasWatches ?? false);
+    }
     host.step({ ...sender, type: "received", message });
     if (message.type !== "AppendEntries" || host.roleStatus.leaderId !== sender.from) return;
     // Update the time on every message, so that this node can continue from it if it becomes

@@ -11,6 +11,7 @@ import type { Clock } from "../clock";
  * The leader is busy if a batch follows the previous commit within a short window. It then delays a
  * notification by that window, because the next batch will probably make it unnecessary. The window
  * is as long as the last commit took, within these bounds, so it widens on an overloaded machine.
+ * A follower with watches is exempt, because the delay would add to the latency of its events.
  */
 const WINDOW_MS_MIN = 2;
 const WINDOW_MS_MAX = 10;
@@ -28,6 +29,8 @@ export class CommitNotifier {
   readonly #options: CommitNotifierOptions;
   /** The commit index last sent to each peer in this term. A heartbeat makes up for a loss. */
   readonly #sentCommit = new Map<NodeId, LogIndex>();
+  /** The peers whose last acknowledgment reported watches. */
+  readonly #watched = new Set<NodeId>();
   #appendedAtMs = 0;
   #committedAtMs = Number.NEGATIVE_INFINITY;
   #windowMs = WINDOW_MS_MIN;
@@ -42,6 +45,11 @@ export class CommitNotifier {
     this.#sentCommit.set(peer, leaderCommit);
   }
 
+  onAcknowledged(peer: NodeId, hasWatches: boolean): void {
+    if (hasWatches) this.#watched.add(peer);
+    else this.#watched.delete(peer);
+  }
+
   onAppended(): void {
     this.#appendedAtMs = this.#options.clock.nowMs();
     this.#isBusy = this.#appendedAtMs - this.#committedAtMs < this.#windowMs;
@@ -53,19 +61,21 @@ export class CommitNotifier {
     this.#committedAtMs = this.#options.clock.nowMs();
     const commitMs = this.#committedAtMs - this.#appendedAtMs;
     this.#windowMs = Math.min(Math.max(commitMs, WINDOW_MS_MIN), WINDOW_MS_MAX);
+    for (const peer of this.#watched) this.notify(peer);
     if (this.#isBusy) this.#notifyLater();
     else this.#notifyAll();
   }
 
   onSteppedDown(): void {
     this.#sentCommit.clear();
+    this.#watched.clear();
     this.#cancelTimer();
   }
 
   /** Notifies one peer now, even under load, unless it already has the commit index. */
   notify(peer: NodeId): void {
     const { commitIndex, leadership } = this.#options.context();
-    if (leadership === null || commitIndex <= (this.#sentCommit.get(peer) ?? 0)) return;
+    if (!leadership?.progress.has(peer) || commitIndex <= (this.#sentCommit.get(peer) ?? 0)) return;
     this.#sentCommit.set(peer, commitIndex);
     this.#options.send(peer);
   }
