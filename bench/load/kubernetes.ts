@@ -1,6 +1,6 @@
 /** Creates ConfigMaps through kube-apiserver, and times its responses and watch events. */
 
-import type { Kubernetes } from "../../test/cluster/etcd/kubernetes";
+import type { Kubernetes, KubernetesObject } from "../../test/cluster/etcd/kubernetes";
 import { within } from "../../test/cluster/harness/deadline";
 import { EVENT_MS_MAX } from "../../test/timeouts";
 import { mean, quantile } from "../statistics";
@@ -58,7 +58,8 @@ export async function driveCreates(
   seconds: number,
 ): Promise<CreateReport> {
   const run = crypto.randomUUID();
-  const { metadata } = await (await create(kubernetes, `first-${run}`)).json();
+  const first = await create(kubernetes, `first-${run}`);
+  const { metadata } = (await first.json()) as KubernetesObject;
   const sentAtMs = new Map<string, number>();
   const events = timeEvents(kubernetes, metadata.resourceVersion, sentAtMs);
   const timesMs: number[] = [];
