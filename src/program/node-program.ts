@@ -291,7 +291,7 @@ function openNodeStore(
 /** Opens the store and creates the node. Throws a `StartupError` or a `FatalError`. */
 function createNode(config: Config, dependencies: NodeDependencies): ObservedNode {
   const { certificates, directory, logger, memory, network, host } = dependencies;
-  const { nodeId, upgradesManually } = config;
+  const { clusterToken, naming, nodeId, upgradesManually } = config;
   const backups = config.backups && openSchedule(config.backups, process.env);
   const opened = openNodeStore(config, dependencies, () => node);
   const { identity, projection, recovered, snapshots, store } = opened;
@@ -342,8 +342,7 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
     etcdUrl: etcdUrlOf(config),
     sessionKey: dependencies.sessionKey,
     version: VERSION,
-    naming: config.naming,
-    clusterToken: config.clusterToken,
+    ...{ clusterToken, naming },
     peerAddress: announced ?? configuredAddresses.get(nodeId) ?? null,
     givenAddresses: configuredAddresses,
     onFailure: host.onFatal,
