@@ -100,7 +100,9 @@ async function readPlaygroundFile(reference: string): Promise<Bytes> {
   const embedded = findEmbeddedFile(embeddedName(reference));
   if (embedded !== undefined) return embedded.bytes();
   const isOwn = reference.startsWith(".") || !reference.includes("/");
-  return compile(isOwn ? inPlayground(reference) : resolvePackageFile(reference));
+  // Elysia parses the source text of the routes, and fails on minified code.
+  const minify = reference.endsWith(".css");
+  return compile(isOwn ? inPlayground(reference) : resolvePackageFile(reference), minify);
 }
 
 async function readPlaygroundDocument() {
@@ -129,12 +131,12 @@ async function buildPlayground(): Promise<Playground> {
 }
 
 /** Bundles TypeScript and CSS for the browser, and returns other files unchanged. */
-async function compile(path: string): Promise<Bytes> {
+async function compile(path: string, minify = true): Promise<Bytes> {
   if (!/\.(?:tsx?|css)$/.test(path)) return Bun.file(path).bytes();
   const { outputs } = await Bun.build({
     entrypoints: [path],
     target: "browser",
-    minify: true,
+    minify,
     jsx: { runtime: "automatic", importSource: "preact", development: false },
   });
   const [output, ...others] = outputs;

@@ -31,6 +31,9 @@ export function exchange(
     };
     const serve = async ({ api }: FrontEnds) => {
       const request = new Request(url, { ...init, signal: connection.signal });
+      // Requests in Firefox have no `body` property.
+      if (request.body === undefined)
+        Object.assign(request, { body: new Response(init.body).body });
       const response = await api.handle(readInMicrotasks(request));
       const { body, headers, status } = response;
       if (body !== null && isStreamed(headers)) {

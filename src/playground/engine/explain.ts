@@ -96,7 +96,7 @@ function explainCause(step: MachineStep): Explanation | null {
     }
     case "snapshot.loaded": {
       if (after.snapshot === before.snapshot) return null;
-      const text = `installs the snapshot in place of the entries up to ${cause.snapshot.lastIndex}`;
+      const text = `installs the snapshot in place of entries 1 to ${cause.snapshot.lastIndex}`;
       return explained(`${name(step)} ${text}.`, RULES.install, "milestone");
     }
     default:
@@ -246,7 +246,7 @@ function explainCount(step: MachineStep, from: number): Explanation | null {
     return explained(`${name(step)} ${text}.`, RULES.commit);
   }
   const term = termAt(after.log, logIndex(index));
-  const text = `sees entry ${index} on a majority but does not commit it, as it is from term ${term}`;
+  const text = `sees entry ${index} on a majority but does not commit it: it is of term ${term}`;
   return explained(`${name(step)} ${text}.`, RULES.ownTerm, "milestone");
 }
 

@@ -43,8 +43,8 @@ const request = (kind: MessageLabel["kind"], text = "") => ({ kind, text, isRepl
 const reply = (kind: MessageLabel["kind"], text = "") => ({ kind, text, isReply: true });
 
 /**
- * Returns null for a message that is neither part of Raft nor sent for a client. `knownIndex` is the
- * receiver's `matchIndex` for the sender, which tells an acknowledgement from a heartbeat's reply.
+ * Returns null for a message that is neither part of Raft nor sent for a client. `knownIndex` is
+ * the receiver's `matchIndex` for the sender. A reply that does not raise it is for a heartbeat.
  */
 export function labelMessage(peer: PeerMessage, knownIndex: number): MessageLabel | null {
   if (peer.kind === "raft") return labelRaftMessage(peer.message, knownIndex);

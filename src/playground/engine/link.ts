@@ -5,6 +5,7 @@
 import {
   ACTIONS_MAX,
   type Action,
+  DEFAULT_PLAN,
   NODE_ACTIONS,
   NODES_MAX,
   type Plan,
@@ -58,7 +59,7 @@ export function parseLink(fragment: string): Link {
   if (nodes !== "3" && nodes !== "5") throw new PlanError("A cluster starts with 3 or 5 nodes.");
   const list = (name: string) => fields.get(name)?.split(",") ?? [];
   const plan: Plan = {
-    seed: parseInteger("The seed", fields.get("seed") ?? "1", 0, SEED_MAX),
+    seed: parseInteger("The seed", fields.get("seed") ?? `${DEFAULT_PLAN.seed}`, 0, SEED_MAX),
     nodes: nodes === "3" ? 3 : 5,
     switchedOff: [...new Set(list("off").map(parseSwitch))],
     lesson: fields.get("lesson"),

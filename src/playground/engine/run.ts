@@ -72,7 +72,7 @@ export class Run {
 
   /**
    * Advances to `untilUs`, and performs the planned actions on the way. It stops early at a prompt,
-   * at the end of the run, and when `shouldStop` holds. Throws `PlanError` for an impossible action.
+   * at the end of the run, and when `shouldStop` holds. An impossible action throws `PlanError`.
    */
   async advance(untilUs: number, shouldStop: () => boolean = () => false): Promise<void> {
     const endUs = Math.min(Math.round(untilUs), RUN_US_MAX);

@@ -36,7 +36,6 @@ export const PROPERTIES = [
 ] as const;
 
 export interface Violation {
-  readonly title: string;
   readonly rule: PaperRule;
   /** The invariant's own report. */
   readonly detail: string;
@@ -50,7 +49,8 @@ export class World {
   readonly trace: TraceHash;
   readonly ghost: Ghost;
   readonly slowDisks = new Set<number>();
-  violation: Violation | null = null;
+  /** By title. One event can violate several properties. */
+  readonly violations = new Map<string, Violation>();
 
   constructor({ nodes, seed, switchedOff }: Pick<Plan, "nodes" | "seed" | "switchedOff">) {
     const cluster = new SimulatedCluster({
@@ -83,6 +83,11 @@ export class World {
     cluster.boot();
   }
 
+  /** The violation of the first property in `PROPERTIES`, or null. */
+  get violation(): Violation | null {
+    if (this.violations.size === 0) return null;
+    return PROPERTIES.flatMap(({ title }) => this.violations.get(title) ?? [])[0] ?? null;
+  }
   get nowUs(): number {
     return Math.round(this.sim.nowMs * US_PER_MS);
   }
@@ -220,8 +225,8 @@ export class World {
     );
     for (const { check, rule, title } of PROPERTIES) {
       const violate = (detail: string) => {
-        if (this.violation !== null) return;
-        this.violation = { title, rule, detail };
+        if (this.violations.has(title)) return;
+        this.violations.set(title, { rule, detail });
         this.steps.add(explained(`Safety is violated: ${detail}.`, rule, "unsafe"));
       };
       cluster.observe(check.watch(world, violate));

@@ -19,9 +19,9 @@ export const election: Lesson = {
     yield wait("The timers run down.", () => world.ids.some(hasTimedOut), TIMER_PACE);
     const first = world.ids.find(hasTimedOut);
     yield prompt(
-      `Node ${first}'s timer ran out first, so it runs for leader. It first asks whether it could ` +
-        "win (a **pre-vote**). Then it starts a new **term**, a numbered round with at most one " +
-        "leader, and requests real votes. Each node has **one vote per term**.",
+      `Node ${first}'s timer ran out first, so it runs for leader. It first asks whether it ` +
+        "could win (a **pre-vote**). Then it starts a new **term**, a numbered round with at " +
+        "most one leader, and requests real votes. Each node has **one vote per term**.",
       "Hold the election",
     );
     yield wait("Watch the requests go out and the votes come back.", () => world.leader !== null);

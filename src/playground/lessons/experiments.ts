@@ -8,7 +8,7 @@ export const votingTwice: Lesson = {
   title: "Vote only once per term",
   breaks: "vote-once",
   // With this seed, the timers of nodes 1 and 2 run out almost together.
-  seed: 1,
+  seed: 10,
   nodes: 3,
   prompts: 2,
   startsWithLeader: false,
@@ -30,8 +30,8 @@ export const votingTwice: Lesson = {
     const untilMs = world.sim.nowMs + 20;
     yield wait("The second reply arrives.", () => world.sim.nowMs >= untilMs, 0.5);
     return world.violation === null
-      ? "Node 3 refused the second request. **Two majorities share a node, and that node has only " +
-          "one vote, so a term has only one leader.**"
+      ? "Node 3 refused the second request. **Two majorities share a node, and that node has " +
+          "only one vote, so a term has only one leader.**"
       : "Node 3 voted twice, so both candidates counted a majority. **Term 1 has two leaders**, " +
           "which could commit different entries at the same index.";
   },
@@ -64,8 +64,8 @@ export const votingBlindly: Lesson = {
     yield* electionAmong(world, [holder, absent]);
     if (world.violation !== null) {
       return (
-        `Node ${holder} voted without looking, so node ${absent} leads without x=1. Followers copy ` +
-        "the leader's log, so **a confirmed write is lost**."
+        `Node ${holder} voted without looking, so node ${absent} leads without x=1. Followers ` +
+        "copy the leader's log, so **a confirmed write is lost**."
       );
     }
     yield wait("The new leader replicates.", () => haveCaughtUp(world, [holder, absent]));

@@ -14,8 +14,8 @@ export const lock: Lesson = {
     const { leader } = castOf(world);
     yield prompt(
       "Two programs must never do a job at the same time, so they use a lock. The lock is a key " +
-        `with a **lease**: it disappears unless its holder renews it within ${LOCK_TTL_MS / 1000} ` +
-        "seconds. Otherwise a crashed holder would keep it forever.",
+        "with a **lease**: it disappears unless its holder renews it within " +
+        `${LOCK_TTL_MS / 1000} seconds. Otherwise a crashed holder would keep it forever.`,
       "Let programs A and B request the lock",
     );
     const a = clients.lock("A", leader);

@@ -41,9 +41,9 @@ export const membership: Lesson = {
     world.perform({ kind: "kill", node: first });
     yield* write(world, leader, "x=1", "Two copies are no longer enough.", 0.6);
     return (
-      `The write needed node ${NEW_NODE}. **Changing one node at a time is safe, because any 2 of ` +
-      "the old 3 and any 3 of the new 4 share a node.** Four nodes survive only one failure, like " +
-      "three, which is why clusters have odd sizes."
+      `The write needed node ${NEW_NODE}. **Changing one node at a time is safe, because any 2 ` +
+      "of the old 3 and any 3 of the new 4 share a node.** Four nodes survive only one failure, " +
+      "like three, which is why clusters have odd sizes."
     );
   },
 };

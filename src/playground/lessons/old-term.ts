@@ -23,8 +23,8 @@ function* createRivalEntries(world: World) {
   const rival = yield* electionAmong(world, others);
   yield wait("A new leader starts its term with an empty entry.", () => isStoredBy(rival));
   yield prompt(
-    `Node ${rival} leads and has put its own entry, a no-op, at index ${index}. Now it fails too, ` +
-      "before that entry arrives anywhere.",
+    `Node ${rival} leads and has put its own entry, a no-op, at index ${index}. Now it fails ` +
+      "too, before that entry arrives anywhere.",
     `Kill node ${rival}, restart node ${leader}`,
   );
   const third = others.find((id) => id !== rival) ?? 0;
@@ -89,6 +89,6 @@ export const oldTerm: Lesson = {
 export const countingOldTerms: Lesson = {
   ...oldTerm,
   id: "own-term",
-  title: "Commit only entries of the own term",
+  title: "Commit only current-term entries",
   breaks: "own-term",
 };

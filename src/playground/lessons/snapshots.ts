@@ -42,8 +42,8 @@ export const snapshots: Lesson = {
     yield* snapshot(world, leader);
     const { baseIndex } = world.contextOf(leader).log;
     yield prompt(
-      `Node ${leader} has deleted the entries up to ${baseIndex}. That is **log compaction**. But ` +
-        `node ${absent} needs some of them.`,
+      `Node ${leader} has deleted the entries up to ${baseIndex}. That is **log compaction**. ` +
+        `But node ${absent} needs some of them.`,
       `Restart node ${absent}`,
     );
     world.perform({ kind: "restart", node: absent });

@@ -24,7 +24,7 @@ export function ClusterPanel(props: PanelProps) {
       <Programs run={run} />
       <ul class="properties" aria-label="Safety properties, checked after every event">
         {PROPERTIES.map(({ rule, title }) => {
-          const holds = run.world.violation?.title !== title;
+          const holds = !run.world.violations.has(title);
           return (
             <li key={title} data-holds={holds} title={rule.text}>
               <span role="img" aria-label={holds ? "Holds:" : "Violated:"}>
