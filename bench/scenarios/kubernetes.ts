@@ -60,8 +60,8 @@ const scenario: Scenario = {
   about:
     "Each system has its own `kube-apiserver`, which connects to all three nodes. Clients create " +
     "ConfigMaps of 1 KiB, and one watch receives them. Both times start when a client sends its " +
-    "request, so they include the work of `kube-apiserver`. The first load pauses for 20 ms after " +
-    "each response, like a mostly idle cluster. CPU is that of the store alone.",
+    "request, so they include the work of `kube-apiserver`. The first load pauses for 20 ms " +
+    "after each response, like a mostly idle cluster. CPU is that of the store alone.",
   axis: "load",
   columns: medianColumns("meanMs", "eventMeanMs", "p99Ms", "ratePerSecond", "cpuMsPerThousand"),
   plots: [{ kind: "bars", metric: "meanMs" }],

@@ -70,7 +70,7 @@ class Operator {
       .replace("--id 1", `--id ${id}`)
       .replaceAll(" 10.0.0.1:", ` 10.0.0.${id}:`)
       .replace("/var/lib/balsa", `data-${id}`);
-    const words = this.#localized([command, ...flags].join(" "));
+    const words = this.#localized([command, ...flags, "--log-level error"].join(" "));
     const options = { cwd: this.#folder, env: cleanEnvironment() };
     this.#nodes.push(Bun.spawn(words, { ...options, stdio: ["ignore", "ignore", "inherit"] }));
   }
