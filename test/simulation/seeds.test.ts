@@ -1,6 +1,7 @@
 /** Runs random scenarios with all invariants. A failure prints the command to replay its seed. */
 import { describe, expect, test } from "bun:test";
 import { InvariantViolation } from "../../src/simulation/violation";
+import { coreOf } from "./core";
 import { drawScenario } from "./draw-scenario";
 import { Run } from "./run";
 
@@ -21,6 +22,8 @@ describe("random scenarios satisfy all invariants", () => {
         throw new Error(`${location}: ${detail}\nreplay: ${replay(seed)}`, { cause: error });
       }
       expect(run.clients.ends).not.toBeEmpty();
+      // Faults can destroy the quorum for good, even before the first commit.
+      if (coreOf(run).length === 0) return;
       expect(run.ttlClients.ttlCount).toBePositive();
       expect(run.ttlClients.incrementCount).toBePositive();
       expect(run.transactors.commitCount).toBePositive();
