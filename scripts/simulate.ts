@@ -5,7 +5,7 @@
  * - `--scenario PATH` replays a scenario file.
  * - `--seeds N [--from K]` runs many seeds on all cores and shrinks failures.
  * - `--mutants [--seeds N]` injects each known bug and prints which check caught it.
- * - `--mutant ID` injects one bug, with `--seed`, `--seeds` or `--scenario`.
+ * - `--mutant ID` injects one bug, with `--seed`, `--seeds`, `--scenario` or `--mutants`.
  *
  * The exit code is 0 if no invariant was violated or, with `--mutants`, every mutant was caught.
  */
@@ -50,7 +50,7 @@ if (mutant !== undefined && !mutants.some(({ id }) => id === mutant)) {
 async function main(): Promise<boolean> {
   const { from, mutants: isForMutants, scenario, seed, seeds } = values;
   if (isForMutants)
-    return printMutants(seeds ? parsePositiveInteger("seeds", seeds) : MUTANT_SEEDS_MAX);
+    return printMutants(seeds ? parsePositiveInteger("seeds", seeds) : MUTANT_SEEDS_MAX, mutant);
   if (scenario !== undefined) return replay({ scenario }, mutant);
   if (seed !== undefined) return replay({ seed }, mutant);
   if (seeds === undefined) exitWithUsage("nothing to do");

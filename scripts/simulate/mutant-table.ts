@@ -11,11 +11,11 @@ const row = (id: string, caughtBy: string, seeds: string, bug: string) =>
     id.padEnd(ID_WIDTH) + caughtBy.padEnd(CAUGHT_WIDTH) + seeds.padEnd(SEEDS_WIDTH) + bug,
   );
 
-/** Returns whether every mutant was caught by its expected check. */
-export function printMutants(seedsMax: number): boolean {
+/** Returns whether every mutant was caught by its expected check. `onlyId` selects one. */
+export function printMutants(seedsMax: number, onlyId?: string): boolean {
   row("id", "caught by", "seeds", "bug");
   let allCaught = true;
-  for (const mutant of mutants) {
+  for (const mutant of mutants.filter(({ id }) => onlyId === undefined || id === onlyId)) {
     const caught = hunt(mutant, seedsMax);
     const hasRun = [...caught.runs.values()].every((count) => count > 0);
     const passed = isCaught(mutant, caught) && hasRun;
@@ -24,6 +24,7 @@ export function printMutants(seedsMax: number): boolean {
     const seedsText = `${caught.seeds}${mutant.script ? " by script" : ""}`;
     row(mutant.id, by, seedsText, hasRun ? mutant.bug : `an override never ran: ${mutant.bug}`);
   }
+  if (onlyId !== undefined) return allCaught;
   for (const [id, reason] of Object.entries(waiting)) row(id, "waiting", "", reason);
   for (const [id, reason] of Object.entries(inapplicableMutants))
     row(id, "cannot apply", "", reason);
