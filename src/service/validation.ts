@@ -87,7 +87,10 @@ function assertTxn(txn: Txn, limits: RequestLimits, valueBytesMax: number): void
   }
   for (const span of [...summary.reads, ...summary.writes]) assertSpanSize(span);
   assertValueBytes(summary.largestValueBytes, valueBytesMax);
-  assertTotalBytes(summary.bytes, limits);
+  // A lone put may be as large as a single-key write, so that every exported key can be imported.
+  const keyBytes = summary.bytes - summary.largestValueBytes;
+  const isLoneShortKey = summary.reads.length === 1 && keyBytes <= SHORT_KEY_BYTES_MAX;
+  if (!isLoneShortKey) assertTotalBytes(summary.bytes, limits);
   assertWrittenOnce(txn);
 }
 

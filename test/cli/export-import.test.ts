@@ -127,3 +127,29 @@ test("--dry-run and an empty input write nothing", async () => {
   expect((await cli.run(["import"])).out).toBe("imported 0 keys\n");
   expect((await cli.run(["export"])).out).toBe("");
 });
+
+describe("with a raised --max-request-bytes", () => {
+  const requestBytesMax = 2 * 1024 * 1024;
+  const start = () => new TestCli({ requestLimits: { txnOperationsMax: 128, requestBytesMax } });
+  const record = (key, length) => `{"key":"${key}","value":"${"v".repeat(length)}"}\n`;
+
+  test("the largest value survives a round trip", async () => {
+    const cli = start();
+    const input = GOOD + record("large", requestBytesMax);
+    expect((await cli.run(["import", "--dry-run"], { input })).out).toBe("would import 2 keys\n");
+    expect((await cli.run(["list", "--count"])).out).toBe("0\n");
+    expect((await cli.run(["import"], { input })).out).toBe("imported 2 keys; revision 2\n");
+    expect((await cli.run(["export"])).out === input).toBe(true);
+  });
+
+  test.each([
+    ["a larger value", 1, requestBytesMax + 1],
+    ["a long key with the largest value", 1_025, requestBytesMax],
+  ])("%s is refused before the first write", async (_, keyLength, valueLength) => {
+    const cli = start();
+    const input = GOOD + record("k".repeat(keyLength), valueLength);
+    const { code, err } = await cli.run(["import"], { input });
+    expect([code, err]).toEqual([2, expect.stringMatching(/line 2: .*--max-request-bytes/)]);
+    expect((await cli.run(["list", "--count"])).out).toBe("0\n");
+  });
+});

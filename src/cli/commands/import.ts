@@ -4,14 +4,14 @@ import { setImmediate } from "node:timers/promises";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { BalsaError } from "../../client/errors";
 import { type ClientError, isClientError } from "../../client/index";
-import { TXN_OPERATIONS_MAX } from "../../model/limits";
+import { TXN_BYTES_MAX, TXN_OPERATIONS_MAX, VALUE_BYTES_MAX } from "../../model/limits";
 import { inTransactions } from "../batches";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
 import { formatKeyCount } from "../format";
 import { createProgress } from "../progress";
-import { readRecords } from "../transfer/records";
+import { type ImportRecord, readRecords } from "../transfer/records";
 
 /** The check lets Ctrl-C and output through after this many records. */
 const RECORDS_PER_TURN = 10_000;
@@ -59,7 +59,10 @@ async function readInput({ signal, terminal }: Context, file: string): Promise<B
 async function checkRecords(context: Context, input: Buffer): Promise<number> {
   const progress = createProgress(context);
   const lineOfKey = new Map<string, number>();
-  for (const { identity, line } of readRecords(input)) {
+  const large: ImportRecord[] = [];
+  for (const record of readRecords(input)) {
+    const { bytes, identity, line, valueBytes } = record;
+    if (valueBytes > VALUE_BYTES_MAX || bytes > TXN_BYTES_MAX) large.push(record);
     const earlier = lineOfKey.get(identity);
     if (earlier !== undefined) {
       throw new UsageError(`line ${line}: the same key is on line ${earlier}; remove one of them`);
@@ -70,7 +73,22 @@ async function checkRecords(context: Context, input: Buffer): Promise<number> {
     await setImmediate();
     context.signal.throwIfAborted();
   }
+  const [largest] = large.sort((one, other) => other.bytes - one.bytes);
+  const [largestValue] = large.sort((one, other) => other.valueBytes - one.valueBytes);
+  for (const record of new Set([largest, largestValue])) {
+    if (record !== undefined) await checkSizeOnNode(context, record);
+  }
   return lineOfKey.size;
+}
+
+/** Only a node knows if its limits were raised. It validates both branches, but runs the first. */
+async function checkSizeOnNode({ client, signal }: Context, { line, operation }: ImportRecord) {
+  try {
+    await client.txn({ then: [], else: [operation] }, { signal });
+  } catch (error) {
+    if (!isClientError(error) || error.code !== "too_large") throw error;
+    throw new UsageError(`line ${line}: ${error.facts.detail} (see --max-request-bytes)`);
+  }
 }
 
 /** Returns the revision of the last transaction, or null if there are no records. */

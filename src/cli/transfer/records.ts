@@ -3,7 +3,8 @@ import { fromBase64 } from "../../base/bytes";
 import { describeBadDuration, parseDurationMs } from "../../base/durations";
 import { JsonText, type KeyValue, type Operation } from "../../client/index";
 import { RequestError } from "../../model/errors";
-import { KEY_BYTES_MAX, KEY_TTL_MS_MAX, VALUE_BYTES_MAX } from "../../model/limits";
+import { KEY_BYTES_MAX, KEY_TTL_MS_MAX } from "../../model/limits";
+import { REQUEST_LIMIT_CEILINGS } from "../../model/request-limits";
 import { fieldSource, parseStrictJson, type StrictJson } from "../../model/strict-json";
 import { UsageError } from "../exit-codes";
 import { toJson } from "../values";
@@ -20,6 +21,7 @@ export interface ImportRecord {
   readonly identity: string;
   /** The size of the key and the value. */
   readonly bytes: number;
+  readonly valueBytes: number;
   readonly operation: Operation;
 }
 
@@ -75,7 +77,7 @@ function toRecord(json: StrictJson, line: number): ImportRecord {
   const source = fieldSource(json, "value");
   const valueBytes =
     binaryValue?.length ?? Buffer.byteLength(typeof value === "string" ? value : source);
-  assertSize("value", valueBytes, VALUE_BYTES_MAX);
+  assertSize("value", valueBytes, REQUEST_LIMIT_CEILINGS.requestBytesMax);
   const operation = {
     set: key,
     // The source text keeps numbers and the order of members exactly.
@@ -85,7 +87,7 @@ function toRecord(json: StrictJson, line: number): ImportRecord {
     ttlMs: readTtlMs(fields),
   };
   const identity = keyBytes.toString("latin1");
-  return { line, identity, bytes: keyBytes.length + valueBytes, operation };
+  return { line, identity, bytes: keyBytes.length + valueBytes, valueBytes, operation };
 }
 
 /** A misspelled field is an error, because ignoring it could make a key permanent. */
