@@ -38,6 +38,14 @@ describe("rollback", () => {
     expect(contents(cli)).toEqual(before);
   });
 
+  test("counts long keys toward the size of its transactions", async () => {
+    const keys = Array.from({ length: 50 }, (_, at) => `a/${at}${"k".repeat(20_000)}`);
+    const added = keys.map((set) => ({ set, value: 1 }));
+    const cli = await write(new TestCli(), sets({ "a/kept": 1 }), added);
+    expect((await cli.run([...TO_FIRST, "--yes"])).code).toBe(0);
+    expect(Object.keys(contents(cli))).toEqual(["a/kept"]);
+  });
+
   test("restores only the prefix, as new writes, and only once", async () => {
     const cli = await damaged();
     const { code, out } = await cli.run([...TO_FIRST, "--yes"]);

@@ -10,9 +10,11 @@ const BATCH_KEYS_MAX = TXN_OPERATIONS_MAX / 2;
 
 /** Divides the differences into groups that each fit into one transaction. */
 export const inBatches = (differences: readonly Difference[]): Generator<readonly Difference[]> =>
-  inTransactions(differences, BATCH_KEYS_MAX, ({ wanted }) =>
-    wanted === null ? 0 : Buffer.byteLength(rawValue(wanted.value)),
-  );
+  inTransactions(differences, BATCH_KEYS_MAX, ({ key, wanted }) => {
+    const valueBytes = wanted === null ? 0 : Buffer.byteLength(rawValue(wanted.value));
+    // The condition repeats the key.
+    return 2 * Buffer.byteLength(key) + valueBytes;
+  });
 
 /** Writes the key only if it is still as the plan saw it, so a concurrent write is never lost. */
 export function conditionalWrite(difference: Difference, nowMs: number): Txn {
