@@ -26,7 +26,9 @@ export class LogStream {
   /** Returns false if `text` is dropped because of a closed pipe, a full disk or a full buffer. */
   write(text: string): boolean {
     const bytes = Buffer.from(text);
-    if (this.#waitingBytes + bytes.length > WAITING_BYTES_MAX) return false;
+    // Only a stalled reader loses lines. Otherwise long keys could evade the audit log.
+    const isFull = this.#waitingBytes + bytes.length > WAITING_BYTES_MAX;
+    if (isFull && this.#timer !== null) return false;
     this.#waiting.push(bytes);
     this.#waitingBytes += bytes.length;
     return this.#timer !== null || this.#flush();

@@ -1,6 +1,6 @@
 /** Tests of logging to a slow reader, a closed pipe and a full disk. */
 import { afterAll, expect, test } from "bun:test";
-import { closeSync, constants, mkdtempSync, openSync, readSync, rmSync } from "node:fs";
+import { closeSync, constants, mkdtempSync, openSync, readSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeId } from "../../src/model/types";
@@ -48,6 +48,14 @@ test("drops lines above the buffer limit and delivers the rest in order", () => 
   expect(received === Array.from({ length: taken }, (_, at) => line(at)).join("")).toBe(true);
   expect(log.write("more\n")).toBe(true);
   expect(readAll(reader)).toBe("more\n");
+});
+
+test("writes a line that exceeds the buffer limit, such as the audit record of a long key", () => {
+  const path = join(folder, "long");
+  const descriptor = openSync(path, "a");
+  expect(new LogStream(descriptor).write(`${"k".repeat(WAITING_BYTES_MAX)}\n`)).toBe(true);
+  closeSync(descriptor);
+  expect(statSync(path).size).toBe(WAITING_BYTES_MAX + 1);
 });
 
 test("flushes buffered lines when a slow reader catches up", async () => {
