@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { handleProbe } from "../../src/etcd/probes";
 import { ALARMS_MAX } from "../../src/model/alarm";
 import { setTxn } from "../../src/model/single-key";
+import { healthyDiagnostics, stubObservatory } from "../observe/static-diagnostics";
 import { bytes, testEtcd } from "./test-calls";
 
 const ALARM = "/etcdserverpb.Maintenance/Alarm";
@@ -95,4 +96,26 @@ test("raising an alarm needs the right to operate the cluster", async () => {
   const credentials = { token: btoa("ann:secret") };
   const raised = service.call(credentials, { kind: "alarm", command }, { timeoutMs: 1000 });
   await expect(raised).rejects.toMatchObject({ code: "forbidden" });
+});
+
+test.each([
+  ["NOSPACE", "NOSPACE alarm: writes that add data are rejected"],
+  ["CORRUPT", "CORRUPT alarm: writes and deletes are rejected"],
+])("the diagnosis reports the %s alarm", async (name, summary) => {
+  const { alarm, service } = start();
+  await alarm("ACTIVATE", name);
+  const diagnostics = () => healthyDiagnostics({ alarms: service.node.status.alarms });
+  const { why } = stubObservatory({ diagnostics }).observatory.why();
+  expect([why.ok, why.writes.code]).toEqual([false, "alarm"]);
+  expect(why.summary).toContain(summary);
+});
+
+test("under CORRUPT, a lease cannot be revoked, but expires with its keys", async () => {
+  const { alarm, call, node, put, range, refusal } = start();
+  const { ID } = await call("/etcdserverpb.Lease/LeaseGrant", { TTL: 5 });
+  await put("k", "v", { lease: ID });
+  await alarm("ACTIVATE", "CORRUPT");
+  expect(await refusal("/etcdserverpb.Lease/LeaseRevoke", { ID })).toBe(CORRUPT);
+  node.run(6_000);
+  expect((await range("k")).count).toBe(0);
 });

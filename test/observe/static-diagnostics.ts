@@ -82,6 +82,7 @@ export const healthyDiagnostics = (change: Partial<Diagnostics> = {}): Diagnosti
     slowSyncMs: null,
   },
   quota: null,
+  alarms: [],
   comparison: null,
   store: { keys: 2, revision: revision(4) },
   ...change,

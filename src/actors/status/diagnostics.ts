@@ -1,6 +1,7 @@
 /** Collects a snapshot of a node's status for diagnostics and the dashboard. */
 import { quorumHasFreeSpace } from "../../machines/raft/context";
 import type { RaftContext, RaftTiming } from "../../machines/raft/types";
+import type { Alarm } from "../../model/alarm";
 import type { ClusterStatus, QuotaStatus } from "../../model/cluster-status";
 import type { LogIndex, NodeId, Revision, Role } from "../../model/types";
 import type { Comparison } from "../health/state-comparison";
@@ -40,6 +41,8 @@ export interface Diagnostics {
     readonly slowSyncMs: number | null;
   };
   readonly quota: QuotaStatus | null;
+  /** The alarms that operators have raised. */
+  readonly alarms: readonly Alarm[];
   /** The latest state hash comparison, or null before the first. */
   readonly comparison: Comparison | null;
   /** Whether authentication is enabled. */
@@ -88,6 +91,7 @@ export function collectDiagnostics(
       slowSyncMs: diskKeeper.syncs.slowMs,
     },
     quota: parts.quota.status(),
+    alarms: projection.alarms,
     comparison: parts.comparison.latest,
     needsAccounts: projection.access.isEnabled,
     store: { keys: projection.size, revision: projection.revision },

@@ -18,6 +18,7 @@ export type WritesCode =
   | "queue_full"
   | "disk_full"
   | "quota_full"
+  | "alarm"
   | "transferring"
   | "leaving"
   | "not_durable"
@@ -57,6 +58,7 @@ function describe(evidence: HealthInputs): readonly [WritesCode, string] {
   return (
     describeRejection(evidence) ??
     describeUnavailableLeader(evidence) ??
+    describeAlarms(evidence) ??
     describeStall(evidence) ?? ["flowing", describeHealthy(evidence)]
   );
 }
@@ -84,6 +86,14 @@ function describeRejection({ diagnostics, state }: HealthInputs): Diagnosis {
     ];
   }
   return null;
+}
+
+function describeAlarms({ diagnostics: { alarms } }: HealthInputs): Diagnosis {
+  if (alarms.length === 0) return null;
+  const effect = alarms.some(({ kind }) => kind === "corrupt")
+    ? "CORRUPT alarm: writes and deletes are rejected"
+    : "NOSPACE alarm: writes that add data are rejected";
+  return ["alarm", `an operator has raised the ${effect} until etcdctl alarm disarm clears it`];
 }
 
 /** Conditions under which no leader can commit writes. */
