@@ -5,7 +5,7 @@ import { castOf, haveCaughtUp, lastIndex } from "./cast";
 export const lock: Lesson = {
   id: "lock",
   title: "A lock whose holder pauses",
-  seed: 1,
+  seed: 3,
   nodes: 3,
   prompts: 4,
   startsWithLeader: true,
@@ -51,7 +51,8 @@ export const lock: Lesson = {
     const stale = clients.writeFenced(a);
     yield wait("The write carries A's old token.", () => stale.status !== "pending");
     return (
-      "A's write was rejected, so B's result stands. **A lock alone cannot stop a paused holder. " +
+      "A's request is in the log, but it failed the check of its token, so B's result stands. " +
+      "**A lock alone cannot stop a paused holder. " +
       "The storage must check the fencing token with every write.**"
     );
   },

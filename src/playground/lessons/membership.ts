@@ -7,7 +7,7 @@ const NEW_NODE = 4;
 export const membership: Lesson = {
   id: "membership",
   title: "Adding a node",
-  seed: 1,
+  seed: 3,
   nodes: 3,
   prompts: 3,
   startsWithLeader: true,

@@ -78,7 +78,7 @@ function* play(world: World) {
 
 export const oldTerm: Lesson = {
   id: "old-term",
-  title: "Entries of an old term (figure 8)",
+  title: "Old entries (figure 8)",
   seed: 4,
   nodes: 3,
   prompts: 4,

@@ -4,12 +4,15 @@ import { castOf, electionAmong, haveCaughtUp, lastIndex, write } from "./cast";
 export const partition: Lesson = {
   id: "partition",
   title: "A partition is not split brain",
-  seed: 1,
+  // With this seed, the larger side elects its leader without a split vote.
+  seed: 2,
   nodes: 5,
   prompts: 5,
   startsWithLeader: true,
   *play(world) {
-    const { first: companion, leader, others } = castOf(world);
+    const { leader, others } = castOf(world);
+    // A neighbour in the drawing, so that the two sides are easy to see.
+    const companion = (leader % world.ids.length) + 1;
     const larger = others.filter((id) => id !== companion);
     yield prompt(
       "This cluster has five nodes, so a majority is three. A **partition** splits the network " +
@@ -36,9 +39,11 @@ export const partition: Lesson = {
       "Let time pass",
     );
     const next = yield* electionAmong(world, larger);
+    const lingers = world.contextOf(leader).leadership !== null;
+    const oldLeader = lingers ? "still calls itself leader, of an old term" : "has stepped down";
     yield prompt(
       `Node ${next} won three votes and leads a higher term. The smaller side cannot do that: ` +
-        "it has only two votes.",
+        `it has only two votes. Node ${leader} ${oldLeader}, and can commit nothing.`,
       `Write x=2 via node ${next}`,
     );
     yield* write(world, next, "x=2", "This entry can reach three nodes.");

@@ -25,8 +25,9 @@ export const replication: Lesson = {
     yield* write(world, leader, "x=1", "The leader stores the entry and sends it out.", 0.6);
     yield prompt(
       `x=1 is committed: nodes ${leader} and ${holder} have it on disk, and 2 of 3 is a ` +
-        `majority. But node ${absent} lacks it. If that node became the leader, the write would ` +
-        "be lost. Give it the chance.",
+        `majority. (Node ${holder} learns that it is committed from the next message.) But node ` +
+        `${absent} lacks it. If that node became the leader, the write would be lost. Give it ` +
+        "the chance.",
       `Kill the leader, restart node ${absent}`,
     );
     world.perform({ kind: "kill", node: leader });

@@ -13,7 +13,7 @@ function* snapshot(world: World, node: number) {
 export const snapshots: Lesson = {
   id: "snapshots",
   title: "Snapshots and log compaction",
-  seed: 1,
+  seed: 3,
   nodes: 3,
   prompts: 4,
   startsWithLeader: true,

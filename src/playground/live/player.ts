@@ -156,7 +156,8 @@ export class Player {
     const isDue =
       performance.now() - this.#refreshed.atMs >= REFRESH_MS &&
       run.world.sim.cluster.clock.fired !== this.#refreshed.events;
-    this.#show(run, isNews || isDue);
+    // At real speed a message lasts less than a frame, so there is no motion to draw.
+    if (isNews || isDue || speed < 1) this.#show(run, isNews || isDue);
     if (isNews) this.#saveAddress(run);
   }
 

@@ -12,8 +12,10 @@ const RUN_MINUTES_MAX = RUN_US_MAX / 60_000_000;
 export function ClusterPanel(props: PanelProps) {
   const { player, run, scene } = props;
   const off = EXPERIMENTS.filter(({ breaks }) => breaks && run.plan.switchedOff.includes(breaks));
+  const quorum = `${scene.majority} of ${scene.voters}`;
+  const note = `majority: ${quorum} · ring: election timer · dot: heartbeat`;
   return (
-    <Panel id="cluster" title="Cluster" note={`a majority is ${scene.majority} of ${scene.voters}`}>
+    <Panel id="cluster" title="Cluster" note={note}>
       {off.map(({ id, title }) => (
         <p key={id} class="rule-off">
           Rule switched off: {title}

@@ -53,7 +53,7 @@ function progressOf({ answered, cue, lesson, plan, prompt }: Run): string | unde
 
 function mainButton({ player, run }: PanelProps): { label: string; press: (() => void) | null } {
   const { cue, lesson, plan, prompt } = run;
-  if (prompt !== null) return { label: prompt.button, press: () => player.act({ kind: "next" }) };
+  if (prompt !== null) return { label: prompt.button, press: () => answerPrompt(player) };
   if (cue !== null) {
     return player.isPlaying.value
       ? { label: "Watch the cluster…", press: null }
@@ -71,6 +71,14 @@ function mainButton({ player, run }: PanelProps): { label: string; press: (() =>
   if (next === undefined) return { label: "Play freely", press: () => player.open(DEFAULT_PLAN) };
   const label = lesson === null ? "Start the first lesson" : "Next lesson";
   return { label, press: () => player.open(planOf(next)) };
+}
+
+function answerPrompt(player: PanelProps["player"]): void {
+  player.act({ kind: "next" });
+  // On a phone, the cluster and the logs need the space of the page header.
+  if (matchMedia("(max-width: 760px)").matches) {
+    document.querySelector(".panel-guide")?.scrollIntoView();
+  }
 }
 
 /** Shows the parts between pairs of asterisks in bold. */

@@ -43,7 +43,7 @@ export function Page({ layoutWorker, player }: { player: Player; layoutWorker: s
             </div>
             <Transport player={player} />
             <div class="column side">
-              {props.run.cue === null && <ActionsPanel {...props} />}
+              {props.run.cue === null && !props.run.isOver && <ActionsPanel {...props} />}
               <StepsPanel {...props} />
             </div>
             <div class="column menu">
