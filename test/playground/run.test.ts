@@ -15,19 +15,30 @@ import { Seeded } from "../../src/simulation/seeded";
 import { EVENTFUL_LINK, playLink, sentencesOf } from "./playing";
 
 describe("a run", () => {
+  async function playInSlices(fragment) {
+    const { atUs, plan } = parseLink(fragment);
+    const run = await startRun(plan);
+    while (run.nowUs < atUs) await run.step(Math.min(3333, atUs - run.nowUs));
+    run.close();
+    return run;
+  }
+
   test("has the same trace and steps however time is sliced", async () => {
     const whole = await playLink(EVENTFUL_LINK);
     expect(sentencesOf(whole)).toContain("installs the snapshot");
     expect(whole.world.clients.requests.at(-1).result).toBe("x=3");
 
-    const { atUs, plan } = parseLink(EVENTFUL_LINK);
-    const sliced = await startRun(plan);
-    while (sliced.nowUs < atUs) await sliced.step(Math.min(3333, atUs - sliced.nowUs));
-    sliced.close();
+    const sliced = await playInSlices(EVENTFUL_LINK);
     expect(sliced.world.trace.value).toBe(whole.world.trace.value);
     expect(sliced.world.steps.kept).toEqual(whole.world.steps.kept);
     const other = await playLink("seed=8&at=4600000");
     expect(other.world.trace.value).not.toBe(whole.world.trace.value);
+  });
+
+  test("is reproducible when a node resumes after its client has given up", async () => {
+    const link = "seed=35&do=831459.pause.2,1220271.write.2.x.19,2243265.resume.2&at=2590849";
+    const [whole, sliced] = [await playLink(link), await playInSlices(link)];
+    expect(sliced.world.trace.value).toBe(whole.world.trace.value);
   });
 
   test("rewinds by replay, and a new action replaces the future", async () => {

@@ -8,8 +8,6 @@ import { explained, type Steps } from "./steps";
 export const REQUEST_TIMEOUT_MS = 600;
 export const LOCK_TTL_MS = 2000;
 const REQUESTS_KEPT = 4;
-/** How long the promises of a node may still run after a request has finished. */
-const SETTLE_MS = 200;
 
 export interface ClientRequest {
   readonly id: number;
@@ -36,11 +34,9 @@ export class Clients {
   readonly #network: ClientNetwork;
   readonly #host: ClientHost;
   #started = 0;
-  #pending = 0;
-  #quietFromMs = 0;
 
   constructor(
-    private readonly cluster: SimulatedCluster,
+    cluster: SimulatedCluster,
     private readonly steps: Steps,
   ) {
     const onInternalError = (error: unknown) =>
@@ -49,10 +45,12 @@ export class Clients {
     this.#host = this.#network.addHost("client");
   }
 
-  /** Whether promises may be pending, so that microtasks must run between events. */
+  /**
+   * Whether promises may be pending, so that microtasks must run between events. This stays true,
+   * because a node can handle a request long after the client has given up, as after a pause.
+   */
   get isActive(): boolean {
-    const isSettling = this.cluster.clock.nowMs < this.#quietFromMs;
-    return this.#pending > 0 || this.programs.length > 0 || isSettling;
+    return this.#started > 0 || this.programs.length > 0;
   }
 
   write(node: number, key: string, value: string, timeoutMs = REQUEST_TIMEOUT_MS): ClientRequest {
@@ -120,11 +118,8 @@ export class Clients {
     const request: ClientRequest = { id: ++this.#started, title, status: "pending", result: "" };
     if (this.requests.push(request) > REQUESTS_KEPT) this.requests.shift();
     this.steps.add(explained(`${sender} sends a request: ${title}.`, null, "action"));
-    this.#pending++;
     const finish = (status: ClientRequest["status"], result: string) => {
       Object.assign(request, { status, result });
-      this.#pending--;
-      this.#quietFromMs = this.cluster.clock.nowMs + SETTLE_MS;
       this.steps.add(explained(`Result of “${title}”: ${result}.`, null, "milestone"));
     };
     send().then(
