@@ -36,6 +36,16 @@ describe("lessons", () => {
     });
   }
 
+  test("the node without the write is refused before the other one campaigns", async () => {
+    const campaigning = [];
+    const lesson = LESSONS.find(({ id }) => id === "replication");
+    await playLesson(planOf(lesson), (run) => {
+      const nodes = sceneOf(run.world).nodes.filter(({ role }) => role.endsWith("candidate"));
+      campaigning.push(...nodes.map(({ id }) => cellsOf(run, id).includes("x=1")));
+    });
+    expect(campaigning).toEqual([false, false]);
+  });
+
   test("figure 8 overwrites an entry that a majority had stored", async () => {
     const copies = [];
     const count = (run) => run.world.ids.filter((id) => cellsOf(run, id).includes("x=big")).length;

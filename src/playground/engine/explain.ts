@@ -3,7 +3,7 @@
  * before and after the step, and reads the reply that the node sent.
  */
 import type { Cause } from "../../actors/machine-watch";
-import { configurationOf, majority, votersOf } from "../../machines/raft/context";
+import { configurationOf, majority, mayVote, votersOf } from "../../machines/raft/context";
 import { isAtLeastAsUpToDate } from "../../machines/raft/election";
 import { termAt } from "../../machines/raft/log-shape";
 import type { RaftContext, RaftEvent } from "../../machines/raft/types";
@@ -42,14 +42,16 @@ function explainRole(step: MachineStep): Explanation | null {
   const term = after.currentTerm;
   if (isLeading(to) && !isLeading(from)) {
     const votes = `${quorumOf(before)} of ${votersOf(before).length} votes`;
-    const text = `${name(step)} has ${votes}, a majority, and becomes the leader of term ${term}.`;
+    const first = entryRange(before.log.lastIndex + 1, after.log.lastIndex);
+    const result = `becomes the leader of term ${term}, which it starts with ${first}`;
+    const text = `${name(step)} has ${votes}, a majority, and ${result}.`;
     return explained(text, RULES.majority, "milestone");
   }
   if (to === "candidate" && term > before.currentTerm) {
     const text = `starts an election for term ${term}, votes for itself and requests votes.`;
     return after.election?.transfer
       ? explained(`In a handover, node ${after.id} ${text}`, RULES.transfer)
-      : explained(`A majority would support it, so node ${after.id} ${text}`, RULES.preVote);
+      : explained(`${name(step)} has won the pre-vote, so it ${text}`, RULES.preVote);
   }
   if (to === "preCandidate" && cause === "timer") {
     const text =
@@ -177,7 +179,7 @@ function explainVote(step: MachineStep, from: number, request: PreVote | Request
     }
     return isPreVote
       ? say(`${grants}, whose log is at least as up to date as its own`, RULES.upToDate)
-      : say(`${grants}, and for no other node in that term`, RULES.voteOnce);
+      : say(grants, RULES.voteOnce);
   }
   if (reply === undefined && after.currentTerm === before.currentTerm && before.leaderId !== null) {
     const reason = isLeading(step.from) ? "it is the leader" : "it has just heard from the leader";
@@ -190,11 +192,16 @@ function explainVote(step: MachineStep, from: number, request: PreVote | Request
   if (isBehind) {
     const theirs = `entry ${request.lastLogIndex} of term ${request.lastLogTerm}`;
     const own = `entry ${lastLogIndex} of term ${lastLogTerm}`;
+    if (request.lastLogIndex === 0) return say(`${refuses}, whose log is empty`, RULES.upToDate);
     return say(`${refuses}, whose log ends at ${theirs}, behind its own ${own}`, RULES.upToDate);
   }
-  return isPreVote && request.term <= before.currentTerm
-    ? say(`${refuses}, because term ${request.term} has already begun`, RULES.staleTerm)
-    : say(`${refuses}, because it is not a confirmed voter yet`, RULES.members);
+  if (isPreVote && request.term <= before.currentTerm) {
+    return say(`${refuses}, because term ${request.term} has already begun`, RULES.staleTerm);
+  }
+  // See `wouldElect`: a founding member with an empty log also compares the logs of its peers.
+  return mayVote(before)
+    ? say(`${refuses}, because it knows of a node whose log is further ahead`, RULES.upToDate)
+    : say(`${refuses}, because its own right to vote is not confirmed yet`, RULES.members);
 }
 
 function explainEntries(step: MachineStep, from: number, message: AppendEntries) {
@@ -259,7 +266,7 @@ function explainCommit(step: MachineStep): Explanation | null {
   if (commitIndex <= before.commitIndex || after.snapshot !== before.snapshot) return null;
   const range = entryRange(before.commitIndex + 1, commitIndex);
   if (after.leadership === null) {
-    return explained(`${name(step)} hears that it can apply ${range}: committed.`, RULES.apply);
+    return explained(`${name(step)} learns that the leader has committed ${range}.`, RULES.apply);
   }
   const term = termAt(after.log, commitIndex);
   if (term !== after.currentTerm) {

@@ -11,8 +11,8 @@ export const election: Lesson = {
   *play(world) {
     yield prompt(
       "Three servers, called **nodes**, must keep the same list of commands, the **log**. One of " +
-        "them, the **leader**, decides the order. There is none yet. The ring around each node " +
-        "is its **election timer**, which has a random length.",
+        "them, the **leader**, decides the order, and the **followers** copy it. There is no " +
+        "leader yet. The ring around each node is its **election timer**, of random length.",
       "Start the timers",
     );
     const hasTimedOut = (id: number) => world.contextOf(id).election !== null;
@@ -21,18 +21,20 @@ export const election: Lesson = {
     yield prompt(
       `Node ${first}'s timer ran out first, so it runs for leader. It first asks whether it ` +
         "could win (a **pre-vote**). Then it starts a new **term**, a numbered round with at " +
-        "most one leader, and requests real votes. Each node has **one vote per term**.",
+        "most one leader, and requests real votes as a **candidate**. Each node has **one vote " +
+        "per term**.",
       "Hold the election",
     );
     yield wait("Watch the requests go out and the votes come back.", () => world.leader !== null);
     const { leader, others } = castOf(world);
     yield prompt(
-      `Node ${leader} won with its own vote and one more: 2 of 3, a **majority**. No other node ` +
-        "can win this term, because only one vote is left.",
+      `Node ${leader} won as soon as it had its own vote and one more: 2 of 3, a **majority**. ` +
+        "A rival would also need two votes, but there are only three in all. So this term " +
+        "cannot have a second leader.",
       "Let it lead",
     );
     yield wait(
-      "The leader copies its first log entries, which are housekeeping, to the **followers**.",
+      "The leader copies its first log entries, which are housekeeping, to the followers.",
       () => haveCaughtUp(world, world.ids),
       2,
     );
@@ -42,7 +44,9 @@ export const election: Lesson = {
       () => world.sim.nowMs >= idleUntilMs,
     );
     yield prompt(
-      "As long as heartbeats arrive, no timer runs out and the leader stays. What if they stop?",
+      "Each command in the logs is an **entry**. The first two are the cluster's housekeeping. " +
+        "With nothing more to send, the leader sends **heartbeats**, the small dots. Each one " +
+        "refills a follower's timer, so no election starts. What if they stop?",
       `Kill node ${leader}`,
     );
     world.perform({ kind: "kill", node: leader });

@@ -34,7 +34,11 @@ export const lock: Lesson = {
     );
     world.announce("Program A is paused, and stops renewing its lease.");
     a.host.pause();
-    yield wait("Time runs faster until A's lease expires.", () => b.grant !== null, 16);
+    yield wait(
+      "Time runs faster until A's lease expires. The new entries are B's renewals.",
+      () => b.grant !== null,
+      16,
+    );
     yield prompt(
       `The lease expired, and B holds the lock with token ${b.grant?.token}. A still believes ` +
         "that it holds the lock too. No lock service can prevent that.",

@@ -13,7 +13,7 @@ function* createRivalEntries(world: World) {
   yield prompt(
     "Is an entry safe as soon as a majority stores it? Not always. This is figure 8 of the Raft " +
       `paper. First, node ${leader} stores a write and fails before it can send it. The value is ` +
-      "big, so that it later travels in a message of its own.",
+      "big, so that it later travels in a message of its own. Cut links stop stray messages.",
     `Write x=big, kill node ${leader}`,
   );
   world.perform({ kind: "isolate", node: leader });
@@ -23,8 +23,8 @@ function* createRivalEntries(world: World) {
   const rival = yield* electionAmong(world, others);
   yield wait("A new leader starts its term with an empty entry.", () => isStoredBy(rival));
   yield prompt(
-    `Node ${rival} leads and has put its own entry, a no-op, at index ${index}. Now it fails ` +
-      "too, before that entry arrives anywhere.",
+    `Node ${rival} leads and has put a **no-op**, the empty entry that starts a term, at index ` +
+      `${index}. Now it fails too, before that entry arrives anywhere.`,
     `Kill node ${rival}, restart node ${leader}`,
   );
   const third = others.find((id) => id !== rival) ?? 0;
@@ -46,10 +46,10 @@ function* play(world: World) {
   const isCommitted = world.contextOf(leader).commitIndex >= index;
   yield prompt(
     `x=big is now on 2 of 3 nodes. It is from term ${termOn(leader)}, and node ${leader} leads ` +
-      `term ${world.contextOf(leader).currentTerm}. ` +
+      `term ${world.contextOf(leader).currentTerm}, whose no-op has not reached node ${third}. ` +
       (isCommitted
-        ? "With the rule off, the leader counts the copies and **commits it**. "
-        : "The leader **does not commit it**. ") +
+        ? "With the rule off, the leader counts the copies and **commits x=big**. "
+        : "The leader **does not commit x=big**. ") +
       `Note that node ${rival} has an entry of term ${termOn(rival)} at the same index.`,
     `Kill node ${leader}, restart node ${rival}`,
   );
@@ -61,7 +61,7 @@ function* play(world: World) {
   if (world.violation !== null) {
     return (
       `Node ${rival} won, because its last entry has the higher term. It lacks x=big, which was ` +
-      "committed, and would overwrite it. **Copies of an old term's entry prove nothing.**"
+      "committed, and would overwrite it. **An old term's entry is not safe on a majority.**"
     );
   }
   yield prompt(

@@ -1,11 +1,12 @@
 import { type Lesson, prompt, wait } from "../engine/script";
+import { nodeList } from "../engine/steps";
 import { castOf, electionAmong, haveCaughtUp, TIMER_PACE, write } from "./cast";
 
 export const replication: Lesson = {
   id: "replication",
   title: "A write needs a majority",
   // With this seed, the timer of the node that is behind runs out first.
-  seed: 4,
+  seed: 3,
   nodes: 3,
   prompts: 6,
   startsWithLeader: true,
@@ -19,12 +20,13 @@ export const replication: Lesson = {
     world.perform({ kind: "kill", node: absent });
     yield prompt(
       "Now write something, and watch the logs. A new entry has an outline. It turns solid when " +
-        "it is **committed**, which means that it can never be lost. Only then is the client told.",
+        "it is **committed**, which means that it can never be lost. Only then is the write " +
+        "confirmed to the **client**, the program that sent it.",
       "Write x=1",
     );
     yield* write(world, leader, "x=1", "The leader stores the entry and sends it out.", 0.6);
     yield prompt(
-      `x=1 is committed: nodes ${leader} and ${holder} have it on disk, and 2 of 3 is a ` +
+      `x=1 is committed: ${nodeList([leader, holder])} have it on disk, and 2 of 3 is a ` +
         `majority. (Node ${holder} learns that it is committed from the next message.) But node ` +
         `${absent} lacks it. If that node became the leader, the write would be lost. Give it ` +
         "the chance.",
@@ -39,7 +41,8 @@ export const replication: Lesson = {
     );
     yield prompt(
       `Node ${absent} is running for leader without x=1. It needs a second vote, and only node ` +
-        `${holder} is left to give it. A request for a vote says where the candidate's log ends.`,
+        `${holder} is left to give it. Every request for a vote or a pre-vote says where the ` +
+        "candidate's log ends.",
       `Let node ${holder} answer`,
     );
     const hasRefused = () => world.narrator.flights.some(({ kind }) => kind === "refusal");
@@ -59,9 +62,10 @@ export const replication: Lesson = {
       haveCaughtUp(world, [holder, absent]),
     );
     return (
-      "**Two of three are enough, because any two majorities share a node.** A write is stored " +
-      "by two nodes, and a leader needs the votes of two. So at least one voter has the write, " +
-      `as node ${holder} did, and it refuses every candidate that lacks it.`
+      "**Two of three are enough, because any two majorities share a node.** A committed write " +
+      "is on two nodes, and a leader needs the votes of two. So one of those voters has the " +
+      `write, as node ${holder} did, and refuses a candidate without it. **Only a node with ` +
+      "every committed entry can become the leader.**"
     );
   },
 };

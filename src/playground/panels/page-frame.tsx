@@ -6,6 +6,7 @@ import type { Player } from "../live/player";
 import { ActionsPanel } from "./actions-panel";
 import { ChartPanel } from "./chart-panel";
 import { ClusterPanel } from "./cluster-panel";
+import { GlossaryPanel } from "./glossary-panel";
 import { GuidePanel } from "./guide-panel";
 import { LessonsPanel, RulesPanel } from "./lessons-panel";
 import { LogsPanel } from "./logs-panel";
@@ -49,6 +50,7 @@ export function Page({ layoutWorker, player }: { player: Player; layoutWorker: s
             <div class="column menu">
               <LessonsPanel {...props} />
               <RulesPanel {...props} />
+              <GlossaryPanel />
             </div>
             <ChartPanel {...props} layoutWorker={layoutWorker} />
           </>

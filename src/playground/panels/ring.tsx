@@ -124,7 +124,9 @@ function Node({ at, isChosen, node }: { node: SceneNode; at: Point; isChosen: bo
       <text class="node-name" y={-12}>
         Node {id}
       </text>
-      <text y={4}>{titleOf(node)}</text>
+      <text class="node-role" y={4}>
+        {titleOf(node)}
+      </text>
       <text y={19}>term {term}</text>
       <text class="node-note" y={RADIUS + 21}>
         {[vote, hasSlowDisk ? "slow disk" : ""].filter(Boolean).join(", ")}

@@ -17,7 +17,8 @@ export const commitRule: SafetyProperty = {
       if (after.leadership === null && index <= ghost.committedIndex) return;
       const term = node.witness.termAt(index);
       if (term !== led.currentTerm) {
-        violate(`leader ${node.id} of term ${led.currentTerm} commits entry ${index} of ${term}`);
+        const entry = `entry ${index} of term ${term}`;
+        violate(`leader ${node.id} of term ${led.currentTerm} commits ${entry}`);
       }
       if (!ghost.isOnQuorum(votersOf(led), index, node.witness.chainAt(index))) {
         violate(`leader ${node.id} commits entry ${index} before it is durable on a quorum`);
