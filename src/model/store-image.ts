@@ -45,6 +45,6 @@ export interface ImageFile {
   open(): Generator<unknown, StoreImage>;
   /** An estimate of how much of the file is read. */
   readonly readBytes: number;
-  /** Tells the operator about something that the import changes or leaves out. */
+  /** Warns the operator about something that the import changes or leaves out. */
   warn(message: string): void;
 }

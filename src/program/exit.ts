@@ -44,7 +44,7 @@ export function startLogging({ logsRefusals = false, ...options }: LoggingOption
 }
 
 /**
- * Logs a message for whoever started the program. A text log repeats it after `balsa:`, which is
+ * Logs a message for the program's operator. A text log repeats it after `balsa:`, which is
  * the line that scripts look for.
  */
 export function announce(level: LogLevel, message: string): void {

@@ -9,11 +9,12 @@ import { codeOf, command, range, serviceOn, testService, text } from "./test-ser
 const SET = command("txn", setTxn("a", text("1")));
 const ENABLE = { kind: "enableAuth", administrator: "admin" };
 
-test("only signing in works without an account once authentication is on", async () => {
+test("only signing in and the authentication status work without an account", async () => {
   const { call, node } = testService();
   await call(ENABLE);
   node.requests.length = 0;
-  const kinds = Object.keys(REQUEST_KINDS).filter((kind) => kind !== "signIn");
+  const publicKinds = ["signIn", "authStatus"];
+  const kinds = Object.keys(REQUEST_KINDS).filter((kind) => !publicKinds.includes(kind));
   for (const kind of kinds)
     expect([kind, await codeOf(call({ kind }))]).toEqual([kind, "unauthenticated"]);
   expect(node.requests).toEqual([]);

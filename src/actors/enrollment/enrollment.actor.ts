@@ -1,6 +1,6 @@
 /**
  * Hosts the enrollment machine for the life of a process. While the node is not a member, it owns
- * the peer port. It tells its owner when to start the node, and when to stop it again.
+ * the peer port. It notifies its owner when the node must start or stop.
  */
 import type { SnapshotFrom } from "xstate";
 import { sha256 } from "../../base/sha256";
