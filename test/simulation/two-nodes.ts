@@ -41,6 +41,7 @@ export const helloOf = (id: number, nodeProcess = 1): Hello => ({
   etcdUrl: null,
   checksForwardedAdminRequests: true,
   sessionKey: null,
+  upgradesManually: false,
   quotaBytes: null,
   version: null,
 });
