@@ -53,6 +53,15 @@ function threeOf({ kit }: Stage) {
   return { leader, near, far };
 }
 
+/** Fills the disks of both followers and waits until the leader knows it. */
+function fillFollowers(stage: Stage) {
+  const { far, leader, near } = threeOf(stage);
+  for (const { disk } of [near, far]) disk.capacityBytes = disk.usedBytes;
+  stage.kit.set("key", "x".repeat(HUGE_CHARS), { on: leader });
+  stage.kit.run(SETTLING_MS);
+  return { leader, near, far };
+}
+
 // A graceful stop must not cost an election timeout.
 const passedOn = detectedByScript("L leadership", (stage) => {
   const { kit } = stage;
@@ -121,16 +130,20 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
   notePeerLost: detectedBy("I18 reached peers"),
   // With two of three disks full, a set must get a definite rejection.
   noteFilled: detectedByScript("L full disk", (stage) => {
-    const { kit } = stage;
-    const { far, leader, near } = threeOf(stage);
-    for (const { disk } of [near, far]) disk.capacityBytes = disk.usedBytes;
-    kit.set("key", "x".repeat(HUGE_CHARS), { on: leader });
-    kit.run(SETTLING_MS);
-    const refused = kit.set("key", "no room", { on: leader });
+    const { leader } = fillFollowers(stage);
+    const refused = stage.kit.set("key", "no room", { on: leader });
     const isRefused = () => String(refused.error).includes("short of disk space");
     stage.demand("L full disk", isRefused, ELECTION_TIMEOUT_MS);
   }),
-  noteFreed: detectedBy("L progress", "L full disk"),
+  // Once those disks have free space again, a set must succeed.
+  noteFreed: detectedByScript("L full disk", (stage) => {
+    const { kit } = stage;
+    const { far, near } = fillFollowers(stage);
+    for (const { disk } of [near, far]) disk.capacityBytes = Number.POSITIVE_INFINITY;
+    kit.run(5 * SETTLING_MS);
+    const written = kit.set("key", "text");
+    stage.demand("L full disk", () => written.isAnswered && !written.error, SETTLING_MS);
+  }),
   leaveFullDisk: detectedByScript("L full disk", ({ kit, run }) =>
     checkSuccessorElected(run, kit.nodes),
   ),
