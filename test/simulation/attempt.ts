@@ -40,8 +40,6 @@ export function attempt(scenario: Scenario, { recipe, watch }: AttemptOptions = 
   } catch (error) {
     if (!(error instanceof InvariantViolation)) throw error;
     violation = error;
-  } finally {
-    run.programs.network.close();
   }
   return {
     violation: violation && { invariant: violation.invariant, detail: violation.detail },

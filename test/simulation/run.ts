@@ -135,6 +135,15 @@ export class Run implements World {
    * `InvariantViolation`.
    */
   carryOut(): void {
+    try {
+      this.#runAndCheck();
+    } finally {
+      // Open clients would keep the whole cluster in memory.
+      this.programs.network.close();
+    }
+  }
+
+  #runAndCheck(): void {
     const { actions, durationMs } = this.scenario;
     for (const action of actions) {
       this.cluster.clock.schedule(action.atMs, () => this.#perform(action));

@@ -77,5 +77,9 @@ export function playScript(script: Script, seed: string, recipe: Partial<NodeRec
   const demand = (promise: string, condition: () => boolean, ms: number) => {
     if (!run.cluster.runUntil(condition, ms)) run.cluster.violate(promise, `not within ${ms} ms`);
   };
-  script.play({ kit: new Simulation(run.cluster), run, read, write, demand });
+  try {
+    script.play({ kit: new Simulation(run.cluster), run, read, write, demand });
+  } finally {
+    run.programs.network.close();
+  }
 }
