@@ -262,6 +262,7 @@ export const accountMutants: readonly Mutant[] = [
     bug: "A delete without an end is authorized by its first key, so it removes all later keys.",
     source: "ours: an empty end sorts before the end of every prefix",
     caughtBy: [RIGHTS, ORDER, "I8"],
+    firstSeed: 2,
     ports: sparing(
       (command, account) =>
         command.op === "txn" &&
@@ -284,6 +285,7 @@ export const accountMutants: readonly Mutant[] = [
     bug: "A read of a range without an end is authorized by its first key.",
     source: "ours: an empty end sorts before the end of every prefix",
     caughtBy: [RIGHTS],
+    firstSeed: 2,
     patches: (countCall) => [
       replace<Right<RangeRequest>>(REQUEST_KINDS.range, "right", (right) => (rights, request) => {
         countCall();

@@ -13,6 +13,7 @@ export const electionMutants: readonly Mutant[] = [
     bug: "A proclamation detaches the leader's key from its lease, so the key leaves the queue.",
     source: "ours: a put that names no lease removes the present one",
     caughtBy: [LOCKS],
+    firstSeed: 2,
     patches: (countCall) => {
       const detach = (operation: Operation): Operation => {
         if (operation.op !== "put" || operation.lease !== null) return operation;

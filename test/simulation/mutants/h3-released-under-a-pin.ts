@@ -7,6 +7,7 @@ export const releasedUnderAPin: Mutant = {
   bug: "Compacted history is released while a snapshot of it is still being written.",
   source: "ours: a pin keeps history in memory",
   caughtBy: ["I13", "I19"],
+  firstSeed: 11,
   ports: (countCall) => ({
     makeProjection: (limits) =>
       new (class extends KvProjection {

@@ -1,4 +1,5 @@
 /** Tries to catch a mutant with its script or with random scenarios. */
+
 import { InvariantViolation } from "../../../src/simulation/violation";
 import { drawScenario } from "../draw-scenario";
 import { Run } from "../run";
@@ -13,12 +14,14 @@ export interface Hunt {
   readonly runs: Runs;
 }
 
-/** Tries seeds from 1 on until an invariant is broken. */
+/** Tries `firstSeed` and then the other seeds from 1 on, until an invariant is broken. */
 export function hunt(mutant: Mutant, seedsMax: number): Hunt {
   const runs: Runs = new Map();
-  const { script } = mutant;
+  const { script, firstSeed = 1 } = mutant;
   const last = script ? Math.min(seedsMax, script.seedsMax) : seedsMax;
-  for (let seed = 1; seed <= last; seed++) {
+  const others = Array.from({ length: last }, (_, index) => index + 1);
+  const seeds = [...new Set([firstSeed, ...others])].slice(0, last);
+  for (const [index, seed] of seeds.entries()) {
     const recipe = recipeOf(mutant, runs);
     try {
       whilePatched(mutant, runs, () => {
@@ -27,7 +30,7 @@ export function hunt(mutant: Mutant, seedsMax: number): Hunt {
       });
     } catch (error) {
       if (!(error instanceof InvariantViolation)) throw error;
-      return { violation: error, seeds: seed, runs };
+      return { violation: error, seeds: index + 1, runs };
     }
   }
   return { violation: null, seeds: last, runs };

@@ -48,6 +48,8 @@ export interface Mutant {
   readonly patches?: (countCall: Ran) => readonly Restore[];
   /** A scripted scenario, for bugs that random search would take too long to find. */
   readonly script?: Script;
+  /** The seed that caught it last, which the search tries first. It affects only the duration. */
+  readonly firstSeed?: number;
 }
 
 type Restore = () => void;

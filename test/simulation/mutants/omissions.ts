@@ -5,20 +5,19 @@
  */
 import { NO_UPDATE } from "../../../src/machines/raft/context";
 import { calmNetwork } from "../../../src/simulation/network";
+import { checkLearnersPromoted, checkMembershipChange } from "../departures";
 import { checkSuccessorElected } from "../full-disk-liveness";
-import { checkLeaderStepsDown } from "../leadership-liveness";
+import { checkDisksBound, checkLeaderStepsDown } from "../leadership-liveness";
+import { checkLiveness } from "../liveness";
 import { FAILOVER, flappingLink, killedLeader, lateFollower } from "./failover";
 import { addLearner } from "./growing";
 import { compact, leaveBehind } from "./lagging";
 import { type Mutant, rule } from "./mutant";
 import { PROMPT_READS, stalledFastestPeer } from "./read-rounds";
-import type { Script, Stage } from "./script";
+import { onRequest, type Stage } from "./script";
 
 /** Name prefixes of the checks that detect the omission. */
-interface Detection {
-  readonly caughtBy: readonly string[];
-  readonly script?: Script;
-}
+type Detection = Pick<Mutant, "caughtBy" | "firstSeed" | "script">;
 
 /** Long enough for disks to be bound. Units: ms. */
 const SETTLING_MS = 1000;
@@ -27,6 +26,11 @@ const ELECTION_TIMEOUT_MS = 150;
 const HUGE_CHARS = 20_000;
 
 const detectedBy = (...caughtBy: readonly string[]): Detection => ({ caughtBy });
+/** By the liveness phase alone, which is much faster than a whole random scenario. */
+const withoutFaults = (...caughtBy: readonly string[]): Detection => ({
+  caughtBy,
+  script: { seedsMax: 1, play: ({ run }) => checkLiveness(run) },
+});
 /** In a settled cluster of three. */
 const detectedByScript = (check: string, play: (stage: Stage) => void): Detection => ({
   caughtBy: [check],
@@ -77,12 +81,26 @@ const steppedDown = detectedByScript("L check-quorum", (stage) => {
   checkLeaderStepsDown(stage.run, [near, far]);
 });
 
+// The snapshot takes several chunks.
+const caughtUpBySnapshot: Detection = {
+  caughtBy: ["L progress"],
+  script: {
+    setup: { snapshots: { ...onRequest, chunkBytes: 64 } },
+    seedsMax: 1,
+    play({ kit, run }) {
+      leaveBehind(kit);
+      checkLiveness(run);
+    },
+  },
+};
+
 const progress = detectedBy("L progress");
+const stalled = withoutFaults("L progress");
 // Each heartbeat advances the cluster time that expires leases.
-const beating = detectedBy("L progress", "L leases", "L freshness");
+const beating = withoutFaults("L progress", "L leases", "L freshness");
 
 export const omissions: Readonly<Record<string, Detection | string>> = {
-  deliver: progress,
+  deliver: stalled,
   supersedeTerm: detectedBy("I1"),
   adoptTerm: detectedBy("I6", "I1", "I3"),
   // A resumed leader gets the new term from its followers' replies.
@@ -105,23 +123,23 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
   }),
   awaitFailoverTurn: { caughtBy: [FAILOVER], script: killedLeader },
   shortenTimeouts: { caughtBy: [FAILOVER], script: lateFollower },
-  grantVote: progress,
+  grantVote: stalled,
   denyVote: "a candidate counts only grants, so a rejection has the same effect as no reply",
   beginCampaign: detectedBy("I1"),
-  recordOwnVote: progress,
-  recordVote: progress,
-  campaignAtOnce: detectedBy("L transfer"),
+  recordOwnVote: stalled,
+  recordVote: stalled,
+  campaignAtOnce: withoutFaults("L transfer"),
   endCampaign: detectedBy("I1 known leader"),
 
-  beginPreCampaign: progress,
-  answerPreVote: progress,
-  recordPreVote: progress,
+  beginPreCampaign: stalled,
+  answerPreVote: stalled,
+  recordPreVote: stalled,
 
   becomeLeader: detectedBy("I19"),
   stepDown: detectedBy("I1 known leader"),
   appendFirstEntry: progress,
   // Neither appended nor declined, a write waits for ever.
-  appendProposals: detectedBy("L progress", "L response within the timeout"),
+  appendProposals: withoutFaults("L progress", "L response within the timeout"),
   notifyCommit:
     "the next heartbeat carries the commit index; a test of the actors counts the delay",
   declineProposals: "commands are proposed only to a leader that accepts them",
@@ -147,20 +165,28 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
   leaveFullDisk: detectedByScript("L full disk", ({ kit, run }) =>
     checkSuccessorElected(run, kit.nodes),
   ),
-  bindNewMembers: detectedBy("L bindings"),
+  bindNewMembers: detectedByScript("L bindings", ({ kit, run }) => {
+    addLearner(kit);
+    checkDisksBound(run, kit.nodes);
+  }),
   moveMembers: detectedBy("L addresses"),
-  promoteLearners: detectedBy("L promotions"),
-  changeMembers: detectedBy("L changes", "L progress"),
+  promoteLearners: detectedByScript("L promotions", ({ kit, run }) => {
+    kit.addMember(kit.join()).wait();
+    checkLearnersPromoted(run, kit.nodes);
+  }),
+  changeMembers: detectedByScript("L changes", ({ kit, run }) =>
+    checkMembershipChange(run, kit.nodes),
+  ),
   declineChange: "changes are proposed only to a leader that accepts them",
 
   followLeader: "heartbeats during a snapshot transfer have the same effect",
-  receiveEntries: progress,
-  acknowledgeDurable: progress,
+  receiveEntries: stalled,
+  acknowledgeDurable: stalled,
   acknowledge: "the next heartbeat reply carries the same acknowledgment",
   noteDurable: "a new leader's first entry is durable together with all before it",
-  receiveReply: progress,
-  receiveChunkReply: progress,
-  countOwnDisk: progress,
+  receiveReply: stalled,
+  receiveChunkReply: caughtUpBySnapshot,
+  countOwnDisk: alone("L progress", ({ run }) => checkLiveness(run)),
   skipCompacted: detectedBy("L", "I19"),
 
   cutLog: detectedByScript("L compaction", (stage) => {
@@ -171,8 +197,8 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
   }),
 
   refuseSnapshot: "the next heartbeat has the same effect",
-  receiveChunk: progress,
-  installSnapshot: progress,
+  receiveChunk: caughtUpBySnapshot,
+  installSnapshot: caughtUpBySnapshot,
   // At first there is no room for a log behind the snapshot, the reserve included.
   forgetReceiving: detectedByScript("L progress", (stage) => {
     const { kit } = stage;
@@ -184,7 +210,7 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
     stage.demand("L progress", () => kit.isAgreed, 5000);
   }),
 
-  requestRead: progress,
+  requestRead: stalled,
   startReads: progress,
   widenReadRound: { caughtBy: [PROMPT_READS], script: stalledFastestPeer },
   sendHeartbeats: beating,
@@ -197,7 +223,7 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
   cancelHeartbeat: "only a leader acts on it, and each new leader resets it",
   cancelQuorumCheck: "only a leader acts on it, and each new leader resets it",
 
-  beginTransfer: detectedBy("L transfer"),
+  beginTransfer: withoutFaults("L transfer"),
   // The target lacks an entry until the transfer is given up.
   endTransfer: detectedByScript("L transfer", (stage) => {
     const { kit } = stage;
@@ -207,7 +233,7 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
     const transfer = kit.transfer(near, { on: leader });
     stage.demand("L transfer", () => transfer.isAnswered, 2 * ELECTION_TIMEOUT_MS);
   }),
-  sendTimeoutNow: detectedBy("L transfer"),
+  sendTimeoutNow: withoutFaults("L transfer"),
   transferOnRemoval: passedOn,
   assertSoleLeader: "it is reached only after another invariant is violated",
 };
@@ -259,6 +285,6 @@ export const omitted: readonly Mutant[] = [
   })),
 ];
 
-function mutantOf(id: string, { caughtBy, script }: Detection): Mutant {
-  return { id, bug: `${id}: left out`, source: "ours", caughtBy, ...(script && { script }) };
+function mutantOf(id: string, detection: Detection): Mutant {
+  return { id, bug: `${id}: left out`, source: "ours", ...detection };
 }
