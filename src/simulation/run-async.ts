@@ -6,6 +6,10 @@ const WAIT_MS_MAX = 60_000;
 /** Undefined in browsers. */
 const { setImmediate } = globalThis as { setImmediate?: (callback: () => void) => void };
 
+/** One channel serves all calls, because creating one costs more than a message does. */
+let channel: InstanceType<typeof MessageChannel> | null = null;
+const waiters: (() => void)[] = [];
+
 /** Resolves in a later task of the real event loop, and so after all pending microtasks. */
 export function nextTask(): Promise<void> {
   return new Promise((resolve) => {
@@ -14,11 +18,14 @@ export function nextTask(): Promise<void> {
       return;
     }
     // Browsers delay nested timers by 4 ms, but not messages.
-    const { port1, port2 } = new MessageChannel();
+    channel ??= new MessageChannel();
+    const { port1, port2 } = channel;
     port1.onmessage = () => {
-      port1.close();
-      resolve();
+      waiters.shift()?.();
+      // Outside a browser, a port with a listener would keep the process alive.
+      if (waiters.length === 0) port1.onmessage = null;
     };
+    waiters.push(resolve);
     port2.postMessage(null);
   });
 }

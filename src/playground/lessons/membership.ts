@@ -1,6 +1,6 @@
 import { isVoter } from "../../machines/raft/context";
 import { type Lesson, prompt, wait } from "../engine/script";
-import { castOf, haveCaughtUp, write } from "./cast";
+import { castOf, haveCaughtUp, lastIndex, write } from "./cast";
 
 const NEW_NODE = 4;
 
@@ -19,8 +19,10 @@ export const membership: Lesson = {
       `Add node ${NEW_NODE}`,
     );
     world.perform({ kind: "add" });
-    yield wait("The new node is empty. It gets the log from the leader.", () =>
-      haveCaughtUp(world, [NEW_NODE]),
+    const isStored = () => world.contextOf(NEW_NODE).durableIndex === lastIndex(world, leader);
+    yield wait(
+      "The new node is empty. It gets the log from the leader.",
+      () => haveCaughtUp(world, [NEW_NODE]) && isStored(),
     );
     yield prompt(
       `Node ${NEW_NODE} is a **learner**: it has the log but no vote, and a majority is still 2 ` +

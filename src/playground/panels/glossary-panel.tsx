@@ -15,6 +15,7 @@ const DEFINITIONS = {
   "no-op": "The empty entry with which a leader starts its term.",
   config: "An entry that lists the members of the cluster.",
   setup: "An entry for Balsa's own settings. It is not part of Raft.",
+  lease: "A timer in the cluster. The entries grant, renew and revoke start, extend and end it.",
   "Raft §5.2":
     "A section of the Raft paper, “In Search of an Understandable Consensus Algorithm”. The " +
     "thesis is Diego Ongaro's longer version.",
@@ -22,16 +23,13 @@ const DEFINITIONS = {
 
 export const GlossaryPanel = () => (
   <Panel id="glossary" title="Glossary">
-    <details class="glossary">
-      <summary>Words on this page</summary>
-      <dl>
-        {Object.entries(DEFINITIONS).map(([word, definition]) => (
-          <Fragment key={word}>
-            <dt>{word}</dt>
-            <dd>{definition}</dd>
-          </Fragment>
-        ))}
-      </dl>
-    </details>
+    <dl class="glossary">
+      {Object.entries(DEFINITIONS).map(([word, definition]) => (
+        <Fragment key={word}>
+          <dt>{word}</dt>
+          <dd>{definition}</dd>
+        </Fragment>
+      ))}
+    </dl>
   </Panel>
 );

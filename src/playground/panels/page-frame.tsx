@@ -2,6 +2,7 @@
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import { Logo, ThemeSelector } from "../../dashboard/panels/masthead-parts";
+import { DEFAULT_PLAN } from "../engine/plan";
 import type { Player } from "../live/player";
 import { ActionsPanel } from "./actions-panel";
 import { ChartPanel } from "./chart-panel";
@@ -10,7 +11,7 @@ import { GlossaryPanel } from "./glossary-panel";
 import { GuidePanel } from "./guide-panel";
 import { LessonsPanel, RulesPanel } from "./lessons-panel";
 import { LogsPanel } from "./logs-panel";
-import { StepsPanel } from "./steps-panel";
+import { formatTime, StepsPanel } from "./steps-panel";
 import { Transport } from "./transport";
 
 const COPIED_MS = 4000;
@@ -34,7 +35,7 @@ export function Page({ layoutWorker, player }: { player: Player; layoutWorker: s
       <main class="playground">
         <Notice player={player} />
         {props === null ? (
-          <p class="empty">Starting the cluster…</p>
+          <Starting player={player} />
         ) : (
           <>
             <GuidePanel {...props} />
@@ -50,13 +51,27 @@ export function Page({ layoutWorker, player }: { player: Player; layoutWorker: s
             <div class="column menu">
               <LessonsPanel {...props} />
               <RulesPanel {...props} />
-              <GlossaryPanel />
             </div>
+            <GlossaryPanel />
             <ChartPanel {...props} layoutWorker={layoutWorker} />
           </>
         )}
       </main>
     </>
+  );
+}
+
+/** A link to a late moment takes a while to replay, and the reader may prefer not to wait. */
+function Starting({ player }: { player: Player }) {
+  const seekingUs = player.seekingUs.value;
+  if (seekingUs === null) return <p class="empty">Starting the cluster…</p>;
+  return (
+    <p class="empty">
+      Replaying the link up to {formatTime(seekingUs)}…{" "}
+      <button type="button" onClick={() => player.open(DEFAULT_PLAN)}>
+        Start a new cluster instead
+      </button>
+    </p>
   );
 }
 

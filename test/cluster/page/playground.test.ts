@@ -32,7 +32,8 @@ async function saveScreenshot(page, name) {
   if (!folder) return;
   for (const colorScheme of ["dark", "light"]) {
     await page.emulateMedia({ colorScheme });
-    await page.screenshot({ path: join(folder, `${name}-${colorScheme}.png`) });
+    const path = join(folder, `${name}-${colorScheme}.png`);
+    await page.screenshot({ path, animations: "disabled" });
   }
 }
 
@@ -158,6 +159,11 @@ describe.if(browserPath !== null)("the playground", () => {
     await page.getByText("Replaying…").waitFor();
     await page.getByRole("button", { name: LESSONS[0].title }).click();
     await button(page, "Start the timers").waitFor();
+
+    await openLink(page, "nodes=5&do=600000.write.1.x.1&at=300000000");
+    await page.reload();
+    await button(page, "Start a new cluster instead").click();
+    await button(page, "Start the first lesson").waitFor();
   });
 
   check("prints its time to the first election and its CPU share", {}, async (page, browser) => {
