@@ -178,7 +178,7 @@ describe.if(browserPath !== null)("the playground", () => {
 
     await button(page, "New, 5 nodes").click();
     await page.getByText("Real time").click();
-    await page.waitForSelector('.node[data-id="5"][data-title="follower"]');
+    await page.waitForSelector('.ring:has([data-id="5"]) [data-title="leader"]');
     await Bun.sleep(2000);
     const session = await browser.newBrowserCDPSession();
     const simulatedMs = async () => Number.parseInt(await page.textContent(".timeline-now"), 10);
