@@ -20,7 +20,7 @@ const SKIPPED: readonly (readonly [pattern: RegExp, reason: string])[] = [
   [/CRL/, "there are no lists of revoked certificates: an account is removed instead"],
   [/CipherSuites/, "cipher suites are no setting"],
   [/Migrate/, "there is no data of etcd's second version"],
-  [/Alarm/, "there is no quota that could be exceeded"],
+  [/Alarm/, "it fills a quota of a few pages on disk, and the quota here applies to memory"],
   [/GetFormat/, "it compares the number of etcd's own test cluster"],
   [/ReachLimit/, "the number of streams is no setting"],
 ];
