@@ -1,4 +1,5 @@
 /** A headless browser that records its requests and console errors. */
+import type { AxeResults } from "axe-core";
 import { type Browser, chromium, type Page } from "playwright-core";
 
 /** The browser's path, or null if none is installed. */
@@ -41,9 +42,10 @@ export async function accessibilityViolations(page: Page): Promise<readonly stri
   const axe = await Bun.file(Bun.fileURLToPath(import.meta.resolve("axe-core/axe.min.js"))).text();
   // Inject through the debugger, which bypasses the page's content security policy.
   await page.evaluate(axe);
-  const found: { readonly violations: readonly { id: string; help: string }[] } =
-    await page.evaluate("axe.run(document)");
-  return found.violations.map(({ help, id }) => `${id}: ${help}`);
+  const found: AxeResults = await page.evaluate("axe.run(document)");
+  return found.violations.flatMap(({ id, nodes }) =>
+    nodes.map(({ failureSummary, html }) => `${id}: ${html}: ${failureSummary}`),
+  );
 }
 
 /** Opens a page and records its requests and errors from the start. */
