@@ -28,6 +28,9 @@ const NO_NODE_CODES: ReadonlySet<string> = new Set([
   "forbidden_origin",
 ]);
 
+/** A node responds with these when it cannot reach a quorum in the time that the request has. */
+const TIMEOUT_CODES: ReadonlySet<string> = new Set(["timeout", "no_leader"]);
+
 /** Whether a failure is specific to the endpoint, so that another one may succeed. */
 export const isNodeFailure = ({ code, facts }: ClientError): boolean =>
   NO_NODE_CODES.has(code) || code === "no_answer" || (facts.status ?? 0) >= 500;
@@ -36,7 +39,7 @@ export class RetryState {
   failures = 0;
   /** Whether an earlier attempt has an unknown outcome. */
   private mayBeApplied = false;
-  /** The most recent failure other than `unreachable`. */
+  /** The most recent failure that explains why the call fails. */
   private lastFailure: ClientError | null = null;
   /** The last failure of each endpoint where no node was reached. */
   private readonly noNodeFailures = new Map<string, ClientError>();
@@ -64,7 +67,7 @@ export class RetryState {
     const { endpoint, outcome, retryable } = failure.facts;
     this.failures++;
     this.failedEndpoints.add(endpoint);
-    if (failure.code !== "unreachable") this.lastFailure = failure;
+    if (this.explainsMore(failure)) this.lastFailure = failure;
     if (FINAL_CODES.has(failure.code)) return false;
     if (NO_NODE_CODES.has(failure.code)) {
       this.noNodeFailures.set(endpoint ?? "", failure);
@@ -98,6 +101,16 @@ export class RetryState {
         ...(status !== null && { status }),
       },
     );
+  }
+
+  /**
+   * Whether a failure should replace the recorded one. The last attempt may have only a few
+   * milliseconds left, and its timeout must not hide that the feature is not enabled.
+   */
+  private explainsMore({ code, facts }: ClientError): boolean {
+    if (code === "unreachable") return false;
+    const hasTimedOut = TIMEOUT_CODES.has(code) && facts.outcome === "not_applied";
+    return !hasTimedOut || this.lastFailure?.code !== "not_enabled";
   }
 
   /** Whether a non-retryable failure should still be tried once on each other endpoint. */
