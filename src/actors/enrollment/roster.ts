@@ -172,7 +172,7 @@ export class Roster implements Module {
     this.#submit({ kind: "remove", id, force: false }, message);
   }
 
-  /** One list that has the name is enough to keep a member, so a stale list removes nobody. */
+  /** A member stays while any peer list has its name, so a stale list cannot remove it. */
   #isObsolete({ id, name }: Member, members: readonly Member[]): boolean {
     const { clock, naming } = this.#options;
     const absentMs = clock.nowMs() - (this.#absentSinceMs.get(id) ?? clock.nowMs());

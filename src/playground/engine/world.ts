@@ -161,7 +161,7 @@ export class World {
       this.announce(`The disk of node ${id} is fast again.`);
       this.slowDisks.delete(id);
     } else if (kind === "snapshot") {
-      this.announce(`Node ${id} is told to take a snapshot.`);
+      this.announce(`You request a snapshot on node ${id}.`);
       sim.takeSnapshot(id);
     } else if (kind === "isolate") {
       this.announce(`Node ${id} is cut off from all other nodes.`);
@@ -207,7 +207,7 @@ export class World {
     }
     const node = outsider ?? sim.join();
     this.#connectDisk(node);
-    this.announce(`Node ${node.id} starts with an empty disk, and the leader is told to add it.`);
+    this.announce(`Node ${node.id} starts with an empty disk, and you ask the leader to add it.`);
     sim.addMember(node);
   }
 
