@@ -1,5 +1,5 @@
 /**
- * `npm run generate`: writes `src/client/responses.ts`, with a type and a run-time check for every
+ * `npm run generate`: writes `src/client/model/responses.ts`, with a type and a run-time check for every
  * schema of the API that has a `TYPE_NAME`. The client cannot import the schemas, because it has no
  * dependencies and its packed types need JSDoc.
  */
@@ -13,7 +13,7 @@ import * as monitoring from "../src/api/monitoring/schemas";
 import * as common from "../src/api/schemas";
 
 const root = join(import.meta.dir, "..");
-export const responsesPath = join(root, "src/client/responses.ts");
+export const responsesPath = join(root, "src/client/model/responses.ts");
 
 const HEADER = `// Generated from the schemas in src/api by \`npm run generate\`. Do not edit.
 import * as is from "./checks";
@@ -155,7 +155,7 @@ function comment(text: string | undefined): string {
   return `/**\n${lines.map((line) => ` * ${line}\n`).join("")} */\n`;
 }
 
-/** The content of `src/client/responses.ts`. */
+/** The content of `src/client/model/responses.ts`. */
 export function generateResponses(): string {
   const declarations = new Declarations();
   for (const module of [common, history, txn, coordination, accounts, monitoring]) {

@@ -147,7 +147,7 @@ describe("import layering", () => {
     }
   });
   test("the client may import only leaf modules", () => {
-    const from = (text: string) => objections(importsGoDown, "src/client/calls.ts", text);
+    const from = (text: string) => objections(importsGoDown, "src/client/calls/calls.ts", text);
     expect(from('import type { Outcome } from "../model/errors";')).toBe(0);
     expect(from('import type { Api } from "../api/app";')).toBe(1);
     expect(from('import type { Reads } from "../api/reads";')).toBe(1);
@@ -198,7 +198,7 @@ describe("machines are pure", () => {
   for (const text of impure) {
     test(text, () => {
       expect(objections(machinesArePure, "src/machines/raft/rules.ts", text)).toBeGreaterThan(0);
-      expect(objections(machinesArePure, "src/actors/clock.ts", text)).toBe(0);
+      expect(objections(machinesArePure, "src/actors/runtime/clock.ts", text)).toBe(0);
     });
   }
   test("allows a property named like a forbidden global", () => {

@@ -1,4 +1,4 @@
-import type { Clock } from "../src/actors/clock";
+import type { Clock } from "../src/actors/runtime/clock";
 
 interface Timer {
   readonly dueMs: number;

@@ -1,7 +1,8 @@
 /** One Raft machine in a three-node cluster whose other members are scripted. */
-import type { Clock } from "../../src/actors/clock";
+
 import { defaultLimits } from "../../src/actors/limits";
-import { RaftHost } from "../../src/actors/raft-host";
+import { RaftHost } from "../../src/actors/raft/raft-host";
+import type { Clock } from "../../src/actors/runtime/clock";
 import { emptyLogShape } from "../../src/machines/raft/log-shape";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
 import type { RaftMessage } from "../../src/model/messages";

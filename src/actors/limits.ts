@@ -3,29 +3,29 @@
  * Each is defined beside its module. Limits that are promises to users are in `model/limits.ts`.
  */
 import { defaultWindow } from "../machines/raft/progress";
-import { defaultApplierLimits } from "./applier";
-import { defaultOutboxLimits } from "./effect-runner";
+import { defaultOutboxLimits } from "./dispatch/effect-runner";
 import { defaultDiskLimits } from "./health/disk-monitor";
 import { defaultScrubLimits } from "./health/memory-check";
-import { defaultQuotaLimits } from "./health/memory-quota";
 import { defaultLagLimits } from "./health/replication-lag";
 import { defaultSyncLimits } from "./health/slow-disk-detector";
 import { defaultComparisonLimits } from "./health/state-comparison";
-import { defaultCompactorLimits } from "./history-compactor";
-import { defaultExpiryLimits } from "./leases/expiry";
-import { defaultRenewalLimits } from "./leases/renewals";
-import { defaultLevelLimits } from "./levels";
 import { defaultClusterViewLimits } from "./members/cluster-view";
 import { defaultMemberChangeLimits } from "./members/member-changes";
-import { defaultReadRunnerLimits } from "./read-runner";
 import { defaultAdmissionLimits } from "./requests/admission";
 import { defaultPeerRequestLimits } from "./requests/peer-requests";
-import { defaultProposalLimits } from "./requests/proposals";
 import { defaultReadLimits } from "./requests/reads";
 import { defaultQueueLimits } from "./requests/request-queue";
+import { defaultExpiryLimits } from "./retention/expiry";
+import { defaultCompactorLimits } from "./retention/history-compactor";
 import { defaultInstallerLimits } from "./snapshots/snapshot-installer";
 import { defaultSnapshotLimits } from "./snapshots/snapshotter";
+import { defaultApplierLimits } from "./state/applier";
+import { defaultLevelLimits } from "./state/levels";
+import { defaultReadRunnerLimits } from "./state/read-runner";
 import { defaultWatchLimits } from "./watches/watches";
+import { defaultQuotaLimits } from "./writes/memory-quota";
+import { defaultProposalLimits } from "./writes/proposals";
+import { defaultRenewalLimits } from "./writes/renewals";
 
 export const defaultLimits = {
   ...defaultAdmissionLimits,

@@ -32,9 +32,9 @@ import type { Watch, WatchRequest, WatchSink } from "../model/watch";
 import type { NodeSettings } from "./node-options";
 import type { NodeParts } from "./node-parts";
 import type { Release } from "./requests/admission";
+import { formatNodes } from "./runtime/phrases";
 import { LocalStatus } from "./status/local-status";
 import { logPage } from "./status/node-facts";
-import { formatNodes } from "./status/phrases";
 
 type Options = Pick<
   NodeSettings,

@@ -10,13 +10,13 @@ import type { KvProjection } from "../store/kv/kv-projection";
 import type { Identity, LogStore, Recovered } from "../store/ports";
 import type { SnapshotStore } from "../store/snapshots/snapshot-files";
 import type { BackupSchedule } from "./backups/backup-scheduler";
-import type { Clock } from "./clock";
-import type { HistorySettings } from "./history-compactor";
 import type { NodeLimits } from "./limits";
 import type { AdvertisedInfo } from "./links/handshake";
 import type { Transport } from "./links/transport";
-import type { Logger } from "./logger";
-import type { MachineWatch } from "./machine-watch";
+import type { HistorySettings } from "./retention/history-compactor";
+import type { Clock } from "./runtime/clock";
+import type { Logger } from "./runtime/logger";
+import type { MachineWatch } from "./runtime/machine-watch";
 import type { SnapshotSettings } from "./snapshots/snapshotter";
 
 export interface NodeOptions extends AdvertisedInfo {

@@ -5,16 +5,16 @@
 import { type FatalError, StartupError } from "../model/errors";
 import type { Hello, Refusal } from "../model/messages";
 import type { LogIndex, NodeId } from "../model/types";
-import { defaultHistory } from "./history-compactor";
 import { scaleLimits } from "./limits";
+import { describeNoLeader } from "./members/no-leader";
 import { NodeHandle } from "./node-handle";
 import type { NodeOptions, NodeSettings } from "./node-options";
 import { assembleNode, type NodeParts } from "./node-parts";
-import type { RaftHost, RoleStatus } from "./raft-host";
-import { bytesAfterSnapshot, raftInput } from "./raft-input";
+import type { RaftHost, RoleStatus } from "./raft/raft-host";
+import { bytesAfterSnapshot, raftInput } from "./raft/raft-input";
+import { defaultHistory } from "./retention/history-compactor";
+import { leaderMessage, noLeaderMessage, transferMessage } from "./runtime/phrases";
 import { collectDiagnostics, type Diagnostics } from "./status/diagnostics";
-import { describeNoLeader } from "./status/no-leader";
-import { leaderMessage, noLeaderMessage, transferMessage } from "./status/phrases";
 
 export class NodeActor {
   readonly #options: NodeSettings;

@@ -3,7 +3,7 @@ import tab from "@bomb.sh/tab/commander";
 import { Command, type CommandUnknownOpts } from "@commander-js/extra-typings";
 import type { Command as PlainCommand } from "commander";
 import { escapeControlsInLines } from "../base/control-characters";
-import { parseResponseJson } from "../base/json-parts";
+import { parseResponseJson } from "../base/json/parts";
 import { parseFirstCertificate, parsePrivateKey, putLeafFirst, readPem } from "../base/pem";
 import { type Client, type ClientOptions, createClient, isClientError } from "../client/index";
 import { resolveAliases } from "./aliases";

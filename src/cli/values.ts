@@ -1,7 +1,7 @@
 /** Parses and formats values for the CLI. */
 import { isUtf8 } from "node:buffer";
 import { escapeControls, escapeControlsInLines } from "../base/control-characters";
-import { describeJsonError } from "../base/json-errors";
+import { describeJsonError } from "../base/json/errors";
 import { JsonText, type NewValue, type StoredValue } from "../client/index";
 import { UsageError } from "./exit-codes";
 

@@ -3,22 +3,17 @@
  * API, and values are returned as they were stored.
  */
 
-import { Accounts } from "./accounts";
-import { type BackupOptions, openBackup } from "./backup";
-import type { CallOptions } from "./call";
-import { type Calls, createCalls } from "./calls";
-import { cancellable, withSchema } from "./cancellable";
-import { campaign, type ElectOptions } from "./election";
-import { withEnvironment } from "./environment";
-import { invalidRequestError } from "./error-mapping";
-import { isClientError } from "./errors";
-import type { ReconnectOptions } from "./event-stream";
-import type { EventOptions } from "./events";
-import { Inspection } from "./inspection";
-import { Lease } from "./lease";
-import { Leases } from "./leases";
-import { LEASE_TTL_MS_DEFAULT, REOPEN_MS_MAX, TIMEOUT_MS_DEFAULT } from "./limits";
-import { guardLock } from "./lock-guard";
+import { Accounts } from "./admin/accounts";
+import { type BackupOptions, openBackup } from "./admin/backup";
+import { Inspection } from "./admin/inspection";
+import { Members } from "./admin/members";
+import type { ClientOptions, LogOptions, SchemaOption } from "./arguments/options";
+import { validatedItem, validatedItems } from "./arguments/schema";
+import { type Calls, createCalls } from "./calls/calls";
+import { Sessions } from "./calls/sessions";
+import { campaign, type ElectOptions } from "./coordination/election";
+import { Leases } from "./coordination/leases";
+import { guardLock } from "./coordination/lock-guard";
 import {
   acquire,
   isRetryableLockError,
@@ -26,13 +21,18 @@ import {
   leaders,
   type Work,
   waitRequestTimeoutMs,
-} from "./locks";
-import { Members } from "./members";
-import { Namespace } from "./namespace";
-import type { ClientOptions, LogOptions, SchemaOption } from "./options";
-import type { QueueClient } from "./queue/store";
-import { Registration } from "./registration";
-import { jsonRequest, keyPath, pathWith } from "./requests";
+} from "./coordination/locks";
+import { Registration } from "./coordination/registration";
+import { Lease } from "./coordination/renewed-lease";
+import { withEnvironment } from "./environment";
+import type { CallOptions } from "./http/call";
+import { invalidRequestError } from "./http/error-mapping";
+import { jsonRequest, keyPath, pathWith } from "./http/requests";
+import { pause } from "./http/runtime";
+import { Scope } from "./keys/scope";
+import { isClientError } from "./model/errors";
+import type { EventOptions } from "./model/events";
+import { LEASE_TTL_MS_DEFAULT, REOPEN_MS_MAX, TIMEOUT_MS_DEFAULT } from "./model/limits";
 import type {
   CompactAnswer,
   Leader,
@@ -42,7 +42,7 @@ import type {
   StatusAnswer,
   TransferAnswer,
   UpgradeAnswer,
-} from "./responses";
+} from "./model/responses";
 import {
   isCompactAnswer,
   isLockQueue,
@@ -51,14 +51,14 @@ import {
   isStatusAnswer,
   isTransferAnswer,
   isUpgradeAnswer,
-} from "./responses";
-import type { Acquired, Backup } from "./results";
-import { pause } from "./runtime";
-import { validatedItem, validatedItems } from "./schema";
-import { Scope } from "./scope";
-import { Sessions } from "./sessions";
+} from "./model/responses";
+import type { Acquired, Backup } from "./model/results";
+import { decodeItem, type NewValue, type Storable, type StoredValue } from "./model/values";
+import { Namespace } from "./namespace";
+import type { QueueClient } from "./queue/store";
+import { cancellable, withSchema } from "./streams/cancellable";
+import type { ReconnectOptions } from "./streams/event-stream";
 import { longRequestsOf } from "./streams/shared-streams";
-import { decodeItem, type NewValue, type Storable, type StoredValue } from "./values";
 
 type LeaseOptions = CallOptions & EventOptions & { readonly ttlMs?: number | undefined };
 

@@ -1,6 +1,7 @@
 /** The defaults of a client that is created without endpoints. */
-import { LOCAL_ENDPOINTS, parseEndpoint } from "./endpoints";
-import type { ClientOptions } from "./options";
+
+import type { ClientOptions } from "./arguments/options";
+import { LOCAL_ENDPOINTS, parseEndpoint } from "./http/endpoints";
 
 /** Browsers have no `process`. */
 interface Globals {

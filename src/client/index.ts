@@ -1,27 +1,8 @@
 /** The typed client of a Balsa cluster. */
-export type { Accounts, NewAccount, RoleRights } from "./accounts";
-export type { CallOptions } from "./call";
-export { type Client, createClient } from "./client";
-export type { ConflictOptions } from "./conflicts";
-export type { ElectOptions } from "./election";
-export { parseEndpoint } from "./endpoints";
-export type { SchemaIssue } from "./errors";
-export {
-  BalsaError,
-  ClientError,
-  type ClientErrorCode,
-  type ClientErrorFacts,
-  isClientError,
-} from "./errors";
-export type { ClientEvent, EventOptions } from "./events";
-export type { Followed, FollowOptions } from "./follow";
-export type { TransitionsOptions } from "./inspection";
-export type { Lease } from "./lease";
-export type { Leases } from "./leases";
-export type { LockOptions, Work } from "./locks";
-export type { AddMemberOptions } from "./members";
-export type { Mirror, MirrorChange, MirrorListener, MirrorOptions } from "./mirror";
-export type { Namespace } from "./namespace";
+export type { Accounts, NewAccount, RoleRights } from "./admin/accounts";
+export type { Followed, FollowOptions } from "./admin/follow";
+export type { TransitionsOptions } from "./admin/inspection";
+export type { AddMemberOptions } from "./admin/members";
 export type {
   ClientOptions,
   HistoryOptions,
@@ -33,19 +14,31 @@ export type {
   SchemaOption,
   SetOptions,
   WriteOptions,
-} from "./options";
-export type {
-  AddOptions,
-  AddResult,
-  Job,
-  JobHandler,
-  JobOptions,
-  WorkerOptions,
-} from "./queue/options";
-export type { DeadLetter, DeadLetters, Queue, QueueCounts } from "./queue/queue";
-export type { TransactionQueue } from "./queue/transaction-queue";
-export type { QueueWorker } from "./queue/worker";
-export type { Registration } from "./registration";
+} from "./arguments/options";
+export type { StandardSchema } from "./arguments/schema";
+export type { TtlOptions } from "./arguments/ttl";
+export type { ConflictOptions } from "./calls/conflicts";
+export { type Client, createClient } from "./client";
+export type { ElectOptions } from "./coordination/election";
+export type { Leases } from "./coordination/leases";
+export type { LockOptions, Work } from "./coordination/locks";
+export type { Registration } from "./coordination/registration";
+export type { Lease } from "./coordination/renewed-lease";
+export type { CallOptions } from "./http/call";
+export { parseEndpoint } from "./http/endpoints";
+export type { ClientRuntime, Fetch, Surroundings } from "./http/runtime";
+export type { Mirror, MirrorChange, MirrorListener, MirrorOptions } from "./keys/mirror";
+export type { Compared, Condition, Operation, Txn } from "./keys/txn";
+export type { WatchOptions } from "./keys/watch";
+export type { SchemaIssue } from "./model/errors";
+export {
+  BalsaError,
+  ClientError,
+  type ClientErrorCode,
+  type ClientErrorFacts,
+  isClientError,
+} from "./model/errors";
+export type { ClientEvent, EventOptions } from "./model/events";
 export type {
   Account,
   ChartAnswer,
@@ -83,7 +76,7 @@ export type {
   UpgradeAnswer,
   WatchedChange,
   WhyAnswer,
-} from "./responses";
+} from "./model/responses";
 export type {
   Backup,
   DeletedPrefix,
@@ -92,11 +85,24 @@ export type {
   Staleness,
   StaleRead,
   WatchedRevision,
-} from "./results";
-export type { ClientRuntime, Fetch, Surroundings } from "./runtime";
-export type { StandardSchema } from "./schema";
-export type { Transaction } from "./transaction";
-export type { TtlOptions } from "./ttl";
-export type { Compared, Condition, Operation, Txn } from "./txn";
-export { JsonText, type JsonValue, type NewValue, type Storable, type StoredValue } from "./values";
-export type { WatchOptions } from "./watch";
+} from "./model/results";
+export {
+  JsonText,
+  type JsonValue,
+  type NewValue,
+  type Storable,
+  type StoredValue,
+} from "./model/values";
+export type { Namespace } from "./namespace";
+export type {
+  AddOptions,
+  AddResult,
+  Job,
+  JobHandler,
+  JobOptions,
+  WorkerOptions,
+} from "./queue/options";
+export type { DeadLetter, DeadLetters, Queue, QueueCounts } from "./queue/queue";
+export type { TransactionQueue } from "./queue/transaction-queue";
+export type { QueueWorker } from "./queue/worker";
+export type { Transaction } from "./transact";

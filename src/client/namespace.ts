@@ -1,18 +1,5 @@
 /** The calls on keys. The client has them for all keys, and a namespace for those with a prefix. */
-import {
-  batchedWrite,
-  deleteFields,
-  setFields,
-  txnFields,
-  type WriteFields,
-} from "./batch-operations";
-import type { Calls } from "./calls";
-import { cancellable, mapItems } from "./cancellable";
-import { aboutKey, type Shape } from "./checks";
-import { CONFLICT, type ConflictOptions, retryConflicts } from "./conflicts";
-import { invalidRequestError } from "./error-mapping";
-import { isClientError } from "./errors";
-import { Mirror, type MirrorOptions } from "./mirror";
+
 import type {
   HistoryOptions,
   IdempotentOptions,
@@ -25,11 +12,38 @@ import type {
   SetOptions,
   WithValues,
   WriteOptions,
-} from "./options";
-import { readPage } from "./pages";
-import { Queue } from "./queue/queue";
-import type { QueueClient } from "./queue/store";
-import { type ApiRequest, jsonRequest, keyPath } from "./requests";
+} from "./arguments/options";
+import type { StandardSchema } from "./arguments/schema";
+import { storable } from "./arguments/storable";
+import { formatTtl, ttlFields } from "./arguments/ttl";
+import type { Calls } from "./calls/calls";
+import { CONFLICT, type ConflictOptions, retryConflicts } from "./calls/conflicts";
+import type { Sessions } from "./calls/sessions";
+import { invalidRequestError } from "./http/error-mapping";
+import { type ApiRequest, jsonRequest, keyPath } from "./http/requests";
+import {
+  batchedWrite,
+  deleteFields,
+  setFields,
+  txnFields,
+  type WriteFields,
+} from "./keys/batch-operations";
+import { Mirror, type MirrorOptions } from "./keys/mirror";
+import { readPage } from "./keys/pages";
+import { COUNT_ONLY, RevisionReader, readKey } from "./keys/revision-reader";
+import type { NewValues, Scope } from "./keys/scope";
+import { watchState } from "./keys/state-watch";
+import {
+  checkTxn,
+  decodeResults,
+  type Operation,
+  type Txn,
+  txnBody,
+  validatedResults,
+} from "./keys/txn";
+import { validatedRevision, type WatchOptions, watch } from "./keys/watch";
+import { aboutKey, type Shape } from "./model/checks";
+import { isClientError } from "./model/errors";
 import type {
   DeleteAnswer,
   HistoryPage,
@@ -39,25 +53,9 @@ import type {
   OperationAnswer,
   SetAnswer,
   TxnAnswer,
-} from "./responses";
-import { isDeleteAnswer, isHistoryPage, isSetAnswer, isTxnAnswer } from "./responses";
-import type { DeletedPrefix, ListPage, StaleRead, WatchedRevision } from "./results";
-import { COUNT_ONLY, RevisionReader, readKey } from "./revision-reader";
-import type { StandardSchema } from "./schema";
-import type { NewValues, Scope } from "./scope";
-import type { Sessions } from "./sessions";
-import { watchState } from "./state-watch";
-import { storable } from "./storable";
-import { type Transaction, transact } from "./transaction";
-import { formatTtl, ttlFields } from "./ttl";
-import {
-  checkTxn,
-  decodeResults,
-  type Operation,
-  type Txn,
-  txnBody,
-  validatedResults,
-} from "./txn";
+} from "./model/responses";
+import { isDeleteAnswer, isHistoryPage, isSetAnswer, isTxnAnswer } from "./model/responses";
+import type { DeletedPrefix, ListPage, StaleRead, WatchedRevision } from "./model/results";
 import {
   decodeItem,
   JsonText,
@@ -66,8 +64,11 @@ import {
   type Updatable,
   type Updated,
   type Writable,
-} from "./values";
-import { validatedRevision, type WatchOptions, watch } from "./watch";
+} from "./model/values";
+import { Queue } from "./queue/queue";
+import type { QueueClient } from "./queue/store";
+import { cancellable, mapItems } from "./streams/cancellable";
+import { type Transaction, transact } from "./transact";
 
 /** What a client shares with its namespaces. */
 interface Shared {

@@ -1,7 +1,8 @@
 /** Counts the calls of gRPC and the gateway under the names that gRPC servers in Go use. */
+
+import { Histogram, histogram } from "../base/histogram";
+import { counter, type Labels, type Metric } from "../base/metric";
 import { type Admit, GrpcError, STATUS, type Traffic } from "../grpc/calls";
-import { Histogram, histogram } from "../model/histogram";
-import { counter, type Labels, type Metric } from "../model/metric";
 import { METHODS, type MethodPath } from "./protocol/methods";
 
 /** The names of the statuses by code, as Go spells them: `NOT_FOUND` is `NotFound`. */

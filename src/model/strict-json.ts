@@ -3,8 +3,8 @@
  * differently: duplicate names, and numbers that do not fit in a double.
  */
 
-import { describeJsonError, describePosition, findRepeatedName } from "../base/json-errors";
-import { type JsonLayout, scanJsonLayout } from "../base/json-parts";
+import { describeJsonError, describePosition, findRepeatedName } from "../base/json/errors";
+import { type JsonLayout, scanJsonLayout } from "../base/json/parts";
 import { invalidRequest, refused } from "./errors";
 import { JSON_DEPTH_MAX, TXN_BYTES_MAX } from "./limits";
 

@@ -1,6 +1,6 @@
 /** Loads a node's TLS certificates and reloads them when their files change. */
 import { createSecureContext } from "node:tls";
-import type { Logger } from "../actors/logger";
+import type { Logger } from "../actors/runtime/logger";
 import {
   type CertificatePaths,
   type CertificateStatus,

@@ -1,5 +1,5 @@
 /** Records the most recent election and its cause, as observed by this node. */
-import type { Clock } from "../actors/clock";
+import type { Clock } from "../actors/runtime/clock";
 import type { RaftContext } from "../machines/raft/types";
 import type { NodeId, Term } from "../model/types";
 import type { Transition } from "./transitions";

@@ -3,8 +3,8 @@
  * reading stops at the first damaged record. An I/O error disables the journal but does not stop
  * the node.
  */
-import type { Clock } from "../actors/clock";
-import type { Logger } from "../actors/logger";
+import type { Clock } from "../actors/runtime/clock";
+import type { Logger } from "../actors/runtime/logger";
 import { ByteReader, MalformedError } from "../codec/byte-reader";
 import { encodeRecordPayload, RECORD_HEADER_BYTES } from "../codec/byte-writer";
 import { packFields, unpackFields } from "../codec/field-types";

@@ -1,6 +1,7 @@
 /** Produces the frames of the live view: the node's current state, request rates and latencies. */
-import type { Clock } from "../actors/clock";
+
 import type { PeerReachability } from "../actors/members/peer-reachability";
+import type { Clock } from "../actors/runtime/clock";
 import type { Diagnostics } from "../actors/status/diagnostics";
 import { entriesInFlight, type Progress } from "../machines/raft/progress";
 import { transferFacts } from "./describers/replicator";

@@ -1,5 +1,5 @@
 /** Formats log lines as text or JSON: time, level, node, message and further fields. */
-import type { LogFacts, Logger, LogLevel } from "../actors/logger";
+import type { LogFacts, Logger, LogLevel } from "../actors/runtime/logger";
 import { escapeControls } from "../base/control-characters";
 import type { NodeId } from "../model/types";
 

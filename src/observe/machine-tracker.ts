@@ -1,5 +1,5 @@
 /** Tracks one state machine and records its state changes. */
-import type { Cause } from "../actors/machine-watch";
+import type { Cause } from "../actors/runtime/machine-watch";
 import type { Transition } from "./transitions";
 
 /** An XState state value: a state name, or an object of nested states. */

@@ -1,7 +1,7 @@
 /** Counts the messages sent to and received from each peer, by kind. */
 import type { Transport } from "../actors/links/transport";
+import { counter, type Metric } from "../base/metric";
 import { KIND_MAX, kindNames, kindOf } from "../codec/messages";
-import { counter, type Metric } from "../model/metric";
 import type { NodeId } from "../model/types";
 
 /** Message counts by kind since startup, and their total size as `bytes`. */

@@ -2,18 +2,19 @@
  * The entry point for a node's observability: state transitions, live statistics and `why`. The
  * node depends only on the `MachineWatch` interface.
  */
-import type { Clock } from "../actors/clock";
+
 import type { Transport } from "../actors/links/transport";
-import type { Logger } from "../actors/logger";
-import type { MachineWatch } from "../actors/machine-watch";
+import type { Clock } from "../actors/runtime/clock";
+import type { Logger } from "../actors/runtime/logger";
+import type { MachineWatch } from "../actors/runtime/machine-watch";
 import type { Diagnostics } from "../actors/status/diagnostics";
 import type { CertificateStatus } from "../base/certificates";
+import { histogram } from "../base/histogram";
+import type { Metric } from "../base/metric";
 import { charts } from "../machines/chart/charts";
 import { type ChartDefinition, defineChart } from "../machines/chart/definition";
 import { drawChart } from "../machines/chart/markdown";
 import { notFound } from "../model/errors";
-import { histogram } from "../model/histogram";
-import type { Metric } from "../model/metric";
 import type { FileSystem, Identity, Recovered } from "../store/ports";
 import { summarizeRecovery } from "./describers/recovery";
 import { Journal } from "./journal";

@@ -2,8 +2,8 @@
  * Records the transitions of all state machines of a node. A step that changes no state costs only
  * a few comparisons.
  */
-import type { Clock } from "../actors/clock";
-import type { Cause, MachineWatch, RaftState } from "../actors/machine-watch";
+import type { Clock } from "../actors/runtime/clock";
+import type { Cause, MachineWatch, RaftState } from "../actors/runtime/machine-watch";
 import type { EnrollmentContext, EnrollmentEvent } from "../machines/enrollment/enrollment.machine";
 import type { AcceptanceContext, AcceptanceEvent } from "../machines/links/acceptance.machine";
 import type { ConnectionContext, ConnectionEvent } from "../machines/links/connection.machine";

@@ -1,6 +1,6 @@
 /** A Prometheus counter and histogram of requests. */
-import { Histogram, histogram } from "../model/histogram";
-import { counter, type Labels, type Metric } from "../model/metric";
+import { Histogram, histogram } from "../base/histogram";
+import { counter, type Labels, type Metric } from "../base/metric";
 
 /** The requests that share one set of labels. */
 export class RequestSeries {

@@ -1,6 +1,7 @@
 /** Counts the requests of clients and how long they take, for rates and percentiles. */
+
+import { counter, type Metric } from "../base/metric";
 import type { RequestErrorCode } from "../model/errors";
-import { counter, type Metric } from "../model/metric";
 import { RequestSeries, seriesMetrics } from "./request-series";
 
 /** Errors that count as failures. The others are normal results or client mistakes. */

@@ -2,9 +2,9 @@
  * Samples the node periodically to detect what a single sample cannot show: stalled progress,
  * process pauses and wall clock jumps.
  */
-import type { Clock } from "../actors/clock";
+import type { Clock } from "../actors/runtime/clock";
 import type { Diagnostics } from "../actors/status/diagnostics";
-import { Histogram } from "../model/histogram";
+import { Histogram } from "../base/histogram";
 import type { NodeId } from "../model/types";
 
 /** Interval between samples. */

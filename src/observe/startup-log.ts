@@ -1,5 +1,5 @@
 /** Logs what recovery found in the data directory at startup. */
-import type { Logger } from "../actors/logger";
+import type { Logger } from "../actors/runtime/logger";
 import type { Identity, Recovered } from "../store/ports";
 
 export function logStartup(logger: Logger, identity: Identity, recovered: Recovered): void {

@@ -3,7 +3,7 @@
  * reads a shared history through a cursor, and its stream is closed if the cursor falls out of that
  * history.
  */
-import type { Clock } from "../actors/clock";
+import type { Clock } from "../actors/runtime/clock";
 import { overloaded } from "../model/errors";
 
 /** Maximum number of concurrent watchers of all kinds on one node. */

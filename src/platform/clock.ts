@@ -1,5 +1,5 @@
 /** The real clock. */
-import type { Clock } from "../actors/clock";
+import type { Clock } from "../actors/runtime/clock";
 
 /** The longest delay that `setTimeout` supports. */
 const timerMsMax = 2 ** 31 - 1;

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import type { BackupSchedule } from "../actors/backups/backup-scheduler";
-import type { Logger } from "../actors/logger";
+import type { Logger } from "../actors/runtime/logger";
 import type { OnProgress, VerifiedBackup } from "../cli/commands/backup";
 import { isBoltFile } from "../etcd/snapshot/bolt-reader";
 import { EtcdSnapshot } from "../etcd/snapshot/snapshot-reader";

@@ -1,5 +1,5 @@
 /** `balsa/server`: runs a durable node inside a Bun application. See `docs/embedding.md`. */
-import type { Clock } from "../actors/clock";
+import type { Clock } from "../actors/runtime/clock";
 import { formatAddress, isWildcard, parseHostAndPort } from "../base/addresses";
 import { type Client, type ClientOptions, createClient } from "../client/index";
 import { bunClock } from "../platform/clock";

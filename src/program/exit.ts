@@ -1,5 +1,5 @@
 /** Exits after a startup or fatal error, with a one-line message and an exit code. */
-import type { Logger, LogLevel } from "../actors/logger";
+import type { Logger, LogLevel } from "../actors/runtime/logger";
 import { AssertionError } from "../base/assert";
 import { escapeControls } from "../base/control-characters";
 import { FatalError, StartupError } from "../model/errors";

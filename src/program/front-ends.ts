@@ -1,8 +1,8 @@
 /** Starts the client-facing servers: the HTTP API and, if enabled, the etcd API. */
 
-import type { Clock } from "../actors/clock";
-import type { Logger } from "../actors/logger";
 import type { NodeHandle } from "../actors/node-handle";
+import type { Clock } from "../actors/runtime/clock";
+import type { Logger } from "../actors/runtime/logger";
 import { createApi } from "../api/app";
 import {
   formatAddress,

@@ -2,10 +2,10 @@
 import { rootCertificates } from "node:tls";
 import { Type } from "@sinclair/typebox";
 import { Value } from "@sinclair/typebox/value";
-import type { Logger } from "../actors/logger";
+import type { Logger } from "../actors/runtime/logger";
 import { MemberAnswer, MembersAnswer, type Problem } from "../api/schemas";
 import type { Credentials } from "../base/certificates";
-import { authorizationHeader } from "../client/authorization";
+import { authorizationHeader } from "../client/http/authorization";
 import { StartupError } from "../model/errors";
 import {
   type Address,

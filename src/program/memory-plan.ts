@@ -1,7 +1,7 @@
 /** Divides a node's memory limit between its data and its buffers. See `docs/sizing.md`. */
 import { defaultLimits, type NodeLimits } from "../actors/limits";
-import type { Logger } from "../actors/logger";
-import { formatBytes } from "../actors/status/phrases";
+import type { Logger } from "../actors/runtime/logger";
+import { formatBytes } from "../actors/runtime/phrases";
 import { defaultStoreLimits, type StoreLimits } from "../store/limits";
 
 const MiB = 1024 * 1024;

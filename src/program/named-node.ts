@@ -1,13 +1,13 @@
 /** Runs a node with `--name` and `--peers`, which its enrollment starts and may restart. */
 import { randomBytes } from "node:crypto";
-import type { Clock } from "../actors/clock";
 import { Enrollment } from "../actors/enrollment/enrollment.actor";
 import { ENROLL_TIMEOUT_MS, type SubmitEnrollment } from "../actors/enrollment/roster";
 import { linkLimitsFor } from "../actors/links/link-environment";
-import type { Logger } from "../actors/logger";
-import type { MachineWatch } from "../actors/machine-watch";
 import type { NodeActor } from "../actors/node.actor";
-import { authorizationHeader } from "../client/authorization";
+import type { Clock } from "../actors/runtime/clock";
+import type { Logger } from "../actors/runtime/logger";
+import type { MachineWatch } from "../actors/runtime/machine-watch";
+import { authorizationHeader } from "../client/http/authorization";
 import type { Admission } from "../machines/enrollment/survey";
 import { noLeader } from "../model/errors";
 import { type NodeCertificates, openCertificates } from "../net/certificate-files";

@@ -5,12 +5,12 @@
 import { randomBytes, randomInt } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import type { Clock } from "../actors/clock";
 import { linkLimitsFor } from "../actors/links/link-environment";
 import { PeerLinks, type PeerLinksOptions } from "../actors/links/peer-links";
 import type { StreamNetwork } from "../actors/links/stream";
-import type { LogFacts, Logger } from "../actors/logger";
 import { NodeActor } from "../actors/node.actor";
+import type { Clock } from "../actors/runtime/clock";
+import type { LogFacts, Logger } from "../actors/runtime/logger";
 import type { CertificateStatus } from "../base/certificates";
 import { StartupError } from "../model/errors";
 import { type Address, diskId, START_ID_LIMIT, startId } from "../model/types";

@@ -1,6 +1,6 @@
 /** Determines a node's peer listen address and the address that it advertises. */
 import { listedAddresses } from "../actors/enrollment/listed-addresses";
-import { recoveredConfigurations } from "../actors/raft-input";
+import { recoveredConfigurations } from "../actors/raft/raft-input";
 import { formatAddress, isWildcard, parseHostAndPort } from "../base/addresses";
 import { hasBindings } from "../machines/raft/context";
 import { StartupError } from "../model/errors";

@@ -1,5 +1,5 @@
 /** The metrics of the process and its build. `process_*` follows Prometheus's client libraries. */
-import { counter, gauge, type Metric } from "../model/metric";
+import { counter, gauge, type Metric } from "../base/metric";
 import { readResidentBytes } from "../platform/memory";
 import { connectionFilesMax, countOpenFiles } from "../platform/open-files";
 import { COMMIT, VERSION } from "./version";

@@ -6,8 +6,9 @@
  * or after a read has completed. A right that was revoked before the request therefore allows
  * nothing.
  */
-import type { Clock } from "../actors/clock";
+
 import type { NodeHandle } from "../actors/node-handle";
+import type { Clock } from "../actors/runtime/clock";
 import { toBase64Url } from "../base/bytes";
 import type { Cryptography } from "../base/cryptography";
 import type { Principal } from "../model/access";

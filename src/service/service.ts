@@ -1,11 +1,11 @@
 /** The single entry point for all front ends, which only translate requests and responses. */
 
-import type { Clock } from "../actors/clock";
 import type { NodeHandle } from "../actors/node-handle";
+import type { Clock } from "../actors/runtime/clock";
 import { crashIfAssertionFailed } from "../base/assert";
+import type { Metric } from "../base/metric";
 import { invalidRequest, RequestError, type RequestErrorCode, timedOut } from "../model/errors";
 import { SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../model/limits";
-import type { Metric } from "../model/metric";
 import { getRequestRules } from "../model/request-kinds";
 import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from "../model/request-limits";
 import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "../model/service-request";

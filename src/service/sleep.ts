@@ -1,4 +1,4 @@
-import type { Clock } from "../actors/clock";
+import type { Clock } from "../actors/runtime/clock";
 
 /** Resolves after `ms` by the given clock, or as soon as `signal` aborts. */
 export function sleep(clock: Clock, ms: number, signal?: AbortSignal): Promise<void> {

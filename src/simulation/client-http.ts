@@ -1,7 +1,7 @@
 /** `fetch` over a simulated connection, served by the production routes. */
 import { bun } from "../base/bun";
 import { concatBytes, readUtf8 } from "../base/bytes";
-import type { Fetch } from "../client/runtime";
+import type { Fetch } from "../client/http/runtime";
 import type { ClientConnection } from "./client-connection";
 import type { FrontEnds } from "./front-ends";
 

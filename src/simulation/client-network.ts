@@ -1,7 +1,8 @@
 /** Simulated machines that run the production client, and their connections to the nodes. */
+
+import type { ClientOptions } from "../client/arguments/options";
 import { type Client, createClient } from "../client/client";
-import type { ClientOptions } from "../client/options";
-import { type ClientRuntime, pause } from "../client/runtime";
+import { type ClientRuntime, pause } from "../client/http/runtime";
 import type { MethodPath } from "../etcd/protocol/methods";
 import { GrpcError, STATUS } from "../grpc/calls";
 import { ClientConnection, type Direction, socketError } from "./client-connection";

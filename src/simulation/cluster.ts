@@ -3,8 +3,8 @@
  * the network and disks. The same seed and the same calls produce an identical history.
  */
 
-import { defaultHistory } from "../actors/history-compactor";
 import { defaultLimits } from "../actors/limits";
+import { defaultHistory } from "../actors/retention/history-compactor";
 import type { SnapshotSettings } from "../actors/snapshots/snapshotter";
 import { assert } from "../base/assert";
 import type { RaftContext, RaftTiming } from "../machines/raft/types";

@@ -5,7 +5,7 @@
  * The disk has no randomness or clock of its own, so the same calls with the same `random` values
  * leave the same bytes.
  */
-import type { Clock } from "../actors/clock";
+import type { Clock } from "../actors/runtime/clock";
 import { StartupError } from "../model/errors";
 import { type File, type FileSystem, NoSpaceError } from "../store/ports";
 import { type DiskFault, type DiskOperation, ProcessDiedError } from "./disk-faults";

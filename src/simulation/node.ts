@@ -4,13 +4,13 @@
  */
 
 import type { BackupSchedule } from "../actors/backups/backup-scheduler";
-import type { Clock } from "../actors/clock";
-import type { HistorySettings } from "../actors/history-compactor";
 import type { NodeLimits } from "../actors/limits";
 import type { Transport } from "../actors/links/transport";
-import type { LogFacts, Logger, LogLevel } from "../actors/logger";
-import type { MachineWatch } from "../actors/machine-watch";
 import { NodeActor } from "../actors/node.actor";
+import type { HistorySettings } from "../actors/retention/history-compactor";
+import type { Clock } from "../actors/runtime/clock";
+import type { LogFacts, Logger, LogLevel } from "../actors/runtime/logger";
+import type { MachineWatch } from "../actors/runtime/machine-watch";
 import type { SnapshotSettings } from "../actors/snapshots/snapshotter";
 import { assert } from "../base/assert";
 import type { raftMachine } from "../machines/raft/raft.machine";

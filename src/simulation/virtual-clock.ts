@@ -4,7 +4,7 @@
  * events.
  */
 
-import type { Clock } from "../actors/clock";
+import type { Clock } from "../actors/runtime/clock";
 import type { Seeded } from "./seeded";
 import type { ScheduledEvent, SimulatedProcess } from "./simulated-process";
 

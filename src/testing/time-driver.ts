@@ -3,7 +3,7 @@
  * afterwards, so that watches and workers see the call's effects. Otherwise it stands still, and no
  * real timer keeps the process alive.
  */
-import { TIMEOUT_MS_DEFAULT, TRY_TIMEOUT_MS_DEFAULT } from "../client/limits";
+import { TIMEOUT_MS_DEFAULT, TRY_TIMEOUT_MS_DEFAULT } from "../client/model/limits";
 import type { SimulatedCluster } from "../simulation/cluster";
 import { nextTask } from "../simulation/run-async";
 import type { SimulatedProcess } from "../simulation/simulated-process";

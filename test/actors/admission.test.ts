@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { Admission, defaultAdmissionLimits } from "../../src/actors/requests/admission";
-import { Deadlines } from "../../src/actors/requests/deadlines";
+import { Deadlines } from "../../src/actors/runtime/deadlines";
 import { overloaded, RequestError } from "../../src/model/errors";
 import { FakeClock } from "../fake-clock";
 

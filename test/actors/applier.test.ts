@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { Applier } from "../../src/actors/applier";
 import { defaultLimits, type NodeLimits } from "../../src/actors/limits";
+import { Applier } from "../../src/actors/state/applier";
 import { encodeCommand } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
 import { indexPlus, type LogIndex, logIndex, term } from "../../src/model/types";

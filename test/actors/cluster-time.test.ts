@@ -1,6 +1,6 @@
 /** Wall clock changes and outages must not affect expiry by cluster time. */
 import { describe, expect, test } from "bun:test";
-import { ClusterTime } from "../../src/actors/leases/cluster-time";
+import { ClusterTime } from "../../src/actors/raft/cluster-time";
 import { simulate } from "../../src/simulation";
 
 const HOUR_MS = 3_600_000;

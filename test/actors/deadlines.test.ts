@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { DEADLINE_TICK_MS, type Deadline, Deadlines } from "../../src/actors/requests/deadlines";
+import { DEADLINE_TICK_MS, type Deadline, Deadlines } from "../../src/actors/runtime/deadlines";
 import { FakeClock } from "../fake-clock";
 
 /** Creates deadlines that record their name and time when they expire. */

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { EntryOutcomes, OUTCOMES_KEPT } from "../../src/actors/applier";
+import { EntryOutcomes, OUTCOMES_KEPT } from "../../src/actors/state/applier";
 import { encodeCommand } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
 import { logIndex, revision, term } from "../../src/model/types";

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { LinkStatus, Peer } from "../../src/actors/links/transport";
 import { Membership } from "../../src/actors/members/membership";
-import { Deadlines } from "../../src/actors/requests/deadlines";
+import { Deadlines } from "../../src/actors/runtime/deadlines";
 import { configurationOf } from "../../src/machines/raft/context";
 import { type Address, nodeId } from "../../src/model/types";
 import { helloOf } from "../codec/hello-fixture";

@@ -1,8 +1,8 @@
 /** The leader automatically compacts history that exceeds its limits. */
 
 import { expect, test } from "bun:test";
-import type { HistorySettings } from "../../src/actors/history-compactor";
 import { defaultLimits } from "../../src/actors/limits";
+import type { HistorySettings } from "../../src/actors/retention/history-compactor";
 import { textToKey } from "../../src/model/key";
 import { SimulatedCluster } from "../../src/simulation/cluster";
 import { trusted } from "../../src/simulation/pending-request";

@@ -1,9 +1,9 @@
 /** Validation and routing of incoming peer messages. */
 import { describe, expect, test } from "bun:test";
-import { ClusterTime } from "../../src/actors/leases/cluster-time";
+import { Inbox, type InboxOptions } from "../../src/actors/dispatch/inbox";
 import { Handshake } from "../../src/actors/links/handshake";
-import { Inbox, type InboxOptions } from "../../src/actors/links/inbox";
-import { RoundClock } from "../../src/actors/requests/round-clock";
+import { ClusterTime } from "../../src/actors/raft/cluster-time";
+import { RoundClock } from "../../src/actors/raft/round-clock";
 import { decodePeerMessage, encodePeerMessage } from "../../src/codec/messages";
 import type { PeerMessage, RaftMessage } from "../../src/model/messages";
 import {

@@ -1,9 +1,9 @@
 /** Commands that a leader proposes automatically, and the downgrade warning. */
 
 import { describe, expect, test } from "bun:test";
-import { defaultHistory, HistoryCompactor } from "../../src/actors/history-compactor";
-import { Levels } from "../../src/actors/levels";
 import { defaultLimits } from "../../src/actors/limits";
+import { defaultHistory, HistoryCompactor } from "../../src/actors/retention/history-compactor";
+import { Levels } from "../../src/actors/state/levels";
 import { decodeCommand, encodeCommand } from "../../src/codec/commands";
 import { LEVEL_MAX } from "../../src/model/levels";
 import { initialConfiguration } from "../../src/model/types";

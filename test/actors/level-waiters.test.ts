@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { LevelWaiters } from "../../src/actors/level-waiters";
-import { Deadlines } from "../../src/actors/requests/deadlines";
+import { Deadlines } from "../../src/actors/runtime/deadlines";
+import { LevelWaiters } from "../../src/actors/state/level-waiters";
 import { FakeClock } from "../fake-clock";
 import { describeResult } from "./waiting-world";
 

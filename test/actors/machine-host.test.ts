@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { emit, setup } from "xstate";
-import { hostMachine } from "../../src/actors/machine-host";
+import { hostMachine } from "../../src/actors/runtime/machine-host";
 import { FakeClock } from "../fake-clock";
 
 type Effect = { readonly type: "greet" | "count" | "tick" | "never" };

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { every } from "../../src/actors/module";
+import { every } from "../../src/actors/raft/module";
 import { FakeClock } from "../fake-clock";
 
 test("every runs its work between start and stop, and a second start adds no timer", () => {

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
 import type { Transport } from "../../src/actors/links/transport";
-import { Deadlines } from "../../src/actors/requests/deadlines";
 import { PeerRequests } from "../../src/actors/requests/peer-requests";
+import { Deadlines } from "../../src/actors/runtime/deadlines";
 import { decodePeerMessage } from "../../src/codec/messages";
 import type { PeerResponse } from "../../src/model/messages";
 import { logIndex, nodeId, startId } from "../../src/model/types";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { duration, formatCount, formatList, formatNodes } from "../../src/actors/status/phrases";
+import { duration, formatCount, formatList, formatNodes } from "../../src/actors/runtime/phrases";
 
 test("duration rounds to a readable unit", () => {
   const formatted = [

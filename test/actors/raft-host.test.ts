@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { RaftHost } from "../../src/actors/raft-host";
+import { RaftHost } from "../../src/actors/raft/raft-host";
 import { assert } from "../../src/base/assert";
 import { defaultWindow } from "../../src/machines/raft/progress";
 import { raftMachine } from "../../src/machines/raft/raft.machine";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { SLOW_LOG_INTERVAL_MS, SLOW_REQUEST_MS } from "../../src/actors/status/request-timings";
+import { SLOW_LOG_INTERVAL_MS, SLOW_REQUEST_MS } from "../../src/actors/requests/request-timings";
 import type { CommandResult } from "../../src/model/command";
 import { logIndex, nodeId } from "../../src/model/types";
 import { TERM, writing } from "./writing-world";

@@ -7,7 +7,7 @@ import {
   REVISION_SPANS_MAX,
   RevisionTimes,
   type RevisionTimesOptions,
-} from "../../src/actors/revision-times";
+} from "../../src/actors/state/revision-times";
 import { logIndex, revision, term } from "../../src/model/types";
 import { DataDirectory } from "../../src/platform/files";
 import { simulate } from "../../src/simulation/simulation";

@@ -1,6 +1,6 @@
 /** Staleness bounds on leaders and followers. */
 import { describe, expect, test } from "bun:test";
-import { RoundClock } from "../../src/actors/requests/round-clock";
+import { RoundClock } from "../../src/actors/raft/round-clock";
 import { logIndex } from "../../src/model/types";
 import { Seeded } from "../../src/simulation/seeded";
 import { SimulatedProcess } from "../../src/simulation/simulated-process";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { runInSlices } from "../../src/actors/slices";
+import { runInSlices } from "../../src/actors/runtime/slices";
 import { runToEnd } from "../../src/base/sliced";
 
 function setUp(count) {

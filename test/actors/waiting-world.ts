@@ -1,8 +1,8 @@
 import { defaultLimits, type NodeLimits } from "../../src/actors/limits";
-import type { LogFacts } from "../../src/actors/logger";
-import { Deadlines } from "../../src/actors/requests/deadlines";
 import { PeerRequests } from "../../src/actors/requests/peer-requests";
-import { RequestTimings } from "../../src/actors/status/request-timings";
+import { RequestTimings } from "../../src/actors/requests/request-timings";
+import { Deadlines } from "../../src/actors/runtime/deadlines";
+import type { LogFacts } from "../../src/actors/runtime/logger";
 import { decodePeerMessage } from "../../src/codec/messages";
 import { RequestError } from "../../src/model/errors";
 import type { PeerRequest, PeerResponse } from "../../src/model/messages";

@@ -1,5 +1,5 @@
 import type { NodeLimits } from "../../src/actors/limits";
-import { type Proposal, Proposals } from "../../src/actors/requests/proposals";
+import { type Proposal, Proposals } from "../../src/actors/writes/proposals";
 import type { CommandResult } from "../../src/model/command";
 import type { RequestError } from "../../src/model/errors";
 import { logIndex, revision, term } from "../../src/model/types";

@@ -29,7 +29,7 @@ const CLIENT = "src/client/index";
 
 const NODE_NAMES = new Set(["Bun", "process", "Buffer", "require"]);
 /** The parsers of stored JSON and of durations, which the page shares with the command line. */
-const SHARED_PARSERS = new Set(["src/base/json-parts", "src/base/durations"]);
+const SHARED_PARSERS = new Set(["src/base/json/parts", "src/base/durations"]);
 const BROWSER_NAMES = new Set([
   "Date",
   "EventSource",

@@ -4,7 +4,7 @@ import { type Rule, type Source, type SyntaxNode, violationAt, walk } from "./so
 
 const CORE = ["actors", "machines", "store", "codec"];
 /** The front ends and the service use a node only through its interface. */
-const NODE = ["actors/node-handle", "actors/clock"];
+const NODE = ["actors/node-handle", "actors/runtime/clock"];
 
 /**
  * The folders and files that each folder may import, besides itself, `model` and `base`. A folder
@@ -41,8 +41,13 @@ export const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   client: [],
   api: ["service", "observe", "codec", ...NODE],
   etcd: ["service", "observe", "grpc", "codec", ...NODE],
-  net: ["platform", "grpc/h2", "actors/links/stream", "actors/logger"],
-  platform: ["service/cryptography", "actors/clock", "actors/backups/backup-target", "store"],
+  net: ["platform", "grpc/h2", "actors/links/stream", "actors/runtime/logger"],
+  platform: [
+    "service/cryptography",
+    "actors/runtime/clock",
+    "actors/backups/backup-target",
+    "store",
+  ],
   service: NODE,
   observe: CORE,
   actors: ["machines", "store", "codec"],

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { duration as logged } from "../../src/actors/status/phrases";
+import { duration as logged } from "../../src/actors/runtime/phrases";
 import { describeBadDuration, parseDurationMs } from "../../src/base/durations";
 import { formatAge } from "../../src/cli/format";
 import { formatDuration as onDashboard } from "../../src/dashboard/view/formats";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { describeJsonError } from "../../src/base/json-errors";
+import { describeJsonError } from "../../src/base/json/errors";
 import { parseStrictJson } from "../../src/model/strict-json";
 
 test("names the line, the column and what was expected", () => {

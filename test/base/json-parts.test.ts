@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { splitJson } from "../../src/base/json-parts";
+import { splitJson } from "../../src/base/json/parts";
 
 test.each([
   ["[]", []],

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { type ClientOptions, createClient, JsonText } from "../../src/client";
-import { BATCH_OPERATIONS_MAX, BATCH_RECHECK_MS } from "../../src/client/limits";
+import { BATCH_OPERATIONS_MAX, BATCH_RECHECK_MS } from "../../src/client/model/limits";
 import { noLeader } from "../../src/model/errors";
 import { JSON_DEPTH_MAX } from "../../src/model/limits";
 import { FakeNetwork, failure, fakeResponse, problem } from "./fake-network";

@@ -1,7 +1,7 @@
 /** Tests of failover, backoff, timeouts and the final error of a call. */
 import { describe, expect, test } from "bun:test";
 import type { Client } from "../../src/client";
-import { BACKOFF_MS_MAX, BACKOFF_MS_MIN } from "../../src/client/limits";
+import { BACKOFF_MS_MAX, BACKOFF_MS_MIN } from "../../src/client/model/limits";
 import { A, B, C, createClientFor, noLeader, respondWith } from "./three-endpoints";
 
 describe("failover", () => {

@@ -1,7 +1,7 @@
 /** Tests of tokens and certificates that are read from files. */
 import { expect, test } from "bun:test";
 import { createClient } from "../../src/client";
-import { authorizationHeader } from "../../src/client/authorization";
+import { authorizationHeader } from "../../src/client/http/authorization";
 import { credentialsOf } from "../certificates";
 
 test("strips a trailing newline from a token or password", () => {

@@ -60,7 +60,7 @@ describe("the client bundle", () => {
         "src/base/crc32.ts",
         "src/base/deferred.ts",
         "src/model/errors.ts",
-        "src/base/json-parts.ts",
+        "src/base/json/parts.ts",
         "src/model/limits.ts",
         "src/model/session.ts",
         "node_modules/eventsource-parser",

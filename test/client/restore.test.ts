@@ -1,7 +1,7 @@
 /** Long-running calls continue after a restore replaces the cluster. */
 import { describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
-import { KnownCluster } from "../../src/client/known-cluster";
+import { KnownCluster } from "../../src/client/http/known-cluster";
 import { testApi } from "../api/test-api";
 import { A, B, C, createClientFor } from "./three-endpoints";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { clientError } from "../../src/client/error-mapping";
-import { RetryState } from "../../src/client/retry-state";
+import { RetryState } from "../../src/client/calls/retry-state";
+import { clientError } from "../../src/client/http/error-mapping";
 
 /** Returns the error of a write whose attempts fail with these codes and outcomes. */
 function finalErrorOf(...attempts) {

@@ -12,7 +12,7 @@
  */
 import { describe, expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
-import { raftInput } from "../../src/actors/raft-input";
+import { raftInput } from "../../src/actors/raft/raft-input";
 import type { LostEntries } from "../../src/machines/raft/types";
 import { clusterId, diskId, incarnation, logIndex, nodeId, term } from "../../src/model/types";
 import type { OpenedStore } from "../../src/store/directory/open-store";

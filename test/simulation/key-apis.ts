@@ -9,7 +9,7 @@ import {
   type OperationAnswer,
   type WriteOptions,
 } from "../../src/client";
-import type * as rest from "../../src/client/txn";
+import type * as rest from "../../src/client/keys/txn";
 import type { Draft, Message } from "../../src/etcd/protocol/messages";
 import { endOfPrefix, textOfKey, textToKey } from "../../src/model/key";
 import type {

@@ -3,8 +3,8 @@
  * scenarios use much lower ones.
  */
 
-import { defaultHistory } from "../../src/actors/history-compactor";
 import { defaultLimits, type NodeLimits } from "../../src/actors/limits";
+import { defaultHistory } from "../../src/actors/retention/history-compactor";
 import { simulatedSnapshotSettings, tinyStore } from "../../src/simulation/cluster";
 import type { NodeRecipe } from "../../src/simulation/node";
 import { IDEMPOTENCY_LIMITS } from "../../src/store/kv/idempotency";

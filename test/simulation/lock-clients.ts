@@ -1,6 +1,6 @@
 /** Clients that compete for locks and elections. Both APIs share the same queues. */
 import type { Client } from "../../src/client";
-import type { Work } from "../../src/client/locks";
+import type { Work } from "../../src/client/coordination/locks";
 import { textToKey } from "../../src/model/key";
 import { spanOfPrefix } from "../../src/model/txn";
 import { logIndex } from "../../src/model/types";

@@ -1,5 +1,5 @@
 /** Checks that every request completes within its timeout. */
-import { DEADLINE_TICK_MS } from "../../src/actors/requests/deadlines";
+import { DEADLINE_TICK_MS } from "../../src/actors/runtime/deadlines";
 import type { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
 

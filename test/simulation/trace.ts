@@ -1,5 +1,5 @@
 /** A readable trace of a run, in Raft's terms. */
-import type { LogFacts } from "../../src/actors/logger";
+import type { LogFacts } from "../../src/actors/runtime/logger";
 import type { NodeRecipe, SimulatedNode } from "../../src/simulation/node";
 import type { SentMessage } from "../../src/simulation/observer";
 import type { Run } from "./run";

@@ -1,8 +1,8 @@
 /** One run of the backup schedule: its calls to the target, each with a timeout, and the upload. */
 import { deferred } from "../../base/deferred";
 import type { Backup } from "../../model/request";
-import type { Clock } from "../clock";
-import type { Logger } from "../logger";
+import type { Clock } from "../runtime/clock";
+import type { Logger } from "../runtime/logger";
 import type { BackupTarget } from "./backup-target";
 
 const PROGRESS_INTERVAL_MS = 10_000;

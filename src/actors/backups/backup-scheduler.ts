@@ -5,15 +5,16 @@
  * repeats a backup. The state is read linearizably after the listing, so it is at least as new as
  * every listed backup. A leader that is deposed during an upload finishes it.
  */
+
+import { gauge, type Metric } from "../../base/metric";
 import { RequestError } from "../../model/errors";
-import { gauge, type Metric } from "../../model/metric";
 import type { Backup } from "../../model/request";
 import type { KvProjection } from "../../store/kv/kv-projection";
-import type { Clock } from "../clock";
-import type { Logger } from "../logger";
 import type { ClusterView } from "../members/cluster-view";
-import { every, type Interval, type Module } from "../module";
-import type { RaftHost } from "../raft-host";
+import { every, type Interval, type Module } from "../raft/module";
+import type { RaftHost } from "../raft/raft-host";
+import type { Clock } from "../runtime/clock";
+import type { Logger } from "../runtime/logger";
 import {
   findBackups,
   findExpired,

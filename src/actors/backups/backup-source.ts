@@ -12,11 +12,11 @@ import {
   encodeSnapshot,
   type SnapshotOrigin,
 } from "../../store/snapshots/snapshot-format";
-import type { Clock } from "../clock";
-import type { ClusterTime } from "../leases/cluster-time";
-import type { RaftHost } from "../raft-host";
-import { runInSlices } from "../slices";
-import type { StateReader } from "../state-reader";
+import type { ClusterTime } from "../raft/cluster-time";
+import type { RaftHost } from "../raft/raft-host";
+import type { Clock } from "../runtime/clock";
+import { runInSlices } from "../runtime/slices";
+import type { StateReader } from "../state/state-reader";
 
 export interface BackupSourceOptions {
   readonly clock: Clock;

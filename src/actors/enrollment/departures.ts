@@ -7,13 +7,13 @@ import { isConfigurationPending, isVoter, majority } from "../../machines/raft/c
 import { RequestError } from "../../model/errors";
 import type { Hello, PeerResponse } from "../../model/messages";
 import { type Member, membersOf, type NodeId } from "../../model/types";
-import type { Clock } from "../clock";
-import type { Logger } from "../logger";
 import type { ClusterView } from "../members/cluster-view";
 import type { MemberChanges } from "../members/member-changes";
-import type { Module } from "../module";
-import type { RaftHost } from "../raft-host";
+import type { Module } from "../raft/module";
+import type { RaftHost } from "../raft/raft-host";
 import type { PeerRequests } from "../requests/peer-requests";
+import type { Clock } from "../runtime/clock";
+import type { Logger } from "../runtime/logger";
 import type { Roster } from "./roster";
 
 /** No voter is demoted below this number, so that a write is still stored on two disks. */

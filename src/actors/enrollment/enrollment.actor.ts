@@ -20,9 +20,9 @@ import { finishSettingAside, setAside } from "../../store/directory/set-aside";
 import type { FileSystem } from "../../store/ports";
 import { inquire, serveInquiries } from "../links/inquiries";
 import type { LinkEnvironment } from "../links/link-environment";
-import type { Logger } from "../logger";
-import { hostMachine, type MachineHost } from "../machine-host";
-import type { Cause, MachineWatch } from "../machine-watch";
+import type { Logger } from "../runtime/logger";
+import { hostMachine, type MachineHost } from "../runtime/machine-host";
+import type { Cause, MachineWatch } from "../runtime/machine-watch";
 import { ENROLL_TIMEOUT_MS, type Roster } from "./roster";
 
 /** The steps before a node runs are passed to its observer afterwards, up to this many. */

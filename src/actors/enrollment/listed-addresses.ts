@@ -3,7 +3,7 @@ import type { Naming } from "../../model/enrollment";
 import { StartupError } from "../../model/errors";
 import { type Address, membersOf, type NodeId } from "../../model/types";
 import type { Identity, Recovered } from "../../store/ports";
-import { recoveredConfigurations } from "../raft-input";
+import { recoveredConfigurations } from "../raft/raft-input";
 
 /**
  * Returns the listed address of this node and of each named member, so that they find each other

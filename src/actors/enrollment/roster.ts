@@ -17,12 +17,12 @@ import {
 } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
 import type { Identity } from "../../store/ports";
-import type { Clock } from "../clock";
-import type { Logger } from "../logger";
 import type { ClusterView } from "../members/cluster-view";
 import type { MemberChanges } from "../members/member-changes";
-import { every, type Interval, type Module } from "../module";
-import type { RaftHost, RoleStatus } from "../raft-host";
+import { every, type Interval, type Module } from "../raft/module";
+import type { RaftHost, RoleStatus } from "../raft/raft-host";
+import type { Clock } from "../runtime/clock";
+import type { Logger } from "../runtime/logger";
 
 /** How long a member tries to commit an enrollment. It is below the timeout of a handshake. */
 export const ENROLL_TIMEOUT_MS = 3_000;

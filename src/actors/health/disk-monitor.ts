@@ -3,11 +3,11 @@ import { quorumHasFreeSpace } from "../../machines/raft/context";
 import { outOfSpace, type RequestError } from "../../model/errors";
 import { getCommandRules } from "../../model/request-kinds";
 import type { LogStore } from "../../store/ports";
-import type { Clock } from "../clock";
-import type { Logger } from "../logger";
-import { every, type Interval, type Module } from "../module";
-import type { RaftHost } from "../raft-host";
-import { DISK_FULL, DISK_ON_RESERVE, QUORUM_LOW_ON_SPACE } from "../status/phrases";
+import { every, type Interval, type Module } from "../raft/module";
+import type { RaftHost } from "../raft/raft-host";
+import type { Clock } from "../runtime/clock";
+import type { Logger } from "../runtime/logger";
+import { DISK_FULL, DISK_ON_RESERVE, QUORUM_LOW_ON_SPACE } from "../runtime/phrases";
 import type { SyncLimits } from "./slow-disk-detector";
 import { SlowDiskDetector } from "./slow-disk-detector";
 

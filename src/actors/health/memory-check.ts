@@ -5,8 +5,8 @@
 import type { FatalError } from "../../model/errors";
 import type { KvProjection } from "../../store/kv/kv-projection";
 import { memoryCorrupted } from "../../store/kv/state-scrub";
-import type { Clock } from "../clock";
-import { every, type Interval, type Module } from "../module";
+import { every, type Interval, type Module } from "../raft/module";
+import type { Clock } from "../runtime/clock";
 
 export const defaultScrubLimits = {
   /** The time between the starts of two passes over the state. */

@@ -1,9 +1,9 @@
 /** Decides whether this node has caught up with the leader, for readiness and for watches. */
 import { type LogIndex, logIndex } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
-import type { Clock } from "../clock";
-import type { Module } from "../module";
-import type { RaftHost } from "../raft-host";
+import type { Module } from "../raft/module";
+import type { RaftHost } from "../raft/raft-host";
+import type { Clock } from "../runtime/clock";
 
 export const defaultLagLimits = {
   /** A node lags once a committed entry has waited this long to be applied. */

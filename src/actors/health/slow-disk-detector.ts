@@ -3,9 +3,9 @@
  * makes every sync look slow. A sync therefore counts as slow only if it is still pending a full
  * turn of the event loop after the threshold.
  */
-import type { Clock } from "../clock";
-import type { Logger } from "../logger";
-import { slowDiskMessage } from "../status/phrases";
+import type { Clock } from "../runtime/clock";
+import type { Logger } from "../runtime/logger";
+import { slowDiskMessage } from "../runtime/phrases";
 
 export const defaultSyncLimits = {
   /** A data sync of the log that takes longer than this is slow. */

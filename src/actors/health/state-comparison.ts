@@ -15,13 +15,13 @@ import { type LogIndex, membersOf, type NodeId } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
 import type { LogStore } from "../../store/ports";
 import type { SnapshotStore } from "../../store/snapshots/snapshot-files";
-import type { Clock } from "../clock";
-import type { Levels } from "../levels";
-import type { Logger } from "../logger";
-import { every, type Interval, type Module } from "../module";
-import type { RaftHost } from "../raft-host";
+import { every, type Interval, type Module } from "../raft/module";
+import type { RaftHost } from "../raft/raft-host";
 import type { PeerRequestLimits, PeerRequests } from "../requests/peer-requests";
-import { formatNodes } from "../status/phrases";
+import type { Clock } from "../runtime/clock";
+import type { Logger } from "../runtime/logger";
+import { formatNodes } from "../runtime/phrases";
+import type { Levels } from "../state/levels";
 
 export const defaultComparisonLimits = {
   /** How often a node compares its state with that of the others. */

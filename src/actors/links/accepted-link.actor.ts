@@ -6,7 +6,7 @@ import { decodeHello, encodeHello, encodeRefusal } from "../../codec/hello";
 import { type AcceptanceEffect, acceptanceMachine } from "../../machines/links/acceptance.machine";
 import type { Hello, Refusal } from "../../model/messages";
 import type { Address } from "../../model/types";
-import { hostMachine, type MachineHost } from "../machine-host";
+import { hostMachine, type MachineHost } from "../runtime/machine-host";
 import { FramedStream, type FrameHandlers } from "./framed-stream";
 import { answerInquiry, type InquiryHandler } from "./inquiries";
 import type { LinkEnvironment } from "./link-environment";

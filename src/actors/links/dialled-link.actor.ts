@@ -2,13 +2,13 @@
  * An outbound peer connection. It owns the stream on which this node sends messages to one peer.
  */
 
+import { Histogram } from "../../base/histogram";
 import { MalformedError } from "../../codec/byte-reader";
 import type { FrameType } from "../../codec/frames";
 import { decodeHello, decodeRefusal, encodeHello } from "../../codec/hello";
 import { type ConnectionEffect, connectionMachine } from "../../machines/links/connection.machine";
-import { Histogram } from "../../model/histogram";
 import type { Hello, Refusal } from "../../model/messages";
-import { hostMachine, type MachineHost } from "../machine-host";
+import { hostMachine, type MachineHost } from "../runtime/machine-host";
 import { FramedStream, type FrameHandlers } from "./framed-stream";
 import type { LinkEnvironment } from "./link-environment";
 import type { LinkStatus, Peer } from "./transport";

@@ -8,8 +8,8 @@ import {
   type ConnectionTimings,
   defaultConnectionTimings,
 } from "../../machines/links/connection.machine";
-import type { Clock } from "../clock";
-import type { MachineWatch } from "../machine-watch";
+import type { Clock } from "../runtime/clock";
+import type { MachineWatch } from "../runtime/machine-watch";
 import type { ScheduleFlush } from "./framed-stream";
 import type { StreamNetwork } from "./stream";
 

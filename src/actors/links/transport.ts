@@ -3,7 +3,7 @@
  * its inbound links. Messages on a link arrive in order and at most once. Messages in flight are
  * lost when a link closes, which Raft tolerates.
  */
-import type { Histogram } from "../../model/histogram";
+import type { Histogram } from "../../base/histogram";
 import type { Hello, Refusal } from "../../model/messages";
 import type { Address, NodeId } from "../../model/types";
 

@@ -3,17 +3,16 @@
 import { majority } from "../../machines/raft/context";
 import type { ClusterStatus, Members, NodeStatus } from "../../model/cluster-status";
 import type { Hello, NodeReport, PeerResponse } from "../../model/messages";
-import type { Address, ClusterId, Member, NodeId } from "../../model/types";
+import type { Address, ClusterId, LogIndex, Member, NodeId } from "../../model/types";
 import { logIndex, membersOf } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
 import type { Identity } from "../../store/ports";
-import type { Clock } from "../clock";
-import type { Levels } from "../levels";
 import type { LinkStatus, Transport } from "../links/transport";
-import type { Module } from "../module";
-import type { RaftHost, RoleStatus } from "../raft-host";
+import type { Module } from "../raft/module";
+import type { RaftHost, RoleStatus } from "../raft/raft-host";
 import type { PeerRequestLimits, PeerRequests } from "../requests/peer-requests";
-import { nodeReport } from "../status/node-facts";
+import type { Clock } from "../runtime/clock";
+import type { Levels } from "../state/levels";
 
 export const defaultClusterViewLimits = {
   /** How long a status waits for a silent peer's report. */
@@ -317,4 +316,25 @@ export class ClusterView implements Module {
     this.#contacts.set(peer, contact);
     return contact;
   }
+}
+
+/** Builds the status that a node reports to peers and clients. */
+function nodeReport(
+  { context, role }: Pick<RaftHost, "context" | "role">,
+  appliedIndex: LogIndex,
+): NodeReport {
+  const { commitIndex, currentTerm, log, receiving, snapshot } = context;
+  return {
+    role,
+    term: currentTerm,
+    commitIndex,
+    appliedIndex,
+    lastLogIndex: log.lastIndex,
+    snapshotIndex: snapshot?.lastIndex ?? null,
+    installing: receiving && {
+      snapshotIndex: receiving.snapshot.lastIndex,
+      receivedBytes: receiving.receivedBytes,
+      totalBytes: receiving.snapshot.byteLength,
+    },
+  };
 }

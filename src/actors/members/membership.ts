@@ -11,11 +11,11 @@ import {
 import type { Hello } from "../../model/messages";
 import type { Address, Member, NodeId } from "../../model/types";
 import { membersOf } from "../../model/types";
-import type { Clock } from "../clock";
 import type { Peer, Transport } from "../links/transport";
-import type { Module } from "../module";
-import type { RaftHost, RoleStatus } from "../raft-host";
-import type { Deadline, Deadlines } from "../requests/deadlines";
+import type { Module } from "../raft/module";
+import type { RaftHost, RoleStatus } from "../raft/raft-host";
+import type { Clock } from "../runtime/clock";
+import type { Deadline, Deadlines } from "../runtime/deadlines";
 
 interface Waiter {
   readonly id: NodeId;

@@ -9,8 +9,8 @@ import { hasClusterRight } from "../../model/access";
 import { forbidden, type RequestError } from "../../model/errors";
 import type { AccountId, NodeId } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
-import type { RaftHost } from "../raft-host";
-import type { Proposals } from "../requests/proposals";
+import type { RaftHost } from "../raft/raft-host";
+import type { Proposals } from "../writes/proposals";
 import type { ClusterView } from "./cluster-view";
 
 /** "not yet" means that the log may contain account changes that are not applied yet. */

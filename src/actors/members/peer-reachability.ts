@@ -4,8 +4,8 @@ import type { RaftContext } from "../../machines/raft/types";
 import type { ClusterStatus } from "../../model/cluster-status";
 import type { NodeId } from "../../model/types";
 import type { LinkStatus } from "../links/transport";
-import type { RaftHost } from "../raft-host";
-import { duration } from "../status/phrases";
+import type { RaftHost } from "../raft/raft-host";
+import { duration } from "../runtime/phrases";
 import type { ClusterView } from "./cluster-view";
 
 /** The reachability of another member from this node. */

@@ -10,8 +10,8 @@ import {
   LARGE_BYTES_MAX,
   SMALL_BODY_BYTES_MAX,
 } from "../../model/limits";
-import type { Clock } from "../clock";
-import type { Deadline, Deadlines } from "./deadlines";
+import type { Clock } from "../runtime/clock";
+import type { Deadline, Deadlines } from "../runtime/deadlines";
 
 export interface AdmissionLimits {
   /** Requests that may wait for admission. Further ones are rejected at once. */

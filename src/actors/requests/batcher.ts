@@ -9,7 +9,7 @@
  *
  * Callers that arrive independently do not return, so unused waits cause a backoff.
  */
-import type { Clock } from "../clock";
+import type { Clock } from "../runtime/clock";
 
 /** The share of the expected callers that completes a batch. */
 const CALLERS_SHARE = 0.8;

@@ -2,8 +2,8 @@
 import { outcomeUnknown, RequestError } from "../../model/errors";
 import type { PeerRequest, PeerResponse } from "../../model/messages";
 import type { NodeId } from "../../model/types";
-import { sentAt } from "../status/request-timings";
 import { type Pending, type QueuedRequest, RequestQueue } from "./request-queue";
+import { sentAt } from "./request-timings";
 
 export abstract class LeaderRequests<
   Request extends QueuedRequest<Result>,

@@ -2,11 +2,11 @@
 import { encodePeerMessage } from "../../codec/messages";
 import type { PeerRequest, PeerResponse } from "../../model/messages";
 import type { NodeId, StartId } from "../../model/types";
-import type { Clock } from "../clock";
 import type { Transport } from "../links/transport";
-import type { Module } from "../module";
-import type { RoleStatus } from "../raft-host";
-import type { Deadline, Deadlines } from "./deadlines";
+import type { Module } from "../raft/module";
+import type { RoleStatus } from "../raft/raft-host";
+import type { Clock } from "../runtime/clock";
+import type { Deadline, Deadlines } from "../runtime/deadlines";
 
 export const defaultPeerRequestLimits = {
   /** How long a former leader may still respond after another one is known. */

@@ -8,8 +8,7 @@ import type { PeerResponse } from "../../model/messages";
 import type { KeySpan } from "../../model/txn";
 import type { LogIndex, NodeId } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
-import type { RaftHost } from "../raft-host";
-import { type Stages, sentAt } from "../status/request-timings";
+import type { RaftHost } from "../raft/raft-host";
 import { Admission } from "./admission";
 import {
   type Pending,
@@ -18,6 +17,7 @@ import {
   RequestQueue,
   type Settle,
 } from "./request-queue";
+import { type Stages, sentAt } from "./request-timings";
 
 export const defaultReadLimits = {
   /** Reads in flight on this node. Further ones are rejected with `overloaded`. */

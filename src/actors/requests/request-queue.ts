@@ -12,14 +12,14 @@ import {
   timedOut,
 } from "../../model/errors";
 import type { NodeId } from "../../model/types";
-import type { Clock } from "../clock";
-import type { Module } from "../module";
-import type { RoleStatus } from "../raft-host";
-import type { RequestTimings, TimedRequest } from "../status/request-timings";
+import type { Module } from "../raft/module";
+import type { RoleStatus } from "../raft/raft-host";
+import type { Clock } from "../runtime/clock";
+import type { Deadline, Deadlines } from "../runtime/deadlines";
 import type { AdmissionLimits } from "./admission";
 import { Batcher } from "./batcher";
-import type { Deadline, Deadlines } from "./deadlines";
 import type { PeerRequests } from "./peer-requests";
+import type { RequestTimings, TimedRequest } from "./request-timings";
 
 export const defaultQueueLimits = {
   /** How long a request waits before it looks for a leader again. */

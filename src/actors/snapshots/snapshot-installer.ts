@@ -14,10 +14,10 @@ import type { KvProjection } from "../../store/kv/kv-projection";
 import { type LogStore, NoSpaceError, SnapshotDamagedError } from "../../store/ports";
 import type { SnapshotReceiving, SnapshotStore } from "../../store/snapshots/snapshot-files";
 import type { LoadedSnapshot } from "../../store/snapshots/snapshot-loader";
-import type { Clock } from "../clock";
-import type { Logger } from "../logger";
-import type { Module } from "../module";
-import type { RaftHost } from "../raft-host";
+import type { Module } from "../raft/module";
+import type { RaftHost } from "../raft/raft-host";
+import type { Clock } from "../runtime/clock";
+import type { Logger } from "../runtime/logger";
 import type { Snapshotter } from "./snapshotter";
 
 export const defaultInstallerLimits = {

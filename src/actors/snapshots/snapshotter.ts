@@ -21,11 +21,11 @@ import {
 import type { KvProjection } from "../../store/kv/kv-projection";
 import { type LogStore, NoSpaceError } from "../../store/ports";
 import type { SnapshotStore, SnapshotWriting } from "../../store/snapshots/snapshot-files";
-import type { Clock } from "../clock";
-import type { Logger } from "../logger";
-import { hostMachine, type MachineHost } from "../machine-host";
-import type { MachineWatch } from "../machine-watch";
-import type { Module } from "../module";
+import type { Module } from "../raft/module";
+import type { Clock } from "../runtime/clock";
+import type { Logger } from "../runtime/logger";
+import { hostMachine, type MachineHost } from "../runtime/machine-host";
+import type { MachineWatch } from "../runtime/machine-watch";
 import { SLICE_PAUSE_MS, SLICES_PER_TURN_MAX, TURN_MS_MAX, WritingPace } from "./writing-pace";
 
 export const defaultSnapshotLimits = {

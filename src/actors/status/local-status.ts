@@ -1,15 +1,16 @@
 /** The node's local status. Every call is synchronous, and none reveals keys or values. */
+
+import type { Metric } from "../../base/metric";
 import type { Alarm } from "../../model/alarm";
 import type { NodeSummary, StorageUsage } from "../../model/cluster-status";
 import { HISTORY_LEVEL } from "../../model/levels";
-import type { Metric } from "../../model/metric";
 import { type Address, membersOf, type Revision } from "../../model/types";
+import { describeNoLeader } from "../members/no-leader";
 import { getReachability, quorumAmong } from "../members/peer-reachability";
 import type { NodeSettings } from "../node-options";
 import type { NodeParts } from "../node-parts";
-import { describeNoLeader } from "./no-leader";
+import { noLeaderMessage } from "../runtime/phrases";
 import { nodeMetrics } from "./node-facts";
-import { noLeaderMessage } from "./phrases";
 
 type Options = Pick<NodeSettings, "identity" | "log" | "projection" | "timing">;
 type Parts = Pick<

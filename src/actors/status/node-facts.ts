@@ -1,19 +1,18 @@
-/** Builds log pages, node reports and metrics. */
+/** Builds log pages and metrics. */
 
+import { histogram } from "../../base/histogram";
+import { counter, gauge, type Metric } from "../../base/metric";
 import type { ClusterStatus, QuotaStatus } from "../../model/cluster-status";
 import { compacted, type RequestError } from "../../model/errors";
-import { histogram } from "../../model/histogram";
 import type { NodeReport } from "../../model/messages";
-import { counter, gauge, type Metric } from "../../model/metric";
 import type { LogPage } from "../../model/request";
 import type { LogEntry, LogIndex, NodeId, Revision } from "../../model/types";
 import { indexPlus, logIndex } from "../../model/types";
 import type { LogStore } from "../../store/ports";
-import type { EntryOutcomes } from "../applier";
 import type { Comparison } from "../health/state-comparison";
 import type { LinkStatus } from "../links/transport";
-import type { RaftHost } from "../raft-host";
-import type { RequestTimings } from "./request-timings";
+import type { RequestTimings } from "../requests/request-timings";
+import type { EntryOutcomes } from "../state/applier";
 
 export interface LogPageOptions {
   readonly log: LogStore;
@@ -40,27 +39,6 @@ export function logPage(options: LogPageOptions): LogPage | RequestError {
     kind === "command" ? options.outcomes.at(index) : "effective",
   );
   return { from, entries, outcomes, commitIndex: lastIndex };
-}
-
-/** Builds the status that a node reports to peers and clients. */
-export function nodeReport(
-  { context, role }: Pick<RaftHost, "context" | "role">,
-  appliedIndex: LogIndex,
-): NodeReport {
-  const { commitIndex, currentTerm, log, receiving, snapshot } = context;
-  return {
-    role,
-    term: currentTerm,
-    commitIndex,
-    appliedIndex,
-    lastLogIndex: log.lastIndex,
-    snapshotIndex: snapshot?.lastIndex ?? null,
-    installing: receiving && {
-      snapshotIndex: receiving.snapshot.lastIndex,
-      receivedBytes: receiving.receivedBytes,
-      totalBytes: receiving.snapshot.byteLength,
-    },
-  };
 }
 
 export interface MetricSources {

@@ -1,5 +1,5 @@
 /** Sends the outcomes of a batch as they complete, so that no operation waits for another. */
-import type { Clock } from "../../actors/clock";
+import type { Clock } from "../../actors/runtime/clock";
 import { utf8Bytes } from "../../base/bytes";
 import { BodyWriter } from "../../base/streams";
 import { CHUNK_LENGTH } from "../../model/limits";

@@ -2,7 +2,7 @@
 
 import type { TSchema } from "@sinclair/typebox";
 import { type TypeCheck, TypeCompiler } from "@sinclair/typebox/compiler";
-import type { Clock } from "../../actors/clock";
+import type { Clock } from "../../actors/runtime/clock";
 import { parseDurationMs } from "../../base/durations";
 import { invalidRequest, refused } from "../../model/errors";
 import { LOCK_TTL_MS_DEFAULT, SMALL_BODY_BYTES_MAX } from "../../model/limits";

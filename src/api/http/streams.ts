@@ -1,5 +1,5 @@
 /** Streaming response bodies: large responses in chunks, and server-sent events. */
-import type { Clock } from "../../actors/clock";
+import type { Clock } from "../../actors/runtime/clock";
 import { utf8Bytes } from "../../base/bytes";
 import { BodyWriter } from "../../base/streams";
 import { nextTurn } from "../../base/turns";

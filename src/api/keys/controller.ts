@@ -1,6 +1,6 @@
 /** Translates HTTP requests about keys into calls of the service, and the results into JSON. */
 
-import type { Clock } from "../../actors/clock";
+import type { Clock } from "../../actors/runtime/clock";
 import type { TxnResult } from "../../model/command";
 import { invalidRequest, RequestError } from "../../model/errors";
 import { HISTORY_ITEMS_DEFAULT, LIST_BYTES_MAX, LIST_ITEMS_MAX } from "../../model/limits";

@@ -3,7 +3,7 @@
 import type { Static, TSchema } from "@sinclair/typebox";
 import { type TypeCheck, TypeCompiler } from "@sinclair/typebox/compiler";
 import { utf8Bytes } from "../../base/bytes";
-import { splitJson } from "../../base/json-parts";
+import { splitJson } from "../../base/json/parts";
 import { invalidRequest, RequestError } from "../../model/errors";
 import { LIST_ITEMS_MAX, TXN_DEPTH_MAX } from "../../model/limits";
 import type { JsonTree, StrictJson } from "../../model/strict-json";

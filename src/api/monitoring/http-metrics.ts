@@ -1,7 +1,7 @@
 /** The metrics of the REST API itself: responses by route and status, and its certificates. */
 
 import type { CertificateStatus } from "../../base/certificates";
-import type { Metric } from "../../model/metric";
+import type { Metric } from "../../base/metric";
 import { RequestSeries, seriesMetrics } from "../../observe/request-series";
 
 /** Other methods are counted together, because clients may invent any number of them. */

@@ -2,7 +2,7 @@
  * One response that carries the events of many subscriptions. A `to` event lists the subscriptions
  * that the next event is for, so an event that several of them receive is sent only once.
  */
-import type { Clock } from "../../actors/clock";
+import type { Clock } from "../../actors/runtime/clock";
 import { concatBytes, utf8Bytes } from "../../base/bytes";
 import { BodyWriter } from "../../base/streams";
 import { SHARED_STREAM_BYTES_MAX, WATCH_STREAM_BYTES_MAX } from "../../model/limits";

@@ -1,8 +1,8 @@
 /** Reads the body of `POST /v1/streams`. Subscriptions are validated, and fail, one by one. */
 import type { TSchema } from "@sinclair/typebox";
 import { type TypeCheck, TypeCompiler } from "@sinclair/typebox/compiler";
-import type { Clock } from "../../actors/clock";
-import { splitJson } from "../../base/json-parts";
+import type { Clock } from "../../actors/runtime/clock";
+import { splitJson } from "../../base/json/parts";
 import { invalidRequest, refused } from "../../model/errors";
 import { SUBSCRIPTIONS_BYTES_MAX, SUBSCRIPTIONS_MAX } from "../../model/limits";
 import { parseStrictJson } from "../../model/strict-json";

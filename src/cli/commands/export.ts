@@ -5,10 +5,10 @@ import { LIST_ITEMS_MAX } from "../../model/limits";
 import { readPositive } from "../arguments";
 import type { Context, Run } from "../context";
 import { withExamples } from "../examples";
+import { formatRecord } from "../export-import/records";
 import { formatKeyCount } from "../format";
 import { keyOrPrefix, prefixOption } from "../prefix-option";
 import { createProgress } from "../progress";
-import { formatRecord } from "../transfer/records";
 
 export function addExport(program: CommandUnknownOpts, run: Run): void {
   const command = program

@@ -2,16 +2,16 @@
 import { readFile } from "node:fs/promises";
 import { setImmediate } from "node:timers/promises";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import { BalsaError } from "../../client/errors";
 import { type ClientError, isClientError } from "../../client/index";
+import { BalsaError } from "../../client/model/errors";
 import { TXN_BYTES_MAX, TXN_OPERATIONS_MAX, VALUE_BYTES_MAX } from "../../model/limits";
 import { inTransactions } from "../batches";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
+import { type ImportRecord, readRecords } from "../export-import/records";
 import { formatKeyCount } from "../format";
 import { createProgress } from "../progress";
-import { type ImportRecord, readRecords } from "../transfer/records";
 
 /** The check lets Ctrl-C and output through after this many records. */
 const RECORDS_PER_TURN = 10_000;

@@ -1,9 +1,9 @@
 /** The options of queues and workers, with their defaults and limits. */
-import type { CallOptions } from "../call";
-import { invalidRequestError } from "../error-mapping";
-import type { EventOptions } from "../events";
-import type { ClientRuntime } from "../runtime";
-import type { Condition } from "../txn";
+import type { CallOptions } from "../http/call";
+import { invalidRequestError } from "../http/error-mapping";
+import type { ClientRuntime } from "../http/runtime";
+import type { Condition } from "../keys/txn";
+import type { EventOptions } from "../model/events";
 
 /** The longest name of a queue and ID of a job. Together they fit in every key of the queue. */
 export const QUEUE_NAME_BYTES_MAX = 512;

@@ -1,10 +1,11 @@
 /** A job queue with at-least-once delivery, built from keys, leases and watches. */
-import type { CallOptions } from "../call";
-import { invalidRequestError } from "../error-mapping";
-import { readPage } from "../pages";
-import { type StandardSchema, validated } from "../schema";
-import { parseValue, storable } from "../storable";
-import type { Storable, StoredValue } from "../values";
+
+import { type StandardSchema, validated } from "../arguments/schema";
+import { parseValue, storable } from "../arguments/storable";
+import type { CallOptions } from "../http/call";
+import { invalidRequestError } from "../http/error-mapping";
+import { readPage } from "../keys/pages";
+import type { Storable, StoredValue } from "../model/values";
 import {
   type AddOptions,
   type AddResult,

@@ -13,14 +13,15 @@
  * has a lease, so a crash loses none. A claim is valid while its worker's key exists, and a worker
  * ID is never used again.
  */
-import type { CallOptions } from "../call";
-import type { Calls } from "../calls";
-import type { EventOptions } from "../events";
-import type { Lease } from "../lease";
-import type { PageOptions } from "../options";
-import { readPage } from "../pages";
-import type { KeyValue, ListedKey, TxnAnswer } from "../responses";
-import type { Condition, InputValue, Operation, Txn } from "../txn";
+
+import type { PageOptions } from "../arguments/options";
+import type { Calls } from "../calls/calls";
+import type { Lease } from "../coordination/renewed-lease";
+import type { CallOptions } from "../http/call";
+import { readPage } from "../keys/pages";
+import type { Condition, InputValue, Operation, Txn } from "../keys/txn";
+import type { EventOptions } from "../model/events";
+import type { KeyValue, ListedKey, TxnAnswer } from "../model/responses";
 
 /** What the queues of a client use of it. */
 export interface QueueClient {

@@ -1,9 +1,9 @@
 /** Adds jobs as part of a transaction, so that they exist only if it commits. */
-import type { StandardSchema } from "../schema";
-import { Scope } from "../scope";
-import { storable } from "../storable";
-import type { TransactionState } from "../transaction-state";
-import type { Storable, StoredValue } from "../values";
+import type { StandardSchema } from "../arguments/schema";
+import { storable } from "../arguments/storable";
+import { Scope } from "../keys/scope";
+import type { TransactionState } from "../keys/transact-state";
+import type { Storable, StoredValue } from "../model/values";
 import { type AddResult, type JobOptions, jobSettings } from "./options";
 import type { QueueStore } from "./store";
 

@@ -2,14 +2,15 @@
  * A worker's membership in a queue: its lease, its key and its watch. When the lease is lost, so
  * are all claims of the session, and the worker opens a new one.
  */
-import type { CallOptions } from "../call";
-import { isClientError } from "../errors";
-import { type Emit, failure } from "../events";
-import type { Lease } from "../lease";
-import { REFUSED_RETRY_MS, REOPEN_MS_MAX } from "../limits";
-import type { WatchedRevision } from "../results";
-import { pause } from "../runtime";
-import { watch } from "../watch";
+
+import type { Lease } from "../coordination/renewed-lease";
+import type { CallOptions } from "../http/call";
+import { pause } from "../http/runtime";
+import { watch } from "../keys/watch";
+import { isClientError } from "../model/errors";
+import { type Emit, failure } from "../model/events";
+import { REFUSED_RETRY_MS, REOPEN_MS_MAX } from "../model/limits";
+import type { WatchedRevision } from "../model/results";
 import type { WorkerOptions } from "./options";
 import type { QueueStore } from "./store";
 

@@ -1,10 +1,11 @@
 /** Claims the jobs of a queue and runs them. */
-import type { CallOptions } from "../call";
-import type { Calls } from "../calls";
-import { type Emit, failure, type JobEventType, messageOf } from "../events";
-import { TIMER_MS_MAX } from "../limits";
-import { pause } from "../runtime";
-import type { StoredValue } from "../values";
+
+import type { Calls } from "../calls/calls";
+import type { CallOptions } from "../http/call";
+import { pause } from "../http/runtime";
+import { type Emit, failure, type JobEventType, messageOf } from "../model/events";
+import { TIMER_MS_MAX } from "../model/limits";
+import type { StoredValue } from "../model/values";
 import {
   checkedDelay,
   type JobHandler,

@@ -1,12 +1,12 @@
 /** One request to `POST /v1/streams`. It passes each event to the subscriptions that it is for. */
 import { createParser, type EventSourceMessage } from "eventsource-parser";
-import type { Reply } from "../call";
-import { describeDisconnect } from "../error-mapping";
-import { type Exchange, UnexpectedServerError } from "../exchange";
-import { LOCK_TRY_MS, STREAM_IDLE_MS_MAX } from "../limits";
-import { readErrorBody } from "../requests";
-import type { ClientRuntime } from "../runtime";
-import type { HttpResponse } from "../transport";
+import type { Reply } from "../http/call";
+import { describeDisconnect } from "../http/error-mapping";
+import { type Exchange, UnexpectedServerError } from "../http/exchange";
+import { readErrorBody } from "../http/requests";
+import type { ClientRuntime } from "../http/runtime";
+import type { HttpResponse } from "../http/transport";
+import { LOCK_TRY_MS, STREAM_IDLE_MS_MAX } from "../model/limits";
 import type { Slot, Subscription } from "./subscription";
 
 export const EVENT_STREAM = "text/event-stream";

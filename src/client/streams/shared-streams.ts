@@ -9,11 +9,11 @@
  */
 import { utf8Length } from "../../base/bytes";
 import { SUBSCRIPTIONS_BYTES_MAX, SUBSCRIPTIONS_MAX } from "../../model/limits";
-import type { Attempt, Reply } from "../call";
-import type { Calls } from "../calls";
-import type { Exchange } from "../exchange";
-import type { KnownCluster } from "../known-cluster";
-import type { ClientRuntime } from "../runtime";
+import type { Calls } from "../calls/calls";
+import type { Attempt, Reply } from "../http/call";
+import type { Exchange } from "../http/exchange";
+import type { KnownCluster } from "../http/known-cluster";
+import type { ClientRuntime } from "../http/runtime";
 import { Connection } from "./connection";
 import { StartQueue } from "./start-queue";
 import { Subscription, type Topic } from "./subscription";

@@ -2,7 +2,7 @@
  * Limits how many watches or lock waits start at a time. Thousands that started together would
  * delay each other beyond their timeouts, and renewals would queue behind them.
  */
-import type { Timers } from "../runtime";
+import type { Timers } from "../http/runtime";
 
 /** A start that fails after this long indicates an outage, not a bad request. */
 const OUTAGE_MS_MIN = 1_000;

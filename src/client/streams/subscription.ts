@@ -3,7 +3,7 @@
  * position, so it can move to another connection without losing or repeating an event.
  */
 import type { EventSourceMessage } from "eventsource-parser";
-import type { Reply } from "../call";
+import type { Reply } from "../http/call";
 
 /** A subscription whose consumer has this many characters left to read is taken off its stream. */
 const UNREAD_LENGTH_MAX = 256 * 1024;

@@ -1,5 +1,5 @@
 /** Creates the API clients that the dashboard uses. */
-import { parseResponseJson } from "../../base/json-parts";
+import { parseResponseJson } from "../../base/json/parts";
 import { type Client, type ClientError, createClient, isClientError } from "../../client/index";
 
 export interface ClientSettings {

@@ -1,5 +1,5 @@
 /** Converts values between the API and the editor. */
-import { JsonText } from "../../base/json-parts";
+import { JsonText } from "../../base/json/parts";
 import { escapeInvisible, formatBytes, truncate } from "./formats";
 
 /** How the editor's text becomes a value. */

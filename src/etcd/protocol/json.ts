@@ -5,7 +5,7 @@
 
 import { assert } from "../../base/assert";
 import { fromAnyBase64, toBase64 } from "../../base/bytes";
-import { describeJsonError } from "../../base/json-errors";
+import { describeJsonError } from "../../base/json/errors";
 import { isSequence } from "../../base/sequence";
 import { MalformedMessage, messageFields, UNRECOGNIZED } from "../../grpc/schema";
 import type { Draft, Message, MessageName } from "./messages";

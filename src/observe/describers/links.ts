@@ -1,5 +1,5 @@
 /** Describes the transitions of the outbound and inbound links to a peer. */
-import { duration } from "../../actors/status/phrases";
+import { duration } from "../../actors/runtime/phrases";
 import type { AcceptanceContext, AcceptanceEvent } from "../../machines/links/acceptance.machine";
 import type { ConnectionContext, ConnectionEvent } from "../../machines/links/connection.machine";
 import type { NodeId } from "../../model/types";

@@ -1,6 +1,6 @@
 /** Describes the transitions of the Raft machine and of the membership. */
-import type { Cause } from "../../actors/machine-watch";
-import { duration, formatNodes, leaderMessage } from "../../actors/status/phrases";
+import type { Cause } from "../../actors/runtime/machine-watch";
+import { duration, formatNodes, leaderMessage } from "../../actors/runtime/phrases";
 import { configurationOf, knownFullDisks, majority, votersOf } from "../../machines/raft/context";
 import { isLoneVoter } from "../../machines/raft/election";
 import { isOwnDiskStuck } from "../../machines/raft/leadership";

@@ -2,7 +2,7 @@
  * Describes startup: what was found on disk, and whether the log still contains every entry that
  * the node acknowledged. Recovery has no statechart, because it runs before the node exists.
  */
-import { formatCount } from "../../actors/status/phrases";
+import { formatCount } from "../../actors/runtime/phrases";
 import type { RaftEvent } from "../../machines/raft/types";
 import type { Identity, Recovered } from "../../store/ports";
 import type { MachineDescriber } from "../machine-tracker";

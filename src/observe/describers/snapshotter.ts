@@ -1,5 +1,5 @@
 /** Describes the transitions of the machine that takes snapshots and truncates the log. */
-import { formatCount } from "../../actors/status/phrases";
+import { formatCount } from "../../actors/runtime/phrases";
 import type {
   SnapshotterContext,
   SnapshotterEvent,

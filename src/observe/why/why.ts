@@ -1,12 +1,12 @@
 /** Explains the node's health with a one-sentence summary and the supporting facts. */
 
 import { describeComparison } from "../../actors/health/state-comparison";
+import { explainNoLeader } from "../../actors/members/no-leader";
 import {
   missingQuorumMessage,
   type PeerReachability,
   unreachableMessage,
 } from "../../actors/members/peer-reachability";
-import { explainNoLeader } from "../../actors/status/no-leader";
 import {
   DISK_FULL,
   DISK_ON_RESERVE,
@@ -16,7 +16,7 @@ import {
   noLeaderMessage,
   quotaMessage,
   slowDiskMessage,
-} from "../../actors/status/phrases";
+} from "../../actors/runtime/phrases";
 import { describeExpiry, isExpiring } from "../../base/certificates";
 import { isConfigurationPending } from "../../machines/raft/context";
 import { successorsWithFreeSpace } from "../../machines/raft/full-disks";

@@ -8,7 +8,7 @@ import {
   QUORUM_LOW_ON_SPACE,
   QUOTA_FULL,
   transferMessage,
-} from "../../actors/status/phrases";
+} from "../../actors/runtime/phrases";
 import type { HealthCheck, HealthInputs } from "./evidence";
 
 export type WritesCode =

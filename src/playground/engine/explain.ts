@@ -2,7 +2,7 @@
  * Explains one step of the production Raft machine. It decides nothing: it compares the states
  * before and after the step, and reads the reply that the node sent.
  */
-import type { Cause } from "../../actors/machine-watch";
+import type { Cause } from "../../actors/runtime/machine-watch";
 import { configurationOf, majority, mayVote, votersOf } from "../../machines/raft/context";
 import { isAtLeastAsUpToDate } from "../../machines/raft/election";
 import { termAt } from "../../machines/raft/log-shape";

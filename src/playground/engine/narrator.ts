@@ -1,5 +1,5 @@
 /** Watches the nodes of a cluster. It records what the page shows and explains their steps. */
-import type { Cause, MachineWatch, RaftState } from "../../actors/machine-watch";
+import type { Cause, MachineWatch, RaftState } from "../../actors/runtime/machine-watch";
 import { drawElectionTimeout } from "../../machines/raft/election";
 import type { RaftContext, RaftEvent } from "../../machines/raft/types";
 import type { LogEntry } from "../../model/types";

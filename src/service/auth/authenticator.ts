@@ -1,6 +1,7 @@
 /** Finds the account that a request's credentials belong to. */
-import type { Clock } from "../../actors/clock";
+
 import type { NodeHandle } from "../../actors/node-handle";
+import type { Clock } from "../../actors/runtime/clock";
 import type { Cryptography } from "../../base/cryptography";
 import type { Principal } from "../../model/access";
 import { isExpired } from "../../model/access";

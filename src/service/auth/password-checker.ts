@@ -5,7 +5,7 @@
  * that was accepted before skips the queue. Unknown names are queued and delayed like real ones, so
  * the response time does not reveal which names exist.
  */
-import type { Clock } from "../../actors/clock";
+import type { Clock } from "../../actors/runtime/clock";
 import type { Cryptography } from "../../base/cryptography";
 import { type Deferred, deferred } from "../../base/deferred";
 import { hmacSha256 } from "../../base/sha256";

@@ -1,5 +1,5 @@
 /** Logs failed sign-ins: the first at once, and the rest as one line a minute. */
-import type { Clock } from "../../actors/clock";
+import type { Clock } from "../../actors/runtime/clock";
 
 export const SUMMARY_MS = 60_000;
 

@@ -1,9 +1,9 @@
 /** Unit tests for lease expiry and renewal batching. */
 import { describe, expect, test } from "bun:test";
-import { Expiry } from "../../../src/actors/leases/expiry";
-import { Renewals } from "../../../src/actors/leases/renewals";
 import { defaultLimits } from "../../../src/actors/limits";
-import { Deadlines } from "../../../src/actors/requests/deadlines";
+import { Expiry } from "../../../src/actors/retention/expiry";
+import { Deadlines } from "../../../src/actors/runtime/deadlines";
+import { Renewals } from "../../../src/actors/writes/renewals";
 import { timedOut } from "../../../src/model/errors";
 import { textToKey } from "../../../src/model/key";
 import { KvProjection } from "../../../src/store/kv/kv-projection";

@@ -1,10 +1,10 @@
-import type { Clock } from "../../../src/actors/clock";
 import type {
   ByteStream,
   StreamHandlers,
   StreamListener,
   StreamNetwork,
 } from "../../../src/actors/links/stream";
+import type { Clock } from "../../../src/actors/runtime/clock";
 import { randomFrom, type SeededRandom } from "../../seeded-random";
 
 /** Settings for an in-memory connection. */

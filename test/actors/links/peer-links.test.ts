@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { defaultLinkLimits } from "../../../src/actors/links/link-environment";
+import { Histogram } from "../../../src/base/histogram";
 import { frameHeaderBytes } from "../../../src/codec/frames";
-import { Histogram } from "../../../src/model/histogram";
 import { nodeId } from "../../../src/model/types";
 import { addressOf, bytesOf, frame, Node, pair, world } from "./world";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { defaultLimits } from "../../../src/actors/limits";
-import { bytesAfterSnapshot } from "../../../src/actors/raft-input";
+import { bytesAfterSnapshot } from "../../../src/actors/raft/raft-input";
 import { Snapshotter } from "../../../src/actors/snapshots/snapshotter";
 import { TURN_MS_MAX } from "../../../src/actors/snapshots/writing-pace";
 import { dueIndexAfter, entriesBetween } from "../../../src/machines/snapshots/snapshotter-setup";

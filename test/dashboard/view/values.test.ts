@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { parseResponseJson } from "../../../src/base/json-parts";
+import { parseResponseJson } from "../../../src/base/json/parts";
 import {
   findJsonError,
   formatPreview,

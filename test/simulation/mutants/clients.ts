@@ -1,11 +1,11 @@
 /** Bugs that hurt a client although it can reach a healthy majority. */
 import { ReplicationLag } from "../../../src/actors/health/replication-lag";
-import { BatchRequest } from "../../../src/client/batch-request";
-import { Batches } from "../../../src/client/batches";
-import type { Call } from "../../../src/client/call";
-import { Calls } from "../../../src/client/calls";
-import { clientError } from "../../../src/client/error-mapping";
-import { RetryState } from "../../../src/client/retry-state";
+import { BatchRequest } from "../../../src/client/batching/batch-request";
+import { Batches } from "../../../src/client/batching/batches";
+import { Calls } from "../../../src/client/calls/calls";
+import { RetryState } from "../../../src/client/calls/retry-state";
+import type { Call } from "../../../src/client/http/call";
+import { clientError } from "../../../src/client/http/error-mapping";
 import { textToKey } from "../../../src/model/key";
 import { NO_LEASE } from "../../../src/model/types";
 import {

@@ -1,8 +1,8 @@
 /** Bugs in the client's job queue and mirror. */
-import { Mirror } from "../../../src/client/mirror";
+import { Mirror } from "../../../src/client/keys/mirror";
+import type { Operation, Txn } from "../../../src/client/keys/txn";
 import { QueueStore } from "../../../src/client/queue/store";
 import { WorkerSession } from "../../../src/client/queue/worker-session";
-import type { Operation, Txn } from "../../../src/client/txn";
 import { QUEUE_SAFETY } from "../queue-model";
 import { type JobPlan, MIRRORS, QUEUE_DRAINS } from "../queue-programs";
 import { type Mutant, replace } from "./mutant";

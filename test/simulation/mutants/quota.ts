@@ -1,4 +1,4 @@
-import { MemoryQuota } from "../../../src/actors/health/memory-quota";
+import { MemoryQuota } from "../../../src/actors/writes/memory-quota";
 import { textToKey } from "../../../src/model/key";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { trusted } from "../../../src/simulation/pending-request";

@@ -1,6 +1,6 @@
 /** Bugs in client sessions. */
-import { RetryState } from "../../../src/client/retry-state";
-import { Sessions } from "../../../src/client/sessions";
+import { RetryState } from "../../../src/client/calls/retry-state";
+import { Sessions } from "../../../src/client/calls/sessions";
 import { SessionTable } from "../../../src/store/kv/sessions";
 import { EXACTLY_ONCE } from "../session-writers";
 import { type Mutant, replace } from "./mutant";

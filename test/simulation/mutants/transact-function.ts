@@ -1,8 +1,8 @@
 /** Bugs in the client's `transact`. */
 import { type Condition, isClientError } from "../../../src/client";
+import { RevisionReader } from "../../../src/client/keys/revision-reader";
+import { TransactionState } from "../../../src/client/keys/transact-state";
 import { Namespace } from "../../../src/client/namespace";
-import { RevisionReader } from "../../../src/client/revision-reader";
-import { TransactionState } from "../../../src/client/transaction-state";
 import { PREFIX, SERIALIZABLE, type Step } from "../transactors";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";

@@ -1,6 +1,7 @@
 /** Bugs in the TTLs of keys and in counters. */
-import { Proposals } from "../../../src/actors/requests/proposals";
-import { StateReader } from "../../../src/actors/state-reader";
+
+import { StateReader } from "../../../src/actors/state/state-reader";
+import { Proposals } from "../../../src/actors/writes/proposals";
 import type { Client } from "../../../src/client";
 import { decodeEntryCommand } from "../../../src/codec/entries";
 import type { CommandResult } from "../../../src/model/command";

@@ -11,8 +11,8 @@ import {
   type LinkEnvironment,
 } from "../../../src/actors/links/link-environment";
 import { PeerLinks } from "../../../src/actors/links/peer-links";
-import type { Logger } from "../../../src/actors/logger";
 import { NodeActor } from "../../../src/actors/node.actor";
+import type { Logger } from "../../../src/actors/runtime/logger";
 import type { Admission } from "../../../src/machines/enrollment/survey";
 import type { ListedPeer, Naming } from "../../../src/model/enrollment";
 import { RequestError } from "../../../src/model/errors";

@@ -1,0 +1,235 @@
+/** Executes the Raft machine's effects in order. */
+
+import { encodeEntry } from "../../codec/entries";
+import { encodePeerMessageView } from "../../codec/messages";
+import type { RaftEffect } from "../../machines/raft/types";
+import { HISTORY_LEVEL, WATCH_REPORT_LEVEL } from "../../model/levels";
+import type { OutgoingRaftMessage, RaftMessage } from "../../model/messages";
+import {
+  type HardState,
+  indexPlus,
+  type LogEntry,
+  type LogIndex,
+  type NodeId,
+} from "../../model/types";
+import type { KvProjection } from "../../store/kv/kv-projection";
+import type { LogStore } from "../../store/ports";
+import type { SnapshotStore } from "../../store/snapshots/snapshot-files";
+import type { ReplicationLag } from "../health/replication-lag";
+import type { Transport } from "../links/transport";
+import type { MemberChanges } from "../members/member-changes";
+import type { ClusterTime } from "../raft/cluster-time";
+import type { CommitNotifier } from "../raft/commit-notifier";
+import type { RaftHost } from "../raft/raft-host";
+import type { RoundClock } from "../raft/round-clock";
+import type { Reads } from "../requests/reads";
+import type { RequestTimings } from "../requests/request-timings";
+import type { SnapshotInstaller } from "../snapshots/snapshot-installer";
+import type { Applier } from "../state/applier";
+import type { Watches } from "../watches/watches";
+import type { Proposals } from "../writes/proposals";
+
+export const defaultOutboxLimits = {
+  /**
+   * Maximum number of messages held until the hard state is durable. Beyond this, the oldest are
+   * dropped.
+   */
+  heldMessagesMax: 1024,
+};
+export type OutboxLimits = Readonly<typeof defaultOutboxLimits>;
+
+const ALL_BYTES = Number.POSITIVE_INFINITY;
+
+type Effect<T extends RaftEffect["type"]> = Extract<RaftEffect, { type: T }>;
+type Handlers = { readonly [T in RaftEffect["type"]]: (effect: Effect<T>) => void };
+
+export interface EffectRunnerOptions {
+  readonly applier: Applier;
+  readonly changes: MemberChanges;
+  readonly commitNotifier: CommitNotifier;
+  readonly installer: SnapshotInstaller;
+  readonly lag: ReplicationLag;
+  readonly log: LogStore;
+  readonly outbox: Outbox;
+  readonly projection: Pick<KvProjection, "lastTimeMs" | "level">;
+  readonly proposals: Proposals;
+  readonly reads: Reads;
+  readonly rounds: RoundClock;
+  readonly snapshots: SnapshotStore;
+  readonly time: ClusterTime;
+  readonly timings: RequestTimings;
+  readonly watches: Pick<Watches, "count">;
+  readonly host: Pick<RaftHost, "context" | "step">;
+}
+
+export class EffectRunner {
+  readonly #options: EffectRunnerOptions;
+  readonly #handlers: Handlers;
+  /** Whether AppendEntries carries the cluster time, which requires `HISTORY_LEVEL`. */
+  #sendsTime = false;
+
+  constructor(options: EffectRunnerOptions) {
+    this.#options = options;
+    this.#handlers = this.#createHandlers(options);
+  }
+
+  run(effect: RaftEffect): void {
+    const handler = this.#handlers[effect.type] as (effect: RaftEffect) => void;
+    handler(effect);
+  }
+
+  #createHandlers(options: EffectRunnerOptions): Handlers {
+    const { applier, changes, host, installer, log, proposals, reads, rounds, time } = options;
+    return {
+      persistHardState: ({ hardState }) => this.#persistHardState(hardState),
+      send: ({ message, to }) => this.#send(to, message),
+      appendDrafts: (effect) => this.#appendDrafts(effect),
+      appendEntries: ({ entries, generation }) => this.#append(entries, generation),
+      applyCommitted: ({ commitIndex }) => this.#onCommitted(commitIndex),
+      clearLostEntries: () => log.clearLostEntries(),
+      cutLog: ({ baseIndex }) => log.truncatePrefix(baseIndex),
+      receiveChunk: (effect) => installer.receive(effect),
+      abandonSnapshot: ({ snapshot }) => installer.abandon(snapshot),
+      installSnapshot: (effect) => installer.install(effect),
+      changeAppended: ({ index, request }) => changes.onAppended(request, index),
+      declineChange: ({ refusal, request }) => changes.onDeclined(request, refusal),
+      declineProposals: () => proposals.onDeclined(),
+      confirmRead: ({ read, readIndex }) => reads.onConfirmed(read, readIndex),
+      declineRead: ({ read }) => reads.onDeclined(read),
+      openRound: ({ round }) => {
+        rounds.onOpened(round);
+        time.advance();
+        this.#sendsTime = options.projection.level >= HISTORY_LEVEL;
+      },
+      confirmRound: ({ round }) => {
+        rounds.onConfirmed(round, host.context.commitIndex, applier.appliedIndex);
+        options.lag.onLeaderCommit(host.context.commitIndex);
+      },
+      becomeLeader: () => {
+        rounds.onLeading();
+        time.begin(this.#lastTimeMs());
+      },
+      stepDown: () => {
+        proposals.onSteppedDown(host.context.commitIndex);
+        changes.onSteppedDown();
+        options.timings.onSteppedDown();
+        options.commitNotifier.onSteppedDown();
+      },
+    };
+  }
+
+  #onCommitted(commitIndex: LogIndex): void {
+    const { applier, changes, commitNotifier, host, lag, proposals } = this.#options;
+    if (host.context.leadership !== null) {
+      lag.onLeaderCommit(commitIndex);
+      commitNotifier.onCommitted();
+      this.#options.timings.onCommitted(commitIndex);
+    }
+    applier.applyThrough(commitIndex);
+    proposals.onCommitted();
+    if (changes.inFlight > 0) changes.onCommitted(commitIndex);
+  }
+
+  #persistHardState(hardState: HardState): void {
+    const { host, log, outbox } = this.#options;
+    outbox.hardStateRequested();
+    log.persistHardState(hardState, () => {
+      outbox.hardStateDurable();
+      host.step({ type: "hardState.durable", hardState });
+    });
+  }
+
+  #send(to: NodeId, outgoing: OutgoingRaftMessage): void {
+    const { commitNotifier, host, outbox } = this.#options;
+    const { fullDisks, id } = host.context;
+    if (outgoing.type === "AppendEntries") commitNotifier.onSent(to, outgoing.leaderCommit);
+    const message = this.#attachPayload(outgoing);
+    const hasFreeSpace = !fullDisks.has(id);
+    outbox.send(to, encodePeerMessageView({ kind: "raft", hasFreeSpace, message }));
+  }
+
+  #attachPayload(outgoing: OutgoingRaftMessage): RaftMessage {
+    const { log, projection, rounds, snapshots, time, watches } = this.#options;
+    if (outgoing.type === "AppendEntriesReply" && outgoing.accepted) {
+      const reportsWatches = watches.count > 0 && projection.level >= WATCH_REPORT_LEVEL;
+      return reportsWatches ? { ...outgoing, hasWatches: true } : outgoing;
+    }
+    if (outgoing.type === "InstallSnapshot") {
+      const { byteLength, ...header } = outgoing;
+      return { ...header, bytes: snapshots.read(header.snapshot, header.offset, byteLength) };
+    }
+    if (outgoing.type !== "AppendEntries") return outgoing;
+    const { range } = outgoing;
+    // This is usually the batch that the same step appended.
+    const entries = range ? log.read(range.firstIndex, range.lastIndex, ALL_BYTES) : [];
+    // Followers read this only from the first message of a round, which is a heartbeat.
+    const confirmedAgeMs = range ? null : rounds.confirmedAgeMs();
+    const message = { ...outgoing, entries, confirmedAgeMs };
+    return this.#sendsTime ? { ...message, timeMs: time.timeMs } : message;
+  }
+
+  #appendDrafts({ drafts, firstIndex, generation, term }: Effect<"appendDrafts">): void {
+    const { commitNotifier, proposals, time } = this.#options;
+    const timeMs = time.advance();
+    const entries = drafts.map((draft, at) =>
+      encodeEntry(draft, { index: indexPlus(firstIndex, at), term, timeMs }),
+    );
+    this.#append(entries, generation);
+    commitNotifier.onAppended();
+    if (drafts[0]?.kind === "command") proposals.onAppended(firstIndex, term);
+  }
+
+  #append(entries: readonly LogEntry[], generation: number): void {
+    const { host, log } = this.#options;
+    log.append(entries, { generation, commitIndex: host.context.commitIndex });
+  }
+
+  /** Returns the timestamp of the last entry in the log or snapshot, or 0 if both are empty. */
+  #lastTimeMs(): number {
+    const { log, projection } = this.#options;
+    const { baseIndex, lastIndex } = log;
+    const last = lastIndex > baseIndex ? log.read(lastIndex, lastIndex, 1)[0] : undefined;
+    return last?.timeMs ?? projection.lastTimeMs;
+  }
+}
+
+/**
+ * Holds outgoing messages until the hard state is durable. If the disk hangs, the oldest messages
+ * beyond a limit are dropped. This is safe because Raft retransmits lost messages, and a later vote
+ * supersedes an earlier one.
+ */
+export class Outbox {
+  readonly #transport: Pick<Transport, "send">;
+  readonly #heldMessagesMax: number;
+  /** A Set serves as a FIFO queue, because removing its first element is cheap. */
+  readonly #held = new Set<{ readonly to: NodeId; readonly message: Uint8Array }>();
+  #hardStatesPending = 0;
+
+  constructor(transport: Pick<Transport, "send">, { heldMessagesMax }: OutboxLimits) {
+    this.#transport = transport;
+    this.#heldMessagesMax = heldMessagesMax;
+  }
+
+  hardStateRequested(): void {
+    this.#hardStatesPending += 1;
+  }
+
+  hardStateDurable(): void {
+    this.#hardStatesPending -= 1;
+    if (this.#hardStatesPending > 0) return;
+    for (const { to, message } of this.#held) this.#transport.send(to, message);
+    this.#held.clear();
+  }
+
+  /** The caller may reuse `message` afterwards. */
+  send(to: NodeId, message: Uint8Array): void {
+    if (this.#hardStatesPending > 0) this.#hold(to, new Uint8Array(message));
+    else this.#transport.send(to, message);
+  }
+
+  #hold(to: NodeId, message: Uint8Array): void {
+    this.#held.add({ to, message });
+    const [oldest] = this.#held;
+    if (oldest && this.#held.size > this.#heldMessagesMax) this.#held.delete(oldest);
+  }
+}

@@ -1,0 +1,198 @@
+/** Dispatches incoming peer messages to the Raft machine or to a request queue. */
+import { decodeCommand } from "../../codec/commands";
+import { decodePeerMessage, encodePeerMessage } from "../../codec/messages";
+import { isFromMember, isUntrusted, type Sender } from "../../machines/raft/context";
+import type { RaftContext } from "../../machines/raft/types";
+import type { MembershipResult } from "../../model/cluster-status";
+import type { CommandResult } from "../../model/command";
+import { RequestError } from "../../model/errors";
+import type {
+  AppendEntries,
+  Hello,
+  PeerMessage,
+  PeerRequest,
+  PeerResponse,
+  RaftMessage,
+} from "../../model/messages";
+import type { LogIndex, NodeId } from "../../model/types";
+import type { LogStore } from "../../store/ports";
+import type { Departures } from "../enrollment/departures";
+import type { ReplicationLag } from "../health/replication-lag";
+import type { StateComparison } from "../health/state-comparison";
+import type { Handshake } from "../links/handshake";
+import type { Transport } from "../links/transport";
+import type { ClusterView } from "../members/cluster-view";
+import type { MemberChanges } from "../members/member-changes";
+import type { Transfers } from "../members/transfers";
+import type { ClusterTime } from "../raft/cluster-time";
+import type { CommitNotifier } from "../raft/commit-notifier";
+import type { RaftHost } from "../raft/raft-host";
+import type { RoundClock } from "../raft/round-clock";
+import type { PeerRequests } from "../requests/peer-requests";
+import type { Reads } from "../requests/reads";
+import type { QueuedRequest } from "../requests/request-queue";
+import type { Clock } from "../runtime/clock";
+import type { Applier } from "../state/applier";
+import type { Proposals } from "../writes/proposals";
+
+export interface InboxOptions {
+  readonly applier: Applier;
+  readonly departures: Pick<Departures, "consent">;
+  readonly changes: MemberChanges;
+  readonly commitNotifier: CommitNotifier;
+  readonly comparison: StateComparison;
+  readonly clock: Clock;
+  readonly transfers: Transfers;
+  readonly handshake: Handshake;
+  readonly host: RaftHost;
+  readonly lag: ReplicationLag;
+  readonly log: LogStore;
+  readonly proposals: Proposals;
+  readonly reads: Reads;
+  readonly requests: PeerRequests;
+  readonly rounds: RoundClock;
+  readonly time: ClusterTime;
+  readonly transport: Transport;
+  readonly view: ClusterView;
+}
+
+type RaftPeerMessage = Extract<PeerMessage, { readonly kind: "raft" }>;
+
+export class Inbox {
+  readonly #options: InboxOptions;
+
+  constructor(options: InboxOptions) {
+    this.#options = options;
+  }
+
+  /** Throws `MalformedError` for an invalid message, which closes the link. */
+  onMessage(from: Hello, bytes: Uint8Array): void {
+    const { clock, handshake, host, requests, transport, view } = this.#options;
+    const peerMessage = decodePeerMessage(bytes);
+    const sender = { from: from.nodeId, incarnation: from.incarnation, diskId: from.diskId };
+    // The handshake may have completed before this node learned the peer's disk binding.
+    const refusal = isFromMember(host.context, sender) ? null : handshake.validateDisk(from);
+    if (refusal !== null) {
+      transport.disconnect(from.nodeId, refusal.detail);
+      return;
+    }
+    view.lastContactMs.set(from.nodeId, clock.nowMs());
+    if (peerMessage.kind === "request") this.#onRequest(from.nodeId, peerMessage);
+    else if (peerMessage.kind === "raft") this.#onRaftMessage(sender, peerMessage);
+    else requests.onResponse(from.nodeId, peerMessage.id, peerMessage.response);
+  }
+
+  /** Reports a change in the free-space flag that peers include in every Raft message. */
+  #onPeerDiskChanged(sender: Sender, hasFreeSpace: boolean): void {
+    const { host } = this.#options;
+    // The machine ignores untrusted senders, so ignore their disk state as well.
+    if (isUntrusted(host.context, sender)) return;
+    host.step({ type: hasFreeSpace ? "disk.freed" : "disk.filled", node: sender.from });
+  }
+
+  #onRaftMessage(sender: Sender, { hasFreeSpace, message: arrived }: RaftPeerMessage): void {
+    const { applier, commitNotifier, host, lag, log, rounds, time } = this.#options;
+    if (hasFreeSpace === host.context.fullDisks.has(sender.from))
+      this.#onPeerDiskChanged(sender, hasFreeSpace);
+    const message = log.isFull ? withoutEntries(arrived) : arrived;
+    const before = host.context;
+    if (message.type === "AppendEntries") time.onArrived(message.timeMs ?? 0);
+    else if (message.type === "AppendEntriesReply" && message.accepted) {
+      commitNotifier.onAcknowledged(sender.from, message.hasWatches ?? false);
+    }
+    host.step({ ...sender, type: "received", message });
+    if (message.type !== "AppendEntries" || host.roleStatus.leaderId !== sender.from) return;
+    // Update the time on every message, so that this node can continue from it if it becomes
+    // leader.
+    if (message.term === host.context.currentTerm) {
+      time.onLeaderTime(message.timeMs ?? 0);
+      lag.onLeaderCommit(message.leaderCommit);
+    }
+    if (message.confirmedAgeMs === null || !isFirstOfRound(before, message)) return;
+    // The machine may have ignored the message, such as one from before the leader's restart.
+    if (host.context.leaderRound !== message.round) return;
+    rounds.onLeaderConfirmation(message.confirmedAgeMs, message.leaderCommit, applier.appliedIndex);
+  }
+
+  #onRequest(
+    from: NodeId,
+    { id, request, timeoutMs }: { id: number; request: PeerRequest; timeoutMs: number },
+  ): void {
+    const { changes, comparison, proposals, reads, transfers, view } = this.#options;
+    const respond = (response: PeerResponse) => this.#respond(from, id, response);
+    const forwarded = <Result>(
+      toResponse: (result: Result) => PeerResponse,
+    ): QueuedRequest<Result> => ({
+      origin: "peer",
+      timeoutMs,
+      settle: (result) =>
+        respond(result instanceof RequestError ? failed(result) : toResponse(result)),
+    });
+    switch (request.type) {
+      case "propose": {
+        // Validate the command first, because an undecodable entry would stop every node.
+        decodeCommand(request.command);
+        // Copy the bytes, so that a pending command does not retain the whole network chunk.
+        const command = request.command.slice();
+        const caller = forwarded<CommandResult>((result) => {
+          // The follower may have to apply the entry before it can respond to its client.
+          this.#options.commitNotifier.notify(from);
+          return { type: "proposed", result };
+        });
+        proposals.submit({ ...caller, command, isRepeatable: false });
+        break;
+      }
+      case "readIndex": {
+        const caller = forwarded<LogIndex>((index) => {
+          // The follower must apply this index, and the round may have skipped it.
+          this.#options.commitNotifier.notify(from);
+          return { type: "readIndex", index };
+        });
+        reads.submit(caller);
+        break;
+      }
+      case "report":
+        respond({ type: "report", report: view.ownReport() });
+        break;
+      case "stateMarks":
+        respond({ type: "stateMarks", marks: comparison.marks() });
+        break;
+      case "depart":
+        respond({ type: "departure", mayStop: this.#options.departures.consent(from) });
+        break;
+      case "changeMembers": {
+        const caller = forwarded<MembershipResult>((done) => ({ type: "membersChanged", ...done }));
+        changes.submit({ ...caller, change: request.change, account: request.account });
+        break;
+      }
+      case "transfer": {
+        const caller = forwarded<NodeId>((leaderId) => ({ type: "transferred", leaderId }));
+        transfers.submit({ ...caller, to: request.to, account: request.account });
+        break;
+      }
+    }
+  }
+
+  #respond(to: NodeId, id: number, response: PeerResponse): void {
+    this.#options.transport.send(to, encodePeerMessage({ kind: "answer", id, response }));
+  }
+}
+
+/**
+ * Turns AppendEntries into a heartbeat while the disk is full. The node keeps following the leader
+ * and forwarding requests, and the leader resends the entries until they fit.
+ */
+const withoutEntries = (message: RaftMessage): RaftMessage =>
+  message.type === "AppendEntries" ? { ...message, entries: [] } : message;
+
+/** A late or duplicate message would make the local state look fresher than it is. */
+const isFirstOfRound = (
+  { currentTerm, leaderRound }: RaftContext,
+  { round, term }: AppendEntries,
+) => term > currentTerm || (term === currentTerm && round > leaderRound);
+
+const failed = (error: RequestError): PeerResponse => ({
+  type: "failed",
+  code: error.code,
+  facts: error.facts,
+});

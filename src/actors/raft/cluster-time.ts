@@ -1,0 +1,64 @@
+import type { Clock } from "../runtime/clock";
+
+/**
+ * The cluster's clock, which timestamps log entries and determines when leases expire. It advances
+ * only while there is a leader, at the rate of that node's monotonic clock. Wall clock changes,
+ * process pauses and outages therefore do not expire leases or idempotency keys early.
+ */
+export class ClusterTime {
+  readonly #clock: Clock;
+  readonly #stepMsMax: number;
+  #timeMs = 0;
+  #advancedAtMs = 0;
+  #arrivedMs = 0;
+
+  /** `stepMsMax` caps how far one call of `advance` moves the clock. */
+  constructor(clock: Clock, stepMsMax: number) {
+    this.#clock = clock;
+    this.#stepMsMax = stepMsMax;
+  }
+
+  /** The latest cluster time known to this node. */
+  get timeMs(): number {
+    return Math.floor(this.#timeMs);
+  }
+
+  /** Like `timeMs`, but includes a message that is still being processed. Only for display. */
+  get estimateMs(): number {
+    return Math.max(this.timeMs, this.#arrivedMs);
+  }
+
+  /** An `AppendEntries` has arrived. It is not yet known whether it is from the leader. */
+  onArrived(timeMs: number): void {
+    this.#arrivedMs = timeMs;
+  }
+
+  /**
+   * Adopts the leader's time. A follower neither advances it nor keeps the maximum, because one
+   * fast clock or partitioned leader would then move the whole cluster's time forward.
+   */
+  onLeaderTime(timeMs: number): void {
+    this.#timeMs = timeMs;
+  }
+
+  /**
+   * Starts the clock on a new leader. It resumes from the previous leader's time or the last
+   * entry's timestamp `lastMs`, whichever is later. A new cluster starts at the wall clock time.
+   */
+  begin(lastMs: number): void {
+    this.#arrivedMs = 0;
+    this.#timeMs = Math.max(this.#timeMs, lastMs) || Math.max(0, this.#clock.wallMs());
+    this.#advancedAtMs = this.#clock.nowMs();
+  }
+
+  /**
+   * Advances the clock and returns it in whole milliseconds. Call this on every heartbeat, because
+   * a longer gap between calls is treated as a process pause.
+   */
+  advance(): number {
+    const nowMs = this.#clock.nowMs();
+    this.#timeMs += Math.min(nowMs - this.#advancedAtMs, this.#stepMsMax);
+    this.#advancedAtMs = nowMs;
+    return Math.floor(this.#timeMs);
+  }
+}

@@ -1,0 +1,105 @@
+/**
+ * Notifies followers of commits, so that their watches, stale reads and forwarded transactions do
+ * not wait for a heartbeat. Every AppendEntries carries the commit index, so a notification is just
+ * an empty one, and it is only sent to a follower that no other message has informed.
+ */
+import type { RaftContext } from "../../machines/raft/types";
+import type { LogIndex, NodeId } from "../../model/types";
+import type { Clock } from "../runtime/clock";
+
+/**
+ * The leader is busy if a batch follows the previous commit within a short window. It then delays a
+ * notification by that window, because the next batch will probably make it unnecessary. The window
+ * is as long as the last commit took, within these bounds, so it widens on an overloaded machine.
+ * A follower with watches is exempt, because the delay would add to the latency of its events.
+ */
+const WINDOW_MS_MIN = 2;
+const WINDOW_MS_MAX = 10;
+
+export interface CommitNotifierOptions {
+  readonly clock: Clock;
+  context(): RaftContext;
+  /** Whether another batch is about to be appended. */
+  hasWaitingWrites(): boolean;
+  /** Steps the machine, which sends the notification. */
+  send(peer: NodeId): void;
+}
+
+export class CommitNotifier {
+  readonly #options: CommitNotifierOptions;
+  /** The commit index last sent to each peer in this term. A heartbeat makes up for a loss. */
+  readonly #sentCommit = new Map<NodeId, LogIndex>();
+  /** The peers whose last acknowledgment reported watches. */
+  readonly #watched = new Set<NodeId>();
+  #appendedAtMs = 0;
+  #committedAtMs = Number.NEGATIVE_INFINITY;
+  #windowMs = WINDOW_MS_MIN;
+  #isBusy = false;
+  #timer: unknown = null;
+
+  constructor(options: CommitNotifierOptions) {
+    this.#options = options;
+  }
+
+  onSent(peer: NodeId, leaderCommit: LogIndex): void {
+    this.#sentCommit.set(peer, leaderCommit);
+  }
+
+  onAcknowledged(peer: NodeId, hasWatches: boolean): void {
+    if (hasWatches) this.#watched.add(peer);
+    else this.#watched.delete(peer);
+  }
+
+  onAppended(): void {
+    this.#appendedAtMs = this.#options.clock.nowMs();
+    this.#isBusy = this.#appendedAtMs - this.#committedAtMs < this.#windowMs;
+    // The new entries carry the commit index.
+    this.#cancelTimer();
+  }
+
+  onCommitted(): void {
+    this.#committedAtMs = this.#options.clock.nowMs();
+    const commitMs = this.#committedAtMs - this.#appendedAtMs;
+    this.#windowMs = Math.min(Math.max(commitMs, WINDOW_MS_MIN), WINDOW_MS_MAX);
+    for (const peer of this.#watched) this.notify(peer);
+    if (this.#isBusy) this.#notifyLater();
+    else this.#notifyAll();
+  }
+
+  onSteppedDown(): void {
+    this.#sentCommit.clear();
+    this.#watched.clear();
+    this.#cancelTimer();
+  }
+
+  /** Notifies one peer now, even under load, unless it already has the commit index. */
+  notify(peer: NodeId): void {
+    const { commitIndex, leadership } = this.#options.context();
+    if (!leadership?.progress.has(peer) || commitIndex <= (this.#sentCommit.get(peer) ?? 0)) return;
+    this.#sentCommit.set(peer, commitIndex);
+    this.#options.send(peer);
+  }
+
+  stop(): void {
+    this.#cancelTimer();
+  }
+
+  #notifyAll(): void {
+    const { context, hasWaitingWrites } = this.#options;
+    if (hasWaitingWrites()) this.#notifyLater();
+    else for (const peer of context().leadership?.progress.keys() ?? []) this.notify(peer);
+  }
+
+  #notifyLater(): void {
+    this.#timer ??= this.#options.clock.setTimeout(() => {
+      this.#timer = null;
+      this.#notifyAll();
+    }, this.#windowMs);
+  }
+
+  #cancelTimer(): void {
+    if (this.#timer === null) return;
+    this.#options.clock.clearTimeout(this.#timer);
+    this.#timer = null;
+  }
+}

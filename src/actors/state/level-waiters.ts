@@ -1,0 +1,104 @@
+/**
+ * Holds requests until the cluster has the command level that they need. A new cluster takes a
+ * moment to raise its level, and a node that starts has to read the level from its log.
+ */
+import { asNotApplied, notEnabled, RequestError, shuttingDown } from "../../model/errors";
+import type { Done } from "../../model/request";
+import type { KvProjection } from "../../store/kv/kv-projection";
+import type { Module } from "../raft/module";
+import type { Clock } from "../runtime/clock";
+import type { Deadline, Deadlines } from "../runtime/deadlines";
+import { formatNodes } from "../runtime/phrases";
+import type { Levels } from "./levels";
+import type { StateReader } from "./state-reader";
+
+export interface LevelWaitersOptions {
+  readonly clock: Clock;
+  readonly deadlines: Deadlines;
+  readonly projection: Pick<KvProjection, "level">;
+  readonly reader: Pick<StateReader, "catchUp">;
+  readonly levels: Pick<Levels, "heldBackBy" | "heldManuallyBy">;
+}
+
+interface Waiter {
+  readonly level: number;
+  readonly dueMs: number;
+  readonly deadline: Deadline;
+  readonly done: Done<number>;
+}
+
+export class LevelWaiters implements Module {
+  readonly #options: LevelWaitersOptions;
+  readonly #waiters = new Set<Waiter>();
+
+  constructor(options: LevelWaitersOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Calls back with the remaining timeout once the cluster has `level`. Fails with `not_enabled` if
+   * a member does not support that level, or with any error of a linearizable read.
+   */
+  wait(level: number, timeoutMs: number, done: Done<number>): void {
+    const { clock, deadlines, projection, reader } = this.#options;
+    if (projection.level >= level) {
+      done(timeoutMs);
+      return;
+    }
+    const dueMs = clock.nowMs() + timeoutMs;
+    reader.catchUp(timeoutMs, (error) => {
+      if (error instanceof RequestError) {
+        done(asNotApplied(error));
+        return;
+      }
+      const deadline = deadlines.add(dueMs, () => this.#settle(waiter, this.#notEnabled()));
+      const waiter = { level, dueMs, deadline, done };
+      this.#waiters.add(waiter);
+      this.#check(waiter);
+    });
+  }
+
+  onApplied(): void {
+    if (this.#waiters.size > 0) this.#checkAll();
+  }
+
+  /** The peer may be too old for the level. */
+  onPeerHello(): void {
+    this.#checkAll();
+  }
+
+  stop(): void {
+    for (const waiter of this.#waiters) this.#settle(waiter, shuttingDown());
+  }
+
+  #checkAll(): void {
+    for (const waiter of this.#waiters) this.#check(waiter);
+  }
+
+  #check(waiter: Waiter): void {
+    const { clock, projection, levels } = this.#options;
+    if (projection.level >= waiter.level) this.#settle(waiter, waiter.dueMs - clock.nowMs());
+    else if (levels.heldBackBy().length > 0 || levels.heldManuallyBy().length > 0) {
+      this.#settle(waiter, this.#notEnabled());
+    }
+  }
+
+  #settle(waiter: Waiter, result: number | RequestError): void {
+    this.#waiters.delete(waiter);
+    this.#options.deadlines.cancel(waiter.deadline);
+    waiter.done(result);
+  }
+
+  #notEnabled(): RequestError {
+    const { levels } = this.#options;
+    const members = levels.heldBackBy();
+    if (members.length === 0 && levels.heldManuallyBy().length > 0) {
+      return notEnabled("this feature is off until an operator runs balsa upgrade finish");
+    }
+    return notEnabled(
+      members.length === 0
+        ? "the cluster is about to enable this feature; retry in a second"
+        : `this feature needs a newer version of Balsa on ${formatNodes(members)}`,
+    );
+  }
+}

@@ -1,0 +1,183 @@
+/**
+ * Tracks the command levels that members support. On the leader it appends the commands that must
+ * precede all writes: the end of a restore, and the next level once every member supports it and
+ * none has `--upgrade manual`.
+ */
+
+import { encodeCommand } from "../../codec/commands";
+import { finalId } from "../../model/cluster-id";
+import type { Command } from "../../model/command";
+import { BASE_LEVEL, LEVEL_MAX, RAISED_LEVELS } from "../../model/levels";
+import type { Hello } from "../../model/messages";
+import type { NodeId, StartId, Term } from "../../model/types";
+import { membersOf } from "../../model/types";
+import { restoredRevision } from "../../store/directory/restore";
+import type { KvProjection } from "../../store/kv/kv-projection";
+import type { Identity } from "../../store/ports";
+import { every, type Interval, type Module } from "../raft/module";
+import type { RaftHost } from "../raft/raft-host";
+import type { Clock } from "../runtime/clock";
+import type { Logger } from "../runtime/logger";
+
+export const defaultLevelLimits = {
+  /** How often an idle leader checks whether it can raise the level. */
+  levelCheckMs: 1000,
+  /** false makes a simulated node behave like a version without command levels. */
+  raisesLevel: true,
+  /** Whether this node keeps every leader from raising the level until an operator does. */
+  upgradesManually: false,
+};
+export type LevelLimits = Readonly<typeof defaultLevelLimits>;
+
+export interface LevelsOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly limits: LevelLimits;
+  readonly projection: KvProjection;
+  readonly host: Pick<RaftHost, "configuration" | "context" | "isServing" | "step">;
+  /** Together with the disk ID, this makes the ID of a restored cluster random. */
+  readonly startId: StartId;
+  readonly identity: Pick<Identity, "diskId" | "nodeId">;
+}
+
+export class Levels implements Module {
+  readonly #options: LevelsOptions;
+  readonly #interval: Interval;
+  /** The highest level of each connected peer; 0 for versions that announce none. */
+  readonly #levels = new Map<NodeId, number>();
+  /** The peers whose last hello asked for a manual upgrade. */
+  readonly #manualPeers = new Set<NodeId>();
+  /** The term and the cluster's level when this node last appended a prerequisite. */
+  #prepared: { readonly term: Term; readonly level: number } | null = null;
+  /** The cluster's level at the last check. */
+  #level: number;
+  /** The commit index at the start. Levels that were raised up to there are not news. */
+  #recoveredIndex = Number.POSITIVE_INFINITY;
+  #isStopped = false;
+
+  constructor(options: LevelsOptions) {
+    this.#options = options;
+    this.#level = options.projection.level;
+    this.#interval = every(options.clock, options.limits.levelCheckMs, () => {
+      this.#logLevelChange();
+      this.#prepareIfLeader();
+    });
+  }
+
+  start(): void {
+    this.#recoveredIndex = this.#options.host.context.commitIndex;
+    this.#interval.start();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#interval.stop();
+  }
+
+  /** Finishes a restore without waiting for a write or the timer, because reads wait for it too. */
+  onApplied(): void {
+    const { clock, projection } = this.#options;
+    if (projection.appliedIndex <= this.#recoveredIndex) this.#level = projection.level;
+    if (projection.isRestoring) clock.defer(() => this.#prepareIfLeader());
+  }
+
+  onPeerHello(hello: Pick<Hello, "levelMax" | "nodeId" | "upgradesManually">): void {
+    this.#levels.set(hello.nodeId, hello.levelMax);
+    if (hello.upgradesManually) this.#manualPeers.add(hello.nodeId);
+    else this.#manualPeers.delete(hello.nodeId);
+  }
+
+  onPeerLost(peer: NodeId): void {
+    this.#levels.delete(peer);
+  }
+
+  /** Whether a member whose link is open can apply the commands of `level`. */
+  canApply(member: NodeId, level: number): boolean {
+    return (this.#levels.get(member) ?? 0) >= level;
+  }
+
+  /** The members that do not support the next level, or are not known to. */
+  heldBackBy(): readonly NodeId[] {
+    const next = RAISED_LEVELS.find((level) => level > this.#options.projection.level);
+    return next === undefined ? [] : this.membersWithout(next);
+  }
+
+  /**
+   * The members that hold the level until `finishUpgrade`. One is enough, and a disconnected member
+   * holds it in any case, so it does not matter which node leads.
+   */
+  heldManuallyBy(): readonly NodeId[] {
+    const { host, identity, limits, projection } = this.#options;
+    if (projection.level >= LEVEL_MAX || this.#isNewCluster) return [];
+    return membersOf(host.configuration)
+      .map((member) => member.id)
+      .filter((id) =>
+        id === identity.nodeId ? limits.upgradesManually : this.#manualPeers.has(id),
+      );
+  }
+
+  get #isNewCluster(): boolean {
+    const { cachedResultCount, level, revision } = this.#options.projection;
+    return level === BASE_LEVEL && revision === 0 && cachedResultCount === 0;
+  }
+
+  /** A new cluster ignores members that have not connected yet, and rejects outdated ones later. */
+  membersWithout(level: number): readonly NodeId[] {
+    const { host, identity } = this.#options;
+    const isNew = this.#isNewCluster;
+    return membersOf(host.configuration)
+      .map((member) => member.id)
+      .filter((member) => member !== identity.nodeId && (!isNew || this.#levels.has(member)))
+      .filter((member) => !this.canApply(member, level));
+  }
+
+  /**
+   * Called on a serving leader: appends the command that must precede the next write, if any, and
+   * returns whether writes may follow. They wait while part of the log is not applied, because that
+   * part may hold the command already, or show that the cluster is not empty. A write that follows
+   * the command in the same term cannot commit without it.
+   */
+  prepareForWrites(): boolean {
+    const { host, projection } = this.#options;
+    const command = this.#prerequisite();
+    if (command === null) return true;
+    const { currentTerm, log } = host.context;
+    const { appliedIndex, level } = projection;
+    if (this.#prepared?.term === currentTerm && this.#prepared.level === level) return true;
+    if (appliedIndex !== log.lastIndex) return false;
+    this.#prepared = { term: currentTerm, level };
+    host.step({ type: "client.proposed", commands: [encodeCommand(command)] });
+    return true;
+  }
+
+  #prepareIfLeader(): void {
+    if (!this.#isStopped && this.#options.host.isServing) this.prepareForWrites();
+  }
+
+  #prerequisite(): Command | null {
+    const { clock, identity, limits, projection, startId } = this.#options;
+    if (projection.isRestoring && projection.clusterId !== null) {
+      const clusterId = finalId(projection.clusterId, startId.toString(16) + identity.diskId);
+      const revision = restoredRevision(projection, clock.wallMs());
+      return { op: "finishRestore", idempotencyKey: null, clusterId, revision };
+    }
+    if (projection.level >= LEVEL_MAX || !limits.raisesLevel) return null;
+    if (this.heldManuallyBy().length > 0) return null;
+    const level = RAISED_LEVELS.findLast(
+      (next) => next > projection.level && this.membersWithout(next).length === 0,
+    );
+    return level === undefined ? null : { op: "raiseLevel", idempotencyKey: null, level };
+  }
+
+  /** Logs when a downgrade becomes impossible. A new cluster never allowed one. */
+  #logLevelChange(): void {
+    const { logger, projection } = this.#options;
+    const { compactedRevision, level } = projection;
+    const isRaised = level > this.#level;
+    const wasNew = this.#level === BASE_LEVEL && compactedRevision === 0;
+    this.#level = level;
+    if (!isRaised || wasNew) return;
+    const downgradeWarning = "versions without them can no longer open the data of this node";
+    logger("info", `commands of level ${level} are in use; ${downgradeWarning}`);
+  }
+}

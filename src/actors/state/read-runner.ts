@@ -1,0 +1,250 @@
+/**
+ * Runs the searches of reads. A short one completes at once. A longer one pins its revision and
+ * continues in slices, between heartbeats, entries and other requests.
+ */
+import { runSlice, type Sliced } from "../../base/sliced";
+import { Turns } from "../../base/turns";
+import { RequestError, shuttingDown } from "../../model/errors";
+import { LIST_BYTES_MAX, LIST_ITEMS_MAX } from "../../model/limits";
+import type { Done } from "../../model/request";
+import type { ReadView } from "../../store/kv/read-view";
+import type { Admission, AdmissionLimits, Release } from "../requests/admission";
+import type { Clock } from "../runtime/clock";
+import { runInSlices } from "../runtime/slices";
+
+export const defaultReadRunnerLimits = {
+  /** The work of long reads per turn of the event loop. */
+  readSliceUnits: 2048,
+  /** A response with more items, or above `LIST_BYTES_MAX`, is copied while it is being sent. */
+  readCopyItemsMax: 4096,
+  /** How long such a response pins its revision. Afterwards, a compaction can abort it. */
+  readPinMsMax: 30_000,
+};
+export type ReadRunnerLimits = Readonly<typeof defaultReadRunnerLimits>;
+
+/** A read that has located its data and knows its size. */
+export interface Found<Response> {
+  readonly byteLength: number;
+  readonly itemCount: number;
+  /** With `isLazy`, the response must copy each item only when it is accessed. */
+  load(isLazy: boolean, release: Release | undefined): Response;
+}
+
+/** A search in the state as of `view`. A read of bounded cost has its result from the start. */
+export interface Search<Response> {
+  readonly view: ReadView;
+  readonly work: Found<Response> | Sliced<Found<Response>>;
+}
+
+export interface ReadRunnerOptions {
+  readonly clock: Clock;
+  readonly limits: ReadRunnerLimits & Pick<AdmissionLimits, "smallBytesMax">;
+  /** The memory budget of large responses. */
+  readonly responses: Admission;
+}
+
+/** A search with less work than this never waits for another turn. */
+const TRIVIAL_UNITS = 32;
+
+const releaseNothing: Release = () => {};
+
+export class ReadRunner {
+  readonly #options: ReadRunnerOptions;
+  readonly #turns: Turns;
+  /** Ends each search in progress, and releases each pinned response. */
+  readonly #onStop = new Set<() => void>();
+  /** Unfinished searches for the results of writes. Only the first one runs. */
+  readonly #writeResults: (() => void)[] = [];
+  /** The work of the first slices in this turn of the event loop. */
+  #unitsThisTurn = 0;
+  #isStopped = false;
+
+  constructor(options: ReadRunnerOptions) {
+    this.#options = options;
+    this.#turns = new Turns((callback) => options.clock.defer(callback));
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    // The iteration includes the callbacks that these add.
+    for (const stop of this.#onStop) stop();
+  }
+
+  /**
+   * A read that is long or large first waits for memory. It holds no data meanwhile, and calls
+   * `start` again afterwards.
+   */
+  read<Response>(
+    start: () => Search<Response> | RequestError,
+    dueMs: number,
+    done: Done<Response>,
+  ): void {
+    this.#attempt(start, dueMs, done, this.#firstSliceUnits);
+  }
+
+  #attempt<Response>(
+    start: () => Search<Response> | RequestError,
+    dueMs: number,
+    done: Done<Response>,
+    unitsMax: number,
+  ): void {
+    const { readSliceUnits } = this.#options.limits;
+    const first = this.#begin(start(), unitsMax);
+    if (first instanceof RequestError) done(first);
+    else if (!("load" in first.work)) {
+      cancel(first.work);
+      if (unitsMax >= readSliceUnits) this.#readLarge(start, dueMs, done);
+      else this.#defer(() => this.#attempt(start, dueMs, done, readSliceUnits));
+    } else if (this.#isLarge(first.work)) this.#readLarge(start, dueMs, done);
+    else done(first.work.load(false, undefined));
+  }
+
+  #readLarge<Response>(
+    start: () => Search<Response> | RequestError,
+    dueMs: number,
+    done: Done<Response>,
+  ): void {
+    let search: Search<Response> | RequestError = shuttingDown(null);
+    const byteLength = () => {
+      search = this.#begin(start(), this.#options.limits.readSliceUnits);
+      if (search instanceof RequestError) return 0;
+      const { work } = search;
+      // A longer response holds only its slots and the chunk that is being sent.
+      return "load" in work && !this.#isLazy(work) ? work.byteLength : LIST_BYTES_MAX;
+    };
+    this.#options.responses.acquire(byteLength, dueMs, (release) => {
+      if (release instanceof RequestError) done(release);
+      else if (search instanceof RequestError) done(search);
+      else this.#finish(search, release, done);
+    });
+  }
+
+  /**
+   * Reads the results of an applied write, which must not be rejected for lack of memory. Long
+   * searches take turns instead. It fails only if the node stops.
+   */
+  readWriteResults<Response>(unstarted: Search<Response>, done: Done<Response>): void {
+    const search = this.#advance(unstarted, this.#firstSliceUnits);
+    if ("load" in search.work) {
+      this.#finish(search, releaseNothing, done);
+      return;
+    }
+    search.view.pin();
+    const queue = this.#writeResults;
+    const run = () =>
+      this.#finish(search, releaseNothing, (result) => {
+        queue.shift();
+        const [next] = queue;
+        if (next !== undefined) this.#defer(next);
+        done(result);
+      });
+    if (queue.push(run) > 1) return;
+    if (this.#isStopped) run();
+    else this.#defer(run);
+  }
+
+  /** Calls `callback` in the next turn, or when the node stops if that comes first. */
+  #defer(callback: () => void): void {
+    const once = () => void (this.#onStop.delete(once) && callback());
+    this.#onStop.add(once);
+    this.#turns.defer(once);
+  }
+
+  /** Once this turn has done a slice of work, only trivial searches still complete in it. */
+  get #firstSliceUnits(): number {
+    const { readSliceUnits } = this.#options.limits;
+    const isBusy = this.#unitsThisTurn >= readSliceUnits && !this.#isStopped;
+    return isBusy ? Math.min(TRIVIAL_UNITS, readSliceUnits) : readSliceUnits;
+  }
+
+  #begin<Response>(search: Search<Response> | RequestError, unitsMax: number) {
+    return search instanceof RequestError ? search : this.#advance(search, unitsMax);
+  }
+
+  /** Runs the first slice. */
+  #advance<Response>(search: Search<Response>, unitsMax: number): Search<Response> {
+    if ("load" in search.work) return search;
+    const meter = { units: 0 };
+    const step = runSlice(search.work, unitsMax, meter);
+    if (meter.units > TRIVIAL_UNITS) {
+      if (this.#unitsThisTurn === 0) this.#options.clock.defer(this.#endTurn);
+      this.#unitsThisTurn += meter.units;
+    }
+    return step.done ? { view: search.view, work: step.value } : search;
+  }
+
+  readonly #endTurn = (): void => {
+    this.#unitsThisTurn = 0;
+  };
+
+  #finish<Response>({ view, work }: Search<Response>, free: Release, done: Done<Response>): void {
+    if ("load" in work) {
+      done(this.#load(view, work, free, false));
+      return;
+    }
+    const { readSliceUnits } = this.#options.limits;
+    let cancelSlices = () => {};
+    const stop = () => {
+      this.#onStop.delete(stop);
+      cancelSlices();
+      cancel(work);
+      view.release();
+      free();
+      done(shuttingDown(null));
+    };
+    if (this.#isStopped) {
+      stop();
+      return;
+    }
+    view.pin();
+    this.#onStop.add(stop);
+    cancelSlices = runInSlices(this.#turns, readSliceUnits, work, (found) => {
+      this.#onStop.delete(stop);
+      done(this.#load(view, found, free, true));
+    });
+  }
+
+  #load<Response>(view: ReadView, found: Found<Response>, free: Release, isPinned: boolean) {
+    if (this.#isLazy(found)) {
+      const unpin = this.#pinResponse(view);
+      return found.load(true, () => {
+        unpin();
+        free();
+      });
+    }
+    const isLarge = this.#isLarge(found);
+    const response = found.load(false, isLarge ? free : undefined);
+    if (isPinned) view.release();
+    if (!isLarge) free();
+    return response;
+  }
+
+  /** The time limit keeps a slow client from retaining compacted history. */
+  #pinResponse(view: ReadView): () => void {
+    const { clock, limits } = this.#options;
+    const unpin = () => {
+      this.#onStop.delete(unpin);
+      clock.clearTimeout(timer);
+      view.release();
+    };
+    view.pin();
+    const timer = clock.setTimeout(unpin, limits.readPinMsMax);
+    this.#onStop.add(unpin);
+    return unpin;
+  }
+
+  #isLarge(found: Found<unknown>): boolean {
+    const { byteLength, itemCount } = found;
+    const exceedsPage = itemCount > LIST_ITEMS_MAX;
+    return byteLength > this.#options.limits.smallBytesMax || exceedsPage || this.#isLazy(found);
+  }
+
+  #isLazy({ byteLength, itemCount }: Found<unknown>): boolean {
+    return byteLength > LIST_BYTES_MAX || itemCount > this.#options.limits.readCopyItemsMax;
+  }
+}
+
+/** Runs the `finally` blocks of unfinished work. */
+function cancel(work: Generator<number, unknown, void>): void {
+  work.return(undefined);
+}

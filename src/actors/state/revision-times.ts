@@ -1,0 +1,165 @@
+/**
+ * Remembers the approximate wall time of revisions, for the history of a key.
+ *
+ * Entries carry only the cluster time, which stands still while there is no leader. Each node
+ * therefore converts it when it applies an entry. The result is not part of the replicated state,
+ * and a node has no times for the revisions that it received in a snapshot.
+ */
+import type { LogEntry, Revision } from "../../model/types";
+import type { RevisionSpan, RevisionTimesFile } from "../../store/directory/revision-times-file";
+import type { KvProjection } from "../../store/kv/kv-projection";
+import type { ClusterTime } from "../raft/cluster-time";
+import { every, type Interval, type Module } from "../raft/module";
+import type { RaftHost } from "../raft/raft-host";
+import type { Clock } from "../runtime/clock";
+import type { Logger } from "../runtime/logger";
+
+/** Revisions within this time share a span. */
+const RESOLUTION_MS = 1000;
+/** At this number of spans, the older ones are dropped or merged. It covers over two hours. */
+export const REVISION_SPANS_MAX = 8192;
+
+export interface RevisionTimesOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly host: Pick<RaftHost, "context">;
+  readonly projection: Pick<KvProjection, "compactedRevision" | "revision">;
+  readonly time: Pick<ClusterTime, "estimateMs">;
+  /** Without a file, the times are lost at a restart. */
+  readonly file: RevisionTimesFile | null;
+}
+
+type Entry = Pick<LogEntry, "index" | "term" | "timeMs">;
+
+export class RevisionTimes implements Module {
+  readonly #options: RevisionTimesOptions;
+  readonly #interval: Interval;
+  /** Ordered by revision. There may be gaps between them. */
+  #spans: RevisionSpan[] = [];
+  /** The position of the first span that differs from the file, if any. */
+  #unsavedFrom: number | null = null;
+  #needsRewrite = false;
+  #hasWarned = false;
+  /** Revisions up to this one are recorded, or their time is unknown. */
+  #revision = 0;
+  /** The end of the log at the start. Those entries may be from before an outage. */
+  #recovered = { lastIndex: 0, lastTerm: 0 };
+
+  constructor(options: RevisionTimesOptions) {
+    this.#options = options;
+    this.#interval = every(options.clock, RESOLUTION_MS, () => this.#save());
+  }
+
+  start(): void {
+    const { host, projection } = this.#options;
+    const { lastIndex, lastTerm } = host.context.log;
+    this.#recovered = { lastIndex, lastTerm };
+    this.#useFile((file) => {
+      // A node without a log may be about to join another cluster than the one that left the file.
+      if (lastIndex === 0) file.replace([]);
+      this.#spans = file.read();
+    });
+    this.#revision = Math.max(projection.revision, this.#spans.at(-1)?.last ?? 0);
+    if (this.#options.file !== null) this.#interval.start();
+  }
+
+  stop(): void {
+    this.#interval.stop();
+    this.#save();
+  }
+
+  /** Returns the time of a revision in ms since the epoch, or null if it is unknown. */
+  wallMsOf(revision: Revision): number | null {
+    let [low, high] = [0, this.#spans.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((this.#spans[middle]?.last ?? revision) < revision) low = middle + 1;
+      else high = middle;
+    }
+    const span = this.#spans[low];
+    return span !== undefined && span.first <= revision ? span.wallMs : null;
+  }
+
+  /** A snapshot is about to replace the state with one at this revision. */
+  onInstalled(revision: Revision): void {
+    this.#revision = Math.max(this.#revision, revision);
+  }
+
+  onEntryApplied(entry: Entry): void {
+    const { revision } = this.#options.projection;
+    if (revision <= this.#revision) return;
+    this.#revision = revision;
+    const newest = this.#spans.at(-1);
+    const wallMs = this.#toWallMs(entry, newest);
+    if (wallMs === null) return;
+    if (newest?.last === revision - 1 && Math.abs(wallMs - newest.wallMs) < RESOLUTION_MS) {
+      newest.last = revision;
+      this.#unsavedFrom ??= this.#spans.length - 1;
+      return;
+    }
+    this.#unsavedFrom ??= this.#spans.length;
+    this.#spans.push({ first: revision, last: revision, clusterMs: entry.timeMs, wallMs });
+    if (this.#spans.length >= REVISION_SPANS_MAX) this.#shrink();
+    // After a crash, this span dates the entries that follow it.
+    this.#save();
+  }
+
+  #toWallMs({ index, term, timeMs }: Entry, newest: RevisionSpan | undefined): number | null {
+    const { clock, time } = this.#options;
+    if (index > this.#recovered.lastIndex || term > this.#recovered.lastTerm) {
+      return clock.wallMs() - Math.max(0, time.estimateMs - timeMs);
+    }
+    return newest === undefined ? null : newest.wallMs + (timeMs - newest.clusterMs);
+  }
+
+  /** Drops compacted spans, and halves the resolution of the older ones until a quarter is free. */
+  #shrink(): void {
+    const { compactedRevision } = this.#options.projection;
+    const quarter = REVISION_SPANS_MAX / 4;
+    const recent = this.#spans.slice(-2 * quarter);
+    let older = this.#spans.slice(0, -2 * quarter).filter(({ last }) => last >= compactedRevision);
+    for (
+      let widthMs = 2 * RESOLUTION_MS;
+      older.length > quarter && widthMs < 2 ** 36;
+      widthMs *= 2
+    ) {
+      older = merge(older, widthMs);
+    }
+    this.#spans = [...older.slice(-quarter), ...recent];
+    this.#needsRewrite = true;
+  }
+
+  #save(): void {
+    const from = this.#unsavedFrom;
+    if (from === null) return;
+    this.#useFile((file) => {
+      if (this.#needsRewrite) file.replace(this.#spans);
+      else file.update(this.#spans, from);
+      this.#unsavedFrom = null;
+      this.#needsRewrite = false;
+    });
+  }
+
+  /** The times are only informative, so an error does not stop the node. The write is repeated. */
+  #useFile(work: (file: RevisionTimesFile) => void): void {
+    const { file, logger } = this.#options;
+    try {
+      if (file !== null) work(file);
+    } catch (error) {
+      if (!this.#hasWarned) logger("warn", `the times of revisions cannot be stored: ${error}`);
+      this.#hasWarned = true;
+    }
+  }
+}
+
+/** Joins adjacent spans that begin within `widthMs`. */
+function merge(spans: readonly RevisionSpan[], widthMs: number): RevisionSpan[] {
+  const merged: RevisionSpan[] = [];
+  for (const span of spans) {
+    const previous = merged.at(-1);
+    if (previous?.last === span.first - 1 && span.wallMs - previous.wallMs < widthMs) {
+      previous.last = span.last;
+    } else merged.push(span);
+  }
+  return merged;
+}

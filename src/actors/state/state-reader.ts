@@ -1,0 +1,320 @@
+/** Serves reads from this node's copy of the state, at the current revision or a retained one. */
+
+import type { Sliced } from "../../base/sliced";
+import { mayRead, mayUseKey } from "../../model/access";
+import type { CommandResult } from "../../model/command";
+import {
+  compacted,
+  invalidRevision,
+  RequestError,
+  shuttingDown,
+  timedOut,
+} from "../../model/errors";
+import type { LeaseStatus } from "../../model/lease";
+import { LEASE_KEYS_SHOWN, LIST_BYTES_MAX } from "../../model/limits";
+import type {
+  Consistency,
+  Done,
+  HistoryRequest,
+  HistoryResponse,
+  RangeRequest,
+  RangeResponse,
+  ReadContext,
+  RequestOf,
+  ResponseOf,
+  TxnRequest,
+  TxnResponse,
+} from "../../model/request";
+import { ALL_KEYS } from "../../model/rights";
+import type { KeySpan } from "../../model/txn";
+import { indexPlus, type Key, type LogIndex, type Revision } from "../../model/types";
+import type { KvProjection } from "../../store/kv/kv-projection";
+import { findLeaseKeys } from "../../store/kv/lease-keys";
+import type { Lease } from "../../store/kv/leases";
+import { decideReadOnly } from "../../store/kv/read-only-txn";
+import type { ReadView } from "../../store/kv/read-view";
+import { findKey, findRange, type KeyRange } from "../../store/kv/reads";
+import { findTxnResult, needsState, resultWithoutState } from "../../store/kv/txn-results";
+import type { ClusterTime } from "../raft/cluster-time";
+import type { Module } from "../raft/module";
+import type { RoundClock } from "../raft/round-clock";
+import type { Release } from "../requests/admission";
+import type { Reads } from "../requests/reads";
+import type { Clock } from "../runtime/clock";
+import { type Found, ReadRunner, type ReadRunnerOptions, type Search } from "./read-runner";
+import type { RevisionTimes } from "./revision-times";
+
+export interface StateReaderOptions {
+  readonly clock: Clock;
+  readonly limits: ReadRunnerOptions["limits"];
+  readonly projection: KvProjection;
+  readonly reads: Reads;
+  readonly revisionTimes: Pick<RevisionTimes, "wallMsOf">;
+  readonly rounds: RoundClock;
+  readonly time: ClusterTime;
+}
+
+interface ReadOptions {
+  readonly consistency: Consistency;
+  readonly revision?: Revision | null | undefined;
+}
+
+/** Completes the description of the state that a read was served from. */
+type Describe = (release: Release | undefined) => ReadContext;
+type Find<Response> = (view: ReadView, describe: Describe) => Search<Response>["work"];
+
+/** Makes a read of leases start again. It never reaches a client. */
+const ENTRY_UNFINISHED = timedOut("an entry is partly applied", null);
+
+const LINEARIZABLE: ReadOptions = { consistency: "linearizable" };
+
+export class StateReader implements Module {
+  readonly #options: StateReaderOptions;
+  readonly #runner: ReadRunner;
+  #isStopped = false;
+
+  constructor(options: StateReaderOptions) {
+    const { clock, limits, reads } = options;
+    this.#options = options;
+    this.#runner = new ReadRunner({ clock, limits, responses: reads.responses });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#runner.stop();
+  }
+
+  /** Calls back once this node has applied everything that was acknowledged before the call. */
+  catchUp(timeoutMs: number, done: Done<null>): void {
+    this.#options.reads.submit({
+      timeoutMs,
+      origin: "client",
+      settle: (result) => done(result instanceof RequestError ? result : null),
+    });
+  }
+
+  /** Calls back when no entry is partly applied, which is normally at once. */
+  betweenEntries(dueMs: number, done: Done<null>): void {
+    const { clock, projection, reads } = this.#options;
+    if (!projection.hasUnfinishedEntry) {
+      done(null);
+      return;
+    }
+    const timeoutMs = Math.max(1, dueMs - clock.nowMs());
+    reads.awaitApplied(indexPlus(projection.appliedIndex, 1), timeoutMs, (result) =>
+      result instanceof RequestError ? done(result) : this.betweenEntries(dueMs, done),
+    );
+  }
+
+  range(request: RangeRequest, timeoutMs: number, done: Done<RangeResponse>): void {
+    const find: Find<RangeResponse> = (view, describe) =>
+      request.end === null
+        ? foundRange(findKey(view, request), describe)
+        : searchRange(view, request, describe);
+    // A read at an explicit revision cannot overtake an entry: it may name the entry's revision,
+    // and etcd's header reports the current one, which must include all acknowledged writes.
+    const span = (request.revision ?? null) === null ? request : undefined;
+    this.#read(request, timeoutMs, done, find, span);
+  }
+
+  history(request: HistoryRequest, timeoutMs: number, done: Done<HistoryResponse>): void {
+    this.#read(request, timeoutMs, done, (_, describe) => {
+      const { projection, revisionTimes } = this.#options;
+      const { byteLength, changes, more } = projection.history(request.key, request);
+      const withTimes = () =>
+        changes().map((change) => ({ ...change, wallMs: revisionTimes.wallMsOf(change.revision) }));
+      return {
+        byteLength,
+        itemCount: 0,
+        load: (_, release) => ({ changes: withTimes(), more, ...describe(release) }),
+      };
+    });
+  }
+
+  /** Runs a transaction that only reads. */
+  txn(request: TxnRequest, timeoutMs: number, done: Done<TxnResponse>): void {
+    this.#read(LINEARIZABLE, timeoutMs, done, (view) => searchTxn(view, request, null));
+  }
+
+  /** Reads the results of a committed transaction. Those that are unavailable are null. */
+  txnResults(request: TxnRequest, stored: CommandResult, done: Done<TxnResponse>): void {
+    if (!needsState(request.command, stored)) {
+      done(resultWithoutState(request.command, stored));
+      return;
+    }
+    const view = this.#options.projection.openRead(this.#options.time.timeMs);
+    this.#runner.readWriteResults({ view, work: searchTxn(view, request, stored) }, (result) =>
+      done(result instanceof RequestError ? resultWithoutState(request.command, stored) : result),
+    );
+  }
+
+  lease(request: RequestOf<"lease">, timeoutMs: number, done: Done<ResponseOf<"lease">>): void {
+    this.#readLeases(request, timeoutMs, done, (view, describe) =>
+      this.#searchLease(view, request, describe),
+    );
+  }
+
+  leases(request: RequestOf<"leases">, timeoutMs: number, done: Done<ResponseOf<"leases">>): void {
+    const { projection } = this.#options;
+    this.#readLeases(request, timeoutMs, done, (_, describe) => {
+      const { ids, more } = projection.leases.list(request);
+      let byteLength = 0;
+      const leases = ids.flatMap((id) => {
+        const lease = projection.leases.get(id);
+        if (lease === undefined) return [];
+        const keys = projection.keysOfLease(id, request.keysMax ?? LEASE_KEYS_SHOWN);
+        for (const key of keys) byteLength += key.length;
+        return { ...this.#describeLease(lease), keyCount: projection.leases.keysOf(id).size, keys };
+      });
+      return {
+        byteLength,
+        itemCount: 0,
+        load: (_, release) => ({ leases, more, ...describe(release) }),
+      };
+    });
+  }
+
+  /** Returns an error if `revision` is compacted or in the future. */
+  checkRevision(revision: Revision | null): RequestError | null {
+    if (revision === null) return null;
+    const { compactedRevision, revision: current } = this.#options.projection;
+    if (revision > current) return invalidRevision(revision, current);
+    if (revision >= compactedRevision) return null;
+    const detail = `revision ${revision} is compacted; the oldest retained revision is`;
+    return compacted(`${detail} ${compactedRevision}`, compactedRevision);
+  }
+
+  /**
+   * The one read path: catch up, find the data at one revision, and load it. A read of only `span`
+   * may overtake an unfinished entry; see `ReadRequest`.
+   */
+  #read<Response>(
+    options: ReadOptions,
+    timeoutMs: number,
+    done: Done<Response>,
+    find: Find<Response>,
+    span?: KeySpan,
+  ): void {
+    const { clock, projection, reads } = this.#options;
+    const dueMs = clock.nowMs() + timeoutMs;
+    const settle: Done<LogIndex> = (readIndex) => {
+      if (readIndex instanceof RequestError) return done(readIndex);
+      const revisionMin = readIndex > projection.appliedIndex ? projection.revision + 1 : 0;
+      this.#runner.read(() => this.#startSearch(options, find, revisionMin), dueMs, done);
+    };
+    if (options.consistency === "linearizable") {
+      reads.submit({ timeoutMs, origin: "client", span, settle });
+    } else settle(this.#isStopped ? shuttingDown(null) : projection.appliedIndex);
+  }
+
+  /** The keys of leases have no versions, so this read cannot start within an entry. */
+  #readLeases<Response>(
+    options: ReadOptions,
+    timeoutMs: number,
+    done: Done<Response>,
+    find: Find<Response>,
+  ): void {
+    const { clock, projection } = this.#options;
+    const dueMs = clock.nowMs() + timeoutMs;
+    const start = () =>
+      projection.hasUnfinishedEntry ? ENTRY_UNFINISHED : this.#startSearch(options, find);
+    const finish: Done<Response> = (result) =>
+      result === ENTRY_UNFINISHED ? this.betweenEntries(dueMs, begin) : done(result);
+    const begin: Done<null> = (error) =>
+      error === null ? this.#runner.read(start, dueMs, finish) : done(error);
+    if (options.consistency === "linearizable") this.catchUp(timeoutMs, begin);
+    else begin(this.#isStopped ? shuttingDown(null) : null);
+  }
+
+  #startSearch<Response>(
+    options: ReadOptions,
+    find: Find<Response>,
+    revisionMin = 0,
+  ): Search<Response> | RequestError {
+    const { clock, projection, rounds, time } = this.#options;
+    const error = this.checkRevision(options.revision ?? null);
+    if (error !== null) return error;
+    const view = projection.openRead(time.timeMs);
+    const revision = options.revision ?? view.revision;
+    view.include(revision);
+    const reported = options.revision ?? (Math.max(revision, revisionMin) as Revision);
+    const ageMs =
+      options.consistency === "stale" ? rounds.stalenessMs(projection.appliedIndex) : null;
+    const startMs = ageMs === null ? 0 : clock.nowMs();
+    const describe: Describe = (release) => {
+      const stalenessMs = ageMs === null ? null : ageMs + Math.floor(clock.nowMs() - startMs);
+      return { revision: reported, stalenessMs, release };
+    };
+    return { view, work: find(view, describe) };
+  }
+
+  *#searchLease(
+    view: ReadView,
+    request: RequestOf<"lease">,
+    describe: Describe,
+  ): Sliced<Found<ResponseOf<"lease">>> {
+    const lease = view.state.leases.get(request.lease);
+    const fields = lease === undefined ? null : this.#describeLease(lease);
+    const filter = lease === undefined ? null : this.#keyFilter(request, lease);
+    const { byteLength, count, keys } = yield* findLeaseKeys(view, {
+      lease: request.lease,
+      keysMax: request.keysMax,
+      filter,
+      countsSelected: filter !== null && request.keysFor?.right === "read",
+    });
+    return {
+      byteLength,
+      itemCount: keys.length,
+      load: (isLazy, release) => ({
+        lease: fields && { ...fields, keyCount: count, keys: isLazy ? keys : [...keys] },
+        ...describe(release),
+      }),
+    };
+  }
+
+  /** Returns null if the request selects all keys of the lease. */
+  #keyFilter({ keysFor }: RequestOf<"lease">, { owner }: Lease): ((key: Key) => boolean) | null {
+    const { access } = this.#options.projection;
+    if (keysFor === undefined || !access.isEnabled) return null;
+    const account = access.get(keysFor.account);
+    if (account === undefined) return () => false;
+    if (keysFor.right === "use") return (key) => mayUseKey(account, owner, key);
+    return mayRead(account, ALL_KEYS) ? null : (key) => mayRead(account, { key, end: null });
+  }
+
+  #describeLease({ deadlineMs, id, owner, ttlMs }: Lease): Omit<LeaseStatus, "keyCount" | "keys"> {
+    return { id, owner, ttlMs, expiresInMs: Math.max(0, deadlineMs - this.#options.time.timeMs) };
+  }
+}
+
+function foundRange(range: KeyRange, describe: Describe): Found<RangeResponse> {
+  const { byteLength, count, more } = range;
+  return {
+    byteLength,
+    itemCount: range.slots.length,
+    load(isLazy, release) {
+      const { revision, stalenessMs } = describe(release);
+      const items = isLazy ? range.lazyItems() : range.items();
+      return { items, count, more, revision, stalenessMs, release };
+    },
+  };
+}
+
+function* searchRange(
+  view: ReadView,
+  request: RangeRequest,
+  describe: Describe,
+): Sliced<Found<RangeResponse>> {
+  return foundRange(yield* findRange(view, request), describe);
+}
+
+/** `stored` is null for a read-only transaction, which has no log entry. */
+function* searchTxn(
+  view: ReadView,
+  { command, resultsBytesMax = LIST_BYTES_MAX }: TxnRequest,
+  stored: CommandResult | null,
+): Sliced<Found<TxnResponse>> {
+  const decision = stored ?? (yield* decideReadOnly(view, command));
+  const found = yield* findTxnResult(view, command, decision, resultsBytesMax);
+  return { ...found, load: (isLazy, release) => ({ ...found.load(isLazy), release }) };
+}

@@ -1,0 +1,324 @@
+/** The write queue. It holds each command until it is committed and its result is available. */
+import { decodeCommand, encodeCommand, encodeCommandWithAccount } from "../../codec/commands";
+import { ANONYMOUS } from "../../model/access";
+import type { Command, CommandResult } from "../../model/command";
+import {
+  noLeader,
+  outcomeUnknown,
+  RequestError,
+  type RequestErrorCode,
+  timedOut,
+} from "../../model/errors";
+import { HISTORY_LEVEL } from "../../model/levels";
+import { WRITES_IN_FLIGHT_MAX } from "../../model/limits";
+import type { PeerRequest, PeerResponse } from "../../model/messages";
+import type { RequestContext } from "../../model/request";
+import { getCommandRules } from "../../model/request-kinds";
+import type { TxnRefusal } from "../../model/txn";
+import type { LogIndex, Term } from "../../model/types";
+import { indexPlus, NO_ACCOUNT } from "../../model/types";
+import type { KvProjection } from "../../store/kv/kv-projection";
+import type { DiskMonitor } from "../health/disk-monitor";
+import type { RaftHost } from "../raft/raft-host";
+import { Admission } from "../requests/admission";
+import { LeaderRequests } from "../requests/leader-requests";
+import type { Pending, QueuedRequest, QueueParts, Settle } from "../requests/request-queue";
+import type { Levels } from "../state/levels";
+import type { MemoryQuota } from "./memory-quota";
+
+export const defaultProposalLimits = {
+  proposalsMax: WRITES_IN_FLIGHT_MAX,
+  /** Commands in one batch. */
+  batchCommandsMax: 1024,
+  /** The size of one batch. A single command always fits. */
+  batchBytesMax: 1024 * 1024,
+};
+export type ProposalLimits = Readonly<typeof defaultProposalLimits>;
+
+export interface Proposal extends QueuedRequest<CommandResult> {
+  readonly command: Uint8Array;
+  /** Whether a retry is safe, because the command is idempotent or has an idempotency key. */
+  readonly isRepeatable: boolean;
+}
+
+export interface ProposalsOptions extends QueueParts {
+  readonly limits: QueueParts["limits"] & ProposalLimits;
+  readonly host: Pick<RaftHost, "context" | "step">;
+  readonly projection: Pick<KvProjection, "level">;
+  /** Whether applying the command will probably take several turns. */
+  isLarge(command: Uint8Array): boolean;
+  readonly levels: Pick<Levels, "prepareForWrites">;
+  readonly diskKeeper: Pick<DiskMonitor, "refuse">;
+  readonly quota: Pick<MemoryQuota, "beginBatch" | "catchUp">;
+}
+
+/** These refusals precede the check for a retry, so an earlier attempt may have been applied. */
+const LATE_REFUSALS: Partial<Record<TxnRefusal, RequestError>> = {
+  forbidden: outcomeUnknown("the permission was revoked during the request"),
+  sessionExpired: outcomeUnknown("the session expired during the request"),
+};
+const findLateRefusal = (result: CommandResult | RequestError): RequestError | undefined =>
+  "kind" in result && result.kind === "refused" ? LATE_REFUSALS[result.reason] : undefined;
+
+/** The errors of a write that consensus failed to commit, as opposed to one that was rejected. */
+const CONSENSUS_FAILURES: readonly RequestErrorCode[] = ["no_leader", "outcome_unknown", "timeout"];
+
+export class Proposals extends LeaderRequests<Proposal, CommandResult> {
+  /** Front ends must acquire admission before reading a large body, or when `isOpen` is false. */
+  readonly admission: Admission;
+  /** The number of writes of this node's clients that failed for lack of a leader or a quorum. */
+  failures = 0;
+  readonly #options: ProposalsOptions;
+  /** Writes that exceed the quota, and whose earlier attempts this node would have applied. */
+  readonly #confirmed = new WeakSet<Pending<Proposal>>();
+  /**
+   * The last large write. Nothing is appended after it until it is applied: later writes must wait
+   * for it anyway, and reads can overtake it only while it is the last committed entry.
+   */
+  #large: { readonly write: Pending<Proposal>; index: LogIndex | null } | null = null;
+  #offered: readonly Pending<Proposal>[] = [];
+  /** Writes that are appended but not applied. The term detects an entry that was overwritten. */
+  readonly #appended = new Map<
+    LogIndex,
+    { readonly write: Pending<Proposal>; readonly term: Term }
+  >();
+
+  constructor(options: ProposalsOptions) {
+    const pendingMax = options.limits.proposalsMax;
+    super(options, { noun: "writes", unsentOutcome: "not_applied", pendingMax });
+    this.#options = options;
+    this.admission = new Admission({
+      clock: options.clock,
+      deadlines: options.deadlines,
+      limits: options.limits,
+      freeSlots: () => this.free,
+      noSlot: this.overloaded,
+      noMemoryDetail: "too many large writes are in flight on this node",
+    });
+  }
+
+  /** Whether writes wait to be appended or forwarded. */
+  get hasWaiting(): boolean {
+    return this.waiting.size > 0;
+  }
+
+  /** Whether a change of accounts is among the commands that were appended and not applied yet. */
+  get isChangingAccess(): boolean {
+    return [...this.#appended.values()].some(
+      ({ write }) => decodeCommand(write.request.command).op === "access",
+    );
+  }
+
+  /** Client writes pass admission before their body is read. Other writes pass it here. */
+  override submit(proposal: Proposal): void {
+    const isAdmitted = proposal.origin === "client" ? this.free > 0 : this.admission.isOpen;
+    if (isAdmitted || proposal.origin === "leader") super.submit(proposal);
+    else this.#submitWhenAdmitted(proposal);
+  }
+
+  /** Proposes a command on whichever node leads, and calls back when it is applied there. */
+  propose(command: Command, context: RequestContext, settle: Settle<CommandResult>): void {
+    const { account, timeoutMs } = context;
+    const isRepeatable = getCommandRules(command).isRetryable(command);
+    // At level 0 there are no accounts, and members may not read an account's number.
+    const isUnsigned = account === ANONYMOUS && this.#options.projection.level < HISTORY_LEVEL;
+    const bytes = encodeCommandWithAccount(isUnsigned ? NO_ACCOUNT : account, command);
+    this.submit({ command: bytes, isRepeatable, origin: "client", timeoutMs, settle });
+  }
+
+  /**
+   * Proposes an internal command. It is never forwarded, so it fails if this node is not leader.
+   */
+  proposeAsLeader(command: Command, timeoutMs: number, settle: Settle<CommandResult>): void {
+    const bytes = encodeCommand(command);
+    this.submit({ command: bytes, isRepeatable: false, origin: "leader", timeoutMs, settle });
+  }
+
+  /** The batch in flight has committed, so the next one can be sent. */
+  onCommitted(): void {
+    this.batcher.reset();
+    this.flushSoon();
+  }
+
+  /** Records the log positions of the batch that this leader has just appended. */
+  onAppended(firstIndex: LogIndex, term: Term): void {
+    const stages = this.parts.timings.onAppended(indexPlus(firstIndex, this.#offered.length - 1));
+    for (const [offset, write] of this.#offered.entries()) {
+      write.stages = stages;
+      const index = indexPlus(firstIndex, offset);
+      this.#appended.set(index, { write, term });
+      if (write === this.#large?.write) this.#large.index = index;
+    }
+    this.#offered = [];
+  }
+
+  /** The machine declined the batch. Client writes wait for a leader, and all others fail. */
+  onDeclined(): void {
+    for (const write of this.#offered) this.putBack(write);
+    this.#offered = [];
+    this.rejectLeaderOnly("this node is not the leader");
+  }
+
+  onEntryApplied(index: LogIndex, term: Term, result: CommandResult): void {
+    const appended = this.#appended.get(index);
+    if (appended === undefined) return;
+    this.#appended.delete(index);
+    if (index === this.#large?.index) this.flushSoon();
+    if (appended.term === term) this.settle(appended.write, result);
+    else this.#onReplaced(appended.write);
+  }
+
+  /**
+   * A snapshot replaced the entries up to `index`. Those that this node had not applied one by one
+   * are committed, but their results are unknown.
+   */
+  onInstalled(index: LogIndex): void {
+    const result = outcomeUnknown("this node installed a snapshot before it applied the write");
+    this.#settleAppended(result, (at) => at <= index);
+  }
+
+  /** The next leader may or may not have the entries that are not committed. */
+  onSteppedDown(commitIndex: LogIndex): void {
+    const result = outcomeUnknown("the leader stepped down after it had appended the write");
+    this.#settleAppended(result, (at) => at > commitIndex);
+  }
+
+  override stop(): void {
+    this.admission.stop();
+    super.stop();
+  }
+
+  protected override settle(write: Pending<Proposal>, result: CommandResult | RequestError): void {
+    super.settle(write, (write.isInDoubt && findLateRefusal(result)) || result);
+  }
+
+  protected toPeer({ command }: Proposal): PeerRequest {
+    return { type: "propose", command };
+  }
+  protected fromPeer(response: PeerResponse): CommandResult | undefined {
+    return response.type === "proposed" ? response.result : undefined;
+  }
+  protected isRepeatable({ isRepeatable }: Proposal): boolean {
+    return isRepeatable;
+  }
+
+  protected runHere(): void {
+    if (this.#isLargeWritePending()) return;
+    const { commitIndex, log } = this.#options.host.context;
+    if (this.batcher.isDue(this.inFlight, commitIndex < log.lastIndex)) this.#append();
+  }
+
+  protected timeoutError(write: Pending<Proposal>): RequestError {
+    return this.waiting.has(write)
+      ? this.notSentError("the write timed out in the queue")
+      : timedOut("the write was not committed within the timeout", "unknown");
+  }
+
+  protected override onSettled(
+    write: Pending<Proposal>,
+    result: CommandResult | RequestError,
+  ): void {
+    const code = result instanceof RequestError ? result.code : "ok";
+    const hasFailed = code !== "ok" && CONSENSUS_FAILURES.includes(code);
+    if (hasFailed && write.request.origin === "client") this.failures++;
+    this.parts.timings.onCompleted("write", write, code);
+    // Wakes the admission queue when a full queue gains its first free slot.
+    if (this.free === 1) this.admission.admitSoon();
+  }
+
+  /**
+   * Waits for admission, which counts against the write's timeout. A forwarded write waits only
+   * half of it, so that a rejection reaches the sender in time. The sender would otherwise have to
+   * report an unknown outcome.
+   */
+  #submitWhenAdmitted(proposal: Proposal): void {
+    const { clock } = this.parts;
+    const dueMs = clock.nowMs() + proposal.timeoutMs;
+    const byMs = proposal.origin === "client" ? dueMs : dueMs - proposal.timeoutMs / 2;
+    // The command is in memory already, so it only needs a slot.
+    this.admission.acquire(0, byMs, (result) => {
+      const timeoutMs = Math.max(1, dueMs - clock.nowMs());
+      if (result instanceof RequestError) proposal.settle(result);
+      else super.submit({ ...proposal, timeoutMs });
+    });
+  }
+
+  #isLargeWritePending(): boolean {
+    const large = this.#large;
+    if (large === null) return false;
+    if (large.index !== null && this.#appended.get(large.index)?.write === large.write) return true;
+    this.#large = null;
+    return false;
+  }
+
+  /** Offers one batch to the machine; the rest follows in the next turn. */
+  #append(): void {
+    if (!this.#options.levels.prepareForWrites()) {
+      this.retryLater();
+      return;
+    }
+    const { batchBytesMax, batchCommandsMax } = this.#options.limits;
+    const batch: Pending<Proposal>[] = [];
+    const checkQuota = this.#options.quota.beginBatch();
+    let bytes = 0;
+    let delayed = 0;
+    const unconfirmed: Pending<Proposal>[] = [];
+    for (const write of this.waiting) {
+      const { command } = write.request;
+      const isFull = batch.length >= batchCommandsMax || bytes + command.length > batchBytesMax;
+      if (isFull && batch.length > 0) break;
+      const decision =
+        this.#options.diskKeeper.refuse(command) ?? checkQuota(command, this.#confirmed.has(write));
+      if (decision !== "accept") {
+        if (decision === "wait") delayed++;
+        else if (decision === "confirm") unconfirmed.push(write);
+        else this.settle(write, decision);
+        continue;
+      }
+      this.waiting.delete(write);
+      batch.push(write);
+      bytes += command.length;
+      if (!this.#options.isLarge(command)) continue;
+      this.#large = { write, index: null };
+      break;
+    }
+    this.#offered = batch;
+    const commands = batch.map(({ request }) => request.command);
+    // The chart runs `appendProposals` or `declineProposals` in `machines/raft/leader.ts`.
+    // The effects of this step call `onAppended` or `onDeclined`: see `EffectRunner`.
+    if (batch.length > 0) this.#options.host.step({ type: "client.proposed", commands });
+    if (this.waiting.size > delayed + unconfirmed.length) this.flushSoon();
+    else this.retryLater();
+    // This can requeue a write at once, so it must not run while the queue is iterated.
+    for (const write of unconfirmed) this.#confirm(write);
+  }
+
+  /** A retry of an applied write must get its result, so catch up before rejecting it. */
+  #confirm(write: Pending<Proposal>): void {
+    const { clock, quota } = this.#options;
+    this.waiting.delete(write);
+    quota.catchUp(Math.max(1, write.dueMs - clock.nowMs()), (isCaughtUp) => {
+      this.tryAgain(write);
+      if (!isCaughtUp) return;
+      this.#confirmed.add(write);
+      this.flushSoon();
+    });
+  }
+
+  /**
+   * Another leader's entry was committed at this index, and no other entry held the command. It was
+   * definitely not applied, so it can be retried.
+   */
+  #onReplaced(write: Pending<Proposal>): void {
+    if (write.request.origin === "client") this.tryAgain(write);
+    else this.settle(write, noLeader("another leader's entry replaced the write"));
+  }
+
+  #settleAppended(result: RequestError, isLost: (index: LogIndex) => boolean): void {
+    for (const [index, { write }] of this.#appended) {
+      if (!isLost(index)) continue;
+      this.#appended.delete(index);
+      this.settle(write, result);
+    }
+  }
+}

@@ -1,0 +1,219 @@
+/** Authentication and account management. */
+
+import { checkFields } from "../arguments/option-checks";
+import type { Calls } from "../calls/calls";
+import type { CallOptions } from "../http/call";
+import { invalidRequestError } from "../http/error-mapping";
+import { type ApiRequest, jsonRequest } from "../http/requests";
+import type { Shape } from "../model/checks";
+import type { Account, MadeAccount, OwnAccess, Permission, Role } from "../model/responses";
+import {
+  isAccount,
+  isAccountList,
+  isEnabledAnswer,
+  isMadeAccount,
+  isOwnAccess,
+  isRemovedAccount,
+  isRemovedRole,
+  isRole,
+  isRoleList,
+} from "../model/responses";
+import type { Rights } from "../model/results";
+
+export interface NewAccount extends Partial<Rights> {
+  readonly name: string;
+  /** The roles whose rights the account has in addition to its own. */
+  readonly roles?: readonly string[] | undefined;
+  /** When the token expires, in UTC. */
+  readonly expires_at?: string | undefined;
+  /** Authenticates the account with a password instead of a token. */
+  readonly password?: string | undefined;
+  /** Authenticates the account with a client certificate that has the account's name. */
+  readonly certificate?: true | undefined;
+}
+
+/** The rights of a role. By default it has none. */
+export interface RoleRights {
+  readonly permissions?: readonly Permission[] | undefined;
+  readonly cluster?: Role["cluster"] | undefined;
+}
+
+const PATH = "/v1/auth";
+const RIGHTS_FIELDS = ["read", "write", "cluster"];
+const ACCOUNT_FIELDS = ["name", ...RIGHTS_FIELDS, "roles", "expires_at", "password", "certificate"];
+
+/** Manages authentication, accounts and roles. Every method can throw a `ClientError`. */
+export class Accounts {
+  /** @internal */
+  constructor(private readonly calls: Calls) {}
+
+  /**
+   * Returns whether authentication is enabled, and the account of this client.
+   *
+   * @example
+   * const { enabled, account } = await client.accounts.own();
+   */
+  own(options: CallOptions = {}): Promise<OwnAccess> {
+    return this.run(isOwnAccess, { path: PATH, isUntimed: true }, options);
+  }
+
+  /**
+   * Lists all accounts.
+   *
+   * @example
+   * for (const { name, read } of (await client.accounts.list()).items) console.log(name, read);
+   */
+  list(options: CallOptions = {}): Promise<{ enabled: boolean; items: Account[] }> {
+    return this.run(isAccountList, { path: `${PATH}/accounts` }, options);
+  }
+
+  /**
+   * Turns authentication on and creates the first administrator.
+   *
+   * @example
+   * const { administrator } = await client.accounts.enable();
+   * console.log(administrator?.token); // Returned only once, so store it now.
+   */
+  enable(
+    administrator?: string,
+    options: CallOptions = {},
+  ): Promise<{ enabled: boolean; administrator: MadeAccount | null }> {
+    const json = { administrator };
+    return this.run(isEnabledAnswer, { method: "POST", path: `${PATH}/enable`, json }, options);
+  }
+
+  /**
+   * Turns authentication off. The accounts are kept.
+   *
+   * @example
+   * await client.accounts.disable();
+   */
+  disable(options: CallOptions = {}): Promise<{ enabled: boolean; account: Account | null }> {
+    return this.run(isOwnAccess, { method: "POST", path: `${PATH}/disable` }, options);
+  }
+
+  /**
+   * Creates an account. Its token is returned only once.
+   *
+   * @example
+   * await client.accounts.add({ name: "web", read: ["config/"], write: ["cache/"] });
+   */
+  async add(account: NewAccount, options: CallOptions = {}): Promise<MadeAccount> {
+    checkFields("the account", account, ACCOUNT_FIELDS);
+    const request = { method: "POST", path: `${PATH}/accounts`, json: account } as const;
+    return this.run(isMadeAccount, request, options);
+  }
+
+  /**
+   * Replaces an account's own rights. It keeps its roles.
+   *
+   * @example
+   * await client.accounts.grant("worker", { read: ["jobs/"], write: [], cluster: "none" });
+   */
+  async grant(name: string, rights: Rights, options: CallOptions = {}): Promise<Account> {
+    checkFields("the rights object", rights, RIGHTS_FIELDS);
+    return this.run(isAccount, { method: "PUT", path: accountPath(name), json: rights }, options);
+  }
+
+  /**
+   * Replaces the password of an account. The old one, and tokens issued for it, stop working.
+   *
+   * @example
+   * await client.accounts.add({ name: "alice", password: "first passphrase" });
+   * await client.accounts.setPassword("alice", "second passphrase");
+   */
+  setPassword(name: string, password: string, options: CallOptions = {}): Promise<Account> {
+    const path = `${accountPath(name)}/password`;
+    return this.run(isAccount, { method: "PUT", path, json: { password } }, options);
+  }
+
+  /**
+   * Deletes an account.
+   *
+   * @example
+   * await client.accounts.remove("worker");
+   */
+  remove(name: string, options: CallOptions = {}): Promise<{ name: string; removed: boolean }> {
+    return this.run(isRemovedAccount, { method: "DELETE", path: accountPath(name) }, options);
+  }
+
+  /**
+   * Lists all roles.
+   *
+   * @example
+   * for (const { name } of (await client.accounts.listRoles()).items) console.log(name);
+   */
+  listRoles(options: CallOptions = {}): Promise<{ items: Role[] }> {
+    return this.run(isRoleList, { path: `${PATH}/roles` }, options);
+  }
+
+  /**
+   * Creates a role, or replaces its rights for all accounts that have it.
+   *
+   * @example
+   * await client.accounts.setRole("jobs", { permissions: [{ access: "read", prefix: "jobs/" }] });
+   */
+  async setRole(role: string, rights: RoleRights, options: CallOptions = {}): Promise<Role> {
+    checkFields("the rights object", rights, ["permissions", "cluster"]);
+    return this.run(isRole, { method: "PUT", path: rolePath(PATH, role), json: rights }, options);
+  }
+
+  /**
+   * Deletes a role, and revokes it from all accounts.
+   *
+   * @example
+   * await client.accounts.setRole("interns", {});
+   * await client.accounts.removeRole("interns");
+   */
+  async removeRole(
+    role: string,
+    options: CallOptions = {},
+  ): Promise<{ name: string; removed: boolean }> {
+    return this.run(isRemovedRole, { method: "DELETE", path: rolePath(PATH, role) }, options);
+  }
+
+  /**
+   * Gives an account the rights of a role. The role `root` always exists and has all rights.
+   *
+   * @example
+   * await client.accounts.add({ name: "bob", certificate: true });
+   * await client.accounts.grantRole("bob", "root");
+   */
+  async grantRole(name: string, role: string, options: CallOptions = {}): Promise<Account> {
+    const path = rolePath(accountPath(name), role);
+    return this.run(isAccount, { method: "PUT", path }, options);
+  }
+
+  /**
+   * Takes a role from an account.
+   *
+   * @example
+   * await client.accounts.add({ name: "carol", roles: ["root"] });
+   * await client.accounts.revokeRole("carol", "root");
+   */
+  async revokeRole(name: string, role: string, options: CallOptions = {}): Promise<Account> {
+    const path = rolePath(accountPath(name), role);
+    return this.run(isAccount, { method: "DELETE", path }, options);
+  }
+
+  /** Never retries a change whose outcome is unknown, because a token is returned only once. */
+  private async run<Data>(
+    shape: Shape<Data>,
+    request: ApiRequest,
+    options: CallOptions,
+  ): Promise<Data> {
+    this.calls.checkOptions("accounts", options);
+    const repetition = request.method === undefined ? "read" : "once";
+    return (
+      await this.calls.run({ retryPolicy: repetition, shape, send: jsonRequest(request) }, options)
+    ).data;
+  }
+}
+
+const accountPath = (name: string): string => `${PATH}/accounts/${encodeURIComponent(name)}`;
+
+/** A URL drops the segments `.` and `..`, so such a request would reach the account instead. */
+function rolePath(parent: string, role: string): string {
+  if (/^\.{0,2}$/.test(role)) throw invalidRequestError(`"${role}" is not the name of a role`);
+  return `${parent}/roles/${encodeURIComponent(role)}`;
+}

@@ -1,0 +1,151 @@
+/** Diagnostics and state machine inspection. */
+
+import type { Calls } from "../calls/calls";
+import type { CallOptions } from "../http/call";
+import { type ApiRequest, jsonRequest } from "../http/requests";
+import type { Shape } from "../model/checks";
+import type {
+  ChartAnswer,
+  InspectAnswer,
+  LiveAnswer,
+  TransitionsAnswer,
+  WhyAnswer,
+} from "../model/responses";
+import {
+  isChartAnswer,
+  isInspectAnswer,
+  isLiveAnswer,
+  isTransitionsAnswer,
+  isWhyAnswer,
+} from "../model/responses";
+import { cancellable } from "../streams/cancellable";
+import {
+  type EventStream,
+  type ReconnectOptions,
+  readWithReconnect,
+} from "../streams/event-stream";
+import { type Followed, type FollowOptions, follow } from "./follow";
+
+export interface TransitionsOptions extends CallOptions {
+  /**
+   * Filters by machine (`raft`, `replicator/2`) or by kind (`replicator`). Default: all machines.
+   */
+  readonly machine?: string | undefined;
+  /** The first sequence number to return. Default: the oldest retained. */
+  readonly from?: number | undefined;
+  /** The page size, up to 1,000. Default: 100. */
+  readonly limit?: number | undefined;
+}
+
+/** Inspects the node that responds. Every method can throw a `ClientError`. */
+export class Inspection {
+  /** @internal */
+  constructor(private readonly calls: Calls) {}
+
+  /**
+   * Returns the state and a summary of the context of every state machine.
+   *
+   * @example
+   * console.log(await client.inspection.machines());
+   */
+  machines(options: CallOptions = {}): Promise<InspectAnswer> {
+    return this.read("machines", isInspectAnswer, { path: "/v1/inspect" }, options);
+  }
+
+  /**
+   * Returns a page of state transitions with their causes.
+   *
+   * @example
+   * const { items } = await client.inspection.transitions({ machine: "raft", limit: 20 });
+   */
+  transitions(options: TransitionsOptions = {}): Promise<TransitionsAnswer> {
+    const { from, limit, machine } = { ...options };
+    const request = { path: "/v1/inspect/transitions", query: { from, limit, machine } };
+    return this.read("transitions", isTransitionsAnswer, request, options);
+  }
+
+  /**
+   * Yields past and future transitions until the signal is aborted, and reconnects when the stream
+   * breaks. Each node reports only its own transitions. `timeoutMs` limits each connection attempt.
+   *
+   * @example
+   * for await (const event of client.inspection.follow({ machine: "raft" })) console.log(event);
+   */
+  follow(options: FollowOptions = {}): AsyncGenerator<Followed, void, undefined> {
+    return cancellable(this.calls, "inspection.follow", options, follow);
+  }
+
+  /**
+   * Returns the statechart definition of a machine.
+   *
+   * @example
+   * console.log(await client.inspection.chart("raft"));
+   */
+  chart(machine = "raft", options: CallOptions = {}): Promise<ChartAnswer> {
+    return this.read(
+      "chart",
+      isChartAnswer,
+      { path: "/v1/inspect/chart", query: { machine } },
+      options,
+    );
+  }
+
+  /**
+   * Returns the node's current throughput and the replication progress of its peers.
+   *
+   * @example
+   * console.log(await client.inspection.live());
+   */
+  live(options: CallOptions = {}): Promise<LiveAnswer> {
+    return this.read("live", isLiveAnswer, { path: "/v1/inspect/live" }, options);
+  }
+
+  /**
+   * Yields what `live` returns, twice a second, until the signal is aborted. If the connection is
+   * lost it continues on the next endpoint, so check `node` in each sample.
+   *
+   * @example
+   * for await (const sample of client.inspection.followLive()) console.log(sample.node, sample);
+   */
+  followLive(options: ReconnectOptions = {}): AsyncGenerator<LiveAnswer, void, undefined> {
+    const buildRequest = () => ({ path: "/v1/inspect/live" });
+    return cancellable(this.calls, "inspection.followLive", options, (calls, bounded) =>
+      readWithReconnect(calls, bounded, { read: readSamples, buildRequest }),
+    );
+  }
+
+  /**
+   * Explains in plain text why there is no leader, why writes wait or why a follower lags.
+   *
+   * @example
+   * const { ok, summary } = await client.inspection.why();
+   * if (!ok) console.log(summary);
+   */
+  why(options: CallOptions = {}): Promise<WhyAnswer> {
+    return this.read("why", isWhyAnswer, { path: "/v1/why" }, options);
+  }
+
+  private async read<Data>(
+    name: string,
+    shape: Shape<Data>,
+    request: ApiRequest,
+    options: CallOptions,
+  ): Promise<Data> {
+    this.calls.checkOptions(`inspection.${name}`, options);
+    // These routes respond immediately and accept no timeout.
+    const send = jsonRequest({ ...request, isUntimed: true });
+    return (await this.calls.run({ retryPolicy: "read", shape, send }, options)).data;
+  }
+}
+
+/** Yields the samples of a stream, and returns why it ended. */
+async function* readSamples(stream: EventStream): AsyncGenerator<LiveAnswer, string, undefined> {
+  for await (const { data, event } of stream.events()) {
+    if (event === "end") return String(JSON.parse(data).says);
+    if (event !== "live") continue;
+    const sample: unknown = JSON.parse(data);
+    if (!isLiveAnswer(sample)) return "the stream has an event of an unexpected shape";
+    yield sample;
+  }
+  return stream.reason;
+}

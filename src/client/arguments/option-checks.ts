@@ -1,0 +1,290 @@
+/**
+ * Checks the arguments of a call before anything is sent. Types do not protect JavaScript callers,
+ * and a dropped option changes what a call does: a misspelled condition overwrites a key.
+ */
+import { invalidRequestError } from "../http/error-mapping";
+import type { ClientOptions } from "./options";
+
+interface Rule {
+  /** The options that the call supports, besides `timeoutMs` and `signal`. */
+  readonly own?: readonly string[];
+  /** Options of other calls that cannot be ignored, because the caller expects an effect. */
+  readonly rejected?: readonly string[];
+}
+
+const COMMON = ["timeoutMs", "signal"];
+const SELECTORS = ["key", "prefix"];
+const BOUNDS = ["start", "end"];
+const POSITIONS = ["revision", "from", "before", "after", "cursor", ...BOUNDS, "reverse"];
+const RANGE = [...BOUNDS, "consistency", "revision"];
+const EXPIRY = ["ttlMs", "keepTtl", "lease"];
+const CONDITIONS = ["ifRevision", "revision"];
+/** Options that decide which cluster a client calls, and as which account. */
+const IDENTITY = ["endpoints", "token", "ca", "cert", "key"] as const;
+const TUNING = ["tryTimeoutMs", "unreachableTimeoutMs", "batching", "surroundings", "onEvent"];
+
+const GET: Rule = { own: ["revision", "schema"], rejected: ["prefix", ...POSITIONS] };
+const LIST: Rule = {
+  own: [...RANGE, "prefix", "reverse", "keysOnly", "limit", "cursor", "schema"],
+  rejected: [...SELECTORS, ...POSITIONS],
+};
+const LOCK: Rule = {
+  own: ["ttlMs", "waitMs", "value", "onEvent"],
+  rejected: [...CONDITIONS, "lease", "wait", "rejoin"],
+};
+const WORKER = ["concurrency", "maxAttempts", "backoffMs", "maxBackoffMs", "ttlMs", "onEvent"];
+
+/** A call that is not listed has only the common options, and ignores those of other calls. */
+const RULES = {
+  createClient: {
+    own: [...IDENTITY, ...TUNING],
+    rejected: [...CONDITIONS, "prefix", "schema", "lease"],
+  },
+  get: GET,
+  getStale: GET,
+  getMany: GET,
+  count: { own: RANGE, rejected: SELECTORS.concat(POSITIONS) },
+  namespace: { own: ["schema"], rejected: [...CONDITIONS, ...EXPIRY, "prefix"] },
+  set: { own: ["ifRevision", ...EXPIRY, "idempotencyKey"], rejected: [...CONDITIONS, "previous"] },
+  touch: { own: ["ttlMs", "idempotencyKey"], rejected: [...CONDITIONS, ...EXPIRY] },
+  increment: {
+    own: ["by", "ttlMs", "idempotencyKey"],
+    rejected: [...CONDITIONS, "lease", "value", "limit"],
+  },
+  update: {
+    own: ["ttlMs", "schema", "maxAttempts"],
+    rejected: [...CONDITIONS, "lease", "idempotencyKey"],
+  },
+  deletePrefix: {
+    own: ["all", "idempotencyKey"],
+    rejected: [...CONDITIONS, ...SELECTORS, ...POSITIONS, "limit"],
+  },
+  transact: {
+    own: ["maxAttempts"],
+    rejected: [...CONDITIONS, ...EXPIRY, "idempotencyKey", "prefix", "schema"],
+  },
+  "tx.get": { own: ["schema"], rejected: ["prefix", ...POSITIONS] },
+  "tx.list": { own: ["prefix", "schema"], rejected: ["key", ...POSITIONS, "limit"] },
+  "tx.count": { rejected: [...SELECTORS, ...POSITIONS] },
+  "tx.delete": { rejected: [...CONDITIONS, ...BOUNDS, "prefix", "value", "idempotencyKey"] },
+  "tx.set": { own: EXPIRY, rejected: [...CONDITIONS, "idempotencyKey"] },
+  "tx.touch": { own: ["ttlMs"], rejected: [...CONDITIONS, ...EXPIRY] },
+  "tx.increment": { own: ["by", "ttlMs"], rejected: [...CONDITIONS, "lease", "value", "limit"] },
+  delete: {
+    own: ["ifRevision", "idempotencyKey"],
+    rejected: [...CONDITIONS, ...BOUNDS, "prefix", "value", "previous"],
+  },
+  txn: {
+    own: ["idempotencyKey", "schema"],
+    rejected: [...CONDITIONS, ...EXPIRY, "prefix"],
+  },
+  history: { own: ["before", "limit", "schema"], rejected: ["prefix", ...POSITIONS] },
+  list: LIST,
+  page: { ...LIST, own: [...(LIST.own ?? []), "count"] },
+  log: { own: ["from", "limit", "schema"], rejected: [...SELECTORS, ...POSITIONS] },
+  watch: {
+    own: [...SELECTORS, "initial", "from", "previous", "progress", "onLost", "onEvent", "schema"],
+    rejected: POSITIONS,
+  },
+  compact: { rejected: SELECTORS },
+  backup: { own: ["revision"], rejected: [...SELECTORS, ...POSITIONS] },
+  lease: { own: ["ttlMs", "onEvent"], rejected: ["lease"] },
+  register: { own: ["ttlMs", "onEvent"], rejected: [...CONDITIONS, "lease"] },
+  "registration.set": { rejected: [...CONDITIONS, "lease"] },
+  lock: LOCK,
+  elect: { ...LOCK, own: [...(LOCK.own ?? []), "rejoin"] },
+  mirror: { own: ["schema", "onEvent"], rejected: [...SELECTORS, ...POSITIONS, "onLost"] },
+  queue: { own: ["schema"], rejected: [...WORKER, "delayMs", "prefix"] },
+  "queue.add": {
+    own: ["delayMs", "id"],
+    rejected: [...WORKER, ...CONDITIONS, "lease", "idempotencyKey", "schema"],
+  },
+  "queue.work": { own: WORKER, rejected: ["delayMs", "lease", "schema", "onLost"] },
+  lockQueue: { own: ["schema"], rejected: POSITIONS },
+  leaders: { own: ["onLost", "onEvent", "schema"], rejected: POSITIONS },
+  "leases.renew": { rejected: ["ttlMs"] },
+  "leases.list": { own: ["after"], rejected: [...SELECTORS, ...POSITIONS] },
+  accounts: { rejected: ["ttlMs", "prefix"] },
+  "members.add": { own: ["learner", "wait"], rejected: ["waitMs"] },
+  "members.remove": { own: ["force"] },
+  "inspection.transitions": { own: ["machine", "from", "limit"], rejected: POSITIONS },
+  "inspection.followLive": { own: ["onLost"], rejected: POSITIONS },
+  "inspection.follow": { own: ["machine", "from"], rejected: POSITIONS },
+} satisfies Record<string, Rule>;
+
+const RULE_BY_CALL: ReadonlyMap<string, Rule> = new Map(Object.entries(RULES));
+const KNOWN = new Set([...COMMON, ...[...RULE_BY_CALL.values()].flatMap(({ own = [] }) => own)]);
+
+/** Names from other clients, in lower case, with the names that have the same purpose here. */
+const SYNONYMS: ReadonlyMap<string, readonly string[]> = new Map([
+  ["revision", ["ifRevision", "from", "before"]],
+  ["rev", ["revision", "ifRevision", "from"]],
+  ["modrevision", ["ifRevision"]],
+  ["ifmatch", ["ifRevision"]],
+  ["nx", ["ifRevision"]],
+  ["startrevision", ["from"]],
+  ["prevkv", ["previous"]],
+  ["attempts", ["maxAttempts"]],
+  ["retries", ["maxAttempts"]],
+  ["jobid", ["id"]],
+  ["idempotencykey", ["id"]],
+  ["onerror", ["onEvent"]],
+  ["onlost", ["onEvent"]],
+  ["expiresin", ["ttlMs"]],
+  ["expirein", ["ttlMs"]],
+  ["expire", ["ttlMs"]],
+  ["ex", ["ttlMs"]],
+  ["px", ["ttlMs"]],
+  ["amount", ["by"]],
+  ["hosts", ["endpoints"]],
+  ["url", ["endpoints"]],
+  ["password", ["token"]],
+  ["auth", ["token"]],
+]);
+
+type TypeCheck = readonly [description: string, fits: (value: unknown) => boolean];
+
+const has = (value: unknown, name: string): boolean => name in Object(value);
+const isText = (value: unknown): boolean => typeof value === "string";
+const TEXTS: TypeCheck = ["a string or a list of strings", (value) => [value].flat().every(isText)];
+/** The string "false" would count as true. */
+const FLAG: TypeCheck = [
+  "true or false",
+  (value) => value !== "false" && typeof value !== "object",
+];
+
+const ATTEMPTS: TypeCheck = ["1 or more", (value) => typeof value === "number" && value >= 1];
+
+/** Type checks for values that a node cannot validate, because they are converted or never sent. */
+const TYPE_CHECKS: ReadonlyMap<string, TypeCheck> = new Map([
+  ["signal", ["an AbortSignal", (value) => has(value, "aborted")]],
+  ["schema", ["a Standard Schema, such as one of Zod", (value) => has(value, "~standard")]],
+  ["onLost", ["a function", (value) => typeof value === "function"]],
+  ["onEvent", ["a function", (value) => typeof value === "function"]],
+  ["waitMs", ["a number of milliseconds", (value) => value === Number(value)]],
+  ["ttlMs", ["a number of milliseconds", (value) => !Number.isNaN(Number(value))]],
+  ["lease", ["the id of a lease", (value) => typeof value !== "object"]],
+  ["prefix", ["a string", (value) => typeof value !== "object" && typeof value !== "boolean"]],
+  ["start", ["a string", isText]],
+  ["end", ["a string", isText]],
+  ["reverse", FLAG],
+  ["count", FLAG],
+  ["watch.key", TEXTS],
+  ["watch.prefix", TEXTS],
+  ["by", ["an integer", Number.isSafeInteger]],
+  ["update.maxAttempts", ATTEMPTS],
+  ["transact.maxAttempts", ATTEMPTS],
+  ["keepTtl", FLAG],
+  ["batching", FLAG],
+  ["rejoin", FLAG],
+  ["initial", FLAG],
+  ["previous", FLAG],
+  ["progress", FLAG],
+]);
+
+/**
+ * Describes what is wrong with the options of `call`, or returns null. `client` holds the options
+ * of the client, which a call may repeat but not change.
+ */
+export function describeInvalidOptions(
+  call: string,
+  options: unknown,
+  client: Partial<ClientOptions> = {},
+): string | null {
+  const { own = [], rejected = [] } = RULE_BY_CALL.get(call) ?? {};
+  const names = [...own, ...COMMON];
+  if (!isRecord(options)) {
+    const example = `{ ${names.join(", ")} }`;
+    const type = describeType(options);
+    return `the options of ${call} must be an object such as ${example}, not ${type}`;
+  }
+  for (const [name, value] of Object.entries(options)) {
+    if (!KNOWN.has(name)) return unknownOption(call, name, names);
+    // A null prefix would be sent as the text "null".
+    if (value === undefined || (value === null && name !== "prefix")) continue;
+    if (names.includes(name)) {
+      const [description, fits] = TYPE_CHECKS.get(`${call}.${name}`) ?? TYPE_CHECKS.get(name) ?? [];
+      if (fits?.(value) === false) {
+        const isWrongNumber = typeof value === "number" && fits(1);
+        return `${name} must be ${description}, not ${isWrongNumber ? value : describeType(value)}`;
+      }
+    } else if (IDENTITY.some((one) => one === name && `${client[one]}` === `${value}`)) {
+      // The program passes one configuration object to the client and to its calls.
+    } else if (rejected.includes(name)) {
+      return unknownOption(call, name, names);
+    } else if (name !== "key" && IDENTITY.some((one) => one === name)) {
+      return `${call} has no option "${name}"; pass it to createClient`;
+    }
+  }
+  return null;
+}
+
+function unknownOption(call: string, name: string, names: readonly string[]): string {
+  const start = `${call} has no option ${JSON.stringify(name)}`;
+  if (call === "txn" && /^(ttl|expir|[ep]x$)/i.test(name)) {
+    return `${start}; put ttlMs in the operation that sets the key`;
+  }
+  if (call === "delete" && name === "prefix") return `${start}; use deletePrefix(prefix)`;
+  return `${start}; ${suggestionFor(name, names)}`;
+}
+
+/**
+ * Checks an argument whose fields are sent as they are. `what` names it in the message.
+ * **Errors**: `invalid_request`.
+ */
+export function checkFields(
+  what: string,
+  given: unknown,
+  names: readonly string[],
+): asserts given is Readonly<Record<string, unknown>> {
+  if (!isRecord(given))
+    throw invalidRequestError(`${what} must be an object, not ${describeType(given)}`);
+  for (const [name, value] of Object.entries(given)) {
+    if (value === undefined || names.includes(name)) continue;
+    throw invalidRequestError(
+      `${what} has no field ${JSON.stringify(name)}; ${suggestionFor(name, names)}`,
+    );
+  }
+}
+
+/** False also for a signal, a promise or a map, which have no fields that could be checked. */
+const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  ["Object", "Module", "AbortController"].includes(typeTag(value));
+
+const typeTag = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
+
+/** Never includes the value itself, which may be a secret. */
+function describeType(value: unknown): string {
+  if (value === null || value === undefined || Number.isNaN(value)) return `${value}`;
+  const kind = typeof value === "object" && !isRecord(value) ? typeTag(value) : typeof value;
+  return `${/^[aeiou]/i.test(kind) ? "an" : "a"} ${kind}`;
+}
+
+/** The most edits by which a name counts as a misspelling of another. */
+const EDITS_MAX = 2;
+
+function suggestionFor(name: string, names: readonly string[]): string {
+  const simple = (text: string) => text.toLowerCase().replaceAll(/[-_]|ms$/g, "");
+  const given = simple(name);
+  const editsMax = Math.min(EDITS_MAX, Math.floor(given.length / 3));
+  const match =
+    names.find((known) => simple(known) === given) ??
+    SYNONYMS.get(given)?.find((known) => names.includes(known)) ??
+    names.find((known) => editDistance(given, simple(known)) <= editsMax) ??
+    names.find((known) => given.startsWith(simple(known)));
+  return match === undefined ? `it takes ${names.join(", ")}` : `did you mean "${match}"?`;
+}
+
+/** The Levenshtein distance. */
+function editDistance(from: string, to: string): number {
+  let row = Array.from({ length: to.length + 1 }, (_, column) => column);
+  for (const [line, letter] of [...from].entries()) {
+    const next = [line + 1];
+    for (const [column, other] of [...to].entries()) {
+      const replaced = (row[column] ?? 0) + (letter === other ? 0 : 1);
+      next.push(Math.min(replaced, (row[column + 1] ?? 0) + 1, (next[column] ?? 0) + 1));
+    }
+    row = next;
+  }
+  return row.at(-1) ?? 0;
+}

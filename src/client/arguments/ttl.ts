@@ -1,0 +1,29 @@
+/** Translates the TTL options of the client into the fields of the HTTP API. */
+import { invalidRequestError } from "../http/error-mapping";
+
+export interface TtlOptions {
+  /** Deletes the key after this time. A write without `ttlMs` or `keepTtl` removes the TTL. */
+  readonly ttlMs?: number | undefined;
+  /** Keeps the key's current expiry time, if it has one. */
+  readonly keepTtl?: boolean | undefined;
+}
+
+export interface TtlFields {
+  /** A duration such as "30m". */
+  readonly ttl?: string | undefined;
+  readonly keep_ttl?: boolean | undefined;
+}
+
+/** Omits the fields that have no effect, because earlier releases reject them. */
+export function ttlFields({ keepTtl, ttlMs }: TtlOptions): TtlFields {
+  if (ttlMs === undefined || ttlMs === null) return keepTtl ? { keep_ttl: true } : {};
+  if (keepTtl) throw invalidRequestError("pass either ttlMs or keepTtl, not both");
+  return { ttl: formatTtl(ttlMs) };
+}
+
+/** Rounds up, so that a key never expires early. Throws `invalid_request`. */
+export function formatTtl(ttlMs: number): string {
+  const wholeMs = Math.ceil(ttlMs);
+  if (Number.isSafeInteger(wholeMs) && wholeMs > 0) return `${wholeMs}ms`;
+  throw invalidRequestError(`ttlMs must be a positive number of milliseconds, not ${ttlMs}`);
+}

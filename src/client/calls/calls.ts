@@ -1,0 +1,251 @@
+/**
+ * Runs calls with failover and retries. Tries the endpoints in order, backs off after each failed
+ * round, and stops at the deadline or when a retry would be unsafe.
+ */
+
+import { describeInvalidOptions } from "../arguments/option-checks";
+import type { ClientOptions } from "../arguments/options";
+import { Batches } from "../batching/batches";
+import { type AttemptResult, Attempts, afterRunning, type Deadline } from "../http/attempts";
+import type { Call, CallOptions, CallResult } from "../http/call";
+import { parseTlsOptions } from "../http/certificates";
+import { Endpoints } from "../http/endpoints";
+import { type AttemptContext, clientError, invalidRequestError } from "../http/error-mapping";
+import { KnownCluster } from "../http/known-cluster";
+import { jsonRequest } from "../http/requests";
+import { type ClientRuntime, defaultRuntime, pause } from "../http/runtime";
+import { isObject } from "../model/checks";
+import { type ClientError, isClientError } from "../model/errors";
+import { type Emit, type EventOptions, emitter } from "../model/events";
+import {
+  BACKOFF_MS_MAX,
+  BACKOFF_MS_MIN,
+  TIMEOUT_MS_DEFAULT,
+  TIMEOUT_MS_MAX,
+  TRY_MS_MIN,
+  TRY_TIMEOUT_MS_DEFAULT,
+} from "../model/limits";
+import { chooseTransport } from "./choose-transport";
+import { isNodeFailure, RetryState } from "./retry-state";
+
+export interface CallLimits {
+  /** The default timeout of a call. */
+  readonly timeoutMs: number;
+  /** The timeout of one attempt. */
+  readonly tryTimeoutMs: number;
+  /** How long a call retries while no node is reachable. */
+  readonly unreachableTimeoutMs: number;
+}
+
+/** What a client's calls share with their forks. */
+interface Senders {
+  readonly attempts: Attempts;
+  /** Null if batching is turned off. */
+  readonly batches: Batches | null;
+}
+
+/** Failures in which no node has responded. */
+const NO_NODE_CODES: ReadonlySet<string> = new Set([
+  "unreachable",
+  "no_answer",
+  "unexpected_answer",
+]);
+
+const NOT_SENT = { outcome: "not_applied", retryable: false } as const;
+
+/** Creates the call runner of a client. Throws as `createClient` does. */
+export function createCalls(options: ClientOptions): Calls {
+  const problem = describeInvalidOptions("createClient", options);
+  if (problem !== null) throw new TypeError(problem);
+  const { timeoutMs = TIMEOUT_MS_DEFAULT, tryTimeoutMs = TRY_TIMEOUT_MS_DEFAULT } = options;
+  const { unreachableTimeoutMs = TIMEOUT_MS_MAX } = options;
+  const certificates = parseTlsOptions(options);
+  const { surroundings } = options;
+  // The real event loop must not be mixed with the timers of a virtual clock.
+  const { defer } = surroundings?.after === undefined ? defaultRuntime : { defer: undefined };
+  const runtime = { ...defaultRuntime, defer, ...surroundings };
+  const attempts = new Attempts(
+    runtime,
+    chooseTransport(options, certificates),
+    new KnownCluster(),
+  );
+  const batches = (options.batching ?? true) ? new Batches(attempts) : null;
+  const endpoints = new Endpoints(options.endpoints, certificates === null ? "http" : "https");
+  const limits = { timeoutMs, tryTimeoutMs, unreachableTimeoutMs };
+  return new Calls(endpoints, { attempts, batches }, limits, options);
+}
+
+export class Calls {
+  readonly runtime: ClientRuntime;
+  readonly cluster: KnownCluster;
+  private readonly proxies: ReadonlyMap<string, string | null>;
+
+  constructor(
+    readonly endpoints: Endpoints,
+    private readonly senders: Senders,
+    readonly limits: CallLimits,
+    private readonly clientOptions: ClientOptions,
+  ) {
+    for (const limitMs of Object.values(limits)) assertTimeout(limitMs);
+    this.runtime = senders.attempts.runtime;
+    this.cluster = senders.attempts.cluster;
+    const { proxyOf = () => null } = this.runtime;
+    this.proxies = new Map(endpoints.all.map((endpoint) => [endpoint, proxyOf(endpoint)]));
+  }
+
+  /**
+   * Throws `invalid_request` for invalid options. Every public method calls this first, with its
+   * name as listed in `option-checks.ts`.
+   */
+  checkOptions(call: string, options: unknown): void {
+    const problem = describeInvalidOptions(call, options, this.clientOptions);
+    if (problem !== null) throw invalidRequestError(problem);
+  }
+
+  /** Returns a function that sends events to the `onEvent` of a call and of the client. */
+  emitter(options: EventOptions): Emit {
+    return emitter(options, this.clientOptions);
+  }
+
+  /** Parses JSON from a node. Throws a `SyntaxError` if it is malformed. */
+  readJson(json: string): unknown {
+    return this.senders.attempts.readJson(json);
+  }
+
+  /** Returns the HTTP proxy that is used for `endpoint`, or null. */
+  proxyOf(endpoint: string): string | null {
+    return this.proxies.get(endpoint) ?? null;
+  }
+
+  /** Returns a copy with its own endpoint rotation, whose failovers do not affect other calls. */
+  fork(): Calls {
+    const { endpoints, limits, senders } = this;
+    return new Calls(new Endpoints(endpoints.inOrder), senders, limits, this.clientOptions);
+  }
+
+  /** Runs a call. Throws a `ClientError`, or a `RangeError` for an invalid timeout. */
+  async run<Data>(call: Call<Data>, options: CallOptions): Promise<CallResult<Data>> {
+    const timeoutMs = assertTimeout(options.timeoutMs ?? this.limits.timeoutMs);
+    const startedAtMs = this.runtime.nowMs();
+    const isRead = call.retryPolicy === "read";
+    const deadline = {
+      startedAtMs,
+      endsAtMs: startedAtMs + timeoutMs,
+      endsAtMsMax: isRead ? Number.POSITIVE_INFINITY : startedAtMs + TIMEOUT_MS_MAX,
+      signal: options.signal,
+    };
+    const retries = new RetryState(call, this.endpoints.all.length);
+    for (;;) {
+      if (call.probe !== undefined) await this.moveToHealthyNode(call.probe, retries, deadline);
+      const { current } = this.endpoints;
+      const tried = retries.describeAttempt(current, this.proxyOf(current));
+      const sentAtMs = this.runtime.nowMs();
+      const result = await this.attempt(call, tried, deadline);
+      if (!isClientError(result)) return result;
+      if (NO_NODE_CODES.has(result.code)) this.cluster.markUnreachable(current);
+      // Even if this call cannot be repeated, the next one starts at another endpoint.
+      const isUnusable = isNodeFailure(result) || result.code === "wrong_cluster";
+      if (isUnusable || this.wasAbortedAsSlow(result, sentAtMs, deadline)) {
+        this.endpoints.failOver(current);
+      }
+      if (!retries.recordFailure(result)) throw retries.finalError(result);
+      this.endpoints.failOver(tried.endpoint);
+      const hasTime = await this.backOff(retries, result, deadline);
+      if (!hasTime) throw retries.finalError(result);
+    }
+  }
+
+  /**
+   * Selects the first endpoint that passes the health check. If none does, selects the first one
+   * where a node responded, so that the caller gets that node's error. Can throw `wrong_cluster`.
+   */
+  private async moveToHealthyNode(
+    path: string,
+    retries: RetryState,
+    deadline: Deadline,
+  ): Promise<void> {
+    const { endpoints, runtime } = this;
+    if (endpoints.all.length === 1) return;
+    const send = jsonRequest({ path, isUntimed: true });
+    const probe = { retryPolicy: "read", shape: isObject, send } as const;
+    let responsive: string | null = null;
+    for (const endpoint of endpoints.inOrder) {
+      // The call itself must keep enough time for one try.
+      if (deadline.endsAtMs - runtime.nowMs() < 2 * TRY_MS_MIN) break;
+      const tried = retries.describeAttempt(endpoint, this.proxyOf(endpoint));
+      const result = await this.attempt(probe, tried, deadline);
+      if (!isClientError(result)) return endpoints.moveTo(endpoint);
+      if (result.code === "aborted") return;
+      if (result.code === "wrong_cluster") {
+        endpoints.failOver(endpoint);
+        const unsent = clientError(result.code, tried, {
+          ...NOT_SENT,
+          detail: result.facts.detail,
+        });
+        retries.recordFailure(unsent);
+        throw retries.finalError(unsent);
+      }
+      if (!NO_NODE_CODES.has(result.code)) responsive ??= endpoint;
+      endpoints.failOver(endpoint);
+    }
+    if (responsive !== null) endpoints.moveTo(responsive);
+  }
+
+  /** Detects a caller whose deadline is shorter than one attempt, so that it still fails over. */
+  private wasAbortedAsSlow({ code }: ClientError, sentAtMs: number, { signal }: Deadline): boolean {
+    if (code !== "aborted") return false;
+    const isSlow = this.runtime.nowMs() - sentAtMs >= TRY_MS_MIN;
+    return isSlow || signal?.reason?.name === "TimeoutError";
+  }
+
+  private attempt<Data>(
+    call: Call<Data>,
+    tried: AttemptContext,
+    deadline: Deadline,
+  ): Promise<AttemptResult<Data>> {
+    const { attempts, batches } = this.senders;
+    const remainingMs = Math.max(1, deadline.endsAtMs - this.runtime.nowMs());
+    const attemptMs = call.isLong ? remainingMs : this.attemptTimeoutMs(remainingMs);
+    const sender = call.batched === undefined ? attempts : (batches ?? attempts);
+    return sender.send({ attemptMs, call, deadline, tried });
+  }
+
+  /** Returns the timeout of one attempt, leaving time for another endpoint if there is one. */
+  private attemptTimeoutMs(remainingMs: number): number {
+    const isOnlyEndpoint = this.endpoints.all.length === 1;
+    const shareMs = isOnlyEndpoint
+      ? remainingMs
+      : Math.max(Math.min(remainingMs, TRY_MS_MIN), remainingMs / 2);
+    return Math.min(shareMs, this.limits.tryTimeoutMs);
+  }
+
+  /**
+   * Waits after every endpoint has failed, with exponential backoff and jitter. Returns false if no
+   * time is left for another attempt.
+   */
+  private async backOff(
+    retries: RetryState,
+    failure: ClientError,
+    deadline: Deadline,
+  ): Promise<boolean> {
+    const { endpoints, limits, runtime } = this;
+    const rounds = retries.failures / endpoints.all.length;
+    const retryAfterMs = failure.code === "overloaded" ? failure.facts.retryAfterMs : 0;
+    const capMs = Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** Math.floor(rounds - 1));
+    const isDue = Number.isInteger(rounds) || retryAfterMs > 0;
+    const delayMs = isDue ? retryAfterMs + capMs * runtime.random() : 0;
+    const endsAtMs = retries.isClusterUnreachable
+      ? Math.min(deadline.endsAtMs, deadline.startedAtMs + limits.unreachableTimeoutMs)
+      : deadline.endsAtMs;
+    if (runtime.nowMs() + delayMs + TRY_MS_MIN > endsAtMs) return false;
+    const after = (waitMs: number, end: () => void) =>
+      afterRunning(runtime, waitMs, [deadline], end);
+    if (delayMs > 0) await pause({ ...runtime, after }, delayMs, deadline.signal);
+    return true;
+  }
+}
+
+function assertTimeout(timeoutMs: number): number {
+  if (timeoutMs >= 1 && timeoutMs <= TIMEOUT_MS_MAX) return timeoutMs;
+  throw new RangeError(`a timeout must be from 1 to ${TIMEOUT_MS_MAX} ms, not ${timeoutMs}`);
+}

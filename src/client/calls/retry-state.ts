@@ -1,0 +1,140 @@
+/** Tracks the attempts of a call, decides whether to retry, and builds the final error. */
+import type { Call } from "../http/call";
+import { type AttemptContext, clientError, isDenial } from "../http/error-mapping";
+import type { ClientError } from "../model/errors";
+
+/** These results are cached under the idempotency key, so they hold for every attempt. */
+const CACHED_CODES: ReadonlySet<string> = new Set([
+  "precondition_failed",
+  "idempotency_mismatch",
+  "not_an_integer",
+  "integer_overflow",
+]);
+
+/** These errors are never retried. For `lock_held`, the node has already waited for the lock. */
+const FINAL_CODES: ReadonlySet<string> = new Set([
+  "aborted",
+  "wrong_cluster",
+  "lock_held",
+  "session_expired",
+]);
+
+/**
+ * Failures that mean no node was reached: no server, a server other than Balsa, or a CORS error.
+ */
+const NO_NODE_CODES: ReadonlySet<string> = new Set([
+  "unreachable",
+  "unexpected_answer",
+  "forbidden_origin",
+]);
+
+/** A node responds with these when it cannot reach a quorum in the time that the request has. */
+const TIMEOUT_CODES: ReadonlySet<string> = new Set(["timeout", "no_leader"]);
+
+/** Whether a failure is specific to the endpoint, so that another one may succeed. */
+export const isNodeFailure = ({ code, facts }: ClientError): boolean =>
+  NO_NODE_CODES.has(code) || code === "no_answer" || (facts.status ?? 0) >= 500;
+
+export class RetryState {
+  failures = 0;
+  /** Whether an earlier attempt has an unknown outcome. */
+  private mayBeApplied = false;
+  /** The most recent failure that explains why the call fails. */
+  private lastFailure: ClientError | null = null;
+  /** The last failure of each endpoint where no node was reached. */
+  private readonly noNodeFailures = new Map<string, ClientError>();
+  private hasReachedNode = false;
+  private readonly failedEndpoints = new Set<string | null>();
+
+  constructor(
+    private readonly call: Pick<Call<unknown>, "confirmsDenial" | "idempotencyKey" | "retryPolicy">,
+    private readonly endpointCount: number,
+  ) {}
+
+  /** Whether every endpoint was tried without reaching a node. */
+  get isClusterUnreachable(): boolean {
+    return !this.hasReachedNode && this.noNodeFailures.size === this.endpointCount;
+  }
+
+  /** Describes an attempt of this call at `endpoint`. */
+  describeAttempt(endpoint: string, proxy: string | null = null): AttemptContext {
+    const { idempotencyKey = null, retryPolicy: repetition } = this.call;
+    return { endpoint, idempotencyKey, isRead: repetition === "read", proxy };
+  }
+
+  /** Records a failed attempt and returns whether to retry. */
+  recordFailure(failure: ClientError): boolean {
+    const { endpoint, outcome, retryable } = failure.facts;
+    this.failures++;
+    this.failedEndpoints.add(endpoint);
+    if (this.explainsMore(failure)) this.lastFailure = failure;
+    if (FINAL_CODES.has(failure.code)) return false;
+    if (NO_NODE_CODES.has(failure.code)) {
+      this.noNodeFailures.set(endpoint ?? "", failure);
+    } else {
+      this.hasReachedNode = true;
+    }
+    const isSafeToRepeat = outcome === "unknown" && this.call.retryPolicy === "repeatable";
+    const canSucceedOnRetry = retryable || isSafeToRepeat || this.maySucceedElsewhere(failure);
+    const shouldRetry = canSucceedOnRetry && !this.hasOnlyOtherServers;
+    if (shouldRetry && outcome === "unknown") this.mayBeApplied = true;
+    return shouldRetry;
+  }
+
+  /** Returns the error to throw. Its outcome accounts for all attempts, not only the `last`. */
+  finalError(last: ClientError): ClientError {
+    const error = this.lastFailure ?? this.unreachableError(last);
+    const { detail, endpoint, outcome, status } = error.facts;
+    // `Sessions` sends the write under a new key after `session_expired`, so that code must never
+    // hide an earlier attempt.
+    const coversAllAttempts =
+      (outcome === "unknown" && error.code !== "session_expired") || CACHED_CODES.has(error.code);
+    if (!this.mayBeApplied || coversAllAttempts) return error;
+    const keepsCode = error.code === "aborted" || error.code === "wrong_cluster";
+    return clientError(
+      keepsCode ? error.code : "outcome_unknown",
+      this.describeAttempt(endpoint ?? ""),
+      {
+        detail: `${detail}; an earlier attempt may have been applied`,
+        outcome: "unknown",
+        retryable: false,
+        ...(status !== null && { status }),
+      },
+    );
+  }
+
+  /**
+   * Whether a failure should replace the recorded one. The last attempt may have only a few
+   * milliseconds left, and its timeout must not hide that the feature is not enabled.
+   */
+  private explainsMore({ code, facts }: ClientError): boolean {
+    if (code === "unreachable") return false;
+    const hasTimedOut = TIMEOUT_CODES.has(code) && facts.outcome === "not_applied";
+    return !hasTimedOut || this.lastFailure?.code !== "not_enabled";
+  }
+
+  /** Whether a non-retryable failure should still be tried once on each other endpoint. */
+  private maySucceedElsewhere(failure: ClientError): boolean {
+    if (this.failedEndpoints.size === this.endpointCount) return false;
+    if (isDenial(failure)) return this.call.confirmsDenial === true;
+    return this.call.retryPolicy === "read" && isNodeFailure(failure);
+  }
+
+  /**
+   * Whether all endpoints are other servers. A gateway's 502 is temporary, but a login page is not.
+   */
+  private get hasOnlyOtherServers(): boolean {
+    const isPermanent = ({ code, facts }: ClientError) =>
+      code !== "unreachable" && (facts.status ?? 0) < 500;
+    return this.isClusterUnreachable && [...this.noNodeFailures.values()].every(isPermanent);
+  }
+
+  private unreachableError({ facts }: ClientError): ClientError {
+    const reasons = [...this.noNodeFailures.values()].map(({ facts: { detail } }) => detail);
+    return clientError("unreachable", this.describeAttempt(facts.endpoint ?? ""), {
+      detail: `no node can be reached: ${reasons.join(", ")}`,
+      outcome: "not_applied",
+      retryable: true,
+    });
+  }
+}

@@ -1,0 +1,183 @@
+/**
+ * Chooses the idempotency key of each write. A client starts with random keys, which the cluster
+ * retains for ten minutes each. Once it has written often enough, it opens a session in the
+ * background and uses session keys (`model/session.ts`), which have a constant cost.
+ */
+import { SESSION_IDLE_MS_MIN } from "../../model/limits";
+import { formatSessionKey } from "../../model/session";
+import type { Call, CallOptions } from "../http/call";
+import { jsonRequest } from "../http/requests";
+import type { SessionTuning } from "../http/runtime";
+import { BalsaError, type ClientError, isClientError } from "../model/errors";
+import { isSessionAnswer } from "../model/responses";
+import type { Calls } from "./calls";
+
+const DEFAULT_TUNING: SessionTuning = {
+  writesBeforeOpening: 16,
+  reopenDelayMs: 10_000,
+  // The remaining ten minutes are the retention that every key is promised.
+  idleMsMax: SESSION_IDLE_MS_MIN - 10 * 60_000,
+  slotsMax: Number.POSITIVE_INFINITY,
+};
+
+/** It is short, because a pending request keeps a finished program from exiting. */
+const OPEN_TIMEOUT_MS = 3_000;
+
+/** Builds the call that sends a write with the given idempotency key. */
+export type KeyedCall<Data> = (idempotencyKey: string) => Call<Data>;
+
+/** A reading of both clocks. The monotonic one can stop while the machine sleeps. */
+interface Instant {
+  readonly nowMs: number;
+  readonly wallMs: number;
+}
+
+interface Session {
+  readonly id: string;
+  readonly slotCount: number;
+  /** Slots that were used before and carry no write now. */
+  readonly freeSlots: Slot[];
+  /** Slots from this index on have never been used. */
+  nextIndex: number;
+  retiredCount: number;
+  /** When a request was sent that the cluster counted as a use of the session. */
+  usedAt: Instant;
+}
+
+interface Slot {
+  readonly session: Session;
+  readonly index: number;
+  /** The sequence number of its last write. */
+  sequence: number;
+}
+
+export class Sessions {
+  private readonly tuning: SessionTuning;
+  /** There are several if one has too few slots for the concurrent writes. */
+  private readonly sessions = new Set<Session>();
+  /** Successful writes with a random key since the last attempt to open a session. */
+  private randomKeyWrites = 0;
+  /** No session is opened before this time. It is infinite while one is being opened. */
+  private opensAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(
+    private readonly calls: Calls,
+    private readonly defaultTimeoutMs: number,
+  ) {
+    this.tuning = { ...DEFAULT_TUNING, ...calls.runtime.sessionTuning };
+  }
+
+  /** Runs a write exactly once, with the caller's idempotency key if there is one. */
+  async write<Data>(
+    keyedCall: KeyedCall<Data>,
+    options: CallOptions & { readonly idempotencyKey?: string | undefined },
+  ): Promise<Data> {
+    const { calls } = this;
+    const ownKey = options.idempotencyKey ?? null;
+    if (ownKey !== null) return (await calls.run(keyedCall(ownKey), options)).data;
+    const startedAt = this.now();
+    const slot = this.takeSlot(startedAt);
+    if (slot === null) return this.writeWithRandomKey(keyedCall, options);
+    const { index, session } = slot;
+    const key = formatSessionKey({ session: session.id, slot: index, sequence: ++slot.sequence });
+    try {
+      const { data } = await calls.run(keyedCall(key), options);
+      session.usedAt = startedAt;
+      session.freeSlots.push(slot);
+      return data;
+    } catch (error) {
+      if (!isClientError(error, "session_expired")) throw this.releaseAfterFailure(slot, error);
+      this.sessions.delete(session);
+      // A call reports this code only if no earlier attempt may have been applied: see
+      // `RetryState.finalError`. The key is this call's own, so the write has not happened.
+      const elapsedMs = calls.runtime.nowMs() - startedAt.nowMs;
+      const timeoutMs = (options.timeoutMs ?? this.defaultTimeoutMs) - elapsedMs;
+      if (timeoutMs < 1) throw error;
+      return this.writeWithRandomKey(keyedCall, { ...options, timeoutMs });
+    }
+  }
+
+  private async writeWithRandomKey<Data>(
+    keyedCall: KeyedCall<Data>,
+    options: CallOptions,
+  ): Promise<Data> {
+    const { calls } = this;
+    try {
+      const { data } = await calls.run(keyedCall(calls.runtime.drawIdempotencyKey()), options);
+      this.countRandomKey();
+      return data;
+    } catch (error) {
+      // The cluster retains the key of a failed condition too.
+      if (isClientError(error, "precondition_failed")) this.countRandomKey();
+      throw error;
+    }
+  }
+
+  /** Prefers the most recently freed slot, so that the cluster stores few results. */
+  private takeSlot(now: Instant): Slot | null {
+    for (const session of this.sessions) {
+      if (!this.isFresh(session, now)) this.sessions.delete(session);
+      else if (hasFreeSlot(session)) {
+        return session.freeSlots.pop() ?? { session, index: session.nextIndex++, sequence: 0 };
+      }
+    }
+    return null;
+  }
+
+  private isFresh({ usedAt }: Session, now: Instant): boolean {
+    return Math.max(now.nowMs - usedAt.nowMs, now.wallMs - usedAt.wallMs) < this.tuning.idleMsMax;
+  }
+
+  /**
+   * Returns the error to throw. The caller may retry with the key in it, but the slot's next write
+   * would invalidate that key, so the slot is never used again. The exception is a final refusal,
+   * such as a failed condition, which is too common for that. It reports a new random key instead.
+   */
+  private releaseAfterFailure(slot: Slot, error: unknown): unknown {
+    const { session } = slot;
+    if (!isClientError(error) || error.facts.outcome !== "not_applied" || error.facts.retryable) {
+      if (++session.retiredCount === session.slotCount) this.sessions.delete(session);
+      return error;
+    }
+    session.freeSlots.push(slot);
+    if (error.facts.idempotencyKey === undefined) return error;
+    const idempotencyKey = this.calls.runtime.drawIdempotencyKey();
+    return new BalsaError(error.code, { ...error.facts, idempotencyKey }) as ClientError;
+  }
+
+  private countRandomKey(): void {
+    // The write may have begun before the newest session was opened.
+    const newest = [...this.sessions].at(-1);
+    if (newest !== undefined && newest.nextIndex < newest.slotCount) return;
+    if (++this.randomKeyWrites < this.tuning.writesBeforeOpening) return;
+    if (this.calls.runtime.nowMs() >= this.opensAtMs) void this.open();
+  }
+
+  private async open(): Promise<void> {
+    const { calls, tuning } = this;
+    const usedAt = this.now();
+    const send = jsonRequest({ method: "POST", path: "/v1/sessions" });
+    const call = { retryPolicy: "once", isLong: true, shape: isSessionAnswer, send } as const;
+    this.opensAtMs = Number.POSITIVE_INFINITY;
+    try {
+      // A fork keeps a failure here from moving other calls to another endpoint.
+      const { data } = await calls.fork().run(call, { timeoutMs: OPEN_TIMEOUT_MS });
+      const slotCount = Math.min(data.slots, tuning.slotsMax);
+      const slots = { slotCount, freeSlots: [], nextIndex: 0, retiredCount: 0 };
+      this.sessions.add({ id: data.session, usedAt, ...slots });
+      this.opensAtMs = Number.NEGATIVE_INFINITY;
+    } catch {
+      // Random keys are just as safe, and clusters of earlier releases have nothing else.
+      this.opensAtMs = calls.runtime.nowMs() + tuning.reopenDelayMs;
+    }
+    this.randomKeyWrites = 0;
+  }
+
+  private now(): Instant {
+    const { runtime } = this.calls;
+    return { nowMs: runtime.nowMs(), wallMs: runtime.wallMs() };
+  }
+}
+
+const hasFreeSlot = ({ freeSlots, nextIndex, slotCount }: Session): boolean =>
+  freeSlots.length > 0 || nextIndex < slotCount;

@@ -1,0 +1,229 @@
+/** The lease API. Keys attached to a lease are deleted when it expires or is revoked. */
+
+import type { Calls } from "../calls/calls";
+import type { Sessions } from "../calls/sessions";
+import type { CallOptions, RetryPolicy } from "../http/call";
+import { clientError, contextWithoutAttempt, invalidRequestError } from "../http/error-mapping";
+import { type ApiRequest, jsonRequest } from "../http/requests";
+import { pause } from "../http/runtime";
+import type { Shape } from "../model/checks";
+import { isClientError } from "../model/errors";
+import { LEASES_RENEWED_MAX, RENEWAL_BATCH_DELAY_MS, TIMEOUT_MS_DEFAULT } from "../model/limits";
+import type { LeaseAnswer, LeasePage, LeaseStatus } from "../model/responses";
+import {
+  isLeaseAnswer,
+  isLeasePage,
+  isLeaseStatus,
+  isRenewedAnswer,
+  isRevokeAnswer,
+} from "../model/responses";
+
+const PATH = "/v1/leases";
+
+/** Formats a duration for the API, which accepts at most nine digits. */
+const formatDuration = (ms: number): string =>
+  ms < 1_000_000_000 ? `${Math.ceil(ms)}ms` : `${Math.ceil(ms / 1_000)}s`;
+
+/** Leases that one request renews. */
+interface Batch {
+  readonly leases: string[];
+  timeoutMs: number;
+  /** The IDs of the leases that were renewed. */
+  readonly renewed: Promise<ReadonlySet<string>>;
+}
+
+/** Limits the wait for a renewal. */
+interface WaitOptions {
+  readonly signal: AbortSignal;
+  readonly timeoutMs: number;
+}
+
+/** Manages leases that the caller renews. Every method can throw a `ClientError`. */
+export class Leases {
+  /** The batch that is collecting renewals and has not been sent yet. */
+  private batch: Batch | null = null;
+
+  /** @internal */
+  constructor(
+    private readonly calls: Calls,
+    private readonly sessions: Sessions,
+  ) {}
+
+  /**
+   * The id of the cluster that the client uses, once it is known.
+   *
+   * @internal
+   */
+  get clusterId(): string | null {
+    return this.calls.cluster.id;
+  }
+
+  /**
+   * Creates a lease with a TTL of at least 2 s.
+   *
+   * @example
+   * const { lease } = await client.leases.grant(60_000);
+   * await client.set("sessions/42", "alice", { lease });
+   */
+  async grant(ttlMs: number, options: CallOptions = {}): Promise<LeaseAnswer> {
+    this.calls.checkOptions("leases.grant", options);
+    if (Number.isNaN(Number(ttlMs)))
+      throw invalidRequestError("ttlMs must be a number of milliseconds");
+    const json = { ttl: formatDuration(ttlMs) };
+    return this.sessions.write((idempotencyKey) => {
+      const headers = { "idempotency-key": idempotencyKey };
+      const send = jsonRequest({ method: "POST", path: PATH, headers, json });
+      return { retryPolicy: "repeatable", shape: isLeaseAnswer, send };
+    }, options);
+  }
+
+  /**
+   * Resets the lease's TTL.
+   *
+   * @example
+   * const { lease } = await client.leases.grant(60_000);
+   * await client.leases.renew(lease); // Expires 60 s from now.
+   */
+  async renew(lease: string, options: CallOptions = {}): Promise<LeaseAnswer> {
+    this.calls.checkOptions("leases.renew", options);
+    return this.run(isLeaseAnswer, { method: "PUT", path: leasePath(lease) }, options);
+  }
+
+  /**
+   * Renews a lease in one request with other renewals that are due at the same time.
+   * `batchTimeoutMs` limits that request, independently of this lease's remaining time.
+   *
+   * @internal
+   */
+  async renewTogether(
+    lease: string,
+    { batchTimeoutMs, ...options }: WaitOptions & { readonly batchTimeoutMs: number },
+  ): Promise<void> {
+    const batch = this.batch ?? this.beginBatch();
+    batch.leases.push(lease);
+    batch.timeoutMs = Math.min(batch.timeoutMs, batchTimeoutMs);
+    if (batch.leases.length === LEASES_RENEWED_MAX) this.batch = null;
+    const renewed = await this.within(options, batch.renewed).catch((error) => {
+      // Renew individually if the node lacks the batch route or has denied another lease in it.
+      const affectsWholeBatch =
+        !isClientError(error, "method_not_allowed") && !isClientError(error, "forbidden");
+      if (affectsWholeBatch) throw error;
+      return null;
+    });
+    if (renewed?.has(lease)) return;
+    await this.sendRenewal(isLeaseAnswer, { method: "PUT", path: leasePath(lease) }, options);
+  }
+
+  /**
+   * Revokes a lease and deletes its keys.
+   *
+   * @example
+   * const { lease } = await client.leases.grant(60_000);
+   * const { deleted } = await client.leases.revoke(lease);
+   */
+  async revoke(
+    lease: string,
+    options: CallOptions = {},
+  ): Promise<{ lease: string; deleted: number }> {
+    this.calls.checkOptions("leases.revoke", options);
+    return this.run(isRevokeAnswer, { method: "DELETE", path: leasePath(lease) }, options);
+  }
+
+  /**
+   * Returns the status of a lease.
+   *
+   * @example
+   * const { lease } = await client.leases.grant(60_000);
+   * const { expires_in_ms, keys } = await client.leases.get(lease);
+   */
+  async get(lease: string, options: CallOptions = {}): Promise<LeaseStatus> {
+    this.calls.checkOptions("leases.get", options);
+    return this.run(isLeaseStatus, { path: leasePath(lease) }, options);
+  }
+
+  /**
+   * Returns a page of up to 100 leases, ordered by ID.
+   *
+   * @example
+   * const first = await client.leases.list();
+   * if (first.next_after) await client.leases.list({ after: first.next_after });
+   */
+  async list(
+    options: CallOptions & { readonly after?: string | undefined } = {},
+  ): Promise<LeasePage> {
+    this.calls.checkOptions("leases.list", options);
+    const { after } = options;
+    return this.run(isLeasePage, { path: PATH, query: { after } }, options);
+  }
+
+  /** Awaits `result`, or throws `outcome_unknown` on timeout. */
+  private async within<Result>(
+    { signal, timeoutMs }: WaitOptions,
+    result: Promise<Result>,
+  ): Promise<Result> {
+    const settled = new AbortController();
+    const stop = AbortSignal.any([signal, settled.signal]);
+    const timeout = pause(this.calls.runtime, timeoutMs, stop).then(() => {
+      const detail = "no node has renewed the lease in time";
+      throw clientError("outcome_unknown", contextWithoutAttempt(""), {
+        detail,
+        outcome: "unknown",
+        retryable: true,
+      });
+    });
+    return Promise.race([result, timeout]).finally(() => settled.abort());
+  }
+
+  private beginBatch(): Batch {
+    const { runtime } = this.calls;
+    const renewed = new Promise<void>((resolve) => {
+      runtime.after(RENEWAL_BATCH_DELAY_MS, resolve);
+    }).then(async () => {
+      if (this.batch === batch) this.batch = null;
+      const { leases, timeoutMs } = batch;
+      const [only = ""] = leases;
+      if (leases.length === 1) {
+        // A request without a body is cheaper for the node.
+        const single = { method: "PUT", path: leasePath(only) } as const;
+        return new Set([(await this.sendRenewal(isLeaseAnswer, single, { timeoutMs })).lease]);
+      }
+      const request = { method: "POST", path: `${PATH}/renew`, json: { leases } } as const;
+      const result = await this.sendRenewal(isRenewedAnswer, request, { timeoutMs });
+      return new Set(result.renewed.map(({ lease }) => lease));
+    });
+    const batch: Batch = { leases: [], timeoutMs: TIMEOUT_MS_DEFAULT, renewed };
+    this.batch = batch;
+    return batch;
+  }
+
+  /**
+   * The outcome of a failed renewal does not matter, so it is retried like a read. A denial makes
+   * the client give up the lease, so every endpoint must confirm it.
+   */
+  private async sendRenewal<Data>(
+    shape: Shape<Data>,
+    request: ApiRequest,
+    options: CallOptions,
+  ): Promise<Data> {
+    const call = {
+      retryPolicy: "read",
+      confirmsDenial: true,
+      shape,
+      send: jsonRequest(request),
+    } as const;
+    return (await this.calls.run(call, options)).data;
+  }
+
+  private async run<Data>(
+    shape: Shape<Data>,
+    request: ApiRequest,
+    options: CallOptions,
+  ): Promise<Data> {
+    const retryPolicy: RetryPolicy = request.method === undefined ? "read" : "repeatable";
+    return (
+      await this.calls.run({ retryPolicy: retryPolicy, shape, send: jsonRequest(request) }, options)
+    ).data;
+  }
+}
+
+const leasePath = (lease: string): string => `${PATH}/${encodeURIComponent(lease)}`;

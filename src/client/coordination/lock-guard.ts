@@ -1,0 +1,74 @@
+/** Detects that a held lock's key is gone, which renewing its lease does not reveal. */
+
+import type { Calls } from "../calls/calls";
+import { isDenial } from "../http/error-mapping";
+import { jsonRequest } from "../http/requests";
+import { pause, type Timers } from "../http/runtime";
+import { watch } from "../keys/watch";
+import { isClientError } from "../model/errors";
+import { isTxnAnswer } from "../model/responses";
+import type { Acquired } from "../model/results";
+import type { Lease } from "./renewed-lease";
+
+/** Short work ends before its key is checked at all; the release then detects a deletion. */
+const FIRST_CHECK_MS = 100;
+const RETRY_MS = 1_000;
+const POLL_MS_MAX = 10_000;
+/**
+ * How many held locks of one program may be watched on connections of their own, because renewals
+ * must still get one: Bun has 256, a browser 6. The others need a shared stream. On older nodes,
+ * which have none, they are polled every third of their TTL.
+ */
+const WATCHES_MAX = 32;
+const WATCHES_MAX_IN_BROWSER = 2;
+/** The number of watches per process. Each simulated process has its own timers. */
+const watchCounts = new WeakMap<Timers["after"], { watches: number }>();
+
+interface Guarded extends Acquired {
+  readonly lease: Lease;
+}
+
+/** Aborts the lease's signal when the key is deleted or access is denied. Stops with the lease. */
+export async function guardLock(calls: Calls, held: Guarded): Promise<void> {
+  const { runtime } = calls;
+  const { key, lease } = held;
+  const { signal } = lease;
+  await pause(runtime, FIRST_CHECK_MS, signal);
+  while (!signal.aborted) {
+    try {
+      const { revision, succeeded } = await checkKey(calls, held);
+      if (succeeded) await untilChanged(calls, held, revision + 1);
+      else lease.onKeyDeleted(key);
+    } catch (error) {
+      // In an outage the renewals decide how long the lock can be relied on.
+      if (isClientError(error) && isDenial(error)) lease.onDenied(error);
+      await pause(runtime, RETRY_MS, signal);
+    }
+  }
+}
+
+async function checkKey(calls: Calls, { key, lease, token }: Guarded) {
+  const json = { if: [{ key, create_revision: token, lease: lease.id }] };
+  const send = jsonRequest({ method: "POST", path: "/v1/txn", json });
+  const call = { retryPolicy: "read", confirmsDenial: true, shape: isTxnAnswer, send } as const;
+  return (await calls.run(call, { signal: lease.signal })).data;
+}
+
+/** Returns when the key should be checked again. */
+async function untilChanged(calls: Calls, { key, lease }: Guarded, from: number): Promise<void> {
+  const { runtime } = calls;
+  const count = watchCounts.get(runtime.after) ?? { watches: 0 };
+  watchCounts.set(runtime.after, count);
+  const mustShare = count.watches >= (runtime.pageOrigin ? WATCHES_MAX_IN_BROWSER : WATCHES_MAX);
+  if (!mustShare) count.watches++;
+  try {
+    for await (const _ of watch(calls, { key, from, mustShare, signal: lease.signal })) return;
+  } catch (error) {
+    const isPolled = mustShare && isClientError(error, "invalid_request");
+    const pollMs = Math.min(lease.ttlMs / 3, POLL_MS_MAX);
+    // The next check reports a denial, and finds a revision that is not compacted.
+    await pause(runtime, isPolled ? pollMs : runtime.random() * RETRY_MS, lease.signal);
+  } finally {
+    if (!mustShare) count.watches--;
+  }
+}

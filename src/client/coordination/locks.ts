@@ -1,0 +1,246 @@
+/** Locks and elections. Waiters acquire a lock one at a time, in arrival order. */
+
+import type { Calls } from "../calls/calls";
+import type { Attempt, Call, CallOptions, Reply } from "../http/call";
+import { clientError, errorFromReply, isDenial, noResponseError } from "../http/error-mapping";
+import { jsonRequest } from "../http/requests";
+import { pause } from "../http/runtime";
+import { type InputValue, txnBody } from "../keys/txn";
+import { isClientError } from "../model/errors";
+import type { EventOptions } from "../model/events";
+import { LOCK_TRY_MS, LOCK_WAIT_MS_MAX, REOPEN_MS_MAX, TIMER_MS_MAX } from "../model/limits";
+import type { Leader } from "../model/responses";
+import { isLeaderAnswer, isLockAnswer } from "../model/responses";
+import type { Acquired } from "../model/results";
+import { decodeItem } from "../model/values";
+import {
+  type EventStream,
+  type ReconnectOptions,
+  readWithReconnect,
+} from "../streams/event-stream";
+import { longRequestsOf } from "../streams/shared-streams";
+import { Subscription, type Topic } from "../streams/subscription";
+import type { Lease } from "./renewed-lease";
+
+export interface LockOptions extends CallOptions, EventOptions {
+  /** The TTL of the lock's lease, at least 2 s. Default: 10 s. */
+  readonly ttlMs?: number | undefined;
+  /** How long to wait for the lock. 0 tries once without waiting. Default: no limit. */
+  readonly waitMs?: number | undefined;
+  /** A value that identifies the holder to other clients. */
+  readonly value?: InputValue | undefined;
+}
+
+/**
+ * The function that runs while the lock is held. `token` is a fencing token, greater than that of
+ * every earlier holder. `signal` is aborted when the lock is lost. `key` exists as long as the lock
+ * is held and has `token` as its `create_revision`, which a transaction can check.
+ * `lease.remainingMs()` is the time left before the lock can pass to another holder.
+ */
+export type Work<Result> = (
+  token: number,
+  signal: AbortSignal,
+  key: string,
+  lease: Pick<Lease, "remainingMs" | "ttlMs">,
+) => Result | Promise<Result>;
+
+/** Whether a lock request should be retried after `error`, even if it may have been applied. */
+export const isRetryableLockError = (error: unknown): boolean =>
+  isClientError(error) &&
+  error.code !== "lock_held" &&
+  (error.facts.retryable || error.facts.outcome === "unknown" || error.code === "wrong_cluster");
+
+/** The extra time allowed for the last response after the wait has expired. */
+const WAIT_MARGIN_MS = 3_000;
+
+/** Returns the request timeout for a wait that has `remainingMs` left. */
+export const waitRequestTimeoutMs = (remainingMs: number): number =>
+  remainingMs > LOCK_TRY_MS ? LOCK_TRY_MS : remainingMs + WAIT_MARGIN_MS;
+
+/**
+ * Requests a lock and waits for it. Calling again with the same lease keeps the queue position.
+ * Throws `lock_held`, or the reason why the lease was lost.
+ */
+export async function acquire(
+  calls: Calls,
+  { lease, path }: { readonly lease: Lease; readonly path: string },
+  {
+    signal,
+    timeoutMs = LOCK_TRY_MS,
+    value = "",
+    waitMs,
+  }: LockOptions & { readonly waitMs: number },
+): Promise<Acquired> {
+  const ended = new AbortController();
+  const signals = [lease.signal, ended.signal, ...(signal === undefined ? [] : [signal])];
+  const options = { timeoutMs, signal: AbortSignal.any(signals) };
+  const request = new LockRequest(calls, {
+    path,
+    body: txnBody({ lease: lease.id, value }),
+    waitMs,
+  });
+  try {
+    for (;;) {
+      const { data } = await calls.run(request.call, options);
+      const acquired =
+        data instanceof Subscription ? await request.wait(data, options.signal) : data;
+      if (acquired !== null) return acquired;
+      options.timeoutMs = waitRequestTimeoutMs(request.remainingMs);
+    }
+  } catch (error) {
+    lease.signal.throwIfAborted();
+    throw error;
+  } finally {
+    ended.abort();
+  }
+}
+
+/** The attempts of one lease to get a lock, by the lock's own route or on a shared stream. */
+class LockRequest {
+  readonly call: Call<Acquired | Subscription> = {
+    retryPolicy: "repeatable",
+    isLong: true,
+    shape: (data): data is Acquired | Subscription =>
+      data instanceof Subscription || isLockAnswer(data),
+    send: (attempt) => this.send(attempt),
+  };
+  /** With an idempotency key, the node keeps the queue position when the request fails. */
+  private readonly idempotencyKey: string;
+  private readonly endsAtMs: number;
+  /** The token of the lease's queue entry, once a shared stream has reported it. */
+  private token: number | null = null;
+
+  constructor(
+    private readonly calls: Calls,
+    private readonly lock: {
+      readonly path: string;
+      readonly body: string;
+      readonly waitMs: number;
+    },
+  ) {
+    this.idempotencyKey = calls.runtime.drawIdempotencyKey();
+    this.endsAtMs = calls.runtime.nowMs() + lock.waitMs;
+  }
+
+  get remainingMs(): number {
+    return Math.max(0, Math.ceil(this.endsAtMs - this.calls.runtime.nowMs()));
+  }
+
+  /** Waits on a shared stream. Returns null if the request has to be sent again. */
+  async wait(subscription: Subscription, signal: AbortSignal): Promise<Acquired | null> {
+    const { calls, remainingMs } = this;
+    const { endpoint } = subscription;
+    // A node cannot time a longer wait, so it is sent without a limit and repeated near its end.
+    const isUnlimited = remainingMs > LOCK_WAIT_MS_MAX;
+    const limitMs = isUnlimited ? remainingMs - LOCK_WAIT_MS_MAX / 2 : remainingMs + WAIT_MARGIN_MS;
+    let isDue = false;
+    const cancelTimer = calls.runtime.after(Math.min(limitMs, TIMER_MS_MAX), () => {
+      isDue = true;
+      subscription.end("the wait has timed out");
+    });
+    try {
+      for await (const { data } of subscription.events()) {
+        const acquired = calls.readJson(data);
+        if (isLockAnswer(acquired)) return acquired;
+      }
+    } finally {
+      cancelTimer();
+    }
+    const tried = { endpoint, isRead: false, idempotencyKey: null, proxy: calls.proxyOf(endpoint) };
+    if (signal.aborted) {
+      const detail = "the caller aborted the call";
+      throw clientError("aborted", tried, { detail, outcome: "unknown", retryable: false });
+    }
+    if (isDue && isUnlimited) return null;
+    const { failure, reason } = subscription;
+    const error =
+      (failure && errorFromReply(failure, isLockAnswer, tried)) ?? noResponseError(tried, reason);
+    if (isDue || error.code === "lease_not_found" || isDenial(error)) throw error;
+    if (!isRetryableLockError(error)) throw error;
+    calls.endpoints.failOver(endpoint);
+    // All waiters of the connection come back, so spread them out.
+    const delayMs = Math.min(this.remainingMs, calls.runtime.random() * REOPEN_MS_MAX);
+    await pause(calls.runtime, delayMs, signal);
+    return null;
+  }
+
+  private send(attempt: Attempt): Promise<Reply> {
+    const { body, path } = this.lock;
+    const sendAlone = () => {
+      const headers = {
+        "content-type": "application/json",
+        "idempotency-key": this.idempotencyKey,
+      };
+      const query = { wait: `${Math.min(this.remainingMs, LOCK_WAIT_MS_MAX)}ms` };
+      return jsonRequest({ method: "POST", path, query, headers, body })(attempt);
+    };
+    // Malformed JSON in one value would make the node refuse all subscriptions of the stream.
+    if (this.remainingMs === 0 || !isJson(body)) return sendAlone();
+    const topic: Topic = {
+      from: null,
+      isLock: true,
+      members: () => this.members(),
+      onQueued: (data) => {
+        this.token = JSON.parse(data).token;
+      },
+    };
+    return longRequestsOf(this.calls).send(attempt, topic, sendAlone);
+  }
+
+  private members(): string {
+    const { idempotencyKey, lock, remainingMs, token } = this;
+    const fields = JSON.stringify({
+      lock: nameInPath(lock.path),
+      idempotency_key: idempotencyKey,
+      ...(remainingMs <= LOCK_WAIT_MS_MAX && { wait: `${remainingMs}ms` }),
+      ...(token !== null && { token }),
+    });
+    return `${fields.slice(1, -1)},${lock.body.slice(1, -1)}`;
+  }
+}
+
+const nameInPath = (path: string): string =>
+  decodeURIComponent(path.slice(path.lastIndexOf("/") + 1));
+
+function isJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Yields the current leader and each change until the signal is aborted. If `onLost` is set, the
+ * current leader is yielded again after each reconnection.
+ */
+export async function* leaders(
+  calls: Calls,
+  path: string,
+  { onLost, ...options }: ReconnectOptions,
+): AsyncGenerator<Leader | null, void, undefined> {
+  let lastEvent = "";
+  const read = async function* (stream: EventStream) {
+    for await (const { data, event } of stream.events()) {
+      if (event === "end") return String(JSON.parse(data).says);
+      if (event !== "leader" || data === lastEvent) continue;
+      const message = calls.readJson(data);
+      if (!isLeaderAnswer(message)) return "the stream has an event of an unexpected shape";
+      lastEvent = data;
+      yield message.leader && decodeItem(message.leader);
+    }
+    return stream.reason;
+  };
+  const handleDisconnect = (reason: string) => {
+    if (onLost === undefined) return;
+    lastEvent = "";
+    onLost(reason);
+  };
+  const members = () => `"election":${JSON.stringify(nameInPath(path))}`;
+  const buildRequest = ({ timeout }: Attempt) => ({
+    path: `${path}?timeout=${timeout}`,
+    topic: { from: null, isLock: false, members },
+  });
+  yield* readWithReconnect(calls, { ...options, onLost: handleDisconnect }, { read, buildRequest });
+}

@@ -1,0 +1,199 @@
+/** A key that exists as long as its process runs, such as the address of a service. */
+
+import type { Calls } from "../calls/calls";
+import type { Sessions } from "../calls/sessions";
+import type { CallOptions } from "../http/call";
+import {
+  clientError,
+  contextWithoutAttempt,
+  describeDenial,
+  isDenial,
+} from "../http/error-mapping";
+import { jsonRequest } from "../http/requests";
+import { pause } from "../http/runtime";
+import { txnBody } from "../keys/txn";
+import { type ClientError, isClientError } from "../model/errors";
+import { type Emit, failure } from "../model/events";
+import { REFUSED_RETRY_MS, REOPEN_MS_MAX } from "../model/limits";
+import { isTxnAnswer } from "../model/responses";
+import type { NewValue, Storable } from "../model/values";
+import type { Lease } from "./renewed-lease";
+
+interface RegistrationOptions {
+  readonly calls: Calls;
+  readonly emit: Emit;
+  readonly key: string;
+  readonly sessions: Sessions;
+  /** Grants a lease that survives outages. */
+  readonly grant: (options: CallOptions) => Promise<Lease>;
+}
+
+/** Keeps a key set until `end` is called. If its lease expires, the key is set with a new one. */
+export class Registration {
+  private readonly ended = new AbortController();
+  private lease: Lease | null = null;
+  /** The last valid operation. It is kept as JSON, because the caller may mutate the value. */
+  private operation = "";
+  /** Serializes writes. Settles when the most recent one has finished. */
+  private lastWrite: Promise<void> = Promise.resolve();
+  /** Aborted while the nodes refuse the key. */
+  private refused = new AbortController();
+  private lost = AbortSignal.any([this.refused.signal, this.ended.signal]);
+
+  /** @internal */
+  constructor(private readonly parts: RegistrationOptions) {}
+
+  /**
+   * Aborted after `end`, or when the nodes refuse the key, as after the token has expired. Its
+   * `reason` is a `ClientError` that names the cause. A refused registration keeps trying until
+   * `end`, and has a new signal once the key is set again.
+   */
+  get signal(): AbortSignal {
+    return this.lost;
+  }
+
+  /** @internal */
+  async begin(value: unknown, options: CallOptions): Promise<this> {
+    try {
+      await this.put(options, this.encodeOperation(value));
+    } catch (error) {
+      this.ended.abort(error);
+      await this.lease?.abandon();
+      throw error;
+    }
+    void this.keepRegistered();
+    return this;
+  }
+
+  /**
+   * Updates the value of the key. Has no effect after `end`.
+   *
+   * @example
+   * const registration = await client.register("services/web/1", { healthy: true });
+   * await registration.set({ healthy: false });
+   * await registration.end();
+   */
+  async set<Value>(
+    value: NewValue | (Value & Storable<Value>),
+    options: CallOptions = {},
+  ): Promise<void> {
+    this.parts.calls.checkOptions("registration.set", options);
+    await this.put(options, this.encodeOperation(value));
+  }
+
+  /**
+   * Deletes the key. If the call fails, the key is deleted when its lease expires.
+   *
+   * @example
+   * const registration = await client.register("services/web/1", { healthy: true });
+   * await registration.end(); // Deletes services/web/1.
+   */
+  async end(options: CallOptions = {}): Promise<void> {
+    this.parts.calls.checkOptions("registration.end", options);
+    const facts = { detail: "the registration was closed", outcome: null, retryable: false };
+    this.ended.abort(clientError("aborted", contextWithoutAttempt(""), facts));
+    await this.lastWrite;
+    if (this.refused.signal.aborted) await this.lease?.abandon();
+    else await this.lease?.end(options);
+  }
+
+  /** Calls `end`, for `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.end();
+  }
+
+  private encodeOperation(value: unknown): string {
+    return txnBody({ set: this.parts.key, value });
+  }
+
+  /** Sets the key after earlier writes have finished. Without `operation`, uses the last value. */
+  private put(options: CallOptions, operation?: string): Promise<void> {
+    const signals = options.signal === undefined ? [] : [options.signal];
+    const signal = AbortSignal.any([this.ended.signal, ...signals]);
+    const isSet = this.lastWrite.then(async () => {
+      const before = this.operation;
+      this.operation = operation ?? before;
+      try {
+        await this.setWithLease({ ...options, signal });
+      } catch (error) {
+        if (this.ended.signal.aborted) return;
+        // Restore the previous value, because retries with an invalid one could never succeed.
+        if (isClientError(error, "invalid_request") || isClientError(error, "too_large")) {
+          this.operation = before;
+        }
+        throw error;
+      }
+    });
+    this.lastWrite = isSet.catch(() => {});
+    return isSet;
+  }
+
+  private async setWithLease(options: CallOptions): Promise<void> {
+    while (!this.ended.signal.aborted) {
+      const lease = this.lease?.signal.aborted === false ? this.lease : null;
+      this.lease = lease ?? (await this.parts.grant(options));
+      try {
+        await this.send(this.lease, options);
+        return;
+      } catch (error) {
+        if (!isClientError(error, "lease_not_found")) throw error;
+        await this.lease.end(options);
+      }
+    }
+  }
+
+  private async send({ id: lease }: Lease, options: CallOptions): Promise<void> {
+    const body = `{"then":[{"lease":"${lease}",${this.operation.slice(1)}]}`;
+    await this.parts.sessions.write((idempotencyKey) => {
+      const headers = { "content-type": "application/json", "idempotency-key": idempotencyKey };
+      const send = jsonRequest({ method: "POST", path: "/v1/txn", headers, body });
+      return { retryPolicy: "repeatable", idempotencyKey, shape: isTxnAnswer, send };
+    }, options);
+  }
+
+  private async keepRegistered(): Promise<void> {
+    const { signal } = this.ended;
+    const { emit, key: name } = this.parts;
+    const source = "registration";
+    for (let isSet = true; !signal.aborted; ) {
+      if (isSet) emit({ source, type: "registered", name, message: "the key is set" });
+      const delayMs = this.refused.signal.aborted ? REFUSED_RETRY_MS : REOPEN_MS_MAX;
+      if (isSet) await whenAborted(this.lease?.signal);
+      else await pause(this.parts.calls.runtime, delayMs, signal);
+      if (signal.aborted) return;
+      if (isSet) emit({ source, type: "lost", name, ...failure(this.lease?.signal.reason) });
+      // Every failure is retried, because an operator can restore the account's rights.
+      try {
+        await this.put({});
+        isSet = true;
+        if (this.refused.signal.aborted) this.resetSignal();
+      } catch (error) {
+        if (isClientError(error) && isRefusal(error)) this.refused.abort(this.lostError(error));
+        emit({ source, type: "retrying", name, ...failure(error) });
+        isSet = false;
+      }
+    }
+  }
+
+  private resetSignal(): void {
+    this.refused = new AbortController();
+    this.lost = AbortSignal.any([this.refused.signal, this.ended.signal]);
+  }
+
+  private lostError(error: ClientError): ClientError {
+    const cause = isDenial(error) ? describeDenial(error) : error.message;
+    const detail = `the registration of ${this.parts.key} is lost: ${cause}`;
+    const { endpoint, status } = error.facts;
+    const facts = { detail, outcome: null, retryable: false, ...(status !== null && { status }) };
+    return clientError(error.code, contextWithoutAttempt(endpoint ?? ""), facts);
+  }
+}
+
+const isRefusal = (error: ClientError): boolean =>
+  isDenial(error) || error.code === "invalid_request" || error.code === "too_large";
+
+const whenAborted = (signal: AbortSignal | undefined): Promise<void> =>
+  new Promise((resolve) => {
+    if (signal === undefined || signal.aborted) resolve();
+    else signal.addEventListener("abort", () => resolve(), { once: true });
+  });

@@ -1,0 +1,154 @@
+/** Sends one attempt of a call in a request of its own, and has the rules that batches share. */
+
+import type { ClientError } from "../model/errors";
+import {
+  MARGIN_MS_MIN,
+  RESUME_GRACE_MS,
+  SERVER_TIMEOUT_MS_MAX,
+  SUSPENDED_MS_MIN,
+} from "../model/limits";
+import type { Call, CallResult } from "./call";
+import {
+  type AttemptContext,
+  clientError,
+  errorFromException,
+  errorFromReply,
+  invalidRequestError,
+  noResponseError,
+} from "./error-mapping";
+import { Exchange } from "./exchange";
+import type { KnownCluster } from "./known-cluster";
+import type { ClientRuntime, Timers } from "./runtime";
+import type { Transport } from "./transport";
+
+/** The deadline and abort signal of a call. */
+export interface Deadline {
+  readonly startedAtMs: number;
+  /** The deadline. It is extended by any time that the process was suspended. */
+  endsAtMs: number;
+  /**
+   * The limit of that extension. A retried write must arrive before its idempotency key expires.
+   */
+  readonly endsAtMsMax: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** An attempt that has not been sent yet. */
+export interface PlannedAttempt<Data = unknown> {
+  readonly call: Call<Data>;
+  readonly tried: AttemptContext;
+  readonly deadline: Deadline;
+  /** The timeout of this attempt. */
+  readonly attemptMs: number;
+}
+
+export type AttemptResult<Data = unknown> = CallResult<Data> | ClientError;
+
+export class Attempts {
+  readonly readJson: (json: string) => unknown;
+
+  constructor(
+    readonly runtime: ClientRuntime,
+    private readonly transport: Transport,
+    readonly cluster: KnownCluster,
+  ) {
+    this.readJson = runtime.readJson ?? JSON.parse;
+  }
+
+  createExchange({ retryPolicy }: Call<unknown>, signal: AbortSignal): Exchange {
+    const { cluster, readJson, runtime, transport } = this;
+    return new Exchange({
+      cluster,
+      fetch: runtime.fetch,
+      isOnce: retryPolicy === "once",
+      isRead: retryPolicy === "read",
+      pageOrigin: runtime.pageOrigin ?? null,
+      readJson,
+      signal,
+      transport,
+    });
+  }
+
+  /** Sends the attempt to the call's own route. It never rejects. */
+  async send<Data>(attempt: PlannedAttempt<Data>): Promise<AttemptResult<Data>> {
+    const { attemptMs, call, deadline, tried } = attempt;
+    const { endpoint } = tried;
+    const { signal } = deadline;
+    if (signal?.aborted) return abortedError(tried, false);
+    const timeout = new AbortController();
+    const cancelTimer = afterRunning(this.runtime, attemptMs, [deadline], () => timeout.abort());
+    const exchange = this.createExchange(
+      call,
+      signal === undefined ? timeout.signal : AbortSignal.any([signal, timeout.signal]),
+    );
+    try {
+      const reply = await call.send({ endpoint, exchange, timeout: serverTimeout(attemptMs) });
+      const failure = errorFromReply(reply, call.shape, tried);
+      if (failure?.code === "unexpected_answer") return failure;
+      const otherCluster = this.cluster.checkResponse(reply.response, endpoint);
+      if (otherCluster !== null) return wrongCluster(tried, otherCluster, failure);
+      return failure ?? { data: reply.data as Data, response: reply.response };
+    } catch (thrown) {
+      if (signal?.aborted) return abortedError(tried, exchange.isSent);
+      if (timeout.signal.aborted) return timedOutError(attempt);
+      if (exchange.isSent) return errorFromException(thrown, tried);
+      return invalidRequestError(
+        `the request cannot be sent: ${thrown instanceof Error ? thrown.message : thrown}`,
+      );
+    } finally {
+      cancelTimer();
+    }
+  }
+}
+
+/**
+ * Runs `callback` after `delayMs`. After the process was suspended, as on a sleeping laptop, timers
+ * fire before pending responses are read. In that case this waits briefly for those responses and
+ * extends the deadlines by the time suspended. Returns a function that cancels the timer.
+ */
+export function afterRunning(
+  timers: Timers,
+  delayMs: number,
+  deadlines: readonly Deadline[],
+  callback: () => void,
+): () => void {
+  const dueAtMs = timers.nowMs() + delayMs;
+  let cancelTimer = timers.after(delayMs, () => {
+    const suspendedMs = timers.nowMs() - dueAtMs;
+    if (suspendedMs < SUSPENDED_MS_MIN) {
+      callback();
+      return;
+    }
+    for (const deadline of deadlines) {
+      deadline.endsAtMs = Math.min(deadline.endsAtMs + suspendedMs, deadline.endsAtMsMax);
+    }
+    cancelTimer = timers.after(RESUME_GRACE_MS, callback);
+  });
+  return () => cancelTimer();
+}
+
+/** Builds the error for an aborted call. A write that was already sent has an unknown outcome. */
+export function abortedError(tried: AttemptContext, isSent: boolean): ClientError {
+  const outcome = isSent ? "unknown" : "not_applied";
+  const detail = "the caller aborted the call";
+  return clientError("aborted", tried, { detail, outcome, retryable: false });
+}
+
+export const timedOutError = ({ attemptMs, tried }: PlannedAttempt): ClientError =>
+  noResponseError(tried, `timed out after ${Math.round(attemptMs)} ms`);
+
+/** `failure` is the node's own error, if it rejected the request. */
+export function wrongCluster(
+  tried: AttemptContext,
+  detail: string,
+  failure: ClientError | null,
+): ClientError {
+  const outcome = failure?.facts.outcome ?? "unknown";
+  return clientError("wrong_cluster", tried, { detail, outcome, retryable: false });
+}
+
+/** Formats the timeout to send to the node, leaving a margin for the response to arrive. */
+export function serverTimeout(attemptMs: number): string {
+  const marginMs = Math.min(attemptMs / 2, Math.max(MARGIN_MS_MIN, attemptMs / 10));
+  return `${Math.max(1, Math.min(SERVER_TIMEOUT_MS_MAX, Math.floor(attemptMs - marginMs)))}ms`;
+}

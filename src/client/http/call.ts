@@ -1,0 +1,68 @@
+/** Types that describe an API call, its retry policy and its result. */
+
+import type { Shape } from "../model/checks";
+import type { Exchange } from "./exchange";
+import type { ResponseHead } from "./transport";
+
+/** Options that every call accepts. */
+export interface CallOptions {
+  /** The timeout of the call in ms, including retries. */
+  readonly timeoutMs?: number | undefined;
+  /** Cancels the call, which then throws `aborted`. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Decides when a failed call is retried. `read` and `repeatable` calls are idempotent, so they are
+ * retried even if the outcome is unknown. A `once` call is retried only if it was not applied.
+ */
+export type RetryPolicy = "read" | "repeatable" | "once";
+
+/** One attempt of a call, sent to one endpoint. */
+export interface Attempt {
+  readonly endpoint: string;
+  readonly exchange: Exchange;
+  /** The server-side timeout, formatted as a query parameter. */
+  readonly timeout: string;
+}
+
+/** The parsed response to an attempt. */
+export interface Reply {
+  /** The body of a successful response, or null. */
+  readonly data: unknown;
+  /** The body of an error response, as parsed JSON or else as text. */
+  readonly error: unknown;
+  readonly response: ResponseHead;
+}
+
+/** A call as an operation of `POST /v1/batch`. See `batch-operations.ts`. */
+export interface Batched {
+  /** Only calls of one lane share a batch, because the lanes differ in how long they take. */
+  readonly lane: "write" | "linearizable" | "stale";
+  /** Returns the operation's JSON without its braces, or null if the call must go alone. */
+  encode(): string | null;
+}
+
+/** An API call, independent of the endpoint that serves it. */
+export interface Call<Data> {
+  readonly retryPolicy: RetryPolicy;
+  /** Lets the cluster deduplicate retries of a write. */
+  readonly idempotencyKey?: string;
+  /** Marks a slow operation, for which one attempt may use the whole timeout. */
+  readonly isLong?: boolean;
+  /** A health check that runs first, so that a long attempt is not wasted on an unhealthy node. */
+  readonly probe?: "/livez" | "/readyz";
+  /** Whether a 401 or 403 is final only after every endpoint was tried. */
+  readonly confirmsDenial?: boolean;
+  /** Validates the response, because a server other than Balsa can also return status 200. */
+  readonly shape: Shape<Data>;
+  /** Lets the call share a request with concurrent ones. `send` is used if it is alone. */
+  readonly batched?: Batched;
+  readonly send: (attempt: Attempt) => Promise<Reply>;
+}
+
+/** The result of a successful call. */
+export interface CallResult<Data> {
+  readonly data: Data;
+  readonly response: ResponseHead;
+}

@@ -1,0 +1,220 @@
+/**
+ * Sends requests with `node:http` and `node:https`, which need a quarter of the CPU of Node's
+ * `fetch`. The modules are loaded with `process.getBuiltinModule`, so bundlers see no import.
+ */
+import { bun } from "../../base/bun";
+import type { HttpRequest, HttpResponse, Transport } from "./transport";
+
+/** The part of Node's API that is used here. This file must also compile without Node's types. */
+interface NodeProcess {
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly execArgv?: readonly string[];
+  getBuiltinModule?(name: "http" | "https"): HttpModule;
+}
+interface HttpModule {
+  Agent: new (options: object) => object;
+  request(options: object): OutgoingMessage;
+}
+interface OutgoingMessage {
+  on(event: "error", listener: (error: unknown) => void): void;
+  on(event: "close", listener: () => void): void;
+  on(event: "response", listener: (message: IncomingMessage) => void): void;
+  end(body: unknown): void;
+  destroy(error: unknown): void;
+}
+interface IncomingMessage {
+  readonly statusCode: number;
+  readonly headers: Readonly<Record<string, string | undefined>>;
+  readonly errored: unknown;
+  /** The parts are strings after `setEncoding`, and bytes otherwise. */
+  on<Part>(event: "data", listener: (part: Part) => void): void;
+  on(event: "end" | "error", listener: (error: unknown) => void): void;
+  setEncoding(encoding: "utf8"): void;
+  pause(): void;
+  resume(): void;
+  destroy(error?: unknown): void;
+}
+
+const globals = globalThis as unknown as {
+  readonly process?: NodeProcess;
+  readonly navigator?: { readonly userAgent?: string };
+  readonly location?: unknown;
+  readonly fetch?: unknown;
+};
+
+/** Idle connections are closed before the 5 s after which many proxies close them. */
+const IDLE_CONNECTION_MS = 4_000;
+/** How much of a streamed body is buffered for a slow reader. */
+const STREAM_BUFFER_BYTES = 64 * 1024;
+
+/** Whether the runtime has the modules, as Node does from version 20.16. */
+export const hasNodeModules = (): boolean => globals.process?.getBuiltinModule !== undefined;
+
+/** False also for runtimes that only emulate Node, and for web pages in Electron or jsdom. */
+export function isNode(): boolean {
+  const userAgent = globals.navigator?.userAgent ?? "Node.js";
+  const isServer = bun === undefined && userAgent.startsWith("Node.js");
+  return isServer && globals.location === undefined && hasNodeModules();
+}
+
+const originalFetch = globals.fetch;
+const GLOBAL_DISPATCHER = Symbol.for("undici.globalDispatcher.1");
+const usesProxyVariables =
+  isNode() &&
+  (globals.process?.env.NODE_USE_ENV_PROXY === "1" ||
+    `${globals.process?.env.NODE_OPTIONS} ${globals.process?.execArgv}`.includes(
+      "--use-env-proxy",
+    ));
+
+/** Whether the program has replaced or configured `fetch`, which `node:http` would bypass. */
+export function isFetchCustomized(): boolean {
+  if (usesProxyVariables || globals.fetch !== originalFetch) return true;
+  const dispatcher: object | undefined = Reflect.get(globalThis, GLOBAL_DISPATCHER);
+  if (dispatcher === undefined) return false;
+  if (dispatcher !== lastSeen?.dispatcher)
+    lastSeen = { dispatcher, isCustom: isCustom(dispatcher) };
+  return lastSeen.isCustom;
+}
+
+/** Caches the check of the global dispatcher, which would otherwise run for every request. */
+let lastSeen: { readonly dispatcher: object; readonly isCustom: boolean } | undefined;
+
+/**
+ * Detects undici's proxy and mock agents, and an `Agent` with `connect` options such as a CA or a
+ * DNS lookup. An agent has no public accessor for its options.
+ */
+function isCustom(dispatcher: object): boolean {
+  if (/Proxy|Mock/.test(dispatcher.constructor.name)) return true;
+  return Object.getOwnPropertySymbols(dispatcher).some(
+    (symbol) => symbol.description === "options" && Reflect.get(dispatcher, symbol)?.connect,
+  );
+}
+
+/** Where and how to connect for one origin. */
+interface Target {
+  readonly module: HttpModule;
+  readonly host: string;
+  readonly port: string;
+  readonly pool: object;
+  /** Opens a connection for each request. */
+  readonly unpooled: object;
+}
+
+/**
+ * Creates a transport with its own pools of connections. The number of connections is not limited,
+ * so short requests never wait behind long ones. Idle connections do not keep the process alive.
+ */
+export function nodeTransport(tls: object = {}): Transport {
+  const targets = new Map<string, Target>();
+  return (url, request) => {
+    const pathStart = url.indexOf("/", "https://".length);
+    const origin = url.slice(0, pathStart);
+    let target = targets.get(origin);
+    if (target === undefined) {
+      target = createTarget(origin, tls);
+      targets.set(origin, target);
+    }
+    return send(target, url.slice(pathStart), request);
+  };
+}
+
+function createTarget(origin: string, tls: object): Target {
+  const { hostname, port, protocol } = new URL(origin);
+  const module = globals.process?.getBuiltinModule?.(protocol === "https:" ? "https" : "http");
+  if (module === undefined) throw new TypeError("this runtime has no node:http");
+  return {
+    module,
+    host: hostname.replace(/^\[|\]$/g, ""),
+    port,
+    pool: new module.Agent({ keepAlive: true, timeout: IDLE_CONNECTION_MS, ...tls }),
+    unpooled: new module.Agent(tls),
+  };
+}
+
+function send(target: Target, path: string, request: HttpRequest): Promise<HttpResponse> {
+  const { body, headers, isOnce, method, signal } = request;
+  const { host, module, port } = target;
+  signal.throwIfAborted();
+  // A pooled connection may have been closed just now, which would leave the outcome unknown.
+  const agent = isOnce ? target.unpooled : target.pool;
+  const outgoing = module.request({ agent, headers, host, method, path, port });
+  return new Promise((resolve, reject) => {
+    let incoming: IncomingMessage | null = null;
+    const abort = () => {
+      reject(signal.reason);
+      (incoming ?? outgoing).destroy(signal.reason);
+    };
+    signal.addEventListener("abort", abort);
+    outgoing.on("close", () => {
+      signal.removeEventListener("abort", abort);
+      if (incoming === null) reject(new Error("the connection was closed"));
+    });
+    outgoing.on("error", reject);
+    outgoing.on("response", (message) => {
+      incoming = message;
+      // The reader of the body gets the error. Without a listener it would end the process.
+      message.on("error", () => {});
+      resolve(new NodeResponse(message));
+    });
+    outgoing.end(body);
+  });
+}
+
+/** Avoids `Response`, whose headers and stream cost more than the rest of a request. */
+class NodeResponse implements HttpResponse {
+  readonly ok: boolean;
+  readonly status: number;
+  readonly headers: HttpResponse["headers"];
+  private stream: HttpResponse["body"] = null;
+
+  constructor(private readonly message: IncomingMessage) {
+    this.status = message.statusCode;
+    this.ok = this.status >= 200 && this.status < 300;
+    this.headers = { get: (name) => message.headers[name] ?? null };
+  }
+
+  get body(): HttpResponse["body"] {
+    this.stream ??= toWebStream(this.message);
+    return this.stream;
+  }
+
+  text(): Promise<string> {
+    const { message } = this;
+    return new Promise((resolve, reject) => {
+      if (message.errored) return reject(message.errored);
+      let text = "";
+      message.setEncoding("utf8");
+      message.on<string>("data", (part) => {
+        text += part;
+      });
+      message.on("end", () => resolve(text));
+      message.on("error", reject);
+    });
+  }
+}
+
+/** Unlike `Readable.toWeb` of Node 20, this ignores data that arrives after a cancellation. */
+function toWebStream(message: IncomingMessage): ReadableStream<Uint8Array<ArrayBuffer>> {
+  let isCancelled = false;
+  return new ReadableStream<Uint8Array<ArrayBuffer>>(
+    {
+      start(controller) {
+        if (message.errored) return controller.error(message.errored);
+        message.on<Uint8Array>("data", (bytes) => {
+          if (isCancelled) return;
+          // Users get a plain `Uint8Array`, as from `fetch`, and not a view of a shared buffer.
+          controller.enqueue(new Uint8Array(bytes));
+          if ((controller.desiredSize ?? 0) <= 0) message.pause();
+        });
+        message.on("end", () => isCancelled || controller.close());
+        message.on("error", (error) => controller.error(error));
+      },
+      pull: () => void message.resume(),
+      cancel() {
+        isCancelled = true;
+        message.destroy();
+      },
+    },
+    new ByteLengthQueuingStrategy({ highWaterMark: STREAM_BUFFER_BYTES }),
+  );
+}

@@ -1,0 +1,125 @@
+/** The client's runtime dependencies: network, time and randomness. Tests can replace them. */
+
+import { bun } from "../../base/bun";
+import { findProxy, isLoopback } from "./proxy";
+
+/** The subset of `fetch` that the client uses. It must not retry requests. */
+export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
+
+export interface Timers {
+  /** Returns monotonic time in ms. */
+  nowMs(): number;
+  /** Wall time in ms since the epoch. */
+  wallMs(): number;
+  /** Runs `callback` once after `delayMs`. Returns a function that cancels the timer. */
+  after(delayMs: number, callback: () => void): () => void;
+  /**
+   * Returns a signal that aborts when a simulated process is discarded, so that pauses whose
+   * timers will never fire remove their listeners.
+   *
+   * @internal
+   */
+  discardSignal?(): AbortSignal;
+}
+
+/**
+ * When a client opens and leaves sessions.
+ *
+ * @internal
+ */
+export interface SessionTuning {
+  /** A program that writes less often than this never opens a session. */
+  readonly writesBeforeOpening: number;
+  /** The delay after a failed attempt to open one. */
+  readonly reopenDelayMs: number;
+  /** A session that has been idle this long gets no new writes, because it may expire soon. */
+  readonly idleMsMax: number;
+  /** Limits the slots that are used in each session. */
+  readonly slotsMax: number;
+}
+
+export interface ClientRuntime extends Timers {
+  readonly fetch: Fetch;
+  /** Returns the HTTP proxy that `fetch` uses for an endpoint. Used only in error messages. */
+  readonly proxyOf?: (endpoint: string) => string | null;
+  /** The origin of the web page that the client runs in, if any. */
+  readonly pageOrigin?: string | null;
+  /**
+   * Runs `callback` at the end of this turn of the event loop. Without it, a batch has only the
+   * calls that were made before the next microtask.
+   */
+  readonly defer?: ((callback: () => void) => void) | undefined;
+  /** Returns a number from 0 (inclusive) to 1 (exclusive). */
+  random(): number;
+  /** Parses the JSON of a response. Default: `JSON.parse`. */
+  readonly readJson?: (json: string) => unknown;
+  /**
+   * Makes even a lone watch or lock wait use a shared stream, so that simulations exercise those.
+   *
+   * @internal
+   */
+  readonly sharesAllStreams?: boolean;
+  /** Returns a globally unique idempotency key. */
+  drawIdempotencyKey(): string;
+  /**
+   * Lets a simulation use sessions within a few writes.
+   *
+   * @internal
+   */
+  readonly sessionTuning?: Partial<SessionTuning>;
+}
+
+/** @deprecated Use `ClientRuntime`. */
+export type Surroundings = ClientRuntime;
+
+const { location, setImmediate } = globalThis as {
+  readonly location?: { readonly origin: string };
+  readonly setImmediate?: (callback: () => void) => void;
+};
+
+/** An option of Bun's `fetch`, which others ignore. */
+const NO_PROXY = { proxy: false } as const;
+
+/** The default implementation for Bun, Node and browsers. */
+export const defaultRuntime: ClientRuntime = {
+  fetch: (url, init) => fetch(url, isLoopback(url) ? { ...init, ...NO_PROXY } : init),
+  // Bun's `fetch` uses the proxy environment variables. By default, Node's does not.
+  proxyOf: (endpoint) =>
+    bun === undefined || isLoopback(endpoint) ? null : findProxy(bun.env, endpoint),
+  pageOrigin: location?.origin ?? null,
+  nowMs: () => performance.now(),
+  wallMs: () => Date.now(),
+  after: (delayMs, callback) => {
+    const timer = setTimeout(callback, delayMs);
+    return () => clearTimeout(timer);
+  },
+  defer: setImmediate && ((callback) => void setImmediate(callback)),
+  random: () => Math.random(),
+  // Browsers do not provide the faster `randomUUID` to pages served over plain HTTP.
+  drawIdempotencyKey: () =>
+    crypto.randomUUID?.().replaceAll("-", "") ??
+    Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) =>
+      byte.toString(16).padStart(2, "0"),
+    ).join(""),
+};
+
+/** Resolves after `delayMs`, or at once when `signal` is aborted. */
+export function pause(timers: Timers, delayMs: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal?.aborted) {
+      resolve();
+      return;
+    }
+    const end = () => {
+      cancelTimer();
+      signal?.removeEventListener("abort", end);
+      resolve();
+    };
+    const cancelTimer = timers.after(delayMs, end);
+    signal?.addEventListener(
+      "abort",
+      end,
+      timers.discardSignal && { signal: timers.discardSignal() },
+    );
+  });
+}

@@ -1,0 +1,29 @@
+/** Lists keys, a page at a time. */
+
+import type { PageOptions } from "../arguments/options";
+import type { Calls } from "../calls/calls";
+import { parseStaleness } from "../http/exchange";
+import { jsonRequest } from "../http/requests";
+import { isListAnswer, type ListAnswer } from "../model/responses";
+import type { ListPage } from "../model/results";
+import { decodeItem } from "../model/values";
+
+const hasValues = (part: unknown): part is ListAnswer =>
+  isListAnswer(part) && part.items.every(({ value }) => value !== undefined);
+
+/** Reads one page of keys in byte order. */
+export async function readPage(calls: Calls, options: PageOptions): Promise<ListPage> {
+  const { consistency, cursor, end, keysOnly, limit, prefix, revision, start } = options;
+  // Nodes of earlier releases reject the parameters that they do not know, even if they are false.
+  const reverse = options.reverse || undefined;
+  const count = (cursor === undefined && options.count) || undefined;
+  const range = { prefix, start, end, reverse, count };
+  const query = { consistency, cursor, keys_only: keysOnly, limit, ...range, revision };
+  const isPage = keysOnly === true ? isListAnswer : hasValues;
+  const shape = (part: unknown): part is ListAnswer =>
+    isPage(part) && (count === undefined || part.count !== undefined);
+  const send = jsonRequest({ path: "/v1/kv", query });
+  const { data, response } = await calls.run({ retryPolicy: "read", shape, send }, options);
+  const items = data.items.map(decodeItem);
+  return { ...data, items, staleness_ms: parseStaleness(response) };
+}

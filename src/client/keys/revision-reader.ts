@@ -1,0 +1,156 @@
+/** Reads any number of keys and prefixes at one revision, with as many requests as that takes. */
+import { TXN_OPERATIONS_MAX } from "../../model/limits";
+import type { PageOptions } from "../arguments/options";
+import type { Calls } from "../calls/calls";
+import type { CallOptions } from "../http/call";
+import { parseStaleness } from "../http/exchange";
+import { jsonRequest, keyPath } from "../http/requests";
+import { aboutKey } from "../model/checks";
+import { isClientError } from "../model/errors";
+import { BATCH_OPERATIONS_MAX, BATCHED_LENGTH_MAX } from "../model/limits";
+import { isKeyValue, isTxnAnswer, type KeyValue, type TxnAnswer } from "../model/responses";
+import type { ListPage, StaleRead } from "../model/results";
+import { decodeItem } from "../model/values";
+import { batchedGet } from "./batch-operations";
+import { readPage } from "./pages";
+
+type RevisionOptions = CallOptions & { readonly revision?: number | undefined };
+
+/** Reads one key. */
+export async function readKey(
+  calls: Calls,
+  key: string,
+  consistency: "linearizable" | "stale",
+  options: RevisionOptions,
+): Promise<StaleRead> {
+  const { revision } = options;
+  const send = jsonRequest({ path: keyPath(key), query: { consistency, revision } });
+  const batched = batchedGet(key, consistency, revision);
+  const call = { retryPolicy: "read", shape: aboutKey(key, isKeyValue), batched, send } as const;
+  try {
+    const { data, response } = await calls.run(call, options);
+    return { item: decodeItem(data), staleness_ms: parseStaleness(response) };
+  } catch (error) {
+    if (!isClientError(error, "key_not_found")) throw error;
+    return { item: null, staleness_ms: error.facts.staleness };
+  }
+}
+
+/** The store is empty at revision 0, which a request cannot name. */
+const EMPTY_PAGE: ListPage = {
+  items: [],
+  next_cursor: null,
+  revision: 0,
+  count: 0,
+  staleness_ms: null,
+};
+
+/** The first read is linearizable and chooses the revision, unless the options name one. */
+export class RevisionReader {
+  /** Undefined until the first read has succeeded. */
+  revision: number | undefined;
+  /** The cluster that `revision` belongs to. */
+  clusterId: string | null = null;
+  /** Settles when the read that chooses the revision has finished. */
+  private choosing: Promise<unknown> | null = null;
+  private readonly options: CallOptions;
+
+  constructor(
+    private readonly calls: Calls,
+    { revision, signal, timeoutMs }: RevisionOptions,
+  ) {
+    this.revision = revision;
+    this.options = { signal, timeoutMs };
+  }
+
+  /** Whether a restored cluster has replaced the one that was read. Its revisions are unrelated. */
+  get isClusterReplaced(): boolean {
+    return this.calls.cluster.isReplaced(this.clusterId);
+  }
+
+  /** Returns the items in the order of `keys`, with null for an absent key. */
+  async getMany(keys: readonly string[]): Promise<(KeyValue | null)[]> {
+    const items: (KeyValue | null)[] = [];
+    while (items.length < keys.length) {
+      const next = (count: number) => keys.slice(items.length, items.length + count);
+      const part = await this.read(
+        () => this.getCurrent(next(TXN_OPERATIONS_MAX)),
+        (revision) => Promise.all(next(BATCH_OPERATIONS_MAX).map((key) => this.get(key, revision))),
+      );
+      items.push(...part);
+    }
+    return items;
+  }
+
+  async list(prefix: string): Promise<KeyValue[]> {
+    const items: KeyValue[] = [];
+    for (let cursor: string | null | undefined; cursor !== null; ) {
+      const page: ListPage = await this.page({ prefix, cursor });
+      items.push(...(page.items as readonly KeyValue[]));
+      cursor = page.next_cursor;
+    }
+    return items;
+  }
+
+  async count(prefix: string): Promise<number> {
+    return (await this.page({ prefix, ...COUNT_ONLY })).count ?? 0;
+  }
+
+  private page(options: PageOptions): Promise<ListPage> {
+    const read = (revision?: number) =>
+      readPage(this.calls, { ...options, ...this.options, revision });
+    return this.read(
+      async () => {
+        const page = await read();
+        return [page, page.revision];
+      },
+      async (revision) => (revision === 0 ? EMPTY_PAGE : read(revision)),
+    );
+  }
+
+  /** Lets only one of several concurrent reads choose the revision. */
+  private async read<Result>(
+    readCurrent: () => Promise<readonly [Result, revision: number]>,
+    readAt: (revision: number) => Promise<Result>,
+  ): Promise<Result> {
+    while (this.choosing !== null) await this.choosing;
+    if (this.revision !== undefined) return readAt(this.revision);
+    const first = readCurrent().then(([result, revision]) => {
+      this.revision = revision;
+      this.clusterId = this.calls.cluster.id;
+      return result;
+    });
+    const finish = () => {
+      this.choosing = null;
+    };
+    this.choosing = first.then(finish, finish);
+    return first;
+  }
+
+  private async get(key: string, revision: number): Promise<KeyValue | null> {
+    if (revision === 0) return null;
+    return (await readKey(this.calls, key, "linearizable", { ...this.options, revision })).item;
+  }
+
+  /** Reads the keys in a transaction, or only the first if their values exceed one response. */
+  private async getCurrent(keys: readonly string[]): Promise<[(KeyValue | null)[], number]> {
+    const body = JSON.stringify({ then: keys.map((key) => ({ get: key })) });
+    const headers = { "content-type": "application/json" };
+    const send = jsonRequest({ method: "POST", path: "/v1/txn", headers, body });
+    const encode = () => (body.length > BATCHED_LENGTH_MAX ? null : `"txn":${body}`);
+    const shape = (part: unknown): part is TxnAnswer =>
+      isTxnAnswer(part) && part.results?.length === keys.length;
+    const batched = { lane: "linearizable", encode } as const;
+    try {
+      const call = { retryPolicy: "read", shape, batched, send } as const;
+      const { results, revision } = (await this.calls.run(call, this.options)).data;
+      return [(results ?? []).map(({ item }) => (item ? decodeItem(item) : null)), revision];
+    } catch (error) {
+      if (!isClientError(error, "too_large") || keys.length === 1) throw error;
+      return this.getCurrent(keys.slice(0, 1));
+    }
+  }
+}
+
+/** The options of the smallest page that has a count. */
+export const COUNT_ONLY = { count: true, keysOnly: true, limit: 1 } as const;

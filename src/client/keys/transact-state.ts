@@ -1,0 +1,255 @@
+/**
+ * One run of a `transact` function: what it has read, and the writes that it has buffered.
+ *
+ * All reads see one revision. The commit has a condition for each of them that holds only if the
+ * read would still return the same, so the whole run takes effect at the commit. For a prefix, no
+ * key may be newer than that revision, which excludes created and changed keys, and the number of
+ * keys must be the same, which then excludes deleted ones. A run without writes takes effect at its
+ * revision and needs no commit.
+ */
+import { readLatin1, utf8Bytes } from "../../base/bytes";
+import { parseValue } from "../arguments/storable";
+import type { TtlOptions } from "../arguments/ttl";
+import { invalidRequestError, unsentError } from "../http/error-mapping";
+import { isClientError } from "../model/errors";
+import type { KeyValue } from "../model/responses";
+import type { NewValue, StoredValue } from "../model/values";
+import type { RevisionReader } from "./revision-reader";
+import type { Scope } from "./scope";
+import type { Condition, Operation, Txn } from "./txn";
+
+interface BufferedSet extends TtlOptions {
+  readonly kind: "set";
+  readonly value: NewValue;
+  readonly lease?: string | undefined;
+  /** Validates the value before the commit. */
+  readonly scope: Scope;
+}
+type BufferedWrite =
+  | BufferedSet
+  | { readonly kind: "touch"; readonly ttlMs: number }
+  | { readonly kind: "delete" };
+
+export class TransactionState {
+  /** Set if the revision was compacted during the run, even if the function caught the error. */
+  isCompacted = false;
+  private isClosed = false;
+  /** The stored items by key, with null for an absent key. */
+  private readonly items = new Map<string, KeyValue | null>();
+  private readonly listings = new Map<string, readonly KeyValue[]>();
+  private readonly counts = new Map<string, number>();
+  /** The last write of each key, because a transaction can write a key only once. */
+  private readonly writes = new Map<string, BufferedWrite>();
+  /** The last unfinished `change` of each key. A failed one stays here. */
+  private readonly pending = new Map<string, Promise<unknown>>();
+
+  constructor(private readonly reader: RevisionReader) {}
+
+  /** Whether the reads can no longer be continued or checked, so that the run must be repeated. */
+  get isOutdated(): boolean {
+    return this.isCompacted || this.reader.isClusterReplaced;
+  }
+
+  async getMany(keys: readonly string[]): Promise<(KeyValue | null)[]> {
+    this.assertOpen();
+    if (this.pending.size > 0) await this.settle();
+    return this.readMany(keys);
+  }
+
+  async list(prefix: string): Promise<KeyValue[]> {
+    this.assertOpen();
+    if (this.pending.size > 0) await this.settle();
+    const writes = new Map(this.writesUnder(prefix));
+    const stored = this.listings.get(prefix) ?? (await this.guard(this.reader.list(prefix)));
+    this.listings.set(prefix, stored);
+    const items = stored.flatMap((item) => {
+      if (item.key_encoding) return item;
+      this.items.set(item.key, item);
+      const write = writes.get(item.key);
+      writes.delete(item.key);
+      return afterWrite(item.key, item, write) ?? [];
+    });
+    if (writes.size === 0) return items;
+    const created = [...writes].flatMap(([key, write]) => afterWrite(key, null, write) ?? []);
+    return sortByKey([...items, ...created]);
+  }
+
+  async count(prefix: string): Promise<number> {
+    this.assertOpen();
+    if (this.pending.size > 0) await this.settle();
+    const writes = this.writesUnder(prefix);
+    let count = this.counts.get(prefix) ?? (await this.guard(this.reader.count(prefix)));
+    this.counts.set(prefix, count);
+    await this.load(writes.map(([key]) => key));
+    for (const [key, { kind }] of writes) {
+      count += Number(kind !== "delete") - Number(this.items.get(key) !== null);
+    }
+    return count;
+  }
+
+  /** Buffers a set or a delete. */
+  write(key: string, write: BufferedWrite): void {
+    this.assertOpen();
+    if (this.pending.has(key)) {
+      throw invalidRequestError(`await the increment or touch of ${key} before writing it again`);
+    }
+    this.buffer(key, write);
+  }
+
+  touch(key: string, ttlMs: number): Promise<boolean> {
+    return this.change(key, (item) => {
+      if (item === null) return false;
+      const earlier = this.writes.get(key);
+      const isSet = earlier?.kind === "set";
+      this.buffer(key, isSet ? { ...earlier, ttlMs, keepTtl: false } : { kind: "touch", ttlMs });
+      return true;
+    });
+  }
+
+  increment(key: string, by: number, ttlMs: number | undefined, scope: Scope): Promise<number> {
+    return this.change(key, (stored) => {
+      // A counter whose TTL is over counts as absent, or the sum would be deleted with it.
+      const item = stored?.expires_in_ms === 0 ? null : stored;
+      const sum = addToCounter(key, item === null ? 0 : item.value, by);
+      const value = typeof item?.value === "string" ? `${sum}` : sum;
+      const kept = item === null ? { ttlMs } : { keepTtl: true, lease: item.lease };
+      this.buffer(key, { kind: "set", value, scope, ...kept });
+      return sum;
+    });
+  }
+
+  /** Waits for the changes that are in progress. Throws if one has failed. */
+  async settle(): Promise<void> {
+    await Promise.all(this.pending.values());
+  }
+
+  close(): void {
+    this.isClosed = true;
+  }
+
+  /** Returns the transaction that commits the run, or null if it has no writes. */
+  async prepareCommit(): Promise<Txn | null> {
+    if (this.writes.size === 0) return null;
+    const conditions = this.conditions();
+    const then: Operation[] = [];
+    for (const [key, write] of this.writes) {
+      if (write.kind === "set") await write.scope.checkValue(key, write.value);
+      then.push(toOperation(key, write));
+    }
+    return { if: conditions, then };
+  }
+
+  private conditions(): Condition[] {
+    const listed = [...this.listings.keys()];
+    const isListed = (key: string) => listed.some((prefix) => key.startsWith(prefix));
+    const lt = { mod_revision: (this.reader.revision ?? 0) + 1 };
+    const conditions: Condition[] = [];
+    for (const [key, item] of this.items) {
+      if (!isListed(key)) conditions.push({ key, mod_revision: item?.mod_revision ?? 0 });
+    }
+    for (const [prefix, count] of this.counts) conditions.push({ prefix, count });
+    for (const [prefix, { length }] of this.listings) {
+      conditions.push({ prefix, count: length }, { prefix, lt });
+    }
+    return conditions;
+  }
+
+  /** Returns the items with the writes that were buffered before this call. */
+  private async readMany(keys: readonly string[]): Promise<(KeyValue | null)[]> {
+    const writes = keys.map((key) => this.writes.get(key));
+    await this.load(keys.filter((_, at) => [undefined, "touch"].includes(writes[at]?.kind)));
+    return keys.map((key, at) => afterWrite(key, this.items.get(key) ?? null, writes[at]));
+  }
+
+  private async load(keys: readonly string[]): Promise<void> {
+    const missing = [...new Set(keys)].filter((key) => !this.items.has(key));
+    const items = await this.guard(this.reader.getMany(missing));
+    for (const [at, key] of missing.entries()) this.items.set(key, items[at] ?? null);
+  }
+
+  /** Reads a key and passes it to `apply`, after the earlier changes of that key. */
+  change<Result>(key: string, apply: (item: KeyValue | null) => Result): Promise<Result> {
+    this.assertOpen();
+    const result = Promise.resolve(this.pending.get(key)).then(async () => {
+      const [item = null] = await this.readMany([key]);
+      const applied = apply(item);
+      if (this.pending.get(key) === result) this.pending.delete(key);
+      return applied;
+    });
+    // If the function does not await it, `settle` reports the failure.
+    result.catch(() => {});
+    this.pending.set(key, result);
+    return result;
+  }
+
+  /** Buffers a write from within `change`. `keepTtl` keeps what an earlier write has left. */
+  buffer(key: string, write: BufferedWrite): void {
+    const earlier = this.writes.get(key);
+    if (write.kind === "set" && write.keepTtl && earlier !== undefined) {
+      const { keepTtl, ttlMs }: TtlOptions = earlier.kind === "delete" ? {} : earlier;
+      this.writes.set(key, { ...write, keepTtl, ttlMs });
+    } else this.writes.set(key, write);
+  }
+
+  private writesUnder(prefix: string): [string, BufferedWrite][] {
+    return [...this.writes].filter(([key]) => key.startsWith(prefix));
+  }
+
+  private async guard<Result>(read: Promise<Result>): Promise<Result> {
+    try {
+      return await read;
+    } catch (error) {
+      this.isCompacted ||= isClientError(error, "compacted");
+      throw error;
+    }
+  }
+
+  private assertOpen(): void {
+    if (!this.isClosed) return;
+    throw invalidRequestError("the transaction has ended; await all its calls inside the function");
+  }
+}
+
+/** Returns a copy, so that a caller who mutates a value does not affect later reads. */
+function afterWrite(
+  key: string,
+  stored: KeyValue | null,
+  write: BufferedWrite | undefined,
+): KeyValue | null {
+  if (write?.kind === "delete") return null;
+  const expiry = write?.ttlMs !== undefined && { expires_in_ms: write.ttlMs };
+  if (write?.kind !== "set") return stored && { ...stored, value: copy(stored.value), ...expiry };
+  const lease = write.lease !== undefined && { lease: write.lease };
+  const uncommitted = { create_revision: 0, mod_revision: 0, version: 0 };
+  return { key, value: copy(write.value), ...uncommitted, ...lease, ...expiry };
+}
+
+const copy = (value: NewValue): StoredValue => structuredClone(parseValue(value));
+
+function toOperation(key: string, write: BufferedWrite): Operation {
+  if (write.kind === "delete") return { delete: key };
+  if (write.kind === "touch") return { touch: key, ttlMs: write.ttlMs };
+  const { keepTtl, lease, ttlMs, value } = write;
+  return { set: key, value, lease, ttlMs, keepTtl };
+}
+
+/** Follows the rules of the nodes' `increment`, which also accepts an integer stored as text. */
+function addToCounter(key: string, value: StoredValue, by: number): number {
+  const isText = typeof value === "string" && /^-?(0|[1-9][0-9]*)(\.0+)?$/.test(value);
+  const counter = isText ? Number(value) : value;
+  if (typeof counter !== "number" || !Number.isInteger(counter)) {
+    throw unsentError("not_an_integer", `cannot increment ${key}: its value is not an integer`);
+  }
+  if (Number.isSafeInteger(counter) && Number.isSafeInteger(counter + by)) return counter + by;
+  throw unsentError("integer_overflow", `cannot increment ${key}: the result is out of range`);
+}
+
+/** Sorts by UTF-8 bytes, as the nodes do. */
+function sortByKey(items: readonly KeyValue[]): KeyValue[] {
+  const bytesOf = ({ key, key_encoding }: KeyValue) =>
+    key_encoding ? atob(key) : readLatin1(utf8Bytes(key));
+  return items
+    .map((item) => ({ item, bytes: bytesOf(item) }))
+    .sort((one, other) => (one.bytes < other.bytes ? -1 : 1))
+    .map(({ item }) => item);
+}

@@ -1,0 +1,192 @@
+/** Transaction types, and their validation and JSON encoding. */
+
+import { checkFields } from "../arguments/option-checks";
+import { type StandardSchema, validatedItem, validatedItems } from "../arguments/schema";
+import { storable } from "../arguments/storable";
+import { type TtlFields, type TtlOptions, ttlFields } from "../arguments/ttl";
+import { invalidRequestError } from "../http/error-mapping";
+import type { OperationAnswer } from "../model/responses";
+import { decodeItem, encodeBase64, JsonText, type NewValue } from "../model/values";
+
+/** A value to store. Objects that JSON would change are rejected at runtime. */
+export type InputValue = NewValue | object;
+
+/** The fields that a condition can compare. They are 0 for a key that does not exist. */
+export interface Compared {
+  readonly value?: InputValue | undefined;
+  readonly version?: number | undefined;
+  readonly create_revision?: number | undefined;
+  readonly mod_revision?: number | undefined;
+  /** The number of keys with the prefix. */
+  readonly count?: number | undefined;
+  /** The ID of the key's lease, or "0" for none. */
+  readonly lease?: string | undefined;
+}
+/** A condition on one `key` or on every key with a `prefix`. All of its comparisons must hold. */
+export interface Condition extends Compared {
+  readonly key?: string | undefined;
+  readonly prefix?: string | undefined;
+  /** Set if `key` or `prefix` is base64-encoded binary. */
+  readonly key_encoding?: "base64" | undefined;
+  readonly exists?: boolean | undefined;
+  readonly gt?: Compared | undefined;
+  readonly lt?: Compared | undefined;
+  readonly ne?: Compared | undefined;
+}
+export type Operation = { readonly key_encoding?: "base64" } & (
+  | ({
+      readonly set: string;
+      readonly value: InputValue;
+      readonly lease?: string | undefined;
+    } & TtlOptions &
+      TtlFields)
+  | ({ readonly touch: string } & ({ readonly ttlMs: number } | { readonly ttl: string }))
+  | {
+      readonly increment: string;
+      readonly by?: number | undefined;
+      /** The TTL of the key, if this operation creates it. */
+      readonly ttlMs?: number | undefined;
+      readonly ttl?: string | undefined;
+    }
+  | { readonly delete: string }
+  | { readonly delete_prefix: string }
+  | { readonly get: string }
+  | {
+      readonly list: string;
+      readonly limit?: number | undefined;
+      readonly keys_only?: boolean | undefined;
+    }
+  | Txn
+);
+/** Runs `then` if all conditions in `if` hold, and `else` otherwise, atomically at one revision. */
+export interface Txn {
+  readonly if?: readonly Condition[] | undefined;
+  readonly then?: readonly Operation[] | undefined;
+  readonly else?: readonly Operation[] | undefined;
+}
+
+export const TXN_FIELDS = ["if", "then", "else"];
+/** The fields of conditions and operations that name a key, and those that name a prefix. */
+export const KEY_FIELDS = ["key", "set", "touch", "increment", "delete", "get"];
+export const PREFIX_FIELDS = ["prefix", "delete_prefix", "list"];
+const COMPARED_FIELDS = [
+  "value",
+  "encoding",
+  "version",
+  "create_revision",
+  "mod_revision",
+  "count",
+  "lease",
+];
+const RELATIONS = ["gt", "lt", "ne"];
+const CONDITION_FIELDS = [
+  "key",
+  "prefix",
+  "key_encoding",
+  "exists",
+  ...COMPARED_FIELDS,
+  ...RELATIONS,
+];
+/** The additional fields that each operation accepts. */
+const OPERATION_FIELDS: Readonly<Record<string, readonly string[]>> = {
+  set: ["value", "encoding", "lease", "ttlMs", "keepTtl", "ttl", "keep_ttl"],
+  touch: ["ttlMs", "ttl"],
+  increment: ["by", "ttlMs", "ttl"],
+  delete: [],
+  delete_prefix: [],
+  get: [],
+  list: ["limit", "keys_only"],
+};
+
+/** Throws `invalid_request` for unknown fields. The node validates their values. */
+export function checkTxn(txn: unknown, path = "txn"): void {
+  if (txn instanceof JsonText) return;
+  checkFields(path, txn, TXN_FIELDS);
+  for (const branch of TXN_FIELDS) {
+    const parts = txn[branch];
+    if (parts === undefined || parts instanceof JsonText) continue;
+    if (!Array.isArray(parts)) throw invalidRequestError(`${path}.${branch} must be an array`);
+    const check = branch === "if" ? checkCondition : checkOperation;
+    for (const [index, part] of parts.entries()) {
+      if (!(part instanceof JsonText)) check(part, `${path}.${branch}[${index}]`);
+    }
+  }
+}
+
+function checkCondition(condition: unknown, path: string): void {
+  checkFields(path, condition, CONDITION_FIELDS);
+  for (const relation of RELATIONS) {
+    const compared = condition[relation];
+    if (compared !== undefined) checkFields(`${path}.${relation}`, compared, COMPARED_FIELDS);
+  }
+}
+
+function checkOperation(operation: unknown, path: string): void {
+  const fields: Readonly<Record<string, unknown>> = Object(operation);
+  const kinds = Object.keys(OPERATION_FIELDS);
+  const kind = kinds.find((name) => fields[name] !== undefined);
+  if (kind === undefined) {
+    checkFields(path, operation, [...kinds, ...TXN_FIELDS]);
+    checkTxn(operation, path);
+  } else {
+    checkFields(path, operation, [kind, ...(OPERATION_FIELDS[kind] ?? []), "key_encoding"]);
+  }
+}
+
+/** Serializes a transaction. Throws `invalid_request` for a value that JSON would change. */
+export function txnBody(part: unknown): string {
+  if (part instanceof JsonText) return part.text;
+  if (Array.isArray(part)) return `[${part.map(txnBody).join()}]`;
+  if (typeof part !== "object" || part === null) return plainText(part);
+  const { keepTtl, ttlMs, ...rest }: TtlOptions = part;
+  const fields = { ...rest, ...ttlFields({ keepTtl, ttlMs }) };
+  const members = Object.entries(fields).filter(([, member]) => member !== undefined);
+  const texts = members.map(([name, member]) =>
+    name === "value" ? valueMembers(member) : `${JSON.stringify(name)}:${txnBody(member)}`,
+  );
+  return `{${texts.join()}}`;
+}
+
+function plainText(part: unknown): string {
+  try {
+    return JSON.stringify(part) ?? "null";
+  } catch (error) {
+    throw invalidRequestError(
+      `the transaction cannot be sent: ${error instanceof Error ? error.message : ""}`,
+    );
+  }
+}
+
+function valueMembers(value: unknown): string {
+  const stored = storable(value);
+  if (stored instanceof JsonText) return `"value":${stored.text}`;
+  if (!(stored instanceof Uint8Array)) return `"value":${JSON.stringify(stored)}`;
+  return `"value":"${encodeBase64(stored)}","encoding":"base64"`;
+}
+
+/** Decodes the binary values in the results of a transaction. */
+export const decodeResults = (results: readonly OperationAnswer[]): readonly OperationAnswer[] =>
+  results.map((result) => ({
+    ...result,
+    ...(result.item && { item: decodeItem(result.item) }),
+    ...(result.items && { items: result.items.map(decodeItem) }),
+    ...(result.results && { results: decodeResults(result.results) }),
+  }));
+
+/** Validates the values that a transaction read. Throws `invalid_value` with outcome `applied`. */
+export async function validatedResults(
+  results: readonly OperationAnswer[],
+  schema: StandardSchema<unknown> | undefined,
+): Promise<readonly OperationAnswer[]> {
+  if (!schema) return results;
+  const checked: OperationAnswer[] = [];
+  for (const result of results) {
+    checked.push({
+      ...result,
+      ...(result.item && { item: await validatedItem(result.item, schema, "applied") }),
+      ...(result.items && { items: await validatedItems(result.items, schema, "applied") }),
+      ...(result.results && { results: await validatedResults(result.results, schema) }),
+    });
+  }
+  return checked;
+}

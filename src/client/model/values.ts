@@ -1,0 +1,68 @@
+/** Value types, and the base64 encoding of binary values. */
+import { JsonText } from "../../base/json/parts";
+
+export { JsonText };
+
+/** Any JSON value. */
+export type JsonValue =
+  | string
+  | number
+  | boolean
+  | null
+  | readonly JsonValue[]
+  | { readonly [name: string]: JsonValue };
+
+/** The value of a key: JSON or bytes. */
+export type StoredValue = JsonValue | Uint8Array<ArrayBuffer>;
+
+/** A value that `set` accepts. */
+export type NewValue = StoredValue | JsonText;
+
+/**
+ * Replaces the parts of a type that cannot be stored with `never`. This is needed because
+ * interfaces lack an index signature and so do not match `JsonValue`. Undefined properties are
+ * allowed.
+ */
+export type Storable<Value> = Value extends NewValue | { toJSON(): unknown }
+  ? Value
+  : Value extends undefined | bigint | symbol | Unstorable
+    ? never
+    : Value extends readonly unknown[]
+      ? { [Index in keyof Value]: Storable<Value[Index]> }
+      : { [Name in keyof Value]: Storable<Value[Name]> | Extract<Value[Name], undefined> };
+type Unstorable =
+  | ((...given: never[]) => unknown)
+  | ReadonlyMap<unknown, unknown>
+  | ReadonlySet<unknown>
+  | PromiseLike<unknown>
+  | ArrayBufferLike
+  | ArrayBufferView
+  | Error;
+
+/** What `set` accepts: the type of a namespace's values, or else anything that can be stored. */
+export type Writable<Stored, Value> =
+  | Stored
+  | ([StoredValue] extends [Stored] ? NewValue | (Value & Storable<Value>) : never);
+
+/** The types that `update` allows: that of a namespace's values, or else any. */
+export type Updatable<Stored> =
+  | Updated<Stored>
+  | ([StoredValue] extends [Stored] ? unknown : never);
+
+/** The type that `update` assumes: that of a namespace's values, or else an object. */
+export type Updated<Stored> = [StoredValue] extends [Stored]
+  ? { readonly [name: string]: JsonValue | undefined }
+  : Stored;
+
+/** Decodes the value of a response item to bytes if it has an `encoding`. */
+export function decodeItem<Item extends object>(item: Item): Item {
+  if (!("encoding" in item && "value" in item)) return item;
+  const { encoding: _, ...rest } = item;
+  return { ...rest, value: decodeBase64(String(item.value)) } as Item;
+}
+
+/** Avoids `Buffer`, which browsers lack. */
+export const encodeBase64 = (bytes: Uint8Array): string =>
+  btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
+const decodeBase64 = (text: string): Uint8Array<ArrayBuffer> =>
+  Uint8Array.from(atob(text), (character) => character.charCodeAt(0));

@@ -1,0 +1,70 @@
+/** Helpers for async iterators that can be cancelled at any time. */
+
+import type { StandardSchema } from "../arguments/schema";
+import type { Calls } from "../calls/calls";
+import { failure } from "../model/events";
+import type { ReconnectOptions } from "./event-stream";
+
+/** Returns an iterator that throws `error` on the first iteration. */
+async function* failing<Item>(error: unknown): AsyncGenerator<Item, void, undefined> {
+  yield await Promise.reject<Item>(error);
+}
+
+/** Passes each item through `convert`. Returns `items` itself if there is no `schema`. */
+export function withSchema<Item, Value>(
+  items: AsyncGenerator<Item, void, undefined>,
+  schema: StandardSchema<Value> | undefined,
+  convert: (item: Item, schema: StandardSchema<Value>) => Promise<unknown>,
+): AsyncGenerator<unknown, void, undefined> {
+  return schema ? mapItems(items, (item) => convert(item, schema)) : items;
+}
+
+export async function* mapItems<Item, Converted>(
+  items: AsyncGenerator<Item, void, undefined>,
+  convert: (item: Item) => Promise<Converted>,
+): AsyncGenerator<Converted, void, undefined> {
+  for await (const item of items) yield await convert(item);
+}
+
+/** Adds support for `await using`, which the generators of Node 20 and 22 lack. */
+const disposable = <Item>(items: AsyncGenerator<Item, void, undefined>) =>
+  Object.assign(items, {
+    async [Symbol.asyncDispose]() {
+      await items.return();
+    },
+  });
+
+/**
+ * Validates the options of `call` and starts its iterator with a separate endpoint rotation.
+ * Overrides `return` to abort immediately. A plain generator would handle `return` only after the
+ * next event, and keep its connection open until then.
+ */
+export function cancellable<Options extends ReconnectOptions, Item>(
+  calls: Calls,
+  call: string,
+  options: Options,
+  begin: (calls: Calls, options: Options) => AsyncGenerator<Item, void, undefined>,
+): AsyncGenerator<Item, void, undefined> {
+  try {
+    calls.checkOptions(call, options);
+  } catch (error) {
+    return disposable(failing(error));
+  }
+  const cancelled = new AbortController();
+  const signals = options.signal === undefined ? [] : [options.signal];
+  const emit = calls.emitter(options);
+  const events = begin(calls.fork(), {
+    ...options,
+    onLost: (reason: string) => {
+      options.onLost?.(reason);
+      emit({ source: "watch", type: "retrying", name: call, ...failure(new Error(reason)) });
+    },
+    signal: AbortSignal.any([cancelled.signal, ...signals]),
+  });
+  const finish = events.return.bind(events);
+  events.return = (value) => {
+    cancelled.abort();
+    return finish(value);
+  };
+  return disposable(events);
+}

@@ -1,0 +1,196 @@
+/** Opens, reads and reconnects streams of server-sent events. */
+import { createParser, type EventSourceMessage } from "eventsource-parser";
+import type { Calls } from "../calls/calls";
+import { isNodeFailure } from "../calls/retry-state";
+import type { Attempt, CallOptions } from "../http/call";
+import { describeDisconnect, invalidRequestError } from "../http/error-mapping";
+import { openStream, streamShape } from "../http/requests";
+import { pause } from "../http/runtime";
+import { type ClientError, isClientError } from "../model/errors";
+import type { EventOptions } from "../model/events";
+import { REOPEN_MS_MAX, STREAM_IDLE_MS_MAX } from "../model/limits";
+import { EVENT_STREAM } from "./connection";
+import { longRequestsOf } from "./shared-streams";
+import { Subscription, type Topic } from "./subscription";
+
+/** The request that opens a stream. */
+export interface EventsRequest {
+  readonly path: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** The same request as a subscription, if it can share a connection. */
+  readonly topic?: Topic;
+  /** Fails with `invalid_request` instead of taking a connection of its own. */
+  readonly mustShare?: boolean;
+}
+
+/** An open stream of server-sent events. */
+export interface EventStream {
+  readonly endpoint: string;
+  readonly node: number;
+  /** Why the stream closed. Valid after `events` has finished. */
+  readonly reason: string;
+  /** Yields events until the stream closes or the caller exits the loop. */
+  events(): AsyncGenerator<EventSourceMessage, void, undefined>;
+  close(): void;
+}
+
+/** A stream that has a connection of its own. */
+class DedicatedStream implements EventStream {
+  reason = "the stream ended";
+
+  constructor(
+    readonly endpoint: string,
+    readonly node: number,
+    private readonly body: ReadableStream<Uint8Array>,
+    private readonly idleTimer: IdleTimer,
+  ) {}
+
+  async *events(): AsyncGenerator<EventSourceMessage, void, undefined> {
+    const utf8 = new TextDecoder();
+    const pending: EventSourceMessage[] = [];
+    const parser = createParser({ onEvent: (event) => pending.push(event) });
+    // Not every browser can iterate over a stream.
+    const reader = this.body.getReader();
+    try {
+      for (;;) {
+        const { done, value } = await this.idleTimer.during(reader.read());
+        if (done) return;
+        parser.feed(utf8.decode(value, { stream: true }));
+        yield* pending.splice(0);
+      }
+    } catch (error) {
+      this.reason = this.idleTimer.hasExpired
+        ? `no data was received for ${STREAM_IDLE_MS_MAX / 1_000} s`
+        : describeDisconnect(error);
+    } finally {
+      this.close();
+    }
+  }
+
+  close(): void {
+    this.idleTimer.end();
+  }
+}
+
+/**
+ * Opens a stream on the first endpoint that accepts it. Returns transient errors and throws
+ * permanent ones.
+ */
+export async function openEvents(
+  calls: Calls,
+  options: CallOptions,
+  buildRequest: (attempt: Attempt) => EventsRequest,
+): Promise<EventStream | ClientError> {
+  const { runtime } = calls;
+  const idleTimer = new IdleTimer((onIdle) => runtime.after(STREAM_IDLE_MS_MAX, onIdle));
+  const signals = options.signal === undefined ? [] : [options.signal];
+  const send = async (attempt: Attempt) => {
+    const { headers, mustShare, path, topic } = buildRequest(attempt);
+    const sendAlone = () =>
+      openStream(attempt, {
+        path,
+        headers: { accept: EVENT_STREAM, ...headers },
+        type: EVENT_STREAM,
+        numberHeader: "x-balsa-node",
+      });
+    if (topic === undefined) return sendAlone();
+    if (!mustShare) return longRequestsOf(calls).send(attempt, topic, sendAlone);
+    const reply = await longRequestsOf(calls).subscribe(attempt, topic);
+    if (reply !== null) return reply;
+    attempt.exchange.isSent = false;
+    throw invalidRequestError("the endpoint does not support shared streams");
+  };
+  try {
+    const start = () =>
+      calls.run(
+        { retryPolicy: "read", shape: streamShape, send },
+        { ...options, signal: AbortSignal.any([...signals, idleTimer.signal]) },
+      );
+    const { data } = await longRequestsOf(calls).streamStarts.run(start, options.signal);
+    if (data instanceof Subscription) return data;
+    return new DedicatedStream(data.endpoint, data.number, data.body, idleTimer);
+  } catch (error) {
+    // A stream of another cluster is rejected after it has opened.
+    idleTimer.end();
+    if (!isClientError(error) || !(isTransient(error) || error.code === "aborted")) throw error;
+    return error;
+  }
+}
+
+/** Whether a loop that has started continues after `error`: an outage, or a restore. */
+export const isTransient = (error: ClientError): boolean =>
+  error.facts.retryable || error.code === "wrong_cluster" || isNodeFailure(error);
+
+export interface ReconnectOptions extends CallOptions, EventOptions {
+  /** Called with the reason when the connection breaks or reconnecting fails. Retries continue. */
+  readonly onLost?: ((reason: string) => void) | undefined;
+}
+
+/**
+ * Yields the items that `read` produces from a stream, and reconnects when the stream closes.
+ * `read` returns the reason for the close. Throws errors from `read`, and a `ClientError` if the
+ * first connection fails.
+ */
+export async function* readWithReconnect<Item>(
+  calls: Calls,
+  { onLost = () => {}, ...options }: ReconnectOptions,
+  {
+    read,
+    isBoundToCluster = false,
+    buildRequest,
+  }: {
+    /** Whether the loop throws `wrong_cluster` instead of continuing after a restore. */
+    readonly isBoundToCluster?: boolean;
+    readonly read: (stream: EventStream) => AsyncGenerator<Item, string, undefined>;
+    readonly buildRequest: (attempt: Attempt) => EventsRequest;
+  },
+): AsyncGenerator<Item, void, undefined> {
+  const { endpoints, runtime } = calls;
+  const { signal } = options;
+  for (let hasConnected = false; !signal?.aborted; ) {
+    const opened = await openEvents(calls, options, buildRequest);
+    if (signal?.aborted) return;
+    if (opened instanceof Error) {
+      if (!hasConnected || (isBoundToCluster && opened.code === "wrong_cluster")) throw opened;
+      onLost(opened.message);
+    } else {
+      hasConnected = true;
+      const reason = yield* read(opened);
+      if (signal?.aborted) return;
+      endpoints.failOver(opened.endpoint);
+      onLost(reason);
+    }
+    await pause(runtime, runtime.random() * REOPEN_MS_MAX, signal);
+  }
+}
+
+/** Aborts a stream that receives no data, not even heartbeats. */
+class IdleTimer {
+  private readonly aborter = new AbortController();
+  /** Whether the idle timeout closed the stream. */
+  hasExpired = false;
+
+  constructor(private readonly after: (onIdle: () => void) => () => void) {}
+
+  get signal(): AbortSignal {
+    return this.aborter.signal;
+  }
+
+  /** Runs the timer only while awaiting `pending`, so that a slow consumer does not trigger it. */
+  async during<Result>(pending: Promise<Result>): Promise<Result> {
+    const cancelTimer = this.after(() => {
+      this.hasExpired = true;
+      this.aborter.abort();
+    });
+    try {
+      return await pending;
+    } finally {
+      cancelTimer();
+    }
+  }
+
+  /** Closes the stream. */
+  end(): void {
+    this.aborter.abort();
+  }
+}

@@ -1,0 +1,163 @@
+/** Transactions as functions: the `tx` that `transact` passes, and the runs of the function. */
+
+import type { IncrementOptions, SchemaOption } from "./arguments/options";
+import type { StandardSchema } from "./arguments/schema";
+import { storable } from "./arguments/storable";
+import { formatTtl, type TtlOptions, ttlFields } from "./arguments/ttl";
+import type { Calls } from "./calls/calls";
+import { CONFLICT, type ConflictOptions, retryConflicts } from "./calls/conflicts";
+import { invalidRequestError } from "./http/error-mapping";
+import { RevisionReader } from "./keys/revision-reader";
+import type { Scope } from "./keys/scope";
+import { TransactionState } from "./keys/transact-state";
+import type { Txn } from "./keys/txn";
+import type { KeyValue } from "./model/responses";
+import type { StoredValue, Writable } from "./model/values";
+import { checkedQueueName } from "./queue/options";
+import { type QueueClient, QueueStore } from "./queue/store";
+import { TransactionQueue } from "./queue/transaction-queue";
+
+/** The client's call of the same name has options, which must not be ignored silently. */
+type NoOptions = Readonly<Record<string, never>>;
+
+/**
+ * Reads see one revision and the transaction's own writes. Writes are buffered, and are committed
+ * together when the function returns.
+ */
+export class Transaction<Stored = StoredValue> {
+  /** @internal */
+  constructor(
+    private readonly calls: Calls,
+    private readonly state: TransactionState,
+    private readonly scope: Scope,
+    private readonly queueClient: QueueClient,
+  ) {}
+
+  /** Returns a key, or null. A key that this transaction has set has 0 as its revisions. */
+  async get<Value = Stored>(
+    key: string,
+    options: SchemaOption<Value> = {},
+  ): Promise<KeyValue<Value> | null> {
+    return (await this.getMany([key], options))[0] ?? null;
+  }
+
+  /** Returns the items in the order of `keys`, with null for an absent key. */
+  async getMany<Value = Stored>(
+    keys: readonly string[],
+    options: SchemaOption<Value> = {},
+  ): Promise<(KeyValue<Value> | null)[]> {
+    this.calls.checkOptions("tx.get", options);
+    const items = await this.state.getMany(this.scope.fullKeys(keys));
+    return (await this.scope.presentAll(items, options)) as (KeyValue<Value> | null)[];
+  }
+
+  /** Reads all keys with a prefix in byte order. Await the array, or iterate with `for await`. */
+  list<Value = Stored>(
+    options: { readonly prefix?: string | undefined } & SchemaOption<Value> = {},
+  ): Promise<KeyValue<Value>[]> & AsyncIterable<KeyValue<Value>> {
+    const read = async () => {
+      this.calls.checkOptions("tx.list", options);
+      const items = await this.state.list(this.scope.fullPrefix(options.prefix ?? ""));
+      return (await this.scope.presentAll(items, options)) as KeyValue<Value>[];
+    };
+    const items = read();
+    return Object.assign(items, {
+      async *[Symbol.asyncIterator]() {
+        yield* await items;
+      },
+    });
+  }
+
+  /** Returns the number of keys with a prefix. */
+  async count(prefix = "", options: NoOptions = {}): Promise<number> {
+    this.calls.checkOptions("tx.count", options);
+    return this.state.count(this.scope.fullPrefix(prefix));
+  }
+
+  /** Sets a key when the transaction commits. */
+  set<Value>(
+    key: string,
+    value: Writable<Stored, Value>,
+    options: TtlOptions & { readonly lease?: string | undefined } = {},
+  ): void {
+    const { calls, scope, state } = this;
+    calls.checkOptions("tx.set", options);
+    // Throws here, and not at the commit, if the TTL is invalid.
+    ttlFields(options);
+    const { keepTtl, lease, ttlMs } = options;
+    const write = { kind: "set", value: storable(value), scope, keepTtl, lease, ttlMs } as const;
+    state.write(scope.fullKey(key), write);
+  }
+
+  /** Deletes a key when the transaction commits. */
+  delete(key: string, options: NoOptions = {}): void {
+    this.calls.checkOptions("tx.delete", options);
+    this.state.write(this.scope.fullKey(key), { kind: "delete" });
+  }
+
+  /** Reads a key, and gives it a new TTL if it exists. Returns whether it does. */
+  touch(key: string, options: { readonly ttlMs: number }): Promise<boolean> {
+    this.calls.checkOptions("tx.touch", options);
+    formatTtl(options.ttlMs);
+    return this.state.touch(this.scope.fullKey(key), options.ttlMs);
+  }
+
+  /** Reads a counter, adds to it as `client.increment` does, and returns the new number. */
+  increment(key: string, options: IncrementOptions = {}): Promise<number> {
+    const { calls, scope, state } = this;
+    calls.checkOptions("tx.increment", options);
+    ttlFields(options);
+    return state.increment(scope.fullKey(key), options.by ?? 1, options.ttlMs, scope);
+  }
+
+  /** Returns a queue whose jobs are added when the transaction commits. */
+  queue<Value = Stored>(name: string, options: SchemaOption<Value> = {}): TransactionQueue<Value> {
+    const { calls, queueClient, scope, state } = this;
+    calls.checkOptions("queue", options);
+    const fullName = checkedQueueName(scope.prefix === "" ? name : scope.fullKey(name));
+    const schema = scope.schemaOf(options) as StandardSchema<Value> | undefined;
+    return new TransactionQueue(new QueueStore(queueClient, fullName), state, schema);
+  }
+
+  /** Returns the same transaction for the keys with a prefix, as `client.namespace` does. */
+  namespace<Value = Stored>(prefix: string, options: SchemaOption<Value> = {}): Transaction<Value> {
+    this.calls.checkOptions("namespace", options);
+    const scope = this.scope.nested(prefix, options);
+    return new Transaction(this.calls, this.state, scope, this.queueClient);
+  }
+}
+
+interface TransactionHost {
+  readonly calls: Calls;
+  readonly scope: Scope;
+  readonly queueClient: QueueClient;
+  /** Sends the transaction exactly once, and returns whether its conditions held. */
+  commit(txn: Txn): Promise<boolean>;
+}
+
+/** Runs `work` until it commits without a conflict, and returns its result. */
+export function transact<Stored, Result>(
+  { calls, commit, queueClient, scope }: TransactionHost,
+  work: (tx: Transaction<Stored>) => Result | Promise<Result>,
+  options: ConflictOptions,
+): Promise<Result> {
+  if (typeof work !== "function") {
+    throw invalidRequestError("transact takes a function; for conditions as data, use txn");
+  }
+  return retryConflicts(calls, options, async () => {
+    const state = new TransactionState(new RevisionReader(calls, options));
+    let result: Result;
+    try {
+      result = await work(new Transaction<Stored>(calls, state, scope, queueClient));
+      await state.settle();
+    } catch (error) {
+      if (state.isOutdated) return CONFLICT;
+      throw error;
+    } finally {
+      state.close();
+    }
+    const txn = await state.prepareCommit();
+    if (state.isOutdated) return CONFLICT;
+    return txn === null || (await commit(txn)) ? result : CONFLICT;
+  });
+}
