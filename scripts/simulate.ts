@@ -10,7 +10,7 @@
  * The exit code is 0 if no invariant was violated or, with `--mutants`, every mutant was caught.
  */
 import { parseArgs } from "node:util";
-import { mutants } from "../test/simulation/mutants";
+import { mutants } from "../test/checker/mutants";
 import { printMutants } from "./simulate/mutant-table";
 import { replay } from "./simulate/replay";
 import { search } from "./simulate/search";

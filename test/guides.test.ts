@@ -3,7 +3,7 @@ import { afterAll, beforeEach, describe, expect, test } from "bun:test";
 import { existsSync, readdirSync } from "node:fs";
 import { createClient, isClientError } from "../src/client";
 import { testApi } from "./api/test-api";
-import { readPage } from "./markdown";
+import { readPage } from "./support/markdown";
 
 let { api } = testApi();
 const server = Bun.serve({

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { dirname, join } from "node:path";
 import { projectRoot } from "./architecture/source";
-import { linksIn, readPage } from "./markdown";
+import { linksIn, readPage } from "./support/markdown";
 
 const manifest: { files: string[] } = JSON.parse(readPage("package.json"));
 // npm always includes these three files.
@@ -19,7 +19,7 @@ const pages = ["*.md", "bench/*.md", "docs/*.md"]
 
 test("the package contains the manual but not the tests", () => {
   expect(pages).toContain("docs/getting-started.md");
-  expect(isPackaged("test/markdown.ts")).toBe(false);
+  expect(isPackaged("test/support/markdown.ts")).toBe(false);
 });
 
 test.each(pages.toSorted())("%s links only to files in the package", (page) => {

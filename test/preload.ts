@@ -4,7 +4,7 @@
  */
 import { setDefaultTimeout } from "bun:test";
 import { plugin } from "bun";
-import { TEST_MS_MAX } from "./timeouts";
+import { TEST_MS_MAX } from "./support/timeouts";
 
 plugin({
   name: "test-timeout",

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { FLAGS } from "../src/program/config";
 import { testApi } from "./api/test-api";
 import { projectRoot } from "./architecture/source";
-import { anchorsIn, linkResolves, linksIn, readPage } from "./markdown";
+import { anchorsIn, linkResolves, linksIn, readPage } from "./support/markdown";
 
 const docs = readdirSync(join(projectRoot, "docs")).filter((name) => name.endsWith(".md"));
 const pages = ["README.md", "CONTRIBUTING.md", ...docs.map((name) => `docs/${name}`)];

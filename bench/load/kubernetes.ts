@@ -2,7 +2,7 @@
 
 import type { Kubernetes, KubernetesObject } from "../../test/cluster/etcd/kubernetes";
 import { within } from "../../test/cluster/harness/deadline";
-import { EVENT_MS_MAX } from "../../test/timeouts";
+import { EVENT_MS_MAX } from "../../test/support/timeouts";
 import { mean, quantile } from "../statistics";
 import type { LoadReport } from "./load";
 

@@ -1,6 +1,6 @@
 import type { NodeRecipe } from "../../src/simulation/node";
-import { mutants } from "../../test/simulation/mutants";
-import { recipeOf } from "../../test/simulation/mutants/mutant";
+import { mutants } from "../../test/checker/mutants";
+import { recipeOf } from "../../test/checker/mutants/mutant";
 
 /** Returns the node settings that inject a mutant, or no overrides if there is none. */
 export function mutantRecipe(id: string | undefined): Partial<NodeRecipe> {

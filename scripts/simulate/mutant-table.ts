@@ -1,6 +1,6 @@
 /** Prints each mutant and the check that caught it. */
-import { inapplicableMutants, mutants, waiting } from "../../test/simulation/mutants";
-import { hunt, isCaught } from "../../test/simulation/mutants/hunt";
+import { inapplicableMutants, mutants, waiting } from "../../test/checker/mutants";
+import { hunt, isCaught } from "../../test/checker/mutants/hunt";
 
 const ID_WIDTH = 5;
 const CAUGHT_WIDTH = 36;

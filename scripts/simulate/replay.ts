@@ -1,8 +1,8 @@
 /** Replays one run and prints its trace. */
-import { attempt } from "../../test/simulation/attempt";
-import { drawScenario } from "../../test/simulation/draw-scenario";
-import { readScenario } from "../../test/simulation/scenario-file";
-import { Trace } from "../../test/simulation/trace";
+import { attempt } from "../../test/checker/attempt";
+import { drawScenario } from "../../test/checker/draw-scenario";
+import { readScenario } from "../../test/checker/scenario-file";
+import { Trace } from "../../test/checker/trace";
 import { mutantRecipe } from "./mutant-recipe";
 
 export type Replayed = { readonly seed: string } | { readonly scenario: string };

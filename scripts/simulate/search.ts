@@ -1,11 +1,11 @@
 /** Runs many seeds with one process per core, prints a summary and shrinks failures. */
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import { type Attempt, attempt } from "../../test/simulation/attempt";
-import { drawScenario } from "../../test/simulation/draw-scenario";
-import { markNames } from "../../test/simulation/marks";
-import { writeScenario } from "../../test/simulation/scenario-file";
-import { shrink } from "../../test/simulation/shrink";
+import { type Attempt, attempt } from "../../test/checker/attempt";
+import { drawScenario } from "../../test/checker/draw-scenario";
+import { markNames } from "../../test/checker/marks";
+import { writeScenario } from "../../test/checker/scenario-file";
+import { shrink } from "../../test/checker/shrink";
 import { mutantRecipe } from "./mutant-recipe";
 
 export interface SearchOptions {

@@ -1,6 +1,6 @@
 /** A search worker: `bun worker.ts FIRST STRIDE LAST [MUTANT]`. Prints one JSON line per seed. */
-import { attempt } from "../../test/simulation/attempt";
-import { drawScenario } from "../../test/simulation/draw-scenario";
+import { attempt } from "../../test/checker/attempt";
+import { drawScenario } from "../../test/checker/draw-scenario";
 import { mutantRecipe } from "./mutant-recipe";
 
 const [first, stride, last] = process.argv.slice(2, 5).map(Number);

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { Admission, defaultAdmissionLimits } from "../../src/actors/requests/admission";
 import { Deadlines } from "../../src/actors/runtime/deadlines";
 import { overloaded, RequestError } from "../../src/model/errors";
-import { FakeClock } from "../fake-clock";
+import { FakeClock } from "../support/fake-clock";
 
 const MIB = 2 ** 20;
 

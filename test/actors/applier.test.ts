@@ -5,8 +5,8 @@ import { encodeCommand } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
 import { indexPlus, type LogIndex, logIndex, term } from "../../src/model/types";
 import { KvProjection } from "../../src/store/kv/kv-projection";
-import { FakeClock } from "../fake-clock";
 import { setCommand } from "../store/kv/applied-log";
+import { FakeClock } from "../support/fake-clock";
 
 const command = encodeCommand(setCommand("key", "value"));
 

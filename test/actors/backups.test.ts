@@ -8,7 +8,7 @@ import { revision } from "../../src/model/types";
 import { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { Simulation } from "../../src/simulation/simulation";
-import { BackupStore } from "../simulation/backup-store";
+import { BackupStore } from "../checker/environment/backup-store";
 
 const INTERVAL_MS = 5000;
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { Batcher } from "../../src/actors/requests/batcher";
-import { FakeClock } from "../fake-clock";
+import { FakeClock } from "../support/fake-clock";
 
 function batching() {
   const clock = new FakeClock();

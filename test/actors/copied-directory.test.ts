@@ -8,8 +8,8 @@ import { SimulatedDisk } from "../../src/simulation/disk";
 import { openStore } from "../../src/store/directory/open-store";
 import { BufferingLog } from "../../src/store/log/buffering-log";
 import { helloOf } from "../codec/hello-fixture";
-import { FakeClock } from "../fake-clock";
 import { founders, ManualClock } from "../store/store-rig";
+import { FakeClock } from "../support/fake-clock";
 
 /** Node 1, with its transport handlers and recorded failures. */
 async function nodeOne() {

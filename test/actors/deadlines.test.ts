@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { DEADLINE_TICK_MS, type Deadline, Deadlines } from "../../src/actors/runtime/deadlines";
-import { FakeClock } from "../fake-clock";
+import { FakeClock } from "../support/fake-clock";
 
 /** Creates deadlines that record their name and time when they expire. */
 function waiting() {

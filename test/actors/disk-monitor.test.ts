@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { DiskMonitor, type DiskMonitorOptions } from "../../src/actors/health/disk-monitor";
 import { defaultLimits } from "../../src/actors/limits";
-import { FakeClock } from "../fake-clock";
+import { FakeClock } from "../support/fake-clock";
 
 test("logs when the disk is full, when its reserve is exhausted, and when space is freed", () => {
   const logged: string[] = [];

@@ -4,7 +4,7 @@ import { expect, test } from "bun:test";
 import { textToKey } from "../../src/model/key";
 import { LEVEL_MAX } from "../../src/model/levels";
 import { simulate } from "../../src/simulation";
-import { EarlierVersion } from "../simulation/earlier-version";
+import { EarlierVersion } from "../checker/environment/earlier-version";
 
 const key = textToKey("first");
 

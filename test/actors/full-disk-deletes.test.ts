@@ -7,9 +7,9 @@ import { textToKey } from "../../src/model/key";
 import { spanOfPrefix } from "../../src/model/txn";
 import { simulate } from "../../src/simulation";
 import { tinyStore } from "../../src/simulation/cluster";
-import { FakeClock } from "../fake-clock";
-import { awaited, proposed } from "../simulation/awaited";
 import { deleteCommand, revisionIs, setCommand, text } from "../store/kv/applied-log";
+import { awaited, proposed } from "../support/awaited";
+import { FakeClock } from "../support/fake-clock";
 
 const one = (key) => ({ key: textToKey(key), end: null });
 const remove = (span) => ({ op: "delete", ...span, wantsPrevious: true });

@@ -6,9 +6,9 @@ import { Deadlines } from "../../src/actors/runtime/deadlines";
 import { configurationOf } from "../../src/machines/raft/context";
 import { type Address, nodeId } from "../../src/model/types";
 import { helloOf } from "../codec/hello-fixture";
-import { FakeClock } from "../fake-clock";
 import { MachineDriver } from "../machines/machine-driver";
 import { hardState, logOf, votersUpTo } from "../machines/raft-fixtures";
+import { FakeClock } from "../support/fake-clock";
 
 /** Node 1 of three, configured to find nodes 2 and 3 at `new:2` and `new:3`. */
 function recordMoves() {

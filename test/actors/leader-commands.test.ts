@@ -8,8 +8,8 @@ import { decodeCommand, encodeCommand } from "../../src/codec/commands";
 import { LEVEL_MAX } from "../../src/model/levels";
 import { initialConfiguration } from "../../src/model/types";
 import { KvProjection } from "../../src/store/kv/kv-projection";
-import { FakeClock } from "../fake-clock";
 import { AppliedLog } from "../store/kv/applied-log";
+import { FakeClock } from "../support/fake-clock";
 
 const SECOND_MS = 1000;
 

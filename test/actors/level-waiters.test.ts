@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { Deadlines } from "../../src/actors/runtime/deadlines";
 import { LevelWaiters } from "../../src/actors/state/level-waiters";
-import { FakeClock } from "../fake-clock";
+import { FakeClock } from "../support/fake-clock";
 import { describeResult } from "./waiting-world";
 
 /** A node at level 0 that has caught up, with one request that waits a second for level 4. */

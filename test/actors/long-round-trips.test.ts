@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
 import { defaultLinkLimits, linkLimitsFor } from "../../src/actors/links/link-environment";
 import { simulate } from "../../src/simulation";
-import { executed } from "../simulation/awaited";
+import { executed } from "../support/awaited";
 
 function cluster(electionTimeoutMs: number, options = {}) {
   const timing = { electionTimeoutMs, heartbeatIntervalMs: 100 };

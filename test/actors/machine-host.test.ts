@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { emit, setup } from "xstate";
 import { hostMachine } from "../../src/actors/runtime/machine-host";
-import { FakeClock } from "../fake-clock";
+import { FakeClock } from "../support/fake-clock";
 
 type Effect = { readonly type: "greet" | "count" | "tick" | "never" };
 

@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import { textToKey } from "../../src/model/key";
 import { simulate } from "../../src/simulation";
 import { IDEMPOTENCY_LIMITS } from "../../src/store/kv/idempotency";
-import { awaited, executed, handleOf, proposed } from "../simulation/awaited";
 import { deleteCommand, setCommand } from "../store/kv/applied-log";
+import { awaited, executed, handleOf, proposed } from "../support/awaited";
 
 const QUOTA = 100_000;
 const VALUE = "x".repeat(2_000);

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { every } from "../../src/actors/raft/module";
-import { FakeClock } from "../fake-clock";
+import { FakeClock } from "../support/fake-clock";
 
 test("every runs its work between start and stop, and a second start adds no timer", () => {
   const clock = new FakeClock();

@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import { textToKey } from "../../src/model/key";
 import { leaseId, NO_LEASE } from "../../src/model/types";
 import { type Simulation, simulate } from "../../src/simulation";
-import { awaited, executed, handleOf, promised } from "../simulation/awaited";
-import { EarlierVersion } from "../simulation/earlier-version";
+import { EarlierVersion } from "../checker/environment/earlier-version";
+import { awaited, executed, handleOf, promised } from "../support/awaited";
 
 const key = textToKey("a");
 const value = { kind: "text", text: "1" } as const;

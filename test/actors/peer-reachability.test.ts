@@ -1,7 +1,7 @@
 /** Diagnostics about peer reachability. */
 import { expect, test } from "bun:test";
 import { simulate } from "../../src/simulation";
-import { executed } from "../simulation/awaited";
+import { executed } from "../support/awaited";
 
 for (const streams of [false, true]) {
   const kind = streams ? "streams" : "messages";

@@ -5,8 +5,8 @@ import { defaultWindow } from "../../src/machines/raft/progress";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
 import type { FatalError } from "../../src/model/errors";
 import { logIndex, nodeId } from "../../src/model/types";
-import { FakeClock } from "../fake-clock";
 import { diskOf, hardState, logOf, votersUpTo } from "../machines/raft-fixtures";
+import { FakeClock } from "../support/fake-clock";
 
 test("a failing effect stops the node, and later effects do not run", () => {
   const clock = new FakeClock();

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { ReplicationLag } from "../../src/actors/health/replication-lag";
 import { defaultLimits } from "../../src/actors/limits";
 import { simulate } from "../../src/simulation";
-import { FakeClock } from "../fake-clock";
+import { FakeClock } from "../support/fake-clock";
 import { formatMessage, one } from "./watches/watching";
 
 const { lagMsMax, watchProgressMs } = defaultLimits;

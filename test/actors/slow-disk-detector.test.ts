@@ -4,7 +4,7 @@ import {
   type SlowDiskDetectorOptions,
 } from "../../src/actors/health/slow-disk-detector";
 import { defaultLimits } from "../../src/actors/limits";
-import { FakeClock } from "../fake-clock";
+import { FakeClock } from "../support/fake-clock";
 
 /** A monitored disk and its log lines. */
 function watching(change: Partial<SlowDiskDetectorOptions["limits"]> = {}) {

@@ -7,7 +7,7 @@ import { decodePeerMessage } from "../../src/codec/messages";
 import { RequestError } from "../../src/model/errors";
 import type { PeerRequest, PeerResponse } from "../../src/model/messages";
 import { type NodeId, nodeId, startId } from "../../src/model/types";
-import { FakeClock } from "../fake-clock";
+import { FakeClock } from "../support/fake-clock";
 
 export const LEADER = nodeId(2);
 export const OTHER = nodeId(3);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { RequestError } from "../../src/model/errors";
 import { parseStrictJson } from "../../src/model/strict-json";
-import { seededRandom } from "../seeded-random";
+import { seededRandom } from "../support/seeded-random";
 
 describe("a number", () => {
   const kept = [

@@ -14,7 +14,7 @@ import type { SimulatedNode } from "../../src/simulation/node";
 import { overriding } from "../../src/simulation/overriding";
 import { trusted } from "../../src/simulation/pending-request";
 import type { ScheduledEvent } from "../../src/simulation/simulated-process";
-import { executed, proposed } from "../simulation/awaited";
+import { executed, proposed } from "../support/awaited";
 
 /** Events with a longer delay are timers. Shorter ones are work in progress, which runs at once. */
 const WORK_DELAY_MS_MAX = 5;

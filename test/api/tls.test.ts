@@ -6,7 +6,7 @@ import { join } from "node:path";
 import type { Credentials } from "../../src/base/certificates";
 import { type ClientOptions, createClient } from "../../src/client";
 import { projectRoot } from "../architecture/source";
-import { credentialsOf, ours, PAST, theirs } from "../certificates";
+import { credentialsOf, ours, PAST, theirs } from "../support/certificates";
 import { serve } from "./test-server";
 
 const HOST = "127.0.0.1";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { pairedRatio } from "../../bench/paired-ratio";
-import { randomFrom } from "../seeded-random";
+import { randomFrom } from "../support/seeded-random";
 
 const { random } = randomFrom(1);
 

@@ -11,7 +11,7 @@ import {
   resultsInMarkdown,
   withResults,
 } from "../../bench/report";
-import { linkResolves, linksIn, readPage } from "../markdown";
+import { linkResolves, linksIn, readPage } from "../support/markdown";
 import { facts, measured, resultsOf } from "./sample-results";
 
 const scenarios = await findScenarios();

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { existsSync, writeFileSync } from "node:fs";
-import { CA, hasOpenssl, KEY_TYPES, NO_KEY_IDS, OpensslFolder } from "../openssl";
+import { CA, hasOpenssl, KEY_TYPES, NO_KEY_IDS, OpensslFolder } from "../support/openssl";
 import { TestCli } from "./command-line";
 
 function certs(folder: OpensslFolder, ...args: string[]) {

@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { credentialsOf } from "../certificates";
+import { credentialsOf } from "../support/certificates";
 import { TestCli } from "./command-line";
 
 const folder = mkdtempSync(join(tmpdir(), "balsa-cli-"));

@@ -1,7 +1,7 @@
 /** Tests with real connections that break, stall, redirect or pass through a proxy. */
 import { afterEach, describe, expect, test } from "bun:test";
 import { type Client, createClient } from "../../src/client";
-import { realMs } from "../timeouts";
+import { realMs } from "../support/timeouts";
 import { problem } from "./fake-network";
 import { answerText, type RawServer, rawServer } from "./raw-server";
 

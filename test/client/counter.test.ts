@@ -1,7 +1,7 @@
 /** A successful increment counts exactly once, despite network faults. */
 import { expect, test } from "bun:test";
 import { createClient } from "../../src/client";
-import { seededRandom } from "../seeded-random";
+import { seededRandom } from "../support/seeded-random";
 import { increment } from "./counter";
 import { type Behaviour, FakeNetwork, fakeResponse, problem } from "./fake-network";
 

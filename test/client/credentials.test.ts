@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { createClient } from "../../src/client";
 import { authorizationHeader } from "../../src/client/http/authorization";
-import { credentialsOf } from "../certificates";
+import { credentialsOf } from "../support/certificates";
 
 test("strips a trailing newline from a token or password", () => {
   for (const end of ["", "\n", "\r\n"]) {

@@ -2,7 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { createClient } from "balsa";
 import { testApi } from "../api/test-api";
-import { readPage } from "../markdown";
+import { readPage } from "../support/markdown";
 
 const server = Bun.serve({ port: 0, hostname: "127.0.0.1", fetch: testApi().api.fetch });
 afterAll(() => server.stop(true));

@@ -2,7 +2,7 @@
 import { afterEach, expect, test } from "bun:test";
 import type { ClientEvent } from "../../src/client";
 import { startBalsa, type TestBalsa } from "../../src/testing";
-import { readPage } from "../markdown";
+import { readPage } from "../support/markdown";
 
 let balsa: TestBalsa;
 afterEach(() => balsa.close());

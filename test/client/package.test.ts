@@ -6,7 +6,7 @@ import { join } from "node:path";
 import * as kit from "balsa";
 import { testApi } from "../api/test-api";
 import { projectRoot } from "../architecture/source";
-import { readPage } from "../markdown";
+import { readPage } from "../support/markdown";
 
 const page = readPage("docs/client.md");
 const [example = ""] = [...page.matchAll(/```ts\n(.*?)```/gs)].map(([, code]) => code ?? "");

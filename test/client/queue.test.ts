@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, test } from "bun:test";
 import type { ClientEvent, Job } from "../../src/client";
 import { startBalsa, type TestBalsa } from "../../src/testing";
-import { readPage } from "../markdown";
+import { readPage } from "../support/markdown";
 
 let balsa: TestBalsa;
 afterEach(() => balsa.close());

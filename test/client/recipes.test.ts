@@ -2,7 +2,7 @@
 import { afterAll, beforeEach, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
 import { testApi } from "../api/test-api";
-import { readPage } from "../markdown";
+import { readPage } from "../support/markdown";
 
 const codes = [
   ...readPage("docs/coordination.md").matchAll(/```ts\n\/\/ recipe: (\w+)\n(.*?)```/gs),

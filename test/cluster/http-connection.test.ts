@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { EVENT_MS_MAX } from "../timeouts";
+import { EVENT_MS_MAX } from "../support/timeouts";
 import { HttpConnection, NoResponseError, NotSentError } from "./harness/http-connection";
 import { freePort } from "./harness/ports";
 

@@ -1,6 +1,6 @@
 /** One end-to-end test on real processes. `npm run test:cluster` runs the others. */
 import { expect, test } from "bun:test";
-import { EVENT_MS_MAX } from "../timeouts";
+import { EVENT_MS_MAX } from "../support/timeouts";
 import { withCluster } from "./harness/cluster";
 import { eventually } from "./harness/deadline";
 

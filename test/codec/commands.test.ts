@@ -11,7 +11,7 @@ import {
 import { textToKey } from "../../src/model/key";
 import { accountId, NO_ACCOUNT, revision, type Value } from "../../src/model/types";
 import { toCommand, type WriteCall } from "../../src/simulation/write-call";
-import { seededRandom } from "../seeded-random";
+import { seededRandom } from "../support/seeded-random";
 
 const text = (value: string): Value => ({ kind: "text", text: value });
 const call = (key: string, rest: Partial<WriteCall>) =>

@@ -9,7 +9,7 @@ import {
   FrameWriter,
   frameHeaderBytes,
 } from "../../src/codec/frames";
-import { seededRandom } from "../seeded-random";
+import { seededRandom } from "../support/seeded-random";
 
 interface Frame {
   readonly type: FrameType;

@@ -17,10 +17,10 @@ import { leaseId } from "../../src/model/types";
 import { simulate } from "../../src/simulation";
 import { KvProjection } from "../../src/store/kv/kv-projection";
 import { loadSnapshot } from "../../src/store/snapshots/snapshot-loader";
-import { seededRandom } from "../seeded-random";
-import { awaited, executed } from "../simulation/awaited";
 import { AppliedLog, text } from "../store/kv/applied-log";
 import { collectItems, snapshotOf, sourceOf } from "../store/snapshots/snapshot-rig";
+import { awaited, executed } from "../support/awaited";
+import { seededRandom } from "../support/seeded-random";
 
 const { below } = seededRandom("long numbers");
 

@@ -3,7 +3,7 @@ import { MalformedError } from "../../src/codec/byte-reader";
 import { decodeHello, decodeRefusal, encodeHello } from "../../src/codec/hello";
 import { decodePeerMessage, encodePeerMessage } from "../../src/codec/messages";
 import type { PeerMessage } from "../../src/model/messages";
-import { seededRandom } from "../seeded-random";
+import { seededRandom } from "../support/seeded-random";
 import { helloOf } from "./hello-fixture";
 import { appendEntries, bytesOf, entries, foreign, messages, plain } from "./sample-messages";
 

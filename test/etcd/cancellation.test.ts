@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { encode } from "../../src/etcd/protocol/binary";
 import { ERROR, FRAME, SETTING } from "../../src/grpc/h2/frames";
 import { FrameClient, framed, put, setting, settle, uint32 } from "../grpc/frame-client";
-import { seededRandom } from "../seeded-random";
+import { seededRandom } from "../support/seeded-random";
 import { bytes, testEtcd } from "./test-calls";
 
 const STEPS = 200;

@@ -16,8 +16,8 @@ import type { Key } from "../../src/model/types";
 import { type EtcdPortOptions, listenEtcd } from "../../src/program/client-ports";
 import { encodeLogin } from "../../src/service/auth/secrets";
 import { serve as serveApi } from "../api/test-server";
-import { credentialsOf, ours } from "../certificates";
 import { framed, put } from "../grpc/frame-client";
+import { credentialsOf, ours } from "../support/certificates";
 import { testEtcd } from "./test-calls";
 
 const TOO_LARGE = "etcdserver: request is too large";

@@ -4,8 +4,8 @@ import type { Calls } from "../../src/etcd/calls";
 import { encode } from "../../src/etcd/protocol/binary";
 import type { Listener } from "../../src/net/listener";
 import { type EtcdPortOptions, listenEtcd } from "../../src/program/client-ports";
-import { credentialsOf, ours, theirs } from "../certificates";
 import { framed, put } from "../grpc/frame-client";
+import { credentialsOf, ours, theirs } from "../support/certificates";
 
 /** Responds with the name in the client's certificate. */
 const calls: Calls = {

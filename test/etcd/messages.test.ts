@@ -5,7 +5,7 @@ import type { MessageName } from "../../src/etcd/protocol/messages";
 import { ENUMS, MESSAGES } from "../../src/etcd/protocol/tables";
 import { DEPTH_MAX } from "../../src/grpc/protobuf";
 import { type Field, MalformedMessage, messageFields } from "../../src/grpc/schema";
-import { type SeededRandom, seededRandom } from "../seeded-random";
+import { type SeededRandom, seededRandom } from "../support/seeded-random";
 
 const bytes = (text: string) => new Uint8Array(Buffer.from(text));
 const hex = (data: Uint8Array) => Buffer.from(data).toString("hex");

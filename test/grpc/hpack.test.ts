@@ -6,7 +6,7 @@ import {
   type HeaderField,
 } from "../../src/grpc/h2/hpack";
 import { HUFFMAN_CODES } from "../../src/grpc/h2/huffman";
-import { type SeededRandom, seededRandom } from "../seeded-random";
+import { type SeededRandom, seededRandom } from "../support/seeded-random";
 
 const bytesOf = (hex: string) => new Uint8Array(Buffer.from(hex.replaceAll(" ", ""), "hex"));
 const written = (fields: readonly HeaderField[] | null) =>

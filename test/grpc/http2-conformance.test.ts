@@ -6,7 +6,7 @@ import type { Calls } from "../../src/etcd/calls";
 import { ERROR, FLAG, FRAME, PREFACE, SETTING, WINDOW_MAX } from "../../src/grpc/h2/frames";
 import { encodeHeaders } from "../../src/grpc/h2/hpack";
 import { listenEtcd } from "../../src/program/client-ports";
-import { credentialsOf, ours } from "../certificates";
+import { credentialsOf, ours } from "../support/certificates";
 import { FrameClient, framed, put, setting, uint32 } from "./frame-client";
 
 const PUT = "KV/Put";

@@ -14,7 +14,7 @@ import {
   truncateFrom,
 } from "../../src/machines/raft/log-shape";
 import { logIndex, term } from "../../src/model/types";
-import { type SeededRandom, seededRandom } from "../seeded-random";
+import { type SeededRandom, seededRandom } from "../support/seeded-random";
 import { appendRun } from "./raft-fixtures";
 
 interface NaiveEntry {

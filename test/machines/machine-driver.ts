@@ -31,7 +31,7 @@ import {
   type SnapshotInfo,
   term,
 } from "../../src/model/types";
-import { FakeClock } from "../fake-clock";
+import { FakeClock } from "../support/fake-clock";
 import {
   type At,
   diskOf,

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { majority, quorumValue } from "../../src/machines/raft/context";
-import { randomFrom } from "../seeded-random";
+import { randomFrom } from "../support/seeded-random";
 
 test("majority is more than half for odd and even cluster sizes", () => {
   expect([1, 2, 3, 4, 5, 6, 7].map(majority)).toEqual([1, 2, 2, 3, 3, 4, 4]);

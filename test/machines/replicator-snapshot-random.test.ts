@@ -5,7 +5,7 @@
 import { expect, test } from "bun:test";
 import { compact } from "../../src/machines/raft/log-shape";
 import { logIndex } from "../../src/model/types";
-import { type SeededRandom, seededRandom } from "../seeded-random";
+import { type SeededRandom, seededRandom } from "../support/seeded-random";
 import { logOf, snapshotAt } from "./raft-fixtures";
 import { ReplicatorDriver, type Sent } from "./replicator-driver";
 

@@ -1,5 +1,5 @@
 import { type ActorOptions, type AnyStateMachine, createActor, type EmittedFrom } from "xstate";
-import { FakeClock } from "../fake-clock";
+import { FakeClock } from "../support/fake-clock";
 
 /** Runs a machine manually. Each event and each wait returns the resulting effects. */
 export function runMachine<Machine extends AnyStateMachine>(machine: Machine, input: unknown) {

@@ -7,7 +7,7 @@ import {
   writingBytes,
 } from "../../src/machines/snapshots/snapshotter-setup";
 import { logIndex } from "../../src/model/types";
-import { seededRandom } from "../seeded-random";
+import { seededRandom } from "../support/seeded-random";
 import { begins, finish, start, taken } from "./snapshotter-driver";
 
 describe("snapshot scheduling", () => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { CertificateFiles } from "../../src/net/certificate-files";
-import { CA, hasOpenssl, OpensslFolder } from "../openssl";
+import { CA, hasOpenssl, OpensslFolder } from "../support/openssl";
 
 const DAY_MS = 24 * 3_600_000;
 

@@ -7,7 +7,7 @@ import type { Credentials } from "../../src/base/certificates";
 import { isIssuedBy } from "../../src/base/pem";
 import { nodeId } from "../../src/model/types";
 import { CertificateFiles } from "../../src/net/certificate-files";
-import { credentialsOf, ours, PAST, TOMORROW, theirs } from "../certificates";
+import { credentialsOf, ours, PAST, TOMORROW, theirs } from "../support/certificates";
 
 const folders: string[] = [];
 afterEach(() => {

@@ -4,7 +4,7 @@ import { connect, createServer } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { listen } from "../../src/net/listener";
 import { Relay } from "../../src/net/relay";
-import { credentialsOf, ours, theirs } from "../certificates";
+import { credentialsOf, ours, theirs } from "../support/certificates";
 
 const HOST = "127.0.0.1";
 const { cert, key } = credentialsOf({ hosts: [HOST] });

@@ -8,7 +8,7 @@ import { clusterId, nodeId } from "../../src/model/types";
 import { bunTcp } from "../../src/net/tcp";
 import { bunClock } from "../../src/platform/clock";
 import { helloOf } from "../codec/hello-fixture";
-import { EVENT_MS_MAX } from "../timeouts";
+import { EVENT_MS_MAX } from "../support/timeouts";
 
 /** Generous timeouts, so that a busy machine does not drop links. */
 const limits: LinkLimits = {

@@ -5,8 +5,8 @@ import type { Credentials } from "../../src/base/certificates";
 import { nodeId } from "../../src/model/types";
 import { tcpNetwork } from "../../src/net/tcp";
 import { bunClock } from "../../src/platform/clock";
-import { credentialsOf, PAST, theirs } from "../certificates";
 import { helloOf } from "../codec/hello-fixture";
+import { credentialsOf, PAST, theirs } from "../support/certificates";
 
 const closers: (() => unknown)[] = [];
 afterEach(async () => {

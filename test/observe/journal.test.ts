@@ -10,7 +10,7 @@ import {
 import type { Transition } from "../../src/observe/transitions";
 import { SimulatedDisk } from "../../src/simulation/disk";
 import { encodePreamble } from "../../src/store/directory/data-files";
-import { FakeClock } from "../fake-clock";
+import { FakeClock } from "../support/fake-clock";
 
 const at = (seq: number, change: Partial<Transition> = {}): Transition => ({
   seq,

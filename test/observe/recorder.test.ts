@@ -4,7 +4,7 @@ import { charts } from "../../src/machines/chart/charts";
 import { defineChart } from "../../src/machines/chart/definition";
 import type { ExitEvent } from "../../src/observe/recorder";
 import { SimulatedDisk } from "../../src/simulation/disk";
-import { FakeClock } from "../fake-clock";
+import { FakeClock } from "../support/fake-clock";
 import { stubObservatory } from "./static-diagnostics";
 import { WatchedCluster } from "./watched-cluster";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { logIndex } from "../../src/model/types";
 import { STALL_SAMPLE_MS, StallDetector } from "../../src/observe/stall-detector";
-import { FakeClock } from "../fake-clock";
+import { FakeClock } from "../support/fake-clock";
 import { healthyDiagnostics } from "./static-diagnostics";
 
 /** A stall detector on a node whose disk and clocks the test controls. */

@@ -14,8 +14,8 @@ import {
 } from "../../src/model/types";
 import { NodeMonitor, type NodeMonitorOptions } from "../../src/observe/observatory";
 import type { Recovered } from "../../src/store/ports";
-import { FakeClock } from "../fake-clock";
 import { diskOf, hardState, logOf, votersUpTo } from "../machines/raft-fixtures";
+import { FakeClock } from "../support/fake-clock";
 
 const timing = { electionTimeoutMs: 500, heartbeatIntervalMs: 100 };
 

@@ -9,7 +9,7 @@ import {
   transitionJson,
 } from "../../src/observe/transitions";
 import { WATCHER_HEARTBEAT_MS, type WatcherMessage, Watchers } from "../../src/observe/watchers";
-import { FakeClock } from "../fake-clock";
+import { FakeClock } from "../support/fake-clock";
 
 const at = (seq: number, machine = "raft"): Transition => ({
   seq,

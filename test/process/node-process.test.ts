@@ -9,8 +9,8 @@ import { eventually } from "../cluster/harness/deadline";
 import type { NodeProcess } from "../cluster/harness/node-process";
 import { freeDevPort, freePort } from "../cluster/harness/ports";
 import { bash, faulty } from "../cluster/harness/wrappers";
-import { runProgram } from "../run-program";
-import { EVENT_MS_MAX } from "../timeouts";
+import { runProgram } from "../support/run-program";
+import { EVENT_MS_MAX } from "../support/timeouts";
 
 for (const [program, ...args] of [["main.ts"], ["balsa.ts", "serve"]]) {
   test(`SIGTERM while ${program} is loading exits with 0`, async () => {

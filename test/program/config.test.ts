@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { StartupError } from "../../src/model/errors";
 import { nodeId } from "../../src/model/types";
 import { FLAGS, readInvocation, withSingleNode } from "../../src/program/config";
-import { readPage } from "../markdown";
+import { readPage } from "../support/markdown";
 
 const CLUSTER = "1=127.0.0.1:9081,2=127.0.0.1:9082,3=127.0.0.1:9083";
 

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { readInvocation, VARIABLES } from "../../src/program/config";
 import { describeIgnoredSettings } from "../../src/program/env-files";
-import { runProgram } from "../run-program";
+import { runProgram } from "../support/run-program";
 
 let folder = "";
 beforeEach(() => {

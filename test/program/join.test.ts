@@ -2,7 +2,7 @@ import { afterEach, describe, expect, test } from "bun:test";
 import { StartupError } from "../../src/model/errors";
 import { clusterId, initialConfiguration, nodeId } from "../../src/model/types";
 import { awaitMembership, fetchMembers, type MembersView as View } from "../../src/program/join";
-import { credentialsOf } from "../certificates";
+import { credentialsOf } from "../support/certificates";
 
 const voter = {
   id: 1,

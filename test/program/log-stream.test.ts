@@ -7,7 +7,7 @@ import { nodeId } from "../../src/model/types";
 import { logLines } from "../../src/observe/log-lines";
 import { LogStream, WAITING_BYTES_MAX } from "../../src/program/log-stream";
 import { projectRoot } from "../architecture/source";
-import { EVENT_MS_MAX } from "../timeouts";
+import { EVENT_MS_MAX } from "../support/timeouts";
 
 const folder = mkdtempSync(join(tmpdir(), "balsa-log-"));
 afterAll(() => rmSync(folder, { recursive: true }));

@@ -13,9 +13,9 @@ import {
 } from "../../src/model/types";
 import { applyRecovery, planRecovery } from "../../src/program/recover";
 import type { OpenedStore } from "../../src/store/directory/open-store";
-import { randomFrom } from "../seeded-random";
 import { SEGMENT } from "../store/log/damaged-log";
 import { founders, StoreRig } from "../store/store-rig";
+import { randomFrom } from "../support/seeded-random";
 
 const DISK = diskId("d");
 const WALL_MS = 1_000_000;

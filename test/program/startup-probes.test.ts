@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { DataDirectory } from "../../src/platform/files";
 import { isSlowToLoad, StartupProbes } from "../../src/program/startup-probes";
 import { RESERVE_FILE } from "../../src/store/directory/reserve";
-import { credentialsOf } from "../certificates";
 import { freePort } from "../cluster/harness/ports";
+import { credentialsOf } from "../support/certificates";
 
 const host = "127.0.0.1";
 

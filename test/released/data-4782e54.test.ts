@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { Cluster, type ClusterOptions } from "../cluster/harness/cluster";
 import { eventually } from "../cluster/harness/deadline";
 import { freePort } from "../cluster/harness/ports";
-import { EVENT_MS_MAX } from "../timeouts";
+import { EVENT_MS_MAX } from "../support/timeouts";
 
 interface Request {
   readonly path: string;

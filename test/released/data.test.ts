@@ -17,7 +17,7 @@ import { eventually } from "../cluster/harness/deadline";
 import { lead, membersBy } from "../cluster/harness/members";
 import { NodeProcess } from "../cluster/harness/node-process";
 import { freePort } from "../cluster/harness/ports";
-import { EVENT_MS_MAX } from "../timeouts";
+import { EVENT_MS_MAX } from "../support/timeouts";
 
 interface Expected {
   readonly revision: number;

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { projectRoot } from "../../scripts/procfile";
 import { controlDev, shortLine } from "../../src/program/dev";
 import { eventually } from "../cluster/harness/deadline";
-import { runProgram } from "../run-program";
-import { EVENT_MS_MAX } from "../timeouts";
+import { runProgram } from "../support/run-program";
+import { EVENT_MS_MAX } from "../support/timeouts";
 
 /** A fake node that prints its PID and each signal, and exits shortly after the first. */
 const NODE =

@@ -1,7 +1,7 @@
 /** End-to-end tests of `bun run simulate`. */
 import { describe, expect, test } from "bun:test";
 import { projectRoot } from "../architecture/source";
-import { runProgram } from "../run-program";
+import { runProgram } from "../support/run-program";
 
 const simulate = (...args: readonly string[]) =>
   runProgram([process.execPath, "scripts/simulate.ts", ...args], { cwd: projectRoot });

@@ -5,7 +5,7 @@ import { expect, test } from "bun:test";
 import { configurationOf } from "../../src/machines/raft/context";
 import { HISTORY_LEVEL } from "../../src/model/levels";
 import { simulate } from "../../src/simulation";
-import { executed, proposed } from "../simulation/awaited";
+import { executed, proposed } from "../support/awaited";
 import { command, serviceOn } from "./test-service";
 
 const TIMEOUT_MS = 3_000;

@@ -2,9 +2,9 @@
 import { describe, expect, test } from "bun:test";
 import { revision } from "../../src/model/types";
 import { calmNetwork } from "../../src/simulation/network";
-import { Bank } from "./bank";
-import { checkLiveness } from "./liveness";
-import { playScript, type Script } from "./mutants/script";
+import { checkLiveness } from "../checker/liveness/liveness";
+import { playScript, type Script } from "../checker/mutants/script";
+import { Bank } from "../checker/workloads/bank";
 
 const SEEDS = 1;
 /** Elections make the work per round vary, so rounds are added until the minimums are reached. */

@@ -10,10 +10,10 @@ import { Ghost } from "../../src/simulation/invariants/ghost";
 import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 import { IDEMPOTENCY_LIMITS, type IdempotencyLimits } from "../../src/store/kv/idempotency";
 import { KvProjection } from "../../src/store/kv/kv-projection";
+import { checkResponseTime } from "../checker/liveness/response-time";
+import { Freshness } from "../checker/models/freshness";
+import { LogOrder } from "../checker/models/log-order";
 import { pageOf } from "../store/kv/pages";
-import { Freshness } from "./freshness";
-import { LogOrder } from "./log-order";
-import { checkResponseTime } from "./response-time";
 
 const text = (of: string): Value => ({ kind: "text", text: of });
 const set = (key: string, value: Value, idempotencyKey: string | null = null): WriteCall => ({

@@ -1,10 +1,10 @@
 /** A seed produces an identical run, within one process and across processes. */
 import { describe, expect, test } from "bun:test";
 import { TraceHash } from "../../src/simulation/trace-hash";
-import { runProgram } from "../run-program";
-import { drawScenario } from "./draw-scenario";
-import { Run } from "./run";
-import { cutAt } from "./shrink";
+import { drawScenario } from "../checker/draw-scenario";
+import { Run } from "../checker/run";
+import { cutAt } from "../checker/shrink";
+import { runProgram } from "../support/run-program";
 
 /** The last seed uses the stream network. */
 const SEEDS = ["determinism-1", "determinism-2", "determinism-5"];
@@ -37,9 +37,9 @@ describe("determinism", () => {
   test("another process gives the same trace", async () => {
     const script = `
       import { TraceHash } from "./src/simulation/trace-hash";
-      import { drawScenario } from "./test/simulation/draw-scenario";
-      import { Run } from "./test/simulation/run";
-      import { cutAt } from "./test/simulation/shrink";
+      import { drawScenario } from "./test/checker/draw-scenario";
+      import { Run } from "./test/checker/run";
+      import { cutAt } from "./test/checker/shrink";
       for (const seed of ${JSON.stringify(SEEDS)}) {
         const run = new Run(cutAt(drawScenario(seed), ${DURATION_MS}));
         const trace = new TraceHash(run.cluster);

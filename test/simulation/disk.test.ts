@@ -3,8 +3,8 @@ import { SimulatedDisk } from "../../src/simulation/disk";
 import { ProcessDiedError } from "../../src/simulation/disk-faults";
 import { SECTOR_BYTES } from "../../src/simulation/stored-file";
 import { NoSpaceError } from "../../src/store/ports";
-import { randomFrom } from "../seeded-random";
 import { ManualClock } from "../store/store-rig";
+import { randomFrom } from "../support/seeded-random";
 
 /** Draws that lose everything a power loss may lose. */
 const loseAll = () => 0;

@@ -1,9 +1,14 @@
 /** A dead leader is replaced without an election timeout, and a healthy one stays in office. */
 import { describe, expect, test } from "bun:test";
 import { PeerLinks } from "../../src/actors/links/peer-links";
-import { brokenLink, flappingLink, killedLeader, resetConnections } from "./mutants/failover";
-import { replace } from "./mutants/mutant";
-import { playScript } from "./mutants/script";
+import {
+  brokenLink,
+  flappingLink,
+  killedLeader,
+  resetConnections,
+} from "../checker/mutants/failover";
+import { replace } from "../checker/mutants/mutant";
+import { playScript } from "../checker/mutants/script";
 
 const cases = [
   ["a write succeeds within 100 ms after the leader is killed", killedLeader],

@@ -5,10 +5,10 @@
  */
 import { expect, test } from "bun:test";
 import type { SimulatedNode } from "../../src/simulation/node";
-import { checkLiveness } from "./liveness";
-import { installs } from "./marks";
-import { compact } from "./mutants/lagging";
-import { playScript } from "./mutants/script";
+import { checkLiveness } from "../checker/liveness/liveness";
+import { installs } from "../checker/marks";
+import { compact } from "../checker/mutants/lagging";
+import { playScript } from "../checker/mutants/script";
 
 /** Long enough for an election, and for what the next leader sends. Units: ms. */
 const SNAPSHOT_SYNC_MS = 600;

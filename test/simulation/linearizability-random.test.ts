@@ -11,7 +11,7 @@ import {
 } from "../../src/simulation/history";
 import { checkLinearizability } from "../../src/simulation/linearizability";
 import type { Condition } from "../../src/simulation/write-call";
-import { type SeededRandom, seededRandom } from "../seeded-random";
+import { type SeededRandom, seededRandom } from "../support/seeded-random";
 import { isLinearizable } from "./brute-force";
 import { type RegisterWorkload, registerHistory } from "./register-history";
 

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import type { Answer, Call, Operation } from "../../src/simulation/history";
 import { checkLinearizability } from "../../src/simulation/linearizability";
-import { type SeededRandom, seededRandom } from "../seeded-random";
+import { type SeededRandom, seededRandom } from "../support/seeded-random";
 import { isLinearizable } from "./brute-force";
 
 type Part = readonly [key: string, call: Call, answer: Answer | "unknown"];

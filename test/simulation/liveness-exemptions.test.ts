@@ -1,9 +1,9 @@
 /** Shows that each exemption from the liveness checks is necessary. */
 import { describe, expect, test } from "bun:test";
 import type { SimulatedNode } from "../../src/simulation/node";
-import { coreOf } from "./core";
-import { playScript, type Stage } from "./mutants/script";
-import { newestSegment } from "./stored-log";
+import { newestSegment } from "../checker/invariants/stored-log";
+import { coreOf } from "../checker/liveness/core";
+import { playScript, type Stage } from "../checker/mutants/script";
 
 const play = (story: (stage: Stage) => void, recipe = {}) =>
   playScript({ seedsMax: 1, play: story }, "excuses", recipe);

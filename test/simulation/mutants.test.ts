@@ -1,11 +1,11 @@
 /** Tests the simulator by injecting each known bug, which the expected invariant must catch. */
 import { describe, expect, test } from "bun:test";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
-import { hunt, isCaught } from "./mutants/hunt";
-import { inapplicableMutants, mutants, waiting } from "./mutants/index";
-import { type Mutant, overridesOf } from "./mutants/mutant";
-import { omissions, omitted } from "./mutants/omissions";
-import { playScript } from "./mutants/script";
+import { hunt, isCaught } from "../checker/mutants/hunt";
+import { inapplicableMutants, mutants, waiting } from "../checker/mutants/index";
+import { type Mutant, overridesOf } from "../checker/mutants/mutant";
+import { omissions, omitted } from "../checker/mutants/omissions";
+import { playScript } from "../checker/mutants/script";
 
 /** IDs of all known bugs of other Raft implementations, in order. */
 const CATALOGUE = `

@@ -5,9 +5,9 @@ import { NO_UPDATE, updated } from "../../src/machines/raft/context";
 import { FastPath } from "../../src/machines/raft/fast-path";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
 import { action, actionOn, findRule } from "../../src/machines/raft/setup";
-import { drawScenario } from "./draw-scenario";
-import { Run } from "./run";
-import { cutAt } from "./shrink";
+import { drawScenario } from "../checker/draw-scenario";
+import { Run } from "../checker/run";
+import { cutAt } from "../checker/shrink";
 
 /** Virtual duration of each run. */
 const DURATION_MS = 2000;

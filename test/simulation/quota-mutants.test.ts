@@ -1,8 +1,8 @@
 /** Injects bugs into the memory quota, which the expected checks must catch. */
 import { expect, test } from "bun:test";
-import { hunt, isCaught } from "./mutants/hunt";
-import { quotaMutants } from "./mutants/quota";
-import { playScript } from "./mutants/script";
+import { hunt, isCaught } from "../checker/mutants/hunt";
+import { quotaMutants } from "../checker/mutants/quota";
+import { playScript } from "../checker/mutants/script";
 
 for (const mutant of quotaMutants) {
   test(`${mutant.id} ${mutant.bug}`, () => {

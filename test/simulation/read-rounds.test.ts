@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { playScript } from "./mutants/script";
+import { playScript } from "../checker/mutants/script";
 
 const timing = { electionTimeoutMs: 5000, heartbeatIntervalMs: 1000 };
 

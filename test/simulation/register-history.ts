@@ -4,7 +4,7 @@ import { revision } from "../../src/model/types";
 import type { Answer, Call, Operation } from "../../src/simulation/history";
 import { HistoryRecorder } from "../../src/simulation/history";
 import type { Condition } from "../../src/simulation/write-call";
-import type { SeededRandom } from "../seeded-random";
+import type { SeededRandom } from "../support/seeded-random";
 
 export interface RegisterWorkload {
   readonly operations: number;

@@ -1,7 +1,7 @@
 /** A worker runs hundreds of seeds in one process, so a finished run must become garbage. */
 import { expect, test } from "bun:test";
-import { runProgram } from "../run-program";
-import { realMs } from "../timeouts";
+import { runProgram } from "../support/run-program";
+import { realMs } from "../support/timeouts";
 
 // A process of its own, so that the heap contains no clusters of other tests.
 const PROGRAM = `

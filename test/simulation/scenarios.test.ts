@@ -1,15 +1,15 @@
 /** Replays every regression scenario. */
 import { describe, expect, test } from "bun:test";
 import { basename } from "node:path";
-import { actionKinds } from "./actions";
-import { attempt } from "./attempt";
-import { FULL_DISK_LIVENESS } from "./full-disk-liveness";
-import { invariants } from "./invariants";
-import { PROGRESS } from "./liveness";
-import { RESPONSE_IN_TIME } from "./response-time";
-import { LINEARIZABLE } from "./run";
-import { readScenario, scenarioFiles } from "./scenario-file";
-import { WATCH_DELIVERY } from "./watchers";
+import { actionKinds } from "../checker/actions";
+import { attempt } from "../checker/attempt";
+import { invariants } from "../checker/invariants";
+import { FULL_DISK_LIVENESS } from "../checker/liveness/full-disk-liveness";
+import { PROGRESS } from "../checker/liveness/liveness";
+import { RESPONSE_IN_TIME } from "../checker/liveness/response-time";
+import { LINEARIZABLE } from "../checker/run";
+import { readScenario, scenarioFiles } from "../checker/scenario-file";
+import { WATCH_DELIVERY } from "../checker/workloads/watchers";
 
 describe("regression scenarios", () => {
   for (const path of scenarioFiles()) {

@@ -1,9 +1,9 @@
 /** Runs random scenarios with all invariants. A failure prints the command to replay its seed. */
 import { describe, expect, test } from "bun:test";
 import { InvariantViolation } from "../../src/simulation/violation";
-import { coreOf } from "./core";
-import { drawScenario } from "./draw-scenario";
-import { Run } from "./run";
+import { drawScenario } from "../checker/draw-scenario";
+import { coreOf } from "../checker/liveness/core";
+import { Run } from "../checker/run";
 
 /** How many seeds the test command tries. */
 const SEEDS = 60;

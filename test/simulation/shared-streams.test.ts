@@ -1,7 +1,7 @@
 /** Lock waiters on shared streams keep their order through moves and broken connections. */
 import { expect, test } from "bun:test";
-import { playScript, type Script } from "./mutants/script";
-import { shareStreams } from "./shared-streams";
+import { playScript, type Script } from "../checker/mutants/script";
+import { shareStreams } from "../checker/workloads/shared-streams";
 
 const WAITERS = 8;
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import { drawScenario } from "./draw-scenario";
-import type { Scenario } from "./scenario";
-import { shrink } from "./shrink";
+import { drawScenario } from "../checker/draw-scenario";
+import type { Scenario } from "../checker/scenario";
+import { shrink } from "../checker/shrink";
 
 const drawn = drawScenario("shrink");
 const ATTEMPTS_MAX = 2000;

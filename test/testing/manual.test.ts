@@ -8,7 +8,7 @@ import { startBalsa } from "balsa/testing";
 import { balsaDriver } from "balsa/unstorage";
 import Keyv from "keyv";
 import { createStorage } from "unstorage";
-import { readPage } from "../markdown";
+import { readPage } from "../support/markdown";
 
 const examplesOf = (page: string) =>
   [...readPage(page).matchAll(/```ts\n(.*?)```/gs)].map(([, code]) => code);

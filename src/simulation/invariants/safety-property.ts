@@ -4,7 +4,7 @@ import type { Ghost } from "./ghost";
 
 /**
  * An invariant of the Raft paper that needs only the ghost state. The tests and the playground
- * share these. The other invariants are in `test/simulation/invariants`.
+ * share these. The other invariants are in `test/checker/invariants`.
  */
 export interface SafetyProperty {
   /** As "I1 election safety". */

@@ -7,8 +7,8 @@ import { Renewals } from "../../../src/actors/writes/renewals";
 import { timedOut } from "../../../src/model/errors";
 import { textToKey } from "../../../src/model/key";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { FakeClock } from "../../fake-clock";
 import { AppliedLog } from "../../store/kv/applied-log";
+import { FakeClock } from "../../support/fake-clock";
 
 const TTL_MS = 2000;
 

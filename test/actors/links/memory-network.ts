@@ -5,7 +5,7 @@ import type {
   StreamNetwork,
 } from "../../../src/actors/links/stream";
 import type { Clock } from "../../../src/actors/runtime/clock";
-import { randomFrom, type SeededRandom } from "../../seeded-random";
+import { randomFrom, type SeededRandom } from "../../support/seeded-random";
 
 /** Settings for an in-memory connection. */
 export interface LineBehaviour {

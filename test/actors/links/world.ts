@@ -7,8 +7,8 @@ import { FrameWriter } from "../../../src/codec/frames";
 import type { Hello, Refusal } from "../../../src/model/messages";
 import { nodeId } from "../../../src/model/types";
 import { helloOf } from "../../codec/hello-fixture";
-import { FakeClock } from "../../fake-clock";
-import { seededRandom } from "../../seeded-random";
+import { FakeClock } from "../../support/fake-clock";
+import { seededRandom } from "../../support/seeded-random";
 import { MemoryNetwork } from "./memory-network";
 
 const { below } = seededRandom("peer links");

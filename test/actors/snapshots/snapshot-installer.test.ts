@@ -4,8 +4,8 @@ import { SnapshotInstaller } from "../../../src/actors/snapshots/snapshot-instal
 import { logIndex, type SnapshotInfo, term } from "../../../src/model/types";
 import type { LogStore } from "../../../src/store/ports";
 import type { SnapshotStore } from "../../../src/store/snapshots/snapshot-files";
-import { FakeClock } from "../../fake-clock";
 import { about, foldOf } from "../../store/snapshots/snapshot-rig";
+import { FakeClock } from "../../support/fake-clock";
 
 const SLICES = 5;
 const snapshot: SnapshotInfo = {

@@ -7,8 +7,8 @@ import { dueIndexAfter, entriesBetween } from "../../../src/machines/snapshots/s
 import { logIndex, type SnapshotInfo, term } from "../../../src/model/types";
 import type { LogStore } from "../../../src/store/ports";
 import type { SnapshotStore, SnapshotWriting } from "../../../src/store/snapshots/snapshot-files";
-import { FakeClock } from "../../fake-clock";
 import { about, foldOf } from "../../store/snapshots/snapshot-rig";
+import { FakeClock } from "../../support/fake-clock";
 
 const infoOf = (lastIndex: number): SnapshotInfo => ({
   lastIndex: logIndex(lastIndex),

@@ -1,8 +1,8 @@
 /** A large revision reaches many watchers with bounded work per turn, and shared messages. */
 import { expect, test } from "bun:test";
 import { isWithin } from "../../../src/model/txn";
-import { randomFrom, seededRandom } from "../../seeded-random";
 import { text } from "../../store/kv/applied-log";
+import { randomFrom, seededRandom } from "../../support/seeded-random";
 import { below, one, watching } from "./watching";
 
 const txn = (success) => ({ op: "txn", idempotencyKey: null, compares: [], success, failure: [] });

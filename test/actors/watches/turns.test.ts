@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { WatchIndex } from "../../../src/actors/watches/watch-index";
 import { textToKey } from "../../../src/model/key";
 import { isWithin } from "../../../src/model/txn";
-import { randomFrom, seededRandom } from "../../seeded-random";
+import { randomFrom, seededRandom } from "../../support/seeded-random";
 import { below, one, watching } from "./watching";
 
 const fill = (log, count, value = "x") => {

@@ -2,9 +2,9 @@ import { describe, expect, test } from "bun:test";
 import { textToKey } from "../../../src/model/key";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
-import { randomFrom, seededRandom } from "../../seeded-random";
 import { text } from "../../store/kv/applied-log";
 import { snapshotOf, sourceOf } from "../../store/snapshots/snapshot-rig";
+import { randomFrom, seededRandom } from "../../support/seeded-random";
 import { below, formatMessage, one, watching } from "./watching";
 
 const compactTo = (revision) => ({ op: "compact", idempotencyKey: null, revision });

@@ -6,8 +6,8 @@ import { type KeySpan, spanOfPrefix } from "../../../src/model/txn";
 import { type LogEntry, revision } from "../../../src/model/types";
 import type { WatchMessage } from "../../../src/model/watch";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { FakeClock } from "../../fake-clock";
 import { AppliedLog } from "../../store/kv/applied-log";
+import { FakeClock } from "../../support/fake-clock";
 
 export const one = (key: string): KeySpan => ({ key: textToKey(key), end: null });
 export const below = (prefix: string): KeySpan => spanOfPrefix(textToKey(prefix));

@@ -1,6 +1,6 @@
 /** Runs the same `etcdctl` commands against Balsa and etcd, and compares the output. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { Cluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { freePort } from "../harness/ports";

@@ -7,7 +7,7 @@ import type { Calls } from "../../../src/etcd/calls";
 import { GrpcError, STATUS } from "../../../src/grpc/calls";
 import type { Listener } from "../../../src/net/listener";
 import { listenEtcd } from "../../../src/program/client-ports";
-import { credentialsOf } from "../../certificates";
+import { credentialsOf } from "../../support/certificates";
 
 const calls: Calls = {
   "/etcdserverpb.KV/Put": async ({ value }, { metadata }) => {

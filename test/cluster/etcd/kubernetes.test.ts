@@ -1,6 +1,6 @@
 /** Runs an unmodified kube-apiserver on Balsa, and on etcd for comparison. */
 import { expect, test } from "bun:test";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually } from "../harness/deadline";
 import { Kubernetes, type KubernetesObject, type WatchEvent } from "./kubernetes";
 import { hasPrograms, onBalsa, onEtcd, type Store } from "./programs";

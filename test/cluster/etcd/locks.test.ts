@@ -1,6 +1,6 @@
 /** Sends the same JSON lock and election requests to Balsa and etcd, and compares the responses. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { Cluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { freePort } from "../harness/ports";

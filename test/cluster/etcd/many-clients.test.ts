@@ -1,7 +1,7 @@
 /** Many watches and large requests through etcd's API: all are served, and memory stays bounded. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { encode } from "../../../src/etcd/protocol/binary";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { Cluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { residentBytes } from "../harness/footprint";

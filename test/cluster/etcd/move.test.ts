@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { Cluster, timeoutsOf } from "../harness/cluster";
 import { balsa } from "../harness/command";
 import { eventually } from "../harness/deadline";

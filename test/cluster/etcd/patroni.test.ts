@@ -1,6 +1,6 @@
 /** Tests Patroni failover of two PostgreSQL nodes on Balsa, and on etcd for comparison. */
 import { expect, test } from "bun:test";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually } from "../harness/deadline";
 import { type PatroniNode, patroniPair } from "./patroni";
 import { hasPrograms, onBalsa, onEtcd, type Store } from "./programs";

@@ -1,6 +1,6 @@
 /** Manages users and roles on Balsa and on etcd with the same clients, and compares the output. */
 import { expect, test } from "bun:test";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
 import { freePort } from "../harness/ports";
 import { Etcd, hasPrograms } from "./programs";

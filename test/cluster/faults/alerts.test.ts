@@ -17,7 +17,7 @@ import { join } from "node:path";
 import { CertificateFolder } from "../../../src/cli/certs/folder";
 import { COMMIT_FILE, VERSION } from "../../../src/program/version";
 import { projectRoot } from "../../architecture/source";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";
 import type { NodeProcess } from "../harness/node-process";

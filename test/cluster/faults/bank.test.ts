@@ -7,8 +7,8 @@ import { type Client, createClient } from "../../../src/client";
 import { revision } from "../../../src/model/types";
 import { type Call, HistoryRecorder, type PendingOperation } from "../../../src/simulation/history";
 import { checkLinearizability } from "../../../src/simulation/linearizability";
-import { type SeededRandom, seededRandom } from "../../seeded-random";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { type SeededRandom, seededRandom } from "../../support/seeded-random";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { createClient } from "../../../src/client";
-import { TEST_MS_MAX } from "../../timeouts";
+import { TEST_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
 import { checkOutVersion, hasVersion } from "../harness/earlier-version";
 

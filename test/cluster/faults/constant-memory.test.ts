@@ -1,7 +1,7 @@
 /** A client that overwrites the same keys at full speed does not make the nodes grow. */
 import { expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
-import { EVENT_MS_MAX, TEST_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX, TEST_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
 import { residentBytes } from "../harness/footprint";
 

@@ -1,6 +1,6 @@
 /** A leader stops after a failed sync or a failed assertion (promise 5). */
 import { expect, test } from "bun:test";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
 import { expectLinearizable } from "../harness/linearizability";
 import { underLoad } from "../harness/load";

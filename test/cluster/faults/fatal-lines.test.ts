@@ -1,6 +1,6 @@
 /** How a node logs the error that stops it. */
 import { expect, test } from "bun:test";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
 import { refusal } from "../harness/refused-start";
 import { faulty } from "../harness/wrappers";

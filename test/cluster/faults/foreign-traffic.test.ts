@@ -1,6 +1,6 @@
 /** Sends malformed and foreign traffic to the peer port and the API port. */
 import { expect, test } from "bun:test";
-import { seededRandom } from "../../seeded-random";
+import { seededRandom } from "../../support/seeded-random";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";
 import { NodeProcess } from "../harness/node-process";

@@ -1,6 +1,6 @@
 /** A paused leader resumes without having noticed that it was replaced (promise 2). */
 import { expect, test } from "bun:test";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";
 import { expectLinearizable } from "../harness/linearizability";

@@ -1,6 +1,6 @@
 /** Concurrent clients increment a counter with read-modify-write (promises 2 and 3). */
 import { expect, test } from "bun:test";
-import { seededRandom } from "../../seeded-random";
+import { seededRandom } from "../../support/seeded-random";
 import { ApiClient } from "../harness/api-client";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { pause } from "../harness/deadline";

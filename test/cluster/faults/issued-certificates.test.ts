@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { createClient } from "../../../src/client/index";
-import { CA, hasOpenssl, KEY_TYPES, NO_KEY_IDS, OpensslFolder } from "../../openssl";
-import { runProgram } from "../../run-program";
+import { CA, hasOpenssl, KEY_TYPES, NO_KEY_IDS, OpensslFolder } from "../../support/openssl";
+import { runProgram } from "../../support/run-program";
 import { freePort } from "../harness/ports";
 
 const source = (path: string) => join(import.meta.dir, "../../../src", path);

@@ -1,6 +1,6 @@
 /** A node that joins a large cluster is promoted automatically, with little effect on clients. */
 import { expect, test } from "bun:test";
-import { seededRandom } from "../../seeded-random";
+import { seededRandom } from "../../support/seeded-random";
 import { ApiClient } from "../harness/api-client";
 import { bulkKey, sameContents } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";

@@ -1,7 +1,7 @@
 /** Kills the new node, the leader or the removed node during a membership change. */
 import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
-import { seededRandom } from "../../seeded-random";
+import { seededRandom } from "../../support/seeded-random";
 import { sameContents } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";

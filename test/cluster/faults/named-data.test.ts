@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { NamedNodes } from "../harness/named-nodes";
 
 async function mountLate(nodes: NamedNodes): Promise<void> {

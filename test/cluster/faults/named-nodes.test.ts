@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
-import { runProgram } from "../../run-program";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { runProgram } from "../../support/run-program";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { NamedNodes } from "../harness/named-nodes";
 
 const namedTest = (title: string, play: (nodes: NamedNodes) => Promise<void>) =>

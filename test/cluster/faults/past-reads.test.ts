@@ -1,8 +1,8 @@
 /** A read at a revision returns the same result on every node until that revision is compacted. */
 import { expect, test } from "bun:test";
 import { type Client, createClient } from "../../../src/client";
-import { type SeededRandom, seededRandom } from "../../seeded-random";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { type SeededRandom, seededRandom } from "../../support/seeded-random";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { installsOf, leaveBehind } from "../harness/left-behind";

@@ -1,6 +1,6 @@
 /** Tests repeated writes with the same idempotency key (promise 3). */
 import { expect, test } from "bun:test";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { ApiClient } from "../harness/api-client";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { enableAccounts, requestAs } from "../harness/accounts";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { TEST_MS_MAX } from "../../timeouts";
+import { TEST_MS_MAX } from "../../support/timeouts";
 import { freePort } from "../harness/ports";
 
 const MAIN = join(import.meta.dir, "../../../src/main.ts");

@@ -3,7 +3,7 @@
  * truncation. It is the only node, so no peer can supply lost data.
  */
 import { expect, test } from "bun:test";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { ApiClient } from "../harness/api-client";
 import { withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";

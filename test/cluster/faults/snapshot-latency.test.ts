@@ -1,6 +1,6 @@
 /** Compares client latency in alternating periods with and without snapshots. */
 import { expect, test } from "bun:test";
-import { seededRandom } from "../../seeded-random";
+import { seededRandom } from "../../support/seeded-random";
 import { ApiClient } from "../harness/api-client";
 import { bulkKey } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";

@@ -4,7 +4,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { CertificateFolder } from "../../../src/cli/certs/folder";
 import { type Client, type ClientOptions, createClient } from "../../../src/client";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { enableAccounts } from "../harness/accounts";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";

@@ -9,8 +9,8 @@ import {
   isClientError,
 } from "../../../src/client";
 import { increment } from "../../client/counter";
-import { type SeededRandom, seededRandom } from "../../seeded-random";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { type SeededRandom, seededRandom } from "../../support/seeded-random";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { sameContents, writeBulk } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { balsa } from "../harness/command";

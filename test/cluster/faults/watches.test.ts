@@ -1,7 +1,7 @@
 /** Tests HTTP watches on every node and across a leader failure. */
 import { expect, test } from "bun:test";
 import { projectRoot } from "../../architecture/source";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import type { NodeProcess } from "../harness/node-process";

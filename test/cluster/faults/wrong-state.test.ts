@@ -1,6 +1,6 @@
 /** A follower whose state diverges stops, and recovers on restart. */
 import { expect, test } from "bun:test";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { faulty } from "../harness/wrappers";

@@ -1,6 +1,6 @@
 /** Bulk writes and full reads of a cluster's data. */
 import { expect } from "bun:test";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { ApiClient, type KeyBody, type ListBody } from "./api-client";
 import type { Cluster } from "./cluster";
 import { eventually } from "./deadline";

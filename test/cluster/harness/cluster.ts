@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { ApiClient, type NodeBody, type StatusBody } from "./api-client";
 import { eventually } from "./deadline";
 import { type NodeOptions, NodeProcess } from "./node-process";

@@ -1,5 +1,5 @@
 /** Makes a node lag so far that it needs the leader's snapshot. */
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import type { Cluster } from "./cluster";
 import { eventually } from "./deadline";
 import type { NodeProcess } from "./node-process";

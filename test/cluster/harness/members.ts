@@ -1,6 +1,6 @@
 /** Helpers that change and inspect the membership. */
 import { expect } from "bun:test";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import type { Reply } from "./api-client";
 import type { Cluster } from "./cluster";
 import { eventually } from "./deadline";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { type ClientOptions, createClient } from "../../../src/client/index";
 import { isProvisional } from "../../../src/model/cluster-id";
 import { clusterId } from "../../../src/model/types";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually, pause } from "./deadline";
 import { NodeProcess } from "./node-process";
 import { freePort } from "./ports";

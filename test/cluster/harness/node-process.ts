@@ -2,7 +2,7 @@
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { within } from "./deadline";
 
 export interface NodeOptions {

@@ -1,6 +1,6 @@
 /** Runs `balsa playground`, and checks that a server has all files of the playground. */
 import { expect } from "bun:test";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually } from "./deadline";
 import { cleanEnvironment } from "./node-process";
 import { freePort } from "./ports";

@@ -1,6 +1,6 @@
 /** Checks that an invalid start exits with code 2 and one error line. */
 import { expect } from "bun:test";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { type NodeOptions, NodeProcess } from "./node-process";
 
 const COULD_NOT_START = 2;

@@ -13,7 +13,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { VERSION } from "../../../src/program/version";
 import { projectRoot } from "../../architecture/source";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually, pause } from "../harness/deadline";
 import { cleanEnvironment } from "../harness/node-process";
 import { expectPlaygroundAt, withPlaygroundCommand } from "../harness/playground-files";

@@ -8,7 +8,7 @@ import packageJson from "../../../package.json";
 import { FLAGS, VARIABLES } from "../../../src/program/config";
 import { readFlags } from "../../../src/program/flags";
 import { projectRoot } from "../../architecture/source";
-import { readPage } from "../../markdown";
+import { readPage } from "../../support/markdown";
 import { hasPrograms } from "../etcd/programs";
 
 const folder = mkdtempSync(join(tmpdir(), "balsa-deploy-"));

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { VERSION } from "../../../src/program/version";
 import { projectRoot } from "../../architecture/source";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually } from "../harness/deadline";
 import { expectPlaygroundAt, withPlaygroundCommand } from "../harness/playground-files";
 import { freeDevPort } from "../harness/ports";

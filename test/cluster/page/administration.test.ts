@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { Page } from "playwright-core";
 import { createClient } from "../../../src/client";
-import { TEST_MS_MAX } from "../../timeouts";
+import { TEST_MS_MAX } from "../../support/timeouts";
 import { enableAccounts } from "../harness/accounts";
 import { accessibilityViolations, browserPath, openPage, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";

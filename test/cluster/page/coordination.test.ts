@@ -1,7 +1,7 @@
 /** Watches, leases and locks in the dashboard, in a real browser on three real nodes. */
 import { expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
-import { TEST_MS_MAX } from "../../timeouts";
+import { TEST_MS_MAX } from "../../support/timeouts";
 import { accessibilityViolations, browserPath, openPage, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";
 import { rolesOf, show, urlOf, waitForElement } from "./page-actions";

@@ -5,7 +5,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
-import { EVENT_MS_MAX, realMs, TEST_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX, realMs, TEST_MS_MAX } from "../../support/timeouts";
 import {
   accessibilityViolations,
   browserPath,

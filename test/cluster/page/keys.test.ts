@@ -1,7 +1,7 @@
 /** Keys in the dashboard, in a real browser on three real nodes. */
 import { expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
-import { EVENT_MS_MAX, TEST_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX, TEST_MS_MAX } from "../../support/timeouts";
 import { accessibilityViolations, browserPath, openPage, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";

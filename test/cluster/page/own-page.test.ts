@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
-import { EVENT_MS_MAX, TEST_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX, TEST_MS_MAX } from "../../support/timeouts";
 import { browserPath, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";

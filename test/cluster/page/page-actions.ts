@@ -1,6 +1,6 @@
 /** Page actions and waits shared by the dashboard tests. */
 import type { Page } from "playwright-core";
-import { EVENT_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import type { OpenPage } from "../harness/browser";
 import type { Cluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
-import { EVENT_MS_MAX, TEST_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX, TEST_MS_MAX } from "../../support/timeouts";
 import { enableAccounts } from "../harness/accounts";
 import { browserPath, type OpenPage, openPage, withBrowser } from "../harness/browser";
 import { eventually } from "../harness/deadline";

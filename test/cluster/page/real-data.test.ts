@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { Page } from "playwright-core";
 import { createClient } from "../../../src/client";
-import { EVENT_MS_MAX, TEST_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX, TEST_MS_MAX } from "../../support/timeouts";
 import { enableAccounts, requestAs } from "../harness/accounts";
 import { accessibilityViolations, browserPath, openPage, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";

@@ -1,6 +1,6 @@
 /** With authentication on, the dashboard shows nothing until the user signs in. */
 import { expect, test } from "bun:test";
-import { TEST_MS_MAX } from "../../timeouts";
+import { TEST_MS_MAX } from "../../support/timeouts";
 import { enableAccounts } from "../harness/accounts";
 import { browserPath, openPage, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
-import { EVENT_MS_MAX, TEST_MS_MAX } from "../../timeouts";
+import { EVENT_MS_MAX, TEST_MS_MAX } from "../../support/timeouts";
 import { accessibilityViolations, browserPath, openPage, withBrowser } from "../harness/browser";
 import { eventually } from "../harness/deadline";
 import { NamedNodes } from "../harness/named-nodes";

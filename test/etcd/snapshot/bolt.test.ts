@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { type BoltEntry, META, metaChecksum } from "../../../src/etcd/snapshot/bolt-format";
 import { BoltReader, DamagedFile } from "../../../src/etcd/snapshot/bolt-reader";
-import { seededRandom } from "../../seeded-random";
+import { seededRandom } from "../../support/seeded-random";
 import { fileOf, writeBolt } from "./files";
 
 const { below, pick } = seededRandom("bolt");

@@ -22,9 +22,9 @@ import {
 } from "../../../src/model/types";
 import { RESTORE_STEP, rehearseRestore } from "../../../src/store/directory/restore";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { seededRandom } from "../../seeded-random";
 import { AppliedLog, text } from "../../store/kv/applied-log";
 import { SnapshotRig } from "../../store/snapshots/snapshot-rig";
+import { seededRandom } from "../../support/seeded-random";
 import { bytes, complete, contextOf, testEtcd } from "../test-calls";
 import { fileOf, finish, importSnapshot, writeBolt, writeSnapshot } from "./files";
 

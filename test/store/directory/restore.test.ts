@@ -6,7 +6,7 @@ import { accountId, clusterId, diskId, logIndex, revision } from "../../../src/m
 import type { StoreOptions } from "../../../src/store/directory/open-store";
 import { RESTORE_STEP } from "../../../src/store/directory/restore";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { randomFrom } from "../../seeded-random";
+import { randomFrom } from "../../support/seeded-random";
 import { AppliedLog } from "../kv/applied-log";
 import { collectItems, foldOf, SnapshotRig, snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
 import { founders } from "../store-rig";

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type { Value } from "../../../src/model/types";
 import { Hash128 } from "../../../src/store/kv/hash-128";
-import { seededRandom } from "../../seeded-random";
+import { seededRandom } from "../../support/seeded-random";
 
 const hex = ({ a, b, c, d }: Hash128) =>
   [a, b, c, d].map((lane) => (lane >>> 0).toString(16).padStart(8, "0")).join("");

@@ -7,7 +7,7 @@ import { textToKey } from "../../../src/model/key";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { encodeSnapshot } from "../../../src/store/snapshots/snapshot-format";
 import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
-import { randomFrom, seededRandom } from "../../seeded-random";
+import { randomFrom, seededRandom } from "../../support/seeded-random";
 import { about, snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
 import { AppliedLog, text } from "./applied-log";
 

@@ -8,7 +8,7 @@ import {
   ItemMemory,
   type Slot,
 } from "../../../src/store/kv/item-memory";
-import { randomFrom, seededRandom } from "../../seeded-random";
+import { randomFrom, seededRandom } from "../../support/seeded-random";
 import { newItem } from "./new-item";
 
 const encoded = (...item: Parameters<typeof newItem>) => encodeItem(newItem(...item));

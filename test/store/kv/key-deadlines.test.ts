@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { KeyDeadlines } from "../../../src/store/kv/key-deadlines";
-import { seededRandom } from "../../seeded-random";
+import { seededRandom } from "../../support/seeded-random";
 
 const ascending = (a: number, b: number) => a - b;
 

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { latin1Bytes } from "../../../src/base/bytes";
 import { KeyIndex, NO_KEY } from "../../../src/store/kv/key-index";
-import { randomFrom, seededRandom } from "../../seeded-random";
+import { randomFrom, seededRandom } from "../../support/seeded-random";
 
 /** An index, and for each key the list of its changes. */
 class Modelled {

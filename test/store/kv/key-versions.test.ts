@@ -4,7 +4,7 @@ import { IDEMPOTENCY_LIMITS } from "../../../src/store/kv/idempotency";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { KvState } from "../../../src/store/kv/kv-state";
 import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
-import { seededRandom } from "../../seeded-random";
+import { seededRandom } from "../../support/seeded-random";
 import { snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
 import { AppliedLog } from "./applied-log";
 

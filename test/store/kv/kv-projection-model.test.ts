@@ -14,7 +14,7 @@ import type { IdempotencyLimits } from "../../../src/store/kv/idempotency";
 import { NO_KEY } from "../../../src/store/kv/key-index";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { KvState } from "../../../src/store/kv/kv-state";
-import { type SeededRandom, seededRandom } from "../../seeded-random";
+import { type SeededRandom, seededRandom } from "../../support/seeded-random";
 import { AppliedLog, deleteCommand, type Fold, keyIsAbsent, setCommand, text } from "./applied-log";
 import { newItem } from "./new-item";
 import { pageOf } from "./pages";

@@ -5,7 +5,7 @@ import type { KeyValue } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import type { StateView } from "../../../src/store/kv/state-view";
 import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
-import { randomFrom, type SeededRandom, seededRandom } from "../../seeded-random";
+import { randomFrom, type SeededRandom, seededRandom } from "../../support/seeded-random";
 import { collectItems, snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
 import { AppliedLog } from "./applied-log";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { RecordTable } from "../../../src/store/kv/record-table";
-import { seededRandom } from "../../seeded-random";
+import { seededRandom } from "../../support/seeded-random";
 
 test("RecordTable keeps records apart, reuses their numbers and frees empty pages", () => {
   const { below } = seededRandom("record table");

@@ -4,7 +4,7 @@ import { runToEnd, sortInSlices } from "../../../src/base/sliced";
 import { spanOfPrefix } from "../../../src/model/txn";
 import { KvProjection, UNFINISHED } from "../../../src/store/kv/kv-projection";
 import { LEVEL_4_KEYS_MAX } from "../../../src/store/kv/txn-applier";
-import { randomFrom, seededRandom } from "../../seeded-random";
+import { randomFrom, seededRandom } from "../../support/seeded-random";
 import { AppliedLog, text } from "./applied-log";
 
 const put = (key, lease = 0) => ({ op: "put", key, value: text(key), lease, wantsPrevious: false });

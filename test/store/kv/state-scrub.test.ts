@@ -5,7 +5,7 @@ import { NO_SLOT } from "../../../src/store/kv/item-memory";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { KvState } from "../../../src/store/kv/kv-state";
 import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
-import { randomFrom, seededRandom } from "../../seeded-random";
+import { randomFrom, seededRandom } from "../../support/seeded-random";
 import { snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
 import { AppliedLog } from "./applied-log";
 

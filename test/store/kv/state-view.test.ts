@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import type { StateView } from "../../../src/store/kv/state-view";
-import { randomFrom, seededRandom } from "../../seeded-random";
+import { randomFrom, seededRandom } from "../../support/seeded-random";
 import { collectItems, foldOf } from "../snapshots/snapshot-rig";
 import { AppliedLog } from "./applied-log";
 

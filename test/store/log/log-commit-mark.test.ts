@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { type LogEntry, logIndex, nodeId, term } from "../../../src/model/types";
 import { FIRST_BATCH_OFFSET } from "../../../src/store/log/segment-format";
-import { randomFrom, type SeededRandom } from "../../seeded-random";
+import { randomFrom, type SeededRandom } from "../../support/seeded-random";
 import { makeEntries, StoreRig } from "../store-rig";
 import { largeSegments, loseNothing, SEGMENT } from "./damaged-log";
 

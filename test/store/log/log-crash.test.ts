@@ -1,7 +1,7 @@
 /** A power failure at any operation must not lose data that was reported as durable. */
 import { describe, expect, test } from "bun:test";
 import type { OpenedStore } from "../../../src/store/directory/open-store";
-import { randomFrom } from "../../seeded-random";
+import { randomFrom } from "../../support/seeded-random";
 import { StoreRig } from "../store-rig";
 
 /** A workload with batches, votes, rolls, truncations, large entries, marks and a clean close. */

@@ -5,7 +5,7 @@
 import { describe, expect, test } from "bun:test";
 import { FatalError } from "../../../src/model/errors";
 import { NoSpaceError } from "../../../src/store/ports";
-import { randomFrom, type SeededRandom } from "../../seeded-random";
+import { randomFrom, type SeededRandom } from "../../support/seeded-random";
 import { CutLogRig } from "./cut-log-rig";
 
 /** A workload with local snapshots and installs over a short log and over a conflicting one. */

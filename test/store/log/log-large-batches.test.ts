@@ -1,7 +1,7 @@
 /** Large batches extend a segment without zeros being written first. */
 import { expect, test } from "bun:test";
 import { NoSpaceError } from "../../../src/store/ports";
-import { randomFrom } from "../../seeded-random";
+import { randomFrom } from "../../support/seeded-random";
 import { StoreRig } from "../store-rig";
 
 const limits = {

@@ -1,7 +1,7 @@
 /** Checks durability under random operations, full disks and crashes. */
 import { expect, test } from "bun:test";
 import { NoSpaceError } from "../../../src/store/ports";
-import { randomFrom, type SeededRandom } from "../../seeded-random";
+import { randomFrom, type SeededRandom } from "../../support/seeded-random";
 import { StoreRig } from "../store-rig";
 
 const SEEDS = 150;

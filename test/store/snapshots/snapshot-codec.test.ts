@@ -15,7 +15,7 @@ import {
   readEnd,
 } from "../../../src/store/snapshots/snapshot-format";
 import { loadSnapshot, SnapshotLoader } from "../../../src/store/snapshots/snapshot-loader";
-import { randomFrom, seededRandom } from "../../seeded-random";
+import { randomFrom, seededRandom } from "../../support/seeded-random";
 import { AppliedLog, deleteCommand, keyIsAbsent, setCommand, text } from "../kv/applied-log";
 import { about, collectItems, entryAt, foldOf, snapshotOf, sourceOf } from "./snapshot-rig";
 

@@ -3,7 +3,7 @@ import { FatalError, StartupError } from "../../../src/model/errors";
 import { clusterId, logIndex, nodeId, term } from "../../../src/model/types";
 import { encodePreamble } from "../../../src/store/directory/data-files";
 import { SNAPSHOT_FORMAT } from "../../../src/store/snapshots/snapshot-format";
-import { randomFrom } from "../../seeded-random";
+import { randomFrom } from "../../support/seeded-random";
 import { about, entryAt, foldOf, SnapshotRig, snapshotOf } from "./snapshot-rig";
 
 /** A closed directory with snapshots of entries 10 and 20, and a log of 25 entries. */

@@ -5,7 +5,7 @@
 import { existsSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { runNodeProgram } from "../../../../src/program/node-program";
-import { EVENT_MS_MAX } from "../../../timeouts";
+import { EVENT_MS_MAX } from "../../../support/timeouts";
 import { eventually } from "../../harness/deadline";
 
 const { values } = parseArgs({

@@ -1,0 +1,36 @@
+import { ATTEMPTS_MAX } from "../models/queue-model";
+import { type ActionKind, drawTarget, type Target } from "../scenario";
+import type { JobPlan } from "../workloads/queue-programs";
+
+interface Params {
+  /** The first nodes of the producer and the mirror. */
+  readonly node: Target;
+  readonly workers: readonly { readonly node: Target; readonly concurrency: number }[];
+  readonly jobs: readonly JobPlan[];
+}
+
+const OUTCOMES = ["succeed", "succeed", "succeed", "throw", "throw", "crash"] as const;
+
+/** A producer adds jobs, workers run them, and a mirror follows the queue. Every run has this. */
+export const runQueue: ActionKind<Params> = {
+  name: "run queue",
+  group: "client",
+  draw: (random, plan) => ({
+    node: drawTarget(random, plan),
+    workers: Array.from({ length: random.pick([1, 1, 2]) }, () => ({
+      node: drawTarget(random, plan),
+      concurrency: random.whole(1, 2),
+    })),
+    jobs: Array.from({ length: random.whole(1, 3) }, () => ({
+      pauseMs: random.pick([0, 0, 600]),
+      delayMs: random.pick([0, 0, 400]),
+      workMs: random.pick([0, 50, 50, 500, 3000]),
+      outcomes: Array.from({ length: ATTEMPTS_MAX }, () => random.pick(OUTCOMES)),
+    })),
+  }),
+  perform(run, { jobs, node, workers }) {
+    run.queues.produce(run.target(node), jobs);
+    run.queues.mirror(run.target(node));
+    for (const worker of workers) run.queues.work(run.target(worker.node), worker.concurrency);
+  },
+};

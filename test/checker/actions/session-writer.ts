@@ -1,0 +1,19 @@
+import { type ActionKind, drawTarget, type Target } from "../scenario";
+import type { WriterOptions } from "../workloads/session-writers";
+
+/** A program writes repeatedly with one client, which opens sessions. Every run has one. */
+export const sessionWriter: ActionKind<WriterOptions & { readonly node: Target }> = {
+  name: "session writer",
+  group: "client",
+  draw: (random, plan) => ({
+    node: drawTarget(random, plan),
+    callers: random.whole(1, 3),
+    rounds: 8,
+    pauseMs: random.pick([200, 500, 1000]),
+    slotsMax: random.pick([1, 2, 8]),
+    timeoutMs: random.pick([200, 1000, 3000]),
+  }),
+  perform(run, { node, ...options }) {
+    run.sessionWriters.start(run.target(node), options);
+  },
+};

@@ -1,0 +1,102 @@
+/** A backup target that all simulated nodes share. It injects faults and checks every change. */
+import { findBackups } from "../../../src/actors/backups/backup-names";
+import type { BackupSchedule } from "../../../src/actors/backups/backup-scheduler";
+import { type BackupTarget, PARTIAL_SUFFIX } from "../../../src/actors/backups/backup-target";
+import type { Clock } from "../../../src/actors/runtime/clock";
+import type { SimulatedCluster } from "../../../src/simulation/cluster";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
+
+export const RETAINED = "BK1 the newest backups are retained";
+export const RESTORABLE = "a stored backup restores";
+export const UP_TO_DATE = "BK2 every change reaches a backup";
+export const NOT_REPEATED = "BK3 an unchanged cluster is not backed up again";
+
+export type TargetCall = "list" | "chunk" | "commit" | "remove";
+/** `lost` applies the call, but reports a failure. */
+export type TargetFault = "fail" | "hang" | "lost" | null;
+
+export class BackupStore {
+  readonly files = new Map<string, Uint8Array>();
+  /** The names of all complete uploads, oldest first. */
+  readonly uploads: string[] = [];
+  fault: (call: TargetCall) => TargetFault = () => null;
+  delayMs: () => number = () => 5;
+
+  constructor(
+    private readonly cluster: SimulatedCluster,
+    readonly settings: Omit<BackupSchedule, "target">,
+  ) {
+    const backupsOf = (_: unknown, clock: Clock) => ({ ...settings, target: this.#connect(clock) });
+    Object.assign(cluster.recipe, { backupsOf });
+  }
+
+  /** The complete backups, newest first. */
+  get backups() {
+    return findBackups([...this.files.keys()]);
+  }
+
+  /** Loads a stored backup as a restore would. */
+  load(name: string) {
+    const bytes = this.files.get(name) ?? new Uint8Array();
+    const read = (position: number, length: number) => bytes.slice(position, position + length);
+    const file = { path: name, size: () => bytes.length, read };
+    return loadSnapshot({ file, expected: {}, makeProjection: () => new KvProjection() }).state;
+  }
+
+  /** The calls of a process that has died never complete, because its clock has stopped. */
+  #connect(clock: Clock): BackupTarget {
+    const call = async <Result>(name: TargetCall, work: () => Result): Promise<Result> => {
+      const fault = this.fault(name);
+      await new Promise<void>((resolve) => {
+        if (fault !== "hang") clock.setTimeout(resolve, this.delayMs());
+      });
+      if (fault === "fail") throw new Error(`${name} failed`);
+      const result = work();
+      if (fault === "lost") throw new Error(`the response to ${name} was lost`);
+      return result;
+    };
+    return {
+      location: "simulated",
+      list: (prefix) =>
+        call("list", () => [...this.files.keys()].filter((name) => name.startsWith(prefix))),
+      remove: (name) => call("remove", () => this.#remove(name)),
+      upload: async (name, chunks) => {
+        const parts: Uint8Array[] = [];
+        const partial = `${name}.1${PARTIAL_SUFFIX}`;
+        for await (const chunk of chunks) {
+          parts.push(chunk.slice());
+          await call("chunk", () => this.files.set(partial, chunk));
+        }
+        await call("commit", () => {
+          this.files.delete(partial);
+          this.#commit(name, Buffer.concat(parts));
+        });
+      },
+    };
+  }
+
+  #commit(name: string, bytes: Uint8Array): void {
+    this.files.set(name, bytes);
+    if (!this.uploads.includes(name)) this.uploads.push(name);
+    try {
+      const { revision } = this.load(name);
+      if (!name.includes(`-r${revision}-`)) throw new Error(`it has revision ${revision}`);
+    } catch (error) {
+      this.cluster.violate(RESTORABLE, `${name}: ${error}`);
+    }
+  }
+
+  #remove(name: string): void {
+    if (!this.files.delete(name) || name.endsWith(PARTIAL_SUFFIX)) return;
+    if (!this.uploads.includes(name)) this.cluster.violate(RETAINED, `${name} is a foreign file`);
+    const left = this.uploads.filter((one) => this.files.has(one));
+    if (left.length < this.settings.keep) {
+      this.cluster.violate(RETAINED, `${left.length} are left after ${name} was deleted`);
+    }
+    const revisionOf = (one: string) => Number(/-r(\d+)-/.exec(one)?.[1]);
+    if (left.every((one) => revisionOf(one) < revisionOf(name))) {
+      this.cluster.violate(RETAINED, `${name} had the highest revision`);
+    }
+  }
+}

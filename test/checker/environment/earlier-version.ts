@@ -1,0 +1,86 @@
+/**
+ * Emulates nodes of 30e57bf, the last release without command levels. They send no level in the
+ * handshake, timestamp entries by their wall clocks and propose nothing themselves.
+ * `invariants/earlier-version.ts` checks what they can understand.
+ */
+import type { Transport } from "../../../src/actors/links/transport";
+import { COMMAND_OVERHEAD_BYTES, encodeEntry } from "../../../src/codec/entries";
+import { type EntryDraft, type LogEntry, type NodeId, nodeId } from "../../../src/model/types";
+import type { NodeRecipe, SimulatedNode } from "../../../src/simulation/node";
+import { overriding } from "../../../src/simulation/overriding";
+import type { LogStore } from "../../../src/store/ports";
+
+/** Longer than any simulation. */
+const NEVER_MS = 1e9;
+
+export class EarlierVersion {
+  readonly #nodes = new Set<NodeId>();
+
+  /** The first `founders` nodes are of this version. */
+  constructor(founders: number) {
+    for (let id = 1; id <= founders; id++) this.#nodes.add(nodeId(id));
+  }
+
+  readonly runsOn = ({ id }: Pick<SimulatedNode, "id">): boolean => this.#nodes.has(id);
+
+  /** Upgrades a node at its next start. */
+  upgrade({ id }: SimulatedNode): void {
+    this.#nodes.delete(id);
+  }
+
+  /** The recipe of a cluster in which some nodes are of this version. */
+  recipe(recipe: Partial<NodeRecipe>): Partial<NodeRecipe> {
+    const { wrapLog = (log) => log, wrapTransport = (transport) => transport } = recipe;
+    const { limitsOf = () => ({}) } = recipe;
+    return {
+      ...recipe,
+      limitsOf: (node) =>
+        this.runsOn(node)
+          ? { historyCheckMs: NEVER_MS, levelCheckMs: NEVER_MS, raisesLevel: false }
+          : limitsOf(node),
+      wrapLog: (log, node) => wrapLog(this.runsOn(node) ? withWallClockTime(log, node) : log, node),
+      wrapTransport: (transport, node) =>
+        wrapTransport(this.runsOn(node) ? withoutLevel(transport) : transport, node),
+    };
+  }
+}
+
+const withoutLevel = (transport: Transport): Transport => ({
+  ...transport,
+  start: (handlers) =>
+    transport.start({
+      ...handlers,
+      hello: () => ({
+        ...handlers.hello(),
+        levelMax: 0,
+        startId: null,
+        checksForwardedAdminRequests: false,
+      }),
+    }),
+});
+
+/** Wraps a leader's log so that entries carry its wall-clock time, made monotonic. */
+function withWallClockTime(log: LogStore, node: SimulatedNode): LogStore {
+  const lastMs = (): number => {
+    const { baseIndex, lastIndex } = log;
+    if (lastIndex === baseIndex) return node.running?.projection.lastTimeMs ?? 0;
+    return log.read(lastIndex, lastIndex, Number.POSITIVE_INFINITY)[0]?.timeMs ?? 0;
+  };
+  return overriding(log, {
+    append(entries, options) {
+      if (node.running?.actor.raft.context.leadership) {
+        const timeMs = Math.max(lastMs(), node.wallMs);
+        // Modify in place, because the leader replicates these same objects.
+        for (const entry of entries) {
+          Object.assign(entry, encodeEntry(draftOf(entry), { ...entry, timeMs }));
+        }
+      }
+      log.append(entries, options);
+    },
+  });
+}
+
+function draftOf({ configuration, kind, record }: LogEntry): EntryDraft {
+  if (kind === "command") return { kind, command: record.subarray(COMMAND_OVERHEAD_BYTES) };
+  return configuration === null ? { kind: "noop" } : { kind: "configuration", configuration };
+}

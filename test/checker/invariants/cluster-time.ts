@@ -1,0 +1,80 @@
+import { termAt } from "../../../src/machines/raft/log-shape";
+import { indexPlus, type Term } from "../../../src/model/types";
+import type { SimulatedCluster } from "../../../src/simulation/cluster";
+import type { SimulatedNode } from "../../../src/simulation/node";
+import { contextOf, type Invariant } from "./invariant";
+
+/** Tolerance for rounding, because log times are whole milliseconds. */
+const ROUNDING_MS = 1.001;
+
+interface EntryOrigin {
+  readonly term: Term;
+  readonly timeMs: number;
+  /** Total time with a leader when the entry was appended. */
+  readonly ledMs: number;
+}
+
+/** Counts the time in which some node leads. */
+class LedTime {
+  readonly #clock: SimulatedCluster["clock"];
+  readonly #leaders = new Set<SimulatedNode>();
+  #beforeMs = 0;
+  #sinceMs = 0;
+
+  constructor({ clock }: SimulatedCluster) {
+    this.#clock = clock;
+  }
+
+  get ms(): number {
+    return this.#beforeMs + (this.#leaders.size > 0 ? this.#clock.nowMs - this.#sinceMs : 0);
+  }
+
+  note(node: SimulatedNode, leads: boolean): void {
+    if (leads === this.#leaders.has(node)) return;
+    this.#beforeMs = this.ms;
+    this.#sinceMs = this.#clock.nowMs;
+    if (leads) this.#leaders.add(node);
+    else this.#leaders.delete(node);
+  }
+}
+
+/**
+ * I14: cluster time advances no faster than real time with a leader, and at the same rate under one
+ * running leader. Clock changes and leaderless periods therefore never expire a lease or an
+ * idempotency key early.
+ */
+export const clusterTime: Invariant = {
+  name: "I14 cluster time",
+  watch: ({ cluster, earlier }, violate) => {
+    /** The latest entry created at each index. */
+    const origin: EntryOrigin[] = [];
+    const led = new LedTime(cluster);
+    return {
+      onChanged: (node, { leadership }) => led.note(node, leadership !== null),
+      onEnded: (node) => led.note(node, false),
+      onAppended(node, entries) {
+        const { currentTerm, leadership, log } = contextOf(node);
+        if (leadership === null) return;
+        led.note(node, true);
+        const ledMs = led.ms;
+        for (const { index, term, timeMs } of entries) {
+          // Earlier versions went by the wall clock.
+          if (earlier.runsOn(node)) {
+            delete origin[index];
+            continue;
+          }
+          const before = origin[index - 1];
+          origin[index] = { term, timeMs, ledMs };
+          if (before === undefined || before.term !== termAt(log, indexPlus(index, -1))) continue;
+          const passedMs = timeMs - before.timeMs;
+          const realMs = ledMs - before.ledMs;
+          const isSteady =
+            before.term === currentTerm && realMs < cluster.recipe.timing.electionTimeoutMs;
+          const least = isSteady ? realMs - ROUNDING_MS : 0;
+          if (passedMs >= least && passedMs <= realMs + ROUNDING_MS) continue;
+          violate(`node ${node.id} counts ${passedMs} ms up to entry ${index}, not ${realMs}`);
+        }
+      },
+    };
+  },
+};

@@ -1,0 +1,71 @@
+import { diskId, indexPlus } from "../../../src/model/types";
+import type { SimulatedDisk } from "../../../src/simulation/disk";
+import type { DiskOperation } from "../../../src/simulation/disk-faults";
+import { LogTracker } from "../../../src/simulation/log-tracker";
+import type { SimulatedNode } from "../../../src/simulation/node";
+import { openStore } from "../../../src/store/directory/open-store";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
+import type { Invariant } from "./invariant";
+
+/** Recovery is slow, so only a sample of operations is checked. */
+const CHECK_CHANCE = 0.02;
+/** Operations that change the set of files, around which a crash is most dangerous. */
+const turns: ReadonlySet<DiskOperation["kind"]> = new Set([
+  "create",
+  "rename",
+  "remove",
+  "syncDirectory",
+]);
+
+/**
+ * I17: after a power loss at any moment, the durable image recovers without errors to a snapshot
+ * and a contiguous log that contain every durable entry.
+ */
+export const durableImage: Invariant = {
+  name: "I17 durable image",
+  watch: ({ cluster, fold, ghost, mayForget, rottenOf }, violate) => {
+    const random = cluster.random.fork("durable images");
+    const check = (node: SimulatedNode, image: SimulatedDisk) => {
+      const { recovered, store, projection } = start(node, image);
+      const { baseIndex, lastIndex } = store;
+      const first = indexPlus(baseIndex, 1);
+      const entries = lastIndex > baseIndex ? store.read(first, lastIndex, ALL) : [];
+      const witness = new LogTracker(image, entries, recovered.base, (index) =>
+        ghost.committedChain(index),
+      );
+      const { durableIndex } = node.witness;
+      if (witness.chainAt(durableIndex) !== node.witness.chainAt(durableIndex)) {
+        violate(`node ${node.id} would lose some of its first ${durableIndex} entries`);
+      }
+      const [damaged] = recovered.damagedSnapshots;
+      if (damaged) violate(`node ${node.id} would find a snapshot damaged: ${damaged}`);
+      if (!fold.isTrue(projection)) violate(`node ${node.id} would recover a wrong state`);
+    };
+    const start = (node: SimulatedNode, image: SimulatedDisk) => {
+      const { clusterId, founders, idempotencyLimits, storeLimits } = cluster.recipe;
+      try {
+        return openStore(image.mount({ setTimeout: () => null }), {
+          nodeId: node.id,
+          clusterId,
+          founders,
+          generateDiskId: () => diskId("image"),
+          onDurable: () => {},
+          onFatal: (error) => violate(`node ${node.id} could not start: ${error}`),
+          limits: storeLimits,
+          makeProjection: () => new KvProjection(idempotencyLimits),
+        });
+      } catch (error) {
+        return violate(`node ${node.id} could not restart: ${error}`);
+      }
+    };
+    return {
+      onDiskOperation(node, { kind }) {
+        if (!turns.has(kind) || !random.chance(CHECK_CHANCE)) return;
+        if (mayForget(node) || rottenOf(node, "a power loss").size > 0) return;
+        check(node, node.disk.durableCopy());
+      },
+    };
+  },
+};
+
+const ALL = Number.POSITIVE_INFINITY;

@@ -1,0 +1,41 @@
+import type { SimulatedCluster } from "../../../src/simulation/cluster";
+import type { Ghost } from "../../../src/simulation/invariants/ghost";
+import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node";
+import type { EarlierVersion } from "../environment/earlier-version";
+import type { WrongCopies } from "../liveness/wrong-copies";
+import type { Fold } from "../models/fold";
+import type { Freshness } from "../models/freshness";
+
+/** The state that an invariant can inspect. */
+export interface World {
+  readonly cluster: SimulatedCluster;
+  readonly ghost: Ghost;
+  readonly fold: Fold;
+  readonly earlier: EarlierVersion;
+  readonly freshness: Freshness;
+  readonly wrongCopies: WrongCopies;
+  /** Whether the node had a disk fault and so may stop with a typed error. */
+  readonly mayStop: (node: SimulatedNode) => boolean;
+  /** Whether the node's disk lost durable data. */
+  readonly mayForget: (node: SimulatedNode) => boolean;
+  /** File names of the node's corrupted snapshots. */
+  readonly rottenOf: (
+    node: SimulatedNode,
+    after?: "a kill" | "a power loss",
+  ) => ReadonlySet<string>;
+}
+
+/** Something that must be true after every event. */
+export interface Invariant {
+  /** As "I1 election safety". */
+  readonly name: string;
+  /** Installs the observers. `violate` stops the simulation. */
+  watch(world: World, violate: (detail: string) => never): ClusterObserver;
+}
+
+/** Returns the Raft context of a running node. */
+export function contextOf(node: SimulatedNode) {
+  const { running } = node;
+  if (running === null) throw new Error(`node ${node.id} is not running`);
+  return running.actor.raft.context;
+}

@@ -1,0 +1,45 @@
+import { configurationOf } from "../../../src/machines/raft/context";
+import { membersOf } from "../../../src/model/types";
+import type { SimulatedNode } from "../../../src/simulation/node";
+import type { Invariant } from "./invariant";
+
+/** Returns a peer's current term, or its durable term if it is down. */
+const termOf = ({ durableHardState, running }: SimulatedNode): number =>
+  Math.max(durableHardState.term, running?.actor.raft.context.currentTerm ?? 0);
+
+/**
+ * I16: `matchIndex` covers only the leader's entries that are durable on the peer, and never
+ * decreases within a term. A later leader may overwrite them before the acknowledgment arrives. I7
+ * checks that this commits nothing.
+ */
+export const matchIndexIsTrue: Invariant = {
+  name: "I16 match index",
+  watch: ({ cluster, mayForget }, violate) => ({
+    onChanged(node, after, before) {
+      const { leadership } = after;
+      if (leadership === null || leadership.matchIndex === before?.leadership?.matchIndex) return;
+      const members = membersOf(configurationOf(after));
+      for (const [id, match] of leadership.matchIndex) {
+        if (!members.some((member) => member.id === id)) {
+          violate(`leader ${node.id} has a matchIndex for ${id}, which is no longer a member`);
+        }
+        const peer = cluster.node(id);
+        const known = before?.leadership?.matchIndex.get(id) ?? 0;
+        if (after.currentTerm === before?.currentTerm && match < known) {
+          violate(`leader ${node.id} lowers the matchIndex of ${id} from ${known} to ${match}`);
+        }
+        if (mayForget(peer) || match === before?.leadership?.matchIndex.get(id)) continue;
+        if (termOf(peer) > after.currentTerm) continue;
+        const { witness } = peer;
+        if (match > witness.durableIndex) {
+          violate(
+            `leader ${node.id}: matchIndex ${match} of ${id} exceeds ${witness.durableIndex}`,
+          );
+        }
+        if (witness.chainAt(match) !== node.witness.chainAt(match)) {
+          violate(`leader ${node.id} has matchIndex ${match} for ${id}, but their logs differ`);
+        }
+      }
+    },
+  }),
+};

@@ -1,0 +1,20 @@
+/**
+ * Encodes terms, rounds and node IDs as numbers. The invariants do several map lookups per message,
+ * and numeric keys are much faster than strings.
+ */
+
+import type { NodeId, Term } from "../../../src/model/types";
+import { NODES_MAX } from "../../../src/simulation/cluster";
+
+/** More than any node's id. */
+const IDS = NODES_MAX + 1;
+/** More rounds than a leader opens in one term of a simulation. */
+const ROUNDS = 2 ** 24;
+
+/** Encodes a direction between two nodes in one term. */
+export const wayOf = (term: Term | number, from: NodeId, to: NodeId): number =>
+  (term * IDS + from) * IDS + to;
+
+/** Encodes a round of a term for one node. */
+export const roundOf = (term: Term | number, round: number, node: NodeId): number =>
+  (term * ROUNDS + round) * IDS + node;

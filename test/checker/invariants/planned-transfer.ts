@@ -1,0 +1,32 @@
+import { raftKinds } from "../../../src/codec/messages";
+import type { Term } from "../../../src/model/types";
+import { contextOf, type Invariant } from "./invariant";
+
+/**
+ * I14: a planned transfer leaves no write with an unknown outcome. TimeoutNow can arrive
+ * arbitrarily late and end the sender's term, so a leader sends it only when its whole log is
+ * committed, and appends nothing more in that term.
+ */
+export const plannedTransfer: Invariant = {
+  name: "I14 planned transfer",
+  watch: (_, violate) => {
+    const terms = new Set<Term>();
+    return {
+      onSent(sender, { decoded, kind }) {
+        if (kind !== raftKinds.TimeoutNow || decoded.kind !== "raft") return;
+        terms.add(decoded.message.term);
+        const { commitIndex, log } = contextOf(sender);
+        if (commitIndex === log.lastIndex) return;
+        violate(`leader ${sender.id} transfers at ${log.lastIndex}, commit index ${commitIndex}`);
+      },
+      onAppended(node, entries) {
+        const { currentTerm, leadership } = contextOf(node);
+        if (leadership === null || !terms.has(currentTerm)) return;
+        violate(
+          `leader ${node.id} of term ${currentTerm} appends entry ${entries[0]?.index} after it ` +
+            "has sent TimeoutNow",
+        );
+      },
+    };
+  },
+};

@@ -1,0 +1,106 @@
+/**
+ * Selects the core: the nodes that are healed for the liveness phase. It must hold a quorum of the
+ * committed configuration and of every configuration that a core node may adopt.
+ */
+import { configurationOf, majority } from "../../../src/machines/raft/context";
+import { type Configuration, membersOf, type NodeId } from "../../../src/model/types";
+import type { SimulatedNode } from "../../../src/simulation/node";
+import type { Run } from "../run";
+
+const isAmong = (members: readonly { readonly id: NodeId }[], { id }: SimulatedNode): boolean =>
+  members.some((member) => member.id === id);
+
+/** Returns the voters whose votes count once any disk ID is bound. */
+function knownVoters({ voters }: Configuration) {
+  const bound = voters.filter(({ diskId }) => diskId !== null);
+  return bound.length === 0 ? voters : bound;
+}
+
+function isMajority(configuration: Configuration, nodes: readonly SimulatedNode[]): boolean {
+  const known = knownVoters(configuration);
+  const counted = nodes.filter((node) => isAmong(known, node)).length;
+  return counted >= majority(configuration.voters.length);
+}
+
+/** Whether the configuration has the node's current address. */
+const hasAddressOf = (
+  { cluster }: Run,
+  configuration: Configuration,
+  { id }: SimulatedNode,
+): boolean =>
+  membersOf(configuration).some(
+    (member) => member.id === id && member.peerAddress === cluster.network.addressOf(id),
+  );
+
+/**
+ * Whether a moved node and another node can no longer find each other. Nodes dial the addresses in
+ * their own logs. A leader has every committed entry (Raft §5.4), so it reaches all nodes at their
+ * committed addresses. A moved node must dial the others, which fails if they joined while it was
+ * down. Only an operator can fix that, by restarting it at its old address. A third node could help
+ * if it became the leader, but that is not guaranteed.
+ */
+function hasLost(run: Run, node: SimulatedNode, other: SimulatedNode): boolean {
+  const { cluster, configuration, ghost } = run;
+  if (hasAddressOf(run, configuration, node)) return false;
+  return !hasAddressOf(run, ghost.configurationOn(node) ?? cluster.recipe.founders, other);
+}
+
+/** Whether the node's log binds no disk IDs, so that it has only its initial state. */
+const isBlank = ({ ghost }: Run, node: SimulatedNode): boolean =>
+  ghost.configurationOn(node)?.voters.every(({ diskId }) => diskId === null) ?? true;
+
+/**
+ * Returns the drawn core, or an empty list if no healthy quorum exists. It replaces nodes that lost
+ * data, moved out of reach, or have no bound disk ID yet. Learners and nodes that only need to
+ * catch up or be bound may join a quorum of other nodes, unless all of those are blank: blank nodes
+ * would wait for the non-voting node's log.
+ */
+export function coreOf(run: Run): readonly SimulatedNode[] {
+  const { cluster, configuration, ghost, mayForget, mustCatchUp, scenario } = run;
+  const isDrawn = ({ id }: SimulatedNode) => scenario.core.includes(id);
+  const hasCurrentAddress = (node: SimulatedNode) => hasAddressOf(run, configuration, node);
+  // Prefer to exclude a moved node rather than the nodes that it cannot reach.
+  const healthy = cluster.nodes
+    .filter((node) => !mayForget(node))
+    .sort((a, b) => Number(hasCurrentAddress(b)) - Number(hasCurrentAddress(a)));
+  const core: SimulatedNode[] = [];
+  const isConnected = (node: SimulatedNode) =>
+    core.every((other) => !hasLost(run, node, other) && !hasLost(run, other, node));
+  for (const node of healthy) {
+    const isWanted = isDrawn(node) && isAmong(knownVoters(configuration), node);
+    if (isWanted && isConnected(node)) core.push(node);
+  }
+  const inQuestion = () => [configuration, ...ghost.pendingOf(core)];
+  for (;;) {
+    const lacking = inQuestion().find((one) => !isMajority(one, core));
+    if (lacking === undefined) break;
+    const known = knownVoters(lacking);
+    const spare = healthy.find(
+      (node) => isAmong(known, node) && !core.includes(node) && isConnected(node),
+    );
+    if (spare === undefined) return [];
+    core.push(spare);
+  }
+  const isEmpty = core.every((node) => isBlank(run, node));
+  const mayOnlyCatchUp = (node: SimulatedNode) =>
+    mustCatchUp(node) && !(isEmpty && !isBlank(run, node));
+  const guests = cluster.nodes.filter(
+    (node) =>
+      isDrawn(node) &&
+      !core.includes(node) &&
+      isAmong(membersOf(configuration), node) &&
+      isConnected(node) &&
+      (!mayForget(node) || mayOnlyCatchUp(node)),
+  );
+  return [...core, ...guests];
+}
+
+/** Returns the removed nodes that can reach the core and so can be notified of their removal. */
+export function leaversOf(run: Run, core: readonly SimulatedNode[]): readonly SimulatedNode[] {
+  const { cluster, configuration } = run;
+  return cluster.nodes.filter((node) => {
+    const context = node.running?.actor.raft.context;
+    if (!context || !isAmong(configuration.removed, node)) return false;
+    return core.some((member) => hasAddressOf(run, configurationOf(context), member));
+  });
+}

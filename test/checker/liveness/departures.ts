@@ -1,0 +1,96 @@
+/**
+ * Liveness checks for membership: added nodes reach their intended role, and removed nodes are
+ * notified and stop.
+ */
+import type { MembershipResult } from "../../../src/model/cluster-status";
+import type { RequestError } from "../../../src/model/errors";
+import { membersOf, type NodeId } from "../../../src/model/types";
+import type { SimulatedNode } from "../../../src/simulation/node";
+import { trusted } from "../../../src/simulation/pending-request";
+import type { Run } from "../run";
+import { leaversOf } from "./core";
+
+/** Time for each waiting learner to catch up and be promoted. */
+const PROMOTED_MS_MAX = 20_000;
+/** Timeout and retry interval of an operator's request. */
+const ATTEMPT_MS = 500;
+/** Includes time for the leader's automatic changes, which go first. */
+const CHANGED_MS_MAX = 10_000;
+/** Time to commit one entry per moved node. */
+const MOVED_MS_MAX = 10_000;
+/** Time for a campaign, a dial and the shutdown. */
+const GONE_MS_MAX = 10_000;
+
+type Core = readonly SimulatedNode[];
+
+/** Checks that every eligible learner in the core is promoted. */
+export function checkLearnersPromoted(run: Run, core: Core): void {
+  const waiting = () =>
+    run.configuration.learners.filter(
+      ({ id, stays }) => !stays && core.some((node) => node.id === id),
+    );
+  if (run.cluster.runUntil(() => waiting().length === 0, PROMOTED_MS_MAX)) return;
+  const ids = waiting().map(({ id }) => id);
+  run.cluster.violate("L promotions", `up-to-date learners were not promoted: ${ids}`);
+}
+
+/** Checks that the log records the new address of every moved node. */
+export function checkAddressesUpdated(run: Run, core: Core): void {
+  const { network } = run.cluster;
+  const lost = () =>
+    membersOf(run.configuration).filter(
+      ({ id, peerAddress }) =>
+        core.some((node) => node.id === id) && network.addressOf(id) !== peerAddress,
+    );
+  if (run.cluster.runUntil(() => lost().length === 0, MOVED_MS_MAX)) return;
+  const addresses = lost().map(({ id, peerAddress }) => `${id} at ${peerAddress}`);
+  run.cluster.violate("L addresses", `members have outdated addresses: ${addresses}`);
+}
+
+/** Checks that removed nodes that reach the core stop instead of campaigning forever. */
+export function checkRemovedNodesStop(run: Run, core: Core): void {
+  const left = () => leaversOf(run, core).filter(({ isPaused }) => !isPaused);
+  if (run.cluster.runUntil(() => left().length === 0, GONE_MS_MAX)) return;
+  const ids = left().map(({ id }) => id);
+  run.cluster.violate("L departures", `removed nodes are still running: ${ids}`);
+}
+
+/** Removes the members outside the core one by one, as an operator would. */
+export function removeAbsentMembers(run: Run, core: Core): void {
+  const { cluster, operators } = run;
+  const isMember = (id: NodeId) => membersOf(run.configuration).some((one) => one.id === id);
+  for (const { id } of cluster.nodes.filter((node) => !core.includes(node))) {
+    for (const endMs = cluster.clock.nowMs + CHANGED_MS_MAX; isMember(id); ) {
+      if (cluster.clock.nowMs > endMs) cluster.violate("L changes", `node ${id} is not removed`);
+      const node = core.find((one) => one === cluster.leader()) ?? core[0] ?? cluster.first;
+      cluster.act(() => operators.change(node, { kind: "remove", id, force: false }, ATTEMPT_MS));
+      cluster.runUntil(() => !isMember(id), ATTEMPT_MS);
+    }
+  }
+}
+
+/** Checks that membership changes work, by resubmitting a member's address. */
+export function checkMembershipChange({ cluster, configuration }: Run, core: Core): void {
+  const member = membersOf(configuration).find(({ id }) => core.some((node) => node.id === id));
+  const node = core.find(({ id }) => id !== cluster.leader()?.id) ?? core[0];
+  if (!member || !node) return;
+  const { id, peerAddress } = member;
+  let end: MembershipResult | RequestError | string = "not answered";
+  const isDone = () => !(end instanceof Error) && typeof end !== "string";
+  const request = () =>
+    node.ask<MembershipResult | RequestError>(
+      (addresses) => {
+        end = addresses;
+        if (!isDone()) cluster.clock.schedule(ATTEMPT_MS, request);
+      },
+      (actor, answer) =>
+        actor.handle.execute(
+          { kind: "changeMembers", change: { kind: "move", id, peerAddress } },
+          trusted(ATTEMPT_MS),
+          answer,
+        ),
+    );
+  cluster.act(request);
+  if (cluster.runUntil(isDone, CHANGED_MS_MAX)) return;
+  cluster.violate("L changes", `no membership change succeeds: ${end}`);
+}

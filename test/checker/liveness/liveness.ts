@@ -1,0 +1,286 @@
+/**
+ * The liveness phase. A random core of at least a majority is healed permanently, and all other
+ * nodes are cut off from it. The cluster must then recover and stay available.
+ */
+
+import type { NodeHandle } from "../../../src/actors/node-handle";
+import { textToKey } from "../../../src/model/key";
+import { LEVEL_MAX } from "../../../src/model/levels";
+import { membersOf } from "../../../src/model/types";
+import type { SimulatedNode } from "../../../src/simulation/node";
+import { trusted } from "../../../src/simulation/pending-request";
+import { toCommand, type WriteCall } from "../../../src/simulation/write-call";
+import { SLOW_SYNC_MS_MAX } from "../actions/slow-disk";
+import type { Run } from "../run";
+import { checkClientProgress } from "./client-progress";
+import { coreOf, leaversOf } from "./core";
+import {
+  checkAddressesUpdated,
+  checkLearnersPromoted,
+  checkMembershipChange,
+  checkRemovedNodesStop,
+  removeAbsentMembers,
+} from "./departures";
+import { checkFullDiskLiveness } from "./full-disk-liveness";
+import {
+  checkDisksBound,
+  checkLeaderStepsDown,
+  checkLeadershipTransfer,
+  checkStableTerms,
+  checkStalenessKnown,
+} from "./leadership-liveness";
+import { checkLinksOpen } from "./link-liveness";
+import { checkPromptness } from "./promptness";
+
+/** Deadline for recovery, in virtual time. */
+export const PROGRESS_MS_MAX = 20_000;
+/** Timeout and retry interval of a request. */
+const ATTEMPT_MS = 500;
+/** A leader is stable after this many election timeouts without a challenge. */
+const STABLE_TIMEOUTS = 6;
+/** How often delayed messages may depose a leader. */
+const LEADER_CHANGES_MAX = 3;
+/** The longest time that a membership request can be in flight. */
+const PENDING_CHANGES_MS = 3000;
+/** Violated by a cluster that does not recover. */
+export const PROGRESS = "L progress";
+
+/** Heals the scenario's core, or `chosen`, and checks that the cluster recovers. */
+export function checkLiveness(run: Run, chosen?: Core): void {
+  const core = chosen ?? settledCore(run);
+  healCore(run, core);
+  run.leaseHolders.killAll();
+  if (core.length === 0) return;
+  run.programs.moveTo(core);
+  run.queues.pause();
+  const { cluster } = run;
+  const healedMs = cluster.clock.nowMs;
+  const untilMs = healedMs + PROGRESS_MS_MAX;
+  let leader: SimulatedNode | null = null;
+  // Delayed messages may still depose the first leaders.
+  for (let leaderChanges = 0; leader === null || leader !== cluster.leader(); leaderChanges++) {
+    if (leaderChanges > LEADER_CHANGES_MAX) cluster.violate(PROGRESS, "no leader stays in place");
+    checkConvergence(run, core, untilMs - cluster.clock.nowMs);
+    leader = cluster.leader();
+    cluster.run(run.scenario.setup.timing.electionTimeoutMs * STABLE_TIMEOUTS);
+  }
+  checkLeaderStepsDown(run, core);
+  checkRemovedNodesStop(run, core);
+  // Test reads first, because they must not depend on a write.
+  checkService(run, core, ["read"]);
+  checkService(run, core, ["write", "read"]);
+  checkPromptness(run, asking);
+  checkHealth(run, core);
+  checkEqualStates(run, core);
+  checkLevel(run, core);
+  checkLinksOpen(run, core);
+  checkDisksBound(run, core);
+  checkLearnersPromoted(run, core);
+  checkAddressesUpdated(run, core);
+  if (run.scenario.setup.churn) checkMembershipChange(run, core);
+  checkStalenessKnown(run, core);
+  checkLeadershipTransfer(run, core, asking.write);
+  checkFullDiskLiveness(run, core);
+  checkService(run, core, ["read"]);
+  // A node that is waiting for an earlier slow sync cannot respond in a new term.
+  cluster.run(Math.max(0, healedMs + SLOW_SYNC_MS_MAX - cluster.clock.nowMs));
+  run.watchers.checkDelivered(core);
+  run.leaseHolders.checkExpired();
+  finishUpgrade(run, core);
+  run.transactors.runIfStarved(core, PROGRESS_MS_MAX);
+  run.ttlClients.runIfStarved(core, PROGRESS_MS_MAX);
+  run.ttlClients.checkExpired();
+  run.accountHolders.checkRights(core);
+  run.sessionWriters.checkProgress(core);
+  run.queues.checkDrained(core);
+  // Each of these two leaves the core damaged.
+  if (!checkStableTerms(run, core)) checkClientProgress(run, core);
+}
+
+/**
+ * Lets pending membership changes settle, and returns the resulting core. A change appended in the
+ * meantime may need other nodes or remove core nodes, in which case the core is selected again.
+ */
+function settledCore(run: Run): Core {
+  const { cluster, ghost } = run;
+  const healed = new Set<SimulatedNode>();
+  let core = coreOf(run);
+  while (run.scenario.setup.churn && core.some((node) => !healed.has(node))) {
+    const asked = core;
+    for (const node of asked) healed.add(node);
+    healCore(run, asked);
+    cluster.run(PENDING_CHANGES_MS);
+    cluster.runUntil(() => ghost.pendingOf(asked).length === 0, PROGRESS_MS_MAX);
+    core = coreOf(run);
+  }
+  return core;
+}
+
+function healCore(run: Run, core: Core): void {
+  const { cluster } = run;
+  run.calm();
+  const healed = [...core, ...leaversOf(run, core)];
+  const others = cluster.nodes.filter((node) => !healed.includes(node));
+  cluster.network.partition([healed.map(({ id }) => id), ...others.map(({ id }) => [id])]);
+  // A pending fault may still stop a node. Restart it, as a supervisor would.
+  cluster.observe({
+    onEnded(node, { kind }) {
+      if (!core.includes(node) || kind === "removed") return;
+      cluster.clock.schedule(ATTEMPT_MS, () => node.boot());
+    },
+  });
+  cluster.act(() => {
+    for (const node of healed) {
+      node.diskFault = () => null;
+      node.diesBeforeSend = () => false;
+      node.disk.syncDelayMs = () => 1;
+      node.disk.readOnly = false;
+      node.disk.capacityBytes = Number.POSITIVE_INFINITY;
+      run.cutPower(node);
+      if (run.wrongCopies.has(node)) node.kill();
+      // A restart lifts the quota.
+      if (run.scenario.setup.quotaBytes !== undefined) node.kill();
+      // It would resume with membership requests that expired long ago.
+      if (run.scenario.setup.churn && node.isPaused) node.kill();
+      node.resume();
+      if (core.includes(node)) node.boot();
+    }
+  });
+}
+
+/** Whether all nodes follow one leader and have applied the same log. */
+function hasAgreed(core: Core): boolean {
+  const leaders = core.filter(({ running }) => running?.actor.raft.role === "Leader");
+  const [leader] = leaders;
+  if (leaders.length !== 1 || leader === undefined) return false;
+  return core.every(({ running, witness }) => {
+    if (!running) return false;
+    const { actor } = running;
+    return (
+      actor.raft.roleStatus.leaderId === leader.id &&
+      witness.lastIndex === leader.witness.lastIndex &&
+      actor.appliedIndex === witness.lastIndex
+    );
+  });
+}
+
+/** Retries new requests on every core node until they succeed. */
+function checkService(run: Run, core: Core, kinds: readonly ("read" | "write")[]): void {
+  const { cluster } = run;
+  const waiting = new Map<string, unknown>();
+  const retryUntilOk = (what: string, send: Question) => {
+    waiting.set(what, "not answered");
+    send((end) => {
+      const isOk = !(end instanceof Error) && typeof end !== "string";
+      if (isOk) waiting.delete(what);
+      else {
+        waiting.set(what, end);
+        cluster.clock.schedule(ATTEMPT_MS, () => retryUntilOk(what, send));
+      }
+    });
+  };
+  cluster.act(() => {
+    for (const node of core) {
+      for (const kind of kinds) retryUntilOk(`a ${kind} on node ${node.id}`, asking[kind](node));
+    }
+  });
+  if (cluster.runUntil(() => waiting.size === 0, PROGRESS_MS_MAX)) return;
+  cluster.violate(PROGRESS, [...waiting].map(([what, end]) => `${what}: ${end}`).join("; "));
+}
+
+type Core = readonly SimulatedNode[];
+export type Question = (settle: (end: unknown) => void) => void;
+
+export const asking: Readonly<Record<"read" | "write", (node: SimulatedNode) => Question>> = {
+  read: (node) => (settle) =>
+    node.ask(settle, (actor, answer) =>
+      actor.handle.execute({ kind: "catchUp" }, trusted(ATTEMPT_MS), answer),
+    ),
+  write: (node) => (settle) =>
+    node.ask(settle, (actor, answer) =>
+      actor.parts.proposals.propose(toCommand(freshWrite(node)), trusted(ATTEMPT_MS), answer),
+    ),
+};
+
+const freshWrite = ({ id }: SimulatedNode): WriteCall => ({
+  op: "set",
+  key: textToKey(`fresh-${id}`),
+  value: { kind: "text", text: `fresh-${id}` },
+  condition: null,
+  idempotencyKey: `fresh-${id}`,
+});
+
+/** Checks that every core node reports that it is ready and has free space. */
+function checkHealth(run: Run, core: Core): void {
+  const { cluster } = run;
+  const problems = () =>
+    core.flatMap(({ id, running }) => {
+      if (!running) return [`${id} is down`];
+      const { handle } = running.actor;
+      const problem =
+        handle.status.notReadyReason() ?? (hasFreeSpace(handle) ? null : "the disk is full");
+      return problem === null ? [] : [`${id}: ${problem}`];
+    });
+  if (cluster.runUntil(() => problems().length === 0, PROGRESS_MS_MAX)) return;
+  cluster.violate(PROGRESS, problems().join("; "));
+}
+
+function hasFreeSpace(handle: NodeHandle): boolean {
+  const metric = handle.status.metrics().find(({ name }) => name === "balsa_disk_has_room");
+  return metric?.samples[0]?.value === 1;
+}
+
+function checkConvergence(run: Run, core: Core, ms: number): void {
+  const { cluster } = run;
+  if (cluster.runUntil(() => hasAgreed(core), ms)) return;
+  cluster.violate(PROGRESS, `the core nodes do not converge: ${core.map(describe).join("; ")}`);
+}
+
+function checkEqualStates(run: Run, core: Core): void {
+  const { cluster } = run;
+  checkConvergence(run, core, PROGRESS_MS_MAX);
+  const states = new Set(core.map(({ running }) => running?.projection.stateHash));
+  if (states.size !== 1) cluster.violate(PROGRESS, "the core's states differ");
+  // A snapshot represents the committed log for truncated entries. See I13.
+  const logs = new Set(core.map(({ witness }) => witness.chainAt(witness.lastIndex)));
+  if (logs.size !== 1) cluster.violate(PROGRESS, "the core's logs differ");
+}
+
+/** Upgrades the remaining old nodes. If all members are up, all commands must become available. */
+function checkLevel(run: Run, core: Core): void {
+  const { cluster, configuration, earlier } = run;
+  for (const node of core.filter(earlier.runsOn)) {
+    cluster.act(() => {
+      earlier.upgrade(node);
+      node.kill();
+      node.boot();
+    });
+    checkConvergence(run, core, PROGRESS_MS_MAX);
+  }
+  const isWhole = membersOf(configuration).every(({ id }) => core.some((node) => node.id === id));
+  if (isWhole) checkLevelRises(run, core);
+}
+
+/** Members that stay down can hold the level back. Removing them must finish the upgrade. */
+function finishUpgrade(run: Run, core: Core): void {
+  if (hasHighestLevel(core)) return;
+  removeAbsentMembers(run, core);
+  checkLevelRises(run, core);
+}
+
+const hasHighestLevel = (core: Core): boolean =>
+  core.every(({ running }) => running?.projection.level === LEVEL_MAX);
+
+function checkLevelRises({ cluster }: Run, core: Core): void {
+  if (cluster.runUntil(() => hasHighestLevel(core), PROGRESS_MS_MAX)) return;
+  cluster.violate("L level", "the command level is not raised although all members support it");
+}
+
+function describe({ end, id, running, witness }: SimulatedNode): string {
+  if (!running) {
+    return `${id} is down (${end?.kind}${end?.kind === "stopped" ? ` ${end.reason}` : ""})`;
+  }
+  const { state, term, leaderId } = running.actor.raft.roleStatus;
+  const { appliedIndex } = running.actor;
+  return `${id} ${state} of term ${term}, leader ${leaderId}, ${appliedIndex}/${witness.lastIndex}`;
+}

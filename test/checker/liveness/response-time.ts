@@ -1,0 +1,33 @@
+/** Checks that every request completes within its timeout. */
+import { DEADLINE_TICK_MS } from "../../../src/actors/runtime/deadlines";
+import type { SimulatedCluster } from "../../../src/simulation/cluster";
+import type { SimulatedNode } from "../../../src/simulation/node";
+
+/** Violated by a request that does not complete. */
+export const RESPONSE_IN_TIME = "L response within the timeout";
+/** How long after its timeout a request may complete. */
+const LATE_MS_MAX = 2 * DEADLINE_TICK_MS;
+
+export interface TimedRequest {
+  readonly node: SimulatedNode;
+  readonly timeoutMs: number;
+  readonly isAnswered: () => boolean;
+}
+
+/** Starts the deadline check. Dead nodes are exempt, and paused ones get time after they resume. */
+export function checkResponseTime(
+  cluster: SimulatedCluster,
+  { node, timeoutMs, isAnswered }: TimedRequest,
+): void {
+  const { clock } = cluster;
+  const { life } = node;
+  const poll = (wasAwake: boolean): void => {
+    if (isAnswered() || life.isOver) return;
+    const isAwake = !life.isPaused;
+    if (wasAwake && isAwake) {
+      cluster.violate(RESPONSE_IN_TIME, `node ${node.id} has not responded within ${timeoutMs} ms`);
+    }
+    clock.schedule(LATE_MS_MAX, () => poll(isAwake));
+  };
+  clock.schedule(timeoutMs + LATE_MS_MAX, () => poll(false));
+}

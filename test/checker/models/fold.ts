@@ -1,0 +1,62 @@
+/**
+ * Applies the committed log to a reference projection that is never restored from a snapshot. Every
+ * node's state is compared with it, whether that state came from the log or from a snapshot.
+ */
+
+import {
+  type ConfigurationEntry,
+  type LogEntry,
+  type LogIndex,
+  logIndex,
+  membersOf,
+} from "../../../src/model/types";
+import type { ClusterObserver, NodeRecipe } from "../../../src/simulation/node";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
+
+export class Fold {
+  readonly #projection: KvProjection;
+  /** The state after each entry, starting with the empty state. */
+  readonly #states: string[];
+  /** All configurations, starting with the initial one. */
+  readonly #configurations: ConfigurationEntry[];
+
+  constructor({ founders, idempotencyLimits }: NodeRecipe) {
+    this.#projection = new KvProjection(idempotencyLimits);
+    this.#states = [stateText(this.#projection)];
+    this.#configurations = [{ index: logIndex(0), configuration: founders }];
+  }
+
+  /** Takes each entry from the first node to apply it. I8 checks that the others agree. */
+  readonly observer: ClusterObserver = { onApplied: (_, entry) => this.#apply(entry) };
+
+  /** Whether the projection matches the reference at its applied index. */
+  isTrue(projection: KvProjection): boolean {
+    return this.#states[projection.appliedIndex] === stateText(projection);
+  }
+
+  /** Returns the configurations up to the one in effect at `index`, oldest first. */
+  configurationsAt(index: LogIndex): readonly ConfigurationEntry[] {
+    return this.#configurations.filter((entry) => entry.index <= index);
+  }
+
+  #apply(entry: LogEntry): void {
+    if (entry.index !== this.#projection.appliedIndex + 1) return;
+    this.#projection.apply(entry);
+    this.#states.push(stateText(this.#projection));
+    const { configuration, index } = entry;
+    if (configuration !== null) this.#configurations.push({ index, configuration });
+  }
+}
+
+/** Canonical text of a state, including the time of its last entry. */
+const stateText = ({ lastTimeMs, stateHash }: KvProjection): string => `${stateHash} ${lastTimeMs}`;
+
+/** Canonical text of a configuration entry. */
+export const configurationText = ({ configuration, index }: ConfigurationEntry): string => {
+  const { learners, removed, voters } = configuration;
+  const voting = voters.map(({ diskId, id }) => `${id} ${diskId}`);
+  const nonVoting = learners.map(({ diskId, id, stays }) => `learner ${id} ${diskId} ${stays}`);
+  const gone = removed.map(({ diskId, id }) => `removed ${id} ${diskId}`);
+  const addresses = membersOf(configuration).map(({ peerAddress }) => peerAddress);
+  return `${index} (${[...voting, ...nonVoting, ...gone].join(", ")} at ${addresses.join(", ")})`;
+};

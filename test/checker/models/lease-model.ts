@@ -1,0 +1,60 @@
+/** An independent model of leases. */
+
+import type { GrantCommand, RenewCommand, RevokeCommand } from "../../../src/model/command";
+import { type LeaseId, type LogEntry, leaseId } from "../../../src/model/types";
+
+export class LeaseModel {
+  /** The TTL and expiry time of each lease. */
+  readonly #leases = new Map<LeaseId, { readonly ttlMs: number; readonly endsAtMs: number }>();
+
+  readonly #owners = new Map<LeaseId, string | null>();
+
+  /** The name of the account that granted it, if that is recorded. */
+  ownerOf(id: LeaseId): string | null {
+    return this.has(id) ? (this.#owners.get(id) ?? null) : null;
+  }
+
+  get size(): number {
+    return this.#leases.size;
+  }
+  /** The latest expiry in cluster time, or 0 if there are no leases. */
+  get lastEndMs(): number {
+    return Math.max(0, ...[...this.#leases.values()].map(({ endsAtMs }) => endsAtMs));
+  }
+
+  has(id: LeaseId): boolean {
+    return this.#leases.has(id);
+  }
+
+  /** Returns the lease's ID, or null if the client chose one that is in use. */
+  grant(
+    { lease: wanted, ttlMs }: GrantCommand,
+    { index, timeMs }: LogEntry,
+    { offset = 0, owner = null as string | null } = {},
+  ): LeaseId | null {
+    if (this.has(wanted)) return null;
+    let free = index + offset;
+    while (this.has(leaseId(free))) free++;
+    const id = wanted || leaseId(free);
+    this.#leases.set(id, { ttlMs, endsAtMs: timeMs + ttlMs });
+    this.#owners.set(id, owner);
+    return id;
+  }
+
+  renew({ leases }: RenewCommand, { timeMs }: LogEntry): readonly number[] {
+    return leases.map((id) => {
+      const ttlMs = this.#leases.get(id)?.ttlMs ?? 0;
+      if (ttlMs > 0) this.#leases.set(id, { ttlMs, endsAtMs: timeMs + ttlMs });
+      return ttlMs;
+    });
+  }
+
+  /** Returns the revoked leases. An expiry skips leases that have since been renewed. */
+  revoke({ isExpiry, leases }: RevokeCommand, { timeMs }: LogEntry): readonly LeaseId[] {
+    return leases.filter((id) => {
+      const lease = this.#leases.get(id);
+      const ends = lease !== undefined && (!isExpiry || lease.endsAtMs <= timeMs);
+      return ends && this.#leases.delete(id);
+    });
+  }
+}

@@ -1,0 +1,302 @@
+/** An independent model of transactions. */
+import type { Compare, KeySpan, Operation, OperationResult, Txn } from "../../../src/model/txn";
+import { type KeyValue, type LeaseId, NO_LEASE, type Value } from "../../../src/model/types";
+import type { WatchedChange } from "../../../src/model/watch";
+
+/** A key as of some index; `value` is null where the key was absent. */
+export interface Version {
+  readonly index: number;
+  readonly value: string | null;
+  readonly createRevision: number;
+  readonly modRevision: number;
+  readonly version: number;
+  readonly lease: LeaseId;
+  /** The cluster time at which its TTL is over, if it has one. */
+  readonly endsAtMs?: number | undefined;
+}
+
+/** Canonical text of a value. */
+export function textOf(value: Value): string {
+  switch (value.kind) {
+    case "text":
+      return `text ${value.text}`;
+    case "json":
+      return `json ${value.json}`;
+    case "bytes":
+      return `bytes ${Buffer.from(value.bytes).toString("hex")}`;
+  }
+}
+
+const encoder = new TextEncoder();
+
+/** Compares keys by their UTF-8 bytes. */
+export const byBytes = (a: string, b: string): number =>
+  Buffer.compare(encoder.encode(a), encoder.encode(b));
+
+/** Returns the size of a value from its canonical text. */
+export function bytesOf(text: string): number {
+  const content = text.slice(text.indexOf(" ") + 1);
+  return text.startsWith("bytes") ? content.length / 2 : encoder.encode(content).length;
+}
+
+/** Canonical text of an item. */
+export const canonicalItem = ({ key, value, ...counts }: KeyValue): string =>
+  itemText(key, { lease: NO_LEASE, ...counts, value: textOf(value) });
+
+export const itemText = (key: string, version: Omit<Version, "index">): string =>
+  JSON.stringify([
+    key,
+    version.value,
+    version.createRevision,
+    version.modRevision,
+    version.version,
+    `${version.lease}`,
+  ]);
+
+/** Canonical text of a change. */
+export const changeText = ({ item, key, previous }: WatchedChange): string =>
+  JSON.stringify([key, item && canonicalItem(item), previous && canonicalItem(previous)]);
+
+interface Store {
+  /** A key before the transaction, or at an earlier revision. */
+  look(key: string, revision?: number): State;
+  /** All keys that have ever existed. */
+  keys(): readonly string[];
+  hasLease(id: LeaseId): boolean;
+  readonly compacted: number;
+  /** The revision of the transaction's changes. */
+  readonly at: number;
+  /** The time of its entry. */
+  readonly timeMs: number;
+}
+
+type State = Omit<Version, "index">;
+interface Write {
+  readonly key: string;
+  readonly version: State;
+}
+type Step = Exclude<Operation, { op: "txn" }>;
+interface Branch {
+  readonly op: "branch";
+  readonly succeeded: boolean;
+  readonly steps: readonly (Step | Branch)[];
+}
+
+export interface Plan {
+  readonly path: string;
+  readonly reason: string | null;
+  readonly writes: readonly Write[];
+  /** The results, formatted by `resultsText`. */
+  readonly results: string;
+  /** The new value of each increment, and for each touch 1 if the key existed and otherwise 0. */
+  readonly returned: readonly number[];
+  /** The oldest revision that the operations read by its number; Infinity for none. */
+  readonly oldestRead: number;
+}
+
+export const gone = { value: null, createRevision: 0, modRevision: 0, version: 0, lease: NO_LEASE };
+
+export const inSpan = (key: string, { end, key: start }: KeySpan): boolean =>
+  end === null ? key === start : key >= start && (end === "" || key < end);
+
+export function planOf(txn: Txn, store: Store): Plan {
+  const branch = choose(txn, store);
+  const steps = stepsOf(branch);
+  const reason = steps.map((one) => refusalOf(one, store)).find((found) => found !== null) ?? null;
+  const revisions = steps.flatMap((step) => (step.op === "range" ? step.options.revision : []));
+  const execution = new Execution(store);
+  const results = reason === null ? JSON.stringify(execution.run(branch)) : "";
+  const oldestRead = Math.min(...revisions.filter((revision) => revision > 0));
+  const { returned, writes } = execution;
+  return { path: pathOf(branch), reason, writes, results, returned, oldestRead };
+}
+
+const choose = ({ compares, failure, success }: Txn, store: Store): Branch => {
+  const succeeded = compares.every((compare) => holds(compare, store));
+  const steps = (succeeded ? success : failure).map((operation) =>
+    operation.op === "txn" ? choose(operation, store) : operation,
+  );
+  return { op: "branch", succeeded, steps };
+};
+
+const stepsOf = ({ steps }: Branch): Step[] =>
+  steps.flatMap((step) => (step.op === "branch" ? stepsOf(step) : [step]));
+
+const pathOf = ({ steps, succeeded }: Branch): string =>
+  [succeeded ? "1" : "0", ...steps.map((step) => (step.op === "branch" ? pathOf(step) : ""))].join(
+    "",
+  );
+
+function holds(compare: Compare, store: Store): boolean {
+  const exists = (key: string) => inSpan(key, compare) && store.look(key).value !== null;
+  const present = store
+    .keys()
+    .filter(exists)
+    .map((key) => store.look(key));
+  return (present.length > 0 ? present : [gone]).every((version) => {
+    const order =
+      compare.target === "count"
+        ? present.length - Number(compare.operand)
+        : orderOf(version, compare);
+    if (order === null) return false;
+    const { relation } = compare;
+    if (relation === "equal") return order === 0;
+    if (relation === "notEqual") return order !== 0;
+    return relation === "greater" ? order > 0 : order < 0;
+  });
+}
+
+function orderOf(version: State, { operand, target }: Compare): number | null {
+  if (operand instanceof Uint8Array) {
+    if (version.value === null) return null;
+    const [kind, ...rest] = version.value.split(" ");
+    const bytes = Buffer.from(rest.join(" "), kind === "bytes" ? "hex" : "utf8");
+    return Buffer.compare(bytes, operand);
+  }
+  const fields = {
+    version: version.version,
+    create: version.createRevision,
+    mod: version.modRevision,
+    lease: version.lease,
+  };
+  if (target === "value" || target === "count") return null;
+  return fields[target] < operand ? -1 : Number(fields[target] > operand);
+}
+
+export const isOver = ({ endsAtMs }: State, timeMs: number): boolean =>
+  endsAtMs !== undefined && endsAtMs <= timeMs;
+
+/** An increment replaces a key whose TTL is over. */
+const counterOf = (key: State, timeMs: number): State => (isOver(key, timeMs) ? gone : key);
+
+/** Returns null if the value is not an integer. */
+function sumOf({ value }: State, by: number): bigint | null {
+  const digits = value === null ? "0" : /^(?:text|json) (-?\d+)$/.exec(value)?.[1];
+  return digits === undefined ? null : BigInt(digits) + BigInt(by);
+}
+
+function refusalOf(step: Step, { at, compacted, hasLease, look, timeMs }: Store): string | null {
+  if (step.op === "increment") {
+    const sum = sumOf(counterOf(look(step.key), timeMs), step.by);
+    if (sum === null) return "notAnInteger";
+    return sum >= 2n ** 53n || sum <= -(2n ** 53n) ? "integerOverflow" : null;
+  }
+  if (step.op === "put") {
+    const keeps = step.value === null || step.lease === null;
+    if (keeps && look(step.key).value === null) return "keyNotFound";
+    return step.lease && !hasLease(step.lease) ? "leaseNotFound" : null;
+  }
+  if (step.op !== "range" || step.options.revision === 0) return null;
+  if (step.options.revision >= at) return "futureRevision";
+  return step.options.revision < compacted ? "compacted" : null;
+}
+
+/** Runs operations in order. Each sees the effects of earlier ones. */
+class Execution {
+  readonly writes: Write[] = [];
+  readonly returned: number[] = [];
+  readonly #store: Store;
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  run({ steps }: Branch): unknown[] {
+    return steps.map((step) =>
+      step.op === "branch" ? ["txn", step.succeeded, this.run(step)] : this.#execute(step),
+    );
+  }
+
+  #execute(step: Step): unknown {
+    const { timeMs } = this.#store;
+    if (step.op === "touch") {
+      const before = this.#present(step.key);
+      const exists = before.value !== null;
+      if (exists) this.#write(step.key, before, { endsAtMs: timeMs + step.ttlMs });
+      this.returned.push(exists ? 1 : 0);
+      return ["touch", exists];
+    }
+    if (step.op === "increment") {
+      const { by, key, ttlMs } = step;
+      const before = counterOf(this.#present(key), timeMs);
+      const sum = Number(sumOf(before, by));
+      const value = `${before.value?.split(" ")[0] ?? "json"} ${sum}`;
+      const startsTtl = before.value === null && ttlMs !== null;
+      this.#write(key, before, startsTtl ? { value, endsAtMs: timeMs + ttlMs } : { value });
+      this.returned.push(sum);
+      return ["increment", sum];
+    }
+    if (step.op === "put") {
+      const { key, lease, ttl, value } = step;
+      const before = this.#present(key);
+      const kept = ttl === "keep" || lease === null ? before.endsAtMs : undefined;
+      const next = this.#write(key, before, {
+        value: value === null ? before.value : textOf(value),
+        lease: lease ?? before.lease,
+        endsAtMs: typeof ttl === "number" ? timeMs + ttl : kept,
+      });
+      const isTold = step.wantsPrevious && before.value !== null;
+      return ["put", next.version, isTold ? itemText(key, before) : null];
+    }
+    const found = this.#within(step, step.op === "range" ? step.options.revision : 0);
+    if (step.op === "delete") {
+      for (const [key] of found) this.writes.push({ key, version: gone });
+      const previous = step.wantsPrevious ? found.map(([key, item]) => itemText(key, item)) : [];
+      return ["delete", found.length, previous];
+    }
+    const { countOnly, keysOnly, limit } = step.options;
+    const shown = countOnly ? [] : found.slice(0, limit === 0 ? found.length : limit);
+    const items = shown.map(([key, item]) =>
+      itemText(key, keysOnly ? { ...item, value: "text " } : item),
+    );
+    const more = !countOnly && items.length < found.length;
+    return ["range", items, more, found.length];
+  }
+
+  #write(key: string, before: State, changes: Partial<State>): State {
+    const { at } = this.#store;
+    const createRevision = before.value === null ? at : before.createRevision;
+    const counts = { createRevision, modRevision: at, version: before.version + 1 };
+    const version = { ...before, ...changes, ...counts };
+    this.writes.push({ key, version });
+    return version;
+  }
+
+  #present(key: string): State {
+    return this.writes.findLast((write) => write.key === key)?.version ?? this.#store.look(key);
+  }
+
+  #within(span: KeySpan, revision: number): (readonly [key: string, item: State])[] {
+    const known = [...this.#store.keys(), ...this.writes.map(({ key }) => key)];
+    return [...new Set(known)]
+      .filter((key) => inSpan(key, span))
+      .sort()
+      .map((key) => [key, this.#at(key, revision)] as const)
+      .filter(([, item]) => item.value !== null);
+  }
+
+  #at(key: string, revision: number): State {
+    return revision === 0 ? this.#present(key) : this.#store.look(key, revision);
+  }
+}
+
+/** Canonical text of operation results. */
+export const resultsText = (results: readonly OperationResult[]): string =>
+  JSON.stringify(results.map(comparableResult));
+
+function comparableResult(result: OperationResult): unknown {
+  switch (result.op) {
+    case "range":
+      return ["range", result.items.map(canonicalItem), result.more, result.count];
+    case "put":
+      return ["put", result.version, result.previous && canonicalItem(result.previous)];
+    case "touch":
+      return ["touch", result.touched];
+    case "increment":
+      return ["increment", result.value];
+    case "delete":
+      return ["delete", result.deleted, result.previous.map(canonicalItem)];
+    case "txn":
+      return ["txn", result.succeeded, result.results.map(comparableResult)];
+  }
+}

@@ -1,0 +1,135 @@
+import { findBackups } from "../../../src/actors/backups/backup-names";
+import { BackupRun } from "../../../src/actors/backups/backup-run";
+import { BACKUP_STALL_MS } from "../../../src/actors/backups/backup-scheduler";
+import { BackupStore, NOT_REPEATED, RETAINED, UP_TO_DATE } from "../environment/backup-store";
+import { type Mutant, replace } from "./mutant";
+import type { Script, Stage } from "./script";
+
+const SETTINGS = { intervalMs: 1000, keep: 2 };
+
+/** Restarts the nodes with a backup schedule. */
+function startBackups({ kit, run }: Stage): BackupStore {
+  const store = new BackupStore(run.cluster, SETTINGS);
+  for (const node of kit.nodes) kit.kill(node);
+  for (const node of kit.nodes) kit.boot(node);
+  return store;
+}
+
+function demandCurrent({ demand, kit }: Stage, store: BackupStore, ms: number): void {
+  const revision = () => kit.cluster.leader()?.running?.projection.revision;
+  demand(UP_TO_DATE, () => store.backups[0]?.revision === (revision() ?? -1), ms);
+}
+
+function writeAndBackUp(stage: Stage, store: BackupStore, text: string): void {
+  stage.write(stage.kit.leader(), text);
+  stage.kit.run(200);
+  demandCurrent(stage, store, 5000);
+}
+
+/** Crashes, partitions and wrong clocks, while the target fails and is slow at random. */
+export const backupsUnderFaults: Script = {
+  seedsMax: 2,
+  play(stage) {
+    const { kit, run } = stage;
+    const store = startBackups(stage);
+    const random = run.cluster.random.fork("backups");
+    store.files.set("balsa-another-01-000001-20200101T000000Z-r1-i1.backup", new Uint8Array());
+    store.delayMs = () => random.next() ** 4 * 600;
+    store.fault = () => (random.next() < 0.06 ? (random.next() < 0.5 ? "fail" : "lost") : null);
+    for (let round = 0; round < 12; round++) {
+      const leader = kit.leader();
+      stage.write(leader, `${round}`);
+      kit.run(random.next() * 2000);
+      const chance = random.next();
+      if (chance < 0.25) kit.losePower(leader);
+      else if (chance < 0.5) kit.isolate(leader);
+      else if (chance < 0.65) kit.pause(leader);
+      else if (chance < 0.8) leader.wallOffsetMs = (random.next() - 0.5) * 86_400_000;
+      kit.run(random.next() * 2000);
+      kit.heal();
+      kit.resume(leader);
+      kit.boot(leader);
+    }
+    store.fault = () => null;
+    store.delayMs = () => 5;
+    kit.run(3000);
+    writeAndBackUp(stage, store, "last");
+    kit.run(500);
+    // The other cluster's file remains, and nothing of an interrupted upload.
+    stage.demand(RETAINED, () => store.files.size === SETTINGS.keep + 1, 0);
+  },
+};
+
+const deletedBeforeUpload: Mutant = {
+  id: "BK1",
+  bug: "The oldest backup is deleted to make space before the upload, which then fails.",
+  source: "ours: a failed upload deletes no older backup",
+  caughtBy: [RETAINED],
+  patches: (countCall) => [
+    replace<BackupRun["upload"]>(
+      BackupRun.prototype,
+      "upload",
+      (original) =>
+        async function (this: BackupRun, name, backup) {
+          countCall();
+          const names = await this.list(name.slice(0, name.indexOf("-", "balsa-".length)));
+          for (const old of findBackups(names).slice(SETTINGS.keep - 1))
+            await this.remove(old.name);
+          return original.call(this, name, backup);
+        },
+    ),
+  ],
+  script: backupsUnderFaults,
+};
+
+const uploadNeverTimesOut: Mutant = {
+  id: "BK2",
+  bug: "An upload that hangs is never given up, so no further backup is taken.",
+  source: "ours: every call to the target has a timeout",
+  caughtBy: [UP_TO_DATE],
+  patches: (countCall) => [replace(BackupRun.prototype, "abortIfStalled", () => countCall)],
+  script: {
+    setup: { nodes: 1 },
+    seedsMax: 1,
+    play(stage) {
+      const store = startBackups(stage);
+      writeAndBackUp(stage, store, "first");
+      store.fault = (call) => (call === "chunk" ? "hang" : null);
+      stage.write(stage.kit.leader(), "second");
+      stage.kit.run(2000);
+      store.fault = () => null;
+      demandCurrent(stage, store, BACKUP_STALL_MS + 5000);
+    },
+  },
+};
+
+const listingIgnored: Mutant = {
+  id: "BK3",
+  bug: "A leader does not see earlier backups, so copies of one state push out the older ones.",
+  source: "ours: the target is the record of earlier backups",
+  caughtBy: [NOT_REPEATED],
+  patches: (countCall) => [
+    replace<BackupRun["list"]>(BackupRun.prototype, "list", () => async () => {
+      countCall();
+      return [];
+    }),
+  ],
+  script: {
+    seedsMax: 1,
+    play(stage) {
+      const { kit } = stage;
+      const store = startBackups(stage);
+      writeAndBackUp(stage, store, "only");
+      const uploads = store.uploads.length;
+      kit.kill(kit.leader());
+      kit.run(4000);
+      stage.demand(NOT_REPEATED, () => store.uploads.length === uploads, 0);
+    },
+  },
+};
+
+export const backupMutants: readonly Mutant[] = [
+  deletedBeforeUpload,
+  uploadNeverTimesOut,
+  listingIgnored,
+];

@@ -1,0 +1,132 @@
+/** Bugs that hurt a client although it can reach a healthy majority. */
+import { ReplicationLag } from "../../../src/actors/health/replication-lag";
+import { BatchRequest } from "../../../src/client/batching/batch-request";
+import { Batches } from "../../../src/client/batching/batches";
+import { Calls } from "../../../src/client/calls/calls";
+import { RetryState } from "../../../src/client/calls/retry-state";
+import type { Call } from "../../../src/client/http/call";
+import { clientError } from "../../../src/client/http/error-mapping";
+import { textToKey } from "../../../src/model/key";
+import { NO_LEASE } from "../../../src/model/types";
+import {
+  checkClientFailover,
+  LEASE_KEPT,
+  type NodeFailure,
+  WATCH_ADVANCES,
+} from "../liveness/client-progress";
+import { txnOf } from "../workloads/key-apis";
+import { RESPONSES } from "../workloads/programs";
+import { type Mutant, replace } from "./mutant";
+import type { Script } from "./script";
+
+const failingOver = (failure: NodeFailure): Script => ({
+  seedsMax: 1,
+  play({ kit, run }) {
+    kit.until(() => kit.nodes.every((node) => run.past.isKeptOn(node)));
+    checkClientFailover(run, kit.nodes, failure);
+  },
+});
+
+/** A batch is applied but its response is lost. One call gives up, and two are retried. */
+const retryingInPart: Script = {
+  seedsMax: 1,
+  play({ kit, run }) {
+    kit.until(() => kit.nodes.every((node) => run.past.isKeptOn(node)));
+    const host = run.keyClients.hostFor(0);
+    const requests = [200, 3000, 3000].map((timeoutMs, id) => {
+      const value = { kind: "text", text: `v${id}` } as const;
+      const put = { op: "put", key: textToKey("key"), lease: NO_LEASE, value } as const;
+      return { id, timeoutMs, txn: txnOf({ ...put, wantsPrevious: false }) };
+    });
+    host.cut(run.cluster.first, ["toClient"]);
+    run.keyClients.sendTogether(host, run.cluster.first, requests);
+    run.cluster.run(3000);
+    run.keyClients.checkWrittenOnce();
+  },
+};
+
+export const clientMutants: readonly Mutant[] = [
+  {
+    id: "K1",
+    bug: "A renewal that times out is not tried elsewhere, and the next one uses the same node.",
+    source: "ours: clients of a follower that was cut off lost their locks",
+    caughtBy: [LEASE_KEPT],
+    patches: (countCall) => [
+      replace(RetryState.prototype, "maySucceedElsewhere", () => () => false),
+      replace<Calls["run"]>(
+        Calls.prototype,
+        "run",
+        (run) =>
+          function (this: Calls, call, options) {
+            return run
+              .bind(this)(call, options)
+              .catch((error) => {
+                countCall();
+                if (error.facts?.endpoint) this.endpoints.moveTo(error.facts.endpoint);
+                throw error;
+              });
+          },
+      ),
+    ],
+    script: failingOver("isolated"),
+  },
+  {
+    id: "K2",
+    bug: "A node that applies nothing keeps sending progress, so its watches miss changes.",
+    source: "ours: a follower with a full disk",
+    caughtBy: [WATCH_ADVANCES],
+    patches: (countCall) => [
+      replace(ReplicationLag.prototype, "isLagging", () => () => {
+        countCall();
+        return false;
+      }),
+    ],
+    script: failingOver("fullDisk"),
+  },
+  {
+    id: "B1",
+    bug: "The part of a batch that is retried is sent without its idempotency keys.",
+    source: "ours",
+    caughtBy: [RESPONSES],
+    patches(countCall) {
+      const sent = new WeakSet();
+      const withoutKey = <Data>(call: Call<Data>): Call<Data> => {
+        countCall();
+        const fields = call.batched?.encode()?.replace(/,"idempotency_key":"[^"]*"$/, "") ?? null;
+        return { ...call, batched: { lane: "write", encode: () => fields } };
+      };
+      return [
+        replace<Batches["send"]>(
+          Batches.prototype,
+          "send",
+          (send) =>
+            function (this: Batches, attempt) {
+              const call = sent.has(attempt.call) ? withoutKey(attempt.call) : attempt.call;
+              sent.add(attempt.call);
+              return send.bind(this)({ ...attempt, call });
+            },
+        ),
+      ];
+    },
+    script: retryingInPart,
+  },
+  {
+    id: "B2",
+    bug: "An operation whose outcome is missing from a batch's response counts as not applied.",
+    source: "ours",
+    caughtBy: [RESPONSES],
+    patches: (countCall) => [
+      replace<BatchRequest["giveUp"]>(
+        BatchRequest.prototype,
+        "giveUp",
+        (giveUp) =>
+          function (this: BatchRequest, group) {
+            countCall();
+            const facts = { detail: "timed out", outcome: "not_applied", retryable: true } as const;
+            giveUp.call(this, group, ({ tried }) => clientError("timeout", tried, facts));
+          },
+      ),
+    ],
+    script: retryingInPart,
+  },
+];

@@ -1,0 +1,67 @@
+/** Bugs of elections and locks. */
+import type { Operation } from "../../../src/model/txn";
+import { NO_LEASE } from "../../../src/model/types";
+import type { Handler } from "../../../src/service/caller";
+import { HANDLERS } from "../../../src/service/handlers";
+import { checkDeadWaitersLeave, WAITERS_LEAVE } from "../liveness/client-progress";
+import { LOCKS } from "../workloads/lock-clients";
+import { type Mutant, replace } from "./mutant";
+
+export const electionMutants: readonly Mutant[] = [
+  {
+    id: "E1",
+    bug: "A proclamation detaches the leader's key from its lease, so the key leaves the queue.",
+    source: "ours: a put that names no lease removes the present one",
+    caughtBy: [LOCKS],
+    firstSeed: 2,
+    patches: (countCall) => {
+      const detach = (operation: Operation): Operation => {
+        if (operation.op !== "put" || operation.lease !== null) return operation;
+        countCall();
+        return { ...operation, lease: NO_LEASE };
+      };
+      return [
+        replace<Handler<"txn">>(HANDLERS, "txn", (txn) => (caller, request, timeoutMs) => {
+          const command = { ...request.command, success: request.command.success.map(detach) };
+          return txn(caller, { ...request, command }, timeoutMs);
+        }),
+      ];
+    },
+  },
+  ...(["rest", "etcd"] as const).map(
+    (via): Mutant => ({
+      id: via === "rest" ? "E2" : "E2e",
+      bug: `A node renews the lease that a waiter brought, even if the waiter is dead (${via}).`,
+      source: "ours: six dead waiters left a lock idle for 18 s",
+      caughtBy: [WAITERS_LEAVE],
+      patches: (countCall) => [
+        replace<Handler<"lock">>(HANDLERS, "lock", (lock) => renewing(lock, countCall)),
+      ],
+      script: {
+        seedsMax: 1,
+        play({ kit, run }) {
+          kit.until(() => kit.nodes.every((node) => run.past.isKeptOn(node)));
+          checkDeadWaitersLeave(run, kit.nodes, via);
+        },
+      },
+    }),
+  ),
+];
+
+/** Renews the waiter's lease for as long as its request waits. */
+const renewing =
+  (lock: Handler<"lock">, countCall: () => void): Handler<"lock"> =>
+  (caller, request, timeoutMs) => {
+    const { clock } = caller.environment;
+    const leases = "id" in request.lease ? [request.lease.id] : [];
+    const renew = () => {
+      countCall();
+      const command = { op: "renew", idempotencyKey: null, leases } as const;
+      caller
+        .execute<"renew">({ kind: "renew", command, isUrgent: true }, timeoutMs)
+        .catch(() => {});
+      timer = clock.setTimeout(renew, 600);
+    };
+    let timer = leases.length > 0 ? clock.setTimeout(renew, 600) : null;
+    return lock(caller, request, timeoutMs).finally(() => clock.clearTimeout(timer));
+  };

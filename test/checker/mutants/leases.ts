@@ -1,0 +1,183 @@
+/** Bugs in which leases expire too early or too late. */
+
+import { encodeCommand } from "../../../src/codec/commands";
+import { decodeEntryCommand, encodeEntry } from "../../../src/codec/entries";
+import type { CommandResult } from "../../../src/model/command";
+import { HISTORY_LEVEL } from "../../../src/model/levels";
+import type { LogEntry } from "../../../src/model/types";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { LEASES, LEASES_EXPIRE, type LeaseHolderOptions } from "../workloads/lease-holders";
+import type { Mutant } from "./mutant";
+import { clockOf, partsOf, renewalsOf } from "./parts";
+import type { Stage } from "./script";
+
+const TTL_MS = 3000;
+/** Half of what a slow disk takes. */
+const SHORT_TTL_MS = 2000;
+
+/** A client holds a lease at the leader, which it can always reach. */
+function hold({ kit, run }: Stage, overrides: Partial<LeaseHolderOptions>): void {
+  kit.until(() => (kit.leader().running?.projection.level ?? 0) >= HISTORY_LEVEL);
+  const whole = { ttlMs: TTL_MS, keys: 1, renewals: 0, isGivenBack: false };
+  run.cluster.act(() => run.leaseHolders.add(kit.leader(), { ...whole, ...overrides }));
+}
+
+export const leaseMutants: readonly Mutant[] = [
+  {
+    id: "L2",
+    bug: "A renewal is acknowledged before it is committed, and is lost with the leader.",
+    source: "ours: etcd renews in the leader's memory",
+    caughtBy: [LEASES],
+    ports: (countCall) => ({
+      changeActor(actor, projection) {
+        const renewals = renewalsOf(actor);
+        const renew = renewals.renew.bind(renewals);
+        renewals.renew = (leases, options, settle) => {
+          countCall();
+          renew(leases, options, () => {});
+          settle(leases.map((lease) => projection.leases.get(lease)?.ttlMs ?? 0));
+        };
+      },
+    }),
+    script: {
+      seedsMax: 1,
+      play(stage) {
+        const { kit } = stage;
+        hold(stage, { renewals: 5 });
+        kit.run(TTL_MS / 2);
+        kit.isolate(kit.leader());
+        kit.run(2 * TTL_MS);
+      },
+    },
+  },
+  {
+    id: "L3",
+    bug: "A lease expires although it was renewed after the leader proposed the expiry.",
+    source: "ours: the time in the log determines expiry",
+    caughtBy: [LEASES, "I14 I15"],
+    ports: (countCall) => ({
+      makeProjection: (limits) =>
+        new (class extends KvProjection {
+          override apply(entry: LogEntry): CommandResult | null {
+            const command = entry.kind === "command" ? decodeEntryCommand(entry) : null;
+            if (command?.op !== "revoke" || !command.isExpiry) return super.apply(entry);
+            countCall();
+            const always = encodeCommand({ ...command, isExpiry: false });
+            return super.apply(encodeEntry({ kind: "command", command: always }, entry));
+          }
+        })(limits),
+    }),
+    // The renewal is appended but uncommitted when the leader checks for expiry.
+    script: {
+      seedsMax: 1,
+      play(stage) {
+        const { kit } = stage;
+        hold(stage, { ttlMs: SHORT_TTL_MS, renewals: 1 });
+        kit.run(SHORT_TTL_MS / 6);
+        for (const { disk } of kit.nodes) disk.syncDelayMs = () => 2 * SHORT_TTL_MS;
+        kit.run(5 * SHORT_TTL_MS);
+      },
+    },
+  },
+  {
+    id: "L4",
+    bug: "A new leader resets every lease to its full TTL.",
+    source: "etcd: the behavior of its lessor",
+    caughtBy: [LEASES_EXPIRE],
+    ports: (countCall) => ({
+      changeActor(actor, { leases }) {
+        const { host } = partsOf(actor);
+        const takeDue = leases.takeDue.bind(leases);
+        const leading = { term: 0, sinceMs: 0 };
+        leases.takeDue = (nowMs, how) => {
+          const { term } = host.roleStatus;
+          if (term !== leading.term) Object.assign(leading, { term, sinceMs: nowMs });
+          countCall();
+          return takeDue(nowMs, how).filter(
+            (id) => nowMs - leading.sinceMs >= (leases.get(id)?.ttlMs ?? 0),
+          );
+        };
+      },
+    }),
+    script: {
+      seedsMax: 1,
+      play(stage) {
+        const { kit, run } = stage;
+        hold(stage, {});
+        kit.run((2 * TTL_MS) / 3);
+        const old = kit.leader();
+        kit.kill(old);
+        kit.leader({ except: [old] });
+        kit.run(200);
+        run.leaseHolders.checkExpired();
+      },
+    },
+  },
+  {
+    id: "L5",
+    bug: "Cluster time advances without a leader, expiring leases that cannot be renewed.",
+    source: "ours: leases do not expire while there is no quorum",
+    caughtBy: ["I14 cluster time"],
+    ports: (countCall) => ({
+      changeActor(actor) {
+        const { time } = partsOf(actor);
+        const clock = clockOf(actor);
+        const confirmed = { timeMs: 0, atMs: 0 };
+        const onLeaderConfirmation = time.onLeaderTime.bind(time);
+        const begin = time.begin.bind(time);
+        time.onLeaderTime = (timeMs) => {
+          Object.assign(confirmed, { timeMs, atMs: clock.nowMs() });
+          onLeaderConfirmation(timeMs);
+        };
+        time.begin = (lastMs) => {
+          countCall();
+          begin(Math.max(lastMs, confirmed.timeMs + clock.nowMs() - confirmed.atMs));
+        };
+      },
+    }),
+    script: {
+      seedsMax: 1,
+      play({ kit }) {
+        const old = kit.leader();
+        // From then on, the leader sends the cluster time.
+        kit.until(() => (old.running?.projection.level ?? 0) >= HISTORY_LEVEL);
+        kit.set("key", "before").wait();
+        kit.run(500);
+        kit.kill(old);
+        kit.leader({ except: [old] });
+        kit.set("key", "after").wait();
+      },
+    },
+  },
+  {
+    id: "L6",
+    bug: "Nodes adopt the highest time received, so an isolated leader moves time ahead.",
+    source: "ours: the current leader determines the time",
+    caughtBy: ["I14 cluster time"],
+    ports: (countCall) => ({
+      changeActor(actor) {
+        const { time } = partsOf(actor);
+        const onLeaderConfirmation = time.onLeaderTime.bind(time);
+        time.onLeaderTime = (timeMs) => {
+          countCall();
+          onLeaderConfirmation(Math.max(time.timeMs, timeMs));
+        };
+      },
+    }),
+    // The isolated leader's time advances, while the leaderless majority's does not.
+    script: {
+      seedsMax: 1,
+      play({ kit }) {
+        const old = kit.leader();
+        kit.until(() => (old.running?.projection.level ?? 0) >= HISTORY_LEVEL);
+        kit.set("key", "before").wait();
+        kit.isolate(old);
+        kit.leader({ except: [old] });
+        kit.heal();
+        kit.until(() => kit.isAgreed);
+        kit.transfer(old).wait();
+        kit.set("key", "after").wait();
+      },
+    },
+  },
+];

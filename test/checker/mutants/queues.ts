@@ -1,0 +1,206 @@
+/** Bugs in the client's job queue and mirror. */
+import { Mirror } from "../../../src/client/keys/mirror";
+import type { Operation, Txn } from "../../../src/client/keys/txn";
+import { QueueStore } from "../../../src/client/queue/store";
+import { WorkerSession } from "../../../src/client/queue/worker-session";
+import { QUEUE_SAFETY } from "../models/queue-model";
+import { type JobPlan, MIRRORS, QUEUE_DRAINS } from "../workloads/queue-programs";
+import { type Mutant, replace } from "./mutant";
+import type { Script, Stage } from "./script";
+
+/** Adds a job after the workers have become idle. `fault` strikes while its first attempt runs. */
+const runningOneJob = (
+  plan: Partial<JobPlan>,
+  workers: number,
+  fault: (stage: Stage) => void = () => {},
+): Script => ({
+  seedsMax: 1,
+  play(stage) {
+    const { kit, run } = stage;
+    const { cluster, queues } = run;
+    kit.until(() => kit.nodes.every((node) => run.past.isKeptOn(node)));
+    const job = {
+      pauseMs: 300,
+      delayMs: 0,
+      workMs: 200,
+      outcomes: ["succeed", "succeed"],
+    } as const;
+    queues.produce(cluster.first, [{ ...job, ...plan }]);
+    queues.mirror(cluster.first);
+    for (let count = 0; count < workers; count++) queues.work(cluster.first, 1);
+    cluster.run(400);
+    fault(stage);
+    queues.checkDrained(kit.nodes);
+  },
+});
+
+const workerHosts = ({ run }: Stage) =>
+  run.programs.network.hosts.filter(({ name }) => name.startsWith("worker"));
+
+/** An operator revokes the worker's lease, and the worker does not hear of it. */
+function revokeUnnoticed(stage: Stage): void {
+  const { kit, run } = stage;
+  for (const node of kit.nodes) workerHosts(stage)[0]?.cut(node, ["toClient"]);
+  run.programs.start("operator", async (host) => {
+    const { leases } = run.programs.client(host, run.cluster.first);
+    for (const { lease } of (await leases.list()).items) await leases.revoke(lease);
+  });
+  run.cluster.run(500);
+  workerHosts(stage)[0]?.heal();
+}
+
+/** The worker is cut off for longer than its TTL, and another one takes over. */
+function cutOff(stage: Stage): void {
+  const { kit, run } = stage;
+  for (const node of kit.nodes) workerHosts(stage)[0]?.cut(node);
+  run.queues.work(run.cluster.first, 1);
+}
+
+/** The worker dies, and its lease expires before the next worker joins. */
+function awaitExpiry(stage: Stage): void {
+  workerHosts(stage)[0]?.kill();
+  stage.run.cluster.run(3500);
+}
+
+type Method = (this: QueueStore, ...args: unknown[]) => unknown;
+
+/** Changes the transactions that one method of the store sends. */
+const editing = (method: string, countCall: () => void, edit: (txn: Txn) => Txn) =>
+  replace<Method>(
+    QueueStore.prototype,
+    method,
+    (original) =>
+      function (...args) {
+        const { client } = this;
+        const txn: typeof client.txn = (sent, options) => {
+          countCall();
+          return client.txn(edit(sent), options);
+        };
+        return original.apply(new QueueStore({ ...client, txn }, this.name), args);
+      },
+  );
+
+/** Changes the moves of a claim, which are nested transactions. */
+const editingMoves = (countCall: () => void, edit: (move: Txn) => Txn) =>
+  editing("claim", countCall, (txn) => ({
+    ...txn,
+    then: txn.then?.map((step) => ("if" in step ? edit(step) : step)),
+  }));
+
+/** Replaces a method or a getter with one that returns a constant. */
+const constant = (owner: object, name: string, countCall: () => void, result: unknown) =>
+  replace(owner, name, () => () => {
+    countCall();
+    return result;
+  });
+
+export const queueMutants: readonly Mutant[] = [
+  {
+    id: "J1",
+    bug: "A worker completes a job although its lease is gone.",
+    source: "ours",
+    caughtBy: [QUEUE_SAFETY],
+    patches: (countCall) => [
+      editing("finish", countCall, (txn) => ({ ...txn, if: txn.if?.slice(0, 1) })),
+    ],
+    script: runningOneJob({}, 1, revokeUnnoticed),
+  },
+  {
+    id: "J2",
+    bug: "A claim does not check that the job is still waiting, so two workers get it.",
+    source: "ours",
+    caughtBy: [QUEUE_SAFETY],
+    patches: (countCall) => [editingMoves(countCall, (move) => ({ ...move, if: [] }))],
+    script: runningOneJob({ delayMs: 50 }, 3),
+  },
+  {
+    id: "J3",
+    bug: "A claim is attached to the worker's lease, so the job is lost with the worker.",
+    source: "ours",
+    caughtBy: [QUEUE_SAFETY],
+    patches(countCall) {
+      let lease: string | undefined;
+      const leased = (step: Operation) => ("set" in step ? { ...step, lease } : step);
+      return [
+        editing("join", countCall, (txn) => {
+          for (const step of txn.then ?? []) if ("lease" in step) lease = step.lease;
+          return txn;
+        }),
+        editingMoves(countCall, (move) => ({ ...move, then: move.then?.map(leased) })),
+      ];
+    },
+    script: runningOneJob({ outcomes: ["crash", "succeed"] }, 1),
+  },
+  {
+    id: "J4",
+    bug: "A job that has killed its worker on every attempt is enqueued again.",
+    source: "ours",
+    caughtBy: [QUEUE_SAFETY],
+    patches: (countCall) => [
+      replace<QueueStore["recover"]>(
+        QueueStore.prototype,
+        "recover",
+        (recover) =>
+          function (this: QueueStore, claim, _, options) {
+            countCall();
+            const retry = { type: "failed", delayMs: 1, isSuspect: false } as const;
+            return recover.call(this, claim, retry, options);
+          },
+      ),
+    ],
+    script: runningOneJob({ outcomes: ["crash", "crash"] }, 1),
+  },
+  {
+    id: "J5",
+    bug: "An idle worker does not notice new jobs.",
+    source: "ours",
+    caughtBy: [QUEUE_DRAINS],
+    patches: (countCall) => [constant(WorkerSession.prototype, "hasNewJobs", countCall, false)],
+    script: runningOneJob({}, 1),
+  },
+  {
+    id: "J6",
+    bug: "A worker recovers only the jobs of workers that die while it is watching.",
+    source: "ours",
+    caughtBy: [QUEUE_DRAINS],
+    patches: (countCall) => [
+      replace<QueueStore["readOrphans"]>(
+        QueueStore.prototype,
+        "readOrphans",
+        (read) =>
+          async function (this: QueueStore, worker, options) {
+            countCall();
+            return worker === null ? [] : read.call(this, worker, options);
+          },
+      ),
+    ],
+    script: runningOneJob({}, 1, awaitExpiry),
+  },
+  {
+    id: "J7",
+    bug: "The signal of a handler is not aborted when its claim is lost.",
+    source: "ours",
+    caughtBy: [QUEUE_SAFETY],
+    patches: (countCall) => [constant(WorkerSession.prototype, "onLost", countCall, () => {})],
+    script: runningOneJob({ workMs: 4000 }, 1, cutOff),
+  },
+  {
+    id: "J8",
+    bug: "A mirror applies the changes of a revision one at a time.",
+    source: "ours",
+    caughtBy: [MIRRORS],
+    patches: (countCall) => [
+      replace<(changes: readonly unknown[], revision: number) => void>(
+        Mirror.prototype,
+        "apply",
+        (apply) =>
+          function (this: Mirror, changes, revision) {
+            countCall();
+            for (const change of changes) apply.call(this, [change], revision);
+            apply.call(this, [], revision);
+          },
+      ),
+    ],
+    script: runningOneJob({}, 1),
+  },
+];

@@ -1,0 +1,322 @@
+/** Executes a scenario while checking all invariants. */
+
+import { type Configuration, membersOf, type NodeId } from "../../src/model/types";
+import { NODES_MAX, SimulatedCluster } from "../../src/simulation/cluster";
+import { Ghost } from "../../src/simulation/invariants/ghost";
+import { calmNetwork } from "../../src/simulation/network";
+import type { NodeRecipe, SimulatedNode } from "../../src/simulation/node";
+import type { Seeded } from "../../src/simulation/seeded";
+import type { StoredFile } from "../../src/simulation/stored-file";
+import { actionKinds } from "./actions";
+import { EarlierVersion } from "./environment/earlier-version";
+import { invariants } from "./invariants";
+import type { World } from "./invariants/invariant";
+import { WantedChanges } from "./invariants/requested-changes";
+import { limitsOf, quotaLimitsOf } from "./limits-of";
+import { checkLiveness } from "./liveness/liveness";
+import { FAILS_ON_STEP_DOWN, watchSteppedDown } from "./liveness/step-down-responses";
+import { WrongCopies } from "./liveness/wrong-copies";
+import { Fold } from "./models/fold";
+import { Freshness } from "./models/freshness";
+import { LogOrder } from "./models/log-order";
+import type { Action, Scenario, Target } from "./scenario";
+import { AccountHolders, withAccounts } from "./workloads/account-holders";
+import { Clients } from "./workloads/clients";
+import { KeyClients } from "./workloads/key-clients";
+import { LeaseHolders } from "./workloads/lease-holders";
+import { LockClients } from "./workloads/lock-clients";
+import { Operators } from "./workloads/operators";
+import { Past } from "./workloads/past";
+import { Programs } from "./workloads/programs";
+import { QueuePrograms } from "./workloads/queue-programs";
+import { SessionWriters } from "./workloads/session-writers";
+import { Transactors } from "./workloads/transactors";
+import { TtlClients } from "./workloads/ttl-clients";
+import { Watchers } from "./workloads/watchers";
+
+/** Violated by a history that is not linearizable or whose check is inconclusive. */
+export const LINEARIZABLE = "linearizability";
+
+export class Run implements World {
+  readonly cluster: SimulatedCluster;
+  readonly ghost: Ghost;
+  readonly fold: Fold;
+  /** The nodes that have not been upgraded yet. */
+  readonly earlier: EarlierVersion;
+  readonly order: LogOrder;
+  readonly freshness: Freshness;
+  readonly clients: Clients;
+  readonly wrongCopies: WrongCopies;
+  readonly programs: Programs;
+  readonly keyClients = new KeyClients(this);
+  readonly sessionWriters = new SessionWriters(this);
+  readonly transactors = new Transactors(this);
+  readonly queues = new QueuePrograms(this);
+  readonly past = new Past(this);
+  readonly operators: Operators;
+  readonly watchers = new Watchers(this);
+  readonly leaseHolders = new LeaseHolders(this);
+  readonly ttlClients = new TtlClients(this);
+  readonly accountHolders: AccountHolders;
+  readonly lockClients: LockClients;
+  /** Nodes whose disks have hung: only a restart frees them. */
+  readonly stuck = new Set<SimulatedNode>();
+  /** Number of actions performed, by kind. */
+  readonly done = new Map<string, number>();
+  readonly scenario: Scenario;
+  /** Called before each action. */
+  onAction: (action: Action) => void = () => {};
+  readonly #diskRandom: Seeded;
+  readonly #mayStop = new Set<SimulatedNode>();
+  /** Nodes with unrecoverable data loss. */
+  readonly #isUnrecoverable = new Set<SimulatedNode>();
+  /** Each node's corrupted snapshots and their file names. */
+  readonly #corrupted = new Map<SimulatedNode, Map<StoredFile, string>>();
+  /** Callbacks for the next elected leader. */
+  #whenElected: ((leader: SimulatedNode) => void)[] = [];
+  /** Set in the liveness phase, when no new faults start. */
+  #isCalm = false;
+
+  constructor(scenario: Scenario, recipe: Partial<NodeRecipe> = {}) {
+    const { seed, setup } = scenario;
+    this.scenario = scenario;
+    this.earlier = new EarlierVersion(setup.isEarlier ? setup.nodes : 0);
+    this.cluster = new SimulatedCluster({
+      seed,
+      nodes: setup.nodes,
+      streams: setup.streams,
+      timing: setup.timing,
+      ...limitsOf(setup),
+      ...this.earlier.recipe(
+        withAccounts({ limitsOf: () => (this.#isCalm ? {} : quotaLimitsOf(setup)), ...recipe }),
+      ),
+    });
+    this.#diskRandom = this.cluster.random.fork("disks");
+    this.ghost = new Ghost(this.cluster);
+    this.cluster.observe(this.ghost.observer);
+    this.fold = new Fold(this.cluster.recipe);
+    this.cluster.observe(this.fold.observer);
+    this.freshness = new Freshness(this.cluster, this.ghost);
+    this.cluster.observe(this.freshness.observer);
+    this.wrongCopies = new WrongCopies(this.cluster);
+    this.cluster.observe(this.wrongCopies.observer);
+    for (const { name, watch } of invariants) {
+      this.cluster.observe(watch(this, (detail) => this.cluster.violate(name, detail)));
+    }
+    this.cluster.observe({
+      onChanged: (node, after, before) => {
+        if (after.leadership !== null && !before?.leadership) this.#notifyElected(node);
+      },
+    });
+    this.order = new LogOrder(this.cluster.recipe.idempotencyLimits, (detail) =>
+      this.cluster.violate("I14 I15 order of the log", detail),
+    );
+    this.cluster.observe(this.order.observer);
+    this.clients = new Clients(this, this.order);
+    this.cluster.observe(
+      watchSteppedDown(this.clients, (detail) => this.cluster.violate(FAILS_ON_STEP_DOWN, detail)),
+    );
+    this.programs = new Programs(this);
+    this.accountHolders = new AccountHolders(this);
+    for (const { observer } of [this.watchers, this.leaseHolders, this.accountHolders]) {
+      this.cluster.observe(observer);
+    }
+    this.cluster.observe(this.ttlClients.observer);
+    this.lockClients = new LockClients(this);
+    this.operators = new Operators(this);
+    this.cluster.observe(this.operators.observer);
+    if (setup.churn) this.cluster.observe(new WantedChanges(this).observer);
+    this.cluster.network.faults = setup.network;
+    for (const node of this.cluster.nodes) this.useOwnDisk(node);
+  }
+
+  /**
+   * Runs the scenario, the liveness phase and the linearizability check. Throws
+   * `InvariantViolation`.
+   */
+  carryOut(): void {
+    try {
+      this.#runAndCheck();
+    } finally {
+      // Open clients would keep the whole cluster in memory.
+      this.programs.network.close();
+    }
+  }
+
+  #runAndCheck(): void {
+    const { actions, durationMs } = this.scenario;
+    for (const action of actions) {
+      this.cluster.clock.schedule(action.atMs, () => this.#perform(action));
+    }
+    this.cluster.boot();
+    this.cluster.run(durationMs);
+    this.#isCalm = true;
+    checkLiveness(this);
+    this.past.checkHistory();
+    this.keyClients.checkWrittenOnce();
+    this.sessionWriters.check();
+    this.queues.model.check();
+    this.transactors.check();
+    this.#checkLinearizability();
+  }
+
+  /** This check uses only the clients' history, not the log. */
+  #checkLinearizability(): void {
+    const checkResult = this.clients.checkHistory();
+    if (checkResult.kind === "linearizable") return;
+    const reason =
+      checkResult.kind === "violation" ? checkResult.explanation : "the search ran out of steps";
+    this.cluster.violate(LINEARIZABLE, reason);
+  }
+
+  /** Schedules the end of a fault in `ms`. It is skipped in the liveness phase. */
+  later(ms: number, undo: () => void): void {
+    this.cluster.clock.schedule(ms, () => {
+      if (!this.#isCalm) undo();
+    });
+  }
+
+  /** Runs `act` on the next elected leader. It is skipped in the liveness phase. */
+  whenElected(act: (leader: SimulatedNode) => void): void {
+    this.#whenElected.push(act);
+  }
+
+  #notifyElected(leader: SimulatedNode): void {
+    for (const act of this.#whenElected.splice(0)) if (!this.#isCalm) act(leader);
+  }
+
+  /** Restores the scenario's normal sync latency on a node. */
+  useOwnDisk(node: SimulatedNode): void {
+    const { syncMsMean } = this.scenario.setup;
+    node.disk.syncDelayMs = () => this.#diskRandom.exponential(syncMsMean);
+  }
+
+  /** Cuts a stuck node off from power, so that it can start again. */
+  cutPower(node: SimulatedNode): void {
+    if (this.stuck.delete(node) && node.running) node.losePower();
+  }
+
+  /** Resolves a target. Numbers beyond the last node wrap around. */
+  target(target: Target): SimulatedNode {
+    const { nodes } = this.cluster;
+    const node = target === "leader" ? this.cluster.leader() : nodes[(target - 1) % nodes.length];
+    return node ?? this.cluster.first;
+  }
+
+  /** The last committed configuration. */
+  get configuration(): Configuration {
+    return this.ghost.configuration ?? this.cluster.recipe.founders;
+  }
+
+  /** The newest revision that is committed, and that some node has applied. */
+  get committedRevision(): number {
+    const { model } = this.order;
+    return model.expected(Math.min(this.ghost.committedIndex, model.lastIndex))?.revision ?? 0;
+  }
+
+  /** Creates a stopped node, or returns null at the node limit. */
+  recruit(): SimulatedNode | null {
+    if (this.cluster.nodes.length >= NODES_MAX) return null;
+    const node = this.cluster.addNode();
+    this.useOwnDisk(node);
+    return node;
+  }
+
+  /** Returns the non-members that can still be added. */
+  outsiders(): readonly SimulatedNode[] {
+    const { configuration } = this;
+    const known = [...membersOf(configuration), ...configuration.removed];
+    return this.cluster.nodes.filter((node) => !known.some(({ id }) => id === node.id));
+  }
+
+  /** Allows a node to stop with a typed error. */
+  allowStop(node: SimulatedNode): void {
+    this.#mayStop.add(node);
+  }
+
+  /**
+   * Returns whether this node may lose data, and if so exempts it from durability checks. A cluster
+   * tolerates the loss of only a minority of its disks. Non-voters count because they may be
+   * promoted, and founders because a majority of blank ones would bootstrap a new cluster. A node
+   * that loses only its log tail catches up. With other losses, it may stop permanently.
+   */
+  allowForgetting(node: SimulatedNode, what: "tail" | "anything"): boolean {
+    const { forgetful } = this.ghost;
+    const { removed, voters } = this.configuration;
+    const founders = this.cluster.recipe.founders.voters;
+    const isAmong = (members: readonly { readonly id: NodeId }[], id: NodeId) =>
+      members.some((member) => member.id === id);
+    const after = [...new Set([...forgetful, node.id])];
+    const weak = after.filter((id) => !isAmong(removed, id)).length;
+    const weakFounders = after.filter((id) => isAmong(founders, id)).length;
+    const isTolerable = weak <= minority(voters) && weakFounders <= minority(founders);
+    if (!forgetful.has(node.id) && !isTolerable) return false;
+    forgetful.add(node.id);
+    if (what === "anything") {
+      this.#mayStop.add(node);
+      this.#isUnrecoverable.add(node);
+    }
+    return true;
+  }
+
+  /**
+   * Returns whether this node's disk may be wiped. Election safety assumes that voters keep their
+   * data (Raft §5.4.1). A node whose log binds a founder's disk ID rejects a replacement disk, but
+   * other nodes accept it. Any majority of founders can elect a leader under the initial
+   * configuration, so the founders that would accept the replacement must be a minority.
+   */
+  allowWipe(node: SimulatedNode): boolean {
+    const founders = this.cluster.recipe.founders.voters.map(({ id }) => this.cluster.node(id));
+    const canDetect = (founder: SimulatedNode) => {
+      const known = this.ghost.configurationOn(founder);
+      const ever = known === null ? [] : [...membersOf(known), ...known.removed];
+      return ever.some(({ diskId, id }) => id === node.id && diskId !== null);
+    };
+    const deceived = founders.filter(
+      (founder) => founder === node || this.#isUnrecoverable.has(founder) || !canDetect(founder),
+    );
+    const isDetected = !founders.includes(node) || deceived.length <= minority(founders);
+    return isDetected && this.allowForgetting(node, "anything");
+  }
+
+  /** Flips a bit in one of a stopped node's snapshots. */
+  rot(node: SimulatedNode, name: string, at: { readonly offset: number; readonly bit: number }) {
+    node.disk.flipBit(name, at.offset, at.bit);
+    const rotten = this.#corrupted.get(node) ?? new Map<StoredFile, string>();
+    this.#corrupted.set(node, rotten.set(node.disk.file(name), name));
+  }
+
+  readonly rottenOf = (node: SimulatedNode, after: "a kill" | "a power loss" = "a kill") => {
+    const { disk } = node;
+    const fileCalled = (name: string) => {
+      if (after === "a power loss") return disk.durableFile(name);
+      return disk.has(name) ? disk.file(name) : null;
+    };
+    const rotten = [...(this.#corrupted.get(node) ?? [])];
+    const stands = rotten.filter(([file, name]) => (fileCalled(name) ?? file) === file);
+    return new Set(stands.map(([, name]) => name));
+  };
+
+  readonly mayStop = (node: SimulatedNode): boolean => this.#mayStop.has(node);
+  readonly mayForget = (node: SimulatedNode): boolean => this.ghost.forgetful.has(node.id);
+  /** Whether it has lost the tail of its log and nothing else. */
+  readonly mustCatchUp = (node: SimulatedNode): boolean =>
+    this.mayForget(node) && !this.#isUnrecoverable.has(node);
+
+  /** Removes all network faults. */
+  calm(): void {
+    this.cluster.network.heal();
+    this.cluster.network.faults = calmNetwork;
+  }
+
+  #perform(action: Action): void {
+    const { id, kind, params } = action;
+    const found = actionKinds.find(({ name }) => name === kind);
+    if (!found) throw new Error(`unknown action ${kind}`);
+    this.done.set(kind, (this.done.get(kind) ?? 0) + 1);
+    this.onAction(action);
+    found.perform(this, params, id);
+  }
+}
+
+const minority = ({ length }: readonly unknown[]): number => Math.floor((length - 1) / 2);

@@ -1,0 +1,155 @@
+/** The client programs of a run. They use the production client or etcd's API over the network. */
+import { drainMicrotasks } from "bun:jsc";
+import { type Client, type ClientErrorCode, isClientError } from "../../../src/client";
+import type { MethodPath } from "../../../src/etcd/protocol/methods";
+import { GrpcError, STATUS } from "../../../src/grpc/calls";
+import type { EtcdRequest } from "../../../src/simulation/client-etcd";
+import { type ClientHost, ClientNetwork, endpointOf } from "../../../src/simulation/client-network";
+import { NODES_MAX } from "../../../src/simulation/cluster";
+import type { SimulatedNode } from "../../../src/simulation/node";
+import { InvariantViolation } from "../../../src/simulation/violation";
+import type { Run } from "../run";
+
+/** Violated by a response or an error that a correct cluster never gives to this request. */
+export const RESPONSES = "I25 responses";
+/** The token of the administrator. Nodes ignore it until accounts exist. */
+export const ADMIN_TOKEN = "balsa_administrator";
+
+/** The API that a client uses: REST through the production client, or etcd's. */
+export type Via = "rest" | "etcd";
+
+/** The programs send only valid requests, and there is only one cluster. */
+const NEVER: readonly ClientErrorCode[] = [
+  "invalid_request",
+  "idempotency_mismatch",
+  "internal",
+  "method_not_allowed",
+  "unexpected_answer",
+  "wrong_cluster",
+];
+const NEVER_IN_ETCD: readonly number[] = [STATUS.INTERNAL, STATUS.UNIMPLEMENTED];
+
+export class Programs {
+  readonly network: ClientNetwork;
+  /** If set, only these nodes accept clients. */
+  listening: readonly SimulatedNode[] | null = null;
+  readonly #run: Run;
+  readonly #reliable = new Set<ClientHost>();
+
+  constructor(run: Run) {
+    const { cluster, wrongCopies } = run;
+    this.#run = run;
+    cluster.runMicrotasks = drainMicrotasks;
+    this.network = new ClientNetwork(cluster, {
+      onInternalError: (error) => this.#fail(error),
+      audit: (record) => {
+        const line = JSON.stringify(record);
+        if (line.includes(ADMIN_TOKEN) || line.includes("password of")) {
+          this.#fail(`the audit log contains a secret: ${line}`);
+        }
+      },
+    });
+    // Until a node notices that its memory is corrupt, it can respond with anything.
+    this.network.isListening = (node) =>
+      !wrongCopies.has(node) && (this.listening?.includes(node) ?? true);
+  }
+
+  /** The running hosts that faults may hit. */
+  get fallibleHosts(): readonly ClientHost[] {
+    return this.network.hosts.filter((host) => !host.life.isOver && !this.#reliable.has(host));
+  }
+
+  /** A host for checks that depend on a working connection. */
+  addReliableHost(name: string): ClientHost {
+    const host = this.network.addHost(name);
+    this.#reliable.add(host);
+    return host;
+  }
+
+  /** Runs `main` on a new host, which is returned. An expected error just ends the program. */
+  start(name: string, main: (host: ClientHost) => Promise<void>): ClientHost {
+    const host = this.network.addHost(`${name}-${this.network.hosts.length}`);
+    this.runOn(host, main);
+    return host;
+  }
+
+  runOn(host: ClientHost, main: (host: ClientHost) => Promise<void>): void {
+    const start = () => void main(host).catch(this.tolerate);
+    this.#run.cluster.clock.schedule(0, start, host.life);
+  }
+
+  /** Accepts the errors that faults can cause. Any other error is a violation. */
+  readonly tolerate = (error: unknown): null => {
+    const isExpected = isClientError(error)
+      ? !NEVER.includes(error.code)
+      : error instanceof GrpcError
+        ? !NEVER_IN_ETCD.includes(error.code)
+        : error instanceof Error && "code" in error && `${error.code}`.startsWith("ECONN");
+    if (!isExpected) this.#fail(error);
+    return null;
+  };
+
+  /** A client that tries `first`, and then the other nodes in a random order. */
+  client(host: ClientHost, first: SimulatedNode, token = ADMIN_TOKEN): Client {
+    const nodes = [first, ...host.random.shuffled(this.#run.cluster.nodes)];
+    return host.createClient({ endpoints: nodes.map(endpointOf), token });
+  }
+
+  /**
+   * Like `client`, for a program that must still reach the cluster at the end of the run. A client
+   * does not discover members, so this one also gets the endpoints of nodes that may join later.
+   */
+  longLivedClient(host: ClientHost, first: SimulatedNode): Client {
+    const { cluster, scenario } = this.#run;
+    const ids = Array.from({ length: NODES_MAX }, (_, index) => ({ id: index + 1 }));
+    const later = scenario.setup.churn ? ids.slice(cluster.nodes.length) : [];
+    const nodes = [first, ...host.random.shuffled(cluster.nodes), ...later];
+    return host.createClient({ endpoints: nodes.map(endpointOf), token: ADMIN_TOKEN });
+  }
+
+  /** Repeats an etcd call at random nodes until it succeeds; null after `tries` failures. */
+  async retryEtcd<Path extends MethodPath>(
+    host: ClientHost,
+    { first, timeoutMs = 1000, tries = 5 }: Retries,
+    path: Path,
+    request: EtcdRequest<Path>,
+  ) {
+    for (let node = first, left = tries; left > 0; left--) {
+      const call = host.etcdCall(node, path, request, { timeoutMs, token: ADMIN_TOKEN });
+      const response = await call.catch(this.tolerate);
+      if (response !== null) return response;
+      await host.sleep(300);
+      node = this.anyNode(host);
+    }
+    return null;
+  }
+
+  anyNode({ random }: ClientHost): SimulatedNode {
+    return random.pick(this.listening ?? this.#run.cluster.nodes);
+  }
+
+  /** Ends all faults of clients, and makes them reconnect to `core`. */
+  moveTo(core: readonly SimulatedNode[]): void {
+    this.listening = core;
+    for (const host of this.network.hosts) {
+      host.heal();
+      host.resume();
+      host.resetConnections();
+    }
+  }
+
+  /** Reports in an event of its own, because a promise would swallow the violation. */
+  #fail(error: unknown): void {
+    if (error instanceof InvariantViolation) return;
+    const { cluster } = this.#run;
+    const detail = error instanceof Error ? `${error.stack}` : `${error}`;
+    const code = error instanceof Error && "code" in error ? `${error.code}: ` : "";
+    cluster.clock.schedule(0, () => cluster.violate(RESPONSES, code + detail));
+  }
+}
+
+interface Retries {
+  readonly first: SimulatedNode;
+  readonly timeoutMs?: number;
+  readonly tries?: number;
+}

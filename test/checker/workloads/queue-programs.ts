@@ -1,0 +1,204 @@
+/** A producer, workers and a mirror of one queue. They use the production client. */
+import type { Client, Job, Mirror, QueueWorker } from "../../../src/client";
+import type { ClientHost } from "../../../src/simulation/client-network";
+import type { SimulatedNode } from "../../../src/simulation/node";
+import {
+  ATTEMPTS_MAX,
+  type Attempt,
+  QUEUE,
+  QueueModel,
+  textOfEntries,
+} from "../models/queue-model";
+import type { Run } from "../run";
+
+export const QUEUE_DRAINS = "L every job is completed or dead";
+/** Violated by a mirror whose content is not that of its revision. */
+export const MIRRORS = "I31 mirrors";
+export const MIRROR_ADVANCES = "L a mirror catches up";
+
+/** A worker leaves a silent stream after 15 s, and a request times out after 10 s. */
+const DRAIN_MS_MAX = 30_000;
+const WORKER = { ttlMs: 2000, maxAttempts: ATTEMPTS_MAX, backoffMs: 50 } as const;
+const RESTART_MS = 300;
+
+/** What a handler does: it returns, throws, or kills its process. */
+export type Outcome = "succeed" | "throw" | "crash";
+
+export interface JobPlan {
+  /** The pause before the job is added. */
+  readonly pauseMs: number;
+  readonly delayMs: number;
+  readonly workMs: number;
+  /** The outcome of each attempt. */
+  readonly outcomes: readonly Outcome[];
+}
+
+const PLAIN_JOB: JobPlan = { pauseMs: 0, delayMs: 0, workMs: 0, outcomes: ["succeed"] };
+
+interface Handling {
+  readonly attempt: Attempt;
+  readonly host: ClientHost;
+  readonly signal: AbortSignal;
+}
+
+export class QueuePrograms {
+  readonly model: QueueModel;
+  readonly #run: Run;
+  readonly #plans = new Map<string, JobPlan & { readonly dueAtMs: number }>();
+  readonly #handlings = new Set<Handling>();
+  readonly #producers = new Set<ClientHost>();
+  readonly #workers = new Map<ClientHost, QueueWorker | null>();
+  readonly #mirrors = new Map<ClientHost, Mirror<unknown> | null>();
+
+  constructor(run: Run) {
+    this.#run = run;
+    this.model = new QueueModel(run);
+  }
+
+  get #hosts(): readonly ClientHost[] {
+    return [...this.#producers, ...this.#workers.keys(), ...this.#mirrors.keys()];
+  }
+
+  produce(first: SimulatedNode, plans: readonly JobPlan[]): ClientHost {
+    const host = this.#start("producer", first, async (client) => {
+      for (const plan of plans) {
+        await host.sleep(plan.pauseMs);
+        const id = `job-${this.#plans.size}`;
+        this.#plans.set(id, { ...plan, dueAtMs: host.surroundings.wallMs() + plan.delayMs });
+        const added = client.queue(QUEUE).add(0, { id, delayMs: plan.delayMs, timeoutMs: 3000 });
+        if (await added.catch(this.#run.programs.tolerate)) this.model.onAdded(id);
+      }
+      this.#producers.delete(host);
+      this.#closeIfDone();
+    });
+    this.#producers.add(host);
+    return host;
+  }
+
+  work(first: SimulatedNode, concurrency: number): ClientHost {
+    const host = this.#start("worker", first, async (client) => {
+      const handler = (job: Job<unknown>, signal: AbortSignal) => this.#handle(host, job, signal);
+      const onEvent = ({ source }: { source: string }) => source === "job" && this.#closeIfDone();
+      const start = () => client.queue(QUEUE).work(handler, { ...WORKER, concurrency, onEvent });
+      this.#workers.set(host, await this.#untilStarted(host, start));
+      this.#closeIfDone();
+    });
+    this.#workers.set(host, null);
+    return host;
+  }
+
+  /** Mirrors the queue, whose transactions each change several keys. */
+  mirror(first: SimulatedNode): ClientHost {
+    const host = this.#start("mirror", first, async (client) => {
+      const check = () => this.#checkMirror(this.#mirrors.get(host) ?? null);
+      // The schema runs between the changes of one revision, where half of it could be visible.
+      const validate = async (value: unknown) => {
+        check();
+        return { value };
+      };
+      const schema = { "~standard": { validate } };
+      const mirror = await this.#untilStarted(host, () => client.mirror(`${QUEUE}/`, { schema }));
+      this.#mirrors.set(host, mirror);
+      mirror.onChange(check);
+      check();
+    });
+    this.#mirrors.set(host, null);
+    return host;
+  }
+
+  /** Stops the programs until `checkDrained`, so that their writes do not help other checks. */
+  pause(): void {
+    for (const host of this.#hosts) host.pause();
+  }
+
+  /** In a healthy cluster, the workers that have survived finish every job. */
+  checkDrained(core: readonly SimulatedNode[]): void {
+    const { cluster, past } = this.#run;
+    const { model } = this;
+    if (core.every((node) => past.isKeptOn(node))) {
+      for (const host of this.#producers) host.kill();
+      this.#producers.clear();
+      for (const host of this.#hosts) host.resume();
+      // Faults or a late upgrade may have prevented every job.
+      const isStarved = this.#plans.size > 0 && model.startCount === 0;
+      if (isStarved) this.produce(core[0] ?? cluster.first, [PLAIN_JOB]);
+      const isDrained = () => {
+        if (model.unfinished.length === 0) return this.#producers.size === 0;
+        const hasWorker = [...this.#workers.keys()].some(({ life }) => !life.isOver);
+        if (!hasWorker) this.work(core[0] ?? cluster.first, 2);
+        return false;
+      };
+      if (!cluster.runUntil(isDrained, DRAIN_MS_MAX)) {
+        cluster.violate(QUEUE_DRAINS, `${model.unfinished} are unfinished`);
+      }
+      const { lastChange } = model;
+      const isCurrent = ([host, mirror]: [ClientHost, Mirror<unknown> | null]) =>
+        host.life.isOver || (mirror !== null && mirror.revision >= lastChange);
+      if (!cluster.runUntil(() => [...this.#mirrors].every(isCurrent), DRAIN_MS_MAX)) {
+        cluster.violate(MIRROR_ADVANCES, `revision ${lastChange} does not arrive`);
+      }
+    }
+    for (const host of this.#hosts) host.kill();
+    model.check();
+  }
+
+  #start(name: string, first: SimulatedNode, main: (client: Client) => Promise<void>): ClientHost {
+    const { programs } = this.#run;
+    return programs.start(name, (host) => main(programs.longLivedClient(host, first)));
+  }
+
+  async #untilStarted<Handle>(host: ClientHost, start: () => Promise<Handle>): Promise<Handle> {
+    for (; ; await host.sleep(RESTART_MS * 5)) {
+      const handle = await start().catch(this.#run.programs.tolerate);
+      if (handle !== null) return handle;
+    }
+  }
+
+  /** Idle workers would only spend CPU time on renewals. */
+  #closeIfDone(): void {
+    if (this.#producers.size > 0 || this.model.unfinished.length > 0) return;
+    for (const [host, worker] of this.#workers) {
+      if (worker === null) continue;
+      this.#workers.delete(host);
+      this.#run.programs.runOn(host, () => worker.close().then(() => host.kill()));
+    }
+  }
+
+  async #handle(host: ClientHost, job: Job<unknown>, signal: AbortSignal): Promise<void> {
+    const { id, token } = job;
+    const attempt = this.model.onStarted(id, token, job.attempt);
+    const plan = this.#plans.get(id);
+    if (plan === undefined || host.surroundings.wallMs() < plan.dueAtMs) {
+      this.model.violate(`${id} starts before it is due`);
+    }
+    for (const other of this.#handlings) {
+      const isRival = other.attempt.id === id && other.host.life.isRunning && !other.signal.aborted;
+      if (isRival && !signal.aborted) {
+        this.model.violate(`two handlers of ${id} believe that they hold the claim`);
+      }
+    }
+    const handling = { attempt, host, signal };
+    this.#handlings.add(handling);
+    // The handler ignores its signal, so that it outlives a lost claim.
+    await host.sleep(plan.workMs);
+    this.#handlings.delete(handling);
+    const outcome = plan.outcomes[job.attempt - 1];
+    if (outcome === "crash") {
+      host.kill();
+      this.#workers.delete(host);
+      this.#run.later(RESTART_MS, () => this.work(this.#run.programs.anyNode(host), 1));
+      return new Promise(() => {});
+    }
+    attempt.handler = signal.aborted ? "aborted" : outcome === "throw" ? "failed" : "succeeded";
+    if (outcome === "throw") throw new Error("planned");
+  }
+
+  #checkMirror(mirror: Mirror<unknown> | null): void {
+    if (mirror === null) return;
+    const { revision } = mirror;
+    const entries = mirror.entries().map(([key, value]) => [key, JSON.stringify(value)] as const);
+    const [actual, expected] = [textOfEntries(entries), this.model.textAt(revision)];
+    if (actual === expected) return;
+    this.#run.cluster.violate(MIRRORS, `has ${actual} at ${revision}, not ${expected}`);
+  }
+}

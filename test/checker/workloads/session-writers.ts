@@ -1,0 +1,144 @@
+/** Programs that keep one production client for many writes, so that it uses sessions. */
+import { type Client, createClient, isClientError } from "../../../src/client";
+import { SESSION_LEVEL } from "../../../src/model/levels";
+import { type ClientHost, endpointOf } from "../../../src/simulation/client-network";
+import type { SimulatedNode } from "../../../src/simulation/node";
+import { slotWriteOf } from "../models/session-model";
+import type { Run } from "../run";
+import { ADMIN_TOKEN } from "./programs";
+
+export const EXACTLY_ONCE = "I26 exactly once";
+
+export const SESSION_WORKS = "L a client writes in a session";
+const PROGRESS_MS_MAX = 20_000;
+
+export interface WriterOptions {
+  /** How many writes the program starts together, and how often it does so. */
+  readonly callers: number;
+  readonly rounds: number;
+  readonly pauseMs: number;
+  readonly slotsMax: number;
+  readonly timeoutMs: number;
+}
+
+interface Write {
+  /** 0 once the client has been told that it was not applied. */
+  timesMax: number;
+  /** The idempotency key and revision of each entry that applied it. */
+  readonly applications: { readonly key: string; readonly revision: number }[];
+}
+
+const KEY = "writer";
+
+export class SessionWriters {
+  readonly #run: Run;
+  /** By value, which is unique. */
+  readonly #writes = new Map<string, Write>();
+  /** Entries up to this index have been checked. */
+  #checkedIndex = 0;
+
+  constructor(run: Run) {
+    this.#run = run;
+  }
+
+  start(first: SimulatedNode, options: WriterOptions): ClientHost {
+    return this.#run.programs.start("session-writer", async (host) => {
+      const client = this.client(host, first, options.slotsMax);
+      for (let round = 0; round < options.rounds; round++) {
+        const write = () => this.write(client, options.timeoutMs);
+        // The round does not wait, so a slow write overlaps with later ones.
+        for (let caller = 0; caller < options.callers; caller++) {
+          write().catch(this.#run.programs.tolerate);
+        }
+        await host.sleep(host.random.exponential(options.pauseMs));
+      }
+    });
+  }
+
+  /** A client that opens a session after its first write. */
+  client(host: ClientHost, first: SimulatedNode, slotsMax: number): Client {
+    const nodes = [first, ...host.random.shuffled(this.#run.cluster.nodes)];
+    const sessionTuning = { writesBeforeOpening: 1, reopenDelayMs: 300, slotsMax };
+    const surroundings = { ...host.surroundings, sessionTuning };
+    return createClient({ endpoints: nodes.map(endpointOf), token: ADMIN_TOKEN, surroundings });
+  }
+
+  /** Sets a new value. After a failure, awaits `beforeRetry` and retries with the reported key. */
+  async write(client: Client, timeoutMs: number, beforeRetry = async () => {}): Promise<void> {
+    const value = `w${this.#writes.size}`;
+    const write: Write = { timesMax: 1, applications: [] };
+    this.#writes.set(`text ${value}`, write);
+    let idempotencyKey: string | undefined;
+    for (let isInDoubt = false, tries = 0; tries < 2; tries++) {
+      try {
+        write.timesMax = 1;
+        const { revision } = await client.set(KEY, value, { idempotencyKey, timeoutMs });
+        this.check();
+        if (write.applications.some((applied) => applied.revision === revision)) return;
+        this.#violate(`${value} was not written at the reported revision ${revision}`);
+      } catch (error) {
+        if (!isClientError(error)) throw error;
+        this.#run.programs.tolerate(error);
+        if (error.code === "session_expired") this.#checkExpiry(error.facts.idempotencyKey ?? "");
+        isInDoubt ||= error.facts.outcome !== "not_applied";
+        if (!isInDoubt) write.timesMax = 0;
+        this.check();
+        idempotencyKey = error.facts.idempotencyKey;
+        await beforeRetry();
+      }
+    }
+  }
+
+  /** In a healthy cluster that has sessions, a client must get one and write in it. */
+  checkProgress(core: readonly SimulatedNode[]): void {
+    const { cluster, programs } = this.#run;
+    const leader = cluster.leader();
+    if ((leader?.running?.projection.level ?? 0) < SESSION_LEVEL) return;
+    const earlier = this.#writes.size;
+    let hasWritten = false;
+    const host = programs.start("last-session-writer", async (host) => {
+      const client = this.client(host, host.random.pick(core), 2);
+      while (!hasWritten) {
+        // Concurrent writes share a batch.
+        await Promise.all([this.write(client, 3000), this.write(client, 3000)]);
+        const writes = [...this.#writes.values()].slice(earlier);
+        hasWritten = writes.some(({ applications }) =>
+          applications.some(({ key }) => slotWriteOf(key)),
+        );
+        if (!hasWritten) await host.sleep(100);
+      }
+    });
+    if (!cluster.runUntil(() => hasWritten, PROGRESS_MS_MAX)) {
+      cluster.violate(SESSION_WORKS, `not within ${PROGRESS_MS_MAX} ms`);
+    }
+    host.kill();
+  }
+
+  /** Checks the entries that were applied since the last check. */
+  check(): void {
+    const { model } = this.#run.order;
+    while (this.#checkedIndex < model.lastIndex) {
+      const { command, revision = 0, tookEffect } = model.expected(++this.#checkedIndex) ?? {};
+      if (!tookEffect || command?.op !== "set" || command.value.kind !== "text") continue;
+      const write = this.#writes.get(`text ${command.value.text}`);
+      write?.applications.push({ key: command.idempotencyKey ?? "", revision });
+    }
+    for (const [value, { applications, timesMax }] of this.#writes) {
+      // Where nodes forget ordinary keys within seconds, a delayed retry may be applied again.
+      const keys = applications.map(({ key }) => key);
+      const mayRepeat = this.#run.scenario.setup.isForgetful && !keys.some(slotWriteOf);
+      const times = mayRepeat ? new Set(keys).size : keys.length;
+      if (times > timesMax) this.#violate(`${value} was written ${times} times, by ${keys}`);
+    }
+  }
+
+  /** A key that the client has reported stays valid as long as its session. */
+  #checkExpiry(key: string): void {
+    if (this.#run.cluster.recipe.idempotencyLimits.sessions !== undefined) return;
+    this.#violate(`${key} was refused, although no session can have expired`);
+  }
+
+  #violate(detail: string): never {
+    return this.#run.cluster.violate(EXACTLY_ONCE, detail);
+  }
+}

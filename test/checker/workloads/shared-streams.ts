@@ -1,0 +1,42 @@
+/** Makes simulated programs use shared streams, and move between them. */
+import type { Client } from "../../../src/client";
+import type { ClientHost } from "../../../src/simulation/client-network";
+import type { Run } from "../run";
+
+/** More than a client's connections per endpoint, so that the later ones force a merge. */
+const EXTRA_WATCHES = 6;
+const LIFETIME_MS = 1500;
+
+/** Calls `shareStreams` on about half of the hosts. */
+export function maybeShareStreams(run: Run, host: ClientHost, connect: () => Client): Client {
+  return host.random.fork("shares streams").chance(0.5)
+    ? shareStreams(run, host, connect)
+    : connect();
+}
+
+/**
+ * Creates a client that sends all watches and lock waits on shared streams, and starts other
+ * watches one by one. These move the program's own subscription to new connections.
+ */
+export function shareStreams(
+  run: Run,
+  host: ClientHost,
+  connect: () => Client,
+  gapMsMean = 60,
+): Client {
+  const random = host.random.fork("shared streams");
+  Object.assign(host.surroundings, { sharesAllStreams: true });
+  const client = connect();
+  const watchBriefly = async () => {
+    const watch = client.watch({ key: "never written" });
+    void host.sleep(LIFETIME_MS).then(() => watch.return());
+    await watch.next();
+  };
+  run.programs.runOn(host, async () => {
+    for (let count = 0; count < EXTRA_WATCHES; count++) {
+      await host.sleep(random.exponential(gapMsMean));
+      watchBriefly().catch(run.programs.tolerate);
+    }
+  });
+  return client;
+}

@@ -1,0 +1,39 @@
+/** Markdown pages as GitHub shows them: where their links lead, and the headings to link to. */
+import { existsSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { projectRoot } from "../architecture/source";
+
+/** The text of a page of the project. */
+export const readPage = (path: string) => readFileSync(join(projectRoot, path), "utf8");
+
+/** What is shown as code links nowhere, and its comments are no headings. */
+const withoutFences = (text: string) => text.replace(/^```.*?^```$/gms, "");
+
+/** The places that `text` links to, its images included. */
+export function linksIn(text: string): readonly string[] {
+  const found = withoutFences(text).matchAll(/\]\(([^)\s]+)\)|\ssrc="([^"]+)"/g);
+  return [...found].map(([, link, image]) => link ?? image ?? "");
+}
+
+/** Returns the anchors of the headings in `text`. */
+export function anchorsIn(text: string): ReadonlySet<string> {
+  const anchors = new Set<string>();
+  for (const [, heading = ""] of withoutFences(text).matchAll(/^#{1,6} (.+)$/gm)) {
+    const shown = heading.replace(/\]\([^)]*\)/g, "");
+    const plain = shown.toLowerCase().replace(/[^\p{L}\p{N} _-]/gu, "");
+    const name = plain.trim().replaceAll(" ", "-");
+    let anchor = name;
+    for (let count = 1; anchors.has(anchor); count++) anchor = `${name}-${count}`;
+    anchors.add(anchor);
+  }
+  return anchors;
+}
+
+/** Whether a link on the page `from` points to an existing file and heading. */
+export function linkResolves(from: string, link: string): boolean {
+  if (link.includes("://")) return true;
+  const [file = "", anchor] = link.split("#");
+  const path = file === "" ? from : join(dirname(from), file);
+  if (!existsSync(join(projectRoot, path))) return false;
+  return anchor === undefined || anchorsIn(readPage(path)).has(anchor);
+}
