@@ -1,6 +1,6 @@
 /**
- * Architecture rules, checked on every file. There is no list of exceptions. Each rule also has a
- * test that shows it rejecting a small bad sample.
+ * Architecture rules, checked on every file. Each rule also has a test that shows it rejecting a
+ * small bad sample.
  */
 import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
@@ -14,7 +14,9 @@ import {
 import {
   ALLOWED_IMPORTS,
   findImportCycles,
+  findPartCycles,
   importsGoDown,
+  PART_CYCLE_EXCEPTIONS,
   xstateStaysInItsFolders,
 } from "./architecture/imports";
 import { playgroundIsIsolated } from "./architecture/playground";
@@ -64,6 +66,9 @@ describe("architecture rules", () => {
   }
   test("there are no import cycles", () => {
     expect(describeAll(findImportCycles(sources))).toEqual([]);
+  });
+  test("subfolders do not import each other in a cycle", () => {
+    expect(findPartCycles(sources, PART_CYCLE_EXCEPTIONS)).toEqual([]);
   });
   test("every dependency is listed in CONTRIBUTING.md", () => {
     expect(describeAll(undocumentedDependencies(manifest, contributing))).toEqual([]);
@@ -147,7 +152,7 @@ describe("import layering", () => {
     }
   });
   test("the client may import only leaf modules", () => {
-    const from = (text: string) => objections(importsGoDown, "src/client/calls/calls.ts", text);
+    const from = (text: string) => objections(importsGoDown, "src/client/client.ts", text);
     expect(from('import type { Outcome } from "../model/errors";')).toBe(0);
     expect(from('import type { Api } from "../api/app";')).toBe(1);
     expect(from('import type { Reads } from "../api/reads";')).toBe(1);
@@ -164,6 +169,14 @@ describe("import layering", () => {
     expect(cyclesIn("src/store", "type")).toEqual(["src/store/a.ts"]);
     expect(cyclesIn("test/store", "")).toEqual(["test/store/a.ts"]);
     expect(cyclesIn("test/store", "type")).toEqual([]);
+  });
+  test("rejects a cycle between subfolders whose files form none", () => {
+    const files = [
+      parseSource("src/actors/raft/host.ts", `import type { a } from "../state/levels";`),
+      parseSource("src/actors/state/applier.ts", `import { b } from "../raft/module";`),
+    ];
+    expect(findPartCycles(files, [])).toEqual(["actors/raft → actors/state → actors/raft"]);
+    expect(findPartCycles(files, ["actors/raft → actors/state"])).toEqual([]);
   });
   test("rejects xstate imports outside the allowed folders", () => {
     const text = `import { setup } from "xstate"; import { g } from "xstate/graph";`;

@@ -148,12 +148,8 @@ export const xstateStaysInItsFolders: Rule = (source) => {
     .map(({ node }) => violationAt(source, node, "xstate is for machines and actors only"));
 };
 
-/** Finds import cycles and reports the first file of each. */
-export function findImportCycles(sources: readonly Source[]) {
-  const pathOf = new Map(sources.map(({ path }) => [withoutEnding(path), path]));
-  const arrows = new Map(
-    sources.map((source) => [withoutEnding(source.path), cycleTargets(source)]),
-  );
+/** Returns a description of each cycle in a graph, by the cycle's first member. */
+function findCycles(arrows: ReadonlyMap<string, readonly string[]>) {
   const circles = new Map<string, string>();
   const done = new Set<string>();
   const visit = (path: string, trail: readonly string[]): void => {
@@ -168,10 +164,50 @@ export function findImportCycles(sources: readonly Source[]) {
     }
   };
   for (const path of arrows.keys()) visit(path, []);
-  return [...circles].map(([target, circle]) => {
+  return circles;
+}
+
+/** Finds import cycles and reports the first file of each. */
+export function findImportCycles(sources: readonly Source[]) {
+  const pathOf = new Map(sources.map(({ path }) => [withoutEnding(path), path]));
+  const arrows = new Map(
+    sources.map((source) => [withoutEnding(source.path), cycleTargets(source)]),
+  );
+  return [...findCycles(arrows)].map(([target, circle]) => {
     const path = pathOf.get(target) ?? target;
     return { path, line: 1, message: `circle: ${circle}` };
   });
+}
+
+/**
+ * Imports that close a cycle between the parts of a folder, as `from → to`. Do not add to this
+ * list: move the shared code down instead.
+ */
+export const PART_CYCLE_EXCEPTIONS: readonly string[] = [
+  "api/http → api/coordination",
+  "api/http → api/dashboard",
+  "api/http → api/keys",
+  "api/request-schemas → api/keys",
+  "api/watches → api/coordination",
+  "machines/raft → machines/chart",
+  "store/directory → store/log",
+  "store/directory → store/snapshots",
+];
+
+/** A part is a subfolder or a loose file: `src/actors/raft/module.ts` is in `actors/raft`. */
+const partOf = (path: string) => withoutEnding(path).split("/").slice(1, 3).join("/");
+
+/** Finds cycles between the parts of the folders of `src`. */
+export function findPartCycles(sources: readonly Source[], exceptions: readonly string[]) {
+  const arrows = new Map<string, string[]>();
+  for (const source of sources.filter(({ path }) => path.startsWith("src/"))) {
+    const from = partOf(source.path);
+    const targets = cycleTargets(source)
+      .map(partOf)
+      .filter((to) => to !== from && !exceptions.includes(`${from} → ${to}`));
+    arrows.set(from, [...(arrows.get(from) ?? []), ...targets]);
+  }
+  return [...findCycles(arrows).values()];
 }
 
 /**
