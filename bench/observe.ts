@@ -19,10 +19,10 @@ const KINDS: readonly Kind[] = ["alone", "idle", "watched"];
 
 /** Subscribes to everything that the dashboard does, on every node, and drains it. */
 function watch({ observatories }: LoopbackCluster): void {
-  for (const observatory of observatories) {
+  for (const monitor of observatories) {
     const everything = { machine: null, from: null };
-    const transitions = observatory.followTransitions(everything, null, () => transitions.take());
-    const live = observatory.followLive(() => live.take());
+    const transitions = monitor.followTransitions(everything, null, () => transitions.take());
+    const live = monitor.followLive(() => live.take());
   }
 }
 

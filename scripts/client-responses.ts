@@ -1,7 +1,7 @@
 /**
- * `npm run generate`: writes `src/client/model/responses.ts`, with a type and a run-time check for every
- * schema of the API that has a `TYPE_NAME`. The client cannot import the schemas, because it has no
- * dependencies and its packed types need JSDoc.
+ * `npm run generate`: writes `src/client/model/responses.ts`, with a type and a run-time check for
+ * every schema of the API that has a `TYPE_NAME`. The client cannot import the schemas, because it
+ * has no dependencies and its packed types need JSDoc.
  */
 import { join } from "node:path";
 import { KindGuard, type TSchema } from "@sinclair/typebox";

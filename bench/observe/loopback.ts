@@ -12,7 +12,7 @@ import {
   nodeId,
   startId,
 } from "../../src/model/types";
-import { NodeMonitor } from "../../src/observe/observatory";
+import { NodeMonitor } from "../../src/observe/node-monitor";
 import { bunClock } from "../../src/platform/clock";
 import { DataDirectory } from "../../src/platform/files";
 import { openStore } from "../../src/store/directory/open-store";
@@ -80,13 +80,12 @@ export async function startCluster(path: string, isObserved: boolean): Promise<L
   const loopback = new Loopback();
   const made = IDS.map((id) => makeNode(id, { path, loopback, isObserved }));
   for (const { node } of made) await node.start();
-  const observatories = made.flatMap(({ observatory }) => observatory ?? []);
-  for (const observatory of observatories) observatory.start();
+  const observatories = made.flatMap(({ monitor }) => monitor ?? []);
+  for (const monitor of observatories) monitor.start();
   const nodes = made.map(({ node }) => node);
   while (!nodes.some(({ raft }) => raft.isServing)) await Bun.sleep(20);
   const stop = async () => {
-    for (const observatory of observatories)
-      observatory.end("stopped", "the measurement has finished");
+    for (const monitor of observatories) monitor.end("stopped", "the measurement has finished");
     for (const node of nodes) await node.stop();
   };
   return { nodes, observatories, stop };
@@ -113,7 +112,7 @@ function makeNode(id: NodeId, { isObserved, loopback, path }: NodeSetup) {
   });
   const shared = { clock: bunClock, identity, logger: () => {}, recovered };
   const getDiagnostics = () => node.diagnostics();
-  const observatory = isObserved
+  const monitor = isObserved
     ? new NodeMonitor({ ...shared, files: directory, diagnostics: getDiagnostics })
     : null;
   const transport = loopback.transportOf(id);
@@ -123,8 +122,8 @@ function makeNode(id: NodeId, { isObserved, loopback, path }: NodeSetup) {
     projection,
     snapshots,
     compaction: { snapshotIntervalMs: 300_000, snapshotEntries: 100_000 },
-    transport: observatory?.wrapTransport(transport) ?? transport,
-    ...(observatory && { watch: observatory.watch }),
+    transport: monitor?.wrapTransport(transport) ?? transport,
+    ...(monitor && { watch: monitor.watch }),
     timing: { electionTimeoutMs: 2_000, heartbeatIntervalMs: 100 },
     limits: defaultLimits,
     startId: startId(id),
@@ -133,5 +132,5 @@ function makeNode(id: NodeId, { isObserved, loopback, path }: NodeSetup) {
     onFailure: fail,
     onRemoved: fail,
   });
-  return { node, observatory };
+  return { node, monitor };
 }

@@ -67,7 +67,7 @@ interface ClusterParts {
   readonly requests: PeerRequests;
   readonly levels: Levels;
   readonly view: ClusterView;
-  readonly diskKeeper: DiskMonitor;
+  readonly diskMonitor: DiskMonitor;
   readonly membership: Membership;
   readonly revisionTimes: RevisionTimes;
 }
@@ -181,7 +181,7 @@ function listModules(options: NodeSettings, parts: CoreParts, events: NodeEvents
     parts.view,
     parts.lag,
     parts.levels,
-    parts.diskKeeper,
+    parts.diskMonitor,
     quota,
     parts.revisionTimes,
     parts.applier,
@@ -251,13 +251,13 @@ function clusterParts(options: NodeSettings, host: RaftHost, events: NodeEvents)
     time,
     revisionTimes: new RevisionTimes({ clock, file, host, logger, projection, time }),
     lag: new ReplicationLag({ clock, electionTimeoutMs, host, limits, projection }),
-    diskKeeper: new DiskMonitor({ clock, host, limits, log, logger }),
+    diskMonitor: new DiskMonitor({ clock, host, limits, log, logger }),
   };
 }
 
 function requestParts(options: NodeSettings, cluster: ClusterParts): RequestParts {
   const { clock, identity, limits, logger, projection } = options;
-  const { deadlines, diskKeeper, host, levels, requests, revisionTimes, rounds, time, view } =
+  const { deadlines, diskMonitor, host, levels, requests, revisionTimes, rounds, time, view } =
     cluster;
   const queue: QueueParts = {
     clock,
@@ -275,7 +275,7 @@ function requestParts(options: NodeSettings, cluster: ClusterParts): RequestPart
   const proposals = new Proposals({
     isLarge,
     ...queue,
-    diskKeeper,
+    diskMonitor,
     host,
     levels,
     limits,

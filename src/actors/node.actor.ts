@@ -95,7 +95,7 @@ export class NodeActor {
 
   /** Called by the log store when a sync starts. Returns a function to call when it completes. */
   onLogSyncing(): () => void {
-    const endSample = this.parts.diskKeeper.syncs.startSample();
+    const endSample = this.parts.diskMonitor.syncs.startSample();
     const endTiming = this.parts.timings.startSync();
     return () => {
       endSample();
@@ -105,7 +105,7 @@ export class NodeActor {
 
   /** Called by the log store when the disk is full and it starts to use the reserve. */
   onReserveUsed(): void {
-    this.parts.diskKeeper.checkSpace();
+    this.parts.diskMonitor.checkSpace();
   }
 
   /**

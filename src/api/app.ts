@@ -2,7 +2,7 @@
 import { Elysia } from "elysia";
 import { type RequestError, shuttingDown } from "../model/errors";
 import type { Address } from "../model/types";
-import type { NodeMonitor } from "../observe/observatory";
+import type { NodeMonitor } from "../observe/node-monitor";
 import type { Service } from "../service/service";
 import { accessRoutes } from "./accounts/routes";
 import { batchRoutes } from "./batch/routes";
@@ -47,7 +47,7 @@ export interface ApiOptions {
   readonly allowed?: AllowedOrigins;
   /** Called with every expected error that is sent to a client. */
   readonly onRefused?: (error: RequestError, request: Request) => void;
-  readonly observatory: NodeMonitor;
+  readonly monitor: NodeMonitor;
   /** Without these files, the dashboard and the scripts of `/openapi` respond with 404. */
   readonly staticFiles?: StaticFiles;
 }
@@ -70,8 +70,8 @@ export function createApi(service: Service, options: ApiOptions) {
   const { clock, node } = service;
   const replies = new Replies(node);
   const unrouted = new FallbackHandler(replies);
-  const { observatory } = options;
-  const metrics = new HttpMetrics(observatory.certificates);
+  const { monitor } = options;
+  const metrics = new HttpMetrics(monitor.certificates);
   service.addMetrics(() => metrics.metrics());
   const keys = new KeyController(service, replies);
   const streams = new WatchStreams();
@@ -163,7 +163,7 @@ export function createApi(service: Service, options: ApiOptions) {
     .use(clusterRoutes(service, replies))
     .use(accessRoutes(service, replies))
     .use(storageRoutes(service, replies))
-    .use(inspectionRoutes(observatory, service, replies))
+    .use(inspectionRoutes(monitor, service, replies))
     .use(dashboardRoutes(addresses, replies, options.staticFiles))
     .use(healthRoutes(service, replies));
   const api = app.use(openApiRoutes(app, replies, options.staticFiles));

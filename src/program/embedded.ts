@@ -95,8 +95,8 @@ class EmbeddedNode {
   #fail(cause: unknown, reason: string = describeFatalError(cause)): void {
     this.#log(`balsa: ${reason}`);
     if (this.#closed !== null) return;
-    this.#closed = this.#stop(async ({ node, observatory, server }) => {
-      observatory.end("failed", reason);
+    this.#closed = this.#stop(async ({ node, monitor, server }) => {
+      monitor.end("failed", reason);
       await Promise.all([node.stop(), server.stop(0)]);
     });
     const error = cause instanceof Error ? cause : new Error(reason);

@@ -22,7 +22,7 @@ import type { Address, NodeId } from "../model/types";
 import type { CertificateFiles } from "../net/certificate-files";
 import { limitConnections } from "../net/client-connections";
 import type { Listener } from "../net/listener";
-import type { NodeMonitor } from "../observe/observatory";
+import type { NodeMonitor } from "../observe/node-monitor";
 import { describeExposure, type Reachability } from "../observe/why/exposure";
 import { bunClock } from "../platform/clock";
 import { detectMemoryLimit } from "../platform/memory";
@@ -64,7 +64,7 @@ interface FrontEndDependencies {
   /** Null if the ports do not use TLS. */
   readonly certificate: CertificateFiles | null;
   readonly logger: Logger;
-  readonly observatory: NodeMonitor;
+  readonly monitor: NodeMonitor;
   readonly cryptography: Cryptography;
   readonly host: { readonly clock: Clock; readonly ownsProcess: boolean };
 }
@@ -73,7 +73,7 @@ interface FrontEndDependencies {
 export function serveClients(
   config: Config,
   node: NodeHandle,
-  { certificate, cryptography, host, logger, observatory }: FrontEndDependencies,
+  { certificate, cryptography, host, logger, monitor }: FrontEndDependencies,
 ): FrontEnds {
   const onInternalError = (error: unknown) =>
     logger("error", "a request failed", { error: describeFatalError(error) });
@@ -81,20 +81,20 @@ export function serveClients(
   const service = new Service(node, {
     clock: host.clock,
     cryptography,
-    requests: observatory.requests,
+    requests: monitor.requests,
     audit,
     limits: config.requestLimits,
     onInternalError,
     onFailedSignIns: (facts) => logger("warn", "sign-in failed", facts),
   });
   const memoryLimitBytes = detectMemoryLimit();
-  service.addMetrics(() => [...observatory.metrics(), ...processMetrics(memoryLimitBytes)]);
+  service.addMetrics(() => [...monitor.metrics(), ...processMetrics(memoryLimitBytes)]);
   const api = createApi(service, {
     apiAddresses: [apiAddressOf(config)],
     allowed: config.allowed,
     onRefused: ({ code, message }, { method }) =>
       logger("debug", "refused a request", { method, code, detail: message }),
-    observatory,
+    monitor,
     staticFiles,
     certificateName: (request) => server.certificateName(request),
   });

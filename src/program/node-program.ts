@@ -18,7 +18,7 @@ import { type NodeCertificates, openCertificates } from "../net/certificate-file
 import { disableDnsCache } from "../net/dns";
 import { tcpNetwork } from "../net/tcp";
 import { logLines } from "../observe/log-lines";
-import { NodeMonitor } from "../observe/observatory";
+import { NodeMonitor } from "../observe/node-monitor";
 import { logStartup } from "../observe/startup-log";
 import { bunClock } from "../platform/clock";
 import { createCryptography } from "../platform/cryptography";
@@ -168,10 +168,10 @@ export async function launchNode(
       service: () => service,
       host,
     });
-    const { node, observatory } = created;
+    const { node, monitor } = created;
     await node.start();
-    observatory.start();
-    named?.onStarted(node, observatory.watch);
+    monitor.start();
+    named?.onStarted(node, monitor.watch);
     await establishAccounts(node.handle, config.initialAccounts, {
       cryptography,
       hasLeft: () => node.hasLeft,
@@ -179,14 +179,14 @@ export async function launchNode(
       pause: (delayMs) => Bun.sleep(delayMs),
     });
     await probes.close();
-    const dependencies = { certificate, cryptography, host, logger, observatory };
+    const dependencies = { certificate, cryptography, host, logger, monitor };
     const server = serveClients(config, node.handle, dependencies);
     service = server.service;
-    return { node, observatory, server, logger };
+    return { node, monitor, server, logger };
   } catch (error) {
     // An exit releases everything. An application keeps running, and may try again.
     if (host.ownsProcess) throw error;
-    created?.observatory.end("failed", describeFatalError(error));
+    created?.monitor.end("failed", describeFatalError(error));
     await Promise.all([probes.close(), created?.node.stop()]);
     directory.unlock();
     throw error;
@@ -203,8 +203,8 @@ function prepareMemory({ quotaBytes }: Config, host: NodeHost, logger: Logger): 
 
 /** Drains requests for at most `drainMs`, then closes the ports and the data directory. */
 export async function stopNode(running: RunningNode, drainMs: number = DRAIN_MS): Promise<void> {
-  const { logger, node, observatory, server } = running;
-  observatory.end("stopped", "this node shut down cleanly");
+  const { logger, node, monitor, server } = running;
+  monitor.end("stopped", "this node shut down cleanly");
   await server.stop(drainMs);
   await node.announceDeparture();
   await node.stop();
@@ -263,7 +263,7 @@ interface NodeDependencies {
 
 interface ObservedNode {
   readonly node: NodeActor;
-  readonly observatory: NodeMonitor;
+  readonly monitor: NodeMonitor;
 }
 
 /** The store reports to `node` only after the node has started. */
@@ -300,7 +300,7 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
   const listen = listenAddress(config, identity, configuredAddresses);
   if (identity.listen !== null && identity.listen !== listen)
     recordAddressChange(directory, identity, listen);
-  const observatory = new NodeMonitor({
+  const monitor = new NodeMonitor({
     reach: clientReachability(config),
     identity,
     recovered,
@@ -310,8 +310,8 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
     certificates,
     diagnostics: () => node.diagnostics(),
   });
-  if (host.ownsProcess) process.on("exit", () => recordExit(observatory));
-  const { watch } = observatory;
+  if (host.ownsProcess) process.on("exit", () => recordExit(monitor));
+  const { watch } = monitor;
   const links = createLinks(listen, identity, {
     limits: linkLimitsFor(config.electionTimeoutMs),
     network,
@@ -330,7 +330,7 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
     snapshots,
     compaction: config,
     history: config,
-    transport: observatory.wrapTransport(links),
+    transport: monitor.wrapTransport(links),
     watch,
     clock: host.clock,
     logger,
@@ -348,14 +348,14 @@ function createNode(config: Config, dependencies: NodeDependencies): ObservedNod
     onFailure: host.onFatal,
     onRemoved: host.onRemoved,
   });
-  return { node, observatory };
+  return { node, monitor };
 }
 
 /** Records why the process exited, so that the next start can report it. */
-function recordExit(observatory: NodeMonitor): void {
+function recordExit(monitor: NodeMonitor): void {
   const reason = exitReason();
-  if (reason === null) observatory.end("stopped", "this node shut down cleanly");
-  else observatory.end("failed", reason);
+  if (reason === null) monitor.end("stopped", "this node shut down cleanly");
+  else monitor.end("failed", reason);
 }
 
 /** Creates the peer links. The node supplies the peer addresses later. */

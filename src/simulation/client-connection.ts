@@ -134,12 +134,12 @@ export class ClientConnection {
     else if (this.#nodeProcess === null && (node.running === null || !this.#route.isListening())) {
       this.#break("ECONNREFUSED");
     } else {
-      this.#nodeProcess = node.life;
-      this.#deliver(node.life, flush);
+      this.#nodeProcess = node.process;
+      this.#deliver(node.process, flush);
     }
   }
 
-  #deliver(life: SimulatedProcess | null, work: () => void): void {
-    if (life !== null) this.#route.cluster.network.happenTo(life, work);
+  #deliver(process: SimulatedProcess | null, work: () => void): void {
+    if (process !== null) this.#route.cluster.network.happenTo(process, work);
   }
 }

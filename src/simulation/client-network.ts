@@ -65,17 +65,19 @@ export class ClientNetwork {
 
   /** Returns the front ends of a running node, creating them on first use. */
   getFrontEnds(node: SimulatedNode): FrontEnds {
-    const frontEnds = this.#frontEnds.get(node.life) ?? createFrontEnds(node, this.options);
-    this.#frontEnds.set(node.life, frontEnds);
+    const frontEnds = this.#frontEnds.get(node.process) ?? createFrontEnds(node, this.options);
+    this.#frontEnds.set(node.process, frontEnds);
     return frontEnds;
   }
 }
 
 /** One client process on a machine of its own. */
 export class ClientHost {
-  readonly life = new SimulatedProcess((error) => {
+  readonly process = new SimulatedProcess((error) => {
     throw error;
   });
+  /** @deprecated Use {@link process}. */
+  readonly life = this.process;
   readonly random: Seeded;
   /** The network, clock and randomness of this process. */
   readonly surroundings: ClientRuntime;
@@ -97,7 +99,7 @@ export class ClientHost {
     { onTraffic = () => {}, removesListeners = true }: HostOptions = {},
   ) {
     const { cluster } = network;
-    const clock = cluster.clock.clockOf(this.life, () => 0);
+    const clock = cluster.clock.clockOf(this.process, () => 0);
     let keys = 0;
     const discardSignal = removesListeners ? () => this.#discardSignal() : undefined;
     this.#network = network;
@@ -180,22 +182,22 @@ export class ClientHost {
 
   /** SIGSTOP and SIGCONT. */
   pause(): void {
-    this.life.pause();
+    this.process.pause();
   }
   resume(): void {
-    this.#network.cluster.clock.resume(this.life);
+    this.#network.cluster.clock.resume(this.process);
   }
 
   /** The process dies, and its kernel closes the connections. */
   kill(): void {
-    if (this.life.isOver) return;
-    this.life.end();
+    if (this.process.isOver) return;
+    this.process.end();
     for (const connection of this.#connections) connection.close();
   }
 
   /** The machine dies. The nodes keep half-open connections. */
   losePower(): void {
-    this.life.end();
+    this.process.end();
     for (const connection of this.#connections) connection.abandon();
   }
 
@@ -218,7 +220,7 @@ export class ClientHost {
     const route = {
       cluster,
       node,
-      clientProcess: this.life,
+      clientProcess: this.process,
       delayMs: () =>
         this.random.exponential(Math.min(cluster.network.faults.delayMsMean, DELAY_MS_MEAN_MAX)),
       isBlocked: (direction: Direction) => this.#blocked[direction].has(node),
@@ -235,7 +237,7 @@ export class ClientHost {
       const connection = new ClientConnection(route, accept, onBroken);
       this.#connections.add(connection);
       // Microtasks that were pending when the process died must not send anything.
-      if (this.life.isOver) connection.abandon();
+      if (this.process.isOver) connection.abandon();
       return connection;
     };
   }

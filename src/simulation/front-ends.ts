@@ -3,7 +3,7 @@ import { type Api, createApi } from "../api/app";
 import { assert } from "../base/assert";
 import { Gateway } from "../etcd/gateway";
 import { etcdCalls } from "../etcd/service";
-import { NodeMonitor } from "../observe/observatory";
+import { NodeMonitor } from "../observe/node-monitor";
 import { type Audit, Service } from "../service/service";
 import { seededCryptography } from "./cryptography";
 import type { SimulatedNode } from "./node";
@@ -14,7 +14,7 @@ export interface FrontEndOptions {
   /** Called with every unexpected error of a request. */
   readonly onInternalError: (error: unknown) => void;
   /** The default reports the node's status but not its statecharts. */
-  readonly observatory?: NodeMonitor;
+  readonly monitor?: NodeMonitor;
 }
 
 export type FrontEnds = ReturnType<typeof createFrontEnds>;
@@ -23,19 +23,19 @@ export type FrontEnds = ReturnType<typeof createFrontEnds>;
 export function createFrontEnds(node: SimulatedNode, options: FrontEndOptions) {
   assert(node.running !== null, "only a running node has front ends");
   const { actor, clock, identity, recovered } = node.running;
-  const { life } = node;
+  const { process } = node;
   const { audit = null } = options;
   // Promises can continue after their process has died. They must not reach the node.
   const handle = overriding(actor.handle, {
     execute: (request, context, done) =>
-      life.run(() => actor.handle.execute(request, context, done)),
+      process.run(() => actor.handle.execute(request, context, done)),
   });
   const onInternalError = (error: unknown) => {
-    if (!life.isOver) options.onInternalError(error);
+    if (!process.isOver) options.onInternalError(error);
   };
   const getDiagnostics = () => actor.diagnostics();
-  const observatory =
-    options.observatory ??
+  const monitor =
+    options.monitor ??
     new NodeMonitor({
       identity,
       recovered,
@@ -45,7 +45,7 @@ export function createFrontEnds(node: SimulatedNode, options: FrontEndOptions) {
       diagnostics: getDiagnostics,
     });
   const cryptography = seededCryptography(`${identity.diskId}:${clock.wallMs()}:${clock.nowMs()}`);
-  const { requests } = observatory;
+  const { requests } = monitor;
   const service = new Service(handle, { clock, cryptography, requests, audit, onInternalError });
   const etcd = etcdCalls(service);
   let api: Api | undefined;
@@ -53,10 +53,10 @@ export function createFrontEnds(node: SimulatedNode, options: FrontEndOptions) {
     service,
     etcd,
     gateway: new Gateway(service, etcd),
-    observatory,
+    monitor,
     /** Built on first use, because compiling the routes costs as much as hundreds of requests. */
     get api(): Api {
-      api ??= createApi(service, { apiAddresses: [`node-${node.id}:8080`], observatory });
+      api ??= createApi(service, { apiAddresses: [`node-${node.id}:8080`], monitor });
       return api;
     },
   };

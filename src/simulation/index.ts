@@ -11,7 +11,7 @@ export {
 export type { DiskFault, DiskOperation } from "./disk-faults";
 export { calmNetwork, type NetworkFaults } from "./network";
 export type { ClusterObserver, SimulatedNode } from "./node";
-export type { LifeEnd, SentMessage } from "./observer";
+export type { LifeEnd, ProcessEnd, SentMessage } from "./observer";
 export { Asked, NobodyAnswersError, NodeUnavailableError, PendingRequest } from "./pending-request";
 export { runUntilSettled } from "./run-async";
 export {

@@ -58,15 +58,15 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
 
   linkOf(from: NodeId, to: NodeId): object | null {
     const link = this.endpoints.get(from)?.open.get(to);
-    return link && !link.to.life.isOver ? link : null;
+    return link && !link.to.process.isOver ? link : null;
   }
 
   readingOf(): null {
     return null;
   }
 
-  transportOf(id: NodeId, life: SimulatedProcess): Transport {
-    const endpoint: Port = { id, life, peers: new Map(), handlers: null, open: new Map() };
+  transportOf(id: NodeId, process: SimulatedProcess): Transport {
+    const endpoint: Port = { id, process, peers: new Map(), handlers: null, open: new Map() };
     this.endpoints.set(id, endpoint);
     return {
       start: (handlers) => {
@@ -81,7 +81,7 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
       },
       redial: (to) => {
         const peer = endpoint.peers.get(to);
-        if (peer) this.clock.schedule(OPEN_DELAY_MS, () => this.#connect(endpoint, peer), life);
+        if (peer) this.clock.schedule(OPEN_DELAY_MS, () => this.#connect(endpoint, peer), process);
       },
       links: () =>
         [...endpoint.peers.values()].map((peer) => ({
@@ -128,7 +128,7 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
     const attempt = () => {
       if (!this.#connect(from, peer)) this.#dial(from, peer, RETRY_DELAY_MS);
     };
-    this.clock.schedule(delayMs, attempt, from.life);
+    this.clock.schedule(delayMs, attempt, from.process);
   }
 
   /**
@@ -139,14 +139,14 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
     if (from.peers.get(peer.id) !== peer || from.open.has(peer.id)) return true;
     const to = this.nodeAt(peer.address) === peer.id ? this.endpoints.get(peer.id) : undefined;
     if (to !== undefined && this.#isHealthy(from, to)) return this.#handshake(from, to, peer);
-    if (this.linkOf(peer.id, from.id) === null || to?.life.isOver) {
+    if (this.linkOf(peer.id, from.id) === null || to?.process.isOver) {
       from.handlers?.onUnreachable?.(peer.id);
     }
     return false;
   }
 
   #isHealthy(from: Port, to: Port): boolean {
-    return to.life.isRunning && !this.isCut(from.id, to.id) && !this.isCut(to.id, from.id);
+    return to.process.isRunning && !this.isCut(from.id, to.id) && !this.isCut(to.id, from.id);
   }
 
   #handshake(from: Port, to: Port, peer: Peer): boolean {
@@ -161,14 +161,14 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
     const answer = handlers.hello();
     if (from.handlers.validateHello(answer) !== null) return false;
     from.open.set(to.id, { from, peer, to, hello, lastDueMs: 0 });
-    to.life.run(() => handlers.onHandshake(hello));
+    to.process.run(() => handlers.onHandshake(hello));
     from.handlers.onHandshake(answer);
     return true;
   }
 
   #send(from: Port, to: NodeId, message: Uint8Array): boolean {
     const link = from.open.get(to);
-    if (!link || from.life.isOver) return false;
+    if (!link || from.process.isOver) return false;
     const { clock, random, isRepeatable, onSend } = this.options;
     const { delayMsMean, dropProbability, keepsOrder, repeatDelayMsMax, repeatProbability } =
       this.faults;
@@ -195,8 +195,8 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
   /** A connection belongs to one process. A restarted node resets it. */
   #arrive(link: Link, message: Uint8Array): void {
     const { from, hello, to } = link;
-    if (!to.life.isOver) this.#deliver(hello, to.id, message);
-    else if (this.endpoints.get(to.id)?.life.isRunning && !this.isCut(from.id, to.id)) {
+    if (!to.process.isOver) this.#deliver(hello, to.id, message);
+    else if (this.endpoints.get(to.id)?.process.isRunning && !this.isCut(from.id, to.id)) {
       this.#schedule(link, RESET_DELAY_MS, "connection reset");
     }
   }
@@ -204,10 +204,10 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
   /** A duplicate reaches the node's current process, even after a restart. */
   #deliver(hello: Hello, to: NodeId, message: Uint8Array): void {
     const endpoint = this.endpoints.get(to);
-    if (!endpoint || endpoint.life.isOver || this.isCut(hello.nodeId, to)) return;
-    const { handlers, life } = endpoint;
+    if (!endpoint || endpoint.process.isOver || this.isCut(hello.nodeId, to)) return;
+    const { handlers, process } = endpoint;
     if (!handlers) return;
-    this.happenTo(life, () => handlers.onMessage(hello, message));
+    this.happenTo(process, () => handlers.onMessage(hello, message));
   }
 
   #breakLater(link: Link, reason: string): void {
@@ -215,13 +215,13 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
   }
 
   #schedule(link: Link, delayMs: number, reason: string): void {
-    this.clock.schedule(delayMs, () => this.#break(link, reason), link.from.life);
+    this.clock.schedule(delayMs, () => this.#break(link, reason), link.from.process);
   }
 
   /** Closes the link and notifies both ends, unless the sender has already replaced it. */
   #break(link: Link, reason: string): void {
     const { from, peer, to } = link;
-    if (from.life.isOver || from.open.get(to.id) !== link) return;
+    if (from.process.isOver || from.open.get(to.id) !== link) return;
     // A link that recovers before the timeout stays open.
     if (this.#isHealthy(from, to) && reason === "heartbeat timeout") return;
     from.open.delete(to.id);
@@ -230,8 +230,8 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
   }
 
   #notifyClosed({ from, to }: Link, reason: string): void {
-    from.life.run(() => from.handlers?.onLost(to.id, reason));
-    this.clock.schedule(0, () => to.handlers?.onInboundClosed?.(from.id), to.life);
+    from.process.run(() => from.handlers?.onLost(to.id, reason));
+    this.clock.schedule(0, () => to.handlers?.onInboundClosed?.(from.id), to.process);
   }
 }
 

@@ -72,7 +72,7 @@ export const NO_NODE = nodeId(0);
 /** The network endpoint of one process. */
 export interface Endpoint {
   readonly id: NodeId;
-  readonly life: SimulatedProcess;
+  readonly process: SimulatedProcess;
   handlers: TransportHandlers | null;
 }
 
@@ -111,7 +111,7 @@ export abstract class SimulatedNetwork<
   }
 
   /** Creates the transport for one process of a node that has an address. */
-  abstract transportOf(id: NodeId, life: SimulatedProcess): Transport;
+  abstract transportOf(id: NodeId, process: SimulatedProcess): Transport;
 
   /** Resets the link `from → to` once. */
   abstract reset(from: NodeId, to: NodeId): void;
@@ -139,12 +139,12 @@ export abstract class SimulatedNetwork<
   /** Returns a node's handlers, or null if it is not running. */
   protected handlersOf(id: NodeId): TransportHandlers | null {
     const endpoint = this.endpoints.get(id);
-    return endpoint?.life.isRunning ? endpoint.handlers : null;
+    return endpoint?.process.isRunning ? endpoint.handlers : null;
   }
 
   /** Runs `work` in a process now, or when it resumes if it is paused. */
-  happenTo(life: SimulatedProcess, work: () => void): void {
-    if (life.isPaused) this.clock.schedule(0, work, life);
-    else life.run(work);
+  happenTo(process: SimulatedProcess, work: () => void): void {
+    if (process.isPaused) this.clock.schedule(0, work, process);
+    else process.run(work);
   }
 }

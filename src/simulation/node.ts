@@ -37,7 +37,7 @@ import { type DiskFault, type DiskOperation, ProcessDiedError } from "./disk-fau
 import { DurableHardState } from "./durable-hard-state";
 import { type CommittedChain, LogTracker } from "./log-tracker";
 import { initialAddress, type SimulatedNetwork } from "./network";
-import type { LifeEnd, Observer, Observers } from "./observer";
+import type { Observer, Observers, ProcessEnd } from "./observer";
 import type { Seeded } from "./seeded";
 import { SimulatedProcess } from "./simulated-process";
 import { InvariantViolation } from "./violation";
@@ -71,11 +71,11 @@ export class SimulatedNode {
 
   readonly #parts: ClusterParts;
   readonly #random: Seeded;
-  #life: SimulatedProcess;
+  #process: SimulatedProcess;
   #running: Running | null = null;
   #witness: LogTracker;
   #hardState: DurableHardState;
-  #end: LifeEnd | null = null;
+  #end: ProcessEnd | null = null;
   /** The address advertised after the next start, or null to use the configured one. */
   movedTo: Address | null = null;
   /** Part of every disk id. Disk ids seed the election timers, so they must vary with the seed. */
@@ -94,8 +94,8 @@ export class SimulatedNode {
     this.#random = parts.random.fork(`node-${id}`);
     this.#diskSeries = this.#random.fork("disks").word().toString(16).padStart(8, "0");
     parts.network.place(id, initialAddress(id));
-    this.#life = new SimulatedProcess(() => {});
-    this.#life.end();
+    this.#process = new SimulatedProcess(() => {});
+    this.#process.end();
     this.#witness = new LogTracker(this.disk, []);
     this.#hardState = new DurableHardState(this.disk);
     this.disk.onOperation = (operation) => this.#beginOperation(operation);
@@ -110,10 +110,14 @@ export class SimulatedNode {
     return this.#unread.size;
   }
   get isPaused(): boolean {
-    return this.#life.isPaused && !this.#life.isOver;
+    return this.#process.isPaused && !this.#process.isOver;
   }
+  get process(): SimulatedProcess {
+    return this.#process;
+  }
+  /** @deprecated Use {@link process}. */
   get life(): SimulatedProcess {
-    return this.#life;
+    return this.#process;
   }
   /** The log tracker of the current or most recent process. */
   get witness(): LogTracker {
@@ -121,23 +125,25 @@ export class SimulatedNode {
   }
   /** The node's wall-clock time. */
   get wallMs(): number {
-    return this.#parts.clock.clockOf(this.#life, () => this.wallOffsetMs).wallMs();
+    return this.#parts.clock.clockOf(this.#process, () => this.wallOffsetMs).wallMs();
   }
   get durableHardState() {
     return this.#hardState.get();
   }
   /** How the last process exited. Null while it runs and before the first boot. */
-  get end(): LifeEnd | null {
+  get end(): ProcessEnd | null {
     return this.#end;
   }
 
   /** Starts the process if it is down. Startup can fail: check `running` and `end`. */
   boot(): void {
-    if (!this.#life.isOver) return;
-    const life = new SimulatedProcess((error) => this.#finish({ kind: "stopped", reason: error }));
-    this.#life = life;
+    if (!this.#process.isOver) return;
+    const process = new SimulatedProcess((error) =>
+      this.#finish({ kind: "stopped", reason: error }),
+    );
+    this.#process = process;
     this.#end = null;
-    life.run(() => this.#start(life));
+    process.run(() => this.#start(process));
   }
 
   /** Kills the process. Unsynced writes remain readable. */
@@ -159,10 +165,10 @@ export class SimulatedNode {
 
   /** Simulates SIGSTOP. Virtual time keeps advancing. */
   pause(): void {
-    this.#life.pause();
+    this.#process.pause();
   }
   resume(): void {
-    if (this.isPaused) this.#parts.clock.resume(this.#life);
+    if (this.isPaused) this.#parts.clock.resume(this.#process);
   }
 
   /**
@@ -188,14 +194,14 @@ export class SimulatedNode {
         if (this.#callers.delete(lost)) settle(end);
       });
     };
-    if (this.isPaused) clock.schedule(0, arrive, this.#life);
-    else this.#life.run(arrive);
+    if (this.isPaused) clock.schedule(0, arrive, this.#process);
+    else this.#process.run(arrive);
   }
 
-  #start(life: SimulatedProcess): void {
+  #start(process: SimulatedProcess): void {
     const { appliedChain, clock, network, observers, options } = this.#parts;
-    const ownClock = clock.clockOf(life, () => this.wallOffsetMs);
-    const found = this.#open(life);
+    const ownClock = clock.clockOf(process, () => this.wallOffsetMs);
+    const found = this.#open(process);
     const opened = options.wrapOpened?.(found, this) ?? found;
     const { identity, projection, recovered, store } = opened;
     const witness = new LogTracker(this.disk, readAllEntries(opened), recovered.base, appliedChain);
@@ -205,7 +211,7 @@ export class SimulatedNode {
       observers.emit("onAppended", this, entries, replaced),
     );
     const snapshots = witness.watchSnapshots(opened.snapshots);
-    const port = network.transportOf(this.id, life);
+    const port = network.transportOf(this.id, process);
     const transport = watchTransport(port, this, observers);
     const actor = new NodeActor({
       identity,
@@ -217,7 +223,7 @@ export class SimulatedNode {
       compaction: options.compaction,
       transport: copyingSends(options.wrapTransport?.(transport, this) ?? transport),
       clock: ownClock,
-      logger: this.#logger(life),
+      logger: this.#logger(process),
       timing: options.timing,
       limits: { ...options.limits, ...options.limitsOf?.(this) },
       history: options.history,
@@ -228,7 +234,7 @@ export class SimulatedNode {
       peerAddress: this.movedTo,
       onFailure: (reason) => this.#finish({ kind: "stopped", reason }),
       onRemoved: () =>
-        clock.schedule(REMOVAL_GRACE_MS, () => this.#finish({ kind: "removed" }), life),
+        clock.schedule(REMOVAL_GRACE_MS, () => this.#finish({ kind: "removed" }), process),
     });
     options.changeActor?.(actor, projection);
     this.#running = { actor, clock: ownClock, identity, recovered, projection, log, snapshots };
@@ -237,9 +243,9 @@ export class SimulatedNode {
     void actor.start();
   }
 
-  #open(life: SimulatedProcess): OpenedStore {
+  #open(process: SimulatedProcess): OpenedStore {
     const { clock, observers, options } = this.#parts;
-    const ownClock = clock.clockOf(life, () => 0);
+    const ownClock = clock.clockOf(process, () => 0);
     const files = this.disk.mount(ownClock);
     const { makeProjection = (limits) => new KvProjection(limits) } = options;
     return openStore(options.wrapFiles?.(files, this) ?? files, {
@@ -253,7 +259,7 @@ export class SimulatedNode {
       onReserveUsed: () => this.#running?.actor.onReserveUsed(),
       onFatal: (reason) => {
         // Ignore errors from a process that was killed while closing its files.
-        if (!life.isOver) this.#finish({ kind: "stopped", reason });
+        if (!process.isOver) this.#finish({ kind: "stopped", reason });
       },
       limits: options.storeLimits,
       makeProjection: () =>
@@ -263,10 +269,10 @@ export class SimulatedNode {
     });
   }
 
-  #logger(life: SimulatedProcess): Logger {
+  #logger(process: SimulatedProcess): Logger {
     const { options } = this.#parts;
     return (level, message, facts) => {
-      if (!life.isOver) options.onLogLine?.(this, level, message, facts ?? {});
+      if (!process.isOver) options.onLogLine?.(this, level, message, facts ?? {});
     };
   }
 
@@ -284,10 +290,10 @@ export class SimulatedNode {
     throw new ProcessDiedError("killed before it could send");
   }
 
-  #finish(end: LifeEnd): void {
-    if (this.#life.isOver) return;
+  #finish(end: ProcessEnd): void {
+    if (this.#process.isOver) return;
     const { clock, network } = this.#parts;
-    this.#life.end();
+    this.#process.end();
     this.#witness.freeze();
     this.#end = end;
     this.disk.kill();
@@ -300,7 +306,7 @@ export class SimulatedNode {
   }
 
   /** The cluster records violations. Rethrowing one here would pass it to XState. */
-  #notifyExit(end: LifeEnd): void {
+  #notifyExit(end: ProcessEnd): void {
     try {
       this.#parts.observers.emit("onEnded", this, end);
     } catch (error) {

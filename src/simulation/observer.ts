@@ -33,7 +33,7 @@ export class SentMessage {
 export const isRaftMessage = (bytes: Uint8Array): boolean => isRaftKind(kindOf(bytes));
 
 /** How a process exited. */
-export type LifeEnd =
+export type ProcessEnd =
   /** `removed` means that it shut down after its removal from the cluster. */
   | { readonly kind: "killed" | "powerLost" | "wiped" | "removed" }
   /** The process stopped itself or had an uncaught error. */
@@ -46,7 +46,7 @@ export type LifeEnd =
 export interface Observer<Node> {
   onBooted?(node: Node): void;
   /** A process has exited. Its last state change has already been reported. */
-  onEnded?(node: Node, end: LifeEnd): void;
+  onEnded?(node: Node, end: ProcessEnd): void;
   /** Called before the store receives the entries. `replaced` counts overwritten entries. */
   onAppended?(node: Node, entries: readonly LogEntry[], replaced: number): void;
   onApplied?(node: Node, entry: LogEntry, result: CommandResult | null): void;
@@ -110,3 +110,6 @@ export class Observers<Node> {
     }
   }
 }
+
+/** @deprecated Use {@link ProcessEnd}. */
+export type LifeEnd = ProcessEnd;

@@ -5,7 +5,7 @@ export interface ScheduledEvent {
   readonly sequence: number;
   readonly fire: () => void;
   /** The process that owns the event, or null for an external event. */
-  readonly life: SimulatedProcess | null;
+  readonly process: SimulatedProcess | null;
   isCancelled: boolean;
 }
 

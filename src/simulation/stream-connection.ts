@@ -10,7 +10,7 @@ import type { VirtualClock } from "./virtual-clock";
 /** The process that owns one end of a connection. */
 export interface StreamOwner {
   readonly id: NodeId;
-  readonly life: SimulatedProcess;
+  readonly process: SimulatedProcess;
   /** The connection that it read most recently. */
   reading: StreamConnection | null;
 }
@@ -52,15 +52,17 @@ export class StreamConnection {
     return acceptor;
   }
 
-  endsOf(life: SimulatedProcess): readonly StreamEnd[] {
+  endsOf(process: SimulatedProcess): readonly StreamEnd[] {
     const { acceptor, dialler } = this;
-    return [dialler, acceptor].filter((end) => end !== null).filter((end) => end.life === life);
+    return [dialler, acceptor]
+      .filter((end) => end !== null)
+      .filter((end) => end.process === process);
   }
 }
 
 export class StreamEnd implements ByteStream {
   readonly id: NodeId;
-  readonly life: SimulatedProcess;
+  readonly process: SimulatedProcess;
   handlers: StreamHandlers | null = null;
   /** The outgoing pipe, or null until the connection is established. */
   out: StreamPipe | null = null;
@@ -76,7 +78,7 @@ export class StreamEnd implements ByteStream {
     readonly remote: string,
   ) {
     this.id = holder.id;
-    this.life = holder.life;
+    this.process = holder.process;
   }
 
   write(bytes: Uint8Array): number {
@@ -142,7 +144,7 @@ export interface Wire {
   /** Whether the machine is powered off, so that it does not even send resets. */
   isPoweredOff(id: NodeId): boolean;
   /** Runs `work` in a process now, or when it resumes if it is paused. */
-  happenTo(life: SimulatedProcess, work: () => void): void;
+  happenTo(process: SimulatedProcess, work: () => void): void;
 }
 
 /** Retransmission interval, equal to Linux's TCP_RTO_MIN. */
@@ -254,9 +256,9 @@ export class StreamPipe {
     if (heldMs > 0) this.#tryIn(heldMs);
     else if (to.isClosed) this.#bounce();
     // Bytes wait in the socket of a paused process, and of one that has not accepted yet.
-    else if (to.life.isPaused) this.#attempt = clock.schedule(0, () => this.#try(), to.life);
+    else if (to.process.isPaused) this.#attempt = clock.schedule(0, () => this.#try(), to.process);
     else if (!to.isAccepted) this.#tryIn(this.delayMs());
-    else to.life.run(() => this.#arrive());
+    else to.process.run(() => this.#arrive());
   }
 
   /** Returns the time until the next attempt if delivery is blocked, otherwise 0. */
@@ -276,7 +278,7 @@ export class StreamPipe {
   }
 
   #reset(end: StreamEnd): void {
-    this.wire.happenTo(end.life, () => end.fail("connection reset"));
+    this.wire.happenTo(end.process, () => end.fail("connection reset"));
   }
 
   #arrive(): void {
@@ -315,6 +317,6 @@ export class StreamPipe {
     if (!this.#needsDrain || this.#freeBytes <= 0) return;
     this.#needsDrain = false;
     const { clock } = this.wire;
-    clock.schedule(this.delayMs(), () => this.from.drained(), this.from.life);
+    clock.schedule(this.delayMs(), () => this.from.drained(), this.from.process);
   }
 }

@@ -38,7 +38,7 @@ class Port implements Endpoint, StreamOwner {
 
   constructor(
     readonly id: NodeId,
-    readonly life: SimulatedProcess,
+    readonly process: SimulatedProcess,
   ) {}
 }
 
@@ -70,7 +70,7 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
     const port = this.endpoints.get(id);
     const links = port?.links?.links() ?? [];
     const acceptors = [...this.#connections].map(({ acceptor }) => acceptor);
-    const accepted = acceptors.filter((end) => end?.life === port?.life && !end?.isClosed);
+    const accepted = acceptors.filter((end) => end?.process === port?.process && !end?.isClosed);
     const reached = links.filter(({ state }) => state === "open").map(({ peer }) => peer);
     return { reached, accepted: accepted.length };
   }
@@ -87,28 +87,28 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
     if (!connection) return;
     const { acceptor, dialler, random } = connection;
     for (const end of random.pick([[dialler, acceptor], [dialler], [acceptor]])) {
-      if (end) this.happenTo(end.life, () => end.fail("connection reset"));
+      if (end) this.happenTo(end.process, () => end.fail("connection reset"));
     }
   }
 
   /** Returns the sockets of a process that creates its own links. */
-  streamsOf(id: NodeId, life: SimulatedProcess): StreamPort {
-    return this.#portOf(this.#attach(id, life));
+  streamsOf(id: NodeId, process: SimulatedProcess): StreamPort {
+    return this.#portOf(this.#attach(id, process));
   }
 
-  #attach(id: NodeId, life: SimulatedProcess): Port {
-    const port = new Port(id, life);
+  #attach(id: NodeId, process: SimulatedProcess): Port {
+    const port = new Port(id, process);
     this.endpoints.set(id, port);
     this.#poweredOff.delete(id);
     return port;
   }
 
-  transportOf(id: NodeId, life: SimulatedProcess): Transport {
-    const port = this.#attach(id, life);
+  transportOf(id: NodeId, process: SimulatedProcess): Transport {
+    const port = this.#attach(id, process);
     const links = new PeerLinks({
       listen: this.addressOf(id),
       network: this.#portOf(port),
-      clock: this.clock.clockOf(life, () => 0),
+      clock: this.clock.clockOf(process, () => 0),
       seed: this.options.random.fork(`links-${id}-${this.clock.nowMs}`).word(),
     });
     port.links = links;
@@ -132,11 +132,12 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
   /** The kernel closes a dead process's sockets, and may or may not flush them. */
   onProcessGone(id: NodeId, how: "killed" | "powerLost"): void {
     if (how === "powerLost") this.#poweredOff.add(id);
-    const { life } = this.endpoints.get(id) ?? {};
-    if (life === undefined) return;
+    const { process } = this.endpoints.get(id) ?? {};
+    if (process === undefined) return;
     for (const connection of this.#connections) {
       const closeMode = connection.random.pick(["reset", "flushed"] as const);
-      for (const end of connection.endsOf(life)) end.leave(how === "killed" ? closeMode : "silent");
+      for (const end of connection.endsOf(process))
+        end.leave(how === "killed" ? closeMode : "silent");
     }
   }
 
@@ -156,7 +157,7 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
   }
 
   #send(port: Port, links: PeerLinks, { to, message }: { to: NodeId; message: Uint8Array }) {
-    if (port.life.isOver || !links.send(to, message)) return false;
+    if (port.process.isOver || !links.send(to, message)) return false;
     // The message is buffered until the end of this turn, so a crash here loses it.
     const connection = this.#lastDial(port, to)?.number ?? null;
     this.options.onSend({ from: port.id, to, message, connection });
@@ -190,17 +191,17 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
       return;
     }
     const port = this.endpoints.get(to);
-    const isListening = port?.accept && !port.life.isOver;
+    const isListening = port?.accept && !port.process.isOver;
     if (isListening) this.#accept(connection, port);
     const notify = () => (isListening ? dialler.open() : dialler.fail("connection refused"));
     const backMs = this.#delayMs(connection, to);
-    this.clock.schedule(backMs, () => this.happenTo(dialler.life, notify));
+    this.clock.schedule(backMs, () => this.happenTo(dialler.process, notify));
   }
 
   /** The kernel accepts connections even for a paused process. */
   #accept(connection: StreamConnection, port: Port): void {
     const acceptor = connection.reach(port, this);
-    this.happenTo(port.life, () => {
+    this.happenTo(port.process, () => {
       if (acceptor.isClosed || !port.accept) return;
       acceptor.handlers = port.accept(acceptor);
       acceptor.isAccepted = true;

@@ -37,14 +37,14 @@ export class VirtualClock {
   schedule(
     delayMs: number,
     fire: () => void,
-    life: SimulatedProcess | null = null,
+    process: SimulatedProcess | null = null,
   ): ScheduledEvent {
     const scheduled: ScheduledEvent = {
       dueUs: this.#nowUs + Math.max(Math.sign(delayMs), 0, Math.round(delayMs * US_PER_MS)),
       tieBreak: this.#random.word(),
       sequence: ++this.#sequence,
       fire,
-      life,
+      process,
       isCancelled: false,
     };
     this.#push(scheduled);
@@ -52,24 +52,24 @@ export class VirtualClock {
   }
 
   /** Simulates SIGCONT. Postponed events run now, in seeded order. */
-  resume(life: SimulatedProcess): void {
-    for (const scheduled of life.wake()) {
+  resume(process: SimulatedProcess): void {
+    for (const scheduled of process.wake()) {
       scheduled.dueUs = this.#nowUs;
       this.#push(scheduled);
     }
   }
 
   /** Returns the clock of one process. `wallOffsetMs` is the skew of its wall clock. */
-  clockOf(life: SimulatedProcess, wallOffsetMs: () => number): Clock {
+  clockOf(process: SimulatedProcess, wallOffsetMs: () => number): Clock {
     return {
       nowMs: () => this.nowMs,
       wallMs: () => Math.round(SIMULATION_EPOCH_MS + this.nowMs + wallOffsetMs()),
-      setTimeout: (callback, delayMs) => this.schedule(delayMs, callback, life),
+      setTimeout: (callback, delayMs) => this.schedule(delayMs, callback, process),
       clearTimeout: (handle) => {
         if (handle !== null && handle !== undefined) (handle as ScheduledEvent).isCancelled = true;
       },
       defer: (callback) => {
-        this.schedule(0, callback, life);
+        this.schedule(0, callback, process);
       },
     };
   }
@@ -79,15 +79,15 @@ export class VirtualClock {
     const untilUs = Math.round(untilMs * US_PER_MS);
     for (let next = this.#heap[0]; next && next.dueUs <= untilUs; next = this.#heap[0]) {
       this.#pop();
-      const { life } = next;
-      if (next.isCancelled || life?.isOver) continue;
-      if (life?.isPaused) {
-        life.postponed.push(next);
+      const { process } = next;
+      if (next.isCancelled || process?.isOver) continue;
+      if (process?.isPaused) {
+        process.postponed.push(next);
         continue;
       }
       this.#nowUs = next.dueUs;
       this.#fired += 1;
-      if (life) life.run(next.fire);
+      if (process) process.run(next.fire);
       else next.fire();
       return true;
     }

@@ -128,7 +128,7 @@ export class TestBalsa {
       onWaiting: (demand) => this.onWaiting(host, demand),
       refusal: () => {
         if (this.isClosed) return closedError();
-        return host.life.isOver ? new Error("this client has crashed") : null;
+        return host.process.isOver ? new Error("this client has crashed") : null;
       },
     });
     this.hosts.set(client, host);
@@ -207,7 +207,7 @@ export class TestBalsa {
     this.assertOpen();
     const host = this.hostOf(client);
     host.kill();
-    this.driver.onCrash(host.life);
+    this.driver.onCrash(host.process);
   }
 
   /** Stops the nodes and all clients. Later calls fail, and pending ones never settle. */
@@ -222,12 +222,12 @@ export class TestBalsa {
   }
 
   /** @internal */
-  private runtimeOf({ life, surroundings }: ClientHost): ClientRuntime {
+  private runtimeOf({ process, surroundings }: ClientHost): ClientRuntime {
     const { driver } = this;
     return {
       ...surroundings,
       after: (delayMs, callback) => {
-        const forget = driver.onTimer(life, delayMs);
+        const forget = driver.onTimer(process, delayMs);
         const cancel = surroundings.after(delayMs, () => {
           forget();
           driver.onTraffic();
@@ -246,10 +246,10 @@ export class TestBalsa {
   }
 
   /** @internal */
-  private onWaiting({ life }: ClientHost, demand: Demand | null): () => void {
+  private onWaiting({ process }: ClientHost, demand: Demand | null): () => void {
     const hasFault = this.hasNetworkFault || this.cluster.nodes.some(({ running }) => !running);
     if (hasFault && demand !== "request") this.driver.onFault();
-    return this.driver.demand(life, demand);
+    return this.driver.demand(process, demand);
   }
 
   /** @internal */

@@ -37,7 +37,7 @@ export type Demand = "request" | "timedWait" | "notification";
 
 /** A pending call or timer of one client process. */
 interface Claim {
-  readonly life: SimulatedProcess;
+  readonly process: SimulatedProcess;
 }
 
 export class TimeDriver {
@@ -67,9 +67,9 @@ export class TimeDriver {
   }
 
   /** Lets time pass until the returned function is called. Null only lets requests go out. */
-  demand(life: SimulatedProcess, kind: Demand | null): () => void {
-    const claim = { life };
-    const claims = kind === null || life.isOver ? null : this.#demands[kind];
+  demand(process: SimulatedProcess, kind: Demand | null): () => void {
+    const claim = { process };
+    const claims = kind === null || process.isOver ? null : this.#demands[kind];
     claims?.add(claim);
     this.onProgress();
     return () => {
@@ -92,9 +92,9 @@ export class TimeDriver {
   }
 
   /** Records a timer of a client. Returns a function to call when it fires or is cancelled. */
-  onTimer(life: SimulatedProcess, delayMs: number): () => void {
-    if (delayMs > SHORT_TIMER_MS_MAX || life.isOver) return () => {};
-    const timer = { life };
+  onTimer(process: SimulatedProcess, delayMs: number): () => void {
+    if (delayMs > SHORT_TIMER_MS_MAX || process.isOver) return () => {};
+    const timer = { process };
     this.#shortTimers.add(timer);
     if (!this.#isRunning) this.onProgress();
     return () => this.#shortTimers.delete(timer);
@@ -121,9 +121,9 @@ export class TimeDriver {
   }
 
   /** Forgets the calls and timers of a process that has died. */
-  onCrash(life: SimulatedProcess): void {
+  onCrash(process: SimulatedProcess): void {
     for (const claims of [this.#shortTimers, ...Object.values(this.#demands)]) {
-      for (const claim of claims) if (claim.life === life) claims.delete(claim);
+      for (const claim of claims) if (claim.process === process) claims.delete(claim);
     }
     this.onProgress();
   }

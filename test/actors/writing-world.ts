@@ -36,7 +36,7 @@ export function writing(limits: Partial<NodeLimits> = {}) {
     },
     isLarge: () => false,
     levels: { prepareForWrites: () => true },
-    diskKeeper: { refuse: () => disk.refusal },
+    diskMonitor: { refuse: () => disk.refusal },
     quota: { beginBatch: () => () => "accept" },
   });
   let lastNumber = 0;

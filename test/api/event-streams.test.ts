@@ -32,7 +32,7 @@ const idsIn = (text: string | null) =>
 
 describe("a stream of transitions", () => {
   test("replays the retained transitions and then streams new ones", async () => {
-    const { clock, observatory, open } = streaming();
+    const { clock, monitor, open } = streaming();
     const { read, response } = await open(TRANSITIONS);
     expect(response.status).toBe(200);
     expect(response.headers.get("content-type")).toBe(EVENT_STREAM);
@@ -41,7 +41,7 @@ describe("a stream of transitions", () => {
     expect(first).toStartWith('id: 1\nevent: transition\ndata: {"seq":1,"node":1,');
     expect(first).toEndWith('"}\n\n'.slice(2));
     const next = read();
-    observatory.end("stopped", "good night");
+    monitor.end("stopped", "good night");
     clock.settle();
     const last = await next;
     expect(idsIn(last)).toEqual(["2"]);
@@ -145,7 +145,7 @@ describe("a live stream", () => {
   });
 
   test("closes with a reason when the client stops reading", async () => {
-    const { clock, open, observatory } = streaming();
+    const { clock, open, monitor } = streaming();
     const { read } = await open("/v1/inspect/live");
     clock.advance(FRAME_MS * (FRAMES_MISSED_MAX + 1));
     expect(await read()).toStartWith("event: live\n");
@@ -153,14 +153,14 @@ describe("a live stream", () => {
     expect(await read()).toBeNull();
     // The stream's slot is free again.
     expect(clock.pending).toBe(0);
-    observatory.end("stopped", "good night");
+    monitor.end("stopped", "good night");
   });
 
   test("closes when the node is shutting down", async () => {
-    const { observatory, open } = streaming();
+    const { monitor, open } = streaming();
     const { read } = await open("/v1/inspect/live");
     await read();
-    observatory.end("stopped", "good night");
+    monitor.end("stopped", "good night");
     expect(await read()).toContain('event: end\ndata: {"code":"shutting_down"');
     expect(await read()).toBeNull();
   });

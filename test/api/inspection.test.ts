@@ -69,8 +69,8 @@ describe("/v1/inspect/transitions", () => {
   });
 
   test("starts at a sequence number, and filters by machine or kind", async () => {
-    const { send, observatory } = testApi();
-    observatory.end("stopped", "that is all");
+    const { send, monitor } = testApi();
+    monitor.end("stopped", "that is all");
     const seqs = async (query: string) => {
       const json = (await send("GET", `/v1/inspect/transitions?${query}`)).json();
       const { items, next_from } = Value.Decode(TransitionsAnswer, json);
@@ -86,10 +86,10 @@ describe("/v1/inspect/transitions", () => {
   });
 
   test("responds with 410 for dropped transitions, in pages and streams", async () => {
-    const { send, observatory } = testApi();
+    const { send, monitor } = testApi();
     const link = createActor(acceptanceMachine, { input: defaultAcceptanceTimings }).getSnapshot();
     for (let peer = 1; peer <= TRANSITIONS_MAX; peer++) {
-      observatory.watch.acceptance(nodeId(peer), link, "start");
+      monitor.watch.acceptance(nodeId(peer), link, "start");
     }
     for (const headers of [{}, { accept: "text/event-stream" }]) {
       const response = await send("GET", "/v1/inspect/transitions?from=1", { headers });

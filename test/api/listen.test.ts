@@ -13,7 +13,7 @@ const BODY = '{"key":"k","value":"whole"}';
 
 describe("a stream of events", () => {
   test("is delivered, is freed on disconnect, and does not delay shutdown", async () => {
-    const { clock, observatory, server, url } = serve();
+    const { clock, monitor, server, url } = serve();
     const headers = { accept: "text/event-stream" };
     const going = new AbortController();
     const gone = await fetch(`${url}/v1/inspect/live`, { headers, signal: going.signal });
@@ -23,7 +23,7 @@ describe("a stream of events", () => {
     going.abort();
     while (clock.pending > 0) await Bun.sleep(1);
     const staying = await fetch(`${url}/v1/inspect/transitions`, { headers });
-    observatory.end("stopped", "good night");
+    monitor.end("stopped", "good night");
     await server.stop(60_000);
     expect(await staying.text()).toContain('event: end\ndata: {"code":"shutting_down"');
   });

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { TestCli } from "../cli/command-line";
 import { testEtcd } from "../etcd/test-calls";
-import { healthyDiagnostics, stubObservatory } from "../observe/static-diagnostics";
+import { healthyDiagnostics, stubMonitor } from "../observe/static-diagnostics";
 import { testApi } from "./test-api";
 
 const options = { limits: { quotaBytes: 100_000 } };
@@ -52,8 +52,8 @@ test.each([
   ["full", /^the memory quota is exhausted/, "quota_full"],
 ])("the diagnosis, which the dashboard shows, reports the state %s", (state, summary, code) => {
   const quota = { state, quotaBytes: 100 << 20, nodeId: 2, dataBytes: 85 << 20, historyBytes: 0 };
-  const { observatory } = stubObservatory({ diagnostics: () => healthyDiagnostics({ quota }) });
-  const { why } = observatory.why();
+  const { monitor } = stubMonitor({ diagnostics: () => healthyDiagnostics({ quota }) });
+  const { why } = monitor.why();
   expect(why.summary).toMatch(summary);
   expect(why.writes.code).toBe(code);
 });

@@ -12,7 +12,7 @@ import { bunClock } from "../../src/platform/clock";
 import { createCryptography } from "../../src/platform/cryptography";
 import { staticFiles } from "../../src/program/static-files";
 import { type Audit, Service } from "../../src/service/service";
-import { stubObservatory } from "../observe/static-diagnostics";
+import { stubMonitor } from "../observe/static-diagnostics";
 import { type TestNode, type TestNodeOptions, testNode } from "./test-node";
 
 export interface TestRequest {
@@ -47,7 +47,7 @@ export interface TestApiOptions extends TestNodeOptions {
 export function startService({ audit, msPerReading = 0, ...options }: TestApiOptions = {}) {
   const node = options.node ?? testNode(options);
   const internalErrors: unknown[] = [];
-  const { clock, observatory } = stubObservatory();
+  const { clock, monitor } = stubMonitor();
   let nowMs = 0;
   const readClock = () => {
     nowMs += msPerReading;
@@ -63,7 +63,7 @@ export function startService({ audit, msPerReading = 0, ...options }: TestApiOpt
   const service = new Service(node.handle, {
     clock: { ...bunClock, nowMs: readClock, setTimeout: setTimer },
     cryptography: createCryptography(),
-    requests: observatory.requests,
+    requests: monitor.requests,
     audit,
     limits: options.requestLimits,
     onInternalError: (error) => internalErrors.push(error),
@@ -71,13 +71,13 @@ export function startService({ audit, msPerReading = 0, ...options }: TestApiOpt
   const elapse = (ms: number) => {
     nowMs += ms;
   };
-  return { node, clock, elapse, internalErrors, observatory, service };
+  return { node, clock, elapse, internalErrors, monitor, service };
 }
 
 /** The REST API of a simulated node. */
 export function testApi(options: TestApiOptions = {}) {
   const made = startService(options);
-  const { node, observatory, service } = made;
+  const { node, monitor, service } = made;
   /** The error codes that the API has reported to its log. */
   const refused: string[] = [];
   const api = createApi(service, {
@@ -85,7 +85,7 @@ export function testApi(options: TestApiOptions = {}) {
     staticFiles,
     ...options,
     onRefused: ({ code }) => refused.push(code),
-    observatory,
+    monitor,
   });
   const send: Send = async (method, path, init = {}) => {
     const request = new Request(`http://localhost${path}`, { method, ...init });

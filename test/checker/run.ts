@@ -2,7 +2,7 @@
 
 import { type Configuration, membersOf, type NodeId } from "../../src/model/types";
 import { NODES_MAX, SimulatedCluster } from "../../src/simulation/cluster";
-import { Ghost } from "../../src/simulation/invariants/ghost";
+import { GlobalState } from "../../src/simulation/invariants/global-state";
 import { calmNetwork } from "../../src/simulation/network";
 import type { NodeRecipe, SimulatedNode } from "../../src/simulation/node";
 import type { Seeded } from "../../src/simulation/seeded";
@@ -39,7 +39,7 @@ export const LINEARIZABLE = "linearizability";
 
 export class Run implements World {
   readonly cluster: SimulatedCluster;
-  readonly ghost: Ghost;
+  readonly globalState: GlobalState;
   readonly fold: Fold;
   /** The nodes that have not been upgraded yet. */
   readonly earlier: EarlierVersion;
@@ -92,11 +92,11 @@ export class Run implements World {
       ),
     });
     this.#diskRandom = this.cluster.random.fork("disks");
-    this.ghost = new Ghost(this.cluster);
-    this.cluster.observe(this.ghost.observer);
+    this.globalState = new GlobalState(this.cluster);
+    this.cluster.observe(this.globalState.observer);
     this.fold = new Fold(this.cluster.recipe);
     this.cluster.observe(this.fold.observer);
-    this.freshness = new Freshness(this.cluster, this.ghost);
+    this.freshness = new Freshness(this.cluster, this.globalState);
     this.cluster.observe(this.freshness.observer);
     this.wrongCopies = new WrongCopies(this.cluster);
     this.cluster.observe(this.wrongCopies.observer);
@@ -205,13 +205,15 @@ export class Run implements World {
 
   /** The last committed configuration. */
   get configuration(): Configuration {
-    return this.ghost.configuration ?? this.cluster.recipe.founders;
+    return this.globalState.configuration ?? this.cluster.recipe.founders;
   }
 
   /** The newest revision that is committed, and that some node has applied. */
   get committedRevision(): number {
     const { model } = this.order;
-    return model.expected(Math.min(this.ghost.committedIndex, model.lastIndex))?.revision ?? 0;
+    return (
+      model.expected(Math.min(this.globalState.committedIndex, model.lastIndex))?.revision ?? 0
+    );
   }
 
   /** Creates a stopped node, or returns null at the node limit. */
@@ -241,7 +243,7 @@ export class Run implements World {
    * that loses only its log tail catches up. With other losses, it may stop permanently.
    */
   allowForgetting(node: SimulatedNode, what: "tail" | "anything"): boolean {
-    const { forgetful } = this.ghost;
+    const { forgetful } = this.globalState;
     const { removed, voters } = this.configuration;
     const founders = this.cluster.recipe.founders.voters;
     const isAmong = (members: readonly { readonly id: NodeId }[], id: NodeId) =>
@@ -268,7 +270,7 @@ export class Run implements World {
   allowWipe(node: SimulatedNode): boolean {
     const founders = this.cluster.recipe.founders.voters.map(({ id }) => this.cluster.node(id));
     const canDetect = (founder: SimulatedNode) => {
-      const known = this.ghost.configurationOn(founder);
+      const known = this.globalState.configurationOn(founder);
       const ever = known === null ? [] : [...membersOf(known), ...known.removed];
       return ever.some(({ diskId, id }) => id === node.id && diskId !== null);
     };
@@ -298,7 +300,7 @@ export class Run implements World {
   };
 
   readonly mayStop = (node: SimulatedNode): boolean => this.#mayStop.has(node);
-  readonly mayForget = (node: SimulatedNode): boolean => this.ghost.forgetful.has(node.id);
+  readonly mayForget = (node: SimulatedNode): boolean => this.globalState.forgetful.has(node.id);
   /** Whether it has lost the tail of its log and nothing else. */
   readonly mustCatchUp = (node: SimulatedNode): boolean =>
     this.mayForget(node) && !this.#isUnrecoverable.has(node);

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { handleProbe } from "../../src/etcd/probes";
 import { ALARMS_MAX } from "../../src/model/alarm";
 import { setTxn } from "../../src/model/single-key";
-import { healthyDiagnostics, stubObservatory } from "../observe/static-diagnostics";
+import { healthyDiagnostics, stubMonitor } from "../observe/static-diagnostics";
 import { bytes, testEtcd } from "./test-calls";
 
 const ALARM = "/etcdserverpb.Maintenance/Alarm";
@@ -105,7 +105,7 @@ test.each([
   const { alarm, service } = start();
   await alarm("ACTIVATE", name);
   const diagnostics = () => healthyDiagnostics({ alarms: service.node.status.alarms });
-  const { why } = stubObservatory({ diagnostics }).observatory.why();
+  const { why } = stubMonitor({ diagnostics }).monitor.why();
   expect([why.ok, why.writes.code]).toEqual([false, "alarm"]);
   expect(why.summary).toContain(summary);
 });

@@ -5,21 +5,21 @@ import { defineChart } from "../../src/machines/chart/definition";
 import type { ExitEvent } from "../../src/observe/recorder";
 import { SimulatedDisk } from "../../src/simulation/disk";
 import { FakeClock } from "../support/fake-clock";
-import { stubObservatory } from "./static-diagnostics";
+import { stubMonitor } from "./static-diagnostics";
 import { WatchedCluster } from "./watched-cluster";
 
 describe("the startup transition", () => {
   const startAfter = (event: ExitEvent | null) => {
     const clock = new FakeClock();
     const disk = new SimulatedDisk();
-    const life = () => {
+    const process = () => {
       const options = { clock, files: disk.mount(clock) };
-      return stubObservatory(options).observatory;
+      return stubMonitor(options).monitor;
     };
-    const before = life();
+    const before = process();
     if (event !== null) before.end(event, "for a reason");
     clock.settle();
-    const page = life().transitions({ machine: null, from: null }, 100);
+    const page = process().transitions({ machine: null, from: null }, 100);
     return page.items.map(({ event: recorded, reason, seq }) => `${seq} ${recorded}: ${reason}`);
   };
 

@@ -1,4 +1,4 @@
-/** Static diagnostics of one node in a cluster of three, and an observatory on them. */
+/** Static diagnostics of one node in a cluster of three, and a monitor on them. */
 import type { Diagnostics } from "../../src/actors/status/diagnostics";
 import { initialContext } from "../../src/machines/raft/context";
 import { defaultWindow } from "../../src/machines/raft/progress";
@@ -12,7 +12,7 @@ import {
   revision,
   term,
 } from "../../src/model/types";
-import { NodeMonitor, type NodeMonitorOptions } from "../../src/observe/observatory";
+import { NodeMonitor, type NodeMonitorOptions } from "../../src/observe/node-monitor";
 import type { Recovered } from "../../src/store/ports";
 import { diskOf, hardState, logOf, votersUpTo } from "../machines/raft-fixtures";
 import { FakeClock } from "../support/fake-clock";
@@ -100,11 +100,11 @@ const recovered: Recovered = {
   discarded: null,
 };
 
-/** An observatory with its own clock that has recorded only the startup. */
-export function stubObservatory(options: Partial<NodeMonitorOptions> = {}) {
+/** A monitor with its own clock that has recorded only the startup. */
+export function stubMonitor(options: Partial<NodeMonitorOptions> = {}) {
   const clock = new FakeClock();
   const lines: string[] = [];
-  const observatory = new NodeMonitor({
+  const monitor = new NodeMonitor({
     identity: {
       nodeId: nodeId(1),
       clusterId: clusterId("c0ffee"),
@@ -122,5 +122,5 @@ export function stubObservatory(options: Partial<NodeMonitorOptions> = {}) {
     diagnostics: () => healthyDiagnostics({ nowMs: clock.nowMs() }),
     ...options,
   });
-  return { clock, lines, observatory };
+  return { clock, lines, monitor };
 }

@@ -28,7 +28,7 @@ test("records the transitions from startup through a failover", () => {
     "node 1 raft: candidate → leader.serving, won term 2 with 2 of 3 votes (nodes 1 and 3)",
     "node 3 raft: follower.awaiting → follower.leased, node 1 is the leader of term 2",
   ]);
-  const last = (node: number) => cluster.observatory(node).why().why.lastElection;
+  const last = (node: number) => cluster.monitor(node).why().why.lastElection;
   expect(last(1)).toMatchObject({
     term: 2,
     leaderId: 1,

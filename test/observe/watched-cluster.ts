@@ -1,7 +1,7 @@
-/** A simulated cluster with an observatory on each node, as in production. */
+/** A simulated cluster with a monitor on each node, as in production. */
 import { assert } from "../../src/base/assert";
 import type { NodeId } from "../../src/model/types";
-import { NodeMonitor } from "../../src/observe/observatory";
+import { NodeMonitor } from "../../src/observe/node-monitor";
 import type { Transition } from "../../src/observe/transitions";
 import type { HealthReport } from "../../src/observe/why/why";
 import {
@@ -13,7 +13,7 @@ import {
 
 export class WatchedCluster {
   readonly sim: Simulation;
-  /** The observatory of each node's current run. */
+  /** The monitor of each node's current run. */
   readonly #observatories = new Map<NodeId, NodeMonitor>();
   readonly #story: Transition[] = [];
   readonly #lastSeq = new Map<NodeId, number>();
@@ -22,7 +22,7 @@ export class WatchedCluster {
     this.sim = simulate({
       ...options,
       watch: (node, { clock, identity, recovered }) => {
-        const observatory = new NodeMonitor({
+        const monitor = new NodeMonitor({
           identity,
           recovered,
           files: node.disk.mount(clock),
@@ -33,29 +33,28 @@ export class WatchedCluster {
             return node.running.actor.diagnostics();
           },
         });
-        this.#observatories.set(node.id, observatory);
-        clock.defer(() => observatory.start());
-        return observatory.watch;
+        this.#observatories.set(node.id, monitor);
+        clock.defer(() => monitor.start());
+        return monitor.watch;
       },
     });
     this.#listen();
     this.sim.cluster.observe({ onEvent: () => this.#listen() });
   }
 
-  observatory(ref: NodeRef): NodeMonitor {
-    const observatory = this.#observatories.get(this.sim.node(ref).id);
-    assert(observatory !== undefined, "every node is looked at");
-    return observatory;
+  monitor(ref: NodeRef): NodeMonitor {
+    const monitor = this.#observatories.get(this.sim.node(ref).id);
+    assert(monitor !== undefined, "every node is looked at");
+    return monitor;
   }
 
   why(ref: NodeRef): HealthReport {
-    return this.observatory(ref).why().why;
+    return this.monitor(ref).why().why;
   }
 
   /** Returns a node's transitions, including earlier runs, optionally for one kind of machine. */
   transitions(ref: NodeRef, machine: string | null = null): readonly Transition[] {
-    return this.observatory(ref).transitions({ machine, from: null }, Number.POSITIVE_INFINITY)
-      .items;
+    return this.monitor(ref).transitions({ machine, from: null }, Number.POSITIVE_INFINITY).items;
   }
 
   /** Returns the transitions of all nodes in chronological order, one line each. */

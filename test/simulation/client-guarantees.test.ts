@@ -6,7 +6,7 @@ import { encodeEntry } from "../../src/codec/entries";
 import { textOfKey, textToKey } from "../../src/model/key";
 import { logIndex, nodeId, term, type Value } from "../../src/model/types";
 import { SimulatedCluster } from "../../src/simulation/cluster";
-import { Ghost } from "../../src/simulation/invariants/ghost";
+import { GlobalState } from "../../src/simulation/invariants/global-state";
 import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 import { IDEMPOTENCY_LIMITS, type IdempotencyLimits } from "../../src/store/kv/idempotency";
 import { KvProjection } from "../../src/store/kv/kv-projection";
@@ -104,14 +104,14 @@ test("a stale read must include everything committed before its reported age", (
 
 test("a committed write must be visible from the next instant", () => {
   const cluster = new SimulatedCluster({ seed: 1, nodes: 1 });
-  const ghost = new Ghost(cluster);
-  const freshness = new Freshness(cluster, ghost);
+  const globalState = new GlobalState(cluster);
+  const freshness = new Freshness(cluster, globalState);
   const node = cluster.node(nodeId(1));
   cluster.boot();
   cluster.runUntil(() => cluster.leader() !== null, 5000);
   const context = node.running?.actor.raft.context;
   if (context === undefined) throw new Error("it runs");
-  ghost.commit(node, context, logIndex(1));
+  globalState.commit(node, context, logIndex(1));
   freshness.observer.onEvent?.();
   // The same instant is exempt, because the leader may have reported before the commit.
   expect(freshness.owed(node, 0)).toBe(logIndex(0));

@@ -48,12 +48,12 @@ describe("the message network", () => {
 
   test("resets links on a kill, but not on a power loss", () => {
     const { network, run, start, two } = pair();
-    two.life.end();
+    two.process.end();
     network.onProcessGone(TWO, "killed");
     expect(run(2)).toEqual(["1 loses 2: connection reset"]);
     const again = start(2);
     run(500);
-    again.life.end();
+    again.process.end();
     network.onProcessGone(TWO, "powerLost");
     expect(run(2)).toEqual([]);
     expect(run(5000)).toEqual(["1 loses 2: heartbeat timeout"]);
@@ -62,7 +62,7 @@ describe("the message network", () => {
   test("never delivers a dead process's messages to its successor", () => {
     const { network, one, run, start, two } = pair({ delayMsMean: 50 });
     send(one.transport, 2, 9);
-    two.life.end();
+    two.process.end();
     network.onProcessGone(TWO, "powerLost");
     start(2);
     expect(run(5000).filter((line) => line.includes("receives"))).toEqual([]);
@@ -80,10 +80,10 @@ describe("the message network", () => {
 
   test("buffers messages for a paused process", () => {
     const { clock, one, run, two } = pair();
-    two.life.pause();
+    two.process.pause();
     send(one.transport, 2, 1);
     expect(run(100)).toEqual([]);
-    clock.resume(two.life);
+    clock.resume(two.process);
     expect(run(1)).toEqual(["2 receives 1 from 1"]);
   });
 });

@@ -17,8 +17,8 @@ for (const streams of [false, true])
     sim.run(1000);
     sim.kill(stale);
     sim.set("key", "2").wait();
-    const life = new SimulatedProcess(() => {});
-    const clock = sim.cluster.clock.clockOf(life, () => 0);
+    const process = new SimulatedProcess(() => {});
+    const clock = sim.cluster.clock.clockOf(process, () => 0);
     let onDurable = () => {};
     const opened = openStore(stale.disk.mount(clock), {
       nodeId: stale.id,

@@ -42,7 +42,7 @@ for (const [name, connect] of Object.entries(networks)) {
       expect(run(1000).filter((line) => line.startsWith("2"))).toEqual(["2 connects to 1"]);
       expect(network.linkOf(ONE, TWO)).not.toBe(before);
       expect(network.linkOf(ONE, TWO)).not.toBeNull();
-      two.life.end();
+      two.process.end();
       network.onProcessGone(TWO, "killed");
       run(1000);
       back();
@@ -69,7 +69,7 @@ for (const [name, connect] of Object.entries(networks)) {
 
     test("that has moved is reached only at its new address", () => {
       const { network, one, two, run, start } = twoNodes(connect);
-      two.life.end();
+      two.process.end();
       network.onProcessGone(TWO, "killed");
       run(500);
       network.place(TWO, elsewhere);

@@ -25,7 +25,7 @@ function connected(faults: Partial<NetworkFaults> = {}) {
   const clock = new VirtualClock(new Seeded("clock"));
   const wire = new TestWire(clock);
   wire.faults = { ...calmNetwork, ...faults };
-  const holder = (id: NodeId) => ({ id, life: new SimulatedProcess(() => {}), reading: null });
+  const holder = (id: NodeId) => ({ id, process: new SimulatedProcess(() => {}), reading: null });
   const random = new Seeded("connection");
   const connection = new StreamConnection(1, holder(ONE), "node-2:1", random);
   const { dialler } = connection;
@@ -156,10 +156,10 @@ describe("a simulated stream", () => {
 
   test("closes cleanly if a paused process dies", () => {
     const { acceptor, dialler, run } = connected();
-    acceptor.life.pause();
+    acceptor.process.pause();
     dialler.write(numbers(10));
     expect(run(1000).bytes).toEqual([]);
-    acceptor.life.end();
+    acceptor.process.end();
     acceptor.leave("silent");
     expect(run(1000)).toMatchObject({ bytes: [], events: ["1 closed: connection reset"] });
   });

@@ -58,7 +58,7 @@ describe("the stream network", () => {
 
   test("closes a killed process's connections and refuses new ones", () => {
     const { network, run, start, two } = pair();
-    two.life.end();
+    two.process.end();
     network.onProcessGone(TWO, "killed");
     expect(run(10)).toEqual([expect.stringMatching(/^1 loses 2: c(losed|onnection)/)]);
     run(1000);
@@ -74,7 +74,7 @@ describe("the stream network", () => {
 
   test("detects a power loss by timeout, even if the machine restarts first", () => {
     const { network, one, run, start, two } = pair();
-    two.life.end();
+    two.process.end();
     network.onProcessGone(TWO, "powerLost");
     expect(run(1000)).toEqual([]);
     // Node 1 still has a half-open connection, and its next write triggers a reset.
@@ -102,19 +102,19 @@ describe("the stream network", () => {
 
   test("buffers bytes and connections for a paused process", () => {
     const { clock, network, one, run, two } = pair();
-    two.life.pause();
+    two.process.pause();
     send(one.transport, 2, 1);
     expect(run(100)).toEqual([]);
     network.reset(ONE, TWO);
     run(1000);
-    clock.resume(two.life);
+    clock.resume(two.process);
     expect(run(1000)).toContain("2 connects to 1");
     expect(network.linkOf(ONE, TWO)).not.toBeNull();
   });
 
   test("rejects a foreign caller with a reason and ignores its messages", () => {
     const { network, run, start, two } = pair();
-    two.life.end();
+    two.process.end();
     network.onProcessGone(TWO, "killed");
     const refusal: Refusal = { code: "removed", detail: "unknown" };
     start(2, ({ nodeId }) => (nodeId === 9 ? refusal : null));

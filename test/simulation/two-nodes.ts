@@ -86,7 +86,7 @@ export function twoNodes<Network extends SimulatedNetwork>(
       onMessage: (from, bytes) => seen.push(`${id} receives ${bytes[0]} from ${from.nodeId}`),
     });
     transport.setPeers([peerAt(id === 1 ? 2 : 1)]);
-    return { life: nodeProcess, transport };
+    return { process: nodeProcess, transport };
   };
   const run = (ms: number) => {
     const untilMs = clock.nowMs + ms;

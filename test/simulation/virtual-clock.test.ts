@@ -7,15 +7,15 @@ const clockOf = (seed: string) => new VirtualClock(new Seeded(seed));
 
 function process(onThrow: (error: unknown) => void = () => {}) {
   const virtual = clockOf("clock");
-  const life = new SimulatedProcess(onThrow);
-  const clock = virtual.clockOf(life, () => -5);
+  const process = new SimulatedProcess(onThrow);
+  const clock = virtual.clockOf(process, () => -5);
   const seen: string[] = [];
   const note = (what: string) => () => seen.push(`${what} at ${virtual.nowMs}`);
   const run = (ms: number) => {
     const untilMs = virtual.nowMs + ms;
     while (virtual.step(untilMs));
   };
-  return { virtual, life, clock, seen, note, run };
+  return { virtual, process, clock, seen, note, run };
 }
 
 describe("virtual time", () => {
@@ -77,36 +77,36 @@ describe("virtual time", () => {
 
 describe("a process on virtual time", () => {
   test("runs no events after it exits", () => {
-    const { clock, life, note, run, seen } = process();
+    const { clock, process, note, run, seen } = process();
     clock.setTimeout(note("too late"), 5);
     clock.defer(note("deferred"));
-    life.end();
+    process.end();
     run(10);
-    life.run(note("asked"));
+    process.run(note("asked"));
     expect(seen).toEqual([]);
   });
 
   test("runs postponed events when it resumes, unless they were cancelled", () => {
-    const { clock, life, note, run, seen, virtual } = process();
+    const { clock, process, note, run, seen, virtual } = process();
     clock.setTimeout(note("due"), 5);
     const other = clock.setTimeout(note("cancelled"), 6);
-    life.pause();
+    process.pause();
     run(50);
     expect(seen).toEqual([]);
     clock.clearTimeout(other);
-    virtual.resume(life);
+    virtual.resume(process);
     run(0);
     expect(seen).toEqual(["due at 50"]);
   });
 
   test("reports uncaught errors, except after its exit", () => {
     const thrown: unknown[] = [];
-    const { clock, life, run } = process((error) => thrown.push(error));
+    const { clock, process, run } = process((error) => thrown.push(error));
     clock.setTimeout(() => {
       throw new Error("uncaught");
     }, 1);
     clock.setTimeout(() => {
-      life.end();
+      process.end();
       throw new Error("on its way down");
     }, 2);
     run(10);

@@ -2,13 +2,13 @@
 import { createApi } from "../../../src/api/app";
 import { keep, type MicroBenchmark } from "../micro-benchmark";
 import { keyAt, setCommand } from "../sample-data";
+import { stubMonitor } from "../stub-monitor";
 import { stubService } from "../stub-node";
-import { stubObservatory } from "../stub-observatory";
 
 const REQUESTS = 200;
 const requests = Array.from({ length: REQUESTS }, (_, at) => at);
 
-const api = createApi(stubService, { apiAddresses: ["localhost"], observatory: stubObservatory });
+const api = createApi(stubService, { apiAddresses: ["localhost"], monitor: stubMonitor });
 
 const requestBenchmark = (name: string, request: (at: number) => Request): MicroBenchmark => ({
   name,

@@ -62,7 +62,7 @@ export function collectDiagnostics(
   parts: NodeParts,
   handleStatus: HandleStatus,
 ): Diagnostics {
-  const { applier, diskKeeper, host, proposals, reads } = parts;
+  const { applier, diskMonitor, host, proposals, reads } = parts;
   const { context, role, roleStatus } = host;
   const peers = getReachability(host, parts.view);
   return {
@@ -88,7 +88,7 @@ export function collectDiagnostics(
       durableIndex: log.durableIndex,
       bytesWritten: log.bytesWritten,
       syncs: log.syncs,
-      slowSyncMs: diskKeeper.syncs.slowMs,
+      slowSyncMs: diskMonitor.syncs.slowMs,
     },
     quota: parts.quota.status(),
     alarms: projection.alarms,

@@ -48,7 +48,7 @@ export interface ProposalsOptions extends QueueParts {
   /** Whether applying the command will probably take several turns. */
   isLarge(command: Uint8Array): boolean;
   readonly levels: Pick<Levels, "prepareForWrites">;
-  readonly diskKeeper: Pick<DiskMonitor, "refuse">;
+  readonly diskMonitor: Pick<DiskMonitor, "refuse">;
   readonly quota: Pick<MemoryQuota, "beginBatch" | "catchUp">;
 }
 
@@ -268,7 +268,8 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
       const isFull = batch.length >= batchCommandsMax || bytes + command.length > batchBytesMax;
       if (isFull && batch.length > 0) break;
       const decision =
-        this.#options.diskKeeper.refuse(command) ?? checkQuota(command, this.#confirmed.has(write));
+        this.#options.diskMonitor.refuse(command) ??
+        checkQuota(command, this.#confirmed.has(write));
       if (decision !== "accept") {
         if (decision === "wait") delayed++;
         else if (decision === "confirm") unconfirmed.push(write);

@@ -2,7 +2,7 @@
 import { Elysia } from "elysia";
 import { invalidRequest } from "../../model/errors";
 import { TRANSITIONS_ITEMS_DEFAULT } from "../../model/limits";
-import { chartNames, type NodeMonitor } from "../../observe/observatory";
+import { chartNames, type NodeMonitor } from "../../observe/node-monitor";
 import type { Subscription } from "../../observe/watchers";
 import type { Credentials, Service } from "../../service/service";
 import type { Replies } from "../http/replies";
@@ -30,7 +30,7 @@ interface StreamContext {
   readonly request: Request;
 }
 
-export const inspectionRoutes = (observatory: NodeMonitor, service: Service, replies: Replies) => {
+export const inspectionRoutes = (monitor: NodeMonitor, service: Service, replies: Replies) => {
   // A HEAD response gets no body, because Elysia would read the endless stream to its end.
   const stream = (
     { credentials, request: { method } }: StreamContext,
@@ -48,11 +48,9 @@ export const inspectionRoutes = (observatory: NodeMonitor, service: Service, rep
     const filter = { from, machine };
     if (wantsType(request, EVENT_STREAM)) {
       const lastSeq = readLastEventId(request);
-      return stream(context, (onEvents) =>
-        observatory.followTransitions(filter, lastSeq, onEvents),
-      );
+      return stream(context, (onEvents) => monitor.followTransitions(filter, lastSeq, onEvents));
     }
-    return replies.json(responseJson(TransitionsAnswer, observatory.transitions(filter, limit)));
+    return replies.json(responseJson(TransitionsAnswer, monitor.transitions(filter, limit)));
   };
 
   return new Elysia({ normalize: false })
@@ -60,7 +58,7 @@ export const inspectionRoutes = (observatory: NodeMonitor, service: Service, rep
     .onBeforeHandle(async ({ credentials }) => {
       await service.call(credentials, INSPECT, callOptions({}));
     })
-    .get("/v1/inspect", () => replies.json(JSON.stringify(observatory.inspect())), {
+    .get("/v1/inspect", () => replies.json(JSON.stringify(monitor.inspect())), {
       query: NoQuery,
       response: { 200: InspectAnswer, ...anyProblems },
       detail: { summary: "Get the state of all state machines", tags: ["Inspection"] },
@@ -84,8 +82,8 @@ export const inspectionRoutes = (observatory: NodeMonitor, service: Service, rep
       "/v1/inspect/live",
       ({ credentials, request }) =>
         wantsType(request, EVENT_STREAM)
-          ? stream({ credentials, request }, (onEvents) => observatory.followLive(onEvents))
-          : replies.json(JSON.stringify(observatory.live())),
+          ? stream({ credentials, request }, (onEvents) => monitor.followLive(onEvents))
+          : replies.json(JSON.stringify(monitor.live())),
       {
         query: NoQuery,
         response: { 200: LiveAnswer, 429: Problem, ...anyProblems },
@@ -96,7 +94,7 @@ export const inspectionRoutes = (observatory: NodeMonitor, service: Service, rep
         },
       },
     )
-    .get("/v1/inspect/chart", ({ query }) => replies.json(chartJson(observatory, query.machine)), {
+    .get("/v1/inspect/chart", ({ query }) => replies.json(chartJson(monitor, query.machine)), {
       query: ChartQuery,
       response: { 200: ChartAnswer, 404: Problem, ...anyProblems },
       detail: {
@@ -104,15 +102,15 @@ export const inspectionRoutes = (observatory: NodeMonitor, service: Service, rep
         tags: ["Inspection"],
       },
     })
-    .get("/v1/why", () => replies.json(whyJson(observatory)), {
+    .get("/v1/why", () => replies.json(whyJson(monitor)), {
       query: NoQuery,
       response: { 200: WhyAnswer, ...anyProblems },
       detail: { summary: "Explain this node's state", tags: ["Inspection"] },
     });
 };
 
-function chartJson(observatory: NodeMonitor, machine = "raft"): string {
-  return responseJson(ChartAnswer, { ...observatory.chart(machine), charts: chartNames });
+function chartJson(monitor: NodeMonitor, machine = "raft"): string {
+  return responseJson(ChartAnswer, { ...monitor.chart(machine), charts: chartNames });
 }
 
 /** Returns the sequence number of the last transition that a reconnecting client received. */
@@ -124,8 +122,8 @@ function readLastEventId(request: Request): number | null {
   throw invalidRequest("Last-Event-ID must be the sequence number of a transition");
 }
 
-function whyJson(observatory: NodeMonitor): string {
-  const { id, nowMs, wallMs, why } = observatory.why();
+function whyJson(monitor: NodeMonitor): string {
+  const { id, nowMs, wallMs, why } = monitor.why();
   const leader = { ...why.leader, ...why.leader.quorum };
   return responseJson(WhyAnswer, {
     ...why,

@@ -4,12 +4,12 @@ import type { RaftContext } from "../../machines/raft/types";
 import { SimulatedCluster, tinyStore } from "../../simulation/cluster";
 import { commitRule } from "../../simulation/invariants/commit-rule";
 import { electionSafety } from "../../simulation/invariants/election-safety";
-import { Ghost } from "../../simulation/invariants/ghost";
+import { GlobalState } from "../../simulation/invariants/global-state";
 import { leaderCompleteness } from "../../simulation/invariants/leader-completeness";
 import { logMatching } from "../../simulation/invariants/log-matching";
 import { calmNetwork } from "../../simulation/network";
 import type { SimulatedNode } from "../../simulation/node";
-import type { LifeEnd } from "../../simulation/observer";
+import type { ProcessEnd } from "../../simulation/observer";
 import { Simulation } from "../../simulation/simulation";
 import { TraceHash } from "../../simulation/trace-hash";
 import { Clients } from "./clients";
@@ -47,7 +47,7 @@ export class World {
   readonly sim: Simulation;
   readonly clients: Clients;
   readonly trace: TraceHash;
-  readonly ghost: Ghost;
+  readonly globalState: GlobalState;
   readonly slowDisks = new Set<number>();
   /** By title. One event can violate several properties. */
   readonly violations = new Map<string, Violation>();
@@ -74,7 +74,7 @@ export class World {
     cluster.network.faults = { ...calmNetwork, ...delays };
     this.sim = new Simulation(cluster);
     this.trace = new TraceHash(cluster);
-    this.ghost = new Ghost(cluster);
+    this.globalState = new GlobalState(cluster);
     this.clients = new Clients(cluster, this.steps);
     cluster.observe(this.narrator.observer);
     cluster.observe({ onEnded: (node, end) => this.#onEnded(node, end) });
@@ -216,7 +216,7 @@ export class World {
   }
 
   #checkSafety(cluster: SimulatedCluster): void {
-    const world = { cluster, ghost: this.ghost };
+    const world = { cluster, globalState: this.globalState };
     // This check also records the commits. The run continues, to show what an unsafe one leads to.
     cluster.observe(
       commitRule.watch(world, (detail) =>
@@ -233,7 +233,7 @@ export class World {
     }
   }
 
-  #onEnded({ id }: SimulatedNode, end: LifeEnd): void {
+  #onEnded({ id }: SimulatedNode, end: ProcessEnd): void {
     if (end.kind !== "stopped") return;
     const reason = end.reason instanceof Error ? end.reason.message : String(end.reason);
     this.steps.add(explained(`Node ${id} stops itself: ${reason}.`, null, "unsafe"));

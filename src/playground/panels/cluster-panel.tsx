@@ -76,8 +76,9 @@ function Programs({ run }: { run: Run }) {
   return (
     <ul class="programs" aria-label="Programs">
       {programs.map(({ grant, host, name, status }) => (
-        <li key={name} data-holds={status === "holds the lock"} data-paused={host.life.isPaused}>
-          <strong>Program {name}</strong> {host.life.isPaused && "is paused and believes that it "}
+        <li key={name} data-holds={status === "holds the lock"} data-paused={host.process.isPaused}>
+          <strong>Program {name}</strong>{" "}
+          {host.process.isPaused && "is paused and believes that it "}
           {status}
           {grant !== null && ` (token ${grant.token})`}
         </li>

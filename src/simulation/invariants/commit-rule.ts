@@ -7,23 +7,23 @@ import type { SafetyProperty } from "./safety-property";
  */
 export const commitRule: SafetyProperty = {
   name: "I7 commit rule",
-  watch: ({ ghost }, violate) => ({
+  watch: ({ globalState }, violate) => ({
     onChanged(node, after, before) {
       if (before === null || after.commitIndex === before.commitIndex) return;
       const led = after.leadership === null ? before : after;
       if (led.leadership === null) return;
       const index = after.commitIndex;
       // A leader deposed in this event may have received its successor's commits. See I9.
-      if (after.leadership === null && index <= ghost.committedIndex) return;
+      if (after.leadership === null && index <= globalState.committedIndex) return;
       const term = node.witness.termAt(index);
       if (term !== led.currentTerm) {
         const entry = `entry ${index} of term ${term}`;
         violate(`leader ${node.id} of term ${led.currentTerm} commits ${entry}`);
       }
-      if (!ghost.isOnQuorum(votersOf(led), index, node.witness.chainAt(index))) {
+      if (!globalState.isOnQuorum(votersOf(led), index, node.witness.chainAt(index))) {
         violate(`leader ${node.id} commits entry ${index} before it is durable on a quorum`);
       }
-      ghost.commit(node, led, index);
+      globalState.commit(node, led, index);
     },
   }),
 };

@@ -3,11 +3,11 @@ import type { SafetyProperty } from "./safety-property";
 /** I1: "at most one leader can be elected in a given term" (Raft figure 3). */
 export const electionSafety: SafetyProperty = {
   name: "I1 election safety",
-  watch: ({ ghost }, violate) => ({
+  watch: ({ globalState }, violate) => ({
     onChanged(node, { currentTerm, leadership }) {
       if (leadership === null) return;
-      const known = ghost.leaders.get(currentTerm);
-      if (known === undefined) ghost.leaders.set(currentTerm, node.id);
+      const known = globalState.leaders.get(currentTerm);
+      if (known === undefined) globalState.leaders.set(currentTerm, node.id);
       else if (known !== node.id) {
         violate(`nodes ${known} and ${node.id} both lead term ${currentTerm}`);
       }

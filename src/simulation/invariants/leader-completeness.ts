@@ -9,11 +9,11 @@ import type { SafetyProperty } from "./safety-property";
  */
 export const leaderCompleteness: SafetyProperty = {
   name: "I6 leader completeness",
-  watch: ({ cluster, ghost }, violate) => {
-    let checkedIndex = ghost.committedIndex;
+  watch: ({ cluster, globalState }, violate) => {
+    let checkedIndex = globalState.committedIndex;
     const check = (leader: SimulatedNode, term: Term) => {
-      const index = ghost.committedBefore(term);
-      if (ghost.holdsCommitted(leader, index)) return;
+      const index = globalState.committedBefore(term);
+      if (globalState.holdsCommitted(leader, index)) return;
       violate(`leader ${leader.id} of term ${term} lacks a committed entry at or before ${index}`);
     };
     return {
@@ -24,8 +24,8 @@ export const leaderCompleteness: SafetyProperty = {
         if (isElected) check(node, after.currentTerm);
       },
       onEvent() {
-        if (ghost.committedIndex === checkedIndex) return;
-        checkedIndex = ghost.committedIndex;
+        if (globalState.committedIndex === checkedIndex) return;
+        checkedIndex = globalState.committedIndex;
         // A deposed leader may commit late. Its successors must already have those entries.
         for (const node of cluster.nodes) {
           const context = node.running?.actor.raft.context;

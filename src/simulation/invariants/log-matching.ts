@@ -6,11 +6,11 @@ import type { SafetyProperty } from "./safety-property";
  */
 export const logMatching: SafetyProperty = {
   name: "I5 log matching",
-  watch: ({ ghost }, violate) => ({
+  watch: ({ globalState }, violate) => ({
     onAppended(node, entries) {
       for (const { index, term } of entries) {
         const chain = node.witness.chainAt(index) ?? 0;
-        const known = ghost.sight(index, { term, chain });
+        const known = globalState.sight(index, { term, chain });
         if (known !== null && known.chain !== chain) {
           violate(`the log of node ${node.id} differs at or before entry ${index} of term ${term}`);
         }

@@ -1,9 +1,9 @@
 import type { SimulatedCluster } from "../cluster";
 import type { ClusterObserver } from "../node";
-import type { Ghost } from "./ghost";
+import type { GlobalState } from "./global-state";
 
 /**
- * An invariant of the Raft paper that needs only the ghost state. The tests and the playground
+ * An invariant of the Raft paper that needs only the global state. The tests and the playground
  * share these. The other invariants are in `test/checker/invariants`.
  */
 export interface SafetyProperty {
@@ -11,7 +11,7 @@ export interface SafetyProperty {
   readonly name: string;
   /** Returns the observer that checks it. `violate` may throw or return. */
   watch(
-    world: { readonly cluster: SimulatedCluster; readonly ghost: Ghost },
+    world: { readonly cluster: SimulatedCluster; readonly globalState: GlobalState },
     violate: (detail: string) => void,
   ): ClusterObserver;
 }

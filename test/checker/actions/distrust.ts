@@ -25,7 +25,7 @@ export const distrust: ActionKind<Params> = {
     // On a completely full disk, writing the marker fails and stops the node for that reason.
     if (victim.disk.capacityBytes < Number.POSITIVE_INFINITY) run.allowStop(victim);
     // Run as the process, because it may crash partway through.
-    victim.life.run(() => snapshots.markCorrupt(distrust));
+    victim.process.run(() => snapshots.markCorrupt(distrust));
     victim.kill();
     run.later(downMs, () => victim.boot());
   },

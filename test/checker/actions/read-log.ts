@@ -27,7 +27,7 @@ export const readLog: ActionKind<Params> = {
     limit: random.pick([1, 3, 1000]),
   }),
   perform(run, { node, share, limit }) {
-    const { cluster, ghost } = run;
+    const { cluster, globalState } = run;
     const target = run.target(node);
     const { actor } = target.running ?? {};
     if (actor === undefined || target.isPaused) return;
@@ -42,14 +42,14 @@ export const readLog: ActionKind<Params> = {
     if (page === "compacted") return;
     const { commitIndex, entries, outcomes } = page;
     const isMissing = from <= commitIndex && entries.length === 0;
-    if (isMissing || entries.length > limit || commitIndex > ghost.committedIndex) {
+    if (isMissing || entries.length > limit || commitIndex > globalState.committedIndex) {
       cluster.violate(NAME, `node ${target.id} returns ${entries.length} entries from ${from}`);
     }
     entries.forEach((entry, position) => {
       const index = indexPlus(from, position);
       run.order.onOutcome(index, outcomes[position] ?? null);
-      const before = ghost.committedChain(indexPlus(index, -1)) ?? Number.NaN;
-      if (entry.index === index && extendChain(before, entry) === ghost.committedChain(index))
+      const before = globalState.committedChain(indexPlus(index, -1)) ?? Number.NaN;
+      if (entry.index === index && extendChain(before, entry) === globalState.committedChain(index))
         return;
       cluster.violate(NAME, `node ${target.id} returns a wrong entry at ${index}`);
     });

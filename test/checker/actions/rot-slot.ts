@@ -29,13 +29,13 @@ export const rotSlot: ActionKind<Params> = {
   }),
   perform(run, { node, place, offset, bit, downMs }) {
     const victim = run.target(node);
-    const { disk, life } = victim;
+    const { disk, process } = victim;
     if (!disk.has(HARD_STATE_FILE)) return;
     const file = disk.file(HARD_STATE_FILE);
     const { written } = file;
     run.later(QUIET_MS, () => {
       const isQuiet = file.written === written && file.settled === written;
-      if (!isQuiet || !life.isRunning || !disk.has(HARD_STATE_FILE)) return;
+      if (!isQuiet || !process.isRunning || !disk.has(HARD_STATE_FILE)) return;
       victim.kill();
       disk.flipBit(HARD_STATE_FILE, slotOffset(place) + offset, bit);
       run.later(downMs, () => victim.boot());

@@ -21,12 +21,12 @@ export const stop: ActionKind<Params> = {
   }),
   perform(run, { node, leavingMs, downMs }) {
     const victim = run.target(node);
-    const { life, running } = victim;
-    if (!running || life.isPaused) return;
+    const { process, running } = victim;
+    if (!running || process.isPaused) return;
     const { actor } = running;
     // Both promises would settle only after the process has exited.
     const ignore = () => {};
-    life.run(() => void actor.handOver().catch(ignore));
+    process.run(() => void actor.handOver().catch(ignore));
     run.cluster.clock.schedule(
       leavingMs,
       () => {
@@ -35,7 +35,7 @@ export const stop: ActionKind<Params> = {
         run.later(downMs, () => victim.boot());
         victim.kill();
       },
-      life,
+      process,
     );
   },
 };

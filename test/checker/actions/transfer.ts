@@ -11,6 +11,6 @@ export const transfer: ActionKind<Params> = {
     const leader = run.cluster.leader();
     const actor = leader?.running?.actor;
     if (!leader || !actor || leader.isPaused) return;
-    leader.life.run(() => actor.raft.step({ type: "transfer.requested", to: null }));
+    leader.process.run(() => actor.raft.step({ type: "transfer.requested", to: null }));
   },
 };

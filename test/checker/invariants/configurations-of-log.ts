@@ -35,7 +35,7 @@ export const configurationsOfLog: Invariant = {
       },
       onChanged(node, { configurations, snapshot }, before) {
         const isSame = configurations === before?.configurations && snapshot === before.snapshot;
-        if (isSame || node.life.isOver) return;
+        if (isSame || node.process.isOver) return;
         const snapshotIndex = snapshot?.lastIndex ?? NONE;
         const held = heldBy(node, snapshotIndex).map(configurationText);
         const inContext = configurations.map(configurationText);

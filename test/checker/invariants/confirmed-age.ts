@@ -14,7 +14,7 @@ const ROUNDING_MS = 1;
  */
 export const confirmedAge: Invariant = {
   name: "I15 confirmed age",
-  watch: ({ cluster, ghost }, violate) => {
+  watch: ({ cluster, globalState }, violate) => {
     /** Each advance of the commit index, in time order. */
     const history: { readonly atMs: number; readonly committed: LogIndex }[] = [];
     const committedAt = (ms: number) => history.findLast(({ atMs }) => atMs <= ms)?.committed ?? 0;
@@ -46,7 +46,7 @@ export const confirmedAge: Invariant = {
         );
       },
       onEvent() {
-        const committed = ghost.committedIndex;
+        const committed = globalState.committedIndex;
         if (committed === (history.at(-1)?.committed ?? 0)) return;
         history.push({ atMs: cluster.clock.nowMs, committed });
       },

@@ -23,7 +23,7 @@ const turns: ReadonlySet<DiskOperation["kind"]> = new Set([
  */
 export const durableImage: Invariant = {
   name: "I17 durable image",
-  watch: ({ cluster, fold, ghost, mayForget, rottenOf }, violate) => {
+  watch: ({ cluster, fold, globalState, mayForget, rottenOf }, violate) => {
     const random = cluster.random.fork("durable images");
     const check = (node: SimulatedNode, image: SimulatedDisk) => {
       const { recovered, store, projection } = start(node, image);
@@ -31,7 +31,7 @@ export const durableImage: Invariant = {
       const first = indexPlus(baseIndex, 1);
       const entries = lastIndex > baseIndex ? store.read(first, lastIndex, ALL) : [];
       const witness = new LogTracker(image, entries, recovered.base, (index) =>
-        ghost.committedChain(index),
+        globalState.committedChain(index),
       );
       const { durableIndex } = node.witness;
       if (witness.chainAt(durableIndex) !== node.witness.chainAt(durableIndex)) {

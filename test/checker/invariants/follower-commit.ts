@@ -5,15 +5,15 @@ import type { Invariant } from "./invariant";
  */
 export const followerCommit: Invariant = {
   name: "I9 follower commit",
-  watch: ({ ghost }, violate) => ({
+  watch: ({ globalState }, violate) => ({
     onChanged(node, { commitIndex, leadership, verifiedIndex }, before) {
       if (leadership !== null || commitIndex === (before?.commitIndex ?? 0)) return;
       // A node killed during the step may not have updated its log yet.
-      if (node.life.isOver) return;
-      if (commitIndex > ghost.committedIndex) {
+      if (node.process.isOver) return;
+      if (commitIndex > globalState.committedIndex) {
         violate(`node ${node.id} commits entry ${commitIndex}, which no leader has committed`);
       }
-      if (!ghost.holdsCommitted(node, commitIndex)) {
+      if (!globalState.holdsCommitted(node, commitIndex)) {
         violate(`entry ${commitIndex} of node ${node.id} differs from the committed entry`);
       }
       if (before !== null && !before.leadership && commitIndex > verifiedIndex) {

@@ -8,7 +8,7 @@ export const indexOrder: Invariant = {
   watch: (_, violate) => ({
     onChanged(node, { commitIndex, durableIndex, log, snapshot }) {
       // A node killed during a step has not performed all its effects.
-      if (node.life.isOver) return;
+      if (node.process.isOver) return;
       const { lastIndex } = node.witness;
       const applied = node.running?.actor.appliedIndex ?? 0;
       const snapshotIndex = snapshot?.lastIndex ?? 0;

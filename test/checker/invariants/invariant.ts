@@ -1,5 +1,5 @@
 import type { SimulatedCluster } from "../../../src/simulation/cluster";
-import type { Ghost } from "../../../src/simulation/invariants/ghost";
+import type { GlobalState } from "../../../src/simulation/invariants/global-state";
 import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node";
 import type { EarlierVersion } from "../environment/earlier-version";
 import type { WrongCopies } from "../liveness/wrong-copies";
@@ -9,7 +9,7 @@ import type { Freshness } from "../models/freshness";
 /** The state that an invariant can inspect. */
 export interface World {
   readonly cluster: SimulatedCluster;
-  readonly ghost: Ghost;
+  readonly globalState: GlobalState;
   readonly fold: Fold;
   readonly earlier: EarlierVersion;
   readonly freshness: Freshness;

@@ -24,7 +24,7 @@ export const knownLeader: Invariant = {
           before?.leaderId === leaderId &&
           before.currentTerm === currentTerm &&
           (before.leadership === null) === (leadership === null);
-        if (isSame || node.life.isOver) return;
+        if (isSame || node.process.isOver) return;
         if ((leaderId === node.id) !== (leadership !== null)) {
           violate(`node ${node.id} has leader ID ${leaderId}, which contradicts its state`);
         }

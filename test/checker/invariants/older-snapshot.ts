@@ -11,7 +11,7 @@ export const olderSnapshot: Invariant = {
   watch: (_, violate) => ({
     onChanged(node, after, before) {
       const { baseIndex } = after.log;
-      if (before === null || baseIndex === before.log.baseIndex || node.life.isOver) return;
+      if (before === null || baseIndex === before.log.baseIndex || node.process.isOver) return;
       const { receiving } = before;
       const { snapshot } = after;
       if (receiving && snapshot && isSameSnapshot(receiving.snapshot, snapshot)) return;

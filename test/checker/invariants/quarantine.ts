@@ -6,7 +6,7 @@ import {
   type NodeId,
   type Term,
 } from "../../../src/model/types";
-import type { Ghost } from "../../../src/simulation/invariants/ghost";
+import type { GlobalState } from "../../../src/simulation/invariants/global-state";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Invariant } from "./invariant";
 
@@ -25,12 +25,12 @@ interface Acknowledged {
 }
 
 /** Finds the last acknowledged entry that was committed with this node as a voter. */
-function settle(promised: Obligation, ghost: Ghost, own: NodeId): LogIndex {
-  const { committedIndex } = ghost;
+function settle(promised: Obligation, globalState: GlobalState, own: NodeId): LogIndex {
+  const { committedIndex } = globalState;
   for (const { chain, index } of promised.open) {
     if (index > committedIndex || index <= promised.committed) continue;
-    const isVoter = ghost.votersOf(index)?.some(({ id }) => id === own) === true;
-    if (isVoter && ghost.committedChain(index) === chain) promised.committed = index;
+    const isVoter = globalState.votersOf(index)?.some(({ id }) => id === own) === true;
+    if (isVoter && globalState.committedChain(index) === chain) promised.committed = index;
   }
   promised.open = promised.open.filter(({ index }) => index > committedIndex);
   return promised.committed;
@@ -42,11 +42,11 @@ function settle(promised: Obligation, ghost: Ghost, own: NodeId): LogIndex {
  */
 export const quarantine: Invariant = {
   name: "I17 quarantine",
-  watch: ({ ghost }, violate) => {
+  watch: ({ globalState }, violate) => {
     const promises = new Map<DiskId, Obligation>();
     const check = (node: SimulatedNode, promised: Obligation, what: string) => {
-      const index = settle(promised, ghost, node.id);
-      if (ghost.holdsCommitted(node, index)) return;
+      const index = settle(promised, globalState, node.id);
+      if (globalState.holdsCommitted(node, index)) return;
       violate(`node ${node.id} sends ${what} after losing entry ${index}, which it acknowledged`);
     };
     return {
@@ -54,7 +54,7 @@ export const quarantine: Invariant = {
         if (running === null || first === undefined || replaced === 0) return;
         const promised = promises.get(running.identity.diskId);
         if (promised === undefined) return;
-        settle(promised, ghost, id);
+        settle(promised, globalState, id);
         // A later leader overwrote the entry. If yet another leader commits it, that quorum does
         // not include this node. The leader that received the acknowledgment still counts it.
         const { currentTerm } = running.actor.raft.context;

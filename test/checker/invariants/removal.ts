@@ -7,10 +7,10 @@ import type { Invariant } from "./invariant";
  */
 export const removal: Invariant = {
   name: "I19 removal",
-  watch: ({ ghost }, violate) => ({
+  watch: ({ globalState }, violate) => ({
     onEnded({ id }, { kind }) {
       if (kind !== "removed") return;
-      const isTrue = ghost.configuration?.removed.some((member) => member.id === id);
+      const isTrue = globalState.configuration?.removed.some((member) => member.id === id);
       if (!isTrue) violate(`node ${id} stops as removed but is still a member`);
     },
     onChanged({ id }, after, before) {

@@ -47,7 +47,7 @@ export const snapshotMatchesLog: Invariant = {
     };
     return {
       onChanged(node, { snapshot }, before) {
-        if (snapshot === null || snapshot === before?.snapshot || node.life.isOver) return;
+        if (snapshot === null || snapshot === before?.snapshot || node.process.isOver) return;
         const [newest] = node.running?.snapshots.published ?? [];
         if (!newest || !isSameSnapshot(newest, snapshot)) {
           return violate(`node ${node.id} refers to a missing snapshot at ${snapshot.lastIndex}`);

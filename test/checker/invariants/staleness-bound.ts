@@ -10,7 +10,7 @@ export const stalenessBound: Invariant = {
     onChanged(node, after, before) {
       const isNew =
         after.leaderRound !== before?.leaderRound || after.commitIndex !== before.commitIndex;
-      if (!isNew || !node.running || node.life.isOver) return;
+      if (!isNew || !node.running || node.process.isOver) return;
       const { actor, projection } = node.running;
       const ageMs = actor.parts.rounds.stalenessMs(actor.appliedIndex);
       if (ageMs === null) return;

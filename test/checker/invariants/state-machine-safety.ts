@@ -12,7 +12,7 @@ const STATE_HASH_EVERY = 8;
  */
 export const stateMachineSafety: Invariant = {
   name: "I8 state machine safety",
-  watch: ({ fold, ghost, wrongCopies }, violate) => {
+  watch: ({ fold, globalState, wrongCopies }, violate) => {
     const appliedChains: number[] = [];
     const checkState = (node: SimulatedNode) => {
       const { id, running } = node;
@@ -23,7 +23,7 @@ export const stateMachineSafety: Invariant = {
     return {
       onBooted: checkState,
       onChanged(node, { snapshot }, before) {
-        if (snapshot !== before?.snapshot && !node.life.isOver) checkState(node);
+        if (snapshot !== before?.snapshot && !node.process.isOver) checkState(node);
       },
       onApplied(node, entry) {
         const { index } = entry;
@@ -33,7 +33,7 @@ export const stateMachineSafety: Invariant = {
         if (chain === undefined || before === undefined || extendChain(before, entry) !== chain) {
           violate(`node ${node.id} applies entry ${index}, which is not in its log`);
         }
-        const known = appliedChains[index] ?? ghost.committedChain(index) ?? chain;
+        const known = appliedChains[index] ?? globalState.committedChain(index) ?? chain;
         if (known !== chain) violate(`node ${node.id} applies a different entry at ${index}`);
         if (known !== undefined) appliedChains[index] = known;
         if (index % STATE_HASH_EVERY === 0) checkState(node);

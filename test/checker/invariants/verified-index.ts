@@ -6,17 +6,18 @@ import type { Invariant } from "./invariant";
  */
 export const verifiedIndexIsTrue: Invariant = {
   name: "I9 verified index",
-  watch: ({ cluster, ghost }, violate) => ({
+  watch: ({ cluster, globalState }, violate) => ({
     onChanged(node, { commitIndex, currentTerm, leadership, verifiedIndex }, before) {
-      if (leadership !== null || verifiedIndex === 0 || node.life.isOver) return;
+      if (leadership !== null || verifiedIndex === 0 || node.process.isOver) return;
       if (verifiedIndex === before?.verifiedIndex && currentTerm === before.currentTerm) return;
-      const leaderId = ghost.leaders.get(currentTerm);
+      const leaderId = globalState.leaders.get(currentTerm);
       const leader = leaderId === undefined ? undefined : cluster.node(leaderId);
       const leading = leader?.running?.actor.raft.context;
       // The term has no leader now, so there is no log to compare with.
       if (!leader || !leading?.leadership || leading.currentTerm !== currentTerm) {
         // Committed entries, such as those of a snapshot, are in every future leader's log.
-        const isCommitted = verifiedIndex <= commitIndex && ghost.holdsCommitted(node, commitIndex);
+        const isCommitted =
+          verifiedIndex <= commitIndex && globalState.holdsCommitted(node, commitIndex);
         if (leaderId === undefined && !isCommitted) {
           violate(
             `node ${node.id} has verified ${verifiedIndex} in leaderless term ${currentTerm}`,

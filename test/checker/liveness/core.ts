@@ -40,14 +40,14 @@ const hasAddressOf = (
  * if it became the leader, but that is not guaranteed.
  */
 function hasLost(run: Run, node: SimulatedNode, other: SimulatedNode): boolean {
-  const { cluster, configuration, ghost } = run;
+  const { cluster, configuration, globalState } = run;
   if (hasAddressOf(run, configuration, node)) return false;
-  return !hasAddressOf(run, ghost.configurationOn(node) ?? cluster.recipe.founders, other);
+  return !hasAddressOf(run, globalState.configurationOn(node) ?? cluster.recipe.founders, other);
 }
 
 /** Whether the node's log binds no disk IDs, so that it has only its initial state. */
-const isBlank = ({ ghost }: Run, node: SimulatedNode): boolean =>
-  ghost.configurationOn(node)?.voters.every(({ diskId }) => diskId === null) ?? true;
+const isBlank = ({ globalState }: Run, node: SimulatedNode): boolean =>
+  globalState.configurationOn(node)?.voters.every(({ diskId }) => diskId === null) ?? true;
 
 /**
  * Returns the drawn core, or an empty list if no healthy quorum exists. It replaces nodes that lost
@@ -56,7 +56,7 @@ const isBlank = ({ ghost }: Run, node: SimulatedNode): boolean =>
  * would wait for the non-voting node's log.
  */
 export function coreOf(run: Run): readonly SimulatedNode[] {
-  const { cluster, configuration, ghost, mayForget, mustCatchUp, scenario } = run;
+  const { cluster, configuration, globalState, mayForget, mustCatchUp, scenario } = run;
   const isDrawn = ({ id }: SimulatedNode) => scenario.core.includes(id);
   const hasCurrentAddress = (node: SimulatedNode) => hasAddressOf(run, configuration, node);
   // Prefer to exclude a moved node rather than the nodes that it cannot reach.
@@ -70,7 +70,7 @@ export function coreOf(run: Run): readonly SimulatedNode[] {
     const isWanted = isDrawn(node) && isAmong(knownVoters(configuration), node);
     if (isWanted && isConnected(node)) core.push(node);
   }
-  const inQuestion = () => [configuration, ...ghost.pendingOf(core)];
+  const inQuestion = () => [configuration, ...globalState.pendingOf(core)];
   for (;;) {
     const lacking = inQuestion().find((one) => !isMajority(one, core));
     if (lacking === undefined) break;

@@ -89,8 +89,8 @@ export function checkLeadershipTransfer(run: Run, core: Core, write: WriteOn): v
   cluster.violate("L transfer", `leadership transfer failed ${TRANSFERS_MAX} times`);
 }
 
-const requestTransfer = ({ life, running }: SimulatedNode): void =>
-  life.run(() => running?.actor.raft.step({ type: "transfer.requested", to: null }));
+const requestTransfer = ({ process, running }: SimulatedNode): void =>
+  process.run(() => running?.actor.raft.step({ type: "transfer.requested", to: null }));
 
 /** Checks that nodes that reach a majority, but not the leader, do not keep deposing it. */
 export function checkStableTerms(run: Run, core: Core): boolean {

@@ -102,7 +102,7 @@ export function checkLiveness(run: Run, chosen?: Core): void {
  * meantime may need other nodes or remove core nodes, in which case the core is selected again.
  */
 function settledCore(run: Run): Core {
-  const { cluster, ghost } = run;
+  const { cluster, globalState } = run;
   const healed = new Set<SimulatedNode>();
   let core = coreOf(run);
   while (run.scenario.setup.churn && core.some((node) => !healed.has(node))) {
@@ -110,7 +110,7 @@ function settledCore(run: Run): Core {
     for (const node of asked) healed.add(node);
     healCore(run, asked);
     cluster.run(PENDING_CHANGES_MS);
-    cluster.runUntil(() => ghost.pendingOf(asked).length === 0, PROGRESS_MS_MAX);
+    cluster.runUntil(() => globalState.pendingOf(asked).length === 0, PROGRESS_MS_MAX);
     core = coreOf(run);
   }
   return core;

@@ -20,10 +20,10 @@ export function checkResponseTime(
   { node, timeoutMs, isAnswered }: TimedRequest,
 ): void {
   const { clock } = cluster;
-  const { life } = node;
+  const { process } = node;
   const poll = (wasAwake: boolean): void => {
-    if (isAnswered() || life.isOver) return;
-    const isAwake = !life.isPaused;
+    if (isAnswered() || process.isOver) return;
+    const isAwake = !process.isPaused;
     if (wasAwake && isAwake) {
       cluster.violate(RESPONSE_IN_TIME, `node ${node.id} has not responded within ${timeoutMs} ms`);
     }

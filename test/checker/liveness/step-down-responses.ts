@@ -30,7 +30,7 @@ export function watchSteppedDown(
       if (after.leadership !== null || !before?.leadership) return;
       const commands = appended.get(node) ?? [];
       appended.delete(node);
-      if (node.life.isOver) return;
+      if (node.process.isOver) return;
       for (const entry of commands) {
         const { index } = entry;
         const command = fromCommand(decodeEntryCommand(entry));

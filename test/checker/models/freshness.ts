@@ -6,7 +6,7 @@
 import { raftKinds } from "../../../src/codec/messages";
 import { type LogIndex, logIndex } from "../../../src/model/types";
 import type { SimulatedCluster } from "../../../src/simulation/cluster";
-import type { Ghost } from "../../../src/simulation/invariants/ghost";
+import type { GlobalState } from "../../../src/simulation/invariants/global-state";
 import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node";
 import type { SentMessage } from "../../../src/simulation/observer";
 import { roundOf } from "../invariants/numeric-keys";
@@ -16,7 +16,7 @@ const INSTANT_MS = 0.0005;
 
 export class Freshness {
   readonly #cluster: SimulatedCluster;
-  readonly #ghost: Ghost;
+  readonly #globalState: GlobalState;
   /** Each advance of the commit index, in time order. */
   readonly #commits: { readonly atMs: number; readonly index: LogIndex }[] = [];
   /** When the first message of a round was sent to a node, by term, round and receiver. */
@@ -24,14 +24,14 @@ export class Freshness {
   /** The longest transit time of a round's first message to each running process. */
   readonly #inFlightMs = new Map<SimulatedNode, number>();
 
-  constructor(cluster: SimulatedCluster, ghost: Ghost) {
+  constructor(cluster: SimulatedCluster, globalState: GlobalState) {
     this.#cluster = cluster;
-    this.#ghost = ghost;
+    this.#globalState = globalState;
   }
 
   readonly observer: ClusterObserver = {
     onEvent: () => {
-      const index = this.#ghost.committedIndex;
+      const index = this.#globalState.committedIndex;
       if (index > (this.#commits.at(-1)?.index ?? 0)) {
         this.#commits.push({ atMs: this.#cluster.clock.nowMs, index });
       }

@@ -31,7 +31,7 @@ import { tailKept } from "./m20-tail-kept";
 import { staleReplies } from "./m22-stale-replies";
 import { chunksCounted } from "./m22s-chunks-counted";
 import { idUsedAgain } from "./m23-id-used-again";
-import { answerToAnEarlierLife } from "./m23r-reply-to-old-incarnation";
+import { replyToEarlierProcess } from "./m23r-reply-to-old-incarnation";
 import { quorumOfEvenSizes } from "./m24-quorum-of-even-sizes";
 import { learnersCounted } from "./m24l-learners-counted";
 import { ownEntriesBeforeFsync } from "./m25-own-entries-before-fsync";
@@ -111,7 +111,7 @@ export const mutants: readonly Mutant[] = [
   staleReplies,
   chunksCounted,
   idUsedAgain,
-  answerToAnEarlierLife,
+  replyToEarlierProcess,
   quorumOfEvenSizes,
   learnersCounted,
   ownEntriesBeforeFsync,

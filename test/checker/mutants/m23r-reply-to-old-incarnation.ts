@@ -4,7 +4,7 @@ import type { Mutant } from "./mutant";
 /** Between a write and its end. Units: ms. */
 const SLOW_SYNC_MS = 300;
 
-export const answerToAnEarlierLife: Mutant = {
+export const replyToEarlierProcess: Mutant = {
   id: "M23r",
   bug: "Request IDs restart at 1 after a reboot, so an old response matches a new request.",
   source: "ours: a bug that no other test detected",

@@ -17,9 +17,9 @@ export const transferToLearner: Mutant = {
     seedsMax: 1,
     play({ kit, run }) {
       const { id: to } = addLearner(kit);
-      const { life, running } = kit.leader();
+      const { process, running } = kit.leader();
       run.cluster.act(() =>
-        life.run(() => running?.actor.raft.step({ type: "transfer.requested", to })),
+        process.run(() => running?.actor.raft.step({ type: "transfer.requested", to })),
       );
       kit.run(500);
     },

@@ -117,7 +117,7 @@ interface AccessCheck extends Holder {
 /** An open watch, and the process that serves it. */
 interface Stream extends AccessCheck {
   readonly demand: Demand;
-  readonly life: SimulatedProcess;
+  readonly process: SimulatedProcess;
 }
 
 export class AccountHolders {
@@ -143,7 +143,8 @@ export class AccountHolders {
       for (const { id, name } of command.access.accounts) this.#ids.set(name, id);
       for (const stream of this.#streams) {
         const isDenied = !model.rights.allows(stream.id, stream.demand, index);
-        if (isDenied && stream.life === node.life) this.#checkStreamEnds(stream, STREAM_MS_MAX);
+        if (isDenied && stream.process === node.process)
+          this.#checkStreamEnds(stream, STREAM_MS_MAX);
       }
     },
   };
@@ -305,7 +306,7 @@ export class AccountHolders {
    */
   async #operate(visit: AccessCheck): Promise<void> {
     const { client, host, node } = visit;
-    const { life } = node;
+    const { process } = node;
     const appliedIndex = node.running?.projection.appliedIndex ?? 0;
     const current = () => visit.floor;
     const floor = await host.random.pick<() => Promise<number>>([
@@ -314,7 +315,7 @@ export class AccountHolders {
       () => client.accounts.list().then(current),
       () => client.compact(1).then(current),
       // A restarted node applies its log again.
-      () => client.snapshot().then(() => (node.life === life ? appliedIndex : 0)),
+      () => client.snapshot().then(() => (node.process === process ? appliedIndex : 0)),
     ])();
     this.#checkPermission({ ...visit, floor }, () => false);
   }
@@ -366,10 +367,10 @@ export class AccountHolders {
   async #watch(visit: AccessCheck, prefix: Key): Promise<void> {
     const lost = new AbortController();
     const options = { prefix, progress: true, signal: lost.signal, onLost: () => lost.abort() };
-    const stream = { ...visit, demand: reading(spanOfPrefix(prefix)), life: visit.node.life };
+    const stream = { ...visit, demand: reading(spanOfPrefix(prefix)), process: visit.node.process };
     lost.signal.addEventListener("abort", () => this.#streams.delete(stream));
     for await (const { revision } of visit.client.watch(options)) {
-      if (stream.life === visit.node.life) this.#streams.add(stream);
+      if (stream.process === visit.node.process) this.#streams.add(stream);
       const floor = Math.max(visit.floor, this.#run.order.model.indexOf(revision));
       this.#checkPermission({ ...visit, floor }, stream.demand);
     }
@@ -377,10 +378,14 @@ export class AccountHolders {
 
   /** Counts in steps on the node's clock, so that a pause of the node does not count. */
   #checkStreamEnds(stream: Stream, leftMs: number): void {
-    const { life, name, node } = stream;
+    const { process, name, node } = stream;
     if (!this.#streams.has(stream)) return;
     if (leftMs <= 0) this.#violate(`${name} still watches on node ${node.id}`);
-    this.#run.cluster.clock.schedule(100, () => this.#checkStreamEnds(stream, leftMs - 100), life);
+    this.#run.cluster.clock.schedule(
+      100,
+      () => this.#checkStreamEnds(stream, leftMs - 100),
+      process,
+    );
   }
 
   #start(main: (host: ClientHost) => Promise<void>): void {
@@ -396,7 +401,7 @@ export class AccountHolders {
       token,
       timeoutMs: TIMEOUT_MS,
     });
-    return { ...holder, host, node, client, floor: this.#run.ghost.committedIndex };
+    return { ...holder, host, node, client, floor: this.#run.globalState.committedIndex };
   }
 
   /** The account had the right at some time since it sent the request. */

@@ -82,7 +82,7 @@ export const QUERIES: Readonly<Record<string, (query: Query) => Promise<void>>> 
   async status({ client, run }) {
     const { leader, term } = await client.status();
     const { members } = await client.members.list();
-    const elected = [...run.ghost.leaders].filter(([at]) => at <= term).map(([, id]) => id);
+    const elected = [...run.globalState.leaders].filter(([at]) => at <= term).map(([, id]) => id);
     const wasElected = leader === null || elected.some((id) => id === leader.id);
     checkEqual(run, "a status", [wasElected, members.length > 0], [true, true]);
   },

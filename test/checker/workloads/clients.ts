@@ -209,14 +209,14 @@ export class Clients extends RequestTracker {
     { node, timeoutMs }: Attempt,
     result: CommandResult,
   ): void {
-    const { cluster, ghost } = this.#run;
+    const { cluster, globalState } = this.#run;
     const { command, floor, record } = logicalWrite;
     this.#order.onDecided(command, result, floor);
     const { index } = result;
     // Only the responding leader has the commits of the current event.
-    const chain = ghost.committedChain(index) ?? node.witness.chainAt(index);
-    const voters = ghost.votersOf(index) ?? votersOf(contextOf(node));
-    if (!ghost.isOnQuorum(voters, index, chain)) {
+    const chain = globalState.committedChain(index) ?? node.witness.chainAt(index);
+    const voters = globalState.votersOf(index) ?? votersOf(contextOf(node));
+    if (!globalState.isOnQuorum(voters, index, chain)) {
       cluster.violate("I11 acknowledged is durable", `no quorum holds entry ${index}`);
     }
     const isFirst = !logicalWrite.isSettled;
@@ -261,7 +261,7 @@ export class Clients extends RequestTracker {
   }
 
   #floor(): Floor {
-    return this.#order.floor(this.#run.ghost.committedIndex);
+    return this.#order.floor(this.#run.globalState.committedIndex);
   }
 
   #invocation(id: number) {

@@ -84,7 +84,7 @@ export class KeyClients {
   hostFor(id: number): ClientHost {
     const known = this.#hosts[id % HOSTS];
     const { network } = this.#run.programs;
-    const host = known && !known.life.isOver ? known : network.addHost(`keys-${id}`);
+    const host = known && !known.process.isOver ? known : network.addHost(`keys-${id}`);
     this.#hosts[id % HOSTS] = host;
     return host;
   }

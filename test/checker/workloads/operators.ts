@@ -109,11 +109,11 @@ export class Operators {
     if (isOnly && facts.outcome === "not_applied") this.#denied.add(change.id);
   }
 
-  /** The ghost state records the current event's commits only afterwards. */
+  /** The global state records the current event's commits only afterwards. */
   #onDone(change: OperatorChange, index: number): void {
-    const { cluster, ghost } = this.#run;
+    const { cluster, globalState } = this.#run;
     cluster.clock.schedule(0, () => {
-      const committed = ghost.configurations.find((entry) => entry.index === index);
+      const committed = globalState.configurations.find((entry) => entry.index === index);
       if (committed && isDone(change, committed.configuration)) return;
       this.#violate(`"${change.kind} ${change.id}" is reported at ${index} but was not applied`);
     });

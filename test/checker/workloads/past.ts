@@ -59,8 +59,8 @@ export class Past {
 
   /** Reads keys by a transaction without writes: all of them at one revision. */
   readTxn(id: number, node: SimulatedNode, txn: Txn, timeoutMs: number): void {
-    const { clients, cluster, ghost, order } = this.#run;
-    const floor = order.floor(ghost.committedIndex);
+    const { clients, cluster, globalState, order } = this.#run;
+    const floor = order.floor(globalState.committedIndex);
     const invokedAt = cluster.clock.nowMs;
     clients.whenReadable(node, timeoutMs, ({ appliedIndex, projection }) => {
       if (!this.isKeptOn(node)) return;

@@ -56,7 +56,7 @@ export class Programs {
 
   /** The running hosts that faults may hit. */
   get fallibleHosts(): readonly ClientHost[] {
-    return this.network.hosts.filter((host) => !host.life.isOver && !this.#reliable.has(host));
+    return this.network.hosts.filter((host) => !host.process.isOver && !this.#reliable.has(host));
   }
 
   /** A host for checks that depend on a working connection. */
@@ -75,7 +75,7 @@ export class Programs {
 
   runOn(host: ClientHost, main: (host: ClientHost) => Promise<void>): void {
     const start = () => void main(host).catch(this.tolerate);
-    this.#run.cluster.clock.schedule(0, start, host.life);
+    this.#run.cluster.clock.schedule(0, start, host.process);
   }
 
   /** Accepts the errors that faults can cause. Any other error is a violation. */

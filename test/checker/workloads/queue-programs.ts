@@ -124,7 +124,7 @@ export class QueuePrograms {
       if (isStarved) this.produce(core[0] ?? cluster.first, [PLAIN_JOB]);
       const isDrained = () => {
         if (model.unfinished.length === 0) return this.#producers.size === 0;
-        const hasWorker = [...this.#workers.keys()].some(({ life }) => !life.isOver);
+        const hasWorker = [...this.#workers.keys()].some(({ process }) => !process.isOver);
         if (!hasWorker) this.work(core[0] ?? cluster.first, 2);
         return false;
       };
@@ -133,7 +133,7 @@ export class QueuePrograms {
       }
       const { lastChange } = model;
       const isCurrent = ([host, mirror]: [ClientHost, Mirror<unknown> | null]) =>
-        host.life.isOver || (mirror !== null && mirror.revision >= lastChange);
+        host.process.isOver || (mirror !== null && mirror.revision >= lastChange);
       if (!cluster.runUntil(() => [...this.#mirrors].every(isCurrent), DRAIN_MS_MAX)) {
         cluster.violate(MIRROR_ADVANCES, `revision ${lastChange} does not arrive`);
       }
@@ -172,7 +172,8 @@ export class QueuePrograms {
       this.model.violate(`${id} starts before it is due`);
     }
     for (const other of this.#handlings) {
-      const isRival = other.attempt.id === id && other.host.life.isRunning && !other.signal.aborted;
+      const isRival =
+        other.attempt.id === id && other.host.process.isRunning && !other.signal.aborted;
       if (isRival && !signal.aborted) {
         this.model.violate(`two handlers of ${id} believe that they hold the claim`);
       }

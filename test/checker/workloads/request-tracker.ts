@@ -49,7 +49,7 @@ export class RequestTracker {
 
   /** Checks that a node that stops gracefully has completed all its requests. */
   checkNoneOpen(node: SimulatedNode): void {
-    if (node.life.isOver) return;
+    if (node.process.isOver) return;
     // Requests that the node has not read yet are exempt.
     const openCount = [...this.#open].filter((open) => open.node === node).length;
     const left = openCount - node.unheardCallers;

@@ -40,7 +40,7 @@ const DELIVERY_MS_MAX = 10_000;
 /** One connection. */
 interface Stream {
   readonly node: SimulatedNode;
-  readonly life: SimulatedProcess;
+  readonly process: SimulatedProcess;
   /** null until the node has answered. */
   watch: Watch | null;
   /** Messages since the last rest. */
@@ -55,7 +55,7 @@ interface Stream {
 export class Watchers {
   readonly #run: Run;
   readonly #watchers: Watcher[] = [];
-  readonly #checks: { readonly check: WatchCheck; readonly life?: SimulatedProcess }[] = [];
+  readonly #checks: { readonly check: WatchCheck; readonly process?: SimulatedProcess }[] = [];
 
   constructor(run: Run) {
     this.#run = run;
@@ -84,13 +84,13 @@ export class Watchers {
       watcher.begin(node);
       return;
     }
-    const { life } = run.programs.start("watcher", (host) => {
+    const { process } = run.programs.start("watcher", (host) => {
       const watching = { ...watched, run, host, check };
       if (via === "etcd") return watchByEtcd(watching, node);
       const client = maybeShareStreams(run, host, () => run.programs.longLivedClient(host, node));
       return (via === "rest" ? watchByRest : mirrorByRest)(watching, client);
     });
-    this.#checks.push({ check, life });
+    this.#checks.push({ check, process });
   }
 
   /** Checks that every watcher catches up after the core is healed. */
@@ -100,7 +100,7 @@ export class Watchers {
       (running?.projection.level ?? 0) >= HISTORY_LEVEL;
     if (!core.every(isKept)) return;
     const { revision: latest } = order.model.present;
-    const checks = this.#checks.flatMap(({ check, life }) => (life?.isOver ? [] : [check]));
+    const checks = this.#checks.flatMap(({ check, process }) => (process?.isOver ? [] : [check]));
     const stalled = () => checks.filter(({ next }) => next === null || next <= latest);
     if (cluster.runUntil(() => stalled().length === 0, DELIVERY_MS_MAX)) return;
     const revisions = stalled().map(({ next }) => next);
@@ -127,10 +127,10 @@ class Watcher {
 
   begin(node: SimulatedNode): void {
     const { clients, cluster, committedRevision: floor } = this.#run;
-    const { life } = node;
+    const { process } = node;
     const { nowMs: heardMs } = cluster.clock;
     const room = { taken: 0, isFull: false, fullSinceMs: 0 };
-    const stream: Stream = { node, life, watch: null, ...room, isCurrent: false, heardMs };
+    const stream: Stream = { node, process, watch: null, ...room, isCurrent: false, heardMs };
     this.#stream = stream;
     this.#check.part = null;
     const { spans, wantsPrevious } = this.#options;
@@ -221,7 +221,7 @@ class Watcher {
       stream.watch?.resume();
     };
     const restMs = programs.listening === null ? this.#options.restMs : 0;
-    cluster.clock.schedule(restMs, resume, stream.life);
+    cluster.clock.schedule(restMs, resume, stream.process);
   }
 
   #awaitSilence(stream: Stream): void {
@@ -242,7 +242,7 @@ class Watcher {
     );
   }
 
-  #close({ life, watch }: Stream): void {
-    this.#run.cluster.clock.schedule(0, () => watch?.cancel(), life);
+  #close({ process, watch }: Stream): void {
+    this.#run.cluster.clock.schedule(0, () => watch?.cancel(), process);
   }
 }

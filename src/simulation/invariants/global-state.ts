@@ -1,5 +1,5 @@
 /**
- * Ghost state: the global truth about a cluster, independent of what its nodes believe. It records
+ * Global state: the truth about a cluster, independent of what its nodes believe. It records
  * the committed entries, every entry written at each index and term, and each term's leader.
  * Records are write-once, and the invariants compare the nodes with them.
  */
@@ -36,7 +36,7 @@ interface Appended extends ConfigurationEntry {
   readonly chain: number | undefined;
 }
 
-export class Ghost {
+export class GlobalState {
   readonly leaders = new Map<Term, NodeId>();
   /** Nodes whose disks have lost data. Quorum checks still count that data. */
   readonly forgetful = new Set<NodeId>();

@@ -1,4 +1,4 @@
-/** An idle observatory, which the API requires as a dependency. */
+/** An idle monitor, which the API requires as a dependency. */
 
 import {
   clusterId,
@@ -9,9 +9,9 @@ import {
   nodeId,
   term,
 } from "../../src/model/types";
-import { NodeMonitor } from "../../src/observe/observatory";
+import { NodeMonitor } from "../../src/observe/node-monitor";
 
-export const stubObservatory = new NodeMonitor({
+export const stubMonitor = new NodeMonitor({
   identity: {
     nodeId: nodeId(1),
     clusterId: clusterId("micro"),
@@ -43,6 +43,6 @@ export const stubObservatory = new NodeMonitor({
   },
   logger: () => {},
   diagnostics: () => {
-    throw new Error("the stub observatory has no node");
+    throw new Error("the stub monitor has no node");
   },
 });
