@@ -21,6 +21,7 @@ import { ttlClient } from "./actions/ttl-client";
 import { upgrade } from "./actions/upgrade";
 import { useAccount } from "./actions/use-account";
 import { wrongClock } from "./actions/wrong-clock";
+import { drawLimits } from "./draw-limits";
 import type {
   Action,
   ActionKind,
@@ -53,8 +54,8 @@ export function drawScenario(seed: string): Scenario {
   const network = { ...drawn.network, ...(pace === LONG && LONG_REPEATS) };
   const churn = drawChurn(random.fork("churn"), pace);
   const isEarlier = random.fork("version").chance(EARLIER_CHANCE);
-  const quota = isEarlier ? {} : drawQuota(random.fork("quota"));
-  const setup = { ...drawn, network, isEarlier, ...quota, ...(churn && { churn }) };
+  const limits = drawLimits(random, isEarlier);
+  const setup = { ...drawn, network, isEarlier, ...limits, ...(churn && { churn }) };
   const actions = drawActions(random.fork("actions"), setup, pace);
   const memberChanges = drawMemberChanges(
     random.fork("wishes"),
@@ -86,12 +87,6 @@ export function drawScenario(seed: string): Scenario {
     core: drawCore(random.fork("core"), setup),
   };
 }
-
-/** Fraction of runs with a memory quota, among those without an upgrade. */
-const QUOTA_CHANCE = 0.15;
-
-const drawQuota = (random: Seeded): Pick<Setup, "quotaBytes"> =>
-  random.chance(QUOTA_CHANCE) ? { quotaBytes: random.pick([8_000, 25_000, 60_000]) } : {};
 
 /** Fraction of runs with membership changes. */
 const CHURN_CHANCE = 0.3;

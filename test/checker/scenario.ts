@@ -7,10 +7,11 @@ import type { NodeId } from "../../src/model/types";
 import { NODES_MAX } from "../../src/simulation/cluster";
 import type { NetworkFaults } from "../../src/simulation/network";
 import type { Seeded } from "../../src/simulation/seeded";
+import type { DrawnLimits } from "./draw-limits";
 import type { Run } from "./run";
 
 /** The cluster settings of a scenario. */
-export interface Setup {
+export interface Setup extends DrawnLimits {
   readonly nodes: number;
   readonly keys: readonly string[];
   readonly timing: RaftTiming;
@@ -26,8 +27,6 @@ export interface Setup {
   readonly isCramped?: boolean;
   /** Whether cached results are retained only as long as clients retry. */
   readonly isForgetful?: boolean;
-  /** The memory quota of every node. The operator lifts it for the liveness phase. */
-  readonly quotaBytes?: number;
   /** Settings for membership changes. Without them, the membership is fixed. */
   readonly churn?: ChurnSetup;
   /** Whether its founders are of an earlier version until they are upgraded. */
