@@ -1,8 +1,8 @@
 /** Prints each mutant and the check that caught it. */
 import { inapplicableMutants, mutants, waiting } from "../../test/checker/mutants";
-import { hunt, isCaught } from "../../test/checker/mutants/hunt";
+import { failureOf, hunt } from "../../test/checker/mutants/hunt";
 
-const ID_WIDTH = 5;
+const ID_WIDTH = Math.max(...mutants.map(({ id }) => id.length)) + 1;
 const CAUGHT_WIDTH = 36;
 const SEEDS_WIDTH = 12;
 
@@ -17,12 +17,11 @@ export function printMutants(seedsMax: number, onlyId?: string): boolean {
   let allCaught = true;
   for (const mutant of mutants.filter(({ id }) => onlyId === undefined || id === onlyId)) {
     const caught = hunt(mutant, seedsMax);
-    const hasRun = [...caught.runs.values()].every((count) => count > 0);
-    const passed = isCaught(mutant, caught) && hasRun;
-    allCaught &&= passed;
-    const by = `${passed ? "" : "! "}${caught.violation?.invariant ?? "nothing"}`;
+    const failure = failureOf(mutant, caught);
+    allCaught &&= failure === null;
+    const by = `${failure === null ? "" : "! "}${caught.violation?.invariant ?? "nothing"}`;
     const seedsText = `${caught.seeds}${mutant.script ? " by script" : ""}`;
-    row(mutant.id, by, seedsText, hasRun ? mutant.bug : `an override never ran: ${mutant.bug}`);
+    row(mutant.id, by, seedsText, failure === null ? mutant.bug : `${mutant.bug} (${failure})`);
   }
   if (onlyId !== undefined) return allCaught;
   for (const [id, reason] of Object.entries(waiting)) row(id, "waiting", "", reason);

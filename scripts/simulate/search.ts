@@ -6,7 +6,7 @@ import { drawScenario } from "../../test/checker/draw-scenario";
 import { markNames } from "../../test/checker/marks";
 import { writeScenario } from "../../test/checker/scenario-file";
 import { shrink } from "../../test/checker/shrink";
-import { mutantRecipe } from "./mutant-recipe";
+import { withMutant } from "./with-mutant";
 
 export interface SearchOptions {
   readonly from: number;
@@ -115,7 +115,8 @@ function reportFailure({ seed, violation, atMs }: SeedResult, mutant: string | u
   console.log(`  replay: bun run simulate --seed ${seed}${option}`);
   const drawn = drawScenario(`${seed}`);
   const fails = (scenario: typeof drawn) =>
-    attempt(scenario, { recipe: mutantRecipe(mutant) }).violation?.invariant === invariant;
+    withMutant(mutant, (recipe) => attempt(scenario, { recipe })).violation?.invariant ===
+    invariant;
   const scenario = shrink({ scenario: drawn, atMs }, fails, SHRINK_ATTEMPTS_MAX);
   const path = writeScenario([mutant?.toLowerCase(), `seed-${seed}`].filter(Boolean).join("-"), {
     // Omit the stack trace, which contains local paths.

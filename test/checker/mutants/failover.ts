@@ -1,4 +1,5 @@
 /** Scripts for the election that follows when the leader becomes unreachable. */
+import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Script, Stage } from "./script";
 import { stableTerms } from "./stable-terms";
 
@@ -10,15 +11,17 @@ const timing = { electionTimeoutMs: 500, heartbeatIntervalMs: 100 };
 function settle({ kit }: Stage) {
   const leader = kit.leader();
   kit.run(1000);
-  return { leader, followers: kit.others(leader) };
+  const [first, second] = kit.others(leader);
+  if (first === undefined || second === undefined) throw new Error("expected three nodes");
+  return { leader, followers: [first, second] as const };
 }
 
-function demandWrite({ demand, kit }: Stage, on, ms: number): void {
+function demandWrite({ demand, kit }: Stage, on: SimulatedNode, ms: number): void {
   const write = kit.set("key", "after the failover", { on });
   demand(FAILOVER, () => write.isAnswered && !write.error, ms);
 }
 
-function resetLinks({ run }: Stage, one, other): void {
+function resetLinks({ run }: Stage, one: SimulatedNode, other: SimulatedNode): void {
   run.cluster.act(() => {
     run.cluster.network.reset(one.id, other.id);
     run.cluster.network.reset(other.id, one.id);

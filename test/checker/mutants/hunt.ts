@@ -36,6 +36,15 @@ export function hunt(mutant: Mutant, seedsMax: number): Hunt {
   return { violation: null, seeds: last, runs };
 }
 
-/** Whether the expected invariant caught the mutant. */
-export const isCaught = ({ caughtBy }: Mutant, { violation }: Hunt): boolean =>
-  violation !== null && caughtBy.some((name) => violation.invariant.startsWith(name));
+/**
+ * Explains why the hunt failed. Returns null if the expected invariant caught the mutant and every
+ * override ran. An override with a wrong name never runs.
+ */
+export function failureOf({ caughtBy }: Mutant, { runs, seeds, violation }: Hunt): string | null {
+  if (violation === null) return `no violation in ${seeds} seeds`;
+  if (!caughtBy.some((name) => violation.invariant.startsWith(name))) {
+    return `expected ${caughtBy.join(" or ")}, but got ${violation.message}`;
+  }
+  const unused = [...runs].find(([, count]) => count === 0);
+  return unused === undefined ? null : `the override ${unused[0]} never ran`;
+}

@@ -1,4 +1,7 @@
-/** The registry of known bugs. Each is a mutant or has a reason for not being one. */
+/**
+ * The registry of known bugs. Each is a mutant or has a reason for not being one. The tests and
+ * `npm run simulate` take their mutants from here only.
+ */
 
 import { accountMutants } from "./accounts";
 import { alarmMutants } from "./alarms";
@@ -77,8 +80,10 @@ import { unawareOfPromotion } from "./m61u-unaware-of-promotion";
 import { transferAfterGivingUp } from "./m62-transfer-after-giving-up";
 import type { Mutant } from "./mutant";
 import { nameMutants } from "./names";
+import { omitted } from "./omissions";
 import { ownerMutants } from "./owners";
 import { queueMutants } from "./queues";
+import { quotaMutants } from "./quota";
 import { sessionMutants } from "./sessions";
 import { readsBeforeTheTransaction } from "./t1-reads-before-the-transaction";
 import { revisionWithoutAChange } from "./t2-revision-without-a-change";
@@ -181,6 +186,8 @@ export const mutants: readonly Mutant[] = [
   manualUpgradeIgnored,
   statesNeverCompared,
   memoryNeverRead,
+  ...quotaMutants,
+  ...omitted,
 ];
 
 /** Bugs of features that are not built yet. */

@@ -68,10 +68,10 @@ export function replace<Member>(
 }
 
 /** Applies the patches of a mutant while `work` runs. */
-export function whilePatched(mutant: Mutant, runs: Runs, work: () => void): void {
+export function whilePatched<Result>(mutant: Mutant, runs: Runs, work: () => Result): Result {
   const restores = mutant.patches?.(() => runs.set("patches", (runs.get("patches") ?? 0) + 1));
   try {
-    work();
+    return work();
   } finally {
     for (const restore of restores ?? []) restore();
   }

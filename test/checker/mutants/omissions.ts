@@ -272,19 +272,24 @@ export const fixedAnswers: Readonly<Record<string, Detection & { readonly answer
   },
 };
 
-/** One mutant per omitted rule or constant guard. */
+/** One mutant per omitted rule or constant guard. Its ID is the name of that rule or guard. */
 export const omitted: readonly Mutant[] = [
   ...Object.entries(omissions).flatMap(([name, detectedBy]) =>
     typeof detectedBy === "string"
       ? []
-      : [{ ...mutantOf(name, detectedBy), actions: { [name]: rule(() => NO_UPDATE) } }],
+      : [
+          {
+            ...mutantOf(name, `The rule ${name} is omitted.`, detectedBy),
+            actions: { [name]: rule(() => NO_UPDATE) },
+          },
+        ],
   ),
   ...Object.entries(fixedAnswers).map(([name, { answer, ...detectedBy }]) => ({
-    ...mutantOf(`${name} is always ${answer}`, detectedBy),
+    ...mutantOf(name, `The guard ${name} is always ${answer}.`, detectedBy),
     guards: { [name]: () => answer },
   })),
 ];
 
-function mutantOf(id: string, detection: Detection): Mutant {
-  return { id, bug: `${id}: left out`, source: "ours", ...detection };
+function mutantOf(id: string, bug: string, detection: Detection): Mutant {
+  return { id, bug, source: "ours", ...detection };
 }

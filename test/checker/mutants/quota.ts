@@ -117,12 +117,14 @@ const deposedLeaderRejects: Mutant = {
       set(stage, deposed, "filler", 6000);
       kit.run(500);
       const others = kit.others(deposed);
+      const [survivor] = others;
+      if (survivor === undefined) throw new Error("expected several nodes");
       run.cluster.network.partition([[deposed.id], others.map(({ id }) => id)]);
       run.cluster.act(() => deposed.pause());
       kit.run(2000);
-      run.cluster.act(() => deleteKey(others[0], "filler"));
+      run.cluster.act(() => deleteKey(survivor, "filler"));
       kit.run(200);
-      set(stage, others[0], "retried", 6000);
+      set(stage, survivor, "retried", 6000);
       kit.run(200);
       run.cluster.act(() => deposed.resume());
       expectNoRejection(stage, set(stage, deposed, "retried", 6000));

@@ -11,7 +11,8 @@ export const stalledFastestPeer: Script = {
     const leader = kit.leader();
     kit.run(1000);
     for (let reads = 0; reads < 4; reads++) {
-      const [fastest] = leader.running.actor.raft.context.leadership.fastestPeers;
+      const [fastest] = leader.running?.actor.raft.context.leadership?.fastestPeers ?? [];
+      if (fastest === undefined) throw new Error("no peer has confirmed a round");
       kit.pause(fastest);
       const read = kit.get("key", { on: leader });
       demand(PROMPT_READS, () => read.isAnswered && !read.error, 15);

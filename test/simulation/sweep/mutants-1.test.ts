@@ -1,0 +1,3 @@
+import { testMutants } from "./mutant-tests";
+
+testMutants(import.meta.path);
