@@ -6,7 +6,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmdirSync, rmSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { projectRoot } from "../architecture/source";
-import { hasPrograms } from "../cluster/etcd/programs";
+import { hasPrograms } from "../support/requirements";
 import { buildImages } from "./images";
 
 const DEBIAN = {

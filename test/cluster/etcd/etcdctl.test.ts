@@ -1,10 +1,11 @@
 /** Runs the same `etcdctl` commands against Balsa and etcd, and compares the output. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { hasPrograms } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { Cluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { freePort } from "../harness/ports";
-import { Etcd, hasPrograms } from "./programs";
+import { Etcd } from "./programs";
 
 const isPossible = hasPrograms({ etcd: "etcd-server", etcdctl: "etcd-client" });
 const balsaPort = freePort();

@@ -8,6 +8,7 @@ import { GrpcError, STATUS } from "../../../src/grpc/calls";
 import type { Listener } from "../../../src/net/listener";
 import { listenEtcd } from "../../../src/program/client-ports";
 import { credentialsOf } from "../../support/certificates";
+import { requires } from "../../support/requirements";
 
 const calls: Calls = {
   "/etcdserverpb.KV/Put": async ({ value }, { metadata }) => {
@@ -48,9 +49,8 @@ async function run(command: readonly string[]): Promise<string> {
 
 /** Returns whether `command` succeeds. If not, prints what to install. */
 function has(what: string, install: string, ...command: readonly string[]): boolean {
-  if (Bun.which(command[0] ?? "") && Bun.spawnSync([...command]).exitCode === 0) return true;
-  console.warn(`skipped: ${what} is missing (${install})`);
-  return false;
+  const works = Bun.which(command[0] ?? "") !== null && Bun.spawnSync([...command]).success;
+  return requires(works, `${what} is missing (${install})`);
 }
 
 const hasPython = has(

@@ -4,12 +4,13 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
+import { hasPrograms } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually } from "../harness/deadline";
 import { cleanEnvironment } from "../harness/node-process";
 import { freePort } from "../harness/ports";
 import { Kubernetes } from "./kubernetes";
-import { Etcd, hasPrograms } from "./programs";
+import { Etcd } from "./programs";
 
 const isPossible =
   hasPrograms({ etcd: "etcd-server", etcdctl: "etcd-client" }) &&

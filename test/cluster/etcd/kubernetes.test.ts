@@ -1,9 +1,10 @@
 /** Runs an unmodified kube-apiserver on Balsa, and on etcd for comparison. */
 import { expect, test } from "bun:test";
+import { hasPrograms } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually } from "../harness/deadline";
 import { Kubernetes, type KubernetesObject, type WatchEvent } from "./kubernetes";
-import { hasPrograms, onBalsa, onEtcd, type Store } from "./programs";
+import { onBalsa, onEtcd, type Store } from "./programs";
 
 const hasKubernetes = hasPrograms(
   {

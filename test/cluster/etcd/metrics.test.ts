@@ -1,11 +1,11 @@
 /** The series that etcd's standard alerts and dashboard query have data on the etcd port. */
 import { expect, test } from "bun:test";
+import { hasPrograms } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { freePort } from "../harness/ports";
 import { hasPrometheus, Prometheus } from "../harness/prometheus";
-import { hasPrograms } from "./programs";
 
 const hasEtcdctl = hasPrograms({ etcdctl: "etcd-client" });
 

@@ -4,12 +4,13 @@ import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { hasPrograms } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { Cluster, timeoutsOf } from "../harness/cluster";
 import { balsa } from "../harness/command";
 import { eventually } from "../harness/deadline";
 import { freePort } from "../harness/ports";
-import { Etcd, hasPrograms } from "./programs";
+import { Etcd } from "./programs";
 
 const isPossible = hasPrograms({ etcd: "etcd-server", etcdctl: "etcd-client" });
 const KEYS = 100_000;

@@ -1,9 +1,10 @@
 /** Tests Patroni failover of two PostgreSQL nodes on Balsa, and on etcd for comparison. */
 import { expect, test } from "bun:test";
+import { hasPrograms } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually } from "../harness/deadline";
 import { type PatroniNode, patroniPair } from "./patroni";
-import { hasPrograms, onBalsa, onEtcd, type Store } from "./programs";
+import { onBalsa, onEtcd, type Store } from "./programs";
 
 const hasPatroni = hasPrograms({ patroni: "patroni", pg_ctlcluster: "postgresql-15" });
 const hasEtcd = hasPrograms({ etcd: "etcd-server" });

@@ -1,4 +1,4 @@
-/** Third-party programs that use etcd. A test is skipped if its program is not installed. */
+/** Runs a scenario on etcd or on Balsa, for the tests of third-party programs. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,24 +6,6 @@ import { EVENT_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { freePort } from "../harness/ports";
-
-/** The install command for each package source. */
-const INSTALL = {
-  Debian: "apt-get install",
-  "conda-forge": "micromamba create -p DIR -c conda-forge, with DIR/bin on the PATH:",
-} as const;
-
-/** Returns whether all programs are installed, and prints the packages of missing ones. */
-export function hasPrograms(
-  packages: Readonly<Record<string, string>>,
-  source: keyof typeof INSTALL = "Debian",
-): boolean {
-  const missing = Object.keys(packages).filter((program) => Bun.which(program) === null);
-  if (missing.length === 0) return true;
-  const names = [...new Set(missing.map((program) => packages[program]))].join(" ");
-  console.warn(`skipped: ${missing.join(", ")} missing (${INSTALL[source]} ${names})`);
-  return false;
-}
 
 /** An etcd cluster. */
 export class Etcd {

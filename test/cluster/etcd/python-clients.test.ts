@@ -1,18 +1,18 @@
 /** Runs the test suites of the Python etcd clients against a Balsa node. */
 import { expect, test } from "bun:test";
+import { requires } from "../../support/requirements";
 import { withCluster } from "../harness/cluster";
 
 const PYTHON = "/usr/bin/python3";
 /** Hard-coded in the tests of etcd3gw. */
 const PORT = 2379;
 
-const isPossible =
+const PACKAGES = "python3-etcd3gw python3-etcd3 python3-tooz python3-oslotest";
+const isPossible = requires(
   Bun.which(PYTHON) !== null &&
-  Bun.spawnSync([PYTHON, "-c", "import etcd3gw, etcd3, tooz, oslotest, testtools"]).exitCode === 0;
-if (!isPossible) {
-  const packages = "python3-etcd3gw python3-etcd3 python3-tooz python3-oslotest";
-  console.warn(`skipped: clients in Python are missing (apt-get install ${packages})`);
-}
+    Bun.spawnSync([PYTHON, "-c", "import etcd3gw, etcd3, tooz, oslotest, testtools"]).success,
+  `the Python clients are missing (apt-get install ${PACKAGES})`,
+);
 
 /** Debian's tooz passes an argument that only its own etcd3gw class accepts. */
 const RUN = `

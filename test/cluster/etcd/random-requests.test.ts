@@ -6,12 +6,13 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { toJson } from "../../../src/etcd/protocol/json";
 import type { Draft } from "../../../src/etcd/protocol/messages";
 import { METHODS, type MethodPath } from "../../../src/etcd/protocol/methods";
+import { hasPrograms } from "../../support/requirements";
 import { type SeededRandom, seededRandom } from "../../support/seeded-random";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { Cluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { freePort } from "../harness/ports";
-import { Etcd, hasPrograms } from "./programs";
+import { Etcd } from "./programs";
 
 const isPossible = hasPrograms({ etcd: "etcd-server" });
 const balsaPort = freePort();

@@ -3,9 +3,9 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { decode } from "../../../src/etcd/protocol/binary";
 import { STATUS } from "../../../src/grpc/calls";
+import { hasPrograms } from "../../support/requirements";
 import { withCluster } from "../harness/cluster";
 import { freePort } from "../harness/ports";
-import { hasPrograms } from "./programs";
 
 const VALUE_BYTES = 400_000;
 

@@ -2,11 +2,11 @@
 import { expect, test } from "bun:test";
 import { Resolver } from "node:dns/promises";
 import { join } from "node:path";
+import { hasPrograms } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { freePort } from "../harness/ports";
-import { hasPrograms } from "./programs";
 
 const hasAll = hasPrograms(
   { coredns: "coredns", traefik: "traefik", vault: "vault" },

@@ -1,9 +1,10 @@
 /** Manages users and roles on Balsa and on etcd with the same clients, and compares the output. */
 import { expect, test } from "bun:test";
+import { hasPrograms } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
 import { freePort } from "../harness/ports";
-import { Etcd, hasPrograms } from "./programs";
+import { Etcd } from "./programs";
 
 const isPossible = hasPrograms({ etcd: "etcd-server", etcdctl: "etcd-client" });
 

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
+import { hasPrograms } from "../../support/requirements";
 import { withCluster } from "../harness/cluster";
 import { environmentOf, spawnBalsa } from "../harness/command";
 
@@ -17,7 +18,7 @@ function bash(script) {
   return `${stdout.toString("latin1")}${stderr}`;
 }
 
-test.if(Bun.which("flock") !== null)(
+test.skipIf(!hasPrograms({ flock: "util-linux" }))(
   "the locked command inherits the same environment as under flock",
   () =>
     withCluster({ size: 1 }, async ({ nodes }) => {

@@ -1,11 +1,12 @@
 /** Kills the new node, the leader or the removed node during a membership change. */
 import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
+import { hasPrograms } from "../../support/requirements";
 import { seededRandom } from "../../support/seeded-random";
 import { sameContents } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";
-import { type DiskCall, hasStrace, killingAt, lastDiskOperations } from "../harness/failpoints";
+import { type DiskCall, killingAt, lastDiskOperations } from "../harness/failpoints";
 import { foundedWith } from "../harness/founding-data";
 import {
   becomes,
@@ -63,37 +64,39 @@ const FIRST_CALLS: readonly (readonly [call: DiskCall, times: number])[] = [
   ["fsync", 4],
 ];
 
-test.skipIf(!hasStrace)("a joining node survives a kill at each step of its first start", () =>
-  withCluster({}, async (cluster) => {
-    const via = cluster.inTurn();
-    const seen = new Set<string>();
-    let id = cluster.nodes.length;
-    for (const [call, times] of FIRST_CALLS) {
-      for (let nth = 1; nth <= times; nth++) {
-        const node = cluster.newcomer(++id);
-        await change(cluster, via, "POST", "members?learner=true", {
-          body: { id, peer_address: peerAddressOf(node) },
-        });
-        const tracePath = `${cluster.folder}/${call}-${nth}.strace`;
-        node.start(killingAt(call, nth, tracePath));
-        await eventually(`the end at ${call} ${nth}`, KILLED_MS_MAX, () =>
-          node.isRunning ? null : true,
-        );
-        const { last } = lastDiskOperations(tracePath);
-        const hasIdentity = existsSync(node.dataPath("identity.balsa"));
-        seen.add(`${last}, ${hasIdentity ? "with" : "without"} an identity`);
-        node.start();
-        await becomes(cluster, { node, via }, "learner");
-        await cluster.catchesUp(node);
-        await change(cluster, via, "DELETE", `members/${id}`);
-        await expectRemovedExit(node);
+test.skipIf(!hasPrograms({ strace: "strace" }))(
+  "a joining node survives a kill at each step of its first start",
+  () =>
+    withCluster({}, async (cluster) => {
+      const via = cluster.inTurn();
+      const seen = new Set<string>();
+      let id = cluster.nodes.length;
+      for (const [call, times] of FIRST_CALLS) {
+        for (let nth = 1; nth <= times; nth++) {
+          const node = cluster.newcomer(++id);
+          await change(cluster, via, "POST", "members?learner=true", {
+            body: { id, peer_address: peerAddressOf(node) },
+          });
+          const tracePath = `${cluster.folder}/${call}-${nth}.strace`;
+          node.start(killingAt(call, nth, tracePath));
+          await eventually(`the end at ${call} ${nth}`, KILLED_MS_MAX, () =>
+            node.isRunning ? null : true,
+          );
+          const { last } = lastDiskOperations(tracePath);
+          const hasIdentity = existsSync(node.dataPath("identity.balsa"));
+          seen.add(`${last}, ${hasIdentity ? "with" : "without"} an identity`);
+          node.start();
+          await becomes(cluster, { node, via }, "learner");
+          await cluster.catchesUp(node);
+          await change(cluster, via, "DELETE", `members/${id}`);
+          await expectRemovedExit(node);
+        }
       }
-    }
-    console.log([...seen].sort().join("\n"));
-    expect([...seen].some((stage) => stage.endsWith("with an identity"))).toBe(true);
-    expect([...seen].some((stage) => stage.endsWith("without an identity"))).toBe(true);
-    await cluster.writable();
-  }),
+      console.log([...seen].sort().join("\n"));
+      expect([...seen].some((stage) => stage.endsWith("with an identity"))).toBe(true);
+      expect([...seen].some((stage) => stage.endsWith("without an identity"))).toBe(true);
+      await cluster.writable();
+    }),
 );
 
 const ROUNDS = sized(12, 60);

@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createClient } from "../../../src/client";
+import { hasPrograms } from "../../support/requirements";
 import { seededRandom } from "../../support/seeded-random";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { type Cluster, withCluster } from "../harness/cluster";
@@ -12,8 +13,7 @@ import { eventually } from "../harness/deadline";
 import { freePort } from "../harness/ports";
 import { hasPrometheus, Prometheus } from "../harness/prometheus";
 
-const minio = Bun.which("minio");
-if (minio === null) console.warn("S3 backups are skipped: minio is not on the PATH");
+const hasMinio = hasPrograms({ minio: "minio-server" }, "conda-forge");
 
 const credentials = { accessKeyId: "balsa-test", secretAccessKey: "balsa-test-secret" };
 const FOLDER = "s3://backups/of the test/";
@@ -56,9 +56,9 @@ const variables = {
 let server: Bun.Subprocess | null = null;
 
 beforeAll(async () => {
-  if (minio === null) return;
+  if (!hasMinio) return;
   mkdirSync(join(root, "data", "backups"), { recursive: true });
-  server = Bun.spawn([minio, "server", join(root, "data"), "--address", address], {
+  server = Bun.spawn(["minio", "server", join(root, "data"), "--address", address], {
     env: {
       HOME: root,
       MINIO_BROWSER: "off",
@@ -129,51 +129,44 @@ async function expectFailedUploads(cluster: Cluster): Promise<void> {
   proxy.faults.failsUploads = false;
 }
 
-test.skipIf(minio === null)(
-  "a backup in S3 survives failed uploads and founds a cluster",
-  async () => {
-    await bucket.write("of the test/notes.txt", "not a backup");
-    let newest = "";
-    let large: Uint8Array = new Uint8Array();
-    await withCluster({ flags: ["--backup-to", FOLDER, ...SCHEDULE] }, async (cluster) => {
-      await cluster.caughtUp();
-      await eventually(
-        "a first backup",
-        EVENT_MS_MAX,
-        async () => (await listObjects())[1] ?? null,
-      );
-      await backedUp(cluster, listObjects, 3);
-      await expectFailedUploads(cluster);
-      large = await writeLargeValues(cluster);
-      await backedUp(cluster, listObjects, 3);
-      await expectFailedUploads(cluster);
-      await (await cluster.leader()).kill();
-      newest = await backedUp(cluster, listObjects, 3);
-      await eventually("an age of 0", EVENT_MS_MAX, async () =>
-        (await leaderMetric(cluster, "age_seconds")) === 0 ? true : null,
-      );
-    });
-    expect(await listObjects()).toContain("notes.txt");
+test.skipIf(!hasMinio)("a backup in S3 survives failed uploads and founds a cluster", async () => {
+  await bucket.write("of the test/notes.txt", "not a backup");
+  let newest = "";
+  let large: Uint8Array = new Uint8Array();
+  await withCluster({ flags: ["--backup-to", FOLDER, ...SCHEDULE] }, async (cluster) => {
+    await cluster.caughtUp();
+    await eventually("a first backup", EVENT_MS_MAX, async () => (await listObjects())[1] ?? null);
+    await backedUp(cluster, listObjects, 3);
+    await expectFailedUploads(cluster);
+    large = await writeLargeValues(cluster);
+    await backedUp(cluster, listObjects, 3);
+    await expectFailedUploads(cluster);
+    await (await cluster.leader()).kill();
+    newest = await backedUp(cluster, listObjects, 3);
+    await eventually("an age of 0", EVENT_MS_MAX, async () =>
+      (await leaderMetric(cluster, "age_seconds")) === 0 ? true : null,
+    );
+  });
+  expect(await listObjects()).toContain("notes.txt");
 
-    const verified = await balsa([], ["backup", "verify", FOLDER + newest]);
-    expect(verified).toMatchObject({ code: 0, out: expect.stringContaining("restores 12 keys") });
-    const missing = await balsa([], ["backup", "verify", `${FOLDER}missing`]);
-    expect(missing).toMatchObject({ code: 1, err: expect.stringContaining("NoSuchKey") });
+  const verified = await balsa([], ["backup", "verify", FOLDER + newest]);
+  expect(verified).toMatchObject({ code: 0, out: expect.stringContaining("restores 12 keys") });
+  const missing = await balsa([], ["backup", "verify", `${FOLDER}missing`]);
+  expect(missing).toMatchObject({ code: 1, err: expect.stringContaining("NoSuchKey") });
 
-    await withCluster({ flags: ["--restore", FOLDER + newest] }, async (restored) => {
-      await restored.caughtUp();
-      expect((await clientOf(restored).get("latest"))?.value).toBe(3);
-      expect((await clientOf(restored).get("large/9"))?.value).toEqual(new Uint8Array(large));
-      // A restart keeps the flag, but must not need the object.
-      await bucket.delete(`of the test/${newest}`);
-      await restored.node(1).kill();
-      restored.node(1).start();
-      await restored.catchesUp(restored.node(1));
-    });
-  },
-);
+  await withCluster({ flags: ["--restore", FOLDER + newest] }, async (restored) => {
+    await restored.caughtUp();
+    expect((await clientOf(restored).get("latest"))?.value).toBe(3);
+    expect((await clientOf(restored).get("large/9"))?.value).toEqual(new Uint8Array(large));
+    // A restart keeps the flag, but must not need the object.
+    await bucket.delete(`of the test/${newest}`);
+    await restored.node(1).kill();
+    restored.node(1).start();
+    await restored.catchesUp(restored.node(1));
+  });
+});
 
-test.skipIf(minio === null || !hasPrometheus)("a failed upload raises the alerts", () => {
+test.skipIf(!hasMinio || !hasPrometheus)("a failed upload raises the alerts", () => {
   const alerts = ["BalsaBackupFailing", "BalsaBackupTooOld"];
   const flags = ["--backup-to", "s3://backups/alerts", ...SCHEDULE];
   const list = async () => (await listObjects()).filter((name) => name.startsWith("alerts/"));

@@ -3,6 +3,7 @@
  * truncation. It is the only node, so no peer can supply lost data.
  */
 import { expect, test } from "bun:test";
+import { hasPrograms } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { ApiClient } from "../harness/api-client";
 import { withCluster } from "../harness/cluster";
@@ -10,7 +11,6 @@ import { eventually, pause } from "../harness/deadline";
 import {
   type DiskCall,
   diskOperations,
-  hasStrace,
   killingAt,
   lastDiskOperations,
 } from "../harness/failpoints";
@@ -84,32 +84,34 @@ function nthInStage(operations: readonly string[], call: DiskCall, stage: string
   return within[Math.floor(within.length / 2)] ?? null;
 }
 
-test.skipIf(!hasStrace)("a kill at any snapshot step loses and repeats nothing", () =>
-  withCluster({ size: 1, flags }, async (cluster) => {
-    const node = cluster.node(1);
-    const counters = Array.from({ length: CLIENTS }, (_, at) => new Counter(`counter-${at}`));
-    const seen = new Set<string>();
-    const killAt = async (call: DiskCall, nth: number) => {
-      await node.kill();
-      const tracePath = `${cluster.folder}/${call}-${nth}.strace`;
-      await dieAt(node, counters, { call, nth, tracePath });
-      const { before, last } = lastDiskOperations(tracePath);
-      seen.add(last).add(`${last}, after ${before}`);
-      node.start();
-      await cluster.writable();
-      await cluster.withClient(node, async (client) => {
-        for (const counter of counters) await counter.check(client);
-      });
-      return diskOperations(tracePath);
-    };
-    for (const [stage, call, firstNth] of STAGES) {
-      let nth = firstNth;
-      for (let tries = 0; tries < TRIES_MAX && !seen.has(stage); tries++) {
-        // The next run makes almost the same calls.
-        nth = nthInStage(await killAt(call, nth), call, stage) ?? nth + 1;
+test.skipIf(!hasPrograms({ strace: "strace" }))(
+  "a kill at any snapshot step loses and repeats nothing",
+  () =>
+    withCluster({ size: 1, flags }, async (cluster) => {
+      const node = cluster.node(1);
+      const counters = Array.from({ length: CLIENTS }, (_, at) => new Counter(`counter-${at}`));
+      const seen = new Set<string>();
+      const killAt = async (call: DiskCall, nth: number) => {
+        await node.kill();
+        const tracePath = `${cluster.folder}/${call}-${nth}.strace`;
+        await dieAt(node, counters, { call, nth, tracePath });
+        const { before, last } = lastDiskOperations(tracePath);
+        seen.add(last).add(`${last}, after ${before}`);
+        node.start();
+        await cluster.writable();
+        await cluster.withClient(node, async (client) => {
+          for (const counter of counters) await counter.check(client);
+        });
+        return diskOperations(tracePath);
+      };
+      for (const [stage, call, firstNth] of STAGES) {
+        let nth = firstNth;
+        for (let tries = 0; tries < TRIES_MAX && !seen.has(stage); tries++) {
+          // The next run makes almost the same calls.
+          nth = nthInStage(await killAt(call, nth), call, stage) ?? nth + 1;
+        }
+        expect([...seen]).toContain(stage);
       }
-      expect([...seen]).toContain(stage);
-    }
-    console.log([...seen].sort().join("\n"));
-  }),
+      console.log([...seen].sort().join("\n"));
+    }),
 );

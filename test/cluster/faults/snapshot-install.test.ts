@@ -1,9 +1,10 @@
 /** A follower that needs entries that were truncated receives the leader's snapshot. */
 import { expect, test } from "bun:test";
+import { hasPrograms } from "../../support/requirements";
 import { sameContents, writeBulk } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
-import { type DiskCall, hasStrace, killingAt, lastDiskOperations } from "../harness/failpoints";
+import { type DiskCall, killingAt, lastDiskOperations } from "../harness/failpoints";
 import { foundedWith } from "../harness/founding-data";
 import { installsOf, leaveBehind } from "../harness/left-behind";
 import { expectLinearizable } from "../harness/linearizability";
@@ -80,39 +81,41 @@ const STAGES: readonly (readonly [stage: string, call: DiskCall, firstNth: numbe
 ];
 const TRIES_MAX = 20;
 
-test.skipIf(!hasStrace)("a node converges after a kill at each install step", () =>
-  withCluster({ flags: ["--snapshot-entries", "100000"] }, async (cluster) => {
-    const follower = await aFollower(cluster);
-    await writeBulk(cluster, { writes: 200, keys: 200, valueBytes: 5_000 });
-    const seen = new Set<string>();
-    const killAt = async (call: DiskCall, nth: number) => {
-      await leaveBehind(cluster, follower);
-      const tracePath = `${cluster.folder}/${call}-${nth}.strace`;
-      follower.start(killingAt(call, nth, tracePath));
-      await eventually(`the end at ${call} ${nth}`, KILLED_MS_MAX, () =>
-        follower.isRunning ? null : true,
-      );
-      const { before, last } = lastDiskOperations(tracePath);
-      seen.add(last).add(`${last}, after ${before}`);
-      follower.start();
-      await cluster.catchesUp(follower);
-    };
-    const history = await underLoad(
-      cluster,
-      async () => {
-        for (const [stage, call, firstNth] of STAGES) {
-          for (let tries = 0; tries < TRIES_MAX && !seen.has(stage); tries++) {
-            await killAt(call, firstNth + tries);
+test.skipIf(!hasPrograms({ strace: "strace" }))(
+  "a node converges after a kill at each install step",
+  () =>
+    withCluster({ flags: ["--snapshot-entries", "100000"] }, async (cluster) => {
+      const follower = await aFollower(cluster);
+      await writeBulk(cluster, { writes: 200, keys: 200, valueBytes: 5_000 });
+      const seen = new Set<string>();
+      const killAt = async (call: DiskCall, nth: number) => {
+        await leaveBehind(cluster, follower);
+        const tracePath = `${cluster.folder}/${call}-${nth}.strace`;
+        follower.start(killingAt(call, nth, tracePath));
+        await eventually(`the end at ${call} ${nth}`, KILLED_MS_MAX, () =>
+          follower.isRunning ? null : true,
+        );
+        const { before, last } = lastDiskOperations(tracePath);
+        seen.add(last).add(`${last}, after ${before}`);
+        follower.start();
+        await cluster.catchesUp(follower);
+      };
+      const history = await underLoad(
+        cluster,
+        async () => {
+          for (const [stage, call, firstNth] of STAGES) {
+            for (let tries = 0; tries < TRIES_MAX && !seen.has(stage); tries++) {
+              await killAt(call, firstNth + tries);
+            }
+            expect([...seen]).toContain(stage);
           }
-          expect([...seen]).toContain(stage);
-        }
-      },
-      { clients: 6, thinkTimeMs: 20 },
-    );
-    console.log([...seen].sort().join("\n"));
-    expect(installsOf(follower)).toBeGreaterThan(0);
-    await cluster.caughtUp();
-    await sameContents(cluster);
-    expectLinearizable(history);
-  }),
+        },
+        { clients: 6, thinkTimeMs: 20 },
+      );
+      console.log([...seen].sort().join("\n"));
+      expect(installsOf(follower)).toBeGreaterThan(0);
+      await cluster.caughtUp();
+      await sameContents(cluster);
+      expectLinearizable(history);
+    }),
 );

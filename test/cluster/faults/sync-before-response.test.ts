@@ -1,13 +1,13 @@
 /** Uses strace to verify that a response is sent only after a quorum has synced (promise 1). */
 import { expect, test } from "bun:test";
+import { hasPrograms } from "../../support/requirements";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { durableAt, readTrace, respondedAt, STRACE } from "../harness/syscall-trace";
 
 const WRITES = 30;
 const QUORUM = 2;
-const hasStrace = Bun.which("strace") !== null;
-if (!hasStrace) console.warn("skipped: strace is missing; install it: apt-get install strace");
+const hasStrace = hasPrograms({ strace: "strace" });
 
 const tracePath = (folder: string, id: number) => `${folder}/${id}.strace`;
 const needleOf = (at: number) => `needle-${at}-`;

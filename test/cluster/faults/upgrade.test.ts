@@ -24,8 +24,6 @@ const RELEASED = "30e57bf";
 /** The first release with transactions, watches, leases and locks. */
 const WITH_LEASES = "4782e54";
 const canRun = hasVersion(RELEASED);
-if (!canRun)
-  console.warn(`upgrades are skipped: this clone's history does not go back to ${RELEASED}`);
 
 const WORKERS = 12;
 const KEYS_EACH = 6;

@@ -1,11 +1,12 @@
 /** A headless browser that records its requests and console errors. */
 import type { AxeResults } from "axe-core";
 import { type Browser, chromium, type Page } from "playwright-core";
+import { requires } from "../../support/requirements";
 
 /** The browser's path, or null if none is installed. */
-export const browserPath = Bun.which("chromium") ?? Bun.which("chromium-browser");
-export const NO_BROWSER =
-  "Chromium is missing: the page is not looked at (apt-get install chromium)";
+const browserPath = Bun.which("chromium") ?? Bun.which("chromium-browser");
+const NO_BROWSER = "chromium missing (apt-get install chromium)";
+export const hasBrowser = requires(browserPath !== null, NO_BROWSER);
 
 export interface OpenPage {
   readonly page: Page;

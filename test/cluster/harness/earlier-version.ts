@@ -3,13 +3,17 @@ import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
+import { requires } from "../../support/requirements";
 
 const run = (command: readonly string[], cwd: string) =>
   Bun.spawnSync([...command], { cwd, stdin: "ignore", stdout: "pipe", stderr: "pipe" });
 
 /** Whether `commit` is available. A shallow clone or a copy without `.git` lacks it. */
 export const hasVersion = (commit: string): boolean =>
-  run(["git", "cat-file", "-e", `${commit}^{commit}`], projectRoot).success;
+  requires(
+    run(["git", "cat-file", "-e", `${commit}^{commit}`], projectRoot).success,
+    `the Git history of this clone lacks ${commit} (git fetch --unshallow)`,
+  );
 
 /**
  * Extracts `commit` into a new folder, ready to run, and returns its path. Reuses the installed

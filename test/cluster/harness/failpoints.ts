@@ -7,9 +7,6 @@ import { existsSync, readFileSync } from "node:fs";
 /** The system calls that a node uses on its files. */
 export type DiskCall = "pwrite64" | "fdatasync" | "rename" | "fsync" | "unlink";
 
-export const hasStrace = Bun.which("strace") !== null;
-if (!hasStrace) console.warn("skipped: strace is missing; install it: apt-get install strace");
-
 /** Returns a wrapper that kills the node when one of its threads makes its `nth` `call`. */
 export const killingAt = (call: DiskCall, nth: number, tracePath: string): readonly string[] => [
   ...["strace", "-D", "-f", "-y", "-s", "200", "-o", tracePath],

@@ -1,6 +1,7 @@
 /** Runs nodes under a memory limit, in control groups below the group of the test process. */
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { requires } from "../../support/requirements";
 
 let created = 0;
 
@@ -62,5 +63,5 @@ function probe(): boolean {
   }
 }
 
-/** It needs Linux and, usually, root. */
-export const canLimitMemory = probe();
+/** Whether this process can create control groups. */
+export const canLimitMemory = requires(probe(), "limiting memory needs Linux and, usually, root");

@@ -3,14 +3,12 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
+import { hasPrograms } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually, pause } from "./deadline";
 import { freePort } from "./ports";
 
-export const hasPrometheus = Bun.which("prometheus") !== null;
-if (!hasPrometheus) {
-  console.warn("skipped: Prometheus is missing; install it: apt-get install prometheus");
-}
+export const hasPrometheus = hasPrograms({ prometheus: "prometheus" });
 
 export const JOB = "balsa";
 /** Replaces every range window. */

@@ -2,6 +2,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { requires } from "../../support/requirements";
 import { type Cluster, withCluster } from "./cluster";
 import type { NodeProcess } from "./node-process";
 
@@ -16,9 +17,8 @@ const canMount = () => {
   return mounted;
 };
 
-/** Whether this process can mount file systems. If not, a hint is printed once. */
-export const mayMount = canMount();
-if (!mayMount) console.warn("skipped: mounting a small disk needs root; run these tests as root");
+/** Whether this process can mount file systems. */
+export const mayMount = requires(canMount(), "mounting a small disk needs root");
 
 /** Resizes the node's disk, for example to `size=28m`. Returns false on failure. */
 export const resizeDisk = ({ options }: NodeProcess, size: string): boolean =>

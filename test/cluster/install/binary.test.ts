@@ -13,6 +13,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { VERSION } from "../../../src/program/version";
 import { projectRoot } from "../../architecture/source";
+import { hasPrograms, requires } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually, pause } from "../harness/deadline";
 import { cleanEnvironment } from "../harness/node-process";
@@ -23,8 +24,9 @@ const USER = 12_345;
 /** Several times the idle timeout of a node that is low on file descriptors. */
 const IDLE_MS = 500;
 /** PID and mount namespaces require root. The node itself runs as `USER`. */
-const canIsolate = process.getuid?.() === 0 && Bun.which("unshare") !== null;
-if (!canIsolate) console.warn("the test of the binary needs root and unshare: skipped");
+const canIsolate =
+  requires(process.getuid?.() === 0, "isolating the binary needs root") &&
+  hasPrograms({ unshare: "util-linux" });
 
 const root = mkdtempSync(join(tmpdir(), "balsa-root-"));
 afterAll(() => rmSync(root, { recursive: true }));

@@ -9,7 +9,7 @@ import { FLAGS, VARIABLES } from "../../../src/program/config";
 import { readFlags } from "../../../src/program/flags";
 import { projectRoot } from "../../architecture/source";
 import { readPage } from "../../support/markdown";
-import { hasPrograms } from "../etcd/programs";
+import { hasPrograms } from "../../support/requirements";
 
 const folder = mkdtempSync(join(tmpdir(), "balsa-deploy-"));
 afterAll(() => rmSync(folder, { recursive: true }));

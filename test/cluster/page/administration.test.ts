@@ -4,7 +4,7 @@ import type { Page } from "playwright-core";
 import { createClient } from "../../../src/client";
 import { TEST_MS_MAX } from "../../support/timeouts";
 import { enableAccounts } from "../harness/accounts";
-import { accessibilityViolations, browserPath, openPage, withBrowser } from "../harness/browser";
+import { accessibilityViolations, hasBrowser, openPage, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";
 import { rolesOf, show, urlOf, waitForElement, waitForElements } from "./page-actions";
 
@@ -31,7 +31,7 @@ async function save(page: Page): Promise<void> {
   await button(page, "Dismiss").click();
 }
 
-test.if(browserPath !== null)(
+test.skipIf(!hasBrowser)(
   "edits TTLs, compares revisions, deletes a folder and revokes a lease",
   () =>
     withCluster({}, (cluster) =>
@@ -104,7 +104,7 @@ test.if(browserPath !== null)(
   TEST_MS_MAX,
 );
 
-test.if(browserPath !== null)(
+test.skipIf(!hasBrowser)(
   "an administrator adds, changes and removes accounts",
   () =>
     withCluster({}, (cluster) =>

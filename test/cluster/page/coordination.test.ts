@@ -2,11 +2,11 @@
 import { expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
 import { TEST_MS_MAX } from "../../support/timeouts";
-import { accessibilityViolations, browserPath, openPage, withBrowser } from "../harness/browser";
+import { accessibilityViolations, hasBrowser, openPage, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";
 import { rolesOf, show, urlOf, waitForElement } from "./page-actions";
 
-test.if(browserPath !== null)(
+test.skipIf(!hasBrowser)(
   "the dashboard shows live changes, leases with their keys, and lock holders and waiters",
   () =>
     withCluster({}, (cluster) =>
@@ -44,7 +44,7 @@ test.if(browserPath !== null)(
   TEST_MS_MAX,
 );
 
-test.if(browserPath !== null)(
+test.skipIf(!hasBrowser)(
   "without a quorum, every view shows a warning instead of an empty lock list",
   () =>
     withCluster({}, (cluster) =>

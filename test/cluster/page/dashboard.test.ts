@@ -5,11 +5,11 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
+import { requires } from "../../support/requirements";
 import { EVENT_MS_MAX, realMs, TEST_MS_MAX } from "../../support/timeouts";
 import {
   accessibilityViolations,
-  browserPath,
-  NO_BROWSER,
+  hasBrowser,
   type OpenPage,
   openPage,
   withBrowser,
@@ -60,7 +60,7 @@ const withoutConnectionErrors = (consoleErrors: readonly string[], dead: readonl
     (line) => !(/net::ERR_/.test(line) && dead.some((node) => line.includes(`:${node.apiPort}/`))),
   );
 
-test.if(browserPath !== null)(
+test.skipIf(!hasBrowser)(
   "the dashboard shows the cluster and an election, and fails over when its node dies",
   () =>
     withCluster({}, (cluster) =>
@@ -120,7 +120,7 @@ test.if(browserPath !== null)(
   TEST_MS_MAX,
 );
 
-test.if(browserPath !== null)(
+test.skipIf(!hasBrowser)(
   "a paused node shows as lost within two seconds and then recovers",
   () =>
     withCluster({}, (cluster) =>
@@ -139,7 +139,7 @@ test.if(browserPath !== null)(
   TEST_MS_MAX,
 );
 
-test.if(browserPath !== null)(
+test.skipIf(!hasBrowser)(
   "the dashboard works on localhost, finds the other nodes and fits a phone",
   () =>
     withCluster({}, (cluster) =>
@@ -165,7 +165,7 @@ test.if(browserPath !== null)(
   TEST_MS_MAX,
 );
 
-test.if(browserPath !== null)(
+test.skipIf(!hasBrowser)(
   "leadership transfer and snapshot each ask for confirmation",
   () =>
     withCluster({}, (cluster) =>
@@ -196,7 +196,9 @@ test.if(browserPath !== null)(
   TEST_MS_MAX,
 );
 
-test.if(shotsDirectory !== undefined && browserPath !== null)(
+const wantsShots = requires(shotsDirectory !== undefined, "screenshots need BALSA_SCREENSHOTS=DIR");
+
+test.skipIf(!hasBrowser || !wantsShots)(
   "captures the documentation's screenshots",
   () =>
     withCluster({}, (cluster) =>
@@ -251,5 +253,3 @@ test.if(shotsDirectory !== undefined && browserPath !== null)(
     ),
   TEST_MS_MAX,
 );
-
-if (browserPath === null) console.warn(NO_BROWSER);

@@ -2,12 +2,12 @@
 import { expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
 import { EVENT_MS_MAX, TEST_MS_MAX } from "../../support/timeouts";
-import { accessibilityViolations, browserPath, openPage, withBrowser } from "../harness/browser";
+import { accessibilityViolations, hasBrowser, openPage, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { rolesOf, setsKey, urlOf, waitForElement, waitForElements } from "./page-actions";
 
-test.if(browserPath !== null)(
+test.skipIf(!hasBrowser)(
   "five tabs of one browser are live, and each sets a key",
   () =>
     withCluster({}, (cluster) =>
@@ -26,7 +26,7 @@ test.if(browserPath !== null)(
   TEST_MS_MAX,
 );
 
-test.if(browserPath !== null)(
+test.skipIf(!hasBrowser)(
   "keys appear as a searchable tree with values, and edits are preserved",
   () =>
     withCluster({}, (cluster) =>
@@ -66,7 +66,7 @@ test.if(browserPath !== null)(
   TEST_MS_MAX,
 );
 
-test.if(browserPath !== null)(
+test.skipIf(!hasBrowser)(
   "a key's history is shown and can be restored, even after a delete",
   () =>
     withCluster({}, (cluster) =>

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
 import { EVENT_MS_MAX, TEST_MS_MAX } from "../../support/timeouts";
-import { browserPath, withBrowser } from "../harness/browser";
+import { hasBrowser, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 
@@ -36,7 +36,7 @@ async function servePage() {
   });
 }
 
-test.if(browserPath !== null)(
+test.skipIf(!hasBrowser)(
   "a web page gets an immediate error unless its origin is allowed",
   () =>
     withCluster({ size: 1 }, (cluster) =>

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
 import { EVENT_MS_MAX, TEST_MS_MAX } from "../../support/timeouts";
 import { enableAccounts } from "../harness/accounts";
-import { browserPath, type OpenPage, openPage, withBrowser } from "../harness/browser";
+import { hasBrowser, type OpenPage, openPage, withBrowser } from "../harness/browser";
 import { eventually } from "../harness/deadline";
 import { NamedNodes } from "../harness/named-nodes";
 import type { NodeProcess } from "../harness/node-process";
@@ -57,7 +57,7 @@ test(
   TEST_MS_MAX,
 );
 
-test.if(browserPath !== null)(
+test.skipIf(!hasBrowser)(
   "the dashboard links to the playground, which needs no account",
   () =>
     NamedNodes.run((nodes) =>
@@ -75,7 +75,7 @@ test.if(browserPath !== null)(
   TEST_MS_MAX,
 );
 
-test.if(browserPath !== null)(
+test.skipIf(!hasBrowser)(
   "balsa playground serves the page on loopback, and rejects a port that is in use",
   () => {
     const balsa = [process.execPath, "src/balsa.ts"];
@@ -98,7 +98,7 @@ test.if(browserPath !== null)(
   TEST_MS_MAX,
 );
 
-test.if(browserPath !== null)(
+test.skipIf(!hasBrowser)(
   "the static files work under a path of a plain web server, and carry their own policy",
   async () => {
     const root = mkdtempSync(join(tmpdir(), "balsa-site-"));

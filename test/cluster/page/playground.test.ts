@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { EXPERIMENTS, LESSONS, planOf } from "../../../src/playground/lessons/index";
 import { servePlayground } from "../../../src/program/playground";
 import { EVENTFUL_LINK, playLesson, playLink } from "../../playground/playing";
-import { accessibilityViolations, browserPath, openPage, withBrowser } from "../harness/browser";
+import { accessibilityViolations, hasBrowser, openPage, withBrowser } from "../harness/browser";
 
 const TIMEOUT_MS = 600_000;
 const PHONE = { width: 360, height: 740 };
@@ -65,7 +65,7 @@ async function cpuSeconds(session) {
   return processInfo.reduce((sum, { cpuTime }) => sum + cpuTime, 0);
 }
 
-describe.if(browserPath !== null)("the playground", () => {
+describe.skipIf(!hasBrowser)("the playground", () => {
   beforeAll(async () => {
     const probe = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response() });
     const { port } = probe;

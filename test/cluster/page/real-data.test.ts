@@ -4,7 +4,7 @@ import type { Page } from "playwright-core";
 import { createClient } from "../../../src/client";
 import { EVENT_MS_MAX, TEST_MS_MAX } from "../../support/timeouts";
 import { enableAccounts, requestAs } from "../harness/accounts";
-import { accessibilityViolations, browserPath, openPage, withBrowser } from "../harness/browser";
+import { accessibilityViolations, hasBrowser, openPage, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import type { NodeProcess } from "../harness/node-process";
@@ -14,7 +14,7 @@ const createClientFor = (node: NodeProcess) =>
   createClient({ endpoints: [`127.0.0.1:${node.apiPort}`] });
 
 function testWithNode(title: string, run: (node: NodeProcess, page: Page) => Promise<void>) {
-  test.if(browserPath !== null)(
+  test.skipIf(!hasBrowser)(
     title,
     () =>
       withCluster({ size: 1 }, (cluster) =>
@@ -147,7 +147,7 @@ testWithNode(
   },
 );
 
-test.if(browserPath !== null)(
+test.skipIf(!hasBrowser)(
   "a leader that was killed before the page opened is not drawn beside its successor",
   () =>
     withCluster({}, (cluster) =>
@@ -189,7 +189,7 @@ testWithNode("a key that a URL path cannot name is shown, but not changed", asyn
   expect(await page.getByRole("button", { name: "Delete" }).isDisabled()).toBe(true);
 });
 
-test.if(browserPath !== null)(
+test.skipIf(!hasBrowser)(
   "five nodes do not overlap on a phone",
   () =>
     withCluster({ size: 5 }, (cluster) =>

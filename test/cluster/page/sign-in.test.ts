@@ -2,11 +2,11 @@
 import { expect, test } from "bun:test";
 import { TEST_MS_MAX } from "../../support/timeouts";
 import { enableAccounts } from "../harness/accounts";
-import { browserPath, openPage, withBrowser } from "../harness/browser";
+import { hasBrowser, openPage, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";
 import { expectEveryPanelFilled, rolesOf, urlOf, waitForElement, writeSome } from "./page-actions";
 
-test.if(browserPath !== null)(
+test.skipIf(!hasBrowser)(
   "the dashboard requires a token and shows nothing after signing out",
   () =>
     withCluster({}, (cluster) =>

@@ -2,9 +2,9 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { EXPECTED, runScenario } from "../../simulation/portable-scenario";
-import { browserPath, withBrowser } from "../harness/browser";
+import { hasBrowser, withBrowser } from "../harness/browser";
 
-test.if(browserPath !== null)(
+test.skipIf(!hasBrowser)(
   "a simulated cluster serves clients in a browser, with the same trace as on Bun",
   async () => {
     const entry = join(import.meta.dir, "../../simulation/portable-scenario.ts");

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { EVENT_MS_MAX, TEST_MS_MAX } from "../../support/timeouts";
-import { accessibilityViolations, browserPath, openPage, withBrowser } from "../harness/browser";
+import { accessibilityViolations, hasBrowser, openPage, withBrowser } from "../harness/browser";
 import { eventually } from "../harness/deadline";
 import { NamedNodes } from "../harness/named-nodes";
 import { waitForElement } from "./page-actions";
@@ -140,7 +140,7 @@ async function expectPinchZooms(page: Page): Promise<void> {
   expect(await page.evaluate<number>("visualViewport.scale")).toBe(1);
 }
 
-test.if(browserPath !== null)(
+test.skipIf(!hasBrowser)(
   "every statechart is readable on a desktop and a phone, zooms, pans and follows its state",
   () =>
     NamedNodes.run((nodes) =>

@@ -6,8 +6,8 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { chmodSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { hasPrograms, requires } from "../../../support/requirements";
 import { balsa } from "../../harness/command";
-import { hasPrograms } from "../programs";
 
 const GOPATH = "/usr/share/gocode";
 const SOURCES = `${GOPATH}/src/go.etcd.io/etcd/tests/e2e`;
@@ -29,8 +29,10 @@ const folder = mkdtempSync(join(tmpdir(), "balsa-suite-"));
 const program = join(folder, "e2e.test");
 const isPossible =
   hasPrograms({ go: "golang-go", etcdctl: "etcd-client", curl: "curl" }) &&
-  (await Bun.file(`${SOURCES}/main_test.go`).exists());
-if (!isPossible) console.warn("skipped: etcd's tests (apt-get install golang-etcd-server-dev)");
+  requires(
+    await Bun.file(`${SOURCES}/main_test.go`).exists(),
+    "etcd's tests are missing (apt-get install golang-etcd-server-dev)",
+  );
 
 /** Builds the suite and returns the names of its tests. */
 async function namesOfTests(): Promise<readonly string[]> {
@@ -70,8 +72,8 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 describe.skipIf(!isPossible)("etcd's end-to-end tests", () => {
   for (const name of names) {
     const [, reason] = SKIPPED.find(([pattern]) => pattern.test(name)) ?? [];
-    test.skipIf(reason !== undefined)(
-      reason === undefined ? name : `${name}: ${reason}`,
+    test.skipIf(!requires(reason === undefined, `${name} does not apply: ${reason}`))(
+      name,
       async () => {
         const folders = ["-bin-dir", folder, "-cert-dir", folder];
         const run = Bun.spawn([program, ...folders, "-test.run", `^${name}$`], {
