@@ -263,8 +263,10 @@ export class SimulatedNode {
       },
       limits: options.storeLimits,
       makeProjection: () =>
-        watchProjection(makeProjection(options.idempotencyLimits), (entry, result) =>
-          observers.emit("onApplied", this, entry, result),
+        watchProjection(
+          makeProjection(options.idempotencyLimits),
+          (entry, result) => observers.emit("onApplied", this, entry, result),
+          (entry) => observers.emit("onPartlyApplied", this, entry),
         ),
     });
   }

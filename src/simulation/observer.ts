@@ -50,6 +50,8 @@ export interface Observer<Node> {
   /** Called before the store receives the entries. `replaced` counts overwritten entries. */
   onAppended?(node: Node, entries: readonly LogEntry[], replaced: number): void;
   onApplied?(node: Node, entry: LogEntry, result: CommandResult | null): void;
+  /** A slice has left this entry unfinished. `onApplied` follows after its last slice. */
+  onPartlyApplied?(node: Node, entry: LogEntry): void;
   onSent?(sender: Node, message: SentMessage): void;
   /** A process is about to perform a disk operation. */
   onDiskOperation?(node: Node, operation: DiskOperation): void;
@@ -80,6 +82,7 @@ export class Observers<Node> {
     onEnded: [],
     onAppended: [],
     onApplied: [],
+    onPartlyApplied: [],
     onSent: [],
     onDiskOperation: [],
     onMet: [],

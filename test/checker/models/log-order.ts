@@ -39,15 +39,18 @@ export class LogOrder {
   readonly #applied = new Map<string, LogIndex>();
   readonly #rejected = new Set<string>();
   #acknowledged = logIndex(0);
-  /** Checks of reads that were served before any node had finished applying their entry. */
-  readonly #readsAhead: (() => void)[] = [];
 
   constructor(limits: IdempotencyLimits, violate: (detail: string) => never) {
     this.model = new KvModel(limits);
     this.#violate = violate;
   }
 
+  /**
+   * The model applies an entry as soon as any node begins to. A read may overtake the rest of the
+   * entry, and must then return the same as a read after it.
+   */
   readonly observer: ClusterObserver = {
+    onPartlyApplied: (_, entry) => this.#foldIfNext(entry),
     onApplied: (node, entry, result) => this.#onApplied(node, entry, result),
   };
 
@@ -94,9 +97,7 @@ export class LogOrder {
   /** Checks a read from a node that had applied the log up to `index`. */
   onRead(key: string, item: KeyValue | null, index: LogIndex, floor: Floor): void {
     this.#onSeen(index, floor);
-    const check = () => this.onStaleRead(key, item, index, logIndex(0));
-    if (index > this.model.lastIndex) this.#readsAhead.push(check);
-    else check();
+    this.onStaleRead(key, item, index, logIndex(0));
   }
 
   /** Checks a stale read, which must reflect the log at least up to `owed`. */
@@ -180,17 +181,14 @@ export class LogOrder {
   }
 
   #onApplied(node: SimulatedNode, entry: LogEntry, result: CommandResult | null): void {
-    const { index } = entry;
-    if (index === this.model.lastIndex + 1) {
-      this.#fold(entry);
-      for (const check of this.#readsAhead.splice(0)) check();
-    }
-    const answer = this.model.expected(index)?.answer ?? "";
+    this.#foldIfNext(entry);
+    const answer = this.model.expected(entry.index)?.answer ?? "";
     const given = result === null ? "" : canonicalResult(result);
     if (given !== answer) this.#violate(`node ${node.id} returns ${given}, not ${answer}`);
   }
 
-  #fold(entry: LogEntry): void {
+  #foldIfNext(entry: LogEntry): void {
+    if (entry.index !== this.model.lastIndex + 1) return;
     try {
       this.model.apply(entry);
     } catch (error) {

@@ -5,7 +5,7 @@ import { GrpcError, STATUS } from "../../../src/grpc/calls";
 import { textToKey } from "../../../src/model/key";
 import type { KeySpan, Operation, Txn } from "../../../src/model/txn";
 import { summarize } from "../../../src/model/txn-summary";
-import { type Key, logIndex } from "../../../src/model/types";
+import { type Key, type LogIndex, logIndex } from "../../../src/model/types";
 import type { ClientHost } from "../../../src/simulation/client-network";
 import type { Answer, Call, PendingOperation } from "../../../src/simulation/history";
 import type { SimulatedNode } from "../../../src/simulation/node";
@@ -91,9 +91,9 @@ export class KeyClients {
 
   /** Calls `send`, records the call in the history, and checks its response. Rethrows its error. */
   async check(client: string, txn: Txn, send: () => Promise<Observed>): Promise<void> {
-    const { clients, cluster } = this.#run;
+    const { clients, cluster, globalState } = this.#run;
     const invokedAt = cluster.clock.nowMs;
-    const floor = this.#run.committedRevision;
+    const { committedIndex } = globalState;
     const writes = this.#beginWrites(txn, { client, invokedAt });
     const observed = await send().catch((error) => {
       const isDenied = isClientError(error)
@@ -103,7 +103,7 @@ export class KeyClients {
       throw error;
     });
     clients.count("ok through an API");
-    const { plan, revision } = this.#explain(txn, observed, floor);
+    const { plan, revision } = this.#explain(txn, observed, this.#revisionAt(committedIndex));
     const pending = new Set(writes);
     for (const { key, version } of plan.writes) {
       const write = writes.find((one) => one.key === key && one.value === version.value);
@@ -131,6 +131,18 @@ export class KeyClients {
       }
       if (times > timesMax) cluster.violate(RESPONSES, `${value} was written ${times} times`);
     }
+  }
+
+  /** A response reflects every entry that was committed before its request. */
+  #revisionAt(committedIndex: LogIndex): number {
+    const { cluster, order } = this.#run;
+    if (committedIndex > order.model.lastIndex) {
+      cluster.violate(
+        RESPONSES,
+        `a response overtakes entry ${committedIndex}, which no node has begun`,
+      );
+    }
+    return order.model.expected(committedIndex)?.revision ?? 0;
   }
 
   /** Finds a revision since `floor` at which the model gives the same response and changes. */
