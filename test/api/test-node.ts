@@ -3,6 +3,7 @@
  * Only this file knows the node's interface. Virtual time passes while the node works on a request
  * and when a test calls `run`; otherwise it stands still, so no lease expires on a slow machine.
  */
+
 import { defaultLimits, type NodeLimits } from "../../src/actors/limits";
 import type { NodeHandle } from "../../src/actors/node-handle";
 import { OPERATOR } from "../../src/model/access";
@@ -15,6 +16,7 @@ import { overriding } from "../../src/simulation/overriding";
 import { trusted } from "../../src/simulation/pending-request";
 import type { ScheduledEvent } from "../../src/simulation/simulated-process";
 import { executed, proposed } from "../support/awaited";
+import { readRange } from "../support/projection-reads";
 
 /** Events with a longer delay are timers. Shorter ones are work in progress, which runs at once. */
 const WORK_DELAY_MS_MAX = 5;
@@ -191,7 +193,7 @@ export class TestNode {
 
   /** The current keys, in order. */
   get items(): ReadonlyMap<string, KeyValue> {
-    const items = this.projection.range({ key: "", end: "" }).items();
+    const items = readRange(this.projection, { key: "", end: "" }).items();
     return new Map(items.map((item) => [item.key, item]));
   }
 

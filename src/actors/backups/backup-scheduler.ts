@@ -9,7 +9,7 @@
 import { gauge, type Metric } from "../../base/metric";
 import { RequestError } from "../../model/errors";
 import type { Backup } from "../../model/request";
-import type { KvProjection } from "../../store/kv/kv-projection";
+import type { KvReader } from "../../store/kv/kv-reader";
 import type { ClusterView } from "../members/cluster-view";
 import { every, type Interval, type Module } from "../raft/module";
 import type { RaftHost } from "../raft/raft-host";
@@ -39,7 +39,7 @@ export interface BackupSchedulerOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly host: Pick<RaftHost, "isServing">;
-  readonly projection: Pick<KvProjection, "access" | "isRestoring" | "revision">;
+  readonly projection: Pick<KvReader, "access" | "isRestoring" | "revision">;
   readonly source: BackupSource;
   readonly view: Pick<ClusterView, "clusterId">;
 }

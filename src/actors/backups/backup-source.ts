@@ -5,7 +5,7 @@ import { ETCD_SNAPSHOTS_MAX } from "../../model/limits";
 import type { Backup, Done } from "../../model/request";
 import type { PinnedImage } from "../../model/store-image";
 import type { Revision } from "../../model/types";
-import type { KvProjection } from "../../store/kv/kv-projection";
+import type { KvReader } from "../../store/kv/kv-reader";
 import type { Identity } from "../../store/ports";
 import {
   encodePastSnapshot,
@@ -23,7 +23,7 @@ export interface BackupSourceOptions {
   readonly host: Pick<RaftHost, "context">;
   readonly identity: Pick<Identity, "clusterId">;
   readonly limits: { readonly applySliceUnits: number };
-  readonly projection: KvProjection;
+  readonly projection: KvReader;
   readonly reader: Pick<StateReader, "betweenEntries" | "catchUp" | "checkRevision">;
   readonly time: Pick<ClusterTime, "timeMs">;
 }

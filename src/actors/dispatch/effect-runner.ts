@@ -12,7 +12,7 @@ import {
   type LogIndex,
   type NodeId,
 } from "../../model/types";
-import type { KvProjection } from "../../store/kv/kv-projection";
+import type { KvReader } from "../../store/kv/kv-reader";
 import type { LogStore } from "../../store/ports";
 import type { SnapshotStore } from "../../store/snapshots/snapshot-files";
 import type { ReplicationLag } from "../health/replication-lag";
@@ -51,7 +51,7 @@ export interface EffectRunnerOptions {
   readonly lag: ReplicationLag;
   readonly log: LogStore;
   readonly outbox: Outbox;
-  readonly projection: Pick<KvProjection, "lastTimeMs" | "level">;
+  readonly projection: Pick<KvReader, "lastTimeMs" | "level">;
   readonly proposals: Proposals;
   readonly reads: Reads;
   readonly rounds: RoundClock;

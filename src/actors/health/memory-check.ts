@@ -3,7 +3,7 @@
  * check, a flipped bit would be served until its key is next written.
  */
 import type { FatalError } from "../../model/errors";
-import type { KvProjection } from "../../store/kv/kv-projection";
+import type { KvReader } from "../../store/kv/kv-reader";
 import { memoryCorrupted } from "../../store/kv/state-scrub";
 import { every, type Interval, type Module } from "../raft/module";
 import type { Clock } from "../runtime/clock";
@@ -21,7 +21,7 @@ export type ScrubLimits = Readonly<typeof defaultScrubLimits>;
 export interface MemoryCheckOptions {
   readonly clock: Clock;
   readonly limits: ScrubLimits;
-  readonly projection: Pick<KvProjection, "scrub">;
+  readonly projection: Pick<KvReader, "scrub">;
   onFailure(error: FatalError): void;
 }
 

@@ -1,6 +1,6 @@
 /** Decides whether this node has caught up with the leader, for readiness and for watches. */
 import { type LogIndex, logIndex } from "../../model/types";
-import type { KvProjection } from "../../store/kv/kv-projection";
+import type { KvReader } from "../../store/kv/kv-reader";
 import type { Module } from "../raft/module";
 import type { RaftHost } from "../raft/raft-host";
 import type { Clock } from "../runtime/clock";
@@ -23,7 +23,7 @@ export interface ReplicationLagOptions {
   readonly clock: Clock;
   readonly limits: LagLimits;
   readonly electionTimeoutMs: number;
-  readonly projection: Pick<KvProjection, "appliedIndex" | "appliedTerm">;
+  readonly projection: Pick<KvReader, "appliedIndex" | "appliedTerm">;
   readonly host: Pick<RaftHost, "context">;
 }
 

@@ -12,7 +12,7 @@ import { FatalError } from "../../model/errors";
 import { HISTORY_LEVEL } from "../../model/levels";
 import type { StateCheckpoint } from "../../model/messages";
 import { type LogIndex, membersOf, type NodeId } from "../../model/types";
-import type { KvProjection } from "../../store/kv/kv-projection";
+import type { KvReader } from "../../store/kv/kv-reader";
 import type { LogStore } from "../../store/ports";
 import type { SnapshotStore } from "../../store/snapshots/snapshot-files";
 import { every, type Interval, type Module } from "../raft/module";
@@ -50,7 +50,7 @@ export interface StateComparisonOptions {
   readonly logger: Logger;
   readonly log: Pick<LogStore, "lastIndex">;
   readonly snapshots: Pick<SnapshotStore, "markCorrupt">;
-  readonly projection: KvProjection;
+  readonly projection: KvReader;
   readonly requests: Pick<PeerRequests, "send">;
   readonly host: Pick<RaftHost, "configuration">;
   readonly levels: Pick<Levels, "canApply">;

@@ -5,7 +5,7 @@ import type { ClusterStatus, Members, NodeStatus } from "../../model/cluster-sta
 import type { Hello, NodeReport, PeerResponse } from "../../model/messages";
 import type { Address, ClusterId, LogIndex, Member, NodeId } from "../../model/types";
 import { logIndex, membersOf } from "../../model/types";
-import type { KvProjection } from "../../store/kv/kv-projection";
+import type { KvReader } from "../../store/kv/kv-reader";
 import type { Identity } from "../../store/ports";
 import type { LinkStatus, Transport } from "../links/transport";
 import type { Module } from "../raft/module";
@@ -39,7 +39,7 @@ export interface ClusterViewOptions {
   readonly limits: ClusterViewLimits & Pick<PeerRequestLimits, "peerAnswerTimeoutMs">;
   readonly requests: PeerRequests;
   readonly transport: Pick<Transport, "links">;
-  readonly projection: Pick<KvProjection, "appliedIndex" | "clusterId" | "level">;
+  readonly projection: Pick<KvReader, "appliedIndex" | "clusterId" | "level">;
   readonly host: Pick<RaftHost, "configuration" | "context" | "role" | "roleStatus">;
   readonly levels: Pick<Levels, "heldBackBy" | "heldManuallyBy">;
 }

@@ -8,7 +8,7 @@ import { termAt } from "../../machines/raft/log-shape";
 import { hasClusterRight } from "../../model/access";
 import { forbidden, type RequestError } from "../../model/errors";
 import type { AccountId, NodeId } from "../../model/types";
-import type { KvProjection } from "../../store/kv/kv-projection";
+import type { KvReader } from "../../store/kv/kv-reader";
 import type { RaftHost } from "../raft/raft-host";
 import type { Proposals } from "../writes/proposals";
 import type { ClusterView } from "./cluster-view";
@@ -24,7 +24,7 @@ interface Parts {
 
 export class OperatorRights {
   constructor(
-    private readonly projection: Pick<KvProjection, "access" | "appliedIndex">,
+    private readonly projection: Pick<KvReader, "access" | "appliedIndex">,
     private readonly parts: Parts,
   ) {}
 

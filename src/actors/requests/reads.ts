@@ -7,7 +7,7 @@ import { RequestError, timedOut } from "../../model/errors";
 import type { PeerResponse } from "../../model/messages";
 import type { KeySpan } from "../../model/txn";
 import type { LogIndex, NodeId } from "../../model/types";
-import type { KvProjection } from "../../store/kv/kv-projection";
+import type { KvReader } from "../../store/kv/kv-reader";
 import type { RaftHost } from "../raft/raft-host";
 import { Admission } from "./admission";
 import {
@@ -55,7 +55,7 @@ export interface ReadsOptions extends QueueParts {
   readonly limits: QueueParts["limits"] & ReadLimits;
   readonly host: Pick<RaftHost, "step">;
   readonly projection: Pick<
-    KvProjection,
+    KvReader,
     "appliedIndex" | "hasUnfinishedEntry" | "isRestoring" | "isUnaffectedByUnfinished"
   >;
 }

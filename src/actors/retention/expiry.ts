@@ -4,7 +4,7 @@
  */
 import { RequestError } from "../../model/errors";
 import type { LeaseId } from "../../model/types";
-import type { KvProjection } from "../../store/kv/kv-projection";
+import type { KvReader } from "../../store/kv/kv-reader";
 import type { ClusterTime } from "../raft/cluster-time";
 import { every, type Interval, type Module } from "../raft/module";
 import type { RaftHost } from "../raft/raft-host";
@@ -31,7 +31,7 @@ export type ExpiryLimits = Readonly<typeof defaultExpiryLimits>;
 export interface ExpiryOptions {
   readonly clock: Clock;
   readonly limits: ExpiryLimits;
-  readonly projection: Pick<KvProjection, "earliestDeadlineMs" | "findDueKeys" | "leases">;
+  readonly projection: Pick<KvReader, "earliestDeadlineMs" | "findDueKeys" | "leases">;
   readonly proposals: Pick<Proposals, "proposeAsLeader">;
   readonly time: Pick<ClusterTime, "advance" | "timeMs">;
   readonly host: Pick<RaftHost, "isServing">;

@@ -1,7 +1,7 @@
 /** Makes the leader compact the history once it exceeds its limit of size or age, or the quota. */
 import { HISTORY_LEVEL } from "../../model/levels";
 import type { Revision } from "../../model/types";
-import type { KvProjection } from "../../store/kv/kv-projection";
+import type { KvReader } from "../../store/kv/kv-reader";
 import { every, type Interval, type Module } from "../raft/module";
 import type { RaftHost } from "../raft/raft-host";
 import type { Clock } from "../runtime/clock";
@@ -34,7 +34,7 @@ export interface HistoryCompactorOptions {
   readonly clock: Clock;
   readonly limits: CompactorLimits;
   readonly history: HistorySettings;
-  readonly projection: KvProjection;
+  readonly projection: KvReader;
   readonly host: Pick<RaftHost, "isServing">;
   readonly proposals: Pick<Proposals, "proposeAsLeader">;
   readonly quota: Pick<MemoryQuota, "historyBytesMax">;

@@ -4,7 +4,7 @@
  */
 import { RequestError } from "../../model/errors";
 import { OWNER_LEVEL } from "../../model/levels";
-import type { KvProjection } from "../../store/kv/kv-projection";
+import type { KvReader } from "../../store/kv/kv-reader";
 import type { ClusterTime } from "../raft/cluster-time";
 import { every, type Interval, type Module } from "../raft/module";
 import type { RaftHost } from "../raft/raft-host";
@@ -15,7 +15,7 @@ import type { Proposals } from "../writes/proposals";
 export interface ResultEvictorOptions {
   readonly clock: Clock;
   readonly limits: Pick<QuotaLimits, "quotaCheckMs">;
-  readonly projection: Pick<KvProjection, "hasExpiredResults" | "level">;
+  readonly projection: Pick<KvReader, "hasExpiredResults" | "level">;
   readonly host: Pick<RaftHost, "isServing">;
   readonly proposals: Pick<Proposals, "proposeAsLeader">;
   readonly quota: Pick<MemoryQuota, "shouldEvictResults">;

@@ -18,7 +18,7 @@ import {
   logIndex,
   type SnapshotInfo,
 } from "../../model/types";
-import type { KvProjection } from "../../store/kv/kv-projection";
+import type { KvReader } from "../../store/kv/kv-reader";
 import { type LogStore, NoSpaceError } from "../../store/ports";
 import type { SnapshotStore, SnapshotWriting } from "../../store/snapshots/snapshot-files";
 import type { Module } from "../raft/module";
@@ -60,7 +60,7 @@ export interface SnapshotterOptions {
   readonly limits: SnapshotLimits;
   readonly log: LogStore;
   readonly logger: Logger;
-  readonly projection: KvProjection;
+  readonly projection: KvReader;
   readonly snapshots: SnapshotStore;
   readonly settings: SnapshotSettings;
   readonly watch: MachineWatch | null;
@@ -93,7 +93,7 @@ const summarizeSnapshot = (
   parts: state.size + state.cachedResultCount,
   stateBytes: state.byteLength,
 });
-type StateSize = Pick<KvProjection, "cachedResultCount" | "byteLength" | "size">;
+type StateSize = Pick<KvReader, "cachedResultCount" | "byteLength" | "size">;
 
 interface Writing {
   /** The last entry that the snapshot covers. */

@@ -4,7 +4,7 @@
  */
 import { asNotApplied, notEnabled, RequestError, shuttingDown } from "../../model/errors";
 import type { Done } from "../../model/request";
-import type { KvProjection } from "../../store/kv/kv-projection";
+import type { KvReader } from "../../store/kv/kv-reader";
 import type { Module } from "../raft/module";
 import type { Clock } from "../runtime/clock";
 import type { Deadline, Deadlines } from "../runtime/deadlines";
@@ -15,7 +15,7 @@ import type { StateReader } from "./state-reader";
 export interface LevelWaitersOptions {
   readonly clock: Clock;
   readonly deadlines: Deadlines;
-  readonly projection: Pick<KvProjection, "level">;
+  readonly projection: Pick<KvReader, "level">;
   readonly reader: Pick<StateReader, "catchUp">;
   readonly levels: Pick<Levels, "heldBackBy" | "heldManuallyBy">;
 }

@@ -12,7 +12,7 @@ import type { Hello } from "../../model/messages";
 import type { NodeId, StartId, Term } from "../../model/types";
 import { membersOf } from "../../model/types";
 import { restoredRevision } from "../../store/directory/restore";
-import type { KvProjection } from "../../store/kv/kv-projection";
+import type { KvReader } from "../../store/kv/kv-reader";
 import type { Identity } from "../../store/ports";
 import { every, type Interval, type Module } from "../raft/module";
 import type { RaftHost } from "../raft/raft-host";
@@ -33,7 +33,7 @@ export interface LevelsOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly limits: LevelLimits;
-  readonly projection: KvProjection;
+  readonly projection: KvReader;
   readonly host: Pick<RaftHost, "configuration" | "context" | "isServing" | "step">;
   /** Together with the disk ID, this makes the ID of a restored cluster random. */
   readonly startId: StartId;

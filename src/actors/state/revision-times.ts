@@ -7,7 +7,7 @@
  */
 import type { LogEntry, Revision } from "../../model/types";
 import type { RevisionSpan, RevisionTimesFile } from "../../store/directory/revision-times-file";
-import type { KvProjection } from "../../store/kv/kv-projection";
+import type { KvReader } from "../../store/kv/kv-reader";
 import type { ClusterTime } from "../raft/cluster-time";
 import { every, type Interval, type Module } from "../raft/module";
 import type { RaftHost } from "../raft/raft-host";
@@ -23,7 +23,7 @@ export interface RevisionTimesOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly host: Pick<RaftHost, "context">;
-  readonly projection: Pick<KvProjection, "compactedRevision" | "revision">;
+  readonly projection: Pick<KvReader, "compactedRevision" | "revision">;
   readonly time: Pick<ClusterTime, "estimateMs">;
   /** Without a file, the times are lost at a restart. */
   readonly file: RevisionTimesFile | null;

@@ -28,7 +28,7 @@ import type {
 import { ALL_KEYS } from "../../model/rights";
 import type { KeySpan } from "../../model/txn";
 import { indexPlus, type Key, type LogIndex, type Revision } from "../../model/types";
-import type { KvProjection } from "../../store/kv/kv-projection";
+import type { KvReader } from "../../store/kv/kv-reader";
 import { findLeaseKeys } from "../../store/kv/lease-keys";
 import type { Lease } from "../../store/kv/leases";
 import { decideReadOnly } from "../../store/kv/read-only-txn";
@@ -47,7 +47,7 @@ import type { RevisionTimes } from "./revision-times";
 export interface StateReaderOptions {
   readonly clock: Clock;
   readonly limits: ReadRunnerOptions["limits"];
-  readonly projection: KvProjection;
+  readonly projection: KvReader;
   readonly reads: Reads;
   readonly revisionTimes: Pick<RevisionTimes, "wallMsOf">;
   readonly rounds: RoundClock;

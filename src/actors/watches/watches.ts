@@ -7,7 +7,7 @@ import { overloaded, type RequestError } from "../../model/errors";
 import { WATCH_PROGRESS_MS, WATCH_STALL_MS } from "../../model/limits";
 import { type Revision, revision } from "../../model/types";
 import type { Watch, WatchMessage, WatchRequest, WatchSink } from "../../model/watch";
-import type { KvProjection } from "../../store/kv/kv-projection";
+import type { KvReader } from "../../store/kv/kv-reader";
 import type { ReplicationLag } from "../health/replication-lag";
 import { every, type Interval, type Module } from "../raft/module";
 import type { RaftHost } from "../raft/raft-host";
@@ -38,7 +38,7 @@ const LOOKUPS_PER_UNIT = 4;
 export interface WatchesOptions {
   readonly clock: Clock;
   readonly limits: WatchLimits;
-  readonly projection: Pick<KvProjection, "changes" | "revision">;
+  readonly projection: Pick<KvReader, "changes" | "revision">;
   /** Progress is sent only while there is a leader, so that clients leave a partitioned node. */
   readonly host: Pick<RaftHost, "hasLeader">;
   /** A node that lags behind the leader sends no progress and closes its watches. */

@@ -10,7 +10,7 @@ import { outOfSpace, RequestError } from "../../model/errors";
 import { TXN_BYTES_MAX } from "../../model/limits";
 import type { Hello } from "../../model/messages";
 import { indexPlus, type LogIndex, type NodeId, type Term } from "../../model/types";
-import type { KvProjection } from "../../store/kv/kv-projection";
+import type { KvReader } from "../../store/kv/kv-reader";
 import { KEY_BYTES, type MemoryUsage, RESULT_BYTES } from "../../store/kv/memory-usage";
 import { every, type Interval, type Module } from "../raft/module";
 import type { RaftHost } from "../raft/raft-host";
@@ -78,7 +78,7 @@ export interface MemoryQuotaOptions {
   readonly clock: Clock;
   readonly limits: QuotaLimits & Pick<QueueLimits, "retryDelayMs">;
   readonly logger: Logger;
-  readonly projection: KvProjection;
+  readonly projection: KvReader;
   readonly host: Pick<RaftHost, "configuration" | "context">;
   readonly reads: Pick<Reads, "submit">;
 }

@@ -17,7 +17,7 @@ import { getCommandRules } from "../../model/request-kinds";
 import type { TxnRefusal } from "../../model/txn";
 import type { LogIndex, Term } from "../../model/types";
 import { indexPlus, NO_ACCOUNT } from "../../model/types";
-import type { KvProjection } from "../../store/kv/kv-projection";
+import type { KvReader } from "../../store/kv/kv-reader";
 import type { DiskMonitor } from "../health/disk-monitor";
 import type { RaftHost } from "../raft/raft-host";
 import { Admission } from "../requests/admission";
@@ -44,7 +44,7 @@ export interface Proposal extends QueuedRequest<CommandResult> {
 export interface ProposalsOptions extends QueueParts {
   readonly limits: QueueParts["limits"] & ProposalLimits;
   readonly host: Pick<RaftHost, "context" | "step">;
-  readonly projection: Pick<KvProjection, "level">;
+  readonly projection: Pick<KvReader, "level">;
   /** Whether applying the command will probably take several turns. */
   isLarge(command: Uint8Array): boolean;
   readonly levels: Pick<Levels, "prepareForWrites">;

@@ -4,7 +4,8 @@ import { assert } from "../../base/assert";
 import type { Sliced } from "../../base/sliced";
 import { type AccessTable, NO_ACCESS } from "../../model/access";
 import type { Alarm } from "../../model/alarm";
-import type { CommandResult } from "../../model/command";
+import { isProvisional } from "../../model/cluster-id";
+import type { CommandResult, CommitInfo } from "../../model/command";
 import { HISTORY_LEVEL } from "../../model/levels";
 import type { KeySpan } from "../../model/txn";
 import {
@@ -113,6 +114,22 @@ export class KvState {
           ? null
           : { level, compactedRevision, eventsFrom, events: this.events.length },
     };
+  }
+
+  /** The revision and log position that the result of the current command reports. */
+  get commitInfo(): CommitInfo {
+    return { revision: this.currentRevision, term: this.lastTerm, index: this.lastIndex };
+  }
+
+  /** Whether this is a restored state to which `finishRestore` has not been applied yet. */
+  get isRestoring(): boolean {
+    return this.clusterId !== null && isProvisional(this.clusterId);
+  }
+
+  /** Advances the current revision and returns it. */
+  nextRevision(): Revision {
+    this.currentRevision = revision(this.currentRevision + 1);
+    return this.currentRevision;
   }
 
   /** Returns the key's current version, or null if the key does not exist. */
@@ -277,6 +294,11 @@ export class KvState {
     this.cachedResults.add(cached);
     this.hash.addCachedResult(cached);
   }
+
+  /** The callback for evictions from `cachedResults`. */
+  readonly onResultEvicted = (cached: CachedResult): void => {
+    this.hash.removeCachedResult(cached);
+  };
 
   /** Discards all cached results and sessions. */
   clearCachedResults(): void {

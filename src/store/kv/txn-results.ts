@@ -223,13 +223,13 @@ function take<Element>(elements: Iterator<Element>): Element {
 const itemsOf = (range: KeyRange, isLazy: boolean) => (isLazy ? range.lazyItems() : range.items());
 
 /** Finds the results of the steps, in their order. */
-class StepReader {
+export class StepReader {
   /** The size and number of the items found so far. */
   bytes = 0;
   items = 0;
-  readonly #view: ReadView;
+  readonly view: ReadView;
+  readonly stored: TxnDecision;
   readonly #before: Revision;
-  readonly #at: Revision;
   /** The spans of the earlier writes. No key is written twice, so they are final. */
   readonly #written = new SpanSet();
   /** The deletes that have not been read yet, and the number of keys that they removed. */
@@ -238,8 +238,8 @@ class StepReader {
   readonly #returned: Iterator<number>;
 
   constructor(view: ReadView, stored: TxnDecision, before: Revision, steps: readonly Step[]) {
-    this.#view = view;
-    this.#at = stored.revision;
+    this.view = view;
+    this.stored = stored;
     this.#before = before;
     this.#deletesLeft = steps.filter(({ op }) => op === "delete").length;
     const { changes, returned = NONE } = stored;
@@ -280,8 +280,8 @@ class StepReader {
   *#put({ key, wantsPrevious }: PutOperation): Sliced<Loader> {
     const found = wantsPrevious ? yield* this.#find({ key, end: null }) : null;
     this.#written.add({ key, end: null });
-    const { state } = this.#view;
-    const slot = versionAt(state, key, state.versions.idOf(key), this.#at);
+    const { state } = this.view;
+    const slot = versionAt(state, key, state.versions.idOf(key), this.stored.revision);
     const { version } = state.versions.open(slot);
     return (isLazy) => {
       const previous = found === null ? NONE : itemsOf(found, isLazy);
@@ -313,9 +313,9 @@ class StepReader {
   /** Reads at revision `at`, or by default the state after the preceding operations. */
   *#find(query: RangeQuery, at = revision(0)): Sliced<KeyRange> {
     const seesWrites = at === 0 && this.#written.firstIn(query) !== null;
-    const revisionOf = (key: Key) => (this.#written.has(key) ? this.#at : this.#before);
+    const revisionOf = (key: Key) => (this.#written.has(key) ? this.stored.revision : this.#before);
     const found = yield* findRange(
-      this.#view,
+      this.view,
       { ...query, revision: at || this.#before },
       seesWrites ? revisionOf : undefined,
     );

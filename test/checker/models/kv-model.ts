@@ -148,7 +148,7 @@ export class KvModel {
     return this.#plan(txn, index, { compacted, at: revision + 1 });
   }
 
-  /** A page of the keys as of the entry at `index`, as `KvProjection.range` must give it. */
+  /** A page of the keys as of the entry at `index`, as `readRange` must give it. */
   list({ prefix, after, limit, bytesMax }: KeyRange, index: LogIndex): ExpectedPage {
     const items: string[] = [];
     let bytes = 0;

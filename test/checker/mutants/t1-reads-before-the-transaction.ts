@@ -7,7 +7,7 @@ export const readsBeforeTheTransaction: Mutant = {
   bug: "A transaction reads the state before it, and not what it has written itself.",
   source: "ours: operations run in order",
   caughtBy: ["I14 I15"],
-  ports: readingAt(({ changes, revision }) => revision - Math.sign(changes)),
+  patches: readingAt(({ changes, revision }) => revision - Math.sign(changes)),
   script: {
     seedsMax: 1,
     play(stage) {

@@ -7,7 +7,7 @@ export const replayReadsThePresent: Mutant = {
   bug: "A retried transaction returns the current state instead of its original reads.",
   source: "ours: cached results contain no values",
   caughtBy: ["I14 I15"],
-  ports: readingAt((_, current) => current),
+  patches: readingAt((_, current) => current),
   script: {
     seedsMax: 1,
     play(stage) {

@@ -13,6 +13,7 @@ import { trusted } from "../../../src/simulation/pending-request";
 import type { Seeded } from "../../../src/simulation/seeded";
 import type { KvProjection } from "../../../src/store/kv/kv-projection";
 import { pageOf } from "../../store/kv/pages";
+import { buildTxnResult, readTxn } from "../../support/projection-reads";
 import type { Run } from "../run";
 
 const ACCOUNTS = 100;
@@ -67,10 +68,10 @@ export class Bank {
     if (from === undefined || to === undefined) return;
     const read = { compares: [], success: [getOf(from), getOf(to)], failure: [] };
     this.#whenReadable((projection) => {
-      const result = projection.read(read);
+      const result = readTxn(projection, read);
       const results =
         result.kind === "txn"
-          ? (projection.buildTxnResult(read, result) as TxnResult).results
+          ? (buildTxnResult(projection, read, result) as TxnResult).results
           : null;
       const [source, destination] = (results ?? []).flatMap((one) =>
         one.op === "range" ? one.items : [],

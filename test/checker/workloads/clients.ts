@@ -16,6 +16,7 @@ import type { SimulatedNode } from "../../../src/simulation/node";
 import { trusted } from "../../../src/simulation/pending-request";
 import { toCommand, type WriteCall } from "../../../src/simulation/write-call";
 import { type KeyRange, pageOf } from "../../store/kv/pages";
+import { buildTxnResult } from "../../support/projection-reads";
 import { contextOf } from "../invariants/invariant";
 import { commandIdentity, type Floor, type LogOrder } from "../models/log-order";
 import { textOf } from "../models/txn-model";
@@ -250,7 +251,7 @@ export class Clients extends RequestTracker {
     }: Attempt & { readonly settle: (results: readonly OperationResult[] | null) => void },
   ): void {
     const read = ({ projection }: Pick<Copy, "projection">) => {
-      const results = (projection.buildTxnResult(txn, result) as TxnResult).results;
+      const results = (buildTxnResult(projection, txn, result) as TxnResult).results;
       this.#order.onResults(result, results, projection.appliedIndex);
       settle(results);
     };

@@ -14,6 +14,7 @@ import {
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { KvProjection } from "../../../src/store/kv/kv-projection";
 import { type KeyRange, pageOf } from "../../store/kv/pages";
+import { buildTxnResult, readTxn } from "../../support/projection-reads";
 import { changeText, textOf } from "../models/txn-model";
 import type { Run } from "../run";
 
@@ -64,10 +65,10 @@ export class Past {
     const invokedAt = cluster.clock.nowMs;
     clients.whenReadable(node, timeoutMs, ({ appliedIndex, projection }) => {
       if (!this.isKeptOn(node)) return;
-      const result = projection.read(txn);
+      const result = readTxn(projection, txn);
       const results =
         result.kind === "txn"
-          ? (projection.buildTxnResult(txn, result) as TxnResult).results
+          ? (buildTxnResult(projection, txn, result) as TxnResult).results
           : null;
       order.onTxnRead(txn, { result, results }, appliedIndex, floor);
       if (result.kind !== "txn" || results === null) return;

@@ -24,6 +24,7 @@ import { RESTORE_STEP, rehearseRestore } from "../../../src/store/directory/rest
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { AppliedLog, text } from "../../store/kv/applied-log";
 import { SnapshotRig } from "../../store/snapshots/snapshot-rig";
+import { readRange } from "../../support/projection-reads";
 import { seededRandom } from "../../support/seeded-random";
 import { bytes, complete, contextOf, testEtcd } from "../test-calls";
 import { fileOf, finish, importSnapshot, writeBolt, writeSnapshot } from "./files";
@@ -57,7 +58,7 @@ function createStore(level = LEVEL_MAX) {
 }
 
 const readKeys = (store: KvProjection, at = store.revision) =>
-  store.range({ key: "" as Key, end: "" as Key, revision: at }).items();
+  readRange(store, { key: "" as Key, end: "" as Key, revision: at }).items();
 
 /** Everything that a client can read. A watch may start after the compacted revision. */
 function describeStore(store: KvProjection) {

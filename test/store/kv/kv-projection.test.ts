@@ -6,6 +6,7 @@ import { textOfKey, textToKey } from "../../../src/model/key";
 import { spanOfPrefix } from "../../../src/model/txn";
 import { type LogEntry, logIndex, type Revision, term } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { readRange } from "../../support/projection-reads";
 import { AppliedLog, keyIsAbsent, revisionIs, text } from "./applied-log";
 import { type KeyRange, pageOf } from "./pages";
 
@@ -174,9 +175,9 @@ describe("listing", () => {
 
   test("computes the size of a page without reading its values", () => {
     const kv = listed();
-    expect(kv.range({ ...spanOfPrefix(""), bytesMax: 24 }).byteLength).toBe(24);
-    expect(kv.range(spanOfPrefix("c")).byteLength).toBe(0);
-    const sizeOf = (name: string) => kv.range({ key: textToKey(name), end: null }).byteLength;
+    expect(readRange(kv, { ...spanOfPrefix(""), bytesMax: 24 }).byteLength).toBe(24);
+    expect(readRange(kv, spanOfPrefix("c")).byteLength).toBe(0);
+    const sizeOf = (name: string) => readRange(kv, { key: textToKey(name), end: null }).byteLength;
     expect(["a/1", "é", "c"].map(sizeOf)).toEqual([13, 12, 0]);
   });
 

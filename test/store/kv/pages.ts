@@ -1,7 +1,9 @@
 /** Reads pages of keys from a projection, as `GET /v1/kv` does. */
+
 import { endOfPrefix } from "../../../src/model/key";
 import type { Key, KeyValue, Revision } from "../../../src/model/types";
 import type { KvProjection } from "../../../src/store/kv/kv-projection";
+import { readRange } from "../../support/projection-reads";
 
 export interface KeyRange {
   readonly prefix: Key;
@@ -17,7 +19,7 @@ export interface KeyPage {
 }
 
 export function pageOf(kv: KvProjection, { after, prefix, ...options }: KeyRange): KeyPage {
-  const range = kv.range({ ...spanAfter(prefix, after), ...options });
+  const range = readRange(kv, { ...spanAfter(prefix, after), ...options });
   return { items: range.items(), more: range.more };
 }
 

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { setTxn } from "../../../src/model/single-key";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { readRange } from "../../support/projection-reads";
 import { AppliedLog } from "./applied-log";
 import { spanAfter } from "./pages";
 
@@ -24,7 +25,7 @@ test.each(LIMITS)("lists and measures up to %d keys for every prefix and cursor"
   for (const prefix of BOUNDS) {
     for (const after of [null, ...BOUNDS]) {
       const all = KEYS.filter((key) => key.startsWith(prefix) && (after === null || key > after));
-      const page = kv.range({ ...spanAfter(prefix, after), limit, bytesMax: 1000 });
+      const page = readRange(kv, { ...spanAfter(prefix, after), limit, bytesMax: 1000 });
       expect([keysOf(page), page.more]).toEqual([all.slice(0, limit), all.length > limit]);
       expect(page.byteLength).toBe(sizeOf(keysOf(page)));
     }
@@ -37,7 +38,7 @@ test.each(LIMITS)("reads and measures up to %d keys of a span, and counts all", 
       const all = KEYS.filter((found) =>
         end === null ? found === key : found >= key && (end === "" || found < end),
       );
-      const range = kv.range({ key, end, limit, countsAll: true });
+      const range = readRange(kv, { key, end, limit, countsAll: true });
       expect([keysOf(range), range.count]).toEqual([all.slice(0, limit), all.length]);
       expect(range.byteLength).toBe(sizeOf(keysOf(range)));
     }
@@ -45,7 +46,7 @@ test.each(LIMITS)("reads and measures up to %d keys of a span, and counts all", 
 });
 
 test("measures only keys when it returns no values, also at an earlier revision", () => {
-  const range = kv.range({ key: "a/", end: "a0", keysOnly: true, revision: kv.revision - 1 });
+  const range = readRange(kv, { key: "a/", end: "a0", keysOnly: true, revision: kv.revision - 1 });
   expect([keysOf(range), range.byteLength]).toEqual([["a/0", "a/1"], 6]);
 });
 

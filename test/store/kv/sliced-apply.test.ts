@@ -4,6 +4,7 @@ import { runToEnd, sortInSlices } from "../../../src/base/sliced";
 import { spanOfPrefix } from "../../../src/model/txn";
 import { KvProjection, UNFINISHED } from "../../../src/store/kv/kv-projection";
 import { LEVEL_4_KEYS_MAX } from "../../../src/store/kv/txn-applier";
+import { readRange } from "../../support/projection-reads";
 import { randomFrom, seededRandom } from "../../support/seeded-random";
 import { AppliedLog, text } from "./applied-log";
 
@@ -30,7 +31,7 @@ function storeAt(level, wrap = (kv) => kv) {
 
 const KEYS = ["a", "b", "c"].flatMap((prefix) => [1, 2, 3, 4].map((n) => `${prefix}${n}`));
 const SPANS = [...KEYS.map(one), ...["", "a", "b", "c"].map(spanOfPrefix)];
-const itemsOf = (kv, span) => kv.range({ ...span, revision: kv.revision }).items();
+const itemsOf = (kv, span) => readRange(kv, { ...span, revision: kv.revision }).items();
 const visible = (kv) => [
   [kv.appliedIndex, kv.lastTimeMs, kv.revision, kv.changes.end],
   itemsOf(kv, spanOfPrefix("")),

@@ -9,6 +9,7 @@ import { decideReadOnly } from "../../../src/store/kv/read-only-txn";
 import { findRange } from "../../../src/store/kv/reads";
 import { SortedLeaseIds } from "../../../src/store/kv/sorted-lease-ids";
 import { findTxnResult } from "../../../src/store/kv/txn-results";
+import { buildTxnResult, readRange, readTxn } from "../../support/projection-reads";
 import { AppliedLog, text } from "./applied-log";
 
 const SEEDS = [1, 2, 3, 4];
@@ -79,7 +80,7 @@ test.each(SEEDS)("filters, sorts, limits and counts at its revision (seed %d)", 
   for (let round = 0; round < 40; round++) {
     const revision = kv.revision;
     const span = below(2) === 0 ? ALL : { key: anyKey(), end: anyKey() };
-    const all = kv.range(span).items();
+    const all = readRange(kv, span).items();
     for (let count = below(30); count > 0; count--) write();
     const sortBy = Object.keys(SORT_FIELDS)[below(5)];
     const isDescending = below(2) === 0;
@@ -104,7 +105,7 @@ test.each(SEEDS)("filters, sorts, limits and counts at its revision (seed %d)", 
 
 test.each(SEEDS)("a transaction's results follow its own writes only (seed %d)", (seed) => {
   const { command, disturbed, kv } = store(seed);
-  const before = kv.range(ALL).items();
+  const before = readRange(kv, ALL).items();
   const within = (from, to) => before.filter(({ key }) => key >= from && key < to);
   const one = txn([
     { op: "delete", key: "k2", end: "k3", wantsPrevious: false },
@@ -141,8 +142,8 @@ test.each(SEEDS)("a read-only transaction is decided like an applied one (seed %
     const unchanged = { ...ALL, target: "mod", relation: "less", operand };
     const past = range(ALL, { revision: kv.revision + 1 - below(4) });
     const one = txn([txn([past], [unchanged])], [unchanged], [range(ALL)]);
-    const decided = kv.read(one);
-    const expected = kv.buildTxnResult(one, decided);
+    const decided = readTxn(kv, one);
+    const expected = buildTxnResult(kv, one, decided);
     const search = function* (view) {
       return yield* findTxnResult(view, one, yield* decideReadOnly(view, one), Infinity);
     };
@@ -195,7 +196,7 @@ test("a released view is readable until its revision is compacted or its state r
     view.release();
     return items;
   };
-  const [expected, items] = [kv.range(ALL).items(), open()];
+  const [expected, items] = [readRange(kv, ALL).items(), open()];
   for (let count = 0; count < 9; count++) write();
   expect([...items]).toEqual(expected);
   compact();

@@ -10,6 +10,7 @@ import {
 } from "../../../src/model/single-key";
 import { summarize } from "../../../src/model/txn-summary";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { buildTxnResult } from "../../support/projection-reads";
 import { AppliedLog, text } from "./applied-log";
 
 const value = text("é😀");
@@ -24,7 +25,7 @@ function store() {
   log.command({ op: "grant", idempotencyKey: null, lease: 9, ttlMs: 5000 });
   log.set("a", "1");
   const apply = (one) => log.command({ op: "txn", idempotencyKey: null, ...one });
-  return { apply, kv, run: (one) => kv.buildTxnResult(one, apply(one)) };
+  return { apply, kv, run: (one) => buildTxnResult(kv, one, apply(one)) };
 }
 
 test.each([
@@ -49,7 +50,7 @@ test("reports nested branches also on a node that has not applied the entry", ()
   const lagging = store().kv;
   const held = { succeeded: true, nested: [] };
   expect(lagging.mustApplyFirst(one, stored)).toBe(true);
-  expect(lagging.buildTxnResult(one, stored)).toMatchObject({
+  expect(buildTxnResult(lagging, one, stored)).toMatchObject({
     succeeded: true,
     nested: [{ succeeded: false, nested: [held] }, held],
     results: null,

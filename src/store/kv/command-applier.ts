@@ -1,0 +1,139 @@
+/**
+ * Applies committed entries to a state deterministically, without reading a clock, randomness or
+ * settings. Every command passes the same steps: authorization, the lookup of its idempotency key,
+ * the alarms, and then its handler.
+ */
+
+import { assert } from "../../base/assert";
+import { andThen, isSliced, runSlice, type Sliced } from "../../base/sliced";
+import type { StoredCommand } from "../../codec/commands";
+import { decodeEntryAccount, decodeStoredEntryCommand } from "../../codec/entries";
+import type { Principal } from "../../model/access";
+import type { Owner } from "../../model/account";
+import type { CommandResult } from "../../model/command";
+import { OWNER_LEVEL, SESSION_LEVEL } from "../../model/levels";
+import { parseSessionKey } from "../../model/session";
+import type { LogEntry } from "../../model/types";
+import { alarmRefusal } from "./alarms";
+import { isAllowed } from "./command-authorization";
+import { type Execution, handleCommand, refuse } from "./command-handlers";
+import { computeFingerprint, findEarlierUse } from "./idempotency";
+import type { KvState } from "./kv-state";
+import { findSessionUse } from "./session-commands";
+import { applyShortCommand } from "./short-commands";
+
+/** What `apply` returns for an entry that needs another slice. */
+export const UNFINISHED = Symbol("unfinished");
+
+export class CommandApplier {
+  readonly #state: KvState;
+  readonly #meter: { units: number };
+
+  /** `meter` adds up the work of `apply`, in the units of `Sliced`. */
+  constructor(state: KvState, meter: { units: number }) {
+    this.#state = state;
+    this.#meter = meter;
+  }
+
+  /** See `KvProjection.apply`. */
+  apply(entry: LogEntry, unitsMax: number): CommandResult | null | typeof UNFINISHED {
+    const state = this.#state;
+    const { events, lastIndex, lastTerm, lastTimeMs, unfinished } = state;
+    assert(entry.index === lastIndex + 1, "entries are applied one after the other");
+    const isNewCommand = unfinished === null && entry.kind === "command";
+    const command = isNewCommand ? decodeStoredEntryCommand(entry) : null;
+    state.lastIndex = entry.index;
+    state.lastTerm = entry.term;
+    state.lastTimeMs = entry.timeMs;
+    const firstEvent = unfinished?.firstEvent ?? events.end;
+    let result = unfinished?.work ?? this.#begin(command, entry);
+    if (isSliced<CommandResult | null>(result)) {
+      const step = runSlice(result, unitsMax, this.#meter);
+      if (!step.done) {
+        // Between two slices, everything else sees the position of the last whole entry.
+        Object.assign(state, { lastIndex, lastTerm, lastTimeMs });
+        state.unfinished ??= { work: result, firstEvent };
+        return UNFINISHED;
+      }
+      state.unfinished = null;
+      result = step.value;
+    }
+    if (state.hasHistoryToFree) {
+      const { first } = events;
+      state.freeCompacted(events.end - firstEvent, command?.op === "compact");
+      this.#meter.units += events.first - first;
+    }
+    return result;
+  }
+
+  /** Does everything for an entry that precedes its sliced work. */
+  #begin(command: StoredCommand | null, entry: LogEntry): Execution | null {
+    const state = this.#state;
+    state.changedKeys = null;
+    if (state.cachedResults.size > state.cachedResults.limits.newerKeysMin) {
+      state.cachedResults.evict(entry.timeMs, state.onResultEvicted);
+    }
+    state.sessions.expireOldest(entry.timeMs);
+    this.#meter.units += entry.record.length >> 10;
+    return command === null ? null : this.#applyCommand(command, entry);
+  }
+
+  #applyCommand(command: StoredCommand, entry: LogEntry): Execution {
+    const { access, level } = this.#state;
+    let account: Principal | undefined;
+    if (access.isEnabled) {
+      const id = decodeEntryAccount(entry);
+      if (level >= OWNER_LEVEL) account = access.get(id);
+      const permission = isAllowed(this.#state, id, command);
+      if (permission === false) return refuse(this.#state, "forbidden");
+      if (permission !== true) return this.#executeIf(permission, command, account);
+    }
+    return this.#executeAs(command, account);
+  }
+
+  #executeIf(permission: Sliced<boolean>, command: StoredCommand, account?: Principal): Execution {
+    return andThen(permission, (isPermitted) =>
+      isPermitted ? this.#executeAs(command, account) : refuse(this.#state, "forbidden"),
+    );
+  }
+
+  #executeAs(command: StoredCommand, account?: Principal): Execution {
+    const key = command.idempotencyKey;
+    if (key === null) return this.#execute(command, account?.name ?? null);
+    return this.#executeOnce(command, key, account);
+  }
+
+  /** Executes a command at most once. A retry gets the first result, even a failed condition. */
+  #executeOnce(command: StoredCommand, key: string, account?: Principal): Execution {
+    const state = this.#state;
+    const { access, cachedResults, lastTimeMs: timeMs } = state;
+    const fingerprint = computeFingerprint(command);
+    const request = { fingerprint, isGrant: command.op === "grant" };
+    const sessionKey = state.level >= SESSION_LEVEL ? parseSessionKey(key) : null;
+    const earlier =
+      sessionKey === null
+        ? findEarlierUse(cachedResults.get(key), request, access, account)
+        : findSessionUse(state, sessionKey, fingerprint, account);
+    if (earlier === "expired") return refuse(state, "sessionExpired");
+    if (earlier === "mismatch") return { kind: "idempotencyMismatch", ...state.commitInfo };
+    if (earlier !== null) return earlier.result;
+    const owner = account?.name ?? null;
+    const remember = (result: CommandResult) => {
+      const cached = { key, owner, fingerprint, timeMs, result };
+      if (sessionKey === null) state.remember(cached);
+      else state.sessions.record(sessionKey, cached);
+      return result;
+    };
+    const execution = this.#execute(command, owner);
+    return isSliced(execution) ? andThen(execution, remember) : remember(execution);
+  }
+
+  #execute(command: StoredCommand, owner: Owner): Execution {
+    const state = this.#state;
+    // This follows the lookup of the idempotency key, so that a retry still gets its first result.
+    const refusal = alarmRefusal(state.alarms, command);
+    if (refusal !== null) return refuse(state, refusal);
+    if (command.op === "set" || command.op === "delete") return applyShortCommand(state, command);
+    return handleCommand(state, command, owner);
+  }
+}
