@@ -9,6 +9,7 @@ import { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { Simulation } from "../../src/simulation/simulation";
 import { BackupStore } from "../checker/environment/backup-store";
+import { inspect } from "../support/inspect";
 
 const INTERVAL_MS = 5000;
 
@@ -124,14 +125,14 @@ test("a backup at an earlier revision is unaffected by later writes and compacti
   for (let at = 0; at < 40; at += 2) kit.delete(`key/${at}`).wait();
   const { actor } = kit.leader().running ?? expect.unreachable();
   let opened = undefined as Backup | RequestError | undefined;
-  actor.parts.backupSource.open(revision(40), 1000, (backup) => {
+  inspect(actor).backupSource.open(revision(40), 1000, (backup) => {
     opened = backup;
   });
   kit.until(() => opened !== undefined);
   if (opened === undefined || opened instanceof RequestError) throw opened;
   kit.set("key/1", "new").wait();
   const compact = { op: "compact", idempotencyKey: null, revision: 61 } as const;
-  actor.parts.proposals.proposeAsLeader(compact, 1000, () => {});
+  inspect(actor).proposals.proposeAsLeader(compact, 1000, () => {});
   kit.run(500);
   expect(kit.leader().running?.projection.compactedRevision).toBe(revision(61));
   const { chunks } = opened;

@@ -6,6 +6,7 @@ import { textToKey } from "../../src/model/key";
 import { HISTORY_LEVEL } from "../../src/model/levels";
 import { NO_ACCOUNT } from "../../src/model/types";
 import { simulate } from "../../src/simulation";
+import { inspect } from "../support/inspect";
 
 /** Long enough that a heartbeat cannot explain a prompt result. */
 const HEARTBEAT_MS = 2000;
@@ -162,7 +163,7 @@ test("a follower does not report its watches while the leader may be an earlier 
     limits: { ...defaultLimits, raisesLevel: false },
   });
   const command = { op: "raiseLevel", idempotencyKey: null, level: HISTORY_LEVEL };
-  leader.running.actor.handle.parts.proposals.proposeAsLeader(command, 5000, () => {});
+  inspect(leader).proposals.proposeAsLeader(command, 5000, () => {});
   sim.run(100);
   let changes = 0;
   watch(sim, followers[0], () => changes++);

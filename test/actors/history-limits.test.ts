@@ -7,6 +7,7 @@ import { textToKey } from "../../src/model/key";
 import { SimulatedCluster } from "../../src/simulation/cluster";
 import { trusted } from "../../src/simulation/pending-request";
 import { toCommand } from "../../src/simulation/write-call";
+import { inspect } from "../support/inspect";
 
 const MINUTE_MS = 60_000;
 
@@ -22,7 +23,7 @@ function clusterWith(history: HistorySettings) {
       cluster.first.ask(
         () => {},
         (actor, answer) =>
-          actor.parts.proposals.propose(
+          inspect(actor).proposals.propose(
             toCommand({ ...command, idempotencyKey: null }),
             trusted(2_000),
             answer,

@@ -4,6 +4,7 @@ import { defaultLimits } from "../../src/actors/limits";
 import { defaultLinkLimits, linkLimitsFor } from "../../src/actors/links/link-environment";
 import { simulate } from "../../src/simulation";
 import { executed } from "../support/awaited";
+import { inspect } from "../support/inspect";
 
 function cluster(electionTimeoutMs: number, options = {}) {
   const timing = { electionTimeoutMs, heartbeatIntervalMs: 100 };
@@ -73,7 +74,7 @@ test("a snapshot reaches a distant follower at about one window per round trip",
   sim.kill(follower);
   for (let n = 0; n < 200; n++) sim.set(`key-${n}`, Bun.SHA512.hash(`${n}`, "hex")).wait();
   sim.run(1000);
-  const { byteLength } = leader.running.actor.raft.context.snapshot;
+  const { byteLength } = inspect(leader).context.snapshot;
   const windows = Math.ceil(byteLength / (64 * window.snapshotChunksMax));
   expect(windows).toBeGreaterThan(5);
   separate(1000);

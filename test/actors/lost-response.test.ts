@@ -6,6 +6,7 @@ import { RequestError } from "../../src/model/errors";
 import { simulate } from "../../src/simulation";
 import { trusted } from "../../src/simulation/pending-request";
 import { setCommand } from "../store/kv/applied-log";
+import { inspect } from "../support/inspect";
 import { clusterWithStalledDisks } from "./stalled-disks";
 
 const TIMEOUT_MS = 5000;
@@ -19,7 +20,7 @@ test("a write fails with an unknown outcome as soon as the link for its response
     follower.ask<CommandResult | RequestError>(
       (end) => ends.push(end),
       (actor, answer) =>
-        actor.parts.proposals.propose(setCommand("key", "value"), trusted(TIMEOUT_MS), answer),
+        inspect(actor).proposals.propose(setCommand("key", "value"), trusted(TIMEOUT_MS), answer),
     ),
   );
   cluster.run(50);
@@ -42,7 +43,7 @@ function forwardedInVain(options: { readonly idempotencyKey?: string } = {}) {
   for (const other of sim.others(leader, follower)) sim.cut(leader, other);
   const written = sim.set("key", "text", { on: follower, timeoutMs: 60_000, ...options });
   const next = sim.leader({ except: [leader] });
-  sim.until(() => follower.running?.actor.raft.roleStatus.leaderId === next.id);
+  sim.until(() => inspect(follower)?.host.roleStatus.leaderId === next.id);
   return { sim, written };
 }
 

@@ -7,6 +7,7 @@ import { RequestError } from "../../src/model/errors";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { trusted } from "../../src/simulation/pending-request";
 import { setCommand } from "../store/kv/applied-log";
+import { inspect } from "../support/inspect";
 import { clusterWithStalledDisks } from "./stalled-disks";
 
 type End = CommandResult | RequestError | "refused" | "lost";
@@ -21,7 +22,7 @@ function crowded() {
   const write = (node: SimulatedNode, timeoutMs = 5000) =>
     cluster.act(() =>
       node.ask<CommandResult | RequestError>(record, (actor, answer) => {
-        actor.parts.proposals.propose(setCommand("key", "value"), trusted(timeoutMs), answer);
+        inspect(actor).proposals.propose(setCommand("key", "value"), trusted(timeoutMs), answer);
       }),
     );
   const slowDisks = (syncMs: number) => {

@@ -15,6 +15,7 @@ import {
   REVISION_TIMES_FILE,
   RevisionTimesFile,
 } from "../../src/store/directory/revision-times-file";
+import { inspect } from "../support/inspect";
 
 let folder = "";
 beforeEach(() => {
@@ -98,6 +99,6 @@ test("a follower that catches up reports when a write happened, also after an ou
   kit.run(4000);
   kit.boot(3);
   kit.until(() => kit.textAt(3, "key") === "second");
-  const wallMs = kit.node(3).running?.actor.parts.revisionTimes.wallMsOf(written.revision);
+  const wallMs = inspect(kit.node(3))?.revisionTimes.wallMsOf(written.revision);
   expect(Math.abs((wallMs ?? 0) - writtenAtMs)).toBeLessThan(500);
 });

@@ -5,6 +5,7 @@ import { defaultLimits } from "../../src/actors/limits";
 import { simulate } from "../../src/simulation";
 import { simulatedSnapshotSettings } from "../../src/simulation/cluster";
 import { StreamPipe } from "../../src/simulation/stream-connection";
+import { inspect } from "../support/inspect";
 
 const VALUE_BYTES = 100_000;
 const VALUES = 12;
@@ -62,7 +63,7 @@ for (const [source, snapshotEntries] of [
       sim.set("small", `${n}`).wait();
       sim.run(500);
     }
-    const { baseIndex } = leader.running.actor.raft.context.log;
+    const { baseIndex } = inspect(leader).context.log;
     expect(baseIndex > VALUES / 2).toBe(source === "a snapshot");
 
     const { network } = sim.cluster;

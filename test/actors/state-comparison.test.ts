@@ -12,6 +12,7 @@ import type { SimulatedNode } from "../../src/simulation/node";
 import { trusted } from "../../src/simulation/pending-request";
 import { toCommand } from "../../src/simulation/write-call";
 import { memoryOf } from "../store/kv/memory-of";
+import { inspect } from "../support/inspect";
 
 /** State hashes by member. `{ 1: "aab" }` gives member 1 the hashes a, a and b. */
 const marksOf = (members: Readonly<Record<number, string>>) =>
@@ -102,7 +103,7 @@ function clusterWith(nodes: number, wrongNodes: readonly number[]) {
     cluster.act(() =>
       target.ask(
         () => {},
-        (actor, answer) => actor.parts.proposals.propose(setTo(text), trusted(2000), answer),
+        (actor, answer) => inspect(actor).proposals.propose(setTo(text), trusted(2000), answer),
       ),
     );
     cluster.run(50);

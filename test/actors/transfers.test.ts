@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import type { RequestError } from "../../src/model/errors";
 import { simulate } from "../../src/simulation";
+import { inspect } from "../support/inspect";
 
 const outcomeOf = (error: unknown) => (error as RequestError | null)?.facts?.outcome;
 
@@ -28,7 +29,7 @@ describe("a transfer to a frozen node", () => {
       sim.run(frozenMs);
       sim.resume(target);
       for (let passed = 0; passed < 1000; passed += 5) {
-        expect(leader.running?.actor.raft.role).toBe("Leader");
+        expect(inspect(leader)?.host.role).toBe("Leader");
         sim.run(5);
       }
     });

@@ -16,6 +16,7 @@ import { overriding } from "../../src/simulation/overriding";
 import { trusted } from "../../src/simulation/pending-request";
 import type { ScheduledEvent } from "../../src/simulation/simulated-process";
 import { executed, proposed } from "../support/awaited";
+import { inspect } from "../support/inspect";
 import { readRange } from "../support/projection-reads";
 
 /** Events with a longer delay are timers. Shorter ones are work in progress, which runs at once. */
@@ -58,7 +59,7 @@ export function testNode(options: TestNodeOptions = {}): TestNode {
     if (cluster.leader()?.id !== leaderId) continue;
     // Simulated nodes announce the current version, so override it for the follower.
     if (options.isOld && leaderId !== 1) {
-      cluster.first.running.actor.parts.levels.heldBackBy = () => [leaderId];
+      inspect(cluster.first).levels.heldBackBy = () => [leaderId];
     }
     const hasLevel = ({ running }: SimulatedNode) => running.projection.level > 0;
     if (!options.isOld) cluster.runUntil(() => cluster.nodes.every(hasLevel), 10_000);
@@ -182,10 +183,10 @@ export class TestNode {
     return this.simulated.running.projection;
   }
   get term(): number {
-    return this.simulated.running.actor.raft.context.currentTerm;
+    return inspect(this.simulated).context.currentTerm;
   }
   get watchCount(): number {
-    return this.simulated.running.actor.parts.watches.count;
+    return inspect(this.simulated).watches.count;
   }
   get reads(): readonly SeenRequest[] {
     return this.seen("range", "history");
@@ -200,7 +201,7 @@ export class TestNode {
   /** The entries that the log has gained since the test began. */
   get entries(): readonly LogEntry[] {
     const { actor, log } = this.simulated.running;
-    const { lastIndex } = actor.raft.context.log;
+    const { lastIndex } = inspect(actor).context.log;
     const entries = [];
     while (this.startIndex + entries.length < lastIndex) {
       entries.push(...log.read(this.startIndex + entries.length + 1, lastIndex, 2 ** 30));
@@ -302,7 +303,7 @@ export class TestNode {
 
   /** Makes this follower stop applying commits. Returns a function to resume it. */
   stopApplying(): () => void {
-    const { applier } = this.simulated.running.actor.parts;
+    const { applier } = inspect(this.simulated);
     applier.applyThrough = () => {};
     return () => Reflect.deleteProperty(applier, "applyThrough");
   }
@@ -325,7 +326,7 @@ export class TestNode {
     const { disk, running } = this.simulated;
     disk.syncDelayMs = () => ms;
     const grant = { op: "grant", idempotencyKey: null, lease: 0, ttlMs: HOUR_MS } as const;
-    running.actor.parts.proposals.propose(grant, trusted(60_000), () => {});
+    inspect(running).proposals.propose(grant, trusted(60_000), () => {});
     this.run(0);
     disk.syncDelayMs = () => 0;
   }
@@ -346,7 +347,7 @@ export class TestNode {
   /** Writes and takes snapshots until the log no longer has its first entry. */
   async truncateLog(): Promise<void> {
     const { actor } = this.simulated.running;
-    while (actor.raft.context.log.baseIndex === 0) {
+    while (inspect(actor).context.log.baseIndex === 0) {
       await this.put([["filler", "v".repeat(2 ** 17)]]);
       await this.execute({ kind: "snapshot" });
       this.run(1000);

@@ -11,6 +11,7 @@ import type { InstallSnapshot } from "../../src/model/messages";
 import { type Configuration, membersOf, type NodeId } from "../../src/model/types";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import type { SentMessage } from "../../src/simulation/observer";
+import { inspect } from "../support/inspect";
 import type { Run } from "./run";
 
 type Mark = (reach: () => void, run: Run) => ClusterObserver;
@@ -99,7 +100,7 @@ const marks: Readonly<Record<string, Mark>> = {
     const candidates = new Set<SimulatedNode>();
     return {
       onChanged(node) {
-        const state = node.running?.actor.raft.roleStatus.state;
+        const state = inspect(node)?.host.roleStatus.state;
         if (state === "candidate") candidates.add(node);
         else if (candidates.delete(node) && state === "preCandidate") reach();
       },
@@ -165,7 +166,7 @@ const marks: Readonly<Record<string, Mark>> = {
   "a snapshot was refused as stale": (reach, { cluster }) => ({
     onSent(_, sent) {
       const message = snapshotIn(sent);
-      const commitIndex = cluster.node(sent.to).running?.actor.raft.context.commitIndex ?? 0;
+      const commitIndex = inspect(cluster.node(sent.to))?.context.commitIndex ?? 0;
       if (message && message.snapshot.lastIndex <= commitIndex) reach();
     },
   }),

@@ -2,6 +2,7 @@
 import type { LogFacts } from "../../src/actors/runtime/logger";
 import type { NodeRecipe, SimulatedNode } from "../../src/simulation/node";
 import type { SentMessage } from "../../src/simulation/observer";
+import { inspect } from "../support/inspect";
 import type { Run } from "./run";
 
 /** Column widths. Units: characters. */
@@ -10,7 +11,7 @@ const WHO_WIDTH = 26;
 
 const stateOf = ({ running }: SimulatedNode): string => {
   if (!running) return "down";
-  const { state, term } = running.actor.raft.roleStatus;
+  const { state, term } = inspect(running).host.roleStatus;
   return `${state} of term ${term}`;
 };
 

@@ -10,6 +10,7 @@ import { METHODS } from "../../src/etcd/protocol/methods";
 import { ERROR, FRAME } from "../../src/grpc/h2/frames";
 import { LIST_ITEMS_MAX } from "../../src/model/limits";
 import { FrameClient, settle, uint32 } from "../grpc/frame-client";
+import { inspect } from "../support/inspect";
 import { bytes, testEtcd } from "./test-calls";
 
 const TINY = { readSliceUnits: 3, readCopyItemsMax: 2 };
@@ -165,18 +166,20 @@ test("a long read leaves turns to other events, and fails if the node stops", as
   const { actor } = node.simulated.running;
   const results = [];
   const read = (span) =>
-    actor.parts.reader.range({ ...span, consistency: "stale" }, 1000, (end) => results.push(end));
+    inspect(actor).reader.range({ ...span, consistency: "stale" }, 1000, (end) =>
+      results.push(end),
+    );
   read({ key: "k", end: "l" });
   for (let step = 0; step < 3; step++) node.cluster.step(node.cluster.clock.nowMs + 1);
   read({ key: "k1", end: null });
   expect(results).toMatchObject([{ items: [{ key: "k1" }] }]);
-  actor.parts.reader.stop();
+  inspect(actor).reader.stop();
   expect(results[1].code).toBe("shutting_down");
 });
 
 test("a burst of reads takes several turns, but trivial ones complete at once", async () => {
   const { node } = await filled({ readSliceUnits: 2 * KEYS });
-  const { reader } = node.simulated.running.actor.parts;
+  const { reader } = inspect(node.simulated);
   const counts = [];
   const read = (end) =>
     reader.range({ key: "k", end, consistency: "stale" }, 1000, ({ count }) => counts.push(count));

@@ -3,6 +3,7 @@ import { drainMicrotasks } from "bun:jsc";
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
 import { simulate } from "../../src/simulation";
+import { inspect } from "../support/inspect";
 import { serviceOn } from "./test-service";
 
 const TIMEOUT_MS = 1_000;
@@ -31,7 +32,7 @@ function withHolder() {
     locksOn(node).acquire({ lease: { ttlMs: 600_000 }, waitMs: 600_000 }, { idempotencyKey });
   const { token } = settled(acquire(leader, null));
   const releaseUnseen = () => {
-    follower.running.actor.parts.applier.stop();
+    inspect(follower).applier.stop();
     settled(locksOn(leader).release("job", token));
   };
   return { acquire, follower, leader, locksOn, releaseUnseen, run, settled, token };

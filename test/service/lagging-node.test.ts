@@ -6,6 +6,7 @@ import { configurationOf } from "../../src/machines/raft/context";
 import { HISTORY_LEVEL } from "../../src/model/levels";
 import { simulate } from "../../src/simulation";
 import { executed, proposed } from "../support/awaited";
+import { inspect } from "../support/inspect";
 import { command, serviceOn } from "./test-service";
 
 const TIMEOUT_MS = 3_000;
@@ -37,8 +38,7 @@ function withLaggard({ isEnabled }) {
   sim.until(() => follower.running.projection.level >= HISTORY_LEVEL);
   const { lease } = propose({ op: "grant", lease: 0, ttlMs: 60_000 });
   for (const value of ["old", "new"]) sim.set("a", value).wait();
-  const { handle } = follower.running.actor;
-  handle.parts.applier.stop();
+  inspect(follower).applier.stop();
   propose({
     op: "access",
     expectedIndex: 0,
@@ -66,7 +66,7 @@ const LEARNER = { kind: "add", id: 4, peerAddress: "127.0.0.1:9084", stays: true
 const FORBIDDEN = { code: "forbidden", facts: { outcome: "not_applied" } };
 /** After the leader has refused a caller without an account, the node tries to catch up. */
 const REFUSED = { code: "timeout", facts: { outcome: "not_applied" } };
-const learnersAt = (node) => configurationOf(node.running.actor.parts.host.context).learners;
+const learnersAt = (node) => configurationOf(inspect(node).context).learners;
 
 test("the leader authorizes membership and leadership changes from a lagging node", () => {
   const { guarded, leader, settled, sim } = withLaggard({ isEnabled: true });
@@ -79,7 +79,7 @@ test("the leader authorizes membership and leadership changes from a lagging nod
 
 test("a lagging node forwards no change to a leader of an earlier version", () => {
   const { follower, guarded, leader, settled } = withLaggard({ isEnabled: true });
-  follower.running.actor.parts.view.checksForwardedAdminRequests = () => false;
+  inspect(follower).view.checksForwardedAdminRequests = () => false;
   const refusal = { code: "timeout", facts: { outcome: "not_applied", retryable: true } };
   expect(settled(guarded.changeMembers(LEARNER))).toMatchObject(refusal);
   expect(settled(guarded.transferLeadership(null))).toMatchObject(refusal);
@@ -107,7 +107,7 @@ test.each([
     access,
   };
   void proposed(leader, revocation, 1);
-  sim.until(() => handle.parts.proposals.isChangingAccess);
+  sim.until(() => inspect(leader).proposals.isChangingAccess);
   expect(settled(request(requestsOn(leader, { account: 1 })))).toMatchObject(FORBIDDEN);
   expect(sim.leader().id).toBe(leader.id);
   expect(learnersAt(leader)).toEqual([]);

@@ -12,6 +12,7 @@ import { simulate } from "../../src/simulation";
 import { guardedApi } from "../api/accounts";
 import { testNode } from "../api/test-node";
 import { bytes, complete, contextOf } from "../etcd/test-calls";
+import { inspect } from "../support/inspect";
 import { serviceOn } from "./test-service";
 
 afterEach(() => {
@@ -114,10 +115,11 @@ describe("a session token", () => {
 
     const sim = simulate({ seed: 1, nodes: 3 });
     const { handle } = sim.leader().running.actor;
+    const { view } = inspect(sim.leader());
     const [older, newer] = sim.others(sim.leader());
-    handle.parts.view.onPeerHello({ nodeId: older.id, sessionKey: null });
-    handle.parts.view.onPeerHello({ nodeId: newer.id, sessionKey: "member" });
-    handle.parts.view.onPeerHello({ nodeId: 9, sessionKey: "not a member" });
+    view.onPeerHello({ nodeId: older.id, sessionKey: null });
+    view.onPeerHello({ nodeId: newer.id, sessionKey: "member" });
+    view.onPeerHello({ nodeId: 9, sessionKey: "not a member" });
     expect(new Set(handle.status.peerSessionKeys)).toEqual(new Set([null, "member"]));
   });
 

@@ -2,10 +2,11 @@
 import { expect, test } from "bun:test";
 import { simulate } from "../../src/simulation";
 import type { SimulatedNode } from "../../src/simulation/node";
+import { inspect } from "../support/inspect";
 
 /** Counts the members with a bound disk ID in the latest and the committed configuration. */
 function boundIn({ running }: SimulatedNode): { readonly inLog: number; readonly forGood: number } {
-  const { commitIndex, configurations } = running?.actor.raft.context ?? {
+  const { commitIndex, configurations } = inspect(running)?.context ?? {
     commitIndex: 0,
     configurations: [],
   };

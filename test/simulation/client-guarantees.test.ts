@@ -14,6 +14,7 @@ import { checkResponseTime } from "../checker/liveness/response-time";
 import { Freshness } from "../checker/models/freshness";
 import { LogOrder } from "../checker/models/log-order";
 import { pageOf } from "../store/kv/pages";
+import { inspect } from "../support/inspect";
 
 const text = (of: string): Value => ({ kind: "text", text: of });
 const set = (key: string, value: Value, idempotencyKey: string | null = null): WriteCall => ({
@@ -109,7 +110,7 @@ test("a committed write must be visible from the next instant", () => {
   const node = cluster.node(nodeId(1));
   cluster.boot();
   cluster.runUntil(() => cluster.leader() !== null, 5000);
-  const context = node.running?.actor.raft.context;
+  const context = inspect(node)?.context;
   if (context === undefined) throw new Error("it runs");
   globalState.commit(node, context, logIndex(1));
   freshness.observer.onEvent?.();

@@ -8,6 +8,7 @@ import { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { trusted } from "../../src/simulation/pending-request";
 import { toCommand, type WriteCall } from "../../src/simulation/write-call";
+import { inspect } from "../support/inspect";
 
 function started(nodes = 3, seed = "kit"): SimulatedCluster {
   const cluster = new SimulatedCluster({ seed, nodes });
@@ -38,7 +39,7 @@ function set(cluster: SimulatedCluster, node: SimulatedNode, key: string, text: 
     node.ask<CommandResult | Error>(
       (end) => ends.push(end),
       (actor, answer) =>
-        actor.parts.proposals.propose(toCommand(setTo(key, text)), trusted(2000), answer),
+        inspect(actor).proposals.propose(toCommand(setTo(key, text)), trusted(2000), answer),
     ),
   );
   cluster.runUntil(() => ends.length > 0, 5000);
@@ -101,7 +102,7 @@ describe("a simulated cluster", () => {
     expect(end).toMatchObject({ facts: { outcome: "unknown" } });
     cluster.run(1000);
     expect(leaderOf(cluster)).not.toBe(old);
-    expect(old.running?.actor.raft.role).not.toBe("Leader");
+    expect(inspect(old)?.host.role).not.toBe("Leader");
     cluster.act(() => cluster.network.heal());
     expect(set(cluster, old, "a", "kept")).toMatchObject({ kind: "set" });
   });
@@ -114,7 +115,7 @@ describe("a simulated cluster", () => {
     expect(leaderOf(cluster)).not.toBe(old);
     cluster.act(() => old.resume());
     cluster.run(1000);
-    expect(old.running?.actor.raft.role).toBe("Follower");
+    expect(inspect(old)?.host.role).toBe("Follower");
   });
 
   test("rejects a wiped node, which logs the reason", () => {

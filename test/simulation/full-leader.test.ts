@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { type Simulation, simulate } from "../../src/simulation/simulation";
+import { inspect } from "../support/inspect";
 
 /** Larger than a simulated node's disk reserve plus its preallocated log space. */
 const HUGE = "x".repeat(20_000);
@@ -18,7 +19,7 @@ const empty = ({ disk }: SimulatedNode) => {
 };
 const contextOf = ({ running }: SimulatedNode) => {
   if (!running) throw new Error("the node is not running");
-  return running.actor.raft.context;
+  return inspect(running).context;
 };
 
 /** Three nodes that have served for a while, the leader first. */
@@ -49,9 +50,9 @@ for (const streams of [false, true])
         }
         expect(sim.leader().id).not.toBe(leader.id);
         sim.delete("after", { on: leader }).wait();
-        const { term } = sim.leader().running?.actor.raft.roleStatus ?? {};
+        const { term } = inspect(sim.leader())?.host.roleStatus ?? {};
         sim.run(3000);
-        expect(sim.leader().running?.actor.raft.roleStatus.term).toBe(term);
+        expect(inspect(sim.leader())?.host.roleStatus.term).toBe(term);
       }
     });
 
@@ -158,7 +159,7 @@ test("a full node with the only up-to-date log leads until another catches up", 
   setUntilFull(sim, ahead);
   sim.kill(leader);
   sim.heal();
-  sim.until(() => ahead.running?.actor.raft.role === "Leader");
+  sim.until(() => inspect(ahead)?.host.role === "Leader");
   sim.delete("key", { on: behind }).wait();
   sim.boot(leader);
   sim.until(() => sim.leader().id !== ahead.id);

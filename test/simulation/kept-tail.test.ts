@@ -9,6 +9,7 @@ import { checkLiveness } from "../checker/liveness/liveness";
 import { installs } from "../checker/marks";
 import { compact } from "../checker/mutants/lagging";
 import { playScript } from "../checker/mutants/script";
+import { inspect } from "../support/inspect";
 
 /** Long enough for an election, and for what the next leader sends. Units: ms. */
 const SNAPSHOT_SYNC_MS = 600;
@@ -56,7 +57,7 @@ test("a follower keeps the log entries after an installed snapshot", () => {
     kit.heal();
     kit.cut(old, next);
     slowDown(follower);
-    kit.until(() => follower.running?.actor.raft.context.receiving !== null);
+    kit.until(() => inspect(follower)?.context.receiving !== null);
     kit.run(50);
     kit.kill(old);
     kit.heal();

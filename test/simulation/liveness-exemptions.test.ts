@@ -4,6 +4,7 @@ import type { SimulatedNode } from "../../src/simulation/node";
 import { newestSegment } from "../checker/invariants/stored-log";
 import { coreOf } from "../checker/liveness/core";
 import { playScript, type Stage } from "../checker/mutants/script";
+import { inspect } from "../support/inspect";
 
 const play = (story: (stage: Stage) => void, recipe = {}) =>
   playScript({ seedsMax: 1, play: story }, "excuses", recipe);
@@ -71,7 +72,7 @@ function loseLastBatch(kit: Stage["kit"], node: SimulatedNode): void {
 
 test("empty founders wait for a non-voting node's log until it is removed", () =>
   play(({ kit, run }) => {
-    const leads = ({ running }: SimulatedNode) => running?.actor.raft.role === "Leader";
+    const leads = ({ running }: SimulatedNode) => inspect(running)?.host.role === "Leader";
     kit.until(() => run.cluster.nodes.some(leads));
     const first = kit.leader();
     const blank = kit.others(first);

@@ -2,9 +2,10 @@
 import { describe, expect, test } from "bun:test";
 import { configurationOf } from "../../src/machines/raft/context";
 import { type Simulation, simulate } from "../../src/simulation/simulation";
+import { inspect } from "../support/inspect";
 
 const idsOf = (sim: Simulation) => {
-  const context = sim.leader().running?.actor.raft.context;
+  const context = inspect(sim.leader())?.context;
   if (!context) throw new Error("the leader is not running");
   const { learners, removed, voters } = configurationOf(context);
   const ids = (members: readonly { readonly id: number }[]) => members.map(({ id }) => id);

@@ -2,10 +2,11 @@
 import { describe, expect, test } from "bun:test";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { simulate } from "../../src/simulation/simulation";
+import { inspect } from "../support/inspect";
 
 /** How many voters there are by the log of a node. */
 const votersIn = ({ running }: SimulatedNode) =>
-  running?.actor.raft.context.configurations.at(-1)?.configuration.voters.length;
+  inspect(running)?.context.configurations.at(-1)?.configuration.voters.length;
 
 /** Four nodes: a leader, two followers and one that the leader has detected as dead. */
 function threeOfFour(streams: boolean) {

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { playScript } from "../checker/mutants/script";
+import { inspect } from "../support/inspect";
 
 const timing = { electionTimeoutMs: 5000, heartbeatIntervalMs: 1000 };
 
@@ -12,7 +13,7 @@ test.each([
     kit.run(12_000);
     const leader = kit.leader();
     // Start just after a heartbeat, which goes to all followers.
-    const round = () => leader.running.actor.raft.context.leadership.round;
+    const round = () => inspect(leader).context.leadership.round;
     const before = round();
     kit.until(() => round() > before);
     kit.run(10);

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { RequestError } from "../../src/model/errors";
 import { NobodyAnswersError, simulate } from "../../src/simulation";
+import { inspect } from "../support/inspect";
 
 function started(seed: number | string = "kit") {
   const sim = simulate({ seed, nodes: 3 });
@@ -103,7 +104,7 @@ describe("fault injection", () => {
     const next = sim.leader({ except: [old] });
     expect(sim.others(old)).toContain(next);
     sim.resume(old);
-    sim.until(() => old.running?.actor.raft.roleStatus.leaderId === next.id);
+    sim.until(() => inspect(old)?.host.roleStatus.leaderId === next.id);
   });
 
   test("a one-way cut lets the other direction through", () => {

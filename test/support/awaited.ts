@@ -7,6 +7,7 @@ import { NO_ACCOUNT } from "../../src/model/types";
 import type { Simulation } from "../../src/simulation";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { trusted } from "../../src/simulation/pending-request";
+import { inspect } from "./inspect";
 
 export function handleOf({ running }: SimulatedNode): NodeHandle {
   if (!running) throw new Error("the node is not running");
@@ -37,7 +38,7 @@ export function proposed(
   account = NO_ACCOUNT,
 ): Promise<CommandResult> {
   if (!running) throw new Error("the node is not running");
-  const { proposals } = running.actor.parts;
+  const { proposals } = inspect(running);
   return promised((done) => proposals.propose(command, { account, timeoutMs: 5000 }, done));
 }
 

@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { textToKey } from "../../../src/model/key";
 import { simulate } from "../../../src/simulation";
 import { trusted } from "../../../src/simulation/pending-request";
+import { inspect } from "../../support/inspect";
 
 const MINUTE_MS = 60_000;
 
@@ -14,7 +15,7 @@ function leasing(seed) {
   /** Sends a request to a node and returns the response, which must arrive within a second. */
   const runOn = (node, begin) => {
     const ends = [];
-    begin(node.running.actor.parts, (end) => ends.push(end));
+    begin(inspect(node), (end) => ends.push(end));
     sim.until(() => ends.length > 0, 1000);
     return ends[0];
   };
@@ -95,9 +96,7 @@ test("renewals share entries, and an isolated renewal is not delayed", () => {
   expect(sim.nowMs - startMs).toBeLessThan(20);
   const ends = [];
   for (const lease of leases) {
-    leader.running.actor.parts.renewals.renew([lease], { timeoutMs: 1000 }, (end) =>
-      ends.push(...end),
-    );
+    inspect(leader).renewals.renew([lease], { timeoutMs: 1000 }, (end) => ends.push(...end));
     sim.run(2);
   }
   sim.until(() => ends.length === 20);

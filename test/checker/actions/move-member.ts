@@ -1,6 +1,7 @@
 import { configurationOf } from "../../../src/machines/raft/context";
 import { type Configuration, membersOf } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
+import { inspect } from "../../support/inspect";
 import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
@@ -25,7 +26,7 @@ export const moveMember: ActionKind<Params> = {
     const { running } = mover;
     const isMember = membersOf(run.configuration).some((member) => member.id === mover.id);
     if (!running || !isMember || !isRight(run, run.configuration)) return;
-    if (!isRight(run, configurationOf(running.actor.raft.context))) return;
+    if (!isRight(run, configurationOf(inspect(running).context))) return;
     mover.kill();
     run.cluster.rehouse(mover, `place-${id}:9080`);
     run.later(downMs, () => mover.boot());

@@ -1,5 +1,6 @@
 import { configurationAt } from "../../../src/machines/raft/context";
 import { clusterId, nodeId } from "../../../src/model/types";
+import { inspect } from "../../support/inspect";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params {
@@ -18,7 +19,7 @@ export const unknownPeer: ActionKind<Params> = {
   perform(run, { node, who }) {
     const host = run.target(node);
     const hello = run.cluster.network.helloOf(host.id);
-    const before = host.running?.actor.raft.context;
+    const before = inspect(host)?.context;
     if (hello === null || before === undefined) return;
     const member = { ...hello, nodeId: nodeId((host.id % run.cluster.nodes.length) + 1) };
     const { removed: gone } = configurationAt(before, before.commitIndex).configuration;
@@ -39,6 +40,6 @@ export const unknownPeer: ActionKind<Params> = {
     run.cluster.network.knock(host.id, peer, (refusal) => {
       if (refusal === null) isAccepted();
     });
-    if (host.running?.actor.raft.context !== before) isAccepted();
+    if (inspect(host)?.context !== before) isAccepted();
   },
 };

@@ -9,6 +9,7 @@ import { type EntryDraft, type LogEntry, type NodeId, nodeId } from "../../../sr
 import type { NodeRecipe, SimulatedNode } from "../../../src/simulation/node";
 import { overriding } from "../../../src/simulation/overriding";
 import type { LogStore } from "../../../src/store/ports";
+import { inspect } from "../../support/inspect";
 
 /** Longer than any simulation. */
 const NEVER_MS = 1e9;
@@ -68,7 +69,7 @@ function withWallClockTime(log: LogStore, node: SimulatedNode): LogStore {
   };
   return overriding(log, {
     append(entries, options) {
-      if (node.running?.actor.raft.context.leadership) {
+      if (inspect(node)?.context.leadership) {
         const timeMs = Math.max(lastMs(), node.wallMs);
         // Modify in place, because the leader replicates these same objects.
         for (const entry of entries) {

@@ -1,6 +1,7 @@
 import { raftKinds } from "../../../src/codec/messages";
 import type { LogIndex, Term } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
+import { inspect } from "../../support/inspect";
 import type { Invariant } from "./invariant";
 import { roundOf } from "./numeric-keys";
 
@@ -21,7 +22,7 @@ export const confirmedAge: Invariant = {
     /** When each leader sent each of its rounds first, by term. */
     const sentAtMs = new Map<number, number>();
     const checkRound = ({ id, running }: SimulatedNode, term: Term, ageMs: number) => {
-      const context = running?.actor.raft.context;
+      const context = inspect(running)?.context;
       const round = context?.currentTerm === term ? context.leadership?.quorumRound : undefined;
       const atMs = round === undefined ? undefined : sentAtMs.get(roundOf(term, round, id));
       if (atMs === undefined || ageMs >= cluster.clock.nowMs - atMs - ROUNDING_MS) return;

@@ -1,6 +1,7 @@
 import type { SimulatedCluster } from "../../../src/simulation/cluster";
 import type { GlobalState } from "../../../src/simulation/invariants/global-state";
 import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node";
+import { inspect } from "../../support/inspect";
 import type { EarlierVersion } from "../environment/earlier-version";
 import type { WrongCopies } from "../liveness/wrong-copies";
 import type { Fold } from "../models/fold";
@@ -37,5 +38,5 @@ export interface Invariant {
 export function contextOf(node: SimulatedNode) {
   const { running } = node;
   if (running === null) throw new Error(`node ${node.id} is not running`);
-  return running.actor.raft.context;
+  return inspect(running).context;
 }

@@ -1,11 +1,12 @@
 import { configurationOf } from "../../../src/machines/raft/context";
 import { membersOf } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
+import { inspect } from "../../support/inspect";
 import type { Invariant } from "./invariant";
 
 /** Returns a peer's current term, or its durable term if it is down. */
 const termOf = ({ durableHardState, running }: SimulatedNode): number =>
-  Math.max(durableHardState.term, running?.actor.raft.context.currentTerm ?? 0);
+  Math.max(durableHardState.term, inspect(running)?.context.currentTerm ?? 0);
 
 /**
  * I16: `matchIndex` covers only the leader's entries that are durable on the peer, and never

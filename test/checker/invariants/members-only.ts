@@ -2,6 +2,7 @@ import { configurationAt } from "../../../src/machines/raft/context";
 import type { RaftContext } from "../../../src/machines/raft/types";
 import { membersOf, type NodeId } from "../../../src/model/types";
 import { isRaftMessage } from "../../../src/simulation/observer";
+import { inspect } from "../../support/inspect";
 import { contextOf, type Invariant } from "./invariant";
 
 const committedIn = (context: RaftContext) =>
@@ -28,10 +29,10 @@ export const membersOnly: Invariant = {
         violate(`node ${node.id} accepts node ${nodeId} of cluster ${clusterId} on disk ${diskId}`);
       },
       onReceiving(node) {
-        before = node.running?.actor.raft.context;
+        before = inspect(node)?.context;
       },
       onReceived(node, { nodeId }, message) {
-        const after = node.running?.actor.raft.context;
+        const after = inspect(node)?.context;
         if (!after || !before || after === before || !isRaftMessage(message)) return;
         if (isGone(before, nodeId)) violate(`node ${node.id} accepts removed node ${nodeId}`);
       },

@@ -4,6 +4,7 @@ import type { Hello } from "../../../src/model/messages";
 import type { NodeId } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { isRaftMessage } from "../../../src/simulation/observer";
+import { inspect } from "../../support/inspect";
 import type { Invariant } from "./invariant";
 
 /** The newest incarnation and disk ID that a process has seen of a peer. */
@@ -29,10 +30,10 @@ export const oldIncarnations: Invariant = {
       },
       onLost: (node, peer) => knownPeers.get(node)?.delete(peer),
       onReceiving(node) {
-        before = node.running?.actor.raft.context;
+        before = inspect(node)?.context;
       },
       onReceived(node, from, message) {
-        const after = node.running?.actor.raft.context;
+        const after = inspect(node)?.context;
         if (!after || !before || after === before || !isRaftMessage(message)) return;
         const trusted = trustedDisk(before, from.nodeId);
         const isForeign = trusted !== null && trusted !== from.diskId;

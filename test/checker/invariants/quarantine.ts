@@ -8,6 +8,7 @@ import {
 } from "../../../src/model/types";
 import type { GlobalState } from "../../../src/simulation/invariants/global-state";
 import type { SimulatedNode } from "../../../src/simulation/node";
+import { inspect } from "../../support/inspect";
 import type { Invariant } from "./invariant";
 
 /** The entries that one disk has acknowledged. `open` holds those not yet committed. */
@@ -57,7 +58,7 @@ export const quarantine: Invariant = {
         settle(promised, globalState, id);
         // A later leader overwrote the entry. If yet another leader commits it, that quorum does
         // not include this node. The leader that received the acknowledgment still counts it.
-        const { currentTerm } = running.actor.raft.context;
+        const { currentTerm } = inspect(running).context;
         const isKept = ({ index, term }: Acknowledged) =>
           index < first.index || term === currentTerm;
         promised.open = promised.open.filter(isKept);

@@ -1,5 +1,6 @@
 import type { NodeId } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
+import { inspect } from "../../support/inspect";
 import type { Invariant } from "./invariant";
 
 /**
@@ -21,7 +22,7 @@ export const reachedPeers: Invariant = {
         for (const [node, peers] of lost) {
           for (const peer of peers) {
             if (connected.get(node)?.has(peer)) continue;
-            if (!node.running?.actor.raft.context.peers.has(peer)) continue;
+            if (!inspect(node)?.context.peers.has(peer)) continue;
             violate(`node ${node.id} considers node ${peer} reachable after its link closed`);
           }
         }

@@ -1,3 +1,4 @@
+import { inspect } from "../../support/inspect";
 import type { Invariant } from "./invariant";
 
 /**
@@ -12,7 +13,7 @@ export const stalenessBound: Invariant = {
         after.leaderRound !== before?.leaderRound || after.commitIndex !== before.commitIndex;
       if (!isNew || !node.running || node.process.isOver) return;
       const { actor, projection } = node.running;
-      const ageMs = actor.parts.rounds.stalenessMs(actor.appliedIndex);
+      const ageMs = inspect(actor).rounds.stalenessMs(actor.appliedIndex);
       if (ageMs === null) return;
       const requiredIndex = freshness.owed(node, ageMs);
       if (projection.appliedIndex >= requiredIndex) return;

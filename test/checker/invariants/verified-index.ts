@@ -1,3 +1,4 @@
+import { inspect } from "../../support/inspect";
 import type { Invariant } from "./invariant";
 
 /**
@@ -12,7 +13,7 @@ export const verifiedIndexIsTrue: Invariant = {
       if (verifiedIndex === before?.verifiedIndex && currentTerm === before.currentTerm) return;
       const leaderId = globalState.leaders.get(currentTerm);
       const leader = leaderId === undefined ? undefined : cluster.node(leaderId);
-      const leading = leader?.running?.actor.raft.context;
+      const leading = inspect(leader)?.context;
       // The term has no leader now, so there is no log to compare with.
       if (!leader || !leading?.leadership || leading.currentTerm !== currentTerm) {
         // Committed entries, such as those of a snapshot, are in every future leader's log.

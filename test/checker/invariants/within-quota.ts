@@ -1,3 +1,4 @@
+import { inspect } from "../../support/inspect";
 import type { Invariant } from "./invariant";
 
 /** Q1: while a leader has a quota, its keys and leases stay within it. */
@@ -5,7 +6,8 @@ export const withinQuota: Invariant = {
   name: "Q1 within the quota",
   watch: (_, violate) => ({
     onApplied({ id, running }) {
-      const quota = running?.actor.raft.role === "Leader" && running.actor.parts.quota.status();
+      if (running === null || inspect(running).host.role !== "Leader") return;
+      const quota = inspect(running).quota.status();
       if (!quota) return;
       const { dataBytes, resultBytes } = running.projection.memoryUsage;
       if (dataBytes - resultBytes <= quota.quotaBytes) return;

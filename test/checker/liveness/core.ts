@@ -5,6 +5,7 @@
 import { configurationOf, majority } from "../../../src/machines/raft/context";
 import { type Configuration, membersOf, type NodeId } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
+import { inspect } from "../../support/inspect";
 import type { Run } from "../run";
 
 const isAmong = (members: readonly { readonly id: NodeId }[], { id }: SimulatedNode): boolean =>
@@ -99,7 +100,7 @@ export function coreOf(run: Run): readonly SimulatedNode[] {
 export function leaversOf(run: Run, core: readonly SimulatedNode[]): readonly SimulatedNode[] {
   const { cluster, configuration } = run;
   return cluster.nodes.filter((node) => {
-    const context = node.running?.actor.raft.context;
+    const context = inspect(node)?.context;
     if (!context || !isAmong(configuration.removed, node)) return false;
     return core.some((member) => hasAddressOf(run, configurationOf(context), member));
   });

@@ -5,6 +5,7 @@ import { textToKey } from "../../../src/model/key";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { trusted } from "../../../src/simulation/pending-request";
 import { toCommand, type WriteCall } from "../../../src/simulation/write-call";
+import { inspect } from "../../support/inspect";
 import type { Run } from "../run";
 
 /** The invariant that a leader with a full disk hands over. */
@@ -43,7 +44,7 @@ export function checkSuccessorElected(run: Run, core: readonly SimulatedNode[]):
         if (isRefused(end)) cluster.clock.schedule(ATTEMPT_MS, retryUntilOk);
       },
       (actor, answer) =>
-        actor.parts.proposals.propose(toCommand(hugeWrite), trusted(ATTEMPT_MS), answer),
+        inspect(actor).proposals.propose(toCommand(hugeWrite), trusted(ATTEMPT_MS), answer),
     );
   cluster.act(retryUntilOk);
   let hasDetected = false;

@@ -5,6 +5,7 @@
 import { configurationOf, majority } from "../../../src/machines/raft/context";
 import { membersOf } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
+import { inspect } from "../../support/inspect";
 import type { Run } from "../run";
 import type { Question } from "./liveness";
 
@@ -25,7 +26,7 @@ type WriteOn = (node: SimulatedNode) => Question;
 const votersAmong = ({ configuration }: Run, core: Core): Core =>
   core.filter(({ id }) => configuration.voters.some((voter) => voter.id === id));
 
-const contextOf = ({ running }: SimulatedNode) => running?.actor.raft.context ?? null;
+const contextOf = ({ running }: SimulatedNode) => inspect(running)?.context ?? null;
 
 /** Checks that no isolated node is still a leader (Thesis §6.2). */
 export function checkLeaderStepsDown({ cluster }: Run, core: Core): void {
@@ -53,7 +54,7 @@ export function checkDisksBound({ cluster }: Run, core: Core): void {
 export function checkStalenessKnown({ cluster, scenario }: Run, core: Core): void {
   const { electionTimeoutMs } = scenario.setup.timing;
   const isFresh = ({ running }: SimulatedNode) =>
-    (running?.actor.parts.rounds.stalenessMs(running.actor.appliedIndex) ??
+    ((running && inspect(running).rounds.stalenessMs(running.actor.appliedIndex)) ??
       Number.POSITIVE_INFINITY) <= electionTimeoutMs;
   if (cluster.runUntil(() => core.every(isFresh), SOON_MS)) return;
   cluster.violate("L freshness", "a core node reports unknown staleness");
@@ -90,7 +91,7 @@ export function checkLeadershipTransfer(run: Run, core: Core, write: WriteOn): v
 }
 
 const requestTransfer = ({ process, running }: SimulatedNode): void =>
-  process.run(() => running?.actor.raft.step({ type: "transfer.requested", to: null }));
+  process.run(() => inspect(running)?.host.step({ type: "transfer.requested", to: null }));
 
 /** Checks that nodes that reach a majority, but not the leader, do not keep deposing it. */
 export function checkStableTerms(run: Run, core: Core): boolean {

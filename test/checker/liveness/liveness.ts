@@ -10,6 +10,7 @@ import { membersOf } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { trusted } from "../../../src/simulation/pending-request";
 import { toCommand, type WriteCall } from "../../../src/simulation/write-call";
+import { inspect } from "../../support/inspect";
 import { SLOW_SYNC_MS_MAX } from "../actions/slow-disk";
 import type { Run } from "../run";
 import { checkClientProgress } from "./client-progress";
@@ -150,14 +151,14 @@ function healCore(run: Run, core: Core): void {
 
 /** Whether all nodes follow one leader and have applied the same log. */
 function hasAgreed(core: Core): boolean {
-  const leaders = core.filter(({ running }) => running?.actor.raft.role === "Leader");
+  const leaders = core.filter(({ running }) => inspect(running)?.host.role === "Leader");
   const [leader] = leaders;
   if (leaders.length !== 1 || leader === undefined) return false;
   return core.every(({ running, witness }) => {
     if (!running) return false;
     const { actor } = running;
     return (
-      actor.raft.roleStatus.leaderId === leader.id &&
+      inspect(actor).host.roleStatus.leaderId === leader.id &&
       witness.lastIndex === leader.witness.lastIndex &&
       actor.appliedIndex === witness.lastIndex
     );
@@ -198,7 +199,7 @@ export const asking: Readonly<Record<"read" | "write", (node: SimulatedNode) => 
     ),
   write: (node) => (settle) =>
     node.ask(settle, (actor, answer) =>
-      actor.parts.proposals.propose(toCommand(freshWrite(node)), trusted(ATTEMPT_MS), answer),
+      inspect(actor).proposals.propose(toCommand(freshWrite(node)), trusted(ATTEMPT_MS), answer),
     ),
 };
 
@@ -280,7 +281,7 @@ function describe({ end, id, running, witness }: SimulatedNode): string {
   if (!running) {
     return `${id} is down (${end?.kind}${end?.kind === "stopped" ? ` ${end.reason}` : ""})`;
   }
-  const { state, term, leaderId } = running.actor.raft.roleStatus;
+  const { state, term, leaderId } = inspect(running).host.roleStatus;
   const { appliedIndex } = running.actor;
   return `${id} ${state} of term ${term}, leader ${leaderId}, ${appliedIndex}/${witness.lastIndex}`;
 }

@@ -12,6 +12,7 @@ import { summarize } from "../../../src/model/txn-summary";
 import { accountId, type LogEntry } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { inspect } from "../../support/inspect";
 import {
   type AccountOperationKind,
   RIGHTS,
@@ -20,7 +21,6 @@ import {
 } from "../workloads/account-holders";
 import { leaveBehind } from "./lagging";
 import { type Mutant, replace } from "./mutant";
-import { clockOf } from "./parts";
 import type { Script, Stage } from "./script";
 
 /** The invariant that fails when the model and a node authorize a command differently. */
@@ -219,7 +219,7 @@ export const accountMutants: readonly Mutant[] = [
     caughtBy: [RIGHTS],
     ports: (countCall) => ({
       changeActor(actor, projection) {
-        const clock = clockOf(actor);
+        const { clock } = inspect(actor);
         let seen = { access: projection.access, atMs: clock.nowMs() };
         const get = () => {
           countCall();

@@ -2,6 +2,7 @@
 import { configurationOf } from "../../../src/machines/raft/context";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Simulation } from "../../../src/simulation/simulation";
+import { inspect } from "../../support/inspect";
 
 /** Long enough for disks to be bound, and for a learner to be seen to keep up. Units: ms. */
 const SETTLING_MS = 2000;
@@ -18,7 +19,7 @@ export function addLearner(kit: Simulation): SimulatedNode {
 
 /** Returns the leader's latest configuration. */
 export function configurationAtLeader(kit: Simulation) {
-  const context = kit.leader().running?.actor.raft.context;
+  const context = inspect(kit.leader())?.context;
   if (context === undefined) throw new Error("no leader is running");
   return configurationOf(context);
 }

@@ -1,6 +1,7 @@
 import { COMMAND_OVERHEAD_BYTES, encodeEntry } from "../../../src/codec/entries";
 import type { LogEntry } from "../../../src/model/types";
 import { overriding } from "../../../src/simulation/overriding";
+import { inspect } from "../../support/inspect";
 import type { Mutant } from "./mutant";
 
 /** Returns the entry with a different timestamp. */
@@ -20,7 +21,7 @@ export const entriesByWallClock: Mutant = {
       let lastMs = 0;
       return overriding(log, {
         append(entries, options) {
-          const isLeader = node.running?.actor.raft.context.leadership !== null;
+          const isLeader = inspect(node)?.context.leadership !== null;
           lastMs = Math.max(lastMs, (entries.at(-1)?.timeMs ?? 0) + node.wallOffsetMs);
           if (isLeader) countCall();
           log.append(isLeader ? entries.map((one) => dated(one, lastMs)) : entries, options);

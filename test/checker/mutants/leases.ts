@@ -6,9 +6,9 @@ import type { CommandResult } from "../../../src/model/command";
 import { HISTORY_LEVEL } from "../../../src/model/levels";
 import type { LogEntry } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { inspect } from "../../support/inspect";
 import { LEASES, LEASES_EXPIRE, type LeaseHolderOptions } from "../workloads/lease-holders";
 import type { Mutant } from "./mutant";
-import { clockOf, partsOf, renewalsOf } from "./parts";
 import type { Stage } from "./script";
 
 const TTL_MS = 3000;
@@ -30,7 +30,7 @@ export const leaseMutants: readonly Mutant[] = [
     caughtBy: [LEASES],
     ports: (countCall) => ({
       changeActor(actor, projection) {
-        const renewals = renewalsOf(actor);
+        const { renewals } = inspect(actor);
         const renew = renewals.renew.bind(renewals);
         renewals.renew = (leases, options, settle) => {
           countCall();
@@ -86,7 +86,7 @@ export const leaseMutants: readonly Mutant[] = [
     caughtBy: [LEASES_EXPIRE],
     ports: (countCall) => ({
       changeActor(actor, { leases }) {
-        const { host } = partsOf(actor);
+        const { host } = inspect(actor);
         const takeDue = leases.takeDue.bind(leases);
         const leading = { term: 0, sinceMs: 0 };
         leases.takeDue = (nowMs, how) => {
@@ -120,8 +120,8 @@ export const leaseMutants: readonly Mutant[] = [
     caughtBy: ["I14 cluster time"],
     ports: (countCall) => ({
       changeActor(actor) {
-        const { time } = partsOf(actor);
-        const clock = clockOf(actor);
+        const { time } = inspect(actor);
+        const { clock } = inspect(actor);
         const confirmed = { timeMs: 0, atMs: 0 };
         const onLeaderConfirmation = time.onLeaderTime.bind(time);
         const begin = time.begin.bind(time);
@@ -156,7 +156,7 @@ export const leaseMutants: readonly Mutant[] = [
     caughtBy: ["I14 cluster time"],
     ports: (countCall) => ({
       changeActor(actor) {
-        const { time } = partsOf(actor);
+        const { time } = inspect(actor);
         const onLeaderConfirmation = time.onLeaderTime.bind(time);
         time.onLeaderTime = (timeMs) => {
           countCall();

@@ -2,12 +2,13 @@
  * Two nodes remain. One has the longer log and an old term. The other has a shorter log and a
  * higher term from a failed election. Only the first can win, and it must adopt that term first.
  */
+
+import type { SimulatedNode } from "../../../src/simulation/node";
+import { inspect } from "../../support/inspect";
 import { checkLiveness } from "../liveness/liveness";
 import type { Script } from "./script";
 
-const stateOf = (node: {
-  running: { actor: { raft: { roleStatus: { state: string } } } } | null;
-}) => node.running?.actor.raft.roleStatus.state;
+const stateOf = (node: SimulatedNode) => inspect(node)?.host.roleStatus.state;
 
 export const longLogBehindInTerm: Script = {
   seedsMax: 10,

@@ -1,5 +1,6 @@
 import { NO_UPDATE, votersOf } from "../../../src/machines/raft/context";
 import { recordGrant } from "../../../src/machines/raft/election";
+import { inspect } from "../../support/inspect";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const grantsByMessage: Mutant = {
@@ -21,7 +22,7 @@ export const grantsByMessage: Mutant = {
     play({ kit, run }) {
       const { faults } = run.cluster.network;
       run.cluster.network.faults = { ...faults, repeatProbability: 1, repeatDelayMsMax: 5 };
-      const candidate = () => kit.nodes.find(({ running }) => running?.actor.raft.context.votedFor);
+      const candidate = () => kit.nodes.find(({ running }) => inspect(running)?.context.votedFor);
       kit.until(() => candidate() !== undefined);
       const [friend] = kit.others(candidate() ?? 1);
       kit.partition([candidate() ?? 1, friend ?? 2]);

@@ -1,4 +1,5 @@
 import { beginPreCampaign } from "../../../src/machines/raft/election";
+import { inspect } from "../../support/inspect";
 import { type Mutant, rule } from "./mutant";
 
 export const leaderNeverForgotten: Mutant = {
@@ -22,7 +23,7 @@ export const leaderNeverForgotten: Mutant = {
       kit.run(500);
       kit.pause(leader);
       const hasSuccessor = () =>
-        kit.others(leader).some(({ running }) => running?.actor.raft.context.leadership);
+        kit.others(leader).some(({ running }) => inspect(running)?.context.leadership);
       demand("L progress", hasSuccessor, 3000);
     },
   },

@@ -1,4 +1,5 @@
 import { decodePeerMessage, encodePeerMessage } from "../../../src/codec/messages";
+import { inspect } from "../../support/inspect";
 import type { Mutant } from "./mutant";
 
 /** Between a write and its end. Units: ms. */
@@ -49,7 +50,7 @@ export const replyToEarlierProcess: Mutant = {
       kit.run(SLOW_SYNC_MS / 3);
       kit.kill(forwarder);
       kit.boot(forwarder);
-      kit.until(() => forwarder.running?.actor.raft.roleStatus.leaderId === leader.id);
+      kit.until(() => inspect(forwarder)?.host.roleStatus.leaderId === leader.id);
       write(forwarder, "after it came back");
       kit.run(SLOW_SYNC_MS * 5);
       for (const node of kit.nodes) run.useOwnDisk(node);

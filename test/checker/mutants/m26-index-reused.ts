@@ -1,5 +1,6 @@
 import { encodeEntry } from "../../../src/codec/entries";
 import { overriding } from "../../../src/simulation/overriding";
+import { inspect } from "../../support/inspect";
 import type { Mutant } from "./mutant";
 
 /** Which append fails. */
@@ -16,7 +17,7 @@ export const indexReused: Mutant = {
       return overriding(log, {
         append(entries, options) {
           log.append(entries, options);
-          const isLeader = node.running?.actor.raft.context.leadership !== null;
+          const isLeader = inspect(node)?.context.leadership !== null;
           if (!isLeader || ++appends !== FAILING) return;
           countCall();
           const others = entries.map(({ index, term, timeMs }) =>

@@ -1,4 +1,5 @@
 import { overriding } from "../../../src/simulation/overriding";
+import { inspect } from "../../support/inspect";
 import type { Mutant } from "./mutant";
 
 export const uncommittedSnapshotted: Mutant = {
@@ -10,7 +11,7 @@ export const uncommittedSnapshotted: Mutant = {
     wrapSnapshots: (snapshots, node) =>
       overriding(snapshots, {
         write(cut, about) {
-          const configuration = node.running?.actor.raft.context.configurations.at(-1);
+          const configuration = inspect(node)?.context.configurations.at(-1);
           if (configuration === undefined) return snapshots.write(cut, about);
           countCall();
           return snapshots.write(cut, { ...about, configuration });

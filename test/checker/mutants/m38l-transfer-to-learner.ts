@@ -1,4 +1,5 @@
 import type { NodeId } from "../../../src/model/types";
+import { inspect } from "../../support/inspect";
 import { addLearner } from "./growing";
 import { type Mutant, ruleOn } from "./mutant";
 
@@ -19,7 +20,7 @@ export const transferToLearner: Mutant = {
       const { id: to } = addLearner(kit);
       const { process, running } = kit.leader();
       run.cluster.act(() =>
-        process.run(() => running?.actor.raft.step({ type: "transfer.requested", to })),
+        process.run(() => inspect(running)?.host.step({ type: "transfer.requested", to })),
       );
       kit.run(500);
     },

@@ -1,4 +1,5 @@
 import { majority, votersOf } from "../../../src/machines/raft/context";
+import { inspect } from "../../support/inspect";
 import type { Mutant } from "./mutant";
 
 export const blankCandidate: Mutant = {
@@ -28,7 +29,7 @@ export const blankCandidate: Mutant = {
       run.allowForgetting(victim, "anything");
       kit.wipe(victim);
       kit.heal();
-      kit.until(() => late.running?.actor.raft.context.peers.has(leader.id) === true);
+      kit.until(() => inspect(late)?.context.peers.has(leader.id) === true);
       kit.pause(leader);
       kit.boot(victim);
       kit.run(3000);

@@ -1,4 +1,5 @@
 import { isAwaited } from "../../../src/machines/raft/snapshots";
+import { inspect } from "../../support/inspect";
 import { checkLiveness } from "../liveness/liveness";
 import { leaveBehind } from "./lagging";
 import type { Mutant } from "./mutant";
@@ -24,7 +25,7 @@ export const installLostInCampaign: Mutant = {
       const { laggard } = leaveBehind(kit);
       laggard.disk.syncDelayMs = () => SLOW_SYNC_MS;
       kit.heal();
-      kit.until(() => laggard.running?.actor.raft.context.receiving !== null);
+      kit.until(() => inspect(laggard)?.context.receiving !== null);
       kit.isolate(laggard);
       kit.run(SLOW_SYNC_MS * 2);
       checkLiveness(run);

@@ -1,6 +1,7 @@
 import { receiveReply } from "../../../src/machines/raft/leader";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Simulation } from "../../../src/simulation/simulation";
+import { inspect } from "../../support/inspect";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const oldRoundsConfirm: Mutant = {
@@ -35,6 +36,6 @@ const CLOG_MS = 180;
 
 const hasRival = (kit: Simulation, old: SimulatedNode): boolean =>
   kit.others(old).some(({ running }) => {
-    const context = running?.actor.raft.context;
+    const context = inspect(running)?.context;
     return !!context?.leadership && context.commitIndex >= context.leadership.firstIndex;
   });

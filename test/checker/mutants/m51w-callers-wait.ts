@@ -1,4 +1,5 @@
 import { stepDown } from "../../../src/machines/raft/leadership";
+import { inspect } from "../../support/inspect";
 import { type Mutant, rule } from "./mutant";
 
 export const callersWait: Mutant = {
@@ -20,7 +21,7 @@ export const callersWait: Mutant = {
       kit.run(1000);
       kit.isolate(leader);
       write(leader, "held by one alone");
-      kit.until(() => leader.running?.actor.raft.role !== "Leader");
+      kit.until(() => inspect(leader)?.host.role !== "Leader");
     },
   },
 };

@@ -5,6 +5,7 @@
  */
 import { NO_UPDATE } from "../../../src/machines/raft/context";
 import { calmNetwork } from "../../../src/simulation/network";
+import { inspect } from "../../support/inspect";
 import { checkLearnersPromoted, checkMembershipChange } from "../liveness/departures";
 import { checkSuccessorElected } from "../liveness/full-disk-liveness";
 import { checkDisksBound, checkLeaderStepsDown } from "../liveness/leadership-liveness";
@@ -111,14 +112,14 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
     const successor = kit.leader({ except: [leader] });
     kit.cut(successor, leader);
     kit.resume(leader);
-    stage.demand("L leadership", () => leader.running?.actor.raft.role !== "Leader", 100);
+    stage.demand("L leadership", () => inspect(leader)?.host.role !== "Leader", 100);
   }),
 
   drawElectionTimeout: "M13 is this bug",
   forgetLeader: detectedByScript("L no leader", (stage) => {
     const learner = addLearner(stage.kit);
     stage.kit.isolate(learner);
-    const hasForgotten = () => learner.running?.actor.raft.roleStatus.leaderId === null;
+    const hasForgotten = () => inspect(learner)?.host.roleStatus.leaderId === null;
     stage.demand("L no leader", hasForgotten, 5 * ELECTION_TIMEOUT_MS);
   }),
   awaitFailoverTurn: { caughtBy: [FAILOVER], script: killedLeader },

@@ -3,6 +3,7 @@ import { textToKey } from "../../../src/model/key";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { trusted } from "../../../src/simulation/pending-request";
 import { toCommand } from "../../../src/simulation/write-call";
+import { inspect } from "../../support/inspect";
 import { type Mutant, replace } from "./mutant";
 import type { Stage } from "./script";
 
@@ -18,7 +19,7 @@ function set({ run }: Stage, node: SimulatedNode, key: string, bytes: number): u
   run.cluster.act(() =>
     node.ask(
       (end) => ends.push(end),
-      (actor, done) => actor.parts.proposals.propose(command, trusted(2000), done),
+      (actor, done) => inspect(actor).proposals.propose(command, trusted(2000), done),
     ),
   );
   return ends;
@@ -94,7 +95,7 @@ function deleteKey(node: SimulatedNode, key: string): void {
   const command = toCommand({ ...write, idempotencyKey: null });
   node.ask(
     () => {},
-    (actor, done) => actor.parts.proposals.propose(command, trusted(2000), done),
+    (actor, done) => inspect(actor).proposals.propose(command, trusted(2000), done),
   );
 }
 

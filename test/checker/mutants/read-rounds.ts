@@ -1,4 +1,6 @@
 /** A script for read rounds that go only to the fastest majority. */
+
+import { inspect } from "../../support/inspect";
 import type { Script } from "./script";
 
 export const PROMPT_READS = "L prompt reads";
@@ -11,7 +13,7 @@ export const stalledFastestPeer: Script = {
     const leader = kit.leader();
     kit.run(1000);
     for (let reads = 0; reads < 4; reads++) {
-      const [fastest] = leader.running?.actor.raft.context.leadership?.fastestPeers ?? [];
+      const [fastest] = inspect(leader)?.context.leadership?.fastestPeers ?? [];
       if (fastest === undefined) throw new Error("no peer has confirmed a round");
       kit.pause(fastest);
       const read = kit.get("key", { on: leader });

@@ -1,10 +1,12 @@
 /** Checks that no election happens while a majority can reach the leader. */
+
+import { inspect } from "../../support/inspect";
 import type { Stage } from "./script";
 
 /** Errors: `InvariantViolation`. */
 export function stableTerms({ kit, run }: Stage, ms: number): void {
   const highest = () =>
-    Math.max(...kit.nodes.map(({ running }) => running?.actor.raft.context.currentTerm ?? 0));
+    Math.max(...kit.nodes.map(({ running }) => inspect(running)?.context.currentTerm ?? 0));
   const before = highest();
   kit.run(ms);
   const after = highest();

@@ -8,13 +8,13 @@ import { type Revision, revision } from "../../../src/model/types";
 import type { Watch, WatchSink } from "../../../src/model/watch";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { ChangeReader } from "../../../src/store/kv/change-reader";
+import { inspect } from "../../support/inspect";
 import { WATCHES, WatchCheck } from "../models/watch-check";
 import { shareStreams } from "../workloads/shared-streams";
 import { watchByRest } from "../workloads/watch-programs";
 import type { WatcherOptions } from "../workloads/watchers";
 import { leaveBehind } from "./lagging";
 import { type Mutant, replace } from "./mutant";
-import { partsOf } from "./parts";
 import type { Script, Stage } from "./script";
 import { compactHistory, put, remove, transact } from "./transacting";
 
@@ -30,7 +30,7 @@ const watchesWith =
   (change: (watching: Watching) => void): NonNullable<Mutant["ports"]> =>
   (countCall) => ({
     changeActor(actor, projection) {
-      const { watches } = partsOf(actor);
+      const { watches } = inspect(actor);
       change({
         watches,
         changes: projection.changes,

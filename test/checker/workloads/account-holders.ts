@@ -29,6 +29,7 @@ import { hashToken } from "../../../src/service/auth/secrets";
 import { type ClientHost, endpointOf } from "../../../src/simulation/client-network";
 import type { ClusterObserver, NodeRecipe, SimulatedNode } from "../../../src/simulation/node";
 import type { SimulatedProcess } from "../../../src/simulation/simulated-process";
+import { inspect } from "../../support/inspect";
 import { type Demand, demandOf, reading, writing } from "../models/rights-model";
 import type { Run } from "../run";
 import { fitsRest, rangeOf, sendByEtcd, sendByRest, txnOf } from "./key-apis";
@@ -88,7 +89,7 @@ const administrator: Account = {
 export const withAccounts = (recipe: Partial<NodeRecipe>): Partial<NodeRecipe> => ({
   ...recipe,
   changeActor(actor, projection) {
-    const { proposals } = actor.parts;
+    const { proposals } = inspect(actor);
     const propose = proposals.propose.bind(proposals);
     proposals.propose = (command, context, done) => {
       const isSigned = "isTrusted" in context && projection.access.index > 0;

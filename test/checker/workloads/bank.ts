@@ -13,6 +13,7 @@ import { trusted } from "../../../src/simulation/pending-request";
 import type { Seeded } from "../../../src/simulation/seeded";
 import type { KvProjection } from "../../../src/store/kv/kv-projection";
 import { pageOf } from "../../store/kv/pages";
+import { inspect } from "../../support/inspect";
 import { buildTxnResult, readTxn } from "../../support/projection-reads";
 import type { Run } from "../run";
 
@@ -141,7 +142,7 @@ export class Bank {
         else if (end.kind === "txn") onDecided(end);
         else throw new Error(`a transfer has the unexpected result ${end.kind}`);
       },
-      (actor, answer) => actor.parts.proposals.propose(command, trusted(TIMEOUT_MS), answer),
+      (actor, answer) => inspect(actor).proposals.propose(command, trusted(TIMEOUT_MS), answer),
     );
   }
 

@@ -16,6 +16,7 @@ import type { SimulatedNode } from "../../../src/simulation/node";
 import { trusted } from "../../../src/simulation/pending-request";
 import { toCommand, type WriteCall } from "../../../src/simulation/write-call";
 import { type KeyRange, pageOf } from "../../store/kv/pages";
+import { inspect } from "../../support/inspect";
 import { buildTxnResult } from "../../support/projection-reads";
 import { contextOf } from "../invariants/invariant";
 import { commandIdentity, type Floor, type LogOrder } from "../models/log-order";
@@ -124,7 +125,7 @@ export class Clients extends RequestTracker {
   readStale(node: SimulatedNode, name: string): void {
     if (!node.running || node.isPaused || this.#run.wrongCopies.has(node)) return;
     const { actor, projection } = node.running;
-    const ageMs = actor.parts.rounds.stalenessMs(actor.appliedIndex);
+    const ageMs = inspect(actor).rounds.stalenessMs(actor.appliedIndex);
     const requiredIndex = ageMs === null ? logIndex(0) : this.#run.freshness.owed(node, ageMs);
     this.count(ageMs === null ? "stale, of unknown age" : "stale");
     const key = textToKey(name);
@@ -180,7 +181,11 @@ export class Clients extends RequestTracker {
         this.#onWritten(logicalWrite, { node, timeoutMs }, end);
       },
       send: (actor, answer) =>
-        actor.parts.proposals.propose(toCommand(logicalWrite.command), trusted(timeoutMs), answer),
+        inspect(actor).proposals.propose(
+          toCommand(logicalWrite.command),
+          trusted(timeoutMs),
+          answer,
+        ),
     });
   }
 

@@ -10,6 +10,7 @@ import type { SimulatedCluster } from "../../../src/simulation/cluster";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { WriteCall } from "../../../src/simulation/write-call";
 import type { KvProjection } from "../../../src/store/kv/kv-projection";
+import { inspect } from "../../support/inspect";
 import { checkResponseTime, RESPONSE_IN_TIME } from "../liveness/response-time";
 import type { WrongCopies } from "../liveness/wrong-copies";
 import { commandIdentity } from "../models/log-order";
@@ -99,7 +100,7 @@ export class RequestTracker {
         }
       },
       send: (actor, answer) =>
-        actor.parts.reads.submit({
+        inspect(actor).reads.submit({
           origin: "client",
           span,
           timeoutMs,
@@ -149,7 +150,7 @@ export class RequestTracker {
       logicalWrite: null,
       timeoutMs,
       settle,
-      send: (actor, answer) => actor.parts.renewals.renew([lease], { timeoutMs }, answer),
+      send: (actor, answer) => inspect(actor).renewals.renew([lease], { timeoutMs }, answer),
     });
   }
 

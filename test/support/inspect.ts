@@ -1,0 +1,42 @@
+/** The only place where tests depend on how a node holds its internals. */
+
+import { NodeActor } from "../../src/actors/node.actor";
+import type { NodeParts } from "../../src/actors/node-parts";
+import type { RaftHost } from "../../src/actors/raft/raft-host";
+import type { Clock } from "../../src/actors/runtime/clock";
+import type { SimulatedNode } from "../../src/simulation/node";
+
+/** The live modules of a node, by name. */
+export interface NodeInternals extends NodeParts {
+  /** The current context of the Raft machine. */
+  readonly context: RaftHost["context"];
+  readonly clock: Clock;
+}
+
+type Started = NodeActor | { readonly actor: NodeActor };
+type AnyNode = Started | Pick<SimulatedNode, "running"> | null | undefined;
+
+/** Invariants inspect every node after every event, so the result is built once per process. */
+const inspected = new WeakMap<NodeActor, NodeInternals>();
+
+/** Returns the internals of a node, or undefined if it is not running. */
+export function inspect(node: Started): NodeInternals;
+export function inspect(node: AnyNode): NodeInternals | undefined;
+export function inspect(node: AnyNode): NodeInternals | undefined {
+  const started = node && "running" in node ? node.running : node;
+  if (!started) return undefined;
+  const actor = started instanceof NodeActor ? started : started.actor;
+  let internals = inspected.get(actor);
+  if (internals === undefined) {
+    const { handle, parts } = actor;
+    internals = {
+      ...parts,
+      clock: Reflect.get(handle, "options").clock,
+      get context() {
+        return parts.host.context;
+      },
+    };
+    inspected.set(actor, internals);
+  }
+  return internals;
+}
