@@ -6,7 +6,7 @@ import { bunClock } from "../platform/clock";
 import { type Config, readInvocation, withSingleNode } from "./config";
 import { describeFatalError } from "./exit";
 import { badFlag } from "./flags";
-import { launchNode, type RunningNode, stopNode } from "./node-program";
+import { launchNode, type ObservedNode, type RunningNode, stopNode } from "./node-program";
 
 export interface ServerOptions {
   /** The data directory. It is created if necessary, and reopened if it has data. */
@@ -59,6 +59,7 @@ export async function startServer(options: ServerOptions): Promise<Server> {
 }
 
 class EmbeddedNode {
+  #opened: ObservedNode | null = null;
   #running: Promise<RunningNode> | null = null;
   #closed: Promise<void> | null = null;
   /** Set once the node's timers must not fire any more: its files may have a new owner. */
@@ -70,7 +71,9 @@ class EmbeddedNode {
   async start(config: Config): Promise<RunningNode> {
     this.#running = launchNode(config, {
       clock: this.#clock(),
-      ownsProcess: false,
+      onOpened: (opened) => {
+        this.#opened = opened;
+      },
       writeLog: (line) => this.#log(line.trimEnd()),
       onFatal: (error) => this.#fail(error),
       onRemoved: (line) => this.#fail(new Error(line), line),
@@ -78,6 +81,9 @@ class EmbeddedNode {
     try {
       return await this.#running;
     } catch (error) {
+      // The application keeps running, and may try again.
+      this.#opened?.monitor.end("failed", describeFatalError(error));
+      await this.#opened?.node.stop();
       this.#halt();
       throw error;
     }

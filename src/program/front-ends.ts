@@ -1,9 +1,9 @@
 /** Starts the client-facing servers: the HTTP API and, if enabled, the etcd API. */
 
 import type { NodeHandle } from "../actors/node-handle";
-import type { Clock } from "../actors/runtime/clock";
 import type { Logger } from "../actors/runtime/logger";
 import { createApi } from "../api/app";
+import type { OpenedNode } from "../assembly/open-node";
 import {
   formatAddress,
   type HostAndPort,
@@ -12,7 +12,6 @@ import {
   parseHostAndPort,
 } from "../base/addresses";
 import { escapeControls } from "../base/control-characters";
-import type { Cryptography } from "../base/cryptography";
 import { CallMetrics } from "../etcd/call-metrics";
 import { Gateway } from "../etcd/gateway";
 import { admit, etcdCalls } from "../etcd/service";
@@ -27,7 +26,7 @@ import { describeExposure, type Reachability } from "../observe/why/exposure";
 import { bunClock } from "../platform/clock";
 import { detectMemoryLimit } from "../platform/memory";
 import { catchUp } from "../service/auth/catch-up";
-import { type Audit, Service } from "../service/service";
+import type { Audit, Service } from "../service/service";
 import { listenApi, listenEtcd } from "./client-ports";
 import type { Config } from "./config";
 import { describeFatalError } from "./exit";
@@ -39,7 +38,8 @@ import { staticFiles } from "./static-files";
 export interface FrontEnds {
   /** The bound address of the HTTP API. */
   readonly apiAddress: Address;
-  readonly service: Service;
+  /** Closes idle connections whenever the process is short of files, until `stop`. */
+  limitConnections(): void;
   /** Lets in-flight requests finish for at most `graceMs`, then closes every connection. */
   stop(graceMs: number): Promise<void>;
 }
@@ -64,29 +64,18 @@ interface FrontEndDependencies {
   /** Null if the ports do not use TLS. */
   readonly certificate: CertificateFiles | null;
   readonly logger: Logger;
-  readonly monitor: NodeMonitor;
-  readonly cryptography: Cryptography;
-  readonly host: { readonly clock: Clock; readonly ownsProcess: boolean };
 }
 
 /** Starts the servers. Throws a `StartupError` on failure. */
 export function serveClients(
   config: Config,
-  node: NodeHandle,
-  { certificate, cryptography, host, logger, monitor }: FrontEndDependencies,
+  { node, observer: monitor, openService }: OpenedNode<NodeMonitor>,
+  { certificate, logger }: FrontEndDependencies,
 ): FrontEnds {
   const onInternalError = (error: unknown) =>
     logger("error", "a request failed", { error: describeFatalError(error) });
   const audit = config.auditLog === null ? null : openAuditLog(config.auditLog, config.nodeId);
-  const service = new Service(node, {
-    clock: host.clock,
-    cryptography,
-    requests: monitor.requests,
-    audit,
-    limits: config.requestLimits,
-    onInternalError,
-    onFailedSignIns: (facts) => logger("warn", "sign-in failed", facts),
-  });
+  const service = openService({ requests: monitor.requests, audit, onInternalError });
   const memoryLimitBytes = detectMemoryLimit();
   service.addMetrics(() => [...monitor.metrics(), ...processMetrics(memoryLimitBytes)]);
   const api = createApi(service, {
@@ -107,15 +96,17 @@ export function serveClients(
     void server.stop(0);
     throw error;
   }
-  const stopLimiting = host.ownsProcess ? limitConnections(server, etcd) : null;
+  let stopLimiting: (() => void) | null = null;
   logger("info", "serving", { api: server.address, ...(etcd && { etcd: etcd.address }) });
-  void prepareAccess(config, node, { audit, logger });
+  void prepareAccess(config, node.handle, { audit, logger });
   if (config.advertiseApi === null && isWildcard(config.api.host)) {
     logger("warn", "other hosts cannot connect to this API address: set --advertise-api");
   }
   return {
     apiAddress: server.address,
-    service,
+    limitConnections() {
+      stopLimiting ??= limitConnections(server, etcd);
+    },
     async stop(graceMs) {
       stopLimiting?.();
       await Promise.all([server.stop(graceMs), etcd?.stop(graceMs)]);

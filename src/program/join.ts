@@ -4,35 +4,16 @@ import { Type } from "@sinclair/typebox";
 import { Value } from "@sinclair/typebox/value";
 import type { Logger } from "../actors/runtime/logger";
 import { MemberAnswer, MembersAnswer, type Problem } from "../api/schemas";
+import type { JoinInfo } from "../assembly/node-setup";
 import type { Credentials } from "../base/certificates";
 import { authorizationHeader } from "../client/http/authorization";
 import { StartupError } from "../model/errors";
-import {
-  type Address,
-  type ClusterId,
-  type Configuration,
-  clusterId,
-  type DiskId,
-  initialConfiguration,
-  type NodeId,
-  nodeId,
-} from "../model/types";
+import { type Address, clusterId, initialConfiguration, type NodeId, nodeId } from "../model/types";
 
 /** The delay between rounds of requests. */
 const RETRY_MS = 1000;
 /** The minimum timeout of a request to a member. */
 const REQUEST_TIMEOUT_MS = 3000;
-
-/** The information that a node with an empty data directory needs to join. */
-export interface JoinInfo {
-  readonly clusterId: ClusterId;
-  /** The initial configuration of the log. */
-  readonly founders: Configuration;
-  /** The address at which the other members connect to this node. */
-  readonly peerAddress: Address;
-  /** Set if the cluster has already bound this node to a disk ID. */
-  readonly diskId?: DiskId;
-}
 
 /** The member list of any release. Nodes of earlier releases report no `version`. */
 const MembersView = Type.Object({

@@ -1,34 +1,23 @@
 /** Runs a node with `--name` and `--peers`, which its enrollment starts and may restart. */
 import { randomBytes } from "node:crypto";
-import { Enrollment } from "../actors/enrollment/enrollment.actor";
-import { ENROLL_TIMEOUT_MS, type SubmitEnrollment } from "../actors/enrollment/roster";
-import { linkLimitsFor } from "../actors/links/link-environment";
 import type { NodeActor } from "../actors/node.actor";
 import type { Clock } from "../actors/runtime/clock";
 import type { Logger } from "../actors/runtime/logger";
-import type { MachineWatch } from "../actors/runtime/machine-watch";
+import { type EnrolledStart, openEnrollment } from "../assembly/open-enrollment";
 import { authorizationHeader } from "../client/http/authorization";
-import type { Admission } from "../machines/enrollment/survey";
-import { noLeader } from "../model/errors";
 import { type NodeCertificates, openCertificates } from "../net/certificate-files";
 import { tcpNetwork } from "../net/tcp";
 import { DataDirectory } from "../platform/files";
-import type { Service } from "../service/service";
 import type { Config, NamedConfig } from "./config";
 import { exitWith } from "./exit";
-import { firstPeerPort } from "./peer-port";
 import { StartupProbes } from "./startup-probes";
 
 /** What one start of a named node takes over from its enrollment. */
-export interface NamedStart {
-  /** Null if the data directory has an identity already. */
-  readonly admission: Admission | null;
+export interface NamedStart extends EnrolledStart {
   readonly certificates: NodeCertificates;
   readonly probes: StartupProbes;
-  /** Called once the node takes part in Raft, which is before its client ports open. */
-  onStarted(node: NodeActor, watch: MachineWatch): void;
-  /** Returns whether the node will apply for membership again, instead of exiting. */
-  onRemoved(): boolean;
+  /** Called before the node takes part in Raft. */
+  onOpened(node: NodeActor): void;
 }
 
 export interface NamedNodeOptions {
@@ -40,7 +29,7 @@ export interface NamedNodeOptions {
 
 /** Throws a `StartupError`. Later errors end the process. */
 export function runNamedNode(config: NamedConfig, { clock, launch, logger }: NamedNodeOptions) {
-  const { naming, restoreFile } = config;
+  const { restoreFile } = config;
   const certificates = openCertificates({ ...config, nodeId: null }, { logger, ...clock });
   const newProbes = () => new StartupProbes({ at: config.api, certificate: certificates.api });
   let probes = newProbes();
@@ -53,35 +42,26 @@ export function runNamedNode(config: NamedConfig, { clock, launch, logger }: Nam
     probes = newProbes();
     await probes.report("applying for membership again");
   };
-  const enrollment: Enrollment = new Enrollment({
-    naming,
-    listen: firstPeerPort(config, naming.address).listen ?? naming.address,
-    clusterToken: config.clusterToken,
-    sharedSettings: [restoreFile !== null],
-    token: readToken(),
-    diskSeed: randomBytes(12).toString("hex"),
-    files: new DataDirectory(config.dataDirectory),
-    links: {
-      network: tcpNetwork(certificates.peer, config),
-      limits: linkLimitsFor(config.electionTimeoutMs),
-      ...{ clock, seed: naming.name, scheduleFlush: queueMicrotask, watch: null },
-    },
+  const onOpened = (opened: NodeActor) => {
+    node = opened;
+  };
+  const setup = { ...config, timing: config, restores: restoreFile !== null, token: readToken() };
+  openEnrollment(setup, {
+    clock,
     logger,
-    startNode: (nodeId, admission) => {
+    files: new DataDirectory(config.dataDirectory),
+    network: tcpNetwork(certificates.peer, config),
+    scheduleFlush: queueMicrotask,
+    diskSeed: randomBytes(12).toString("hex"),
+    startNode: (start) => {
       // Only founders restore, so `--restore` can stay among the flags for the cluster's life.
-      const own = { nodeId, restoreFile: admission?.clusterId === null ? restoreFile : null };
-      const onStarted: NamedStart["onStarted"] = (started, watch) => {
-        node = started;
-        enrollment.onNodeStarted(started.parts.roster, watch);
-      };
-      const onRemoved = () => enrollment.onNodeRemoved();
-      const start = { admission, certificates, probes, onStarted, onRemoved };
-      launched = launch({ ...config, ...own }, start).catch(exitWith);
+      const own = { nodeId: start.nodeId, restoreFile: start.isFounding ? restoreFile : null };
+      const named = { ...start, certificates, probes, onOpened };
+      launched = launch({ ...config, ...own }, named).catch(exitWith);
     },
     stopNode: (done) => void stopNode().then(done).catch(exitWith),
     onWaiting: (reason) => void probes.report(reason),
-  });
-  enrollment.start();
+  }).start();
 }
 
 /** Returns `BALSA_TOKEN` as the API would read it from a request. */
@@ -89,13 +69,3 @@ function readToken(): string | null {
   const token = process.env.BALSA_TOKEN;
   return token ? (authorizationHeader(token).split(" ")[1] ?? null) : null;
 }
-
-/** An enrollment is authorized and audited like any other membership change. */
-export const enrollThrough =
-  (service: Service | null): SubmitEnrollment =>
-  ({ change, token }, done) => {
-    if (service === null) return done(noLeader("it is still starting"));
-    service
-      .call({ token }, { kind: "changeMembers", change }, { timeoutMs: ENROLL_TIMEOUT_MS })
-      .then(() => done(null), done);
-  };

@@ -1,17 +1,14 @@
-/**
- * The composition root. Creates the config, store, peer links, node and API, and shuts them down.
- */
+/** Runs a node on Bun: gives it files, sockets and a clock, serves its clients, and stops it. */
 
 import { randomBytes, randomInt } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { linkLimitsFor } from "../actors/links/link-environment";
-import { PeerLinks, type PeerLinksOptions } from "../actors/links/peer-links";
-import type { StreamNetwork } from "../actors/links/stream";
-import { NodeActor } from "../actors/node.actor";
+import { PeerLinks } from "../actors/links/peer-links";
+import type { NodeActor } from "../actors/node.actor";
 import type { Clock } from "../actors/runtime/clock";
 import type { LogFacts, Logger } from "../actors/runtime/logger";
-import type { CertificateStatus } from "../base/certificates";
+import type { JoinInfo, NodeEnvironment, NodeSetup } from "../assembly/node-setup";
+import { openNode } from "../assembly/open-node";
 import { StartupError } from "../model/errors";
 import { type Address, diskId, START_ID_LIMIT, startId } from "../model/types";
 import { type NodeCertificates, openCertificates } from "../net/certificate-files";
@@ -19,32 +16,17 @@ import { disableDnsCache } from "../net/dns";
 import { tcpNetwork } from "../net/tcp";
 import { logLines } from "../observe/log-lines";
 import { NodeMonitor } from "../observe/node-monitor";
-import { logStartup } from "../observe/startup-log";
 import { bunClock } from "../platform/clock";
 import { createCryptography } from "../platform/cryptography";
 import { DataDirectory } from "../platform/files";
 import { collectGarbageNear, detectMemoryLimit } from "../platform/memory";
-import type { Service } from "../service/service";
-import { IDENTITY_FILE, recordAddressChange } from "../store/directory/identity";
-import { type OpenedStore, openStore } from "../store/directory/open-store";
-import { RevisionTimesFile } from "../store/directory/revision-times-file";
-import { BufferingLog } from "../store/log/buffering-log";
-import type { Identity } from "../store/ports";
-import type { SnapshotSource } from "../store/snapshots/snapshot-loader";
+import { IDENTITY_FILE } from "../store/directory/identity";
 import { checkS3Access, openRestore, openSchedule } from "./backups";
 import { type Config, type NamedConfig, readInvocation, VARIABLES, wantsJsonLog } from "./config";
 import { describeIgnoredSettings } from "./env-files";
-import {
-  announce,
-  describeFatalError,
-  EXIT_STARTUP,
-  exitReason,
-  exitWith,
-  standardError,
-  startLogging,
-} from "./exit";
+import { announce, EXIT_STARTUP, exitReason, exitWith, standardError, startLogging } from "./exit";
 import type { RecoverCommand } from "./flags";
-import { createAdmittedJoinInfo, createFounderJoinInfo, deriveClusterId } from "./founding";
+import { createFounderJoinInfo } from "./founding";
 import {
   apiAddressOf,
   clientReachability,
@@ -53,10 +35,9 @@ import {
   serveClients,
 } from "./front-ends";
 import { establishAccounts } from "./initial-accounts";
-import { awaitMembership, fetchMembers, type JoinInfo } from "./join";
-import { type MemoryPlan, planMemory, warnOfLargeQuota } from "./memory-plan";
-import { enrollThrough, type NamedStart, runNamedNode } from "./named-node";
-import { announcedAddress, firstPeerPort, givenAddresses, listenAddress } from "./peer-port";
+import { awaitMembership, fetchMembers } from "./join";
+import { planMemory, warnOfLargeQuota } from "./memory-plan";
+import { type NamedStart, runNamedNode } from "./named-node";
 import { recover } from "./recover";
 import { isSlowToLoad, StartupProbes } from "./startup-probes";
 import { onStopSignal } from "./stop-signals";
@@ -72,13 +53,18 @@ const DRAIN_MS = 1500;
 /** What a node needs from the program that runs it: `balsa serve`, or an application. */
 export interface NodeHost {
   readonly clock: Clock;
-  /** Whether the node may manage the garbage collector, the file limit and the process's exit. */
-  readonly ownsProcess: boolean;
   /** Writes a log line. Returns false if it was dropped. */
   writeLog(line: string): boolean;
+  /** Called before the node starts. If the launch fails afterwards, the host must end the node. */
+  onOpened(opened: ObservedNode): void;
   /** Called when the node cannot continue. It must serve no request afterwards. */
   onFatal(error: unknown): void;
   onRemoved(line: string): void;
+}
+
+export interface ObservedNode {
+  readonly node: NodeActor;
+  readonly monitor: NodeMonitor;
 }
 
 export interface RunningNode extends ObservedNode {
@@ -86,19 +72,12 @@ export interface RunningNode extends ObservedNode {
   readonly logger: Logger;
 }
 
-const PROCESS_HOST: Omit<NodeHost, "onRemoved"> = {
-  clock: bunClock,
-  ownsProcess: true,
-  writeLog: (line) => standardError.write(line),
-  onFatal: exitWith,
-};
+const writeLog = (line: string): boolean => standardError.write(line);
 
 async function run(config: Config): Promise<void> {
   startLogging({ node: config.nodeId, level: config.logLevel, format: config.logFormat });
-  const removal = Promise.withResolvers<string>();
-  const running = await launchNode(config, { ...PROCESS_HOST, onRemoved: removal.resolve });
-  const stop = stopOnSignals(running);
-  stop(await removal.promise);
+  collectGarbageNear(detectMemoryLimit());
+  await launchInProcess(config);
 }
 
 function runNamed(config: NamedConfig): void {
@@ -110,20 +89,34 @@ function runNamed(config: NamedConfig): void {
     logsRefusals: true,
   });
   checkS3Access(config.backups, process.env);
+  collectGarbageNear(detectMemoryLimit());
   const launch = async (own: Config, start: NamedStart) => {
-    const removal = Promise.withResolvers<string>();
-    // A removal in the recovered log is reported before the node has finished starting.
-    const onRemoved = (line: string) =>
-      bunClock.defer(() => start.onRemoved() || removal.resolve(line));
-    const running = await launchNode(own, { ...PROCESS_HOST, onRemoved }, start);
-    void removal.promise.then(stopOnSignals(running));
+    const running = await launchInProcess(own, start);
     return () => {
       onStopSignal(() => process.exit(0));
       return stopNode(running, 0);
     };
   };
-  const logger = createLogger(config, name, PROCESS_HOST.writeLog);
-  runNamedNode(config, { clock: bunClock, launch, logger });
+  runNamedNode(config, { clock: bunClock, launch, logger: createLogger(config, name, writeLog) });
+}
+
+/** Launches a node that owns the process: its signals, its file limit and its exit. */
+async function launchInProcess(config: Config, named?: NamedStart): Promise<RunningNode> {
+  const removal = Promise.withResolvers<string>();
+  const host: NodeHost = {
+    clock: bunClock,
+    writeLog,
+    onOpened: ({ monitor, node }) => {
+      process.on("exit", () => recordExit(monitor));
+      named?.onOpened(node);
+    },
+    onFatal: exitWith,
+    onRemoved: removal.resolve,
+  };
+  const running = await launchNode(config, host, named);
+  running.server.limitConnections();
+  void removal.promise.then(stopOnSignals(running));
+  return running;
 }
 
 const createLogger = (
@@ -142,63 +135,84 @@ export async function launchNode(
   const certificates =
     named?.certificates ?? openCertificates(config, { logger, wallMs: bunClock.wallMs });
   const directory = new DataDirectory(config.dataDirectory);
-  const cryptography = createCryptography();
-  const memory = prepareMemory(config, host, logger);
+  const memoryLimitBytes = detectMemoryLimit();
+  warnOfLargeQuota(logger, memoryLimitBytes, config.quotaBytes);
   const certificate = certificates.api;
   const probes = named?.probes ?? new StartupProbes({ at: config.api, certificate });
   const joinInfo = named
-    ? named.admission && createAdmittedJoinInfo(config, named.admission)
+    ? named.joinInfo
     : await resolveJoinInfo(config, directory, { certificates, logger, probes });
   if (config.restoreFile !== null || isSlowToLoad(directory)) {
     await probes.report("loading its data");
   }
-  let created: ObservedNode | null = null;
-  let service: Service | null = null;
   try {
     await using restoreFrom = await openRestore(config, directory, logger);
-    created = createNode(config, {
-      restoreFrom,
-      memory,
-      directory,
-      logger,
-      network: tcpNetwork(certificates.peer, config),
-      certificates: Object.values(certificates).filter((one) => one !== null),
-      joinInfo,
-      sessionKey: cryptography.publicKey,
-      service: () => service,
-      host,
-    });
-    const { node, monitor } = created;
-    await node.start();
+    const environment = createEnvironment(config, host, { certificates, directory, logger });
+    const opened = openNode(
+      { ...toSetup(config, memoryLimitBytes), joinInfo, restoreFrom },
+      { ...environment, enrollment: named?.enrollment ?? null },
+    );
+    const { node, observer: monitor } = opened;
+    host.onOpened({ node, monitor });
+    await opened.start();
     monitor.start();
-    named?.onStarted(node, monitor.watch);
     await establishAccounts(node.handle, config.initialAccounts, {
-      cryptography,
+      cryptography: environment.cryptography,
       hasLeft: () => node.hasLeft,
       onWaiting: (reason) => probes.report(reason),
       pause: (delayMs) => Bun.sleep(delayMs),
     });
     await probes.close();
-    const dependencies = { certificate, cryptography, host, logger, monitor };
-    const server = serveClients(config, node.handle, dependencies);
-    service = server.service;
-    return { node, monitor, server, logger };
+    return { node, monitor, logger, server: serveClients(config, opened, { certificate, logger }) };
   } catch (error) {
-    // An exit releases everything. An application keeps running, and may try again.
-    if (host.ownsProcess) throw error;
-    created?.monitor.end("failed", describeFatalError(error));
-    await Promise.all([probes.close(), created?.node.stop()]);
-    directory.unlock();
+    await probes.close();
     throw error;
   }
 }
 
-/** Divides the available memory, and tunes the garbage collector if the node may. */
-function prepareMemory({ quotaBytes }: Config, host: NodeHost, logger: Logger): MemoryPlan {
-  const limitBytes = detectMemoryLimit();
-  warnOfLargeQuota(logger, limitBytes, quotaBytes);
-  if (host.ownsProcess) collectGarbageNear(limitBytes);
-  return planMemory(limitBytes, quotaBytes);
+function toSetup(config: Config, memoryLimitBytes: number): Omit<NodeSetup, "joinInfo"> {
+  const { limits, storeLimits } = planMemory(memoryLimitBytes, config.quotaBytes);
+  return {
+    ...config,
+    timing: config,
+    compaction: config,
+    history: config,
+    limits: { ...limits, upgradesManually: config.upgradesManually },
+    storeLimits,
+    backups: config.backups && openSchedule(config.backups, process.env),
+    apiAddress: apiAddressOf(config),
+    etcdUrl: etcdUrlOf(config),
+    version: VERSION,
+  };
+}
+
+interface NodeResources {
+  readonly certificates: NodeCertificates;
+  readonly directory: DataDirectory;
+  readonly logger: Logger;
+}
+
+function createEnvironment(
+  config: Config,
+  { clock, onFatal, onRemoved }: NodeHost,
+  { certificates, directory: files, logger }: NodeResources,
+): Omit<NodeEnvironment<NodeMonitor>, "enrollment"> {
+  const network = tcpNetwork(certificates.peer, config);
+  return {
+    ...{ clock, files, logger, onFatal, onRemoved },
+    cryptography: createCryptography(),
+    // Flushes before the event loop polls its sockets, where many client requests may be waiting.
+    createLinks: (options) =>
+      new PeerLinks({ ...options, network, clock: bunClock, scheduleFlush: queueMicrotask }),
+    createObserver: (input) =>
+      new NodeMonitor({
+        ...{ ...input, clock, files, logger },
+        reach: clientReachability(config),
+        certificates: Object.values(certificates).filter((one) => one !== null),
+      }),
+    generateDiskId: () => diskId(randomBytes(16).toString("hex")),
+    generateStartId: () => startId(randomInt(1, START_ID_LIMIT)),
+  };
 }
 
 /** Drains requests for at most `drainMs`, then closes the ports and the data directory. */
@@ -247,131 +261,12 @@ async function resolveJoinInfo(
   });
 }
 
-interface NodeDependencies {
-  readonly restoreFrom: SnapshotSource | null;
-  readonly memory: MemoryPlan;
-  readonly directory: DataDirectory;
-  readonly logger: Logger;
-  readonly network: StreamNetwork;
-  readonly certificates: readonly CertificateStatus[];
-  readonly joinInfo: JoinInfo | null;
-  readonly sessionKey: string;
-  /** Authorizes enrollments. Null until the client ports are open. */
-  service(): Service | null;
-  readonly host: NodeHost;
-}
-
-interface ObservedNode {
-  readonly node: NodeActor;
-  readonly monitor: NodeMonitor;
-}
-
-/** The store reports to `node` only after the node has started. */
-function openNodeStore(
-  config: Config,
-  { directory, host, joinInfo, restoreFrom }: NodeDependencies,
-  node: () => NodeActor,
-): OpenedStore {
-  const { clusterToken, nodeId } = config;
-  return openStore(directory, {
-    nodeId,
-    clusterId: joinInfo?.clusterId ?? null,
-    founders: joinInfo?.founders ?? null,
-    ...(joinInfo && { peerPort: firstPeerPort(config, joinInfo.peerAddress) }),
-    resolveClusterId: ({ voters }, backup) => deriveClusterId(clusterToken, voters, backup),
-    restoreFrom,
-    generateDiskId: () => joinInfo?.diskId ?? diskId(randomBytes(16).toString("hex")),
-    onDurable: (lastIndex, generation) => node().onLogDurable(lastIndex, generation),
-    onSyncing: () => node().onLogSyncing(),
-    onReserveUsed: () => node().onReserveUsed(),
-    onFatal: host.onFatal,
-  });
-}
-
-/** Opens the store and creates the node. Throws a `StartupError` or a `FatalError`. */
-function createNode(config: Config, dependencies: NodeDependencies): ObservedNode {
-  const { certificates, directory, logger, memory, network, host } = dependencies;
-  const { clusterToken, naming, nodeId, upgradesManually } = config;
-  const backups = config.backups && openSchedule(config.backups, process.env);
-  const opened = openNodeStore(config, dependencies, () => node);
-  const { identity, projection, recovered, snapshots, store } = opened;
-  logStartup(logger, identity, recovered);
-  const configuredAddresses = givenAddresses(config, identity, recovered);
-  const listen = listenAddress(config, identity, configuredAddresses);
-  if (identity.listen !== null && identity.listen !== listen)
-    recordAddressChange(directory, identity, listen);
-  const monitor = new NodeMonitor({
-    reach: clientReachability(config),
-    identity,
-    recovered,
-    files: directory,
-    clock: host.clock,
-    logger,
-    certificates,
-    diagnostics: () => node.diagnostics(),
-  });
-  if (host.ownsProcess) process.on("exit", () => recordExit(monitor));
-  const { watch } = monitor;
-  const links = createLinks(listen, identity, {
-    limits: linkLimitsFor(config.electionTimeoutMs),
-    network,
-    watch,
-    listedPeers: config.naming?.peers,
-    onInquiry: (inquiry, reply) =>
-      node.parts.roster.answer(inquiry, enrollThrough(dependencies.service()), reply),
-  });
-  const announced = config.naming?.address ?? announcedAddress(listen, identity);
-  const node: NodeActor = new NodeActor({
-    identity,
-    startId: startId(randomInt(1, START_ID_LIMIT)),
-    recovered,
-    log: new BufferingLog(store, memory.storeLimits),
-    projection,
-    snapshots,
-    compaction: config,
-    history: config,
-    transport: monitor.wrapTransport(links),
-    watch,
-    clock: host.clock,
-    logger,
-    timing: config,
-    limits: { ...memory.limits, upgradesManually },
-    backups,
-    revisionTimesFile: new RevisionTimesFile(directory),
-    apiAddress: apiAddressOf(config),
-    etcdUrl: etcdUrlOf(config),
-    sessionKey: dependencies.sessionKey,
-    version: VERSION,
-    ...{ clusterToken, naming },
-    peerAddress: announced ?? configuredAddresses.get(nodeId) ?? null,
-    givenAddresses: configuredAddresses,
-    onFailure: host.onFatal,
-    onRemoved: host.onRemoved,
-  });
-  return { node, monitor };
-}
-
 /** Records why the process exited, so that the next start can report it. */
 function recordExit(monitor: NodeMonitor): void {
   const reason = exitReason();
   if (reason === null) monitor.end("stopped", "this node shut down cleanly");
   else monitor.end("failed", reason);
 }
-
-/** Creates the peer links. The node supplies the peer addresses later. */
-const createLinks = (
-  listen: Address,
-  { diskId, incarnation }: Identity,
-  options: Pick<PeerLinksOptions, "limits" | "listedPeers" | "network" | "onInquiry" | "watch">,
-): PeerLinks =>
-  new PeerLinks({
-    ...options,
-    listen,
-    clock: bunClock,
-    seed: `${diskId}/${incarnation}`,
-    // Flushes before the event loop polls its sockets, where many client requests may be waiting.
-    scheduleFlush: queueMicrotask,
-  });
 
 /** Runs `recover`. Checks for the data directory first, because opening it would create it. */
 async function runRecovery(command: RecoverCommand): Promise<number> {

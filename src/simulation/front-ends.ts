@@ -4,8 +4,7 @@ import { assert } from "../base/assert";
 import { Gateway } from "../etcd/gateway";
 import { etcdCalls } from "../etcd/service";
 import { NodeMonitor } from "../observe/node-monitor";
-import { type Audit, Service } from "../service/service";
-import { seededCryptography } from "./cryptography";
+import type { Audit } from "../service/service";
 import type { SimulatedNode } from "./node";
 import { overriding } from "./overriding";
 
@@ -22,7 +21,7 @@ export type FrontEnds = ReturnType<typeof createFrontEnds>;
 /** Builds the front ends of the process that runs now. A restarted node needs new ones. */
 export function createFrontEnds(node: SimulatedNode, options: FrontEndOptions) {
   assert(node.running !== null, "only a running node has front ends");
-  const { actor, clock, identity, recovered } = node.running;
+  const { actor, clock, identity, openService, recovered } = node.running;
   const { process } = node;
   const { audit = null } = options;
   // Promises can continue after their process has died. They must not reach the node.
@@ -44,9 +43,7 @@ export function createFrontEnds(node: SimulatedNode, options: FrontEndOptions) {
       logger: () => {},
       diagnostics: getDiagnostics,
     });
-  const cryptography = seededCryptography(`${identity.diskId}:${clock.wallMs()}:${clock.nowMs()}`);
-  const { requests } = monitor;
-  const service = new Service(handle, { clock, cryptography, requests, audit, onInternalError });
+  const service = openService({ requests: monitor.requests, audit, onInternalError }, handle);
   const etcd = etcdCalls(service);
   let api: Api | undefined;
   return {

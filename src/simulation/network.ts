@@ -3,6 +3,7 @@
  * duplicate and reorder them. `StreamNetwork` carries bytes for the production links.
  */
 import type { Transport, TransportHandlers } from "../actors/links/transport";
+import type { LinkOptions } from "../assembly/node-setup";
 import { assert } from "../base/assert";
 import type { Hello, Refusal } from "../model/messages";
 import { type Address, type NodeId, nodeId } from "../model/types";
@@ -111,7 +112,7 @@ export abstract class SimulatedNetwork<
   }
 
   /** Creates the transport for one process of a node that has an address. */
-  abstract transportOf(id: NodeId, process: SimulatedProcess): Transport;
+  abstract transportOf(id: NodeId, process: SimulatedProcess, options?: LinkOptions): Transport;
 
   /** Resets the link `from → to` once. */
   abstract reset(from: NodeId, to: NodeId): void;

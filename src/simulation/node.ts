@@ -5,16 +5,21 @@
 
 import type { BackupSchedule } from "../actors/backups/backup-scheduler";
 import type { NodeLimits } from "../actors/limits";
+import type { LinkLimits } from "../actors/links/link-environment";
 import type { Transport } from "../actors/links/transport";
-import { NodeActor } from "../actors/node.actor";
+import type { NodeActor } from "../actors/node.actor";
 import type { HistorySettings } from "../actors/retention/history-compactor";
 import type { Clock } from "../actors/runtime/clock";
 import type { LogFacts, Logger, LogLevel } from "../actors/runtime/logger";
 import type { MachineWatch } from "../actors/runtime/machine-watch";
 import type { SnapshotSettings } from "../actors/snapshots/snapshotter";
+import type { NodeEnvironment, NodeObserver, NodeSetup, NodeStore } from "../assembly/node-setup";
+import { type OpenedNode, openNode } from "../assembly/open-node";
+import { parseHostAndPort } from "../base/addresses";
 import { assert } from "../base/assert";
 import type { raftMachine } from "../machines/raft/raft.machine";
 import type { RaftTiming } from "../machines/raft/types";
+import type { RequestLimits } from "../model/request-limits";
 import {
   type Address,
   type ClusterId,
@@ -25,13 +30,14 @@ import {
   type NodeId,
   startId,
 } from "../model/types";
-import { type OpenedStore, openStore } from "../store/directory/open-store";
+import { IDENTITY_FILE } from "../store/directory/identity";
+import type { OpenedStore } from "../store/directory/open-store";
 import type { IdempotencyLimits } from "../store/kv/idempotency";
 import { KvProjection } from "../store/kv/kv-projection";
 import type { StoreLimits } from "../store/limits";
-import { BufferingLog } from "../store/log/buffering-log";
 import type { FileSystem, Identity, LogStore, Recovered } from "../store/ports";
 import type { SnapshotStore } from "../store/snapshots/snapshot-files";
+import { seededCryptography } from "./cryptography";
 import { SimulatedDisk } from "./disk";
 import { type DiskFault, type DiskOperation, ProcessDiedError } from "./disk-faults";
 import { DurableHardState } from "./durable-hard-state";
@@ -49,7 +55,7 @@ import { watchTransport } from "./watched-transport";
 const REMOVAL_GRACE_MS = 500;
 
 /** State that exists only while the process runs. */
-export interface Running {
+export interface Running extends Pick<OpenedNode<unknown>, "openService"> {
   readonly actor: NodeActor;
   /** Its timers wait while the process is paused, and die with it. */
   readonly clock: Clock;
@@ -81,6 +87,7 @@ export class SimulatedNode {
   /** Part of every disk id. Disk ids seed the election timers, so they must vary with the seed. */
   readonly #diskSeries: string;
   #disks = 0;
+  #starts = 0;
   /** Callbacks that fail the pending requests when the process exits. */
   readonly #callers = new Set<() => void>();
   /** Requests that a paused process has not read yet. */
@@ -199,76 +206,102 @@ export class SimulatedNode {
   }
 
   #start(process: SimulatedProcess): void {
-    const { appliedChain, clock, network, observers, options } = this.#parts;
+    const { clock, observers, options } = this.#parts;
     const ownClock = clock.clockOf(process, () => this.wallOffsetMs);
-    const found = this.#open(process);
-    const opened = options.wrapOpened?.(found, this) ?? found;
-    const { identity, projection, recovered, store } = opened;
-    const witness = new LogTracker(this.disk, readAllEntries(opened), recovered.base, appliedChain);
-    this.#witness = witness;
-    const buffering = new BufferingLog(witness.watchDisk(store), options.storeLimits);
-    const log = witness.watchNode(buffering, (entries, replaced) =>
-      observers.emit("onAppended", this, entries, replaced),
-    );
-    const snapshots = witness.watchSnapshots(opened.snapshots);
-    const port = network.transportOf(this.id, process);
-    const transport = watchTransport(port, this, observers);
-    const actor = new NodeActor({
-      identity,
-      startId: startId(identity.incarnation * 2 ** 32),
-      recovered,
-      log: options.wrapLog?.(log, this) ?? log,
-      projection,
-      snapshots: options.wrapSnapshots?.(snapshots, this) ?? snapshots,
-      compaction: options.compaction,
-      transport: copyingSends(options.wrapTransport?.(transport, this) ?? transport),
-      clock: ownClock,
-      logger: this.#logger(process),
-      timing: options.timing,
-      limits: { ...options.limits, ...options.limitsOf?.(this) },
-      history: options.history,
-      backups: options.backupsOf?.(this, ownClock),
-      apiAddress: `node-${this.id}:8080`,
-      ...(options.machine && { machine: options.machine }),
-      ...(options.watch && { watch: options.watch(this, { ...opened, clock: ownClock }) }),
-      peerAddress: this.movedTo,
-      onFailure: (reason) => this.#finish({ kind: "stopped", reason }),
-      onRemoved: () =>
-        clock.schedule(REMOVAL_GRACE_MS, () => this.#finish({ kind: "removed" }), process),
+    const found: { store?: NodeStore; log?: LogStore } = {};
+    const opened = openNode(this.#setup(ownClock), {
+      ...this.#environment(process, ownClock),
+      wrapStore: (recoveredStore) => {
+        found.store = this.#watchStore(
+          options.wrapOpened?.(recoveredStore, this) ?? recoveredStore,
+        );
+        const { snapshots } = found.store;
+        return { ...found.store, snapshots: options.wrapSnapshots?.(snapshots, this) ?? snapshots };
+      },
+      wrapLog: (log) => {
+        found.log = this.#witness.watchNode(log, (entries, replaced) =>
+          observers.emit("onAppended", this, entries, replaced),
+        );
+        return options.wrapLog?.(found.log, this) ?? found.log;
+      },
     });
+    const { log, store } = found;
+    assert(log !== undefined && store !== undefined, "an opened node has a store");
+    const { identity, projection, recovered, snapshots } = store;
+    const { node: actor, openService } = opened;
     options.changeActor?.(actor, projection);
-    this.#running = { actor, clock: ownClock, identity, recovered, projection, log, snapshots };
+    this.#running = {
+      ...{ actor, identity, log, openService, projection, recovered, snapshots },
+      clock: ownClock,
+    };
     observers.emit("onBooted", this);
     // Startup is synchronous except for the transport's promise, which is not needed here.
-    void actor.start();
+    void opened.start();
   }
 
-  #open(process: SimulatedProcess): OpenedStore {
-    const { clock, observers, options } = this.#parts;
-    const ownClock = clock.clockOf(process, () => 0);
-    const files = this.disk.mount(ownClock);
-    const { makeProjection = (limits) => new KvProjection(limits) } = options;
-    return openStore(options.wrapFiles?.(files, this) ?? files, {
+  #setup(clock: Clock): NodeSetup {
+    const { observers, options } = this.#parts;
+    const { clusterId, founders, makeProjection = (limits) => new KvProjection(limits) } = options;
+    const peerAddress = initialAddress(this.id);
+    return {
+      ...options,
       nodeId: this.id,
-      clusterId: options.clusterId,
-      founders: options.founders,
-      peerPort: { listen: initialAddress(this.id), configured: initialAddress(this.id) },
-      generateDiskId: () => diskId(`disk-${this.#diskSeries}-${this.id}-${++this.#disks}`),
-      onDurable: (lastIndex, generation) =>
-        this.#running?.actor.onLogDurable(lastIndex, generation),
-      onReserveUsed: () => this.#running?.actor.onReserveUsed(),
-      onFatal: (reason) => {
-        // Ignore errors from a process that was killed while closing its files.
-        if (!process.isOver) this.#finish({ kind: "stopped", reason });
-      },
-      limits: options.storeLimits,
+      joinInfo: this.disk.has(IDENTITY_FILE) ? null : { clusterId, founders, peerAddress },
+      clusterToken: "",
+      dataDirectory: `the disk of node ${this.id}`,
+      founders: null,
+      naming: null,
+      peer: parseHostAndPort(this.movedTo ?? peerAddress),
+      apiAddress: `node-${this.id}:8080`,
+      limits: { ...options.limits, ...options.limitsOf?.(this) },
+      backups: options.backupsOf?.(this, clock),
       makeProjection: () =>
         watchProjection(
           makeProjection(options.idempotencyLimits),
           (entry, result) => observers.emit("onApplied", this, entry, result),
           (entry) => observers.emit("onPartlyApplied", this, entry),
         ),
-    });
+    };
+  }
+
+  #environment(process: SimulatedProcess, clock: Clock): NodeEnvironment<NodeObserver> {
+    const { network, observers, options } = this.#parts;
+    const files = this.disk.mount(clock);
+    return {
+      clock,
+      files: options.wrapFiles?.(files, this) ?? files,
+      logger: this.#logger(process),
+      cryptography: seededCryptography(`${this.#diskSeries}-${this.id}-${++this.#starts}`),
+      enrollment: null,
+      createLinks: (links) => network.transportOf(this.id, process, links),
+      createObserver: ({ identity, recovered }) => ({
+        watch: options.watch?.(this, { clock, identity, recovered }),
+        wrapTransport: (links) => {
+          const transport = watchTransport(links, this, observers);
+          return copyingSends(options.wrapTransport?.(transport, this) ?? transport);
+        },
+      }),
+      generateDiskId: () => diskId(`disk-${this.#diskSeries}-${this.id}-${++this.#disks}`),
+      generateStartId: ({ incarnation }) => startId(incarnation * 2 ** 32),
+      onFatal: (reason) => {
+        // Ignore errors from a process that was killed while closing its files.
+        if (!process.isOver) this.#finish({ kind: "stopped", reason });
+      },
+      onRemoved: () => clock.setTimeout(() => this.#finish({ kind: "removed" }), REMOVAL_GRACE_MS),
+    };
+  }
+
+  /** Starts to track the recovered log. */
+  #watchStore(opened: OpenedStore): NodeStore {
+    const { recovered, snapshots, store } = opened;
+    const { appliedChain } = this.#parts;
+    const witness = new LogTracker(this.disk, readAllEntries(opened), recovered.base, appliedChain);
+    this.#witness = witness;
+    return {
+      ...opened,
+      store: witness.watchDisk(store),
+      snapshots: witness.watchSnapshots(snapshots),
+    };
   }
 
   #logger(process: SimulatedProcess): Logger {
@@ -334,6 +367,10 @@ export interface NodeRecipe {
   /** Per-node overrides of `limits`. */
   readonly limitsOf?: (node: SimulatedNode) => Partial<NodeLimits>;
   readonly storeLimits: Partial<StoreLimits>;
+  /** Limits on the requests that reach the service. */
+  readonly requestLimits?: RequestLimits;
+  /** Overrides limits of the links. It applies only to streams. */
+  readonly linkLimits?: Partial<LinkLimits>;
   readonly compaction: SnapshotSettings;
   /** Retention of results for retries. Lower it so that short runs reach the limits. */
   readonly idempotencyLimits: IdempotencyLimits;

@@ -10,6 +10,7 @@ import type {
   StreamNetwork as StreamPort,
 } from "../actors/links/stream";
 import type { Transport, TransportHandlers } from "../actors/links/transport";
+import type { LinkOptions } from "../assembly/node-setup";
 import type { Hello, Refusal } from "../model/messages";
 import type { Address, NodeId } from "../model/types";
 import { ForeignDialler } from "./foreign-dialler";
@@ -103,13 +104,14 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
     return port;
   }
 
-  transportOf(id: NodeId, process: SimulatedProcess): Transport {
+  transportOf(id: NodeId, process: SimulatedProcess, options?: LinkOptions): Transport {
     const port = this.#attach(id, process);
     const links = new PeerLinks({
       listen: this.addressOf(id),
       network: this.#portOf(port),
       clock: this.clock.clockOf(process, () => 0),
       seed: this.options.random.fork(`links-${id}-${this.clock.nowMs}`).word(),
+      ...options,
     });
     port.links = links;
     return {

@@ -12,6 +12,7 @@ const NODE = ["actors/node-handle", "actors/runtime/clock"];
  */
 export const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   program: [
+    "assembly",
     "cli",
     "client",
     "api",
@@ -27,6 +28,7 @@ export const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   testing: ["simulation", "client", "actors/limits"],
   drivers: ["client"],
   simulation: [
+    "assembly",
     "client",
     "api",
     "etcd",
@@ -36,6 +38,7 @@ export const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     "grpc/message-queue",
     ...CORE,
   ],
+  assembly: ["service", "observe", ...CORE],
   cli: ["client"],
   dashboard: ["client"],
   client: [],

@@ -13,11 +13,11 @@ import {
 import { PeerLinks } from "../../../src/actors/links/peer-links";
 import { NodeActor } from "../../../src/actors/node.actor";
 import type { Logger } from "../../../src/actors/runtime/logger";
+import { deriveClusterId } from "../../../src/assembly/cluster-id";
 import type { Admission } from "../../../src/machines/enrollment/survey";
 import type { ListedPeer, Naming } from "../../../src/model/enrollment";
 import { RequestError } from "../../../src/model/errors";
 import { diskId, type NodeId, startId } from "../../../src/model/types";
-import { deriveClusterId } from "../../../src/program/founding";
 import { simulatedSnapshotSettings, tinyStore } from "../../../src/simulation/cluster";
 import { SimulatedDisk } from "../../../src/simulation/disk";
 import type { Seeded } from "../../../src/simulation/seeded";

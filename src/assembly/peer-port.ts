@@ -1,16 +1,28 @@
 /** Determines a node's peer listen address and the address that it advertises. */
 import { listedAddresses } from "../actors/enrollment/listed-addresses";
 import { recoveredConfigurations } from "../actors/raft/raft-input";
+import type { HostAndPort } from "../base/addresses";
 import { formatAddress, isWildcard, parseHostAndPort } from "../base/addresses";
 import { hasBindings } from "../machines/raft/context";
+import type { Naming } from "../model/enrollment";
 import { StartupError } from "../model/errors";
 import { type Address, type Member, membersOf, type NodeId } from "../model/types";
 import type { Identity, PeerAddresses, Recovered } from "../store/ports";
-import type { Config } from "./config";
+
+/** The settings that determine the peer addresses. */
+export interface PeerPortSettings {
+  /** The value of `--peer`. */
+  readonly peer: HostAndPort | null;
+  /** The value of `--cluster`. */
+  readonly founders: readonly Member[] | null;
+  readonly naming: Naming | null;
+  /** Names the data directory in errors. */
+  readonly dataDirectory: string;
+}
 
 /** Returns the peer port for the first start. `configured` is its address in the membership. */
 export const firstPeerPort = (
-  { peer }: Pick<Config, "peer">,
+  { peer }: Pick<PeerPortSettings, "peer">,
   configured: Address,
 ): PeerAddresses => ({
   listen: peer === null ? configured : formatAddress(peer.host, peer.port ?? 0),
@@ -32,7 +44,7 @@ const clusterFlag = (members: readonly Member[]): string =>
  * the cluster has had a leader. A cluster that never had one should be created again instead.
  */
 export function givenAddresses(
-  { dataDirectory, founders, naming }: Config,
+  { dataDirectory, founders, naming }: PeerPortSettings,
   identity: Identity,
   recovered: Pick<Recovered, "entries" | "snapshot">,
 ): ReadonlyMap<NodeId, Address> {
@@ -58,7 +70,7 @@ export function givenAddresses(
  * address and its founding address. Throws `bad_flag` if there is none.
  */
 export function listenAddress(
-  { peer }: Config,
+  { peer }: PeerPortSettings,
   identity: Identity,
   given: ReadonlyMap<NodeId, Address>,
 ): Address {

@@ -1,5 +1,11 @@
 import { describe, expect, test } from "bun:test";
 import {
+  announcedAddress,
+  firstPeerPort,
+  givenAddresses,
+  listenAddress,
+} from "../../src/assembly/peer-port";
+import {
   clusterId,
   diskId,
   incarnation,
@@ -10,12 +16,6 @@ import {
   term,
 } from "../../src/model/types";
 import { readInvocation } from "../../src/program/config";
-import {
-  announcedAddress,
-  firstPeerPort,
-  givenAddresses,
-  listenAddress,
-} from "../../src/program/peer-port";
 import type { PeerAddresses } from "../../src/store/ports";
 
 function configOf(...flags: string[]) {

@@ -1,0 +1,25 @@
+/** Derives the identity of a new cluster from the settings that all founding members share. */
+import { utf8Bytes } from "../base/bytes";
+import { createSha256 } from "../base/sha256";
+import { type ClusterId, clusterId, type Member } from "../model/types";
+
+const ID_BYTES = 16;
+
+/**
+ * Returns the first 128 bits of the SHA-256 of the token, the sorted founding members and the
+ * checksum of the restored backup, if any. Named founders include their disk IDs, so no two
+ * foundings have the same ID.
+ */
+export function deriveClusterId(
+  token: string,
+  founders: readonly Member[],
+  backup: number | null = null,
+): ClusterId {
+  const members = founders
+    .map(({ diskId, id, peerAddress }) => `${id}=${peerAddress}${diskId ? `/${diskId}` : ""}`)
+    .sort();
+  const hash = createSha256();
+  hash.update(utf8Bytes(JSON.stringify([token, members, ...(backup === null ? [] : [backup])])));
+  const bytes = [...hash.digest().subarray(0, ID_BYTES)];
+  return clusterId(bytes.map((byte) => byte.toString(16).padStart(2, "0")).join(""));
+}

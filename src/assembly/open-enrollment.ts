@@ -1,0 +1,60 @@
+/** Assembles the enrollment of a named node, which decides when `openNode` is called. */
+import { Enrollment, type EnrollmentOptions } from "../actors/enrollment/enrollment.actor";
+import { type LinkEnvironment, linkLimitsFor } from "../actors/links/link-environment";
+import type { Admission } from "../machines/enrollment/survey";
+import type { Naming } from "../model/enrollment";
+import { deriveClusterId } from "./cluster-id";
+import type { JoinInfo, NodeSetup } from "./node-setup";
+import { firstPeerPort } from "./peer-port";
+
+export interface EnrollmentSetup
+  extends Pick<NodeSetup, "clusterToken" | "peer" | "timing">,
+    Pick<EnrollmentOptions, "naming" | "token"> {
+  /** Whether the founders restore a backup. */
+  readonly restores: boolean;
+}
+
+/** What one start of a named node takes over from its enrollment. */
+export interface EnrolledStart extends Pick<NodeSetup, "joinInfo" | "nodeId"> {
+  /** Whether this start founds the cluster. */
+  readonly isFounding: boolean;
+  readonly enrollment: Enrollment;
+}
+
+export interface EnrollmentEnvironment
+  extends Pick<EnrollmentOptions, "diskSeed" | "files" | "logger" | "onWaiting" | "stopNode">,
+    Pick<LinkEnvironment, "clock" | "network" | "scheduleFlush"> {
+  /** Must pass `start` on to `openNode`, and start that node. */
+  startNode(start: EnrolledStart): void;
+}
+
+/** Returns an enrollment that has not started. */
+export function openEnrollment(
+  setup: EnrollmentSetup,
+  { clock, network, scheduleFlush, startNode, ...environment }: EnrollmentEnvironment,
+): Enrollment {
+  const { clusterToken, naming, restores, timing, token } = setup;
+  const limits = linkLimitsFor(timing.electionTimeoutMs);
+  const enrollment: Enrollment = new Enrollment({
+    ...{ ...environment, clusterToken, naming, token },
+    listen: firstPeerPort(setup, naming.address).listen ?? naming.address,
+    sharedSettings: [restores],
+    links: { clock, limits, network, scheduleFlush, seed: naming.name, watch: null },
+    startNode: (nodeId, admission) => {
+      const joinInfo = admission && toJoinInfo(admission, naming, clusterToken);
+      startNode({ enrollment, isFounding: admission?.clusterId === null, joinInfo, nodeId });
+    },
+  });
+  return enrollment;
+}
+
+const toJoinInfo = (
+  { clusterId, diskId, founders }: Admission,
+  { address }: Naming,
+  clusterToken: string,
+): JoinInfo => ({
+  clusterId: clusterId ?? deriveClusterId(clusterToken, founders.voters),
+  founders,
+  peerAddress: address,
+  diskId,
+});

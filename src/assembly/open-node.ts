@@ -1,0 +1,157 @@
+/**
+ * Assembles a node from its store, links, modules and service. The program, an embedding
+ * application and the simulator all call `openNode`, and differ only in what they pass to it.
+ */
+import { ENROLL_TIMEOUT_MS, type SubmitEnrollment } from "../actors/enrollment/roster";
+import { linkLimitsFor } from "../actors/links/link-environment";
+import { NodeActor } from "../actors/node.actor";
+import type { NodeHandle } from "../actors/node-handle";
+import { noLeader } from "../model/errors";
+import { logStartup } from "../observe/startup-log";
+import { Service, type ServiceOptions } from "../service/service";
+import { recordAddressChange } from "../store/directory/identity";
+import { openStore } from "../store/directory/open-store";
+import { RevisionTimesFile } from "../store/directory/revision-times-file";
+import { BufferingLog } from "../store/log/buffering-log";
+import { deriveClusterId } from "./cluster-id";
+import type { NodeEnvironment, NodeObserver, NodeSetup, NodeStore } from "./node-setup";
+import { announcedAddress, firstPeerPort, givenAddresses, listenAddress } from "./peer-port";
+
+/** Where a service reports to. */
+export type ServiceHooks = Pick<ServiceOptions, "audit" | "onInternalError" | "requests">;
+
+export interface OpenedNode<Observer> {
+  readonly node: NodeActor;
+  readonly observer: Observer;
+  /** Resolves once the peer port is open, or throws a `StartupError`. */
+  start(): Promise<void>;
+  /** Creates the service for the front ends. Until then, the node refuses to enroll others. */
+  openService(hooks: ServiceHooks, handle?: NodeHandle): Service;
+}
+
+/** Opens the store and builds the node. Throws a `StartupError` or a `FatalError`. */
+export function openNode<Observer extends NodeObserver>(
+  setup: NodeSetup,
+  environment: NodeEnvironment<Observer>,
+): OpenedNode<Observer> {
+  const { clock, cryptography, enrollment, files, logger } = environment;
+  let service: Service | null = null;
+  let built: Pick<OpenedNode<Observer>, "node" | "observer">;
+  const store = openNodeStore(setup, environment, () => built.node);
+  try {
+    built = buildNode(setup, environment, { store, submit: enrollThrough(() => service) });
+  } catch (error) {
+    files.unlock();
+    throw error;
+  }
+  const { node, observer } = built;
+  return {
+    node,
+    observer,
+    start() {
+      const listening = node.start();
+      enrollment?.onNodeStarted(node.parts.roster, observer.watch ?? null);
+      return listening;
+    },
+    openService(hooks, handle = node.handle) {
+      service = new Service(handle, {
+        ...{ ...hooks, clock, cryptography },
+        ...(setup.requestLimits && { limits: setup.requestLimits }),
+        onFailedSignIns: (facts) => logger("warn", "sign-in failed", facts),
+      });
+      return service;
+    },
+  };
+}
+
+/** The store reports to `node` only after the node has started. */
+function openNodeStore(
+  setup: NodeSetup,
+  environment: NodeEnvironment<NodeObserver>,
+  node: () => NodeActor,
+): NodeStore {
+  const { clusterToken, joinInfo, makeProjection, nodeId, restoreFrom = null } = setup;
+  const opened = openStore(environment.files, {
+    nodeId,
+    clusterId: joinInfo?.clusterId ?? null,
+    founders: joinInfo?.founders ?? null,
+    ...(joinInfo && { peerPort: firstPeerPort(setup, joinInfo.peerAddress) }),
+    ...(makeProjection && { makeProjection }),
+    limits: setup.storeLimits,
+    resolveClusterId: ({ voters }, backup) => deriveClusterId(clusterToken, voters, backup),
+    restoreFrom,
+    generateDiskId: () => joinInfo?.diskId ?? environment.generateDiskId(),
+    onDurable: (lastIndex, generation) => node().onLogDurable(lastIndex, generation),
+    onSyncing: () => node().onLogSyncing(),
+    onReserveUsed: () => node().onReserveUsed(),
+    onFatal: environment.onFatal,
+  });
+  return environment.wrapStore?.(opened) ?? opened;
+}
+
+function buildNode<Observer extends NodeObserver>(
+  setup: NodeSetup,
+  environment: NodeEnvironment<Observer>,
+  { store, submit }: { readonly store: NodeStore; readonly submit: SubmitEnrollment },
+) {
+  const { clock, cryptography, files, logger } = environment;
+  const { backups, clusterToken, compaction, history, limits, machine, naming, timing } = setup;
+  const { identity, projection, recovered, snapshots } = store;
+  logStartup(logger, identity, recovered);
+  const given = givenAddresses(setup, identity, recovered);
+  const listen = listenAddress(setup, identity, given);
+  if (identity.listen !== null && identity.listen !== listen) {
+    recordAddressChange(files, identity, listen);
+  }
+  const diagnostics = () => node.diagnostics();
+  const observer = environment.createObserver({ identity, recovered, diagnostics });
+  const watching = observer.watch && { watch: observer.watch };
+  const links = environment.createLinks({
+    ...watching,
+    listen,
+    seed: `${identity.diskId}/${identity.incarnation}`,
+    limits: { ...linkLimitsFor(timing.electionTimeoutMs), ...setup.linkLimits },
+    listedPeers: naming?.peers,
+    onInquiry: (inquiry, reply) => node.parts.roster.answer(inquiry, submit, reply),
+  });
+  const log = new BufferingLog(store.store, setup.storeLimits);
+  const announced = naming?.address ?? announcedAddress(listen, identity);
+  const node: NodeActor = new NodeActor({
+    ...{ identity, projection, recovered, snapshots, clock, logger },
+    ...{ backups, clusterToken, compaction, limits, naming, timing },
+    ...watching,
+    ...(history && { history }),
+    ...(machine && { machine }),
+    startId: environment.generateStartId(identity),
+    log: environment.wrapLog?.(log) ?? log,
+    transport: observer.wrapTransport(links),
+    revisionTimesFile: new RevisionTimesFile(files),
+    apiAddress: setup.apiAddress,
+    etcdUrl: setup.etcdUrl,
+    sessionKey: cryptography.publicKey,
+    version: setup.version,
+    peerAddress: announced ?? given.get(identity.nodeId) ?? null,
+    givenAddresses: given,
+    onFailure: environment.onFatal,
+    onRemoved: removalHandler(environment),
+  });
+  return { node, observer };
+}
+
+/** A named node may apply again instead of exiting. */
+function removalHandler({ clock, enrollment, onRemoved }: NodeEnvironment<NodeObserver>) {
+  if (enrollment === null) return onRemoved;
+  // A removal in the recovered log is reported before the node has finished starting.
+  return (line: string) => clock.defer(() => enrollment.onNodeRemoved() || onRemoved(line));
+}
+
+/** An enrollment is authorized and audited like any other membership change. */
+const enrollThrough =
+  (getService: () => Service | null): SubmitEnrollment =>
+  ({ change, token }, done) => {
+    const service = getService();
+    if (service === null) return done(noLeader("it is still starting"));
+    service
+      .call({ token }, { kind: "changeMembers", change }, { timeoutMs: ENROLL_TIMEOUT_MS })
+      .then(() => done(null), done);
+  };
