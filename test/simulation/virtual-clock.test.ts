@@ -5,7 +5,7 @@ import { SIMULATION_EPOCH_MS, VirtualClock } from "../../src/simulation/virtual-
 
 const clockOf = (seed: string) => new VirtualClock(new Seeded(seed));
 
-function process(onThrow: (error: unknown) => void = () => {}) {
+function start(onThrow: (error: unknown) => void = () => {}) {
   const virtual = clockOf("clock");
   const process = new SimulatedProcess(onThrow);
   const clock = virtual.clockOf(process, () => -5);
@@ -20,7 +20,7 @@ function process(onThrow: (error: unknown) => void = () => {}) {
 
 describe("virtual time", () => {
   test("jumps from event to event, in whole microseconds", () => {
-    const { clock, note, run, seen } = process();
+    const { clock, note, run, seen } = start();
     clock.setTimeout(note("second"), 7.00049);
     clock.setTimeout(note("first"), 2.5);
     run(10);
@@ -28,14 +28,14 @@ describe("virtual time", () => {
   });
 
   test("runs an event at its due time, not at the target time", () => {
-    const { clock, note, run, seen } = process();
+    const { clock, note, run, seen } = start();
     clock.setTimeout(() => clock.setTimeout(note("chained"), 100), 100);
     run(250);
     expect(seen).toEqual(["chained at 200"]);
   });
 
   test("advances on any positive delay, so that waiting out a remainder terminates", () => {
-    const { clock, note, run, seen } = process();
+    const { clock, note, run, seen } = start();
     const waitUntil = (dueMs: number, checksMax: number) => {
       if (clock.nowMs() >= dueMs) note("over")();
       else if (checksMax === 0) note("in vain")();
@@ -47,7 +47,7 @@ describe("virtual time", () => {
   });
 
   test("never runs a cancelled event", () => {
-    const { clock, note, run, seen } = process();
+    const { clock, note, run, seen } = start();
     clock.clearTimeout(clock.setTimeout(note("cancelled"), 1));
     clock.clearTimeout(null);
     run(10);
@@ -68,7 +68,7 @@ describe("virtual time", () => {
   });
 
   test("supports wall-clock skew", () => {
-    const { clock, run } = process();
+    const { clock, run } = start();
     run(12);
     expect(clock.wallMs()).toBe(SIMULATION_EPOCH_MS + 12 - 5);
     expect(clock.nowMs()).toBe(12);
@@ -77,7 +77,7 @@ describe("virtual time", () => {
 
 describe("a process on virtual time", () => {
   test("runs no events after it exits", () => {
-    const { clock, process, note, run, seen } = process();
+    const { clock, process, note, run, seen } = start();
     clock.setTimeout(note("too late"), 5);
     clock.defer(note("deferred"));
     process.end();
@@ -87,7 +87,7 @@ describe("a process on virtual time", () => {
   });
 
   test("runs postponed events when it resumes, unless they were cancelled", () => {
-    const { clock, process, note, run, seen, virtual } = process();
+    const { clock, process, note, run, seen, virtual } = start();
     clock.setTimeout(note("due"), 5);
     const other = clock.setTimeout(note("cancelled"), 6);
     process.pause();
@@ -101,7 +101,7 @@ describe("a process on virtual time", () => {
 
   test("reports uncaught errors, except after its exit", () => {
     const thrown: unknown[] = [];
-    const { clock, process, run } = process((error) => thrown.push(error));
+    const { clock, process, run } = start((error) => thrown.push(error));
     clock.setTimeout(() => {
       throw new Error("uncaught");
     }, 1);
