@@ -196,6 +196,20 @@ describe("history", () => {
     expect(leader.proposals()).toEqual([]);
   });
 
+  test("exceeds its limit by at most one write, however fast the writes arrive", () => {
+    const { compactor, decide, log, projection } = keeping({
+      historyBytes: 10_000,
+      historyAgeMs: 0,
+    });
+    for (let count = 0; count < 500; count++) {
+      log.set("a", "x".repeat(200));
+      compactor.onApplied();
+      decide();
+      expect(projection.historyBytes).toBeLessThanOrEqual(10_000);
+    }
+    expect(projection.historyBytes).toBeGreaterThan(8_000);
+  });
+
   test("is compacted by at most eventsCompactedMax changes at a time", () => {
     const leader = keeping({ historyBytes: 10_000, historyAgeMs: 0 }, { eventsCompactedMax: 2 });
     fill(leader);

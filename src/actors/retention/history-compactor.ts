@@ -72,10 +72,18 @@ export class HistoryCompactor implements Module {
     this.#interval.stop();
   }
 
-  /** Near the quota, writes wait for a compaction, so it cannot wait for the next check. */
+  /**
+   * The size limit cannot wait for the next check. Until then, every overwritten value would stay in
+   * memory and enter the snapshots, and near the quota, writes wait for the compaction.
+   */
   onApplied(): void {
-    const { host, projection, quota } = this.#options;
-    if (host.isServing && projection.historyBytes > quota.historyBytesMax) this.#compact();
+    const { host, projection } = this.#options;
+    if (host.isServing && projection.historyBytes > this.#bytesMax) this.#compact();
+  }
+
+  get #bytesMax(): number {
+    const { history, quota } = this.#options;
+    return Math.min(history.historyBytes, quota.historyBytesMax);
   }
 
   #compact(): void {
@@ -94,8 +102,8 @@ export class HistoryCompactor implements Module {
 
   /** Returns the oldest revision that must remain readable. */
   #revisionToKeep(): Revision {
-    const { clock, history, limits, projection, quota } = this.#options;
-    const bytesMax = Math.min(history.historyBytes, quota.historyBytesMax);
+    const { clock, history, limits, projection } = this.#options;
+    const bytesMax = this.#bytesMax;
     let oldest = projection.compactedRevision;
     if (projection.historyBytes > bytesMax) {
       const excess = projection.historyBytes - bytesMax * RETAINED_FRACTION;
