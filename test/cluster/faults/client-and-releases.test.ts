@@ -2,8 +2,10 @@
 import { expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { createClient } from "../../../src/client";
-import { TEST_MS_MAX } from "../../support/timeouts";
+import { HISTORY_LEVEL } from "../../../src/model/levels";
+import { EVENT_MS_MAX, TEST_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
+import { eventually } from "../harness/deadline";
 import { checkOutVersion, hasVersion } from "../harness/earlier-version";
 
 const bytes = new Uint8Array([255, 0]);
@@ -50,9 +52,9 @@ async function callsOfSecondRelease(client) {
   expect((await client.accounts.own()).enabled).toBe(false);
 }
 
-for (const [release, calls] of [
-  ["30e57bf", [callsOfBothReleases]],
-  ["4782e54", [callsOfBothReleases, callsOfSecondRelease]],
+for (const [release, level, calls] of [
+  ["30e57bf", 0, [callsOfBothReleases]],
+  ["4782e54", HISTORY_LEVEL, [callsOfBothReleases, callsOfSecondRelease]],
 ] as const) {
   test.skipIf(!hasVersion(release))(
     `the client accepts the responses of release ${release}`,
@@ -62,6 +64,10 @@ for (const [release, calls] of [
         await withCluster({ version }, async (cluster) => {
           const { apiPort } = await cluster.leader();
           const client = createClient({ endpoints: [`127.0.0.1:${apiPort}`] });
+          // A new cluster of an earlier release keeps no history until it has raised its level.
+          await eventually("the release's level", EVENT_MS_MAX, async () =>
+            ((await client.status()).level ?? 0) >= level ? true : null,
+          );
           for (const call of calls) await call(client);
         });
       } finally {

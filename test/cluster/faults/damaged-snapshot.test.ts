@@ -1,6 +1,7 @@
 /** A node detects, reports and recovers from corrupt snapshots (promises 4 and 5). */
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { collectItems, writeBulk } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
 import type { NodeProcess } from "../harness/node-process";
@@ -9,7 +10,6 @@ const KEYS = 500;
 /** Large enough that each round fills a segment that can be deleted. */
 const VALUE_BYTES = 3_000;
 const SNAPSHOTS = 3;
-const EXIT_MS_MAX = 10_000;
 const STOPPED_BY_A_FAULT = 1;
 
 /** Newest first. */
@@ -85,18 +85,20 @@ test("a node with two damaged snapshots names them and exits with code 1", () =>
     await fill(cluster);
     const [node] = cluster.others(await cluster.leader());
     if (!node) throw new Error("a cluster of one");
-    const before = node.log();
     await node.kill();
+    const before = node.log();
     const paths = snapshotsOf(node);
     expect(paths).toHaveLength(2);
     for (const path of paths) flipBit(path);
 
     for (let start = 0; start < 2; start++) {
       node.start();
-      expect(await node.exitCode(EXIT_MS_MAX)).toBe(STOPPED_BY_A_FAULT);
+      expect(await node.exitCode(EVENT_MS_MAX)).toBe(STOPPED_BY_A_FAULT);
     }
+    // Each start logs the error, and repeats it for scripts.
     const lines = linesSince(node, before).trimEnd().split("\n");
-    expect(lines).toHaveLength(2);
+    const eachStart = [expect.stringContaining(" error "), expect.stringMatching(/^balsa: /)];
+    expect(lines).toEqual([...eachStart, ...eachStart]);
     for (const line of lines) {
       expect(line).toContain("snapshot_corrupted");
       for (const path of paths) expect(line).toContain(path);

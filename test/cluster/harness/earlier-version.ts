@@ -35,6 +35,7 @@ export function checkOutVersion(commit: string): string {
   symlinkSync(join(projectRoot, "node_modules"), join(folder, "node_modules"));
   if (run([process.execPath, "src/main.ts", "--help"], folder).success) return folder;
   rmSync(join(folder, "node_modules"));
-  must(["npm", "ci"], folder);
+  // The nodes run from source on this Bun, so they need neither a build nor the tools for one.
+  must(["npm", "ci", "--omit=dev", "--ignore-scripts", "--prefer-offline", "--no-audit"], folder);
   return folder;
 }
