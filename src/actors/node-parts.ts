@@ -56,6 +56,10 @@ export interface NodeEvents extends Pick<RaftHostOptions, "onRoleChanged"> {
   onRemoved(): void;
 }
 
+/** The hooks that report changes of the replicated state. */
+type StateHook = "onApplied" | "onEntryApplied" | "onInstalled";
+type StateEvents = Required<Pick<Module, StateHook>> & Pick<NodeEvents, "onFailure">;
+
 /** The Raft host and this node's view of the cluster. */
 interface ClusterParts {
   readonly host: RaftHost;
@@ -132,10 +136,16 @@ export function assembleNode(
   });
   const cluster = clusterParts(options, host, events);
   const queues = requestParts(options, cluster);
-  const state = stateParts(options, cluster, queues, {
+  const state = stateParts(options, cluster, {
     onFailure: events.onFailure,
     onApplied: () => {
-      for (const module of applyListeners) module.onApplied?.();
+      for (const module of listeners.onApplied) module.onApplied?.();
+    },
+    onEntryApplied: (entry, result) => {
+      for (const module of listeners.onEntryApplied) module.onEntryApplied?.(entry, result);
+    },
+    onInstalled: (snapshot, loaded) => {
+      for (const module of listeners.onInstalled) module.onInstalled?.(snapshot, loaded);
     },
   });
   const naming = namingParts(options, cluster, queues);
@@ -147,7 +157,7 @@ export function assembleNode(
     ...backupParts(options, cluster, queues),
   };
   const modules = listModules(options, parts, events);
-  const applyListeners = modules.filter((module) => module.onApplied !== undefined);
+  const listeners = stateListeners(modules, parts);
   const runner = effectRunner(options, parts);
   const { apiAddress, etcdUrl, identity, peerAddress, projection, sessionKey, startId } = options;
   const quotaBytes = Number.isFinite(options.limits.quotaBytes) ? options.limits.quotaBytes : null;
@@ -206,6 +216,22 @@ function listModules(options: NodeSettings, parts: CoreParts, events: NodeEvents
     parts.levelWaiters,
     parts.reader,
   ];
+}
+
+/** Returns the modules that have each hook of the state, in the order in which they are called. */
+function stateListeners(
+  modules: readonly Module[],
+  { applier, comparison, proposals, revisionTimes, snapshotter, watches }: CoreParts,
+): Record<StateHook, readonly Module[]> {
+  const having = (hook: StateHook, ...first: readonly Module[]) =>
+    [...new Set([...first, ...modules])].filter((module) => module[hook] !== undefined);
+  return {
+    onApplied: having("onApplied"),
+    // A write gets its response before watches get its changes.
+    onEntryApplied: having("onEntryApplied", comparison, revisionTimes, proposals, watches),
+    // After the applier, the snapshotter would count the installed entries as newly applied.
+    onInstalled: having("onInstalled", snapshotter, revisionTimes, applier, watches),
+  };
 }
 
 function clusterParts(options: NodeSettings, host: RaftHost, events: NodeEvents): ClusterParts {
@@ -315,9 +341,8 @@ function namingParts(
 
 function stateParts(
   options: NodeSettings,
-  { host, lag, levels, requests, revisionTimes }: ClusterParts,
-  { proposals }: RequestParts,
-  { onApplied, onFailure }: Pick<NodeEvents, "onFailure"> & { onApplied(): void },
+  { host, lag, levels, requests }: ClusterParts,
+  { onApplied, onEntryApplied, onFailure, onInstalled }: StateEvents,
 ): StateParts {
   const { clock, identity, limits, log, logger, projection, snapshots } = options;
   const watches = new Watches({ clock, host, lag, limits, projection });
@@ -343,12 +368,7 @@ function stateParts(
     projection,
     onFailure,
     onApplied,
-    onEntryApplied: (entry, result) => {
-      comparison.onEntryApplied(entry.index);
-      revisionTimes.onEntryApplied(entry);
-      if (result !== null) proposals.onEntryApplied(entry.index, entry.term, result);
-      watches.onEntryApplied();
-    },
+    onEntryApplied,
   });
   const installer = new SnapshotInstaller({
     clock,
@@ -359,15 +379,7 @@ function stateParts(
     projection,
     snapshots,
     snapshotter,
-    onInstalled: (info, { state }) => {
-      // First, or the snapshotter would count the installed entries as applied since its last one.
-      snapshotter.onInstalled(info, state);
-      revisionTimes.onInstalled(state.revision);
-      applier.restoreFromSnapshot(state);
-      watches.onReplaced();
-      comparison.onInstalled();
-      proposals.onInstalled(info.lastIndex);
-    },
+    onInstalled,
   });
   return { applier, watches, comparison, snapshotter, installer };
 }

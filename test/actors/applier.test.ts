@@ -48,7 +48,7 @@ describe("the applier", () => {
     for (let index = 1; index <= 7; index++) newer.apply(entryAt(logIndex(index), 0));
     const { stateHash } = newer;
     applier.applyThrough(logIndex(5));
-    applier.restoreFromSnapshot(newer);
+    applier.onInstalled(null, newer);
     expect(events).toEqual(["1: nothing", "2: set", "advanced to 2", "advanced to 7"]);
     expect(applier.appliedIndex).toBe(logIndex(7));
     expect(projection.stateHash).toBe(stateHash);

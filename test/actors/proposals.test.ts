@@ -13,8 +13,8 @@ describe("writes on a leader", () => {
     submit();
     world.clock.settle();
     expect(offered).toEqual([[1, 2]]);
-    proposals.onEntryApplied(logIndex(2), TERM, resultAt(2));
-    proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
+    proposals.onEntryApplied({ index: logIndex(2), term: TERM }, resultAt(2));
+    proposals.onEntryApplied({ index: logIndex(1), term: TERM }, resultAt(1));
     expect(ends).toEqual([resultAt(2), resultAt(1)]);
     expect(proposals.inFlight).toBe(0);
   });
@@ -85,8 +85,8 @@ describe("writes on a leader", () => {
     submit({ origin: "peer" });
     world.clock.settle();
     world.route = LEADER;
-    proposals.onEntryApplied(logIndex(1), term(2), resultAt(1, term(2)));
-    proposals.onEntryApplied(logIndex(2), term(2), resultAt(2, term(2)));
+    proposals.onEntryApplied({ index: logIndex(1), term: term(2) }, resultAt(1, term(2)));
+    proposals.onEntryApplied({ index: logIndex(2), term: term(2) }, resultAt(2, term(2)));
     // The forwarding node retries on the next leader.
     expect(ends).toEqual(["no_leader, not_applied"]);
     world.clock.advance(defaultLimits.retryDelayMs);
@@ -103,9 +103,9 @@ describe("writes on a leader", () => {
     submit();
     submit();
     world.clock.settle();
-    proposals.onInstalled(logIndex(1));
+    proposals.onInstalled({ lastIndex: logIndex(1) });
     expect(ends).toEqual(["outcome_unknown, unknown"]);
-    proposals.onEntryApplied(logIndex(2), TERM, resultAt(2));
+    proposals.onEntryApplied({ index: logIndex(2), term: TERM }, resultAt(2));
     expect(ends).toEqual(["outcome_unknown, unknown", resultAt(2)]);
   });
 
@@ -117,7 +117,7 @@ describe("writes on a leader", () => {
     world.clock.settle();
     proposals.onSteppedDown(logIndex(1));
     expect(ends).toEqual(["outcome_unknown, unknown"]);
-    proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
+    proposals.onEntryApplied({ index: logIndex(1), term: TERM }, resultAt(1));
     expect(ends).toEqual(["outcome_unknown, unknown", resultAt(1)]);
   });
 
@@ -126,7 +126,7 @@ describe("writes on a leader", () => {
     world.route = "here";
     submit({ timeoutMs: 100 });
     world.clock.advance(100);
-    proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
+    proposals.onEntryApplied({ index: logIndex(1), term: TERM }, resultAt(1));
     expect(ends).toEqual(["timeout, unknown"]);
   });
 
@@ -170,11 +170,11 @@ describe("pending writes", () => {
     submit();
     submit();
     world.clock.settle();
-    proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
+    proposals.onEntryApplied({ index: logIndex(1), term: TERM }, resultAt(1));
     expect(proposals.admission.isOpen).toBe(false);
     world.clock.settle();
     expect(offered).toEqual([[1], [2]]);
-    proposals.onEntryApplied(logIndex(2), TERM, resultAt(2));
+    proposals.onEntryApplied({ index: logIndex(2), term: TERM }, resultAt(2));
     expect([proposals.admission.isOpen, proposals.admission.waiting]).toEqual([true, 0]);
   });
 
@@ -184,7 +184,7 @@ describe("pending writes", () => {
     submit();
     submit({ timeoutMs: 600 });
     world.clock.advance(500);
-    proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
+    proposals.onEntryApplied({ index: logIndex(1), term: TERM }, resultAt(1));
     world.clock.advance(99);
     expect(ends).toEqual([resultAt(1)]);
     world.clock.advance(1);
@@ -199,7 +199,7 @@ describe("pending writes", () => {
     // The client disconnects, or its request is not a write.
     proposals.admission.acquire(0, 5000, () => {});
     submit();
-    proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
+    proposals.onEntryApplied({ index: logIndex(1), term: TERM }, resultAt(1));
     world.clock.settle();
     expect(proposals.admission.waiting).toBe(0);
     expect(offered).toEqual([[1], [2]]);
@@ -211,7 +211,7 @@ describe("pending writes", () => {
     submit();
     submit();
     world.clock.settle();
-    proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
+    proposals.onEntryApplied({ index: logIndex(1), term: TERM }, resultAt(1));
     submit({ origin: "peer" });
     world.clock.settle();
     expect(offered).toEqual([[1], [2]]);
@@ -236,7 +236,7 @@ describe("pending writes", () => {
     proposals.admission.acquire(0, 100, (end) => calls.push(end.code ?? null));
     world.clock.advance(100);
     expect(calls).toEqual(["overloaded"]);
-    proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
+    proposals.onEntryApplied({ index: logIndex(1), term: TERM }, resultAt(1));
     world.clock.settle();
     expect(calls).toEqual(["overloaded", null]);
   });
@@ -265,7 +265,7 @@ describe("stopping the write queue", () => {
     world.deadlines.stop();
     proposals.onCommitted();
     proposals.onRoleChanged();
-    proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
+    proposals.onEntryApplied({ index: logIndex(1), term: TERM }, resultAt(1));
     world.clock.settle();
     expect(world.clock.pending).toBe(0);
     expect([ends.length, proposals.inFlight]).toEqual([4, 0]);

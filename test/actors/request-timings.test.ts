@@ -20,7 +20,7 @@ function leading() {
     clock.advance(replicationMs);
     timings.onCommitted(index);
     clock.advance(applyMs);
-    proposals.onEntryApplied(index, TERM, APPLIED);
+    proposals.onEntryApplied({ index, term: TERM }, APPLIED);
   };
   return { proposals, submit, world, write };
 }

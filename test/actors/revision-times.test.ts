@@ -73,7 +73,7 @@ test("discards the times of an earlier cluster in the same directory", () => {
 test("has no time for entries from before its first start, or from a snapshot", () => {
   const { apply, of, times } = start(1);
   apply(1, 100, 900_000);
-  times.onInstalled(revision(5));
+  times.onInstalled(null, { revision: revision(5) });
   apply(5, 200, 900_000);
   apply(6, 300, 900_100);
   expect(of(1, 4, 5, 6)).toEqual([null, null, null, 900_100]);

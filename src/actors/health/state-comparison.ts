@@ -11,7 +11,7 @@ import { majority } from "../../machines/raft/context";
 import { FatalError } from "../../model/errors";
 import { HISTORY_LEVEL } from "../../model/levels";
 import type { StateCheckpoint } from "../../model/messages";
-import { type LogIndex, membersOf, type NodeId } from "../../model/types";
+import { type LogEntry, type LogIndex, membersOf, type NodeId } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
 import type { LogStore } from "../../store/ports";
 import type { SnapshotStore } from "../../store/snapshots/snapshot-files";
@@ -84,7 +84,7 @@ export class StateComparison implements Module {
   }
 
   /** Records the hash of the state after every `MARK_ENTRIES`th entry. */
-  onEntryApplied(index: LogIndex): void {
+  onEntryApplied({ index }: LogEntry): void {
     if (index % MARK_ENTRIES !== 0) return;
     this.#marks.push(this.#currentMark());
     if (this.#marks.length > MARKS_KEPT) this.#marks.shift();

@@ -1,14 +1,26 @@
 /** The life cycle that all parts of a node share, and the timer for their periodic work. */
+import type { CommandResult } from "../../model/command";
 import type { Hello } from "../../model/messages";
-import type { NodeId } from "../../model/types";
+import type { LogEntry, NodeId, SnapshotInfo } from "../../model/types";
+import type { KvProjection } from "../../store/kv/kv-projection";
 import type { Clock } from "../runtime/clock";
 import type { RoleStatus } from "./raft-host";
 
-/** A part of a node. The node calls each hook on all modules, in the order of their list. */
+/**
+ * A part of a node. The node calls each hook on all modules that have it, in the order of their
+ * list, except where `stateListeners` in `node-parts.ts` gives another order.
+ */
 export interface Module {
   start?(): void;
   /** Cancels the module's timers and completes everything that waits in it. */
   stop?(): void;
+  /** Called after each entry, so it must be cheap. `result` is null if there is no command. */
+  onEntryApplied?(entry: LogEntry, result: CommandResult | null): void;
+  /**
+   * A snapshot from the leader is installed. The applier moves `loaded` into the node's projection:
+   * modules before it read `loaded`, and modules after it read the projection.
+   */
+  onInstalled?(snapshot: SnapshotInfo, loaded: KvProjection): void;
   /** Called after each slice of applied entries, and after a snapshot has replaced the state. */
   onApplied?(): void;
   /** This node's role, its term, the leader or the target of a leadership transfer has changed. */

@@ -40,7 +40,7 @@ export interface SnapshotInstallerOptions {
   readonly snapshotter: Pick<Snapshotter, "isWriting">;
   readonly host: Pick<RaftHost, "step">;
   /** Replaces the current state with the loaded one. */
-  onInstalled(info: SnapshotInfo, loaded: LoadedSnapshot): void;
+  onInstalled(info: SnapshotInfo, loaded: KvProjection): void;
 }
 
 /** A smaller state is left to the regular garbage collection. */
@@ -102,7 +102,8 @@ export class SnapshotInstaller implements Module {
     this.#incoming = null;
     const info = incoming.receiving.publish();
     if (replacesLog) log.reset({ index: info.lastIndex, term: info.lastTerm });
-    onInstalled(info, incoming.isDiscarded ? this.#loadInPlace(info) : incoming.loaded);
+    const { state } = incoming.isDiscarded ? this.#loadInPlace(info) : incoming.loaded;
+    onInstalled(info, state);
     logger("info", "installed a snapshot from the leader", {
       index: info.lastIndex,
       bytes: info.byteLength,

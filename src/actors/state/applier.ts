@@ -3,7 +3,13 @@ import { MalformedError } from "../../codec/byte-reader";
 import type { CommandResult } from "../../model/command";
 import { FatalError } from "../../model/errors";
 import type { EntryOutcome } from "../../model/request";
-import { indexPlus, type LogEntry, type LogIndex, logIndex } from "../../model/types";
+import {
+  indexPlus,
+  type LogEntry,
+  type LogIndex,
+  logIndex,
+  type SnapshotInfo,
+} from "../../model/types";
 import { type KvProjection, UNFINISHED } from "../../store/kv/kv-projection";
 import type { LogStore } from "../../store/ports";
 import type { Module } from "../raft/module";
@@ -76,7 +82,7 @@ export class Applier implements Module {
   }
 
   /** Replaces the whole state: "Reset state machine using snapshot contents" (Raft figure 13). */
-  restoreFromSnapshot(state: KvProjection): void {
+  onInstalled(_: SnapshotInfo, state: KvProjection): void {
     const { onApplied, projection } = this.#options;
     assert(state.appliedIndex >= this.#appliedIndex, "a snapshot is never older than the state");
     projection.replaceState(state);

@@ -5,7 +5,7 @@
  * therefore converts it when it applies an entry. The result is not part of the replicated state,
  * and a node has no times for the revisions that it received in a snapshot.
  */
-import type { LogEntry, Revision } from "../../model/types";
+import type { LogEntry, Revision, SnapshotInfo } from "../../model/types";
 import type { RevisionSpan, RevisionTimesFile } from "../../store/directory/revision-times-file";
 import type { KvReader } from "../../store/kv/kv-reader";
 import type { ClusterTime } from "../raft/cluster-time";
@@ -81,7 +81,7 @@ export class RevisionTimes implements Module {
   }
 
   /** A snapshot is about to replace the state with one at this revision. */
-  onInstalled(revision: Revision): void {
+  onInstalled(_: SnapshotInfo, { revision }: Pick<KvReader, "revision">): void {
     this.#revision = Math.max(this.#revision, revision);
   }
 

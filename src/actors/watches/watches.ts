@@ -151,7 +151,7 @@ export class Watches implements Module {
   }
 
   /** Called after a snapshot replaces the state. Its history may start after a watch's cursor. */
-  onReplaced(): void {
+  onInstalled(): void {
     const next = revision(this.#dispatched.revision + 1);
     this.#large.clear();
     this.#markDispatched();

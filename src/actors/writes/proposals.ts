@@ -15,7 +15,7 @@ import type { PeerRequest, PeerResponse } from "../../model/messages";
 import type { RequestContext } from "../../model/request";
 import { getCommandRules } from "../../model/request-kinds";
 import type { TxnRefusal } from "../../model/txn";
-import type { LogIndex, Term } from "../../model/types";
+import type { LogEntry, LogIndex, SnapshotInfo, Term } from "../../model/types";
 import { indexPlus, NO_ACCOUNT } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
 import type { DiskMonitor } from "../health/disk-monitor";
@@ -159,7 +159,8 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     this.rejectLeaderOnly("this node is not the leader");
   }
 
-  onEntryApplied(index: LogIndex, term: Term, result: CommandResult): void {
+  onEntryApplied({ index, term }: LogEntry, result: CommandResult | null): void {
+    if (result === null) return;
     const appended = this.#appended.get(index);
     if (appended === undefined) return;
     this.#appended.delete(index);
@@ -169,12 +170,12 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   }
 
   /**
-   * A snapshot replaced the entries up to `index`. Those that this node had not applied one by one
-   * are committed, but their results are unknown.
+   * A snapshot replaced the entries up to `lastIndex`. Those that this node had not applied one by
+   * one are committed, but their results are unknown.
    */
-  onInstalled(index: LogIndex): void {
+  onInstalled({ lastIndex }: SnapshotInfo): void {
     const result = outcomeUnknown("this node installed a snapshot before it applied the write");
-    this.#settleAppended(result, (at) => at <= index);
+    this.#settleAppended(result, (at) => at <= lastIndex);
   }
 
   /** The next leader may or may not have the entries that are not committed. */

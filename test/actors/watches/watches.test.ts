@@ -188,7 +188,7 @@ test("delivers each change once and in order under backpressure and compaction",
         const makeProjection = () => new KvProjection();
         const file = sourceOf(snapshotOf(projection).bytes);
         projection.replaceState(loadSnapshot({ file, expected: {}, makeProjection }).state);
-        watches.onReplaced();
+        watches.onInstalled();
       }
     }
     for (const { take } of watchers) take(Number.POSITIVE_INFINITY);

@@ -114,7 +114,7 @@ export const watchMutants: readonly Mutant[] = [
     caughtBy,
     ports: watchesWith(({ present, ran: countCall, watches }) => {
       const add = watches.add.bind(watches);
-      const onReplaced = watches.onReplaced.bind(watches);
+      const onInstalled = watches.onInstalled.bind(watches);
       const restarts = new Set<() => void>();
       watches.add = (request, next, sink) => {
         const begin = (from: Revision): Watch => {
@@ -135,8 +135,8 @@ export const watchMutants: readonly Mutant[] = [
         const requestProgress = () => begun.requestProgress();
         return { resume: () => begun.resume(), requestProgress, cancel };
       };
-      watches.onReplaced = () => {
-        onReplaced();
+      watches.onInstalled = () => {
+        onInstalled();
         for (const restart of restarts) {
           countCall();
           restart();
