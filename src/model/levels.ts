@@ -2,32 +2,59 @@
  * Command levels. The level is part of the replicated state and determines which commands a cluster
  * accepts and what they do. A release adds at most one level; 1 to 3 are unused. The leader raises
  * the level once all members support it.
+ *
+ * Code compares a level with the constant that names the rule, never with the number of the level.
  */
+
+const LEVEL_4 = 4;
+const LEVEL_5 = 5;
 
 /** Sets and deletes of one key, without a lease and with at most one simple condition. */
 export const BASE_LEVEL = 0;
-/** Adds history, transactions, leases and accounts. */
-export const HISTORY_LEVEL = 4;
-/** Adds owners of leases and idempotency keys, and a cluster ID that a restore can replace. */
-export const OWNER_LEVEL = 5;
-/** The same level adds client sessions. */
-export const SESSION_LEVEL = OWNER_LEVEL;
-/** The same level adds the names of members. */
-export const NAMES_LEVEL = OWNER_LEVEL;
-/** The same level adds conditions on the number of keys with a prefix. */
-export const COUNT_LEVEL = OWNER_LEVEL;
-/** It also adds TTLs for keys, and the operations touch and increment. */
-export const TTL_LEVEL = OWNER_LEVEL;
-/** It also adds roles. */
-export const ROLE_LEVEL = OWNER_LEVEL;
-/** It also adds long keys, and requests beyond the default limits. */
-export const LARGE_REQUEST_LEVEL = OWNER_LEVEL;
-/** It also adds alarms that an operator raises. */
-export const ALARM_LEVEL = OWNER_LEVEL;
-/** From it on, followers report to the leader whether they have watches. */
-export const WATCH_REPORT_LEVEL = OWNER_LEVEL;
+
+/** History, and the commands that came with it: transactions, leases and accounts. */
+export const HISTORY_LEVEL = LEVEL_4;
+/** `AppendEntries` carries the cluster time. */
+export const CLUSTER_TIME_LEVEL = LEVEL_4;
+/** Nodes compare the hashes of their states. */
+export const STATE_COMPARISON_LEVEL = LEVEL_4;
+/** The command of an anonymous caller carries that account. */
+export const ANONYMOUS_ACCOUNT_LEVEL = LEVEL_4;
+
+/** Leases and idempotency keys have owners. */
+export const OWNER_LEVEL = LEVEL_5;
+/** The state holds a cluster ID, which a restore replaces. */
+export const CLUSTER_ID_LEVEL = LEVEL_5;
+/** Client sessions. */
+export const SESSION_LEVEL = LEVEL_5;
+/** Members have names. */
+export const NAMES_LEVEL = LEVEL_5;
+/** Conditions on the number of keys with a prefix. */
+export const COUNT_LEVEL = LEVEL_5;
+/** TTLs for keys, and the operations touch and increment. */
+export const TTL_LEVEL = LEVEL_5;
+/** Accounts have roles. */
+export const ROLE_LEVEL = LEVEL_5;
+/** Long keys, and requests beyond the default limits. */
+export const LARGE_REQUEST_LEVEL = LEVEL_5;
+/** Alarms that an operator raises. */
+export const ALARM_LEVEL = LEVEL_5;
+/** Followers report to the leader whether they have watches. */
+export const WATCH_REPORT_LEVEL = LEVEL_5;
+/** Every member applies a large entry in slices, so `store/kv/level-4-limits.ts` is lifted. */
+export const SLICED_APPLY_LEVEL = LEVEL_5;
+/** A transaction that writes a key twice is refused when it is applied. */
+export const WRITE_ONCE_LEVEL = LEVEL_5;
+/** A write of one key needs the same rights in its long form as in its short form. */
+export const SINGLE_KEY_RIGHTS_LEVEL = LEVEL_5;
+/** A generated lease ID depends on the revision, so it differs between restores of one backup. */
+export const UNIQUE_LEASE_ID_LEVEL = LEVEL_5;
+/** The leader can evict cached results, so all of them count toward the memory quota. */
+export const RESULT_EVICTION_LEVEL = LEVEL_5;
+/** The level of a state that is imported from etcd. */
+export const IMPORT_LEVEL = LEVEL_5;
 
 /** The highest level that this version can apply. The handshake reports it to other members. */
-export const LEVEL_MAX = OWNER_LEVEL;
+export const LEVEL_MAX = LEVEL_5;
 /** The levels that a cluster can be raised to, in ascending order. */
-export const RAISED_LEVELS = [HISTORY_LEVEL, OWNER_LEVEL] as const;
+export const RAISED_LEVELS = [LEVEL_4, LEVEL_5] as const;

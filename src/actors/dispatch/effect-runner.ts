@@ -3,7 +3,7 @@
 import { encodeEntry } from "../../codec/entries";
 import { encodePeerMessageView } from "../../codec/messages";
 import type { RaftEffect } from "../../machines/raft/types";
-import { HISTORY_LEVEL, WATCH_REPORT_LEVEL } from "../../model/levels";
+import { CLUSTER_TIME_LEVEL, WATCH_REPORT_LEVEL } from "../../model/levels";
 import type { OutgoingRaftMessage, RaftMessage } from "../../model/messages";
 import {
   type HardState,
@@ -65,7 +65,7 @@ export interface EffectRunnerOptions {
 export class EffectRunner {
   readonly #options: EffectRunnerOptions;
   readonly #handlers: Handlers;
-  /** Whether AppendEntries carries the cluster time, which requires `HISTORY_LEVEL`. */
+  /** Whether AppendEntries carries the cluster time, which requires `CLUSTER_TIME_LEVEL`. */
   #sendsTime = false;
 
   constructor(options: EffectRunnerOptions) {
@@ -99,7 +99,7 @@ export class EffectRunner {
       openRound: ({ round }) => {
         rounds.onOpened(round);
         time.advance();
-        this.#sendsTime = options.projection.level >= HISTORY_LEVEL;
+        this.#sendsTime = options.projection.level >= CLUSTER_TIME_LEVEL;
       },
       confirmRound: ({ round }) => {
         rounds.onConfirmed(round, host.context.commitIndex, applier.appliedIndex);

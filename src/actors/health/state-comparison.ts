@@ -9,7 +9,7 @@
 
 import { majority } from "../../machines/raft/context";
 import { FatalError } from "../../model/errors";
-import { HISTORY_LEVEL } from "../../model/levels";
+import { STATE_COMPARISON_LEVEL } from "../../model/levels";
 import type { StateCheckpoint } from "../../model/messages";
 import { type LogEntry, type LogIndex, membersOf, type NodeId } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
@@ -112,11 +112,11 @@ export class StateComparison implements Module {
    */
   #compare(): void {
     const { host, id, levels, limits, projection, requests } = this.#options;
-    if (projection.level < HISTORY_LEVEL) return;
+    if (projection.level < STATE_COMPARISON_LEVEL) return;
     const marks = new Map<NodeId, readonly StateCheckpoint[]>();
     let pending = 0;
     for (const { id: peer } of membersOf(host.configuration)) {
-      if (peer === id || !levels.canApply(peer, HISTORY_LEVEL)) continue;
+      if (peer === id || !levels.canApply(peer, STATE_COMPARISON_LEVEL)) continue;
       const isSent = requests.send(
         peer,
         { type: "stateMarks" },

@@ -9,7 +9,7 @@ import {
   type RequestErrorCode,
   timedOut,
 } from "../../model/errors";
-import { HISTORY_LEVEL } from "../../model/levels";
+import { ANONYMOUS_ACCOUNT_LEVEL } from "../../model/levels";
 import { WRITES_IN_FLIGHT_MAX } from "../../model/limits";
 import type { PeerRequest, PeerResponse } from "../../model/messages";
 import type { RequestContext } from "../../model/request";
@@ -121,7 +121,8 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     const { account, timeoutMs } = context;
     const isRepeatable = getCommandRules(command).isRetryable(command);
     // At level 0 there are no accounts, and members may not read an account's number.
-    const isUnsigned = account === ANONYMOUS && this.#options.projection.level < HISTORY_LEVEL;
+    const isUnsigned =
+      account === ANONYMOUS && this.#options.projection.level < ANONYMOUS_ACCOUNT_LEVEL;
     const bytes = encodeCommandWithAccount(isUnsigned ? NO_ACCOUNT : account, command);
     this.submit({ command: bytes, isRepeatable, origin: "client", timeoutMs, settle });
   }

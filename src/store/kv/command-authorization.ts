@@ -19,7 +19,7 @@ import {
   mayWrite,
   OPERATOR,
 } from "../../model/access";
-import { OWNER_LEVEL } from "../../model/levels";
+import { SINGLE_KEY_RIGHTS_LEVEL } from "../../model/levels";
 import { spanOfPrefix } from "../../model/txn";
 import { summarize } from "../../model/txn-summary";
 import { type AccountId, type Key, type LeaseId, NO_ACCOUNT } from "../../model/types";
@@ -45,7 +45,9 @@ export function isAllowed(
     }
     case "txn": {
       // Level 4 checks the long form as stored, so a set with a lease needs read access there.
-      const summary = summarize(state.level >= OWNER_LEVEL ? fromLongForm(command) : command);
+      const summary = summarize(
+        state.level >= SINGLE_KEY_RIGHTS_LEVEL ? fromLongForm(command) : command,
+      );
       if (!mayTransact(account, summary)) return false;
       return summary.leases.length === 0 || mayUseAll(state, account, summary.leases);
     }

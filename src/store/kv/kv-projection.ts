@@ -9,7 +9,7 @@ import type { StoredCommand } from "../../codec/commands";
 import type { AccessTable } from "../../model/access";
 import type { Alarm } from "../../model/alarm";
 import type { CommandResult } from "../../model/command";
-import { HISTORY_LEVEL, OWNER_LEVEL } from "../../model/levels";
+import { CLUSTER_ID_LEVEL, HISTORY_LEVEL } from "../../model/levels";
 import type { PinnedImage } from "../../model/store-image";
 import type { HistoryQuery, KeySpan, Txn } from "../../model/txn";
 import {
@@ -120,7 +120,7 @@ export class KvProjection implements KvReader {
     state.lastTerm = at.term;
     state.currentRevision = at.revision ?? state.currentRevision;
     if (at.clusterId !== undefined) {
-      state.raiseLevel(OWNER_LEVEL);
+      state.raiseLevel(CLUSTER_ID_LEVEL);
       state.clusterId = at.clusterId;
     }
     if (at.revision === null) return;

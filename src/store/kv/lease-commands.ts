@@ -3,7 +3,7 @@
 import { type Sliced, sortInSlices } from "../../base/sliced";
 import type { Owner } from "../../model/account";
 import type { GrantCommand, RenewCommand, RevokeCommand } from "../../model/command";
-import { OWNER_LEVEL } from "../../model/levels";
+import { UNIQUE_LEASE_ID_LEVEL } from "../../model/levels";
 import { LEASES_MAX } from "../../model/limits";
 import { type KeySpan, overlaps } from "../../model/txn";
 import {
@@ -28,7 +28,7 @@ export function grant(
   if (leases.size >= LEASES_MAX) return "tooManyLeases";
   if (leases.get(requested) !== undefined) return "leaseExists";
   // Two restores of one backup have the same log indexes, but different revisions.
-  let free = lastIndex + (state.level >= OWNER_LEVEL ? state.currentRevision : 0);
+  let free = lastIndex + (state.level >= UNIQUE_LEASE_ID_LEVEL ? state.currentRevision : 0);
   // A client may already have chosen this ID.
   while (leases.get(leaseId(free)) !== undefined) free++;
   const id = requested === NO_LEASE ? leaseId(free) : requested;

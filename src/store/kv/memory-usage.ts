@@ -4,7 +4,7 @@
  * applied, so a release may change them.
  */
 import type { StoredCommand } from "../../codec/commands";
-import { OWNER_LEVEL, SESSION_LEVEL } from "../../model/levels";
+import { RESULT_EVICTION_LEVEL, SESSION_LEVEL } from "../../model/levels";
 import { parseSessionKey } from "../../model/session";
 import { isKeyWrite, type KeyWrite, type Operation } from "../../model/txn";
 import { valueBytes } from "../../model/txn-summary";
@@ -33,7 +33,7 @@ export interface MemoryUsage {
 export function measureState(state: KvState): MemoryUsage {
   const { byteLength, cachedResults, historyBytes, keyCount, leases, level, sessions } = state;
   // Earlier levels cannot evict these results. Counting them could block writes permanently.
-  const exempt = level < OWNER_LEVEL ? cachedResults.limits.newerKeysMin : 0;
+  const exempt = level < RESULT_EVICTION_LEVEL ? cachedResults.limits.newerKeysMin : 0;
   const results = Math.max(0, cachedResults.size - exempt) + sessions.size + sessions.resultCount;
   const resultBytes = results * RESULT_BYTES;
   const keyBytes = byteLength + keyCount * KEY_BYTES + state.deadlines.size * TTL_BYTES;

@@ -7,7 +7,7 @@
 import { assert } from "../../base/assert";
 import type { Sliced } from "../../base/sliced";
 import { type ValueSlice, valueInPlace } from "../../codec/commands";
-import { OWNER_LEVEL } from "../../model/levels";
+import { WRITE_ONCE_LEVEL } from "../../model/levels";
 import { SpanSet } from "../../model/span-set";
 import {
   type Compare,
@@ -30,15 +30,7 @@ import { NO_SLOT } from "./item-memory";
 import { deadlineAfter, isDue } from "./key-expiry";
 import { type KeyId, NO_KEY } from "./key-index";
 import type { KvState } from "./kv-state";
-
-/**
- * Below level 5, the maximum number of keys that one entry deletes, that its conditions scan, and
- * that one lease has. Nodes of that release apply every entry in one step.
- */
-export const LEVEL_4_KEYS_MAX = 100_000;
-/** A retained tombstone costs less than a live key, because the scan only skips it. */
-const WEIGHT = { present: 10, deleted: 1 } as const;
-const WEIGHT_MAX = LEVEL_4_KEYS_MAX * WEIGHT.present;
+import { Level4Limits } from "./level-4-limits";
 
 export interface TxnOutcome {
   readonly refusal: TxnRefusal | null;
@@ -65,32 +57,28 @@ export class TxnApplier {
   readonly #before: Revision;
   /** The revision of all changes that the transaction makes. */
   readonly #at: Revision;
-  /** Whether `LEVEL_4_KEYS_MAX` applies. */
-  readonly #isLimited: boolean;
+  readonly #limits: Level4Limits | null;
   readonly #steps: Step[] = [];
   readonly #returned: number[] = [];
   #path = "";
   #changes = 0;
-  /** The total weight of the keys that conditions have scanned and that deletes will remove. */
-  #compared = 0;
-  #deleted = 0;
 
   constructor(state: KvState) {
     this.#state = state;
     this.#before = state.currentRevision;
     this.#at = revision(state.currentRevision + 1);
-    this.#isLimited = state.level < OWNER_LEVEL;
+    this.#limits = Level4Limits.of(state);
   }
 
   /** Only a read-only transaction may run beside other entries, and its revision must be pinned. */
   *run(txn: Txn): Sliced<TxnOutcome> {
     const steps = this.#steps;
     yield* this.#selectSteps(txn);
-    let refusal: TxnRefusal | null = this.#compared > WEIGHT_MAX ? "tooManyKeys" : null;
-    if (!this.#isLimited && writesKeyTwice(steps)) refusal = "keyWrittenTwice";
+    let refusal: TxnRefusal | null = this.#limits?.hasComparedTooMany ? "tooManyKeys" : null;
+    if (this.#state.level >= WRITE_ONCE_LEVEL && writesKeyTwice(steps)) refusal = "keyWrittenTwice";
     for (const step of steps) {
       if (step.op !== "delete") refusal ??= this.#validateStep(step);
-      else if (this.#isLimited) refusal ??= yield* this.#weighDelete(step);
+      else if (this.#limits !== null) refusal ??= yield* this.#limits.countDeleted(step);
     }
     if (refusal !== null) return { refusal, path: this.#path, changes: 0, returned: [] };
     for (const step of steps) {
@@ -121,15 +109,14 @@ export class TxnApplier {
 
   *#holdsForRange(compare: Compare): Sliced<boolean> {
     const { versions } = this.#state;
+    const limits = this.#limits;
     const { operand } = compare;
     const units = operand instanceof Uint8Array ? 1 + (operand.length >> 10) : 1;
     let count = 0;
-    const keys = this.#isLimited
-      ? versions.retained(compare)
-      : versions.live(compare, this.#before);
+    const keys =
+      limits === null ? versions.live(compare, this.#before) : versions.retained(compare);
     for (const [, id] of keys) {
-      if (this.#isLimited) this.#compared += this.#computeWeight(id);
-      if (this.#compared > WEIGHT_MAX) return false;
+      if (limits !== null && !limits.countCompared(id)) return false;
       const item = this.#read(id);
       if (item !== null && !permitsKey(item, compare)) return false;
       if (item !== null) count++;
@@ -160,30 +147,10 @@ export class TxnApplier {
     }
   }
 
-  *#weighDelete(span: KeySpan): Sliced<TxnRefusal | null> {
-    for (const [, id] of this.#state.versions.retained(span)) {
-      this.#deleted += this.#computeWeight(id);
-      if (this.#deleted > WEIGHT_MAX) return "tooManyKeys";
-      yield 1;
-    }
-    return null;
-  }
-
-  /**
-   * A freed key has no weight. Nodes hold freed keys for different times, so they must not count.
-   */
-  #computeWeight(id: KeyId): number {
-    const { versions } = this.#state;
-    const newest = versions.newest(id);
-    if (versions.isFreed(newest)) return 0;
-    return versions.open(newest).isTombstone ? WEIGHT.deleted : WEIGHT.present;
-  }
-
   /** Returns the reason why no further key can be attached to the lease, or null. */
   #validateLease(id: LeaseId): TxnRefusal | null {
-    const { leases } = this.#state;
-    if (leases.get(id) === undefined) return "leaseNotFound";
-    return this.#isLimited && leases.keysOf(id).size >= LEVEL_4_KEYS_MAX ? "leaseIsFull" : null;
+    if (this.#state.leases.get(id) === undefined) return "leaseNotFound";
+    return this.#limits?.isLeaseFull(id) ? "leaseIsFull" : null;
   }
 
   #put({ key, lease, ttl = lease === null ? KEEP_TTL : undefined, value }: PutOperation): void {

@@ -9,7 +9,7 @@ import { ByteReader, MalformedError } from "../../codec/byte-reader";
 import { RECORD_HEADER_BYTES } from "../../codec/byte-writer";
 import type { Alarm } from "../../model/alarm";
 import { isSameCluster } from "../../model/cluster-id";
-import { OWNER_LEVEL } from "../../model/levels";
+import { CLUSTER_ID_LEVEL } from "../../model/levels";
 import type { ClusterId, Key, LogIndex, SnapshotInfo, Term } from "../../model/types";
 import { hasPreamble, PREAMBLE_BYTES } from "../directory/data-files";
 import { readAlarm } from "../kv/alarms";
@@ -321,7 +321,7 @@ export class StateBuilder {
     state.lastTerm = head.lastTerm;
     state.lastTimeMs = head.timeMs;
     state.level = head.level;
-    state.clusterId = head.level >= OWNER_LEVEL ? head.clusterId : null;
+    state.clusterId = head.level >= CLUSTER_ID_LEVEL ? head.clusterId : null;
     state.compactedRevision = head.compactedRevision;
     state.eventsFrom = head.eventsFrom;
     state.setAccess(head.access);

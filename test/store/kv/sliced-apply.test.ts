@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { runToEnd, sortInSlices } from "../../../src/base/sliced";
 import { spanOfPrefix } from "../../../src/model/txn";
 import { KvProjection, UNFINISHED } from "../../../src/store/kv/kv-projection";
-import { LEVEL_4_KEYS_MAX } from "../../../src/store/kv/txn-applier";
+import { LEVEL_4_KEYS_MAX } from "../../../src/store/kv/level-4-limits";
 import { readRange } from "../../support/projection-reads";
 import { randomFrom, seededRandom } from "../../support/seeded-random";
 import { AppliedLog, text } from "./applied-log";

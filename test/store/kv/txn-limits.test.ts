@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { endOfPrefix, textToKey } from "../../../src/model/key";
 import type { Compare, Operation } from "../../../src/model/txn";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { LEVEL_4_KEYS_MAX } from "../../../src/store/kv/txn-applier";
+import { LEVEL_4_KEYS_MAX } from "../../../src/store/kv/level-4-limits";
 import { AppliedLog, text } from "./applied-log";
 
 const below = (prefix: string) => {
