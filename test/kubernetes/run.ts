@@ -6,7 +6,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmdirSync, rmSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { projectRoot } from "../architecture/source";
-import { hasPrograms } from "../support/requirements";
+import { hasPrograms, requires } from "../support/requirements";
 import { buildImages } from "./images";
 
 const DEBIAN = {
@@ -38,8 +38,8 @@ function removeControlGroups(containerdLog: string): void {
 }
 
 const isEquipped = [hasPrograms(DEBIAN), hasPrograms(CONDA, "conda-forge")].every(Boolean);
-if (process.getuid?.() !== 0) console.error("a kubelet needs root");
-if (!isEquipped || process.getuid?.() !== 0) process.exit(2);
+const isRoot = requires(process.getuid?.() === 0, "a kubelet needs root");
+if (!isEquipped || !isRoot) process.exit(2);
 
 const folder = mkdtempSync(join(tmpdir(), "balsa-kubelet-"));
 try {

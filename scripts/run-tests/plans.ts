@@ -1,0 +1,97 @@
+/** The steps of CI and of the release check. */
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Step } from "./step";
+import { listFiles } from "./working-tree";
+
+/** The seed of CI's randomized tests. `.ci/run` sets the same one for `npm test`. */
+export const CI_SEED = 1;
+
+/** Time limits only stop a step that hangs. A busy machine must stay far below them. */
+const TIMEOUT_MS = 30 * 60_000;
+const GUARANTEE_TIMEOUT_MS = 10 * 60_000;
+
+/** Fresh seeds run in batches, so that an interruption loses only one batch. */
+const SEED_BATCHES = 10;
+const SEEDS_PER_BATCH = 100;
+
+const SWEEP = "test/simulation/sweep";
+const KUBERNETES = "test/kubernetes";
+/** The file names that `bun test` runs. */
+const TEST_FILE = /[._](test|spec)\.[cm]?[jt]sx?$/;
+
+const npmScript = (name: string, script: string, kind: Step["kind"]): Step => ({
+  name,
+  command: ["npm", "run", script],
+  kind,
+  timeoutMs: TIMEOUT_MS,
+});
+
+export const QUICK_TESTS = npmScript("quick", "test", "tests");
+const CHECKS = npmScript("check", "check", "command");
+const SWEEP_TESTS = npmScript(SWEEP, "test:sweep", "requiredTests");
+const KUBERNETES_TESTS = { ...npmScript(KUBERNETES, "test:kubernetes", "tests"), skipExitCode: 2 };
+
+/** The limit for each test and hook is that of `test:etcd` and `test:install`. */
+const testFile = (path: string): Step => ({
+  name: path,
+  command: ["bun", "test", `./${path}`, "--path-ignore-patterns", "none", "--timeout", "600000"],
+  kind: "tests",
+  timeoutMs: TIMEOUT_MS,
+});
+
+/** Returns the path of the first test that each numbered row of docs/guarantees.md names. */
+export function guaranteeTests(page: string): readonly string[] {
+  const rows = page.split("\n").filter((line) => /^\|\s*\d+\s*\|/.test(line));
+  if (rows.length === 0) throw new Error("docs/guarantees.md has no numbered guarantees");
+  return rows.map((row) => {
+    const name = /\|\s*`([\w-]+)`[^|]*\|\s*$/.exec(row)?.[1];
+    if (name === undefined) throw new Error(`this guarantee names no test: ${row}`);
+    return `test/cluster/faults/${name}.test.ts`;
+  });
+}
+
+/** Returns what CI runs after `npm test`. */
+export function ciSteps(root: string): readonly Step[] {
+  const paths = new Set(guaranteeTests(readFileSync(join(root, "docs/guarantees.md"), "utf8")));
+  const guarantees = [...paths].map(
+    (path): Step => ({ ...testFile(path), kind: "requiredTests", timeoutMs: GUARANTEE_TIMEOUT_MS }),
+  );
+  return [CHECKS, SWEEP_TESTS, ...guarantees];
+}
+
+/**
+ * Returns the test files that get a step of their own: those of `test/cluster`, and every other
+ * one that no command runs. A new file is therefore part of the release check wherever it is.
+ */
+function separateTestFiles(root: string): readonly string[] {
+  const { test } = Bun.TOML.parse(readFileSync(join(root, "bunfig.toml"), "utf8")) as {
+    test: { root: string; pathIgnorePatterns: readonly string[] };
+  };
+  const isIgnored = (path: string) =>
+    test.pathIgnorePatterns.some((pattern) => new Bun.Glob(pattern).match(path));
+  return listFiles(root).filter((path) => {
+    const isIn = (folder: string) => path.startsWith(`${folder}/`);
+    if (!TEST_FILE.test(path) || !existsSync(join(root, path))) return false;
+    if (isIn(SWEEP) || isIn(KUBERNETES)) return false;
+    return isIn("test/cluster") || !isIn(test.root) || isIgnored(path);
+  });
+}
+
+function seedBatch(from: number): Step {
+  return {
+    name: `seeds/${from}-${from + SEEDS_PER_BATCH - 1}`,
+    command: ["npm", "run", "simulate", "--", "--seeds", `${SEEDS_PER_BATCH}`, "--from", `${from}`],
+    kind: "command",
+    timeoutMs: 2 * TIMEOUT_MS,
+  };
+}
+
+/** Returns every test of the project, and simulations that start at `firstSeed`. */
+export function releaseSteps(root: string, firstSeed: number): readonly Step[] {
+  const seeds = Array.from({ length: SEED_BATCHES }, (_, batch) =>
+    seedBatch(firstSeed + batch * SEEDS_PER_BATCH),
+  );
+  const files = separateTestFiles(root).map(testFile);
+  return [CHECKS, QUICK_TESTS, SWEEP_TESTS, ...files, KUBERNETES_TESTS, ...seeds];
+}

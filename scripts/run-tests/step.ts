@@ -1,0 +1,18 @@
+/** One command of a test run. */
+export interface Step {
+  /** Unique within a run. For a test file, it is the file's path. */
+  readonly name: string;
+  readonly command: readonly string[];
+  /**
+   * `tests` must print the summary of `bun test`. So must `requiredTests`, in which a skipped test
+   * is a failure. A `command` has only its exit code, and counts as one test.
+   */
+  readonly kind: "tests" | "requiredTests" | "command";
+  readonly timeoutMs: number;
+  /** The exit code with which the command reports that the machine lacks a requirement. */
+  readonly skipExitCode?: number;
+}
+
+/** Returns the steps whose name contains one of the filters, or all if there is no filter. */
+export const selectSteps = (steps: readonly Step[], filters: readonly string[]): readonly Step[] =>
+  steps.filter(({ name }) => filters.length === 0 || filters.some((part) => name.includes(part)));

@@ -1,0 +1,27 @@
+/** Reads the state of a Git working tree. */
+import { execFileSync } from "node:child_process";
+import { lstatSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+
+const git = (root: string, ...args: readonly string[]): string =>
+  execFileSync("git", args, { cwd: root, encoding: "utf8", maxBuffer: Number.MAX_SAFE_INTEGER });
+
+const lsFiles = (root: string, ...which: readonly string[]): readonly string[] =>
+  git(root, "ls-files", "-z", "--exclude-standard", ...which)
+    .split("\0")
+    .filter((path) => path !== "")
+    .sort();
+
+/** Returns the paths of all files that Git does not ignore, whether they are committed or not. */
+export const listFiles = (root: string): readonly string[] => lsFiles(root, "--cached", "--others");
+
+/** Returns a name that changes with the commit and with every uncommitted change. */
+export function identifyTree(root: string): string {
+  const changes = new Bun.CryptoHasher("sha256");
+  changes.update(git(root, "diff", "HEAD", "--binary", "--no-ext-diff"));
+  for (const path of lsFiles(root, "--others")) {
+    changes.update(`\0${path}\0`);
+    if (lstatSync(join(root, path)).isFile()) changes.update(readFileSync(join(root, path)));
+  }
+  return `${git(root, "rev-parse", "HEAD").slice(0, 10)}-${changes.digest("hex").slice(0, 10)}`;
+}

@@ -1,0 +1,219 @@
+/** Tests of the runner behind `.ci/run` and `npm run test:release`, on small temporary projects. */
+import { afterEach, beforeEach, describe, expect, test } from "bun:test";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { Journal } from "../../scripts/run-tests/journal";
+import { CI_SEED, ciSteps, guaranteeTests, releaseSteps } from "../../scripts/run-tests/plans";
+import { summarize } from "../../scripts/run-tests/report";
+import { type RunOptions, runSteps } from "../../scripts/run-tests/run-steps";
+import { type Step, selectSteps } from "../../scripts/run-tests/step";
+import { identifyTree } from "../../scripts/run-tests/working-tree";
+import { projectRoot } from "../architecture/source";
+import { runProgram } from "../support/run-program";
+import { EVENT_MS_MAX } from "../support/timeouts";
+
+let root: string;
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), "balsa-runner-"));
+});
+afterEach(() => rmSync(root, { recursive: true, force: true }));
+
+function write(path: string, text: string): void {
+  mkdirSync(dirname(join(root, path)), { recursive: true });
+  writeFileSync(join(root, path), text);
+}
+const read = (path: string) => readFileSync(join(root, path), "utf8");
+const readOwn = (path: string) => readFileSync(join(projectRoot, path), "utf8");
+
+async function git(...args: readonly string[]): Promise<void> {
+  const author = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
+  const command = ["git", ...author, "-c", "commit.gpgSign=false", ...args];
+  expect((await runProgram(command, { cwd: root })).exitCode).toBe(0);
+}
+
+function shell(name: string, script: string, changes: Partial<Step> = {}): Step {
+  const command = ["bash", "-c", script];
+  return { name, command, kind: "command", timeoutMs: EVENT_MS_MAX, ...changes };
+}
+
+function tests(source: string, kind: Step["kind"] = "tests"): Step {
+  write("a.test.ts", `import { test } from "bun:test";\n${source}`);
+  return { name: "a", command: [process.execPath, "test"], kind, timeoutMs: EVENT_MS_MAX };
+}
+
+async function run(steps: readonly Step[], options: Partial<RunOptions> = {}) {
+  const results = await runSteps(steps, {
+    root,
+    journal: new Journal(join(root, "run"), 7),
+    signal: new AbortController().signal,
+    isSameTree: () => true,
+    print: () => {},
+    ...options,
+  });
+  return summarize(results, steps.length - results.length);
+}
+
+async function waitUntil(condition: () => boolean): Promise<void> {
+  const deadlineMs = performance.now() + EVENT_MS_MAX;
+  while (!condition()) {
+    if (performance.now() > deadlineMs) throw new Error(`timed out: ${condition}`);
+    await Bun.sleep(10);
+  }
+}
+
+/** Interrupts the run once a step has created the file `ready`. */
+async function runAndInterrupt(steps: readonly Step[]) {
+  const interruption = new AbortController();
+  const running = run(steps, { signal: interruption.signal });
+  await waitUntil(() => existsSync(join(root, "ready")));
+  interruption.abort();
+  return running;
+}
+
+const PASS = 'test("passes", () => {});';
+const FAIL = 'test("fails", () => { throw new Error("wrong"); });';
+const SKIP = 'console.warn("skipped: no strace"); test.skip("is skipped", () => {});';
+
+describe("the report", () => {
+  test("counts tests and commands, and lists skipped tests with their reason", async () => {
+    const unequipped = shell("b", "echo skipped: no kubelet; exit 2", { skipExitCode: 2 });
+    const { isPassed, text } = await run([tests(PASS + SKIP), unequipped, shell("c", "true")]);
+    expect(text).toContain("a (1): no strace\n  b (1): no kubelet\n");
+    expect(text).toEndWith("\n2 passed, 0 failed");
+    expect(isPassed).toBe(true);
+  });
+
+  const failures: readonly (readonly [reason: string, step: () => Step])[] = [
+    ["a test failed", () => tests(PASS + FAIL)],
+    ["it ran no test", () => tests("")],
+    ["a required test was skipped", () => tests(PASS + SKIP, "requiredTests")],
+    ["it exited without a summary", () => tests(`${PASS} test("exits", () => process.exit(0));`)],
+    ["it exited with code 137", () => shell("a", "kill -9 $$")],
+    ["it exited with code 2", () => shell("a", "exit 2", { skipExitCode: 2 })],
+    ["it timed out", () => shell("a", "exec sleep 600", { timeoutMs: 50 })],
+  ];
+  for (const [reason, step] of failures) {
+    test(`fails, after the remaining steps, if ${reason}`, async () => {
+      const { isPassed, text } = await run([step(), shell("b", "touch ran")]);
+      expect(text).toContain(`a: ${reason}`);
+      expect(text).toMatch(/\n\d passed, 1 failed$/);
+      expect([isPassed, existsSync(join(root, "ran"))]).toEqual([false, true]);
+    });
+  }
+
+  test("fails if every test was skipped", async () => {
+    expect((await run([tests(SKIP)])).text).toEndWith("no test ran\n\n0 passed, 1 failed");
+  });
+});
+
+describe("resuming", () => {
+  test("keeps results, logs and the seed, and runs only unfinished steps", async () => {
+    const steps = [
+      shell("passes", "echo passes >> ran"),
+      shell("fails", "echo fails >> ran; echo the reason; [ -e ready ]"),
+      shell("slow", "echo $BALSA_TEST_SEED >> ran; [ -e ready ] || { : > ready; exec sleep 600; }"),
+    ];
+    expect((await runAndInterrupt(steps)).text).toContain("steps that did not finish: 1");
+    const resumed = await run(steps, { journal: new Journal(join(root, "run"), 8) });
+    expect(resumed.text).toEndWith("\n2 passed, 1 failed");
+    expect(read("ran")).toBe("passes\nfails\n7\n7\n");
+    expect(read("run/fails.log")).toBe("the reason\n");
+  });
+
+  test("does not retry a step in which a test failed before the interruption", async () => {
+    const hangs = 'test("hangs", () => Bun.write("ready", "").then(() => Bun.sleep(6e5)), 6e5);';
+    await runAndInterrupt([tests(FAIL + hangs)]);
+    expect((await run([tests(PASS)])).text).toContain("a: a test failed before");
+  });
+
+  test("records no success if the working tree changed during the step", async () => {
+    const steps = [shell("a", "echo a >> ran"), shell("b", "echo b >> ran")];
+    expect((await run(steps, { isSameTree: () => false })).isPassed).toBe(false);
+    expect((await run(steps)).isPassed).toBe(true);
+    expect(read("ran")).toBe("a\na\nb\n");
+  });
+
+  test("distinguishes commits, edits and untracked files", async () => {
+    write("tracked", "1");
+    await git("init");
+    await git("add", ".");
+    const changes = [
+      () => git("commit", "-m", "first"),
+      () => git("commit", "--allow-empty", "-m", "second"),
+      () => write("tracked", "2"),
+      () => write("untracked", "1"),
+      () => write("untracked", "2"),
+    ];
+    const names = new Set<string>();
+    for (const change of changes) {
+      await change();
+      names.add(identifyTree(root)).add(identifyTree(root));
+    }
+    expect(names.size).toBe(changes.length);
+  });
+});
+
+describe("child processes", () => {
+  /** An orphan stays a zombie until it is reaped, which some containers never do. */
+  async function expectChildStopped(): Promise<void> {
+    const pid = Number(read("child"));
+    await waitUntil(() => {
+      try {
+        process.kill(pid, 0);
+        return existsSync("/proc") && readFileSync(`/proc/${pid}/stat`, "utf8").includes(") Z ");
+      } catch {
+        return true;
+      }
+    });
+  }
+
+  test("are stopped by an interruption, even if they are suspended", async () => {
+    const script = "sleep 600 & echo $! > child; kill -STOP $!; trap wait TERM; : > ready; wait";
+    expect((await runAndInterrupt([shell("a", script)])).isPassed).toBe(false);
+    await expectChildStopped();
+  });
+
+  test("do not outlive their step", async () => {
+    expect((await run([shell("a", "sleep 600 & echo $! > child")])).isPassed).toBe(true);
+    await expectChildStopped();
+  });
+});
+
+describe("the plans", () => {
+  test("CI requires a test for each guarantee", () => {
+    const page = readOwn("docs/guarantees.md");
+    const guarantees = selectSteps(ciSteps(projectRoot), ["test/cluster"]);
+    expect(guarantees.map(({ name }) => name)).toEqual([...new Set(guaranteeTests(page))]);
+    expect(guarantees.filter(({ kind }) => kind !== "requiredTests")).toEqual([]);
+    expect(guarantees.filter(({ name }) => !existsSync(join(projectRoot, name)))).toEqual([]);
+  });
+
+  test("a guarantee without a test is an error", () => {
+    expect(guaranteeTests("| 1 | Uses `fdatasync`. | `one`, `two` |")).toEqual([
+      "test/cluster/faults/one.test.ts",
+    ]);
+    expect(() => guaranteeTests("| 1 | `fdatasync` | the simulator |")).toThrow("names no test");
+    expect(() => guaranteeTests("")).toThrow("no numbered guarantees");
+  });
+
+  test("CI uses one fixed seed", () => {
+    expect(readOwn(".ci/run")).toContain(`\nexport BALSA_TEST_SEED=${CI_SEED}\n`);
+  });
+
+  test("the release check runs each test file that no other command runs", async () => {
+    write("bunfig.toml", '[test]\nroot = "test"\npathIgnorePatterns = ["test/slow/**"]');
+    const separate = ["src/a.spec.tsx", "test/cluster/new/a.test.ts", "test/slow/a.test.ts"];
+    for (const path of [...separate, "test/a.test.ts", "test/slow/helper.ts"]) write(path, "");
+    await git("init");
+    const steps = selectSteps(releaseSteps(root, 1), [".ts"]);
+    expect(steps.map(({ name }) => name)).toEqual(separate);
+  });
+});
+
+test("the command line fails for a filter that matches no step", async () => {
+  const command = [process.execPath, "scripts/run-tests.ts", "ci", "--list"];
+  const list = (filter: string) => runProgram([...command, filter], { cwd: projectRoot });
+  expect(await list("check")).toMatchObject({ exitCode: 0, stdout: "check\n" });
+  expect(await list("no-such-step")).toMatchObject({ exitCode: 2, stdout: "" });
+});
