@@ -1,6 +1,4 @@
-/**
- * Randomness for tests that can be had again: prints its seed, and takes it from `BALSA_TEST_SEED`.
- */
+/** Reproducible randomness for tests. */
 export interface SeededRandom {
   readonly seed: number;
   /** Uniform in [0, 1). */
@@ -10,12 +8,12 @@ export interface SeededRandom {
   readonly pick: <T>(choices: readonly T[]) => T;
 }
 
-/** A generator from the environment's seed, else from a fresh one. */
+/** Returns a generator for the seed `BALSA_TEST_SEED`, or for seed 1 if that is not set. */
 export function seededRandom(label = "test"): SeededRandom {
-  const fixed = process.env.BALSA_TEST_SEED;
-  const seed = fixed === undefined ? crypto.getRandomValues(new Uint32Array(1))[0] : Number(fixed);
-  console.log(`${label}: BALSA_TEST_SEED=${seed}`);
-  return randomFrom(seed ?? 0);
+  const chosen = process.env.BALSA_TEST_SEED;
+  if (chosen === undefined) return randomFrom(1);
+  console.log(`${label}: BALSA_TEST_SEED=${chosen}`);
+  return randomFrom(Number(chosen));
 }
 
 /** The generator of one seed (mulberry32). */

@@ -1,18 +1,25 @@
 /** Runs random scenarios with all invariants. A failure prints the command to replay its seed. */
-import { describe, expect, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { InvariantViolation } from "../../src/simulation/violation";
 import { drawScenario } from "../checker/draw-scenario";
 import { coreOf } from "../checker/liveness/core";
 import { Run } from "../checker/run";
+import { shareOf } from "../support/shares";
 
-/** How many seeds the test command tries. */
-const SEEDS = 60;
-const seeds = Array.from({ length: SEEDS }, (_, location) => `${location + 1}`);
+const range = (first: number, last: number): readonly string[] =>
+  Array.from({ length: last - first + 1 }, (_, offset) => `${first + offset}`);
+
+/** The seeds of `npm test`. `seed-coverage.test.ts` checks that they draw every kind of cluster. */
+export const QUICK_SEEDS = range(1, 20);
+/** The seeds that `npm run test:sweep` adds. */
+export const SWEEP_SEEDS = range(21, 60);
+
 const replay = (seed: string) => `npm run simulate -- --seed ${seed}`;
 
-describe("random scenarios satisfy all invariants", () => {
-  for (const seed of seeds) {
-    test(`seed ${seed}`, () => {
+/** Declares the tests of one file's share of the seeds. */
+export function testSeeds(seeds: readonly string[], testFile: string): void {
+  for (const seed of shareOf(seeds, testFile)) {
+    test(`seed ${seed} satisfies all invariants`, () => {
       const run = new Run(drawScenario(seed));
       try {
         run.carryOut();
@@ -30,4 +37,4 @@ describe("random scenarios satisfy all invariants", () => {
       expect(run.queues.model.startCount).toBePositive();
     });
   }
-});
+}

@@ -1,0 +1,21 @@
+/** The few seeds of `npm test` must still draw every kind of cluster when the generator changes. */
+import { expect, test } from "bun:test";
+import { drawScenario } from "../checker/draw-scenario";
+import type { Setup } from "../checker/scenario";
+import { QUICK_SEEDS } from "./seed-tests";
+
+const FEATURES: Readonly<Record<string, (setup: Setup) => unknown>> = {
+  "membership changes": ({ churn }) => churn,
+  "an upgrade": ({ isEarlier }) => isEarlier,
+  "a memory quota": ({ quotaBytes }) => quotaBytes,
+  "the production links": ({ streams }) => streams,
+  "low limits": ({ isCramped }) => isCramped,
+};
+
+const setups = QUICK_SEEDS.map((seed) => drawScenario(seed).setup);
+
+for (const [name, has] of Object.entries(FEATURES)) {
+  test(`the quick seeds have runs with and without ${name}`, () => {
+    expect(new Set(setups.map((setup) => Boolean(has(setup))))).toEqual(new Set([true, false]));
+  });
+}
