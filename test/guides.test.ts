@@ -124,13 +124,13 @@ describe("the client's JSDoc", () => {
     const apis = [
       "client.ts",
       "namespace.ts",
-      "accounts.ts",
-      "inspection.ts",
-      "leases.ts",
-      "members.ts",
+      "admin/accounts.ts",
+      "admin/inspection.ts",
+      "coordination/leases.ts",
+      "admin/members.ts",
     ];
     const calls = apis.flatMap(readDeclarations).filter(({ isPublicCall }) => isPublicCall);
-    expect(calls.map(({ name }) => name)).toContain("members.ts: remove");
+    expect(calls.map(({ name }) => name)).toContain("admin/members.ts: remove");
     expect(calls.filter(({ code }) => code === undefined)).toEqual([]);
   });
 
