@@ -1,3 +1,5 @@
+import { RECORD_PAYLOAD_BYTES_MAX } from "../codec/byte-writer";
+
 /** Size limits and tuning values of the store. */
 export interface StoreLimits {
   /** A new segment starts before a batch would exceed this size. A larger batch gets its own. */
@@ -18,6 +20,8 @@ export interface StoreLimits {
    * The amount of state that is encoded or loaded in one step. The event loop runs between steps.
    */
   readonly snapshotBlockBytes: number;
+  /** The format's maximum uncompressed size of a block. Only simulations lower it. */
+  readonly snapshotBlockBytesMax: number;
   /** Browsers cannot compress. A simulation turns this off to get the same files everywhere. */
   readonly compressesSnapshots: boolean;
   /** The number of retained snapshots. An older one is the fallback if the newest is corrupt. */
@@ -34,6 +38,7 @@ export const defaultStoreLimits: StoreLimits = {
   reserveBytes: 16 * MiB,
   markEveryBytes: 4 * MiB,
   snapshotBlockBytes: 64 * 1024,
+  snapshotBlockBytesMax: RECORD_PAYLOAD_BYTES_MAX - 64 * 1024,
   compressesSnapshots: true,
   snapshotsKept: 2,
 };

@@ -41,7 +41,11 @@ export function raftInput(options: RaftInputOptions): RaftInput {
     // Two nodes, or two starts of one, must not draw the same timeouts.
     seed: `${diskId}/${nodeId}/${incarnation}`,
     hardState,
-    log: append(emptyLogAfter({ lastIndex: base.index, lastTerm: base.term }), entries),
+    log: append(
+      emptyLogAfter({ lastIndex: base.index, lastTerm: base.term }),
+      entries,
+      limits.window.markSpacingBytes,
+    ),
     configurations: recoveredConfigurations(identity, recovered),
     // A snapshot contains only committed entries (Raft §7).
     commitIndex: logIndex(Math.max(commitIndex, snapshot?.info.lastIndex ?? 0)),

@@ -85,7 +85,7 @@ function replaceTail(context: RaftContext, { message }: On<"AppendEntries">): Ra
   assert(firstIndex > context.commitIndex, "a committed entry is never replaced");
   assert(firstIndex <= lastIndex + 1, "the log has no holes");
   const kept = firstIndex <= lastIndex ? truncate(context, firstIndex) : context;
-  const log = append(kept.log, newEntries.map(toSizedEntry));
+  const log = append(kept.log, newEntries.map(toSizedEntry), context.window.markSpacingBytes);
   const hasNoConfiguration = newEntries.every(({ configuration }) => configuration === null);
   const configurations = hasNoConfiguration
     ? kept.configurations

@@ -28,7 +28,7 @@ export function appendDrafts(context: RaftContext, drafts: readonly EntryDraft[]
   assert(leadership !== null, "only a leader appends entries of its own");
   const firstIndex = indexPlus(context.log.lastIndex, 1);
   const sizes = drafts.map((draft) => ({ term, byteLength: getDraftSize(draft) }));
-  const log = append(context.log, sizes);
+  const log = append(context.log, sizes, context.window.markSpacingBytes);
   const replication = stepReplicators({ ...context, log }, "log.grew", null);
   const appendEffect = { type: "appendDrafts", term, firstIndex, drafts, generation } as const;
   return {

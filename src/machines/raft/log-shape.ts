@@ -62,7 +62,11 @@ export const emptyLogShape: LogShape = {
 };
 
 /** Returns the log with `entries` appended. */
-export function append(shape: LogShape, entries: readonly SizedEntry[]): LogShape {
+export function append(
+  shape: LogShape,
+  entries: readonly SizedEntry[],
+  markSpacingBytes = SIZE_MARK_SPACING_BYTES,
+): LogShape {
   let { bytesThrough, lastIndex, lastTerm, sizeMarks, termStarts } = shape;
   for (const { byteLength, term } of entries) {
     assert(term >= lastTerm, "terms never fall along a log");
@@ -73,7 +77,7 @@ export function append(shape: LogShape, entries: readonly SizedEntry[]): LogShap
     }
     bytesThrough += byteLength;
     const markedBytes = sizeMarks.at(-1)?.bytesThrough ?? 0;
-    if (bytesThrough - markedBytes < SIZE_MARK_SPACING_BYTES) continue;
+    if (bytesThrough - markedBytes < markSpacingBytes) continue;
     sizeMarks = [...sizeMarks, { index: lastIndex, bytesThrough }];
   }
   return { ...shape, bytesThrough, lastIndex, lastTerm, sizeMarks, termStarts };

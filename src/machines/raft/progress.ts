@@ -20,6 +20,8 @@ export interface WindowLimits {
   readonly bytesMax: number;
   /** Maximum bytes of entries per AppendEntries. A larger entry is sent alone. */
   readonly messageBytesMax: number;
+  /** The precision of both sizes. Only simulations change it from `SIZE_MARK_SPACING_BYTES`. */
+  readonly markSpacingBytes?: number;
   /** Maximum number of snapshot chunks in flight. */
   readonly snapshotChunksMax: number;
   /** Size of each snapshot chunk except the last. */
@@ -116,9 +118,6 @@ export const beginProgress = (peer: NodeId, log: LogShape): Progress => ({
 export const answersProbe = ({ probedIndex }: Progress, _: Leader, { matchIndex }: Acceptance) =>
   matchIndex >= probedIndex;
 
-/** The smallest size that the log's size marks can measure. */
-const LARGE_PROBE_BYTES = SIZE_MARK_SPACING_BYTES;
-
 /**
  * A large probe can take many heartbeats to cross a slow link, and copies would queue up behind it.
  * An empty heartbeat detects its loss too: the peer responds without having the entries.
@@ -127,7 +126,9 @@ export function awaitsLargeProbe(progress: Progress, { log, window }: Leader): b
   const { isProbeInFlight, nextIndex } = progress;
   if (!isProbeInFlight || nextIndex > log.lastIndex) return false;
   const lastIndex = lastIndexWithin(log, nextIndex, window.messageBytesMax);
-  return bytesBetween(log, nextIndex, lastIndex) >= LARGE_PROBE_BYTES;
+  // A probe is large if the log's size marks can measure it.
+  const largeBytes = window.markSpacingBytes ?? SIZE_MARK_SPACING_BYTES;
+  return bytesBetween(log, nextIndex, lastIndex) >= largeBytes;
 }
 
 /** Whether the reply acknowledges nothing new, as is usual for heartbeats. */

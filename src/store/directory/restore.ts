@@ -99,7 +99,7 @@ export function restoreSnapshot(fileSystem: FileSystem, options: RestoreOptions)
   const clusterId = rebase(loaded, resolveClusterId(checksum));
   const configuration = { index: logIndex(0), configuration: founders };
   const view = state.openView();
-  const chunks = encodeSnapshot(view, { clusterId, configuration }, snapshotBlockBytes);
+  const chunks = encodeSnapshot(view, { clusterId, configuration }, { snapshotBlockBytes });
   replaceFile(fileSystem, snapshotName(view.head), chunks);
   const hardState = HardStateFile.open(fileSystem, () => {});
   hardState.writeNow({ hardState: { term: RESTORED_TERM, votedFor: null } });

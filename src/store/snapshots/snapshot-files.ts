@@ -13,10 +13,10 @@ import type { KvProjection } from "../kv/kv-projection";
 import type { StateView } from "../kv/state-view";
 import { type FileSystem, SnapshotDamagedError, type SnapshotHead } from "../ports";
 import { keepOnly, SnapshotFile, snapshotName } from "./snapshot-file";
-import { encodeSnapshot } from "./snapshot-format";
+import { type BlockLimits, encodeSnapshot } from "./snapshot-format";
 import { type LoadedSnapshot, loadSnapshot, SnapshotLoader } from "./snapshot-loader";
 
-export interface SnapshotFilesOptions {
+export interface SnapshotFilesOptions extends BlockLimits {
   readonly fileSystem: FileSystem;
   readonly clusterId: ClusterId;
   /** Newest first. */
@@ -24,8 +24,6 @@ export interface SnapshotFilesOptions {
   /** Creates an empty store for a received snapshot. */
   readonly makeProjection: () => KvProjection;
   /** See `StoreLimits`. */
-  readonly snapshotBlockBytes: number;
-  readonly compressesSnapshots: boolean;
   readonly snapshotsKept: number;
   /** Frees the disk reserve. Returns false if there is none. */
   readonly releaseReserve: () => boolean;
@@ -57,16 +55,11 @@ export class SnapshotFiles {
    * Starts writing a view of the state, and releases it when done. Only one write runs at a time.
    */
   write(view: StateView, about: Pick<SnapshotHead, "configuration">): SnapshotWriting {
-    const { clusterId, compressesSnapshots, snapshotBlockBytes } = this.#options;
+    const { clusterId } = this.#options;
     const file = this.#createFile(snapshotName(view.head));
     return new SnapshotWriter({
       view,
-      chunks: encodeSnapshot(
-        view,
-        { ...about, clusterId },
-        snapshotBlockBytes,
-        compressesSnapshots,
-      ),
+      chunks: encodeSnapshot(view, { ...about, clusterId }, this.#options),
       file,
       publish: (info) => this.#publish(file, info, this.#selectRetained(info)),
     });

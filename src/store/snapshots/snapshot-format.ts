@@ -20,7 +20,7 @@ import { assert } from "../../base/assert";
 import { crc32 } from "../../base/crc32";
 import { decodeAccess, encodeAccess } from "../../codec/access";
 import { ByteReader, MalformedError } from "../../codec/byte-reader";
-import { ByteWriter, RECORD_HEADER_BYTES, RECORD_PAYLOAD_BYTES_MAX } from "../../codec/byte-writer";
+import { ByteWriter, RECORD_HEADER_BYTES } from "../../codec/byte-writer";
 import {
   learnerFields,
   memberFields,
@@ -36,7 +36,7 @@ import { encodePreamble, type FileFormat } from "../directory/data-files";
 import type { PastView } from "../kv/past-view";
 import { memoryCorrupted } from "../kv/state-scrub";
 import type { StateView } from "../kv/state-view";
-import { defaultStoreLimits } from "../limits";
+import { defaultStoreLimits, type StoreLimits } from "../limits";
 import type { SnapshotHead, StateHead } from "../ports";
 import { compress, decompress, store } from "./zstd";
 
@@ -64,7 +64,7 @@ export const SESSIONS = 7;
 export const ALARMS = 12;
 
 /** Maximum uncompressed size of a block. */
-export const BLOCK_BYTES_MAX = RECORD_PAYLOAD_BYTES_MAX - 64 * 1024;
+export const BLOCK_BYTES_MAX = defaultStoreLimits.snapshotBlockBytesMax;
 /** Size of the `END` record, including its header. */
 export const END_BYTES = RECORD_HEADER_BYTES + 9;
 /** Maximum length of an ID, address or hash, in UTF-16 code units. */
@@ -192,22 +192,24 @@ function encodeRecord(kind: number, body: Uint8Array): Uint8Array {
 /** The fields of the header that do not come from the state. */
 export type SnapshotOrigin = Pick<SnapshotHead, "clusterId" | "configuration">;
 
+/** The limits that determine how a state is split into blocks. */
+export type BlockLimits = Pick<
+  StoreLimits,
+  "snapshotBlockBytes" | "snapshotBlockBytesMax" | "compressesSnapshots"
+>;
+
 /**
  * Yields the bytes of a snapshot file in chunks, and returns its `SnapshotInfo`. Each chunk holds
- * about `blockBytes` of state, or one larger item. The output is deterministic, and backups use it
- * too. The caller releases the view. If the state does not match its hash, this throws `FatalError`
- * `memory_corrupted` before the last record.
+ * about `snapshotBlockBytes` of state, or one larger item. The output is deterministic, and backups
+ * use it too. The caller releases the view. If the state does not match its hash, this throws
+ * `FatalError` `memory_corrupted` before the last record.
  */
 export function encodeSnapshot(
   view: StateView,
   about: SnapshotOrigin,
-  blockBytes = defaultStoreLimits.snapshotBlockBytes,
-  compresses = true,
+  limits: Partial<BlockLimits> = {},
 ): Generator<Uint8Array, SnapshotInfo> {
-  return encodeFile(
-    view.head,
-    encodeRecords(view, about, blockBytes, compresses ? compress : store),
-  );
+  return encodeFile(view.head, encodeRecords(view, about, { ...defaultStoreLimits, ...limits }));
 }
 
 /** Like `encodeSnapshot`, for an earlier revision. `head` comes from `view.computeHead`. */
@@ -217,10 +219,9 @@ export function encodePastSnapshot(
   { clusterId, configuration }: SnapshotOrigin,
 ): Generator<Uint8Array, SnapshotInfo> {
   function* records(): Generator<Uint8Array, void> {
-    const blockBytes = defaultStoreLimits.snapshotBlockBytes;
     yield encodeHead({ clusterId: view.clusterId ?? clusterId, configuration, ...head });
-    yield* encodeBlocks(ITEMS, view.keys(), view.writeItem, blockBytes);
-    yield* encodeBlocks(LEASES, [view.leases], view.writeLease, blockBytes);
+    yield* encodeBlocks(ITEMS, view.keys(), view.writeItem, defaultStoreLimits);
+    yield* encodeBlocks(LEASES, [view.leases], view.writeLease, defaultStoreLimits);
   }
   return encodeFile(head, records());
 }
@@ -254,22 +255,15 @@ function* encodeFile(
 function* encodeRecords(
   view: StateView,
   { clusterId, configuration }: SnapshotOrigin,
-  blockBytes: number,
-  pack = compress,
+  limits: BlockLimits,
 ): Generator<Uint8Array, void> {
   yield encodeHead({ clusterId: view.clusterId ?? clusterId, configuration, ...view.head });
-  yield* encodeBlocks(ITEMS, view.keys(), view.writeItem, blockBytes, pack);
-  yield* encodeBlocks(
-    CACHED_RESULTS,
-    [view.cachedResults()],
-    view.writeCachedResult,
-    blockBytes,
-    pack,
-  );
-  yield* encodeBlocks(HISTORY, [view.events()], view.writeEvent, blockBytes, pack);
-  yield* encodeBlocks(LEASES, [view.leases], view.writeLease, blockBytes, pack);
-  yield* encodeBlocks(SESSIONS, [view.sessions], view.writeSession, blockBytes, pack);
-  yield* encodeBlocks(ALARMS, [view.alarms], view.writeAlarm, blockBytes, pack);
+  yield* encodeBlocks(ITEMS, view.keys(), view.writeItem, limits);
+  yield* encodeBlocks(CACHED_RESULTS, [view.cachedResults()], view.writeCachedResult, limits);
+  yield* encodeBlocks(HISTORY, [view.events()], view.writeEvent, limits);
+  yield* encodeBlocks(LEASES, [view.leases], view.writeLease, limits);
+  yield* encodeBlocks(SESSIONS, [view.sessions], view.writeSession, limits);
+  yield* encodeBlocks(ALARMS, [view.alarms], view.writeAlarm, limits);
   if (!view.matchesStateHash) throw memoryCorrupted();
 }
 
@@ -277,15 +271,16 @@ function* encodeBlocks<Part>(
   kind: number,
   runs: Iterable<Iterable<Part>>,
   write: (writer: ByteWriter, part: Part) => void,
-  blockBytes: number,
-  pack = compress,
+  limits: BlockLimits,
 ): Generator<Uint8Array, void> {
-  const writer = new ByteWriter(blockBytes);
+  const { compressesSnapshots, snapshotBlockBytes, snapshotBlockBytesMax } = limits;
+  const pack = compressesSnapshots ? compress : store;
+  const writer = new ByteWriter(snapshotBlockBytes);
   for (const run of runs) {
     for (const part of run) {
       write(writer, part);
-      if (writer.length < blockBytes) continue;
-      assert(writer.length <= BLOCK_BYTES_MAX, "a block is within the size limit");
+      if (writer.length < snapshotBlockBytes) continue;
+      assert(writer.length <= snapshotBlockBytesMax, "a block is within the size limit");
       yield encodeBlock(kind, writer.takeSubarray(), pack);
     }
   }

@@ -116,7 +116,7 @@ describe("a state with history", () => {
       const { stateHash } = kv;
       const cut = kv.openView();
       const pieces = [];
-      for (const piece of encodeSnapshot(cut, about, 400)) {
+      for (const piece of encodeSnapshot(cut, about, { snapshotBlockBytes: 400 })) {
         pieces.push(piece.slice());
         change();
       }

@@ -44,7 +44,11 @@ export function snapshotOf(
   blockBytes = BLOCK_BYTES,
 ): { bytes: Uint8Array; chunks: Uint8Array[]; info: SnapshotInfo } {
   const cut = kv.openView();
-  const encoding = encodeSnapshot(cut, { ...about, ...options }, blockBytes);
+  const encoding = encodeSnapshot(
+    cut,
+    { ...about, ...options },
+    { snapshotBlockBytes: blockBytes },
+  );
   const pieces: Uint8Array[] = [];
   for (;;) {
     const next = encoding.next();
