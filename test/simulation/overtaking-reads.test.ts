@@ -1,4 +1,4 @@
-/** The checks accept a read that overtakes an unfinished entry. The UE mutants are their converse. */
+/** The checks accept a read that correctly overtakes an unfinished entry. */
 import { expect, test } from "bun:test";
 import { playScript } from "../checker/mutants/script";
 import { duringDelete, readVia } from "../checker/mutants/unfinished-entries";

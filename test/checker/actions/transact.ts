@@ -141,13 +141,19 @@ class Draft {
 const isNamed = (name: string, { isPrefix, name: wanted }: Names): boolean =>
   isPrefix ? name.startsWith(wanted) : name === wanted;
 
+/** The revisions that a client knows. */
+interface Observations {
+  readonly clients: Pick<Run["clients"], "lastRevision">;
+  readonly past: Pick<Run["past"], "revisionAt">;
+}
+
 /** Converts a draft to a request, using the revisions that the client has observed. */
 export class Translation {
-  readonly #run: Run;
+  readonly #run: Observations;
   readonly #id: number;
   #sets = 0;
 
-  constructor(run: Run, id: number) {
+  constructor(run: Observations, id: number) {
     this.#run = run;
     this.#id = id;
   }

@@ -4,6 +4,7 @@ import { commitRule } from "../../../src/simulation/invariants/commit-rule";
 import { electionSafety } from "../../../src/simulation/invariants/election-safety";
 import { leaderCompleteness } from "../../../src/simulation/invariants/leader-completeness";
 import { logMatching } from "../../../src/simulation/invariants/log-matching";
+import { accessNotified } from "./access-notified";
 import { acknowledgedIsDurable } from "./acknowledged-is-durable";
 import { campaignRequiresPreVote } from "./campaign";
 import { closedLinksReported } from "./closed-links-reported";
@@ -87,4 +88,5 @@ export const invariants: readonly Invariant[] = [
   stalenessBound,
   earlierVersion,
   withinQuota,
+  accessNotified,
 ];

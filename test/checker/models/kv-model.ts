@@ -121,6 +121,12 @@ export class KvModel {
     return { compacted: this.#compacted, revision: this.#revision, timeMs: this.#timeMs };
   }
 
+  /** What the store must retain for retries after the last applied entry. */
+  get retained(): { readonly idempotencyKeys: readonly string[]; readonly sessions: number } {
+    const idempotencyKeys = this.#answers.all.map(({ idempotencyKey }) => idempotencyKey);
+    return { idempotencyKeys, sessions: this.#sessions.size };
+  }
+
   expected(index: number): Expected | undefined {
     return this.#expected[index - 1];
   }

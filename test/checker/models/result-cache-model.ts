@@ -22,6 +22,11 @@ export class ResultCacheModel {
     this.#limits = limits;
   }
 
+  /** Oldest first. */
+  get all(): readonly CachedModelResult[] {
+    return this.#cached;
+  }
+
   get(idempotencyKey: string): readonly CachedModelResult[] {
     return this.#cached.filter((kept) => kept.idempotencyKey === idempotencyKey);
   }

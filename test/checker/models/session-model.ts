@@ -32,6 +32,10 @@ export class SessionModel {
     this.#limits = limits;
   }
 
+  get size(): number {
+    return this.#sessions.length;
+  }
+
   open(id: string, owner: string | null, timeMs: number): boolean {
     if (this.#sessions.length >= this.#limits.sessionsMax) return false;
     this.#sessions.push({ id, owner, usedAtMs: timeMs, useNumber: ++this.#uses, writes: [] });

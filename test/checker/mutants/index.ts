@@ -9,6 +9,7 @@ import { backupMutants } from "./backups";
 import { statesNeverCompared } from "./c1-states-never-compared";
 import { memoryNeverRead } from "./c2-memory-never-read";
 import { clientMutants } from "./clients";
+import { discardedDataMutants } from "./discarded-data";
 import { electionMutants } from "./elections";
 import { freedTwice } from "./h1-freed-twice";
 import { freedAsSnapshotsAllow } from "./h2-freed-as-snapshots-allow";
@@ -165,6 +166,7 @@ export const mutants: readonly Mutant[] = [
   ...nameMutants,
   ...watchMutants,
   ...unfinishedEntryMutants,
+  ...discardedDataMutants,
   ...accountMutants,
   ...backupMutants,
   ...ownerMutants,

@@ -1,7 +1,8 @@
 /** Compares the index with a plain model. Tiny nodes make the tree deep and change it often. */
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { latin1Bytes } from "../../../src/base/bytes";
 import { KeyIndex, NO_KEY } from "../../../src/store/kv/key-index";
+import { Leaf } from "../../../src/store/kv/key-index-nodes";
 import { randomFrom, seededRandom } from "../../support/seeded-random";
 
 /** An index, and for each key the list of its changes. */
@@ -41,11 +42,12 @@ class Modelled {
     this.index.add(key, entry.id, isLive, revision);
   }
 
-  /** Removes a key as a compaction would: it was deleted before every readable revision. */
+  /** Removes a key as a compaction would. The revisions since its deletion stay readable. */
   remove(key) {
-    const { id } = this.keys.get(key);
-    this.write(key, false);
-    this.oldest = this.revision;
+    const entry = this.keys.get(key);
+    const { id } = entry;
+    if (existsAt(entry, Infinity)) this.write(key, false);
+    this.oldest = Math.max(this.oldest, changedAt(entry));
     expect(this.index.remove(key)).toBe(id);
     this.keys.delete(key);
     this.#byId[id] = null;
@@ -62,6 +64,10 @@ class Modelled {
 
 const existsAt = ({ changes }, revision) =>
   changes.findLast((change) => change.revision <= revision)?.isLive ?? false;
+
+/** The revision at which a key was last created or deleted. */
+const changedAt = ({ changes }) =>
+  changes.findLast(({ isLive }, at) => isLive !== changes[at - 1]?.isLive).revision;
 
 const ALL = { start: null, end: null };
 const numbered = (at) => `key/${String(at).padStart(6, "0")}`;
@@ -101,7 +107,73 @@ function checkReads(model, random) {
   expect(count).toBe(existed.length);
 }
 
+/** Finds the root through the leaf that a lookup searches. */
+function rootOf({ index }) {
+  const search = spyOn(Leaf.prototype, "search");
+  // The index caches its last search.
+  for (const key of ["a", "b"]) index.get(key);
+  let node = search.mock.contexts.at(-1);
+  search.mockRestore();
+  while (node.parent !== null) node = node.parent;
+  return node;
+}
+
+/** Checks everything that a node records about the keys below it. Returns those keys. */
+function checkSubtree(model, node, end = null) {
+  const entries = Array.from({ length: node.size }, (_, at) => {
+    if (node instanceof Leaf) return checkLeafEntry(model, node, at);
+    const child = node.childAt(at);
+    ensure(child.parent === node, "a child knows its parent");
+    ensure(at === 0 || node.positionOf(child.low) === at, "a branch finds each child");
+    return checkSubtree(model, child, at + 1 < node.size ? node.childAt(at + 1).low : end);
+  }).flat();
+  const live = entries.filter((entry) => existsAt(entry, Infinity));
+  ensure(node.liveCount === live.length, "a node counts its live keys");
+  for (const entry of entries) {
+    ensure(node.changedAt >= changedAt(entry), "a node knows its last change");
+    ensure(entry.key >= node.low && (end === null || entry.key < end), "a key is within bounds");
+  }
+  return entries;
+}
+
+function checkLeafEntry(model, leaf, at) {
+  const entry = model.keys.get(leaf.keyAt(at));
+  ensure(leaf.search(entry.key) === at, "a leaf finds each key");
+  ensure(leaf.isLiveAt(at) === existsAt(entry, Infinity), "a leaf knows which keys are live");
+  ensure(leaf.mayHaveChanged(at, changedAt(entry) - 1), "a leaf reports a key's last change");
+  ensure(!leaf.mayHaveChanged(at, changedAt(entry)), "a leaf reports no later change");
+  return entry;
+}
+
+/** Much faster than `expect`. */
+function ensure(holds, rule) {
+  if (!holds) throw new Error(`violated: ${rule}`);
+}
+
 describe("KeyIndex", () => {
+  test.each([4, 5, 8])(
+    "summarizes its keys after every split and merge, with nodes of %d",
+    (capacity) => {
+      const random = seededRandom(`key index summaries ${capacity}`);
+      const { below, pick } = random;
+      const model = new Modelled(capacity);
+      for (let step = 0; step < 1500; step++) {
+        const entries = [...model.keys.values()];
+        const deleted = entries.filter((entry) => !existsAt(entry, Infinity));
+        const phase = step % 500;
+        const isShrinking = phase >= 150;
+        if (deleted.length > (phase < 400 ? 10 : 0) && below(100) < (isShrinking ? 60 : 5)) {
+          // Like a compaction, this removes the oldest deletion and keeps the later revisions.
+          model.remove(deleted.reduce((a, b) => (changedAt(a) < changedAt(b) ? a : b)).key);
+        } else if (entries.length > 0 && below(100) < (isShrinking ? 95 : 15)) {
+          model.write(pick(entries).key, below(10) === 0);
+        } else model.write(below(3) === 0 ? numbered(step) : randomKey(random), true);
+        ensure(checkSubtree(model, rootOf(model)).length === model.keys.size, "no key is lost");
+        if (step % 10 === 0) checkReads(model, random);
+      }
+    },
+  );
+
   test.each([4, 7, 16])("matches a model as it grows and shrinks, with nodes of %d", (capacity) => {
     const random = seededRandom(`key index ${capacity}`);
     const { below, pick } = random;

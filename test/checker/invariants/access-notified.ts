@@ -1,0 +1,29 @@
+import type { SimulatedNode } from "../../../src/simulation/node";
+import type { Invariant } from "./invariant";
+
+/**
+ * Open streams check their rights again only when the node notifies them. It must do so for every
+ * change of the accounts, whether that comes from an entry or from a snapshot.
+ */
+export const accessNotified: Invariant = {
+  name: "streams learn of changed rights",
+  watch(_, violate) {
+    /** For each running node, the index of the accounts at its last notification. */
+    const notified = new Map<SimulatedNode, number>();
+    return {
+      onBooted(node) {
+        const handle = node.running?.actor.handle;
+        if (handle === undefined) return;
+        const record = () => void notified.set(node, handle.access.index);
+        record();
+        handle.onAccessChanged(record);
+      },
+      onEvent() {
+        for (const [{ id, running }, index] of notified) {
+          const current = running?.projection.access.index ?? index;
+          if (current !== index) violate(`node ${id} silently has the accounts of ${current}`);
+        }
+      },
+    };
+  },
+};
