@@ -4,8 +4,9 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { revisionsTable, type SideMeasurement } from "../../bench/against-revision";
 import { projectRoot, withRevision } from "../../bench/revision";
+import { requires } from "../support/requirements";
 
-const isCheckout = existsSync(join(projectRoot, ".git"));
+const isCheckout = requires(existsSync(join(projectRoot, ".git")), "not a Git checkout");
 
 describe("withRevision", () => {
   test.if(isCheckout)("checks a revision out and removes it afterwards", async () => {

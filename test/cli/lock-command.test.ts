@@ -3,6 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { requires } from "../support/requirements";
 
 const CHILD = join(import.meta.dir, "../../src/cli/child");
 const folder = mkdtempSync(join(tmpdir(), "balsa-lock-"));
@@ -48,7 +49,7 @@ async function until(holds) {
 }
 
 const WORKER = "sh -c 'echo $$; exec sleep 30'";
-const linux = test.if(existsSync("/proc/self"));
+const linux = test.if(requires(existsSync("/proc/self"), "/proc missing"));
 
 linux("a lost lock kills children, orphans and daemons that ignore SIGTERM", async () => {
   const script = `trap "" TERM; (${WORKER} &); (setsid ${WORKER} &); echo $$; ${WORKER}; :`;

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { projectRoot } from "../architecture/source";
 import { fakeResponse, problem } from "../client/fake-network";
+import { requires } from "../support/requirements";
 import { TestCli } from "./command-line";
 
 const [A, B, C] = [1, 2, 3].map((at) => `http://127.0.0.1:808${at}`) as [string, string, string];
@@ -245,7 +246,8 @@ describe("arguments that are not UTF-8", () => {
     });
   });
 
-  test.if(process.platform === "linux")("are detected by the real executable", async () => {
+  const isLinux = requires(process.platform === "linux", "not Linux");
+  test.if(isLinux)("are detected by the real executable", async () => {
     const program = `exec "$0" src/balsa.ts --endpoints 127.0.0.1:1 get "$(printf "$1")"`;
     const run = async (text: string) => {
       const child = Bun.spawn(["sh", "-c", program, process.execPath, text], {

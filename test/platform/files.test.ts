@@ -20,6 +20,7 @@ import { writeFailed } from "../../src/store/directory/data-files";
 import { openStore } from "../../src/store/directory/open-store";
 import { NoSpaceError } from "../../src/store/ports";
 import { founders, makeEntries, tinyLimits } from "../store/store-rig";
+import { requires } from "../support/requirements";
 
 const directories: string[] = [];
 
@@ -198,7 +199,8 @@ describe("a file", () => {
     file.close();
   });
 
-  test.skipIf(!existsSync("/dev/full"))("distinguishes a full disk from other errors", () => {
+  const hasFullDevice = requires(existsSync("/dev/full"), "/dev/full missing");
+  test.if(hasFullDevice)("distinguishes a full disk from other errors", () => {
     const directory = new DataDirectory("/dev");
     const file = directory.open("full", { create: false });
     expect(() => file.write(0, Uint8Array.of(1))).toThrow(NoSpaceError);

@@ -10,6 +10,7 @@ const source = (name: string) => JSON.stringify(join(import.meta.dir, "../../src
 /** Exhausts the file descriptors, then opens files as a node does. */
 const script = (folder: string) => `
 import { openSync } from "node:fs";
+import { requires } from "../support/requirements";
 import { DataDirectory } from ${source("platform/files")};
 import { isShortOfFiles, reserveFileDescriptors, retryWithReservedFiles }
   from ${source("platform/open-files")};
@@ -38,7 +39,9 @@ console.log(JSON.stringify(found));
 process.exit();
 `;
 
-test.skipIf(process.platform !== "linux")(
+const isLinux = requires(process.platform === "linux", "not Linux");
+
+test.if(isLinux)(
   "a node opens its own files and links when connections have used up all others",
   async () => {
     const folder = mkdtempSync(join(tmpdir(), "balsa-open-files-"));

@@ -9,6 +9,7 @@ import { eventually } from "../cluster/harness/deadline";
 import type { NodeProcess } from "../cluster/harness/node-process";
 import { freeDevPort, freePort } from "../cluster/harness/ports";
 import { bash, faulty } from "../cluster/harness/wrappers";
+import { requires } from "../support/requirements";
 import { runProgram } from "../support/run-program";
 import { EVENT_MS_MAX } from "../support/timeouts";
 
@@ -35,7 +36,7 @@ test("an early Ctrl-C stops balsa dev before any node starts", async () => {
   rmSync(data, { recursive: true });
 });
 
-const isLinux = process.platform === "linux";
+const isLinux = requires(process.platform === "linux", "not Linux");
 
 /** The ways in which each node's log fails. */
 const logs: readonly (readonly string[])[] = [

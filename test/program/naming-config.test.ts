@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { hostname } from "node:os";
 import { readInvocation, withSingleNode } from "../../src/program/config";
+import { requires } from "../support/requirements";
 
 const PEERS = "b=10.0.0.2:9080, A=10.0.0.1:9080";
 
@@ -32,7 +33,8 @@ test("a node with only a name runs alone", () => {
 });
 
 // A container's host name can consist of digits.
-test.skipIf(/^\d+$/.test(hostname()))("the name defaults to the host name", () => {
+const isValidName = requires(!/^\d+$/.test(hostname()), "the host name is a number");
+test.if(isValidName)("the name defaults to the host name", () => {
   const { naming } = configOf(["--peers", `${hostname()}=10.0.0.9:9080,other=10.0.0.1:9080`]);
   expect(naming).toMatchObject({ name: hostname().toLowerCase(), address: "10.0.0.9:9080" });
 });
