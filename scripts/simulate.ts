@@ -1,5 +1,5 @@
 /**
- * `bun run simulate` runs seeded cluster simulations and checks all invariants.
+ * `npm run simulate` runs seeded cluster simulations and checks all invariants.
  *
  * - `--seed N` replays one run and prints its trace and hash.
  * - `--scenario PATH` replays a scenario file.
@@ -31,7 +31,9 @@ const { values } = parseArgs({
 
 /** Prints a usage error and exits. */
 function exitWithUsage(reason: string): never {
-  console.error(`${reason}\nusage: bun run simulate --seed N | --seeds N [--from K] | --mutants`);
+  console.error(
+    `${reason}\nusage: npm run simulate -- --seed N | --seeds N [--from K] | --mutants`,
+  );
   process.exit(2);
 }
 

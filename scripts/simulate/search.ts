@@ -112,7 +112,7 @@ function reportFailure({ seed, violation, atMs }: SeedResult, mutant: string | u
   const { invariant, detail } = violation;
   const option = mutant ? ` --mutant ${mutant}` : "";
   console.log(`\nseed ${seed} at ${atMs} ms: ${invariant}: ${detail}`);
-  console.log(`  replay: bun run simulate --seed ${seed}${option}`);
+  console.log(`  replay: npm run simulate -- --seed ${seed}${option}`);
   const drawn = drawScenario(`${seed}`);
   const fails = (scenario: typeof drawn) =>
     withMutant(mutant, (recipe) => attempt(scenario, { recipe })).violation?.invariant ===
@@ -128,5 +128,5 @@ function reportFailure({ seed, violation, atMs }: SeedResult, mutant: string | u
   console.log(
     `  shrunk from ${drawn.actions.length} to ${scenario.actions.length} actions: ${path}`,
   );
-  console.log(`  replay: bun run simulate --scenario ${path}${option}`);
+  console.log(`  replay: npm run simulate -- --scenario ${path}${option}`);
 }

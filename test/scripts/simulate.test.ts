@@ -1,4 +1,4 @@
-/** End-to-end tests of `bun run simulate`. */
+/** End-to-end tests of `npm run simulate`. */
 import { describe, expect, test } from "bun:test";
 import { projectRoot } from "../architecture/source";
 import { runProgram } from "../support/run-program";
@@ -6,7 +6,7 @@ import { runProgram } from "../support/run-program";
 const simulate = (...args: readonly string[]) =>
   runProgram([process.execPath, "scripts/simulate.ts", ...args], { cwd: projectRoot });
 
-describe("bun run simulate", () => {
+describe("npm run simulate", () => {
   test("replays a seed deterministically", async () => {
     const { exitCode, stdout: told } = await simulate("--seed", "4");
     expect(exitCode).toBe(0);
