@@ -69,15 +69,15 @@ export const discardedDataMutants: readonly Mutant[] = [
     source: "ours: a revoked right ends its streams",
     caughtBy: [accessNotified.name],
     patches: (countCall) => [
-      replace<Applier["restoreFromSnapshot"]>(
+      replace<Applier["onInstalled"]>(
         Applier.prototype,
-        "restoreFromSnapshot",
-        (restore) =>
-          function (this: Applier, state) {
+        "onInstalled",
+        (onInstalled) =>
+          function (this: Applier, ...installed) {
             countCall();
             const listeners = [...this.accessListeners];
             this.accessListeners.clear();
-            restore.call(this, state);
+            onInstalled.call(this, ...installed);
             for (const listener of listeners) this.accessListeners.add(listener);
           },
       ),
