@@ -36,12 +36,15 @@ export interface LockOptions extends CallOptions, EventOptions {
  * every earlier holder. `signal` is aborted when the lock is lost. `key` exists as long as the lock
  * is held and has `token` as its `create_revision`, which a transaction can check.
  * `lease.remainingMs()` is the time left before the lock can pass to another holder.
+ *
+ * The client always passes one `lease`. It is a rest parameter so that a program may also call its
+ * own `Work` with three arguments.
  */
 export type Work<Result> = (
   token: number,
   signal: AbortSignal,
   key: string,
-  lease: Pick<Lease, "remainingMs" | "ttlMs">,
+  ...lease: Pick<Lease, "remainingMs" | "ttlMs">[]
 ) => Result | Promise<Result>;
 
 /** Whether a lock request should be retried after `error`, even if it may have been applied. */
