@@ -45,6 +45,7 @@ export class VirtualClock {
       sequence: ++this.#sequence,
       fire,
       process,
+      life: process,
       isCancelled: false,
     };
     this.#push(scheduled);
