@@ -1,0 +1,28 @@
+/** What this folder has recorded of each release. */
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+
+/** The commits of all releases, oldest first. */
+export const RELEASES = ["30e57bf", "4782e54", "1af1e7d"] as const;
+export type Release = (typeof RELEASES)[number];
+
+/** The statements of the typed programs of all releases, each once. */
+export function releasedStatements(): string[] {
+  const read = (release: Release) =>
+    readFileSync(join(import.meta.dir, `${release}.program.txt`), "utf8");
+  return [...new Set(RELEASES.flatMap((release) => read(release).trim().split("\n")))];
+}
+
+/**
+ * Unpacks a release's data into a temporary folder, which is removed on disposal. It holds the
+ * directories `d/1` to `d/3` of one cluster, `backup.balsa`, and in `expected.json` what that
+ * cluster returned.
+ */
+export async function unpack<Expected>(release: Release) {
+  const folder = mkdtempSync(join(tmpdir(), "balsa-released-"));
+  const bytes = readFileSync(join(import.meta.dir, `${release}.tar.zst`));
+  await new Bun.Archive(Bun.zstdDecompressSync(bytes)).extract(folder);
+  const expected: Expected = JSON.parse(readFileSync(join(folder, "expected.json"), "utf8"));
+  return { folder, expected, [Symbol.dispose]: () => rmSync(folder, { recursive: true }) };
+}
