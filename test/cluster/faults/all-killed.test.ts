@@ -6,15 +6,15 @@ import { expectLinearizable } from "../harness/linearizability";
 import { underLoad } from "../harness/load";
 
 const ROUNDS = 4;
-const LOAD_BEFORE_KILL_MS = 700;
+const WRITES_BEFORE_KILL = 200;
 /** How long the leader runs alone. This is too short for it to detect the lost quorum. */
 const ALONE_MS = 150;
 
 test("acknowledged writes survive killing all three nodes at once", () =>
   withCluster({}, async (cluster) => {
-    const history = await underLoad(cluster, async () => {
+    const history = await underLoad(cluster, async (load) => {
       for (let round = 0; round < ROUNDS; round++) {
-        await pause(LOAD_BEFORE_KILL_MS);
+        await load.moreWrites(WRITES_BEFORE_KILL);
         for (const node of cluster.nodes) node.signal("SIGKILL");
         await Promise.all(cluster.nodes.map((node) => node.kill()));
         cluster.start();
@@ -27,9 +27,9 @@ test("acknowledged writes survive killing all three nodes at once", () =>
 
 test("no acknowledged write is lost if the leader dies last and restarts last", () =>
   withCluster({}, async (cluster) => {
-    const history = await underLoad(cluster, async () => {
+    const history = await underLoad(cluster, async (load) => {
       for (let round = 0; round < ROUNDS; round++) {
-        await pause(LOAD_BEFORE_KILL_MS);
+        await load.moreWrites(WRITES_BEFORE_KILL);
         const leader = await cluster.leader();
         const others = cluster.others(leader);
         await Promise.all(others.map((node) => node.kill()));

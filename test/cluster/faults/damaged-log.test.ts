@@ -1,13 +1,14 @@
 /** Tests corruption of the log on disk (promises 4 and 5). */
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { type Cluster, withCluster } from "../harness/cluster";
+import { eventually } from "../harness/deadline";
 import type { NodeProcess } from "../harness/node-process";
 
 const VALUES = 40;
 /** Large enough that the next write moves the durability mark past the value. */
 const VALUE_BYTES = 256 * 1024;
-const EXIT_MS_MAX = 10_000;
 const STOPPED_BY_A_FAULT = 1;
 const ALONE_TIMEOUT_MS = 3_000;
 
@@ -15,17 +16,13 @@ const textOf = (at: number) => `value-${at}-`.padEnd(VALUE_BYTES, "x");
 
 async function writeValues(cluster: Cluster, from = 0): Promise<void> {
   for (let at = from; at < from + VALUES; at++) {
-    const reply = await cluster.withClient(cluster.inTurn(), (client) =>
-      client.set(`${at}`, textOf(at)),
-    );
-    expect(reply.ok).toBe(true);
+    await cluster.write(cluster.inTurn(), `${at}`, textOf(at));
   }
 }
 
 async function expectValues(cluster: Cluster, node: NodeProcess, count: number): Promise<void> {
   for (let at = 0; at < count; at++) {
-    const reply = await cluster.withClient(node, (client) => client.get(`${at}`));
-    expect(reply.ok && reply.body.value).toBe(textOf(at));
+    expect((await cluster.read(node, `${at}`)).value).toBe(textOf(at));
   }
 }
 
@@ -64,7 +61,7 @@ test("a follower with a corrupt log refuses to start, and the others continue", 
     flipBit(place);
 
     follower.start();
-    expect(await follower.exitCode(EXIT_MS_MAX)).toBe(STOPPED_BY_A_FAULT);
+    expect(await follower.exitCode(EVENT_MS_MAX)).toBe(STOPPED_BY_A_FAULT);
     expect(follower.logTail()).toContain("log_corrupted");
     expect(follower.logTail()).toContain(place.path);
     await cluster.writable();
@@ -74,13 +71,11 @@ test("a follower with a corrupt log refuses to start, and the others continue", 
 test("a corrupt acknowledged last write is not trimmed as a torn tail", () =>
   withCluster({ size: 1 }, async (cluster) => {
     const node = cluster.inTurn();
-    const reply = await cluster.withClient(node, (client) => client.set("0", textOf(0)));
-    node.signal("SIGKILL");
-    expect(reply.ok).toBe(true);
+    await cluster.write(node, "0", textOf(0));
     await node.kill();
     flipBit(placeOf(node, 0));
     node.start();
-    expect(await node.exitCode(EXIT_MS_MAX)).toBe(STOPPED_BY_A_FAULT);
+    expect(await node.exitCode(EVENT_MS_MAX)).toBe(STOPPED_BY_A_FAULT);
     expect(node.logTail()).toContain("log_corrupted");
   }));
 
@@ -100,6 +95,9 @@ test("a follower that lost its log tail elects no node that lacks those entries"
     // These two form a majority, but neither has the acknowledged writes.
     cut.start();
     absent.start();
+    await eventually("the two nodes to connect", EVENT_MS_MAX, async () =>
+      (await cluster.status(cut)).quorum.reachable === 2 ? true : null,
+    );
     const alone = await cluster.writable([cut, absent], ALONE_TIMEOUT_MS).catch(() => "refused");
     expect(alone).toBe("refused");
 

@@ -2,10 +2,11 @@
 import { expect, test } from "bun:test";
 import { type Client, createClient, type Operation } from "../../../src/client";
 import { bulkKey } from "../harness/bulk";
-import { withCluster } from "../harness/cluster";
+import { STEADY_LEADER, withCluster } from "../harness/cluster";
 import { pause } from "../harness/deadline";
 import { residentBytes } from "../harness/footprint";
-import { isFullSize, sized } from "../harness/size";
+import type { NodeProcess } from "../harness/node-process";
+import { sized } from "../harness/size";
 
 const KEYS = sized(50_000, 1_000_000);
 /** The deadlines are spread evenly over this time. */
@@ -17,8 +18,6 @@ const WRITERS = 8;
 const VALUE = "x".repeat(32);
 const TIMEOUT_MS = 60_000;
 const TEST_MS_MAX = sized(180_000, 600_000);
-/** In the full suite, other load on the machine also delays heartbeats. */
-const flags = isFullSize ? [] : ["--election-timeout", "2s"];
 
 /** Sends one transaction for each group. `prepare` is called just before it is sent. */
 async function writeGroups(
@@ -36,13 +35,8 @@ async function writeGroups(
   await Promise.all(Array.from({ length: WRITERS }, write));
 }
 
-/** Watches `count` deletes, and returns how long after its deadline each one arrived. */
-async function watchDelays(
-  client: Client,
-  from: number,
-  deadlinesMs: readonly number[],
-  count: number,
-) {
+/** Watches the deletes of all keys, and returns how long after its deadline each one arrived. */
+async function watchDelays(client: Client, from: number, deadlinesMs: readonly number[]) {
   const delaysMs: number[] = [];
   for await (const { events } of client.watch({ prefix: "bulk/", from })) {
     const nowMs = performance.now();
@@ -50,7 +44,7 @@ async function watchDelays(
       const group = Math.floor(Number(key.slice("bulk/".length)) / GROUP_KEYS);
       delaysMs.push(nowMs - deadlinesMs[group]);
     }
-    if (delaysMs.length >= count) break;
+    if (delaysMs.length >= KEYS) break;
   }
   return delaysMs;
 }
@@ -58,8 +52,7 @@ async function watchDelays(
 test(
   `${KEYS} keys expire within ${WINDOW_MS / 1000} s without an election`,
   () =>
-    withCluster({ flags }, async (cluster) => {
-      await cluster.caughtUp();
+    withCluster({ flags: STEADY_LEADER }, async (cluster) => {
       const leader = await cluster.leader();
       const { term } = await cluster.status(leader);
       const endpoints = [`127.0.0.1:${leader.apiPort}`];
@@ -76,13 +69,14 @@ test(
       // The touches take about as long as the sets, and should end before the first key is due.
       const firstMs = performance.now() + 1.25 * loadMs + 1_000;
       const deadlinesMs: number[] = [];
+      const { revision } = await client.page({ prefix: "bulk/", limit: 1 });
+      const watching = watchDelays(client, revision + 1, deadlinesMs);
       await writeGroups(client, (group) => {
         const nowMs = performance.now();
         const ttlMs = Math.max(1, Math.round(firstMs + (group * WINDOW_MS) / GROUPS - nowMs));
         deadlinesMs[group] = nowMs + ttlMs;
         return (key) => ({ touch: key, ttl: `${ttlMs}ms` });
       });
-      const { revision, count } = await client.page({ prefix: "bulk/", limit: 1, count: true });
 
       let slowestWriteMs = 0;
       let isOver = false;
@@ -93,7 +87,7 @@ test(
           slowestWriteMs = Math.max(slowestWriteMs, performance.now() - sentMs);
         }
       })();
-      const delaysMs = await watchDelays(client, revision + 1, deadlinesMs, count).finally(() => {
+      const delaysMs = await watching.finally(() => {
         isOver = true;
       });
       await writing;
@@ -110,7 +104,7 @@ test(
       );
       // The log counts whole milliseconds.
       expect(least).toBeGreaterThan(-1);
-      expect(delaysMs).toHaveLength(count);
+      expect(delaysMs).toHaveLength(KEYS);
       for (const node of cluster.nodes) {
         const local = createClient({ endpoints: [`127.0.0.1:${node.apiPort}`] });
         expect((await local.page({ prefix: "bulk/" })).items).toEqual([]);
@@ -119,3 +113,28 @@ test(
     }),
   TEST_MS_MAX,
 );
+
+test("a key outlasts its TTL across a failover, and is deleted at one revision on all nodes", () =>
+  withCluster({}, async (cluster) => {
+    const ttlMs = 4_000;
+    const clientOf = (nodes: readonly NodeProcess[]) =>
+      createClient({
+        endpoints: nodes.map(({ apiPort }) => `127.0.0.1:${apiPort}`),
+        timeoutMs: TIMEOUT_MS,
+      });
+    const sentMs = performance.now();
+    const { revision } = await clientOf(cluster.nodes).set("key", 1, { ttlMs });
+    const deleteOn = async (node: NodeProcess) => {
+      for await (const { events } of clientOf([node]).watch({ key: "key", from: revision + 1 })) {
+        // The log counts whole milliseconds.
+        expect(performance.now() - sentMs).toBeGreaterThan(ttlMs - 1);
+        return events;
+      }
+    };
+    const [, first, ...others] = await Promise.all([
+      cluster.failOver(),
+      ...cluster.nodes.map(deleteOn),
+    ]);
+    expect(first).toMatchObject([{ type: "delete", key: "key" }]);
+    expect(others).toEqual([first, first]);
+  }));

@@ -7,6 +7,7 @@ import { underLoad } from "../harness/load";
 import { faulty } from "../harness/wrappers";
 
 const STOPPED_BY_A_FAULT = 1;
+const WRITES_BETWEEN = 100;
 const faults = [
   { fault: "sync", reason: "fsync_failed" },
   { fault: "assertion", reason: "a broken assumption" },
@@ -15,16 +16,16 @@ const faults = [
 for (const { fault, reason } of faults) {
   test(`a failed ${fault} stops the leader with a reason, and the others continue`, () =>
     withCluster({ wrapper: () => faulty(fault) }, async (cluster) => {
-      const leader = await cluster.leader();
-      const history = await underLoad(cluster, async () => {
+      const history = await underLoad(cluster, async (load) => {
+        await load.moreWrites(WRITES_BETWEEN);
+        const leader = await cluster.leader();
         leader.signal("SIGUSR2");
         expect(await leader.exitCode(EVENT_MS_MAX)).toBe(STOPPED_BY_A_FAULT);
-        await cluster.writable();
+        expect(/^balsa: .*$/m.exec(leader.log())?.[0]).toContain(reason);
+        await load.moreWrites(WRITES_BETWEEN);
         leader.start();
         await cluster.catchesUp(leader);
       });
-      const [errorLine = ""] = /^balsa: .*$/m.exec(leader.log()) ?? [];
-      expect(errorLine).toContain(reason);
       expectLinearizable(history);
     }));
 }

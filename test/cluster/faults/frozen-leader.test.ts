@@ -7,20 +7,17 @@ import { expectLinearizable } from "../harness/linearizability";
 import { underLoad } from "../harness/load";
 
 const FROZEN_MS = 5_000;
+const WRITES_BETWEEN = 100;
 const READ_TIMEOUT_MS = 10_000;
 
 test("pausing the leader for 5 s causes no stale read or lost write", () =>
   withCluster({}, async (cluster) => {
-    const frozen = await cluster.leader();
-    const others = cluster.others(frozen);
-    const history = await underLoad(cluster, async () => {
-      await cluster.withClient(frozen, (client) => client.set("witness", "before"));
+    const history = await underLoad(cluster, async (load) => {
+      await load.moreWrites(WRITES_BETWEEN);
+      await cluster.write(cluster.inTurn(), "witness", "before");
+      const frozen = await cluster.leader();
       frozen.signal("SIGSTOP");
-      await cluster.writable(others);
-      const written = await cluster.withClient(cluster.inTurn(others), (client) =>
-        client.set("witness", "after"),
-      );
-      expect(written.ok).toBe(true);
+      await cluster.write(cluster.inTurn(cluster.others(frozen)), "witness", "after");
       // Send a read to the paused node, and retry on errors. Its first result must not be older
       // than the write that the new leader acknowledged.
       const read = eventually("a read by the frozen node", EVENT_MS_MAX, async () => {
@@ -36,6 +33,7 @@ test("pausing the leader for 5 s causes no stale read or lost write", () =>
         const selves = await Promise.all(cluster.nodes.map((node) => cluster.self(node)));
         return selves.filter(({ role }) => role === "Leader").length === 1 ? true : null;
       });
+      await load.moreWrites(WRITES_BETWEEN);
     });
     await cluster.caughtUp();
     expectLinearizable(history);

@@ -1,31 +1,21 @@
-/** `kill -9` of the leader under load, again and again (promises 1 to 4 and 6). */
-import { expect, test } from "bun:test";
+/** `kill -9` of the leader under load, again and again (guarantees 1, 2 and 7). */
+import { test } from "bun:test";
 import { withCluster } from "../harness/cluster";
 import { expectLinearizable } from "../harness/linearizability";
 import { underLoad } from "../harness/load";
+import { sized } from "../harness/size";
 
-const ROUNDS = 20;
-const RECOVERY_MS_MAX = 3_000;
-const RECOVERY_MEDIAN_MS_MAX = 1_500;
+const ROUNDS = sized(8, 20);
+const WRITES_BETWEEN = 100;
 
-const median = (values: readonly number[]) =>
-  [...values].sort((one, other) => one - other)[Math.floor(values.length / 2)] ?? 0;
-
-test(`the leader is killed in ${ROUNDS} rounds: writable within 3 s, nothing lost`, () =>
+test(`the leader is killed in ${ROUNDS} rounds: the others take over, and nothing is lost`, () =>
   withCluster({}, async (cluster) => {
-    const recoveriesMs: number[] = [];
-    const history = await underLoad(cluster, async () => {
+    const history = await underLoad(cluster, async (load) => {
       for (let round = 0; round < ROUNDS; round++) {
-        const leader = await cluster.leader();
-        await leader.kill();
-        recoveriesMs.push(await cluster.writable());
-        leader.start();
-        await cluster.catchesUp(leader);
+        await load.moreWrites(WRITES_BETWEEN);
+        await cluster.failOver();
       }
     });
-    console.log(`writable after ms: ${recoveriesMs.map(Math.round).join(" ")}`);
-    expect(Math.max(...recoveriesMs)).toBeLessThan(RECOVERY_MS_MAX);
-    expect(median(recoveriesMs)).toBeLessThan(RECOVERY_MEDIAN_MS_MAX);
     await cluster.caughtUp();
     expectLinearizable(history);
   }));

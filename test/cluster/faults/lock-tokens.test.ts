@@ -8,15 +8,14 @@ import { join } from "node:path";
 import { createClient } from "../../../src/client";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
-import { eventually, pause } from "../harness/deadline";
+import { eventually } from "../harness/deadline";
 import { sized } from "../harness/size";
 
 const PROGRAMS = 4;
 const CLIENTS = 100;
 const INCREMENTS = sized(1, 10);
 const TTL_MS = 2_000;
-/** Long enough for the next waiter, which may be in the same process, to get the lock. */
-const STOPPED_MS = 4 * TTL_MS;
+const READINGS_BEFORE_KILL = 10;
 /** After this many reads of the number, the reader is paused before it can write. */
 const READINGS_BETWEEN_PAUSES = sized(40, 300);
 const TEST_MS_MAX = 300_000;
@@ -35,9 +34,22 @@ test(
       let readings = 0;
       let refused = 0;
       let greatestToken = 0;
-      const stopped = new Set<Promise<void>>();
+      const pauses: Promise<void>[] = [];
+      /** Pauses the holder's process until it has lost the lock and its token is outdated. */
+      const pauseHolder = async (holder: Bun.Subprocess) => {
+        holder.kill("SIGSTOP");
+        // All other waiters may be in the paused process, so this one joins them.
+        const fence = (token: number) => {
+          greatestToken = Math.max(greatestToken, token);
+        };
+        await client.lock("number", fence, { ttlMs: EVENT_MS_MAX, timeoutMs: EVENT_MS_MAX });
+        holder.kill("SIGCONT");
+      };
       const server = Bun.serve({
+        hostname: "127.0.0.1",
         port: 0,
+        // A paused holder keeps its connection.
+        idleTimeout: 0,
         async fetch(request) {
           const { pathname, searchParams } = new URL(request.url);
           const token = Number(searchParams.get("token"));
@@ -49,10 +61,7 @@ test(
           greatestToken = token;
           if (request.method === "GET") {
             if (++readings % READINGS_BETWEEN_PAUSES === 0) {
-              const program = programs[Number(pathname.slice(1))];
-              program?.kill("SIGSTOP");
-              const goesOn = pause(STOPPED_MS).then(() => program?.kill("SIGCONT"));
-              stopped.add(goesOn);
+              pauses.push(pauseHolder(programs[Number(pathname.slice(1))]));
             }
             return new Response(readFileSync(file));
           }
@@ -68,14 +77,16 @@ test(
       });
       const ended = Promise.all(programs.map(({ exited }) => exited));
       try {
-        const leader = await cluster.leader();
-        await leader.kill();
-        await cluster.writable();
-        leader.start();
+        await eventually(
+          "the first increments",
+          EVENT_MS_MAX,
+          () => readings >= READINGS_BEFORE_KILL || null,
+        );
+        await cluster.failOver();
         expect(await ended).toEqual(programs.map(() => 0));
+        await Promise.all(pauses);
       } finally {
         for (const one of programs) one.kill("SIGKILL");
-        await Promise.all(stopped);
         await server.stop(true);
       }
       expect(readFileSync(file, "utf8")).toBe(`${CLIENTS * INCREMENTS}`);

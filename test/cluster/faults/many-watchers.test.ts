@@ -8,9 +8,10 @@ import { eventually, pause } from "../harness/deadline";
 import { sized } from "../harness/size";
 
 const WATCHERS = sized(200, 1_000);
-const SECONDS = sized(10, 60);
+/** The number of changes before, between and after the kills. */
+const CHANGES_BETWEEN = sized(150, 1_000);
 const CLIENTS = 64;
-const CHANGES_A_SECOND = 50;
+const CHANGES_A_SECOND_MAX = 50;
 const KILLS = 2;
 const LAST = "last";
 const TEST_MS_MAX = 300_000;
@@ -27,7 +28,7 @@ test(
       const program = join(import.meta.dir, "../harness/watch-program.ts");
       const command = [process.execPath, program, "jobs/", LAST, `${WATCHERS}`, ...endpoints];
       const environment = { ...process.env, BUN_CONFIG_MAX_HTTP_REQUESTS: `${2 * WATCHERS}` };
-      const watching = Bun.spawn(command, { env: environment, stdout: "pipe" });
+      await using watching = Bun.spawn(command, { env: environment, stdout: "pipe" });
       const pieces = watching.stdout.pipeThrough(new TextDecoderStream()).getReader();
       let output = "";
       while (output.split("begun").length <= WATCHERS) {
@@ -39,24 +40,36 @@ test(
       const revisions: number[] = [];
       const set = async (key: string, value: string) =>
         revisions.push((await client.set(key, value, { timeoutMs: EVENT_MS_MAX })).revision);
+      let isOver = false;
       const write = async (writer: number) => {
-        const pauseMs = (CLIENTS * 1_000) / CHANGES_A_SECOND;
+        const pauseMs = (CLIENTS * 1_000) / CHANGES_A_SECOND_MAX;
         await pause((writer * pauseMs) / CLIENTS);
-        for (let count = 0; count * pauseMs < SECONDS * 1_000; count++) {
+        for (let count = 0; !isOver; count++) {
           await Promise.all([set(`jobs/${writer}`, `${count}`), pause(pauseMs)]);
         }
       };
+      const moreChanges = () => {
+        const total = revisions.length + CHANGES_BETWEEN;
+        return eventually(
+          `${total} changes`,
+          EVENT_MS_MAX,
+          () => revisions.length >= total || null,
+        );
+      };
       const kill = async () => {
+        await moreChanges();
         for (let killed = 0; killed < KILLS; killed++) {
-          await pause((SECONDS * 1_000) / (KILLS + 1));
-          const leader = await cluster.leader();
-          await leader.kill();
-          await cluster.writable();
-          leader.start();
-          await cluster.catchesUp(leader);
+          await cluster.failOver();
+          await moreChanges();
         }
       };
-      await Promise.all([kill(), ...Array.from({ length: CLIENTS }, (_, writer) => write(writer))]);
+      const killing = kill().finally(() => {
+        isOver = true;
+      });
+      await Promise.all([
+        killing,
+        ...Array.from({ length: CLIENTS }, (_, writer) => write(writer)),
+      ]);
       await set("jobs/end", LAST);
 
       output = "";

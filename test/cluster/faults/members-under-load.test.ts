@@ -1,20 +1,21 @@
 /** Grows a cluster from three nodes to five and back under load, also removing the leader. */
 import { expect, test } from "bun:test";
 import { sameContents } from "../harness/bulk";
-import { type Cluster, timeoutsOf, withCluster } from "../harness/cluster";
-import { pause } from "../harness/deadline";
+import { type Cluster, STEADY_LEADER, timeoutsOf, withCluster } from "../harness/cluster";
 import type { LoadHistory } from "../harness/history";
 import { expectLinearizable } from "../harness/linearizability";
 import { underLoad } from "../harness/load";
 import { grow, shrink, votersBy } from "../harness/members";
 import type { NodeProcess } from "../harness/node-process";
-import { isFullSize, sized } from "../harness/size";
+import { sized } from "../harness/size";
 
 const ROUNDS = sized(1, 5);
-const SLOWEST_MS_MAX = 2_000;
-/** In the full suite, other load on the machine must not cause an election. */
-const flags = isFullSize ? [] : ["--election-timeout", "1500ms"];
-const LOAD_BETWEEN_MS = 500;
+/** A request that a change leaves unanswered waits this long. */
+const REQUEST_TIMEOUT_MS = 20_000;
+/** Only a run at full size has an idle machine, on which latency means something. */
+const SLOWEST_MS_MAX = sized(REQUEST_TIMEOUT_MS, 2_000);
+const flags = STEADY_LEADER;
+const WRITES_BETWEEN = 200;
 
 /** Reports the slowest request and the term change of each step. */
 class StepReporter {
@@ -28,7 +29,7 @@ class StepReporter {
     const startMs = performance.now();
     await act();
     const tookMs = performance.now() - startMs;
-    await pause(LOAD_BETWEEN_MS);
+    await this.history.moreWrites(WRITES_BETWEEN);
     const slowestMs = this.history.slowestMs(startMs);
     console.log(`${what}: ${Math.round(tookMs)} ms, slowest request ${Math.round(slowestMs)} ms`);
     expect((await this.term()) - before).toBe(elections);
@@ -48,11 +49,13 @@ async function aFollower(cluster: Cluster): Promise<NodeProcess> {
 test(`resizing 3 → 5 → 3 ${ROUNDS} times loses no write and stalls no client`, () =>
   withCluster({ flags }, async (cluster) => {
     const joining = ["--snapshot-entries", "2000", ...flags];
+    const founders = cluster.nodes;
+    const timeouts = timeoutsOf(founders);
     const history = await underLoad(
       cluster,
       async (seen) => {
         const reporter = new StepReporter(cluster, seen);
-        await pause(LOAD_BETWEEN_MS);
+        await seen.moreWrites(WRITES_BETWEEN);
         for (let round = 0; round < ROUNDS; round++) {
           for (const id of [4, 5].map((first) => first + 2 * round)) {
             await reporter.step(`node ${id} comes`, 0, () =>
@@ -69,10 +72,11 @@ test(`resizing 3 → 5 → 3 ${ROUNDS} times loses no write and stalls no client
           );
         }
       },
-      { clients: 24, persistent: true },
+      { clients: 24, persistent: true, requestTimeoutMs: REQUEST_TIMEOUT_MS },
     );
     expect(history.failures).toEqual([]);
     expect(history.slowestMs()).toBeLessThan(SLOWEST_MS_MAX);
+    expect(timeoutsOf(founders)).toBe(timeouts);
     for (const node of cluster.nodes) {
       const ids = cluster.nodes.map(({ id }) => id);
       expect(await votersBy(cluster, node)).toEqual(ids.sort((a, b) => a - b));
@@ -102,12 +106,12 @@ test("a leader removed under load hands over without an election timeout", () =>
       const timeouts = timeoutsOf(nodes);
       const history = await underLoad(
         cluster,
-        async () => {
+        async (seen) => {
           for (let round = 0; round < 3; round++) {
-            await pause(LOAD_BETWEEN_MS);
+            await seen.moreWrites(WRITES_BETWEEN);
             await shrink(cluster, await cluster.leader());
           }
-          await pause(LOAD_BETWEEN_MS);
+          await seen.moreWrites(WRITES_BETWEEN);
         },
         { clients: 48, thinkTimeMs: 1, persistent: true },
       );

@@ -26,8 +26,6 @@ async function writeOften(cluster: Cluster, idempotencyKey: string): Promise<voi
 
 test(`each write is sent ${TIMES} times while leaders are killed, and is applied once`, () =>
   withCluster({}, async (cluster) => {
-    // A founding member that starts late counts toward a quorum only once the leader has met it.
-    await cluster.caughtUp();
     let isOver = false;
     const write = async (client: number): Promise<number> => {
       let writes = 0;
@@ -36,17 +34,10 @@ test(`each write is sent ${TIMES} times while leaders are killed, and is applied
     };
     const writing = Promise.all(Array.from({ length: CLIENTS }, (_, client) => write(client)));
     try {
-      for (let kill = 0; kill < KILLS; kill++) {
-        const leader = await cluster.leader();
-        await leader.kill();
-        await cluster.writable();
-        leader.start();
-        await cluster.catchesUp(leader);
-      }
+      for (let kill = 0; kill < KILLS; kill++) await cluster.failOver();
     } finally {
       isOver = true;
     }
     const total = (await writing).reduce((sum, writes) => sum + writes, 0);
-    const read = await cluster.withClient(cluster.inTurn(), (client) => client.get("counted"));
-    expect(read.ok && read.body.version).toBe(total);
+    expect((await cluster.read(cluster.inTurn(), "counted")).version).toBe(total);
   }));

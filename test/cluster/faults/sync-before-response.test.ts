@@ -1,39 +1,57 @@
-/** Uses strace to verify that a response is sent only after a quorum has synced (promise 1). */
+/** Uses strace to verify that a response is sent only after a quorum has synced (guarantee 1). */
 import { expect, test } from "bun:test";
 import { hasPrograms } from "../../support/requirements";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
-import { durableAt, readTrace, respondedAt, STRACE } from "../harness/syscall-trace";
+import { lead } from "../harness/members";
+import type { NodeProcess } from "../harness/node-process";
+import { durableAt, readTrace, respondedAt, traced } from "../harness/syscall-trace";
 
-const WRITES = 30;
+const WRITES_PER_PHASE = 10;
 const QUORUM = 2;
-const hasStrace = hasPrograms({ strace: "strace" });
+/** A response that does not wait for this node's syncs overtakes them on any machine. */
+const SLOW_NODE = 1;
+const SYNC_DELAY_MS = 100;
 
 const tracePath = (folder: string, id: number) => `${folder}/${id}.strace`;
-const needleOf = (at: number) => `needle-${at}-`;
+const wrapper = (id: number, folder: string) =>
+  traced(tracePath(folder, id), id === SLOW_NODE ? SYNC_DELAY_MS : 0);
 
-test.skipIf(!hasStrace)("each acknowledgement follows an fdatasync of its entry on a quorum", () =>
-  withCluster({ wrapper: (id, folder) => [...STRACE, tracePath(folder, id)] }, async (cluster) => {
-    const leader = await cluster.leader();
-    for (let at = 0; at < WRITES; at++) {
-      // Use the same text as key and value, so that it appears in both the response and the log.
-      const reply = await cluster.withClient(leader, (client) =>
-        client.set(needleOf(at), needleOf(at)),
+test.skipIf(!hasPrograms({ strace: "strace" }))(
+  "each acknowledgement follows an fdatasync of its entry on a quorum",
+  () =>
+    withCluster({ wrapper }, async (cluster) => {
+      const needles: string[] = [];
+      const writeOn = async (leader: NodeProcess, phase: string) => {
+        await lead(cluster, leader);
+        for (let at = 0; at < WRITES_PER_PHASE; at++) {
+          // The text is the key and the value, so that it appears in the response and in the log.
+          const needle = `${phase}-${at}-`;
+          await cluster.write(leader, needle, needle);
+          needles.push(needle);
+        }
+      };
+      await writeOn(cluster.node(2), "three-nodes");
+      // The quorum now needs the sync of the leader and that of the follower.
+      await cluster.node(3).kill();
+      await writeOn(cluster.node(2), "slow-follower");
+      await writeOn(cluster.node(SLOW_NODE), "slow-leader");
+
+      await Promise.all(cluster.nodes.map((node) => node.kill()));
+      const traces = await Promise.all(
+        cluster.nodes.map(({ id, pid }) =>
+          eventually(`the trace of node ${id}`, EVENT_MS_MAX, () =>
+            readTrace(tracePath(cluster.folder, id), pid),
+          ),
+        ),
       );
-      expect(reply.ok).toBe(true);
-    }
-    await cluster.caughtUp();
-    await Promise.all(cluster.nodes.map((node) => node.stop()));
-    const traces = await eventually("complete traces", 5_000, () => {
-      const texts = cluster.nodes.map(({ id }) => readTrace(tracePath(cluster.folder, id)));
-      return texts.every((calls) => durableAt(calls, needleOf(WRITES - 1))) ? texts : null;
-    });
-    const responses = traces[cluster.nodes.indexOf(leader)] ?? [];
-    for (let at = 0; at < WRITES; at++) {
-      const answered = respondedAt(responses, needleOf(at));
-      if (answered === null) throw new Error(`no answer for ${needleOf(at)} in the trace`);
-      const durable = traces.flatMap((calls) => durableAt(calls, needleOf(at)) ?? []);
-      expect(durable.filter((time) => time <= answered).length).toBeGreaterThanOrEqual(QUORUM);
-    }
-  }),
+      const isAnsweredEarly = (needle: string) => {
+        const answered = respondedAt(traces.flat(), needle);
+        if (answered === null) throw new Error(`no response for ${needle} in the traces`);
+        const durable = traces.flatMap((calls) => durableAt(calls, needle) ?? []);
+        return durable.filter((time) => time <= answered).length < QUORUM;
+      };
+      expect(needles.filter(isAnsweredEarly)).toEqual([]);
+    }),
 );

@@ -1,10 +1,14 @@
 /** Tests transactions, historical reads and compaction on real processes. */
 import { expect, test } from "bun:test";
 import { createClient, isClientError } from "../../../src/client";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { type Cluster, withCluster } from "../harness/cluster";
 
 const createClientFor = ({ nodes }: Pick<Cluster, "nodes">) =>
-  createClient({ endpoints: nodes.map(({ apiPort }) => `127.0.0.1:${apiPort}`) });
+  createClient({
+    endpoints: nodes.map(({ apiPort }) => `127.0.0.1:${apiPort}`),
+    timeoutMs: EVENT_MS_MAX,
+  });
 
 test("a revision reads the same on every node, through restarts, until it is compacted", () =>
   withCluster({ flags: ["--election-timeout", "2s"] }, async (cluster) => {

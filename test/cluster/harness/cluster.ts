@@ -3,10 +3,18 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EVENT_MS_MAX } from "../../support/timeouts";
-import { ApiClient, type NodeBody, type StatusBody } from "./api-client";
+import {
+  ApiClient,
+  type KeyBody,
+  type NodeBody,
+  type Reply,
+  type StatusBody,
+  type WriteBody,
+} from "./api-client";
 import { eventually } from "./deadline";
 import { type NodeOptions, NodeProcess } from "./node-process";
 import { freePort } from "./ports";
+import { isFullSize } from "./size";
 
 export interface ClusterOptions {
   readonly size?: number;
@@ -25,6 +33,12 @@ export interface ClusterOptions {
 }
 
 const PROBE_TIMEOUT_MS = 1_000;
+
+/**
+ * Flags for a test that expects no election, which a busy machine must not cause either. A run at
+ * full size needs an idle machine, and keeps the default.
+ */
+export const STEADY_LEADER: readonly string[] = isFullSize ? [] : ["--election-timeout", "3s"];
 
 export class Cluster {
   /** The members that clients connect to. */
@@ -130,16 +144,41 @@ export class Cluster {
     }
   }
 
+  /** Sets a key through `node` exactly once, retrying if an election or a delay interrupts it. */
+  write(node: NodeProcess, key: string, value: unknown): Promise<WriteBody> {
+    const idempotencyKey = crypto.randomUUID();
+    return this.untilAnswered(node, `a write of ${key}`, (client) =>
+      client.set(key, value, { idempotencyKey }),
+    );
+  }
+
+  /** Returns the first result of a linearizable read on `node`. Only errors are retried. */
+  read(node: NodeProcess, key: string): Promise<Partial<KeyBody>> {
+    return this.untilAnswered(node, `a read of ${key}`, (client) => client.get(key));
+  }
+
+  private untilAnswered<Body>(
+    node: NodeProcess,
+    what: string,
+    send: (client: ApiClient) => Promise<Reply<Body>>,
+  ): Promise<Body> {
+    return eventually(`${what} on node ${node.id}`, EVENT_MS_MAX, async () => {
+      const reply = await this.withClient(node, send);
+      if (!reply.ok) throw new Error(`${reply.code} ${reply.detail}`);
+      return reply.body;
+    });
+  }
+
   /** Returns a node's `GET /cluster/status`. Throws unless the status is 200. */
-  async status(node: NodeProcess): Promise<StatusBody> {
-    const reply = await this.withClient(node, (client) => client.status(PROBE_TIMEOUT_MS));
+  async status(node: NodeProcess, timeoutMs = EVENT_MS_MAX): Promise<StatusBody> {
+    const reply = await this.withClient(node, (client) => client.status(timeoutMs));
     if (!reply.ok) throw new Error(`node ${node.id}: ${reply.code} ${reply.detail}`);
     return reply.body;
   }
 
   /** Returns a node's own entry in the cluster status. */
-  async self(node: NodeProcess): Promise<NodeBody> {
-    const { nodes } = await this.status(node);
+  async self(node: NodeProcess, timeoutMs = EVENT_MS_MAX): Promise<NodeBody> {
+    const { nodes } = await this.status(node, timeoutMs);
     const self = nodes.find(({ id }) => id === node.id);
     if (!self) throw new Error(`node ${node.id} does not list itself`);
     return self;
@@ -148,7 +187,9 @@ export class Cluster {
   /** Waits for the running node that is the leader of the highest known term. */
   leader(timeoutMs = EVENT_MS_MAX): Promise<NodeProcess> {
     return eventually("a leader", timeoutMs, async () => {
-      const selves = await Promise.all(this.running.map((node) => this.self(node)));
+      const selves = await Promise.all(
+        this.running.map((node) => this.self(node, PROBE_TIMEOUT_MS)),
+      );
       const termMax = Math.max(...selves.map(({ term }) => term ?? 0));
       const leader = selves.find(({ role, term }) => role === "Leader" && term === termMax);
       return leader ? this.node(leader.id) : null;
@@ -184,13 +225,28 @@ export class Cluster {
   /** Waits until every running node has applied the same entries. */
   async caughtUp(timeoutMs = EVENT_MS_MAX): Promise<void> {
     await eventually("all nodes to apply the same", timeoutMs, async () => {
-      const selves = await Promise.all(this.running.map((node) => this.self(node)));
+      const selves = await Promise.all(
+        this.running.map((node) => this.self(node, PROBE_TIMEOUT_MS)),
+      );
       const applied = new Set(selves.map(({ applied_index }) => applied_index));
       const known = selves.every(
         ({ commit_index, applied_index }) => applied_index === commit_index,
       );
       return applied.size === 1 && known ? true : null;
     });
+  }
+
+  /**
+   * Kills the leader, and restarts it once the others accept writes. Returns after it has caught
+   * up, with the time for which the cluster was not writable, in ms.
+   */
+  async failOver(): Promise<number> {
+    const leader = await this.leader();
+    await leader.kill();
+    const outageMs = await this.writable();
+    leader.start();
+    await this.catchesUp(leader);
+    return outageMs;
   }
 
   showLogs(): void {
@@ -219,6 +275,8 @@ export async function withCluster(
   try {
     cluster.start();
     await cluster.writable(cluster.nodes, options.readyMs);
+    // A founding member that starts late counts toward a quorum only once the leader has met it.
+    await cluster.caughtUp(options.readyMs);
     await scenario(cluster);
   } catch (error) {
     cluster.showLogs();

@@ -2,7 +2,9 @@
 
 import { revision } from "../../../src/model/types";
 import { type Answer, type Call, HistoryRecorder } from "../../../src/simulation/history";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import type { KeyBody, Reply, WriteBody } from "./api-client";
+import { eventually } from "./deadline";
 
 /** The result of an operation. Values are unique, so each read identifies the write it saw. */
 export type OperationResult =
@@ -45,8 +47,12 @@ export function toSetResult(reply: Reply<WriteBody>): OperationResult {
 
 /** Converts the reply to a read into its result. A failed read never has an effect. */
 export function toGetResult(reply: Reply<Partial<KeyBody>>): OperationResult {
-  if (!reply.ok) return { kind: "failed", code: reply.code };
-  const { value, mod_revision: modRevision = null } = reply.body;
+  return reply.ok ? toValueResult(reply.body) : { kind: "failed", code: reply.code };
+}
+
+/** Converts the body of a successful read into its result. */
+export function toValueResult(body: Partial<KeyBody>): OperationResult {
+  const { value, mod_revision: modRevision = null } = body;
   if (typeof value !== "string") return answered({ kind: "absent" });
   return answered({ kind: "value", value, modRevision });
 }
@@ -65,6 +71,8 @@ export const compareAndSet = (value: string, modRevision: number): Call => ({
 
 export class LoadHistory {
   readonly failures: FailedOperation[] = [];
+  /** How many sets were acknowledged. */
+  written = 0;
   private readonly recorder = new HistoryRecorder();
 
   get operations() {
@@ -83,14 +91,16 @@ export class LoadHistory {
     if (result.kind === "answered") pending.succeed(result.answer, now);
     else this.failures.push({ node, ...result, tookMs: now - invokedAt });
     if (result.kind === "failed") pending.fail(now);
+    if (result.kind === "answered" && result.answer.kind === "set") this.written++;
     return result;
   }
 
-  /** How many sets were acknowledged. */
-  get written(): number {
-    return this.operations.filter(
-      ({ outcome }) => outcome.kind === "ok" && outcome.answer.kind === "set",
-    ).length;
+  /** Waits until `count` more sets were acknowledged. */
+  async moreWrites(count: number): Promise<void> {
+    const total = this.written + count;
+    await eventually(`${count} more writes`, EVENT_MS_MAX, () =>
+      this.written >= total ? true : null,
+    );
   }
 
   /** Returns the longest duration among the completed operations that started after `sinceMs`. */

@@ -10,6 +10,7 @@ import {
   type OperationResult,
   toGetResult,
   toSetResult,
+  toValueResult,
 } from "./history";
 import type { NodeProcess } from "./node-process";
 
@@ -201,12 +202,8 @@ class Load {
         key,
         call: { kind: "get" },
       } as const;
-      await this.cluster.withClient(node, (client) =>
-        this.history.record(request, async () => {
-          const reply = await client.get(key);
-          if (!reply.ok) throw new Error(`cannot read ${key} at the end: ${reply.detail}`);
-          return toGetResult(reply);
-        }),
+      await this.history.record(request, async () =>
+        toValueResult(await this.cluster.read(node, key)),
       );
     }
   }

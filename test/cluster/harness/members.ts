@@ -52,10 +52,13 @@ export const votersBy = async (cluster: Cluster, via: NodeProcess): Promise<read
 export async function change<Body>(
   cluster: Cluster,
   via: NodeProcess,
-  ...request: [string, string, { body?: object; timeoutMs?: number }?]
+  ...[method, path, options]: [string, string, { body?: object; timeoutMs?: number }?]
 ): Promise<Body> {
-  const reply = await eventually(`${request[0]} ${request[1]}`, EVENT_MS_MAX, async () => {
-    const response = await membershipRequest<Body>(cluster, via, ...request);
+  const reply = await eventually(`${method} ${path}`, EVENT_MS_MAX, async () => {
+    const response = await membershipRequest<Body>(cluster, via, method, path, {
+      timeoutMs: EVENT_MS_MAX,
+      ...options,
+    });
     const canRetry = !response.ok && response.status === 409 && response.isRetryable;
     return canRetry ? null : response;
   });

@@ -2,11 +2,13 @@
 import { readFileSync } from "node:fs";
 
 /**
- * Traces writes and syncs, with strings long enough for a response or the first entries of a batch.
+ * Returns a wrapper that traces writes and syncs, with strings long enough for a response or a
+ * batch of small entries. With `syncDelayMs`, each `fdatasync` takes that much longer.
  */
-export const STRACE = [
-  ...["strace", "-D", "-f", "--seccomp-bpf", "-ttt", "-T", "-s", "700"],
-  ...["-e", "trace=fdatasync,fsync,write,writev,pwrite64,pwritev,sendto,sendmsg", "-o"],
+export const traced = (tracePath: string, syncDelayMs = 0): readonly string[] => [
+  ...["strace", "-D", "-f", "--seccomp-bpf", "-ttt", "-T", "-s", "4096", "-o", tracePath],
+  ...["-e", "trace=fdatasync,fsync,write,writev,pwrite64,pwritev,sendto,sendmsg"],
+  ...(syncDelayMs > 0 ? ["-e", `inject=fdatasync:delay_enter=${syncDelayMs * 1000}`] : []),
 ];
 
 export interface Syscall {
@@ -48,19 +50,27 @@ export function parseTrace(text: string): readonly Syscall[] {
   return calls;
 }
 
-export const readTrace = (path: string) => parseTrace(readFileSync(path, "utf8"));
+/** Returns the calls of the process `pid`, or null until its exit is in the trace. */
+export function readTrace(path: string, pid: number): readonly Syscall[] | null {
+  const text = readFileSync(path, "utf8");
+  return new RegExp(`^${pid} +[\\d.]+ \\+\\+\\+ `, "m").test(text) ? parseTrace(text) : null;
+}
 
 const isFileWrite = ({ name }: Syscall) => name.startsWith("pwrite");
 const isSync = ({ name }: Syscall) => name === "fdatasync" || name === "fsync";
+const descriptorOf = ({ text }: Syscall) => Number.parseInt(text, 10);
 
 /**
- * Returns when `needle` became durable, which is the end of the first sync that started after it
- * was written.
+ * Returns when `needle` became durable, which is the end of the first sync of its file that started
+ * after it was written.
  */
 export function durableAt(calls: readonly Syscall[], needle: string): number | null {
   const written = calls.find((call) => isFileWrite(call) && call.text.includes(needle));
   if (!written) return null;
-  const syncs = calls.filter((call) => isSync(call) && call.startS >= written.endS);
+  const syncs = calls.filter(
+    (call) =>
+      isSync(call) && descriptorOf(call) === descriptorOf(written) && call.startS >= written.endS,
+  );
   return syncs.length === 0 ? null : Math.min(...syncs.map(({ endS }) => endS));
 }
 
