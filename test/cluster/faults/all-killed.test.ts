@@ -1,11 +1,12 @@
-/** `kill -9` of every node at once (promise 1: OK means durable). */
+/** `kill -9` of every node at once (guarantee 1: OK means durable). */
 import { test } from "bun:test";
 import { withCluster } from "../harness/cluster";
 import { pause } from "../harness/deadline";
 import { expectLinearizable } from "../harness/linearizability";
 import { underLoad } from "../harness/load";
+import { sized } from "../harness/size";
 
-const ROUNDS = 4;
+const ROUNDS = sized(2, 4);
 const WRITES_BEFORE_KILL = 200;
 /** How long the leader runs alone. This is too short for it to detect the lost quorum. */
 const ALONE_MS = 150;

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { ApiClient, type KeyBody } from "../harness/api-client";
 import { collectItems, sameContents } from "../harness/bulk";
 import { Cluster, withCluster } from "../harness/cluster";
@@ -145,7 +146,7 @@ test("a founder is rejected until it is started with the backup", () =>
       two.start();
       await restored.writable([one, two]);
       const refused = /belongs to cluster|foreign_cluster/;
-      await eventually("the refusal in both logs", 10_000, () =>
+      await eventually("the refusal in both logs", EVENT_MS_MAX, () =>
         refused.test(blank.log()) && refused.test(one.log() + two.log()) ? true : null,
       );
       const mine = await restored.withClient(blank, (client) =>

@@ -1,4 +1,4 @@
-/** Clients increment a counter with conditional writes while nodes fail (promise 3). */
+/** Clients increment a counter with conditional writes while nodes fail (guarantee 3). */
 import { expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
 import { increment } from "../../client/counter";

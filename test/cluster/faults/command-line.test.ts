@@ -3,12 +3,11 @@ import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { balsa, environmentOf, spawnBalsa } from "../harness/command";
 import { eventually } from "../harness/deadline";
 import { freePort } from "../harness/ports";
-
-const STARTED_MS_MAX = 10_000;
 
 const run = (cluster: Cluster, ...args: string[]) => balsa(cluster.nodes, args);
 
@@ -46,7 +45,7 @@ test("without a quorum, the CLI exits 1 if nothing happened and 4 if unknown", (
     await cluster.caughtUp();
     for (const node of others) await node.kill();
     // The surviving node reports that there is no leader.
-    const refused = await eventually("a refusal", STARTED_MS_MAX, async () => {
+    const refused = await eventually("a refusal", EVENT_MS_MAX, async () => {
       const end = await run(cluster, "set", "name", "x", "--timeout", "3s", "--json");
       return end.code === 1 ? end : null;
     });
@@ -104,7 +103,7 @@ test("the CLI restores a cluster from its own backup", () =>
     const data = ["--data", join(cluster.folder, "restored")];
     const restored = spawnBalsa([], ["restore", file, ...flags, ...data]);
     try {
-      const got = await eventually("the restored node", STARTED_MS_MAX, async () => {
+      const got = await eventually("the restored node", EVENT_MS_MAX, async () => {
         const end = await run(cluster, "get", "name", "--endpoints", `127.0.0.1:${api}`);
         return end.code === 0 ? end : null;
       });

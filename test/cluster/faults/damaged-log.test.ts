@@ -1,4 +1,4 @@
-/** Tests corruption of the log on disk (promises 4 and 5). */
+/** Tests corruption of the log on disk (guarantees 4 and 5). */
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { EVENT_MS_MAX } from "../../support/timeouts";

@@ -1,4 +1,4 @@
-/** A node detects, reports and recovers from corrupt snapshots (promises 4 and 5). */
+/** A node detects, reports and recovers from corrupt snapshots (guarantees 4 and 5). */
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { EVENT_MS_MAX } from "../../support/timeouts";

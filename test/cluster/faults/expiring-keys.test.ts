@@ -1,4 +1,4 @@
-/** Many keys expire within a short time, none of them early, and the leader stays (promise 11). */
+/** Many keys expire within a short time, none of them early (guarantee 11). */
 import { expect, test } from "bun:test";
 import { type Client, createClient, type Operation } from "../../../src/client";
 import { bulkKey } from "../harness/bulk";

@@ -1,4 +1,4 @@
-/** A leader stops after a failed sync or a failed assertion (promise 5). */
+/** A leader stops after a failed sync or a failed assertion (guarantee 5). */
 import { expect, test } from "bun:test";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";

@@ -1,7 +1,8 @@
 /** Sends malformed and foreign traffic to the peer port and the API port. */
 import { expect, test } from "bun:test";
 import { seededRandom } from "../../support/seeded-random";
-import { type Cluster, withCluster } from "../harness/cluster";
+import { EVENT_MS_MAX, realMs } from "../../support/timeouts";
+import { type Cluster, STEADY_LEADER, withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";
 import { NodeProcess } from "../harness/node-process";
 import { freePort } from "../harness/ports";
@@ -22,13 +23,13 @@ async function sendBytes(port: number, bytes: Uint8Array): Promise<void> {
 async function undisturbed(cluster: Cluster, scenario: (leader: NodeProcess) => Promise<void>) {
   const before = await cluster.status(await cluster.leader());
   await scenario(await cluster.leader());
-  expect(await cluster.writable()).toBeLessThan(1_000);
+  expect(await cluster.writable()).toBeLessThan(realMs(1_000));
   expect(cluster.running).toHaveLength(cluster.nodes.length);
   expect((await cluster.status(await cluster.leader())).term).toBe(before.term);
 }
 
 test("garbage on the peer port closes that connection and nothing else", () =>
-  withCluster({}, async (cluster) => {
+  withCluster({ flags: STEADY_LEADER }, async (cluster) => {
     const { below } = seededRandom("strangers");
     await undisturbed(cluster, async (leader) => {
       const { peerPort } = leader.options;
@@ -45,7 +46,7 @@ test("garbage on the peer port closes that connection and nothing else", () =>
   }));
 
 test("a node of another cluster is rejected, and both sides log the reason", () =>
-  withCluster({}, async (cluster) => {
+  withCluster({ flags: STEADY_LEADER }, async (cluster) => {
     await undisturbed(cluster, async (leader) => {
       const [victim] = cluster.others(leader);
       if (!victim) throw new Error("a cluster of one");
@@ -59,7 +60,7 @@ test("a node of another cluster is rejected, and both sides log the reason", () 
       foreigner.start();
       try {
         const refused = /belongs to cluster|foreign_cluster/;
-        await eventually("the refusal in both logs", 5_000, () =>
+        await eventually("the refusal in both logs", EVENT_MS_MAX, () =>
           refused.test(foreigner.log()) && refused.test(leader.log()) ? true : null,
         );
         const reply = await cluster.withClient(foreigner, (client) =>
@@ -73,7 +74,7 @@ test("a node of another cluster is rejected, and both sides log the reason", () 
   }));
 
 test("a truncated request body changes nothing", () =>
-  withCluster({}, async (cluster) => {
+  withCluster({ flags: STEADY_LEADER }, async (cluster) => {
     const [node] = cluster.nodes;
     if (!node) throw new Error("a cluster of none");
     const whole = JSON.stringify({ key: "cut", value: "short" });

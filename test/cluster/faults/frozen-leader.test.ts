@@ -1,4 +1,4 @@
-/** A paused leader resumes without having noticed that it was replaced (promise 2). */
+/** A paused leader resumes without having noticed that it was replaced (guarantee 2). */
 import { expect, test } from "bun:test";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";

@@ -3,6 +3,7 @@
  * 5).
  */
 import { expect, test } from "bun:test";
+import { EVENT_MS_MAX, realMs } from "../../support/timeouts";
 import type { Cluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { mayMount, resizeDisk, withSmallDisks } from "../harness/small-disks";
@@ -12,7 +13,6 @@ const SMALL_DISK = "size=28m";
 const LARGE_DISK = "size=128m";
 const VALUE = "x".repeat(256 * 1024);
 const SETS_MAX = 100;
-const HEAL_MS_MAX = 20_000;
 /** Maximum duration of a set during a leadership transfer. */
 const SET_MS_MAX = 4_000;
 
@@ -21,7 +21,7 @@ const SET_MS_MAX = 4_000;
  */
 async function fill(cluster: Cluster) {
   // The sets go to all nodes in turn, so every node must have started.
-  await cluster.caughtUp(HEAL_MS_MAX);
+  await cluster.caughtUp();
   let slowestMs = 0;
   for (let taken = 0; taken < SETS_MAX; taken++) {
     const startMs = performance.now();
@@ -51,7 +51,7 @@ test.skipIf(!mayMount)("a leader with a full disk hands over and rejects no set"
     for (const _ of ["reserve", "last byte"]) {
       const { refusal, slowestMs, taken } = await fill(cluster);
       expect([taken, refusal]).toEqual([SETS_MAX, null]);
-      expect(slowestMs).toBeLessThan(SET_MS_MAX);
+      expect(slowestMs).toBeLessThan(realMs(SET_MS_MAX));
     }
     expect(full.logTail()).toMatch(/transfers leadership to node \d.*its own disk is full/);
     const successor = await cluster.leader();
@@ -61,7 +61,7 @@ test.skipIf(!mayMount)("a leader with a full disk hands over and rejects no set"
     const deleted = await cluster.withClient(full, (client) => client.delete("k1"));
     expect(deleted.ok && deleted.body.deleted).toBe(true);
     expect(resizeDisk(full, LARGE_DISK)).toBe(true);
-    await cluster.caughtUp(HEAL_MS_MAX);
+    await cluster.caughtUp();
     expect((await cluster.leader()).id).toBe(successor.id);
   }),
 );
@@ -85,7 +85,7 @@ test.skipIf(!mayMount)(
       for (const node of cluster.nodes) {
         expect(resizeDisk(node, LARGE_DISK)).toBe(true);
       }
-      await eventually("sets to be taken again", HEAL_MS_MAX, async () => {
+      await eventually("sets to be taken again", EVENT_MS_MAX, async () => {
         const reply = await cluster.withClient(cluster.inTurn(), (client) =>
           client.set("after", VALUE),
         );

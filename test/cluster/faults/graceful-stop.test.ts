@@ -1,7 +1,6 @@
 /** On SIGTERM, a node transfers leadership, finishes requests in flight and exits with code 0. */
 import { expect, test } from "bun:test";
 import { timeoutsOf, withCluster } from "../harness/cluster";
-import { pause } from "../harness/deadline";
 import type { FailedOperation } from "../harness/history";
 import { expectLinearizable } from "../harness/linearizability";
 import { underLoad } from "../harness/load";
@@ -12,7 +11,7 @@ const STOP_MS_MAX = 5_000;
 const flags = ["--election-timeout", "3s"];
 /** A request that fails within this time did not simply time out. */
 const TIMEOUT_MARGIN_MS = 500;
-const LOAD_BETWEEN_MS = 500;
+const WRITES_BETWEEN = 200;
 
 /** In HTTP, a request can race with the closing of an idle connection or the listener. */
 const CROSSING_MS_MAX = 100;
@@ -32,14 +31,14 @@ test("SIGTERM of the leader under load hands leadership over", () =>
     for (let round = 0; round < ROUNDS; round++) {
       const leader = await cluster.leader();
       const timeouts = timeoutsOf(cluster.nodes);
-      const history = await underLoad(cluster, async () => {
-        await pause(LOAD_BETWEEN_MS);
+      const history = await underLoad(cluster, async (load) => {
+        await load.moreWrites(WRITES_BETWEEN);
         const startMs = performance.now();
         const exit = leader.stop();
         await cluster.writable(cluster.others(leader));
         expect(await exit).toBe(0);
         expect(performance.now() - startMs).toBeLessThan(STOP_MS_MAX);
-        await pause(LOAD_BETWEEN_MS);
+        await load.moreWrites(WRITES_BETWEEN);
       });
       expect(timeoutsOf(cluster.nodes)).toBe(timeouts);
       expect(history.failures.filter((failure) => isUnexpected(failure, leader.id))).toEqual([]);
@@ -51,8 +50,8 @@ test("SIGTERM of the leader under load hands leadership over", () =>
 
 test("SIGTERM on all nodes under load exits 0 within 5 s and loses nothing", () =>
   withCluster({}, async (cluster) => {
-    const history = await underLoad(cluster, async () => {
-      await pause(LOAD_BETWEEN_MS);
+    const history = await underLoad(cluster, async (load) => {
+      await load.moreWrites(WRITES_BETWEEN);
       const startMs = performance.now();
       const codes = await Promise.all(cluster.nodes.map((node) => node.stop()));
       expect(codes).toEqual([0, 0, 0]);

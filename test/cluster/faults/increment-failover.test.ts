@@ -1,4 +1,4 @@
-/** Increments are applied exactly once while leaders fail (promise 3). */
+/** Increments are applied exactly once while leaders fail (guarantee 3). */
 import { expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
 import { withCluster } from "../harness/cluster";

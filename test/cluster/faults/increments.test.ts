@@ -1,4 +1,4 @@
-/** Concurrent clients increment a counter with read-modify-write (promises 2 and 3). */
+/** Concurrent clients increment a counter with read-modify-write (guarantees 2 and 3). */
 import { expect, test } from "bun:test";
 import { seededRandom } from "../../support/seeded-random";
 import { ApiClient } from "../harness/api-client";

@@ -1,11 +1,10 @@
 /** A node that joins a cluster with authentication on enforces it as soon as it serves requests. */
 import { expect, test } from "bun:test";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { enableAccounts, requestAs } from "../harness/accounts";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { peerAddressOf } from "../harness/members";
-
-const JOIN_MS_MAX = 30_000;
 
 test("a node joins with any account's token and enforces authentication", () =>
   withCluster({ size: 1 }, async (cluster) => {
@@ -19,14 +18,14 @@ test("a node joins with any account's token and enforces authentication", () =>
     expect(added.status).toBe(202);
 
     node.start();
-    await eventually("the newcomer to say what it lacks", JOIN_MS_MAX, () =>
+    await eventually("the newcomer to say what it lacks", EVENT_MS_MAX, () =>
       node.log().includes("sign in with a valid token") ? true : null,
     );
     await node.kill();
     node.start(["env", `BALSA_TOKEN=${known}`]);
     // Check from the first response on, which comes before the node has applied the log.
     const statuses = new Set<number>();
-    await eventually("the newcomer to serve", JOIN_MS_MAX, async () => {
+    await eventually("the newcomer to serve", EVENT_MS_MAX, async () => {
       const [open, own] = await Promise.all(
         ["", admin].map((token) => requestAs(node, token, "/get/before").catch(() => null)),
       );

@@ -1,5 +1,6 @@
 /** A node with a large data set restarts quickly. */
 import { expect, test } from "bun:test";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { digestOf, writeBulk } from "../harness/bulk";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
@@ -26,7 +27,7 @@ for (const [how, end] of [
       await node[end]();
       const startMs = performance.now();
       node.start();
-      await eventually("readiness", 60_000, async () => {
+      await eventually("readiness", EVENT_MS_MAX, async () => {
         const ready = await cluster.withClient(node, (client) => client.isReady());
         const read = await cluster.withClient(node, (client) => client.get("bulk/0000000"));
         return ready.ok && read.ok ? true : null;

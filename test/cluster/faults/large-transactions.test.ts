@@ -1,9 +1,9 @@
 /** Large, frequent transactions must not starve the heartbeats. */
 import { expect, test } from "bun:test";
 import { createClient, isClientError } from "../../../src/client";
-import { type Cluster, withCluster } from "../harness/cluster";
+import { type Cluster, STEADY_LEADER, withCluster } from "../harness/cluster";
 import { pause } from "../harness/deadline";
-import { isFullSize, sized } from "../harness/size";
+import { sized } from "../harness/size";
 
 const SECONDS = sized(5, 30);
 const A_SECOND = 100;
@@ -11,8 +11,7 @@ const OPERATIONS = 128;
 const KEY_SETS = 50;
 const VALUE = "x".repeat(1_024);
 const TEST_MS_MAX = 180_000;
-/** In the full suite, other load on the machine also delays heartbeats. */
-const flags = isFullSize ? [] : ["--election-timeout", "2s"];
+const flags = STEADY_LEADER;
 
 /**
  * Samples the status and returns the longest time that a follower had no contact with the leader.

@@ -1,5 +1,6 @@
 /** Tests what happens to the command and to the lock when a `balsa lock` process dies. */
 import { expect, test } from "bun:test";
+import { realMs } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
 import { balsa, spawnBalsa } from "../harness/command";
 
@@ -34,7 +35,7 @@ test("balsa lock is exclusive, forwards signals and is released after a crash", 
     const next = await balsa(nodes, ["lock", "job", "--", "sh", "-c", 'echo "$BALSA_LOCK_TOKEN"']);
     expect(next.code).toBe(0);
     expect(Number(next.out)).toBeGreaterThan(second);
-    expect(performance.now() - killedMs).toBeLessThan(TTL_MS + SLACK_MS);
+    expect(performance.now() - killedMs).toBeLessThan(TTL_MS + realMs(SLACK_MS));
 
     const lost = run("echo begun; while :; do sleep 0.1; done");
     await begun(lost);

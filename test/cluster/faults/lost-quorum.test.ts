@@ -1,14 +1,15 @@
 /**
- * With two of three nodes down, the last one reports accurate errors and status (promises 3 and 6).
+ * With two of three nodes down, the last reports accurate errors and status (guarantees 3 and 7).
  */
 import { expect, test } from "bun:test";
+import { realMs } from "../../support/timeouts";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import type { NodeProcess } from "../harness/node-process";
 
 const TIMEOUT_MS = 1_000;
-/** The requested timeout plus a margin for a busy machine. */
-const ANSWER_MS_MAX = 2_000;
+/** How long after the requested timeout a response may arrive. */
+const MARGIN_MS = 1_000;
 const STATUS_MS_MAX = 1_500;
 
 async function timed<T>(task: Promise<T>): Promise<{ answer: T; tookMs: number }> {
@@ -23,7 +24,7 @@ async function expectRefusedWrite(cluster: Cluster, last: NodeProcess, key: stri
     cluster.withClient(last, (client) => client.set(key, "lonely", { timeoutMs: TIMEOUT_MS })),
   );
   if (answer.ok) throw new Error("a write was acknowledged without a quorum");
-  expect(tookMs).toBeLessThan(ANSWER_MS_MAX);
+  expect(tookMs).toBeLessThan(TIMEOUT_MS + realMs(MARGIN_MS));
   expect(answer.status === 503 || answer.status === 504).toBe(true);
   expect(["not_applied", "unknown"]).toContain(answer.outcome ?? "null");
   return answer.outcome;
@@ -34,13 +35,13 @@ async function expectIsolatedNode(cluster: Cluster, last: NodeProcess) {
   const options = { timeoutMs: TIMEOUT_MS };
   const fresh = await timed(cluster.withClient(last, (client) => client.get("before", options)));
   expect(fresh.answer.ok).toBe(false);
-  expect(fresh.tookMs).toBeLessThan(ANSWER_MS_MAX);
+  expect(fresh.tookMs).toBeLessThan(TIMEOUT_MS + realMs(MARGIN_MS));
   const stale = await cluster.withClient(last, (client) => client.get("before", { stale: true }));
   if (!stale.ok) throw new Error(`a stale read was refused: ${stale.detail}`);
   expect(stale.body.value).toBe("kept");
   expect(stale.headers["x-balsa-staleness-ms"]).toMatch(/^(\d+|unknown)$/);
   const { answer: status, tookMs } = await timed(cluster.status(last));
-  expect(tookMs).toBeLessThan(STATUS_MS_MAX);
+  expect(tookMs).toBeLessThan(realMs(STATUS_MS_MAX));
   expect(status.leader).toBeNull();
   expect(status.quorum).toEqual({ voters: 3, needed: 2, reachable: 1 });
   expect(status.nodes.filter(({ healthy }) => healthy).map(({ id }) => id)).toEqual([last.id]);
@@ -52,13 +53,13 @@ for (const survivor of ["leader", "follower"] as const) {
       const leader = await cluster.leader();
       const last = survivor === "leader" ? leader : cluster.others(leader)[0];
       if (!last) throw new Error("a cluster of one");
-      await cluster.withClient(last, (client) => client.set("before", "kept"));
+      await cluster.write(last, "before", "kept");
       await cluster.caughtUp();
       const dead = cluster.others(last);
       await Promise.all(dead.map((node) => node.kill()));
 
       const first = await expectRefusedWrite(cluster, last, "first");
-      await eventually("the leader to notice that nobody answers", TIMEOUT_MS, async () =>
+      await eventually("the leader to notice that nobody answers", realMs(TIMEOUT_MS), async () =>
         (await cluster.status(last)).leader === null ? true : null,
       );
       expect(await expectRefusedWrite(cluster, last, "second")).toBe("not_applied");

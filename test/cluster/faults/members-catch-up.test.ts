@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { seededRandom } from "../../support/seeded-random";
 import { ApiClient } from "../harness/api-client";
 import { bulkKey, sameContents } from "../harness/bulk";
-import { type Cluster, withCluster } from "../harness/cluster";
+import { type Cluster, STEADY_LEADER, withCluster } from "../harness/cluster";
 import { pause } from "../harness/deadline";
 import { foundedWith } from "../harness/founding-data";
 import { becomes, change, peerAddressOf, shrink } from "../harness/members";
@@ -20,7 +20,7 @@ const MEASURED_MS = sized(2_000, 6_000);
  * other tests in the full suite.
  */
 const RATE_KEPT_MIN = isFullSize ? 0.7 : 0.4;
-const flags = isFullSize ? [] : ["--election-timeout", "1500ms"];
+const flags = STEADY_LEADER;
 
 /** A number of writes and their total duration. */
 class Period {

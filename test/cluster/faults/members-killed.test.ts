@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { hasPrograms } from "../../support/requirements";
 import { seededRandom } from "../../support/seeded-random";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { sameContents } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";
@@ -21,7 +22,6 @@ import type { NodeProcess } from "../harness/node-process";
 import { freePort } from "../harness/ports";
 import { sized } from "../harness/size";
 
-const KILLED_MS_MAX = 20_000;
 const INSTALLED = "installed a snapshot from the leader";
 
 const add = (cluster: Cluster, via: NodeProcess, node: NodeProcess) =>
@@ -39,7 +39,7 @@ test("a joining node killed during its snapshot restarts and converges", () =>
       joining.start();
       for (const part of [0, 0.3, 0.6]) {
         const node = part === 0 ? joining : cluster.restarted(joining, { flags: [] });
-        await eventually(`${part} of the snapshot`, KILLED_MS_MAX, async () => {
+        await eventually(`${part} of the snapshot`, EVENT_MS_MAX, async () => {
           const { installing } = await cluster.self(node);
           if (!installing) return null;
           return installing.received_bytes > part * installing.total_bytes ? true : null;
@@ -79,7 +79,7 @@ test.skipIf(!hasPrograms({ strace: "strace" }))(
           });
           const tracePath = `${cluster.folder}/${call}-${nth}.strace`;
           node.start(killingAt(call, nth, tracePath));
-          await eventually(`the end at ${call} ${nth}`, KILLED_MS_MAX, () =>
+          await eventually(`the end at ${call} ${nth}`, EVENT_MS_MAX, () =>
             node.isRunning ? null : true,
           );
           const { last } = lastDiskOperations(tracePath);

@@ -1,5 +1,6 @@
 /** Tests how many failed members a cluster tolerates, and removals that would lose the quorum. */
 import { expect, test } from "bun:test";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { sameContents } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
@@ -14,11 +15,10 @@ import {
 import type { NodeProcess } from "../harness/node-process";
 
 const TIMEOUT_MS = 1_000;
-const NOTICED_MS_MAX = 10_000;
 
 /** Waits until `node` reports that there is no leader. */
 const waitForNoLeader = (cluster: Cluster, node: NodeProcess) =>
-  eventually(`node ${node.id} to know no leader`, NOTICED_MS_MAX, async () =>
+  eventually(`node ${node.id} to know no leader`, EVENT_MS_MAX, async () =>
     (await cluster.status(node)).leader === null ? true : null,
   );
 
@@ -73,7 +73,7 @@ for (const who of ["a follower", "the leader"] as const) {
       const [goes, stays] = who === "the leader" ? [leader, follower] : [follower, leader];
       await cluster.withClient(stays, (client) => client.set("before", "kept"));
       await dead.kill();
-      await eventually("the dead one to be missed", NOTICED_MS_MAX, async () => {
+      await eventually("the dead one to be missed", EVENT_MS_MAX, async () => {
         const { quorum } = await cluster.status(leader);
         return quorum.reachable === 2 ? true : null;
       });
@@ -97,7 +97,7 @@ for (const who of ["a follower", "the leader"] as const) {
       dead.start();
       cluster.dismiss(goes);
       await cluster.writable([stays, dead]);
-      await eventually("the two to agree", NOTICED_MS_MAX, async () =>
+      await eventually("the two to agree", EVENT_MS_MAX, async () =>
         Bun.deepEquals(await votersBy(cluster, dead), [stays.id, dead.id].sort()) ? true : null,
       );
       await expectRemovedExit(goes);

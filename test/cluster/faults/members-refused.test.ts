@@ -1,6 +1,7 @@
 /** Each invalid membership request gets a specific error and changes nothing. */
 import { expect, test } from "bun:test";
 import { rmSync } from "node:fs";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";
 import {
@@ -115,7 +116,7 @@ test("a lagging learner is not promoted, and an absent one can be removed", () =
     );
     node.start();
     await becomes(cluster, { node, via }, "learner");
-    await eventually("its promotion", 20_000, async () => {
+    await eventually("its promotion", EVENT_MS_MAX, async () => {
       const reply = await membershipRequest(cluster, via, "PUT", "members/4", {
         body: { learner: false },
       });

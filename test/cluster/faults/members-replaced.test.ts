@@ -1,20 +1,20 @@
 /** Replaces all three nodes under load. */
 import { expect, test } from "bun:test";
+import { realMs } from "../../support/timeouts";
 import { sameContents } from "../harness/bulk";
-import { withCluster } from "../harness/cluster";
-import { pause } from "../harness/deadline";
+import { STEADY_LEADER, withCluster } from "../harness/cluster";
 import { expectLinearizable } from "../harness/linearizability";
 import { underLoad } from "../harness/load";
 import { grow, membersBy, shrink, votersBy } from "../harness/members";
-import { isFullSize, sized } from "../harness/size";
+import { sized } from "../harness/size";
 
 const ROUNDS = sized(1, 4);
 /** In the full suite, the machine has other load. */
 const RETRY_MS_MAX = sized(2_000, 1_000);
-const flags = isFullSize ? [] : ["--election-timeout", "1500ms"];
+const flags = STEADY_LEADER;
 /** New nodes receive a snapshot instead of the whole log. */
 const joining = ["--snapshot-entries", "1000", ...flags];
-const LOAD_BETWEEN_MS = 300;
+const WRITES_BETWEEN = 100;
 
 test(`replacing all three nodes ${ROUNDS} times fails no request`, () =>
   withCluster({ flags: joining }, async (cluster) => {
@@ -28,7 +28,7 @@ test(`replacing all three nodes ${ROUNDS} times fails no request`, () =>
             const startMs = performance.now();
             await grow(cluster, cluster.newcomer(++lastId, joining));
             await shrink(cluster, old);
-            await pause(LOAD_BETWEEN_MS);
+            await seen.moreWrites(WRITES_BETWEEN);
             const slowestMs = Math.round(seen.slowestMs(startMs));
             console.log(`node ${lastId} for node ${old.id}: slowest request ${slowestMs} ms`);
           }
@@ -37,7 +37,7 @@ test(`replacing all three nodes ${ROUNDS} times fails no request`, () =>
       { clients: 24, persistent: true },
     );
     expect(history.failures).toEqual([]);
-    expect(history.slowestMs()).toBeLessThan(RETRY_MS_MAX);
+    expect(history.slowestMs()).toBeLessThan(realMs(RETRY_MS_MAX));
     const ids = [lastId - 2, lastId - 1, lastId];
     for (const node of cluster.nodes) {
       expect(await votersBy(cluster, node)).toEqual(ids);

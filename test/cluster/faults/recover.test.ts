@@ -1,11 +1,10 @@
 /** After two of three nodes are lost, the third recovers alone and rejects the lost nodes. */
 import { expect, test } from "bun:test";
 import { projectRoot } from "../../architecture/source";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import type { NodeProcess } from "../harness/node-process";
-
-const EXIT_MS_MAX = 10_000;
 
 /** Runs `recover` on a data directory. */
 function recover(dataDirectory: string, ...flags: string[]) {
@@ -43,7 +42,7 @@ test("recovering one survivor of three keeps its data and rejects the lost nodes
     expect(request.output).toContain(`makes node ${survivor.id} at 127.0.0.1:`);
     expect(request.output).toContain("nothing was changed; add --yes to recover");
     survivor.start();
-    await eventually("the survivor to answer", EXIT_MS_MAX, () => cluster.status(survivor));
+    await eventually("the survivor to answer", EVENT_MS_MAX, () => cluster.status(survivor));
     expect(await listed(cluster, survivor)).toEqual([1, 2, 3]);
     await survivor.stop();
 
@@ -56,7 +55,7 @@ test("recovering one survivor of three keeps its data and rejects the lost nodes
 
     for (const node of lost) {
       node.start();
-      expect(await node.exitCode(EXIT_MS_MAX)).toBe(0);
+      expect(await node.exitCode(EVENT_MS_MAX)).toBe(0);
       expect(node.log()).toContain(`balsa: node ${node.id} was removed from the cluster`);
     }
     await cluster.writable([survivor]);

@@ -1,4 +1,4 @@
-/** Tests repeated writes with the same idempotency key (promise 3). */
+/** Tests repeated writes with the same idempotency key (guarantee 3). */
 import { expect, test } from "bun:test";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { ApiClient } from "../harness/api-client";

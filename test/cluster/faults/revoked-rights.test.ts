@@ -52,13 +52,13 @@ test(
 
       // The revocation also holds on the next leader and on a restarted node.
       await leader.kill();
-      await eventually("another leader", 10_000, async () => {
+      await eventually("another leader", EVENT_MS_MAX, async () => {
         const response = await requestAs(other, admin, "/v1/kv/app/a").catch(() => null);
         return response?.status === 200 ? true : null;
       });
       for (const node of [frozen, other]) expect((await set(node, "3")).status).toBe(401);
       await leader.start();
-      const again = await eventually("the restarted node", 10_000, () =>
+      const again = await eventually("the restarted node", EVENT_MS_MAX, () =>
         set(leader, "4").catch(() => null),
       );
       // Until the node has replayed its log, the leader authorizes its requests.

@@ -1,5 +1,6 @@
 /** Snapshots keep a node's disk and memory usage bounded. */
 import { expect, test } from "bun:test";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { bulkKey, sameContents, writeBulk } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
@@ -33,7 +34,7 @@ const memory = (cluster: Cluster) =>
 
 /** Checks that every node has truncated its log. */
 const allCut = (cluster: Cluster, entries: number) =>
-  eventually("every log to be cut", 10_000, async () => {
+  eventually("every log to be cut", EVENT_MS_MAX, async () => {
     const pages = await Promise.all(
       cluster.nodes.map((node) => cluster.withClient(node, (client) => client.log(""))),
     );

@@ -1,6 +1,7 @@
 /** A follower that needs entries that were truncated receives the leader's snapshot. */
 import { expect, test } from "bun:test";
 import { hasPrograms } from "../../support/requirements";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { sameContents, writeBulk } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
@@ -11,9 +12,6 @@ import { expectLinearizable } from "../harness/linearizability";
 import { underLoad } from "../harness/load";
 import type { NodeProcess } from "../harness/node-process";
 import { sized } from "../harness/size";
-
-const RETURN_MS_MAX = 60_000;
-const KILLED_MS_MAX = 20_000;
 
 async function aFollower(cluster: Cluster): Promise<NodeProcess> {
   const [follower] = cluster.others(await cluster.leader());
@@ -31,7 +29,7 @@ test("a lagging node catches up under load with one snapshot", () =>
       async () => {
         const startMs = performance.now();
         follower.start();
-        await cluster.catchesUp(follower, RETURN_MS_MAX);
+        await cluster.catchesUp(follower);
         console.log(`back within ${Math.round(performance.now() - startMs)} ms`);
       },
       { clients: 16 },
@@ -51,7 +49,7 @@ test("a node converges after repeated kills during a long snapshot install", () 
       const { term } = await cluster.status(await cluster.leader());
       for (const part of [0, 0.3, 0.6]) {
         follower.start();
-        await eventually(`${part} of the snapshot`, KILLED_MS_MAX, async () => {
+        await eventually(`${part} of the snapshot`, EVENT_MS_MAX, async () => {
           const { installing } = await cluster.self(follower);
           if (!installing) return null;
           return installing.received_bytes > part * installing.total_bytes ? true : null;
@@ -92,7 +90,7 @@ test.skipIf(!hasPrograms({ strace: "strace" }))(
         await leaveBehind(cluster, follower);
         const tracePath = `${cluster.folder}/${call}-${nth}.strace`;
         follower.start(killingAt(call, nth, tracePath));
-        await eventually(`the end at ${call} ${nth}`, KILLED_MS_MAX, () =>
+        await eventually(`the end at ${call} ${nth}`, EVENT_MS_MAX, () =>
           follower.isRunning ? null : true,
         );
         const { before, last } = lastDiskOperations(tracePath);

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { seededRandom } from "../../support/seeded-random";
 import { ApiClient } from "../harness/api-client";
 import { bulkKey } from "../harness/bulk";
-import { type Cluster, withCluster } from "../harness/cluster";
+import { type Cluster, STEADY_LEADER, withCluster } from "../harness/cluster";
 import { pause } from "../harness/deadline";
 import { foundedWith } from "../harness/founding-data";
 import { isFullSize, sized } from "../harness/size";
@@ -20,7 +20,7 @@ const P999_MORE_MS_MAX = 100;
 const WORST_MORE_MS_MAX = 250;
 /** In the full suite, other load on the machine adds latency that is unrelated to snapshots. */
 const NOISE_RATIO = isFullSize ? 1 : 2.5;
-const flags = isFullSize ? [] : ["--election-timeout", "2s"];
+const flags = STEADY_LEADER;
 
 class Latencies {
   private readonly ms: number[] = [];

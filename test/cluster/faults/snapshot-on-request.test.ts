@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { sameContents, writeBulk } from "../harness/bulk";
 import { Cluster, withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";
@@ -97,7 +98,7 @@ test("a node without a quorum snapshots its applied state, if it has any", () =>
       const [first] = blank.nodes;
       if (!first) throw new Error("a cluster of none");
       first.start();
-      const reply = await eventually("an answer", 10_000, async () => {
+      const reply = await eventually("an answer", EVENT_MS_MAX, async () => {
         const response = await blank.withClient(first, (client) => client.snapshot());
         return !response.ok && response.status === null ? null : response;
       });
@@ -112,7 +113,9 @@ test("SIGTERM during a snapshot exits 0 within 5 s and uses no partial file", ()
   withCluster({ size: 1, ...foundedWith({ keys: 100_000, valueBytes: 100 }) }, async (cluster) => {
     const node = cluster.node(1);
     const request = cluster.withClient(node, (client) => client.snapshot());
-    await eventually("a file that grows", 10_000, () => (temporaryFiles(node)[0] ? true : null));
+    await eventually("a file that grows", EVENT_MS_MAX, () =>
+      temporaryFiles(node)[0] ? true : null,
+    );
     const startMs = performance.now();
     expect(await node.stop()).toBe(0);
     expect(performance.now() - startMs).toBeLessThan(STOP_MS_MAX);

@@ -21,14 +21,13 @@ for (const { fault, reason } of faults) {
         const leader = await cluster.leader();
         const [follower] = cluster.others(leader);
         if (!follower) throw new Error("there are three nodes");
-        const set = (value: string) =>
-          cluster.withClient(leader, (client) => client.set("spoiled", value, { timeoutMs: 1000 }));
+        const set = (value: string) => cluster.write(leader, "spoiled", value);
         const seen = () =>
           cluster.withClient(follower, (client) => client.get("spoiled", { stale: true }));
-        expect(await set("before")).toMatchObject({ ok: true });
+        await set("before");
         await cluster.caughtUp();
         follower.signal("SIGUSR2");
-        if (fault === "state") expect(await set("after")).toMatchObject({ ok: true });
+        if (fault === "state") await set("after");
         const right = fault === "state" ? "after" : "before";
         await eventually("a wrong answer", EVENT_MS_MAX, async () => {
           const reply = await seen();

@@ -38,7 +38,7 @@ const PROBE_TIMEOUT_MS = 1_000;
  * Flags for a test that expects no election, which a busy machine must not cause either. A run at
  * full size needs an idle machine, and keeps the default.
  */
-export const STEADY_LEADER: readonly string[] = isFullSize ? [] : ["--election-timeout", "3s"];
+export const STEADY_LEADER: readonly string[] = isFullSize ? [] : ["--election-timeout", "2s"];
 
 export class Cluster {
   /** The members that clients connect to. */
