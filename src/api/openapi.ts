@@ -7,6 +7,7 @@ import type { TSchema } from "@sinclair/typebox";
 import { type AnyElysia, Elysia } from "elysia";
 import { IDEMPOTENCY_KEY_PATTERN } from "../service/validation";
 import type { StaticFiles } from "./dashboard/assets";
+import { isPublicPath } from "./http/credentials";
 import { pathNotFound } from "./http/problem";
 import type { Replies } from "./http/replies";
 import { IF_MATCH_PATTERN, IF_NONE_MATCH_PATTERN } from "./http/requests";
@@ -99,7 +100,22 @@ interface ParameterSchema {
 /** The fields of a generated operation that `completeOperation` reads. */
 interface Operation {
   readonly parameters?: readonly { readonly schema: ParameterSchema }[];
-  readonly responses?: Readonly<Record<string, { readonly description?: string }>>;
+  readonly responses?: Readonly<Record<string, Reply>>;
+}
+interface Reply {
+  readonly description?: string;
+  readonly content?: Readonly<Record<string, { readonly schema: JsonSchema }>>;
+}
+interface JsonSchema {
+  readonly description?: string;
+  readonly type?: string;
+  readonly const?: unknown;
+  readonly enum?: readonly unknown[];
+  readonly anyOf?: readonly JsonSchema[];
+  readonly items?: JsonSchema;
+  readonly properties?: Readonly<Record<string, JsonSchema>>;
+  readonly patternProperties?: Readonly<Record<string, JsonSchema>>;
+  readonly additionalProperties?: unknown;
 }
 
 /** Generates the document, and adds the headers and bodies that are validated without a schema. */
@@ -109,7 +125,7 @@ function generateDocument(app: AnyElysia) {
     const name = method.toLowerCase();
     const operations: Record<string, unknown> = paths[path.replaceAll(/:(\w+)/g, "{$1}")] ?? {};
     const operation = operations[name];
-    if (operation) operations[name] = completeOperation(operation, hooks.body);
+    if (operation) operations[name] = completeOperation(operation, hooks.body, isPublicPath(path));
   }
   return {
     openapi: "3.1.0",
@@ -119,11 +135,12 @@ function generateDocument(app: AnyElysia) {
       description:
         "A distributed key-value store with Raft consensus. Any node accepts any request. " +
         "Every response carries `X-Balsa-Cluster`, `X-Balsa-Node` and, if known, " +
-        "`X-Balsa-Leader`, `X-Balsa-Term` and `X-Balsa-Revision`.",
+        "`X-Balsa-Leader`, `X-Balsa-Term` and `X-Balsa-Revision`. " +
+        "Later releases can add fields to a response, and values to its lists of strings.",
     },
     servers: [{ url: "/" }],
     // Credentials are needed only while authentication is on.
-    security: [{}, { token: [] }, { password: [] }],
+    security: [{}, { token: [] }, { password: [] }, { certificate: [] }],
     tags: [
       { name: "Keys", description: "Keys and their values." },
       { name: "Coordination", description: "Leases, locks and elections." },
@@ -136,16 +153,49 @@ function generateDocument(app: AnyElysia) {
     components: {
       ...components,
       securitySchemes: {
-        token: { type: "http", scheme: "bearer" },
-        password: { type: "http", scheme: "basic" },
+        token: { type: "http", scheme: "bearer", description: "An account's token." },
+        password: { type: "http", scheme: "basic", description: "An account's name and password." },
+        certificate: { type: "mutualTLS", description: "Its common name is an account's name." },
       },
-      schemas: { ...components.schemas, Problem, Txn: TxnDescription, WatchedRevision },
+      schemas: {
+        ...components.schemas,
+        Problem: allowAdditions(Problem),
+        Txn: TxnDescription,
+        WatchedRevision: allowAdditions(WatchedRevision),
+      },
     },
   };
 }
 
 const PROBLEM = {
   "application/problem+json": { schema: { $ref: "#/components/schemas/Problem" } },
+};
+/** The errors that a node returns before a request reaches its route. */
+const PUBLIC_REFUSALS = {
+  403: {
+    description: "`forbidden_origin`: the `Origin` or `Host` is not allowed.",
+    content: PROBLEM,
+  },
+};
+const REFUSALS = {
+  401: {
+    description: "`unauthenticated`: the credentials are missing, wrong or expired.",
+    headers: {
+      "WWW-Authenticate": {
+        description: "The accepted authentication schemes.",
+        schema: { type: "string" },
+      },
+    },
+    content: PROBLEM,
+  },
+  403: {
+    description: `\`forbidden\`: the account lacks a right. ${PUBLIC_REFUSALS[403].description}`,
+    content: PROBLEM,
+  },
+  429: {
+    description: "`overloaded`: the node is at a limit, such as that of concurrent sign-ins.",
+    content: PROBLEM,
+  },
 };
 const CONDITION_HEADERS = [
   header(
@@ -180,7 +230,7 @@ function parameterSchema({ isRepeated, ...schema }: ParameterSchema): object {
   return schema.minimum === undefined ? schema : { ...schema, type: "integer" };
 }
 
-function completeOperation(operation: Operation, body: TSchema | undefined) {
+function completeOperation(operation: Operation, body: TSchema | undefined, isPublic: boolean) {
   const { parameters = [], responses = { 200: {} } } = operation;
   const headers = [
     ...("412" in responses ? CONDITION_HEADERS : []),
@@ -189,6 +239,7 @@ function completeOperation(operation: Operation, body: TSchema | undefined) {
   ];
   return {
     ...operation,
+    ...(isPublic && { security: [] }),
     parameters: [
       ...parameters.map(({ schema, ...parameter }) => ({
         ...parameter,
@@ -204,17 +255,49 @@ function completeOperation(operation: Operation, body: TSchema | undefined) {
         content: { "application/json": { schema: body } },
       },
     }),
-    responses: Object.fromEntries(
-      Object.entries(responses).map(([status, response]) => [
-        status,
-        describeResponse(status, response),
-      ]),
-    ),
+    responses: {
+      ...mapValues(responses, describeResponse),
+      ...(isPublic ? PUBLIC_REFUSALS : REFUSALS),
+    },
   };
 }
 
-function describeResponse(status: string, response: { readonly description?: string }) {
+function describeResponse({ content, ...response }: Reply, status: string) {
   if (status === "304") return { description: response.description };
-  if (Number(status) < 400) return { description: "Success.", ...response };
-  return { description: `An error with status ${status}.`, content: PROBLEM };
+  if (Number(status) >= 400) {
+    return { description: `An error with status ${status}.`, content: PROBLEM };
+  }
+  return {
+    description: "Success.",
+    ...response,
+    content: content && mapValues(content, (of) => ({ ...of, schema: allowAdditions(of.schema) })),
+  };
 }
+
+/**
+ * Copies a response's schema so that it also accepts what a later release may add: a field, or a
+ * value in a list of strings. A generated client would otherwise reject an upgraded node. A single
+ * constant stays, because it is the tag of a union. The originals stay exact, for the tests.
+ */
+function allowAdditions({ additionalProperties, ...schema }: JsonSchema): JsonSchema {
+  const { anyOf = [], enum: words, items, patternProperties, properties, ...rest } = schema;
+  if (words !== undefined) {
+    return { ...rest, anyOf: [{ type: "string", enum: words }, { type: "string" }] };
+  }
+  const isList = anyOf.filter((part) => typeof part.const === "string").length > 1;
+  const parts = [...anyOf.map(allowAdditions), ...(isList ? [{ type: "string" }] : [])];
+  return {
+    ...rest,
+    ...(parts.length > 0 && { anyOf: parts }),
+    ...(items && { items: allowAdditions(items) }),
+    ...(properties && { properties: mapValues(properties, allowAdditions) }),
+    ...(patternProperties && { patternProperties: mapValues(patternProperties, allowAdditions) }),
+    ...(additionalProperties ? { additionalProperties } : {}),
+  };
+}
+
+const mapValues = <From, To>(
+  values: Readonly<Record<string, From>>,
+  convert: (value: From, name: string) => To,
+): Record<string, To> =>
+  Object.fromEntries(Object.entries(values).map(([name, value]) => [name, convert(value, name)]));

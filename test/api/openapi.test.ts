@@ -4,11 +4,13 @@ import { HistoryAnswer, WatchedRevision } from "../../src/api/keys/history-schem
 import { TxnAnswer, TxnDescription } from "../../src/api/keys/txn-schemas";
 import { CompactBody } from "../../src/api/request-schemas";
 import { CompactAnswer } from "../../src/api/schemas";
+import { guardedApi } from "./accounts";
 import { testApi } from "./test-api";
 
 interface Operation {
   readonly operationId: string;
   readonly tags: readonly string[];
+  readonly security?: readonly object[];
   readonly parameters: readonly { readonly name: string; readonly in: string }[];
   readonly requestBody?: {
     readonly required: boolean;
@@ -20,7 +22,11 @@ interface Document {
   readonly openapi: string;
   readonly tags: readonly { readonly name: string }[];
   readonly paths: Record<string, Record<string, Operation>>;
-  readonly components: { readonly schemas: Record<string, { readonly properties: object }> };
+  readonly security: readonly object[];
+  readonly components: {
+    readonly schemas: Record<string, { readonly properties: object }>;
+    readonly securitySchemes: object;
+  };
 }
 type Schema = Readonly<Record<string, unknown>>;
 const KEYWORDS = [
@@ -28,6 +34,11 @@ const KEYWORDS = [
   ...["minimum", "maximum", "minLength", "maxLength", "minItems", "maxItems", "required", "items"],
   ...["properties", "additionalProperties", "patternProperties", "anyOf", "allOf", "oneOf", "not"],
 ];
+
+const PROBLEM = {
+  "application/problem+json": { schema: { $ref: "#/components/schemas/Problem" } },
+};
+const UNAUTHENTICATED = { content: PROBLEM, headers: { "WWW-Authenticate": expect.anything() } };
 
 /** Returns every schema in the document, including nested ones. */
 function schemasIn(part: unknown, role = ""): readonly Schema[] {
@@ -156,6 +167,60 @@ describe("the OpenAPI document", () => {
     }
   });
 
+  test("lets every response gain fields, and every list of strings gain values", () => {
+    const { Txn: _, ...shared } = document.components.schemas;
+    const responses = operations.map((found) => found.operation.responses);
+    const schemas = schemasIn([responses, { schemas: shared }]);
+    expect(schemas.filter(({ properties }) => properties).length).toBeGreaterThan(100);
+    expect(schemas.filter((schema) => schema.additionalProperties === false)).toEqual([]);
+    const unions = schemas.map(({ anyOf = [] }) => anyOf as readonly Schema[]);
+    const isAnyString = (part: Schema) => Bun.deepEquals(part, { type: "string" });
+    const open = unions.filter((parts) => parts.some(isAnyString));
+    const closed = [
+      ...schemas.filter((schema) => schema.enum && !open.flat().includes(schema)),
+      ...unions.filter(
+        (parts) => !open.includes(parts) && parts.filter((part) => part.const).length > 1,
+      ),
+    ];
+    expect(closed).toEqual([]);
+    expect(document.components.schemas.Problem?.properties).toMatchObject({
+      outcome: { anyOf: expect.arrayContaining([{ const: "unknown", type: "string" }]) },
+    });
+  });
+
+  test("rejects unknown fields in every request", () => {
+    const bodies = operations.map((found) => found.operation.requestBody);
+    const schemas = schemasIn([bodies, { schema: document.components.schemas.Txn }]);
+    const objects = schemas.filter(({ properties }) => properties);
+    expect(objects.length).toBeGreaterThan(30);
+    expect(objects.filter((schema) => schema.additionalProperties !== false)).toEqual([]);
+  });
+
+  test("describes how each route refuses a missing token and a foreign origin", async () => {
+    const { send } = await guardedApi();
+    for (const { method, operation, path } of operations) {
+      // The invalid query spares the public routes their work.
+      const url = `${path.replaceAll(/\{\w+\}/g, "1")}?invalid=1`;
+      const headers = { origin: "http://foreign.example" };
+      const foreign = await send(method.toUpperCase(), url, { headers });
+      const unknown = await send(method.toUpperCase(), url);
+      const isGuarded = unknown.status === 401;
+      const { responses, security } = operation;
+      expect({ path, status: foreign.status, security, 401: responses[401] }).toEqual({
+        path,
+        status: 403,
+        security: isGuarded ? undefined : [],
+        401: isGuarded ? expect.objectContaining(UNAUTHENTICATED) : undefined,
+      });
+      expect(unknown.headers.has("www-authenticate")).toBe(isGuarded);
+      expect(responses[403]?.content).toEqual(PROBLEM);
+      expect(responses[403]?.description.includes("`forbidden`")).toBe(isGuarded);
+    }
+    const schemes = Object.keys(document.components.securitySchemes);
+    expect(schemes).toEqual(["token", "password", "certificate"]);
+    expect(document.security).toEqual([{}, ...schemes.map((name) => ({ [name]: [] }))]);
+  });
+
   test("has examples that match the schemas and the actual responses", async () => {
     const schemas = [
       ...[TxnDescription, TxnAnswer, HistoryAnswer, CompactBody, CompactAnswer, WatchedRevision],
@@ -237,6 +302,7 @@ describe("the OpenAPI document", () => {
     expect(statuses).toEqual([
       "200",
       "400",
+      "401",
       "403",
       "412",
       "413",
@@ -248,9 +314,7 @@ describe("the OpenAPI document", () => {
       "504",
       "507",
     ]);
-    expect(operation("/get/{key}", "get")?.responses[404]?.content).toEqual({
-      "application/problem+json": { schema: { $ref: "#/components/schemas/Problem" } },
-    });
+    expect(operation("/get/{key}", "get")?.responses[404]?.content).toEqual(PROBLEM);
   });
 });
 

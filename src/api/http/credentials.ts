@@ -8,9 +8,12 @@ const OPEN_PATH = new RegExp(
   `^(?:/livez$|/readyz$|/$|/openapi$|/openapi/|${ASSET_PATH}|${PLAYGROUND_PATH}(?:/|$))`,
 );
 
+/** Whether the routes at `path` need no authentication. */
+export const isPublicPath = (path: string): boolean => OPEN_PATH.test(path);
+
 /** Whether a request needs no authentication. CORS preflights never carry credentials. */
 export const isPublicRequest = ({ method, url }: Request): boolean =>
-  method === "OPTIONS" || OPEN_PATH.test(urlPath(url));
+  method === "OPTIONS" || isPublicPath(urlPath(url));
 
 /** Returns the common name of the connection's client certificate, or null if it has none. */
 export type CertificateName = (request: Request) => string | null;
