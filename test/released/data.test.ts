@@ -1,13 +1,9 @@
 /**
- * Data directories and a backup from an earlier release must open with all their contents. The test
+ * Data directories and a backup from the first release must open with all their contents. The test
  * reads them over HTTP, so it does not depend on the store's internals.
- *
- * `30e57bf.tar.zst` contains the directories `d/1` to `d/3` of one cluster, `backup.balsa`, and
- * `expected.json` with every key and result that the cluster returned.
  */
-import { afterAll, beforeAll, expect, test } from "bun:test";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { afterAll, expect, test } from "bun:test";
+import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { InspectAnswer } from "../../src/client";
 import { ApiClient, type KeyBody } from "../cluster/harness/api-client";
@@ -18,6 +14,7 @@ import { lead, membersBy } from "../cluster/harness/members";
 import { NodeProcess } from "../cluster/harness/node-process";
 import { freePort } from "../cluster/harness/ports";
 import { EVENT_MS_MAX } from "../support/timeouts";
+import { unpack } from "./releases";
 
 interface Expected {
   readonly revision: number;
@@ -32,7 +29,6 @@ interface Expected {
   }[];
 }
 
-const ARCHIVE = join(import.meta.dir, "30e57bf.tar.zst");
 const CLUSTER_ID = "fa3b51f25f5ca61efb709de565d8a308";
 const FOUNDERS = [1, 2, 3].map((id) => ({ id, peer_address: `127.0.0.1:${24_400 + id}` }));
 const LAST_INDEX = 798;
@@ -49,15 +45,9 @@ const COMMANDS_SHA256 = "3341a9b147763bffc762884b287ccdab7c2b1d5b39770c7524c6b3a
 /** Small, so that lists have several pages. */
 const PAGE_ITEMS = 50;
 
-const folder = mkdtempSync(join(tmpdir(), "balsa-released-"));
-let expected: Expected;
-
-beforeAll(async () => {
-  const archive = new Bun.Archive(Bun.zstdDecompressSync(readFileSync(ARCHIVE)));
-  await archive.extract(folder);
-  expected = JSON.parse(readFileSync(join(folder, "expected.json"), "utf8"));
-});
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const unpacked = await unpack<Expected>("30e57bf");
+const { expected, folder } = unpacked;
+afterAll(() => unpacked[Symbol.dispose]());
 
 /** Runs `body` with a ready node, and prints the node's log on failure. */
 async function withNode(
@@ -189,10 +179,8 @@ test("the nodes form a cluster, and each can lead with all keys and cached resul
   }));
 
 test("replaying the whole log gives the same state as starting from a snapshot", async () => {
-  const data = join(folder, "log-alone");
-  const archive = new Bun.Archive(Bun.zstdDecompressSync(readFileSync(ARCHIVE)));
-  await archive.extract(data);
-  const directory = join(data, "d", "1");
+  using copy = await unpack("30e57bf");
+  const directory = join(copy.folder, "d", "1");
   for (const name of readdirSync(directory)) {
     if (name.startsWith("snapshot-")) rmSync(join(directory, name));
   }

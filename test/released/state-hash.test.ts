@@ -1,11 +1,9 @@
 /**
  * Nodes compare state hashes, and a node whose hash differs from the majority's stops. A rolling
- * upgrade therefore needs the hashes of the previous release. The code of 4782e54 computed the
- * expected values from the same archive: never update them from the current code.
+ * upgrade therefore needs the hashes of the previous release. The code of 1af1e7d computed the
+ * expected values from the same archives: never update them from the current code.
  */
-import { afterAll, beforeAll, expect, test } from "bun:test";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { clusterId, diskId, initialConfiguration, logIndex, nodeId } from "../../src/model/types";
 import { backupFile, DataDirectory } from "../../src/platform/files";
@@ -14,25 +12,60 @@ import {
   openStore,
   type StoreOptions,
 } from "../../src/store/directory/open-store";
+import { RELEASES, type Release, unpack } from "./releases";
 
-const AT_SNAPSHOT = { index: 79, state: "f8a6ddb332648d40", content: "ea32f54329855518" };
-const AT_END = { index: 146, state: "2c1321f5ddb8620b", content: "5ae3ab4f05e6c209" };
-const RESTORED_CONTENT = "148da52a2854ecc3";
+/** Each text has the applied index, the state hash and the content hash. */
+interface Hashes {
+  /** Of nodes 1 to 3, at the snapshot and at the end of the log. */
+  readonly nodes: readonly (readonly [snapshot: string, end: string])[];
+  /** A restored cluster has the highest level, so a new level changes its state hash. */
+  readonly restored: string;
+}
 
-const folder = mkdtempSync(join(tmpdir(), "balsa-released-"));
+const HASHES: Record<Release, Hashes> = {
+  "30e57bf": {
+    nodes: [
+      ["601 7a6d16dff2461fcf b76447a3ad7dec0d", "798 e7d61f9ab667fcb3 db0732b463dca241"],
+      ["700 304e600b5347ecf1 961816852e43e6b5", "798 e7d61f9ab667fcb3 db0732b463dca241"],
+      ["501 53c87c69bd7d4f25 c130834d5a172dae", "798 e7d61f9ab667fcb3 db0732b463dca241"],
+    ],
+    restored: "1000000797 cdb01f649528b01e 478a7c31bcebdd9a",
+  },
+  "4782e54": {
+    nodes: [
+      ["79 f8a6ddb332648d40 ea32f54329855518", "147 301c51c671e4fc2f 5ae3ab4f05e6c209"],
+      ["79 f8a6ddb332648d40 ea32f54329855518", "147 301c51c671e4fc2f 5ae3ab4f05e6c209"],
+      ["79 f8a6ddb332648d40 ea32f54329855518", "146 2c1321f5ddb8620b 5ae3ab4f05e6c209"],
+    ],
+    restored: "1000000146 2c7299f321e41ec2 148da52a2854ecc3",
+  },
+  "1af1e7d": {
+    nodes: [
+      ["100 7ea68fdec571eb29 3caf9a048755e9a8", "189 e31f4184b49c8c01 5cd912b39462d8a7"],
+      ["100 7ea68fdec571eb29 3caf9a048755e9a8", "189 e31f4184b49c8c01 5cd912b39462d8a7"],
+      ["100 7ea68fdec571eb29 3caf9a048755e9a8", "188 e0ac16b238caf9a0 5cd912b39462d8a7"],
+    ],
+    restored: "1000000188 b12a6abfd95bc8af a798f6a6b60a7af4",
+  },
+};
+/** The named cluster has no snapshot. `b` has replaced itself, and so has a new ID. */
+const NAMED = { ids: { a: 1, b: 4, c: 3 }, end: "7 d245d29f26929a92 7111842584f699c3" };
 
-beforeAll(async () => {
-  const bytes = readFileSync(join(import.meta.dir, "4782e54.tar.zst"));
-  await new Bun.Archive(Bun.zstdDecompressSync(bytes)).extract(folder);
-});
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const hashesOf = ({ projection }: OpenedStore): string =>
+  `${projection.appliedIndex} ${projection.stateHash} ${projection.contentHash}`;
+
+function applyLog(opened: OpenedStore): void {
+  const { projection, store } = opened;
+  const entries = store.read(logIndex(projection.appliedIndex + 1), store.lastIndex, 2 ** 30);
+  for (const entry of entries) projection.apply(entry);
+}
 
 async function withStore(
   path: string,
   options: Partial<StoreOptions>,
   check: (opened: OpenedStore) => void,
 ): Promise<void> {
-  const opened = openStore(new DataDirectory(join(folder, path)), {
+  const opened = openStore(new DataDirectory(path), {
     nodeId: nodeId(1),
     clusterId: null,
     founders: null,
@@ -50,30 +83,37 @@ async function withStore(
   }
 }
 
-test.each([1, 2, 3])("the snapshot and the log of node %d hash as in 4782e54", (id) =>
-  withStore(`d/${id}`, { nodeId: nodeId(id) }, ({ projection, store }) => {
-    const hashes = () => ({
-      index: projection.appliedIndex,
-      state: projection.stateHash,
-      content: projection.contentHash,
+describe.each([...RELEASES])("the data of %s hashes as in 1af1e7d", (release) => {
+  test.each([1, 2, 3])("in the snapshot and the log of node %d", async (id) => {
+    const [snapshot, end] = HASHES[release].nodes[id - 1];
+    using data = await unpack(release);
+    await withStore(join(data.folder, `d/${id}`), { nodeId: nodeId(id) }, (opened) => {
+      expect(hashesOf(opened)).toBe(snapshot);
+      applyLog(opened);
+      expect(hashesOf(opened)).toBe(end);
     });
-    expect(hashes()).toEqual(AT_SNAPSHOT);
-    const entries = store.read(logIndex(AT_SNAPSHOT.index + 1), logIndex(AT_END.index), 2 ** 30);
-    for (const entry of entries) projection.apply(entry);
-    expect(hashes()).toEqual(AT_END);
-  }),
-);
+  });
 
-// The state hash also covers the command level, and a restored cluster has a higher one now.
-test("the contents of the restored backup hash as in 4782e54", () => {
-  const id = clusterId("a".repeat(32));
-  const options = {
-    clusterId: id,
-    resolveClusterId: () => id,
-    founders: initialConfiguration([{ id: nodeId(1), peerAddress: "127.0.0.1:1", diskId: null }]),
-    restoreFrom: backupFile(join(folder, "backup.balsa")),
-  };
-  return withStore("restored", options, ({ projection }) => {
-    expect(projection.contentHash).toBe(RESTORED_CONTENT);
+  test("in the restored backup", async () => {
+    using data = await unpack(release);
+    const id = clusterId("a".repeat(32));
+    const founder = { id: nodeId(1), peerAddress: "127.0.0.1:1", diskId: null };
+    const options = {
+      clusterId: id,
+      resolveClusterId: () => id,
+      founders: initialConfiguration([founder]),
+      restoreFrom: backupFile(join(data.folder, "backup.balsa")),
+    };
+    await withStore(join(data.folder, "restored"), options, (opened) => {
+      expect(hashesOf(opened)).toBe(HASHES[release].restored);
+    });
+  });
+});
+
+test.each(Object.entries(NAMED.ids))("the named node %s hashes as in 1af1e7d", async (name, id) => {
+  using data = await unpack("1af1e7d");
+  await withStore(join(data.folder, "named", name), { nodeId: nodeId(id) }, (opened) => {
+    applyLog(opened);
+    expect(hashesOf(opened)).toBe(NAMED.end);
   });
 });
