@@ -182,7 +182,8 @@ export function assembleNode(
 /** Requests are stopped first, while the modules that they wait for still run. */
 function listModules(options: NodeSettings, parts: CoreParts, events: NodeEvents): Module[] {
   const { clock, history, limits, projection } = options;
-  const { host, proposals, quota, time } = parts;
+  const { host, proposals, quota, revisionTimes, time } = parts;
+  const retention = { clock, host, limits, projection, proposals, time };
   return [
     parts.deadlines,
     // It reads the size of the recovered state, so it starts before the applier.
@@ -193,7 +194,7 @@ function listModules(options: NodeSettings, parts: CoreParts, events: NodeEvents
     parts.levels,
     parts.diskMonitor,
     quota,
-    parts.revisionTimes,
+    revisionTimes,
     parts.applier,
     parts.installer,
     parts.requests,
@@ -202,9 +203,9 @@ function listModules(options: NodeSettings, parts: CoreParts, events: NodeEvents
     parts.departures,
     parts.comparison,
     new MemoryCheck({ clock, limits, projection, onFailure: events.onFailure }),
-    new HistoryCompactor({ clock, history, host, limits, projection, proposals, quota }),
-    new ResultEvictor({ clock, host, limits, projection, proposals, quota, time }),
-    new Expiry({ clock, host, limits, projection, proposals, time }),
+    new HistoryCompactor({ ...retention, history, quota, revisionTimes }),
+    new ResultEvictor({ ...retention, quota }),
+    new Expiry(retention),
     ...(parts.backupScheduler === null ? [] : [parts.backupScheduler]),
     parts.watches,
     parts.commitNotifier,

@@ -4,6 +4,7 @@ import { describe, expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
 import { defaultHistory, HistoryCompactor } from "../../src/actors/retention/history-compactor";
 import { Levels } from "../../src/actors/state/levels";
+import { RevisionTimes } from "../../src/actors/state/revision-times";
 import { decodeCommand, encodeCommand } from "../../src/codec/commands";
 import { LEVEL_MAX } from "../../src/model/levels";
 import { initialConfiguration } from "../../src/model/types";
@@ -17,7 +18,15 @@ const SECOND_MS = 1000;
 function leading({ history = defaultHistory, isNew = false, limits = {} } = {}) {
   const clock = new FakeClock();
   const projection = new KvProjection();
-  const log = new AppliedLog(projection);
+  const time = {
+    get timeMs() {
+      return clock.nowMs();
+    },
+    estimateMs: 0,
+  };
+  const revisionTimes = new RevisionTimes({ clock, file: null, projection, time });
+  const log = new AppliedLog(projection, { apply: (entry) => revisionTimes.onEntryApplied(entry) });
+  Object.defineProperty(log, "timeMs", { get: () => time.timeMs });
   if (!isNew) log.set("a", "1");
   const members = [1, 2, 3].map((id) => ({ id, peerAddress: `node-${id}:1`, diskId: null }));
   const lines = [];
@@ -45,7 +54,8 @@ function leading({ history = defaultHistory, isNew = false, limits = {} } = {}) 
     const levels = new Levels({ ...shared, identity, logger });
     levels.start();
     const quota = { historyBytesMax: Number.POSITIVE_INFINITY };
-    compactor = new HistoryCompactor({ ...shared, history, quota, proposals: { proposeAsLeader } });
+    const proposals = { proposeAsLeader };
+    compactor = new HistoryCompactor({ ...shared, history, proposals, quota, revisionTimes, time });
     compactor.start();
     return levels;
   };

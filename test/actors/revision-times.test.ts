@@ -10,6 +10,7 @@ import {
 } from "../../src/actors/state/revision-times";
 import { logIndex, revision, term } from "../../src/model/types";
 import { DataDirectory } from "../../src/platform/files";
+import { Seeded } from "../../src/simulation/seeded";
 import { simulate } from "../../src/simulation/simulation";
 import {
   REVISION_TIMES_FILE,
@@ -85,6 +86,44 @@ test("bounds its file by making old times less precise", () => {
   for (let at = 1; at <= last; at++) apply(at, at * 1000, at * 1000);
   expect(start(last).of(1, 2, 3, last)).toEqual([1000, 1000, 3000, last * 1000]);
   expect(statSync(join(folder, REVISION_TIMES_FILE)).size).toBeLessThan(40 * REVISION_SPANS_MAX);
+});
+
+test("dates revisions from a snapshot by the next entry, which is never too early", () => {
+  const { apply, times } = start();
+  times.onInstalled(null, { revision: revision(5) });
+  expect(times.revisionWrittenBy(1e9)).toBe(0);
+  apply(5, 7000, 7000);
+  expect([6999, 7000].map((ms) => times.revisionWrittenBy(ms))).toEqual([0, 5]);
+});
+
+test("dates the revisions of a new log afresh if the file has times for them", () => {
+  const before = start();
+  for (const at of [1, 2, 3]) before.apply(at, at * 2000, at * 2000);
+  const { apply, of, times } = start(1);
+  apply(1, 2000, 900_000);
+  expect(times.revisionWrittenBy(8000)).toBe(1);
+  apply(2, 9000, 900_000);
+  expect([8000, 9000].map((ms) => times.revisionWrittenBy(ms))).toEqual([1, 2]);
+  expect([of(1, 2, 3), start(2).of(1, 2, 3)]).toEqual(Array(2).fill([2000, 900_000, null]));
+});
+
+test("never reports a revision before its time, whatever the wall clock does", () => {
+  const random = new Seeded("wall clock");
+  let node = start();
+  const timesMs = [0];
+  let wallMs = 0;
+  for (let at = 1; at <= 2 * REVISION_SPANS_MAX; at++) {
+    const stepMs = random.whole(1, 5000);
+    timesMs.push(timesMs[at - 1] + stepMs);
+    // The wall clock runs, stands still or jumps.
+    wallMs += [stepMs, stepMs, 0, random.whole(-1e7, 1e7)][random.whole(0, 3)];
+    if (at === REVISION_SPANS_MAX) node = start(at - 1);
+    node.apply(at, timesMs[at], wallMs);
+    if (at % 16 !== 0) continue;
+    const current = random.whole(1, at);
+    expect(node.times.revisionWrittenBy(timesMs[current] - 1)).toBeLessThan(current);
+    expect(node.times.revisionWrittenBy(timesMs[at])).toBe(at);
+  }
 });
 
 test("a follower that catches up reports when a write happened, also after an outage", () => {

@@ -1,10 +1,12 @@
 /** Makes the leader compact the history once it exceeds its limit of size or age, or the quota. */
 import { HISTORY_LEVEL } from "../../model/levels";
-import type { Revision } from "../../model/types";
+import { type Revision, revision } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
+import type { ClusterTime } from "../raft/cluster-time";
 import { every, type Interval, type Module } from "../raft/module";
 import type { RaftHost } from "../raft/raft-host";
 import type { Clock } from "../runtime/clock";
+import type { RevisionTimes } from "../state/revision-times";
 import type { MemoryQuota } from "../writes/memory-quota";
 import type { Proposals } from "../writes/proposals";
 
@@ -38,10 +40,12 @@ export interface HistoryCompactorOptions {
   readonly host: Pick<RaftHost, "isServing">;
   readonly proposals: Pick<Proposals, "proposeAsLeader">;
   readonly quota: Pick<MemoryQuota, "historyBytesMax">;
+  readonly revisionTimes: Pick<RevisionTimes, "revisionWrittenBy">;
+  readonly time: Pick<ClusterTime, "timeMs">;
 }
 
-/** How often the current revision is recorded with its time. */
-const SAMPLE_INTERVAL_MS = 60_000;
+/** History ages in steps of this length, so that its age causes few entries in the log. */
+const AGE_STEP_MS = 60_000;
 /** A compaction for size keeps this share of `historyBytes`. */
 const RETAINED_FRACTION = 0.9;
 const COMMAND_TIMEOUT_MS = 5000;
@@ -49,8 +53,6 @@ const COMMAND_TIMEOUT_MS = 5000;
 export class HistoryCompactor implements Module {
   readonly #options: HistoryCompactorOptions;
   readonly #interval: Interval;
-  /** Timestamped revisions, oldest first. Followers record them in case they become leader. */
-  #revisionSamples: { readonly revision: Revision; readonly atMs: number }[] = [];
   #isProposing = false;
 
   constructor(options: HistoryCompactorOptions) {
@@ -58,10 +60,7 @@ export class HistoryCompactor implements Module {
     const { clock, limits, projection } = options;
     const delayMs = () =>
       projection.hasHistoryToFree ? limits.historyFreeIntervalMs : limits.historyCheckMs;
-    this.#interval = every(clock, delayMs, () => {
-      this.#sampleRevision();
-      this.#compact();
-    });
+    this.#interval = every(clock, delayMs, () => this.#compact());
   }
 
   start(): void {
@@ -73,8 +72,8 @@ export class HistoryCompactor implements Module {
   }
 
   /**
-   * The size limit cannot wait for the next check. Until then, every overwritten value would stay in
-   * memory and enter the snapshots, and near the quota, writes wait for the compaction.
+   * The size limit cannot wait for the next check. Until then, every overwritten value would stay
+   * in memory and enter the snapshots, and near the quota, writes wait for the compaction.
    */
   onApplied(): void {
     const { host, projection } = this.#options;
@@ -102,7 +101,7 @@ export class HistoryCompactor implements Module {
 
   /** Returns the oldest revision that must remain readable. */
   #revisionToKeep(): Revision {
-    const { clock, history, limits, projection } = this.#options;
+    const { history, limits, projection, revisionTimes, time } = this.#options;
     const bytesMax = this.#bytesMax;
     let oldest = projection.compactedRevision;
     if (projection.historyBytes > bytesMax) {
@@ -110,21 +109,9 @@ export class HistoryCompactor implements Module {
       oldest = projection.revisionThatFrees(excess, limits.eventsCompactedMax);
     }
     if (history.historyAgeMs === 0) return oldest;
-    const atMs = clock.nowMs() - history.historyAgeMs;
-    const old = this.#revisionSamples.findLast((sample) => sample.atMs <= atMs);
-    return old !== undefined && old.revision > oldest ? old.revision : oldest;
-  }
-
-  #sampleRevision(): void {
-    const { clock, history, projection } = this.#options;
-    const atMs = clock.nowMs();
-    const last = this.#revisionSamples.at(-1);
-    if (last !== undefined && atMs < last.atMs + SAMPLE_INTERVAL_MS) return;
-    const isRecent = (sample: { atMs: number }) =>
-      sample.atMs > atMs - history.historyAgeMs - SAMPLE_INTERVAL_MS;
-    this.#revisionSamples = [
-      ...this.#revisionSamples.filter(isRecent),
-      { revision: projection.revision, atMs },
-    ];
+    // Unlike a wall clock, the cluster time never runs ahead, so nothing is compacted early.
+    const steps = Math.floor((time.timeMs - history.historyAgeMs) / AGE_STEP_MS);
+    const old = revisionTimes.revisionWrittenBy(steps * AGE_STEP_MS);
+    return revision(Math.max(old, oldest));
   }
 }

@@ -1,11 +1,12 @@
 /**
- * Remembers the approximate wall time of revisions, for the history of a key.
+ * Remembers when revisions were written: in approximate wall time for the history of a key, and in
+ * cluster time for the compaction of old history.
  *
  * Entries carry only the cluster time, which stands still while there is no leader. Each node
  * therefore converts it when it applies an entry. The result is not part of the replicated state,
  * and a node has no times for the revisions that it received in a snapshot.
  */
-import type { LogEntry, Revision, SnapshotInfo } from "../../model/types";
+import { type LogEntry, type Revision, revision, type SnapshotInfo } from "../../model/types";
 import type { RevisionSpan, RevisionTimesFile } from "../../store/directory/revision-times-file";
 import type { KvReader } from "../../store/kv/kv-reader";
 import type { ClusterTime } from "../raft/cluster-time";
@@ -29,19 +30,27 @@ export interface RevisionTimesOptions {
   readonly file: RevisionTimesFile | null;
 }
 
+interface Span extends RevisionSpan {
+  /** The cluster time of `last`. It is not stored, so it is infinity for a span from the file. */
+  lastClusterMs: number;
+}
+
 type Entry = Pick<LogEntry, "index" | "term" | "timeMs">;
 
 export class RevisionTimes implements Module {
   readonly #options: RevisionTimesOptions;
   readonly #interval: Interval;
   /** Ordered by revision. There may be gaps between them. */
-  #spans: RevisionSpan[] = [];
+  #spans: Span[] = [];
   /** The position of the first span that differs from the file, if any. */
   #unsavedFrom: number | null = null;
   #needsRewrite = false;
   #hasWarned = false;
-  /** Revisions up to this one are recorded, or their time is unknown. */
+  /** The revision after the last applied entry or snapshot. */
   #revision = 0;
+  /** The first entry after the start or a snapshot. Revisions without a span are no newer. */
+  #bound = { revision: 0, clusterMs: 0 };
+  #needsBound = true;
   /** The end of the log at the start. Those entries may be from before an outage. */
   #recovered = { lastIndex: 0, lastTerm: 0 };
 
@@ -57,9 +66,9 @@ export class RevisionTimes implements Module {
     this.#useFile((file) => {
       // A node without a log may be about to join another cluster than the one that left the file.
       if (lastIndex === 0) file.replace([]);
-      this.#spans = file.read();
+      this.#spans = file.read().map((span) => ({ ...span, lastClusterMs: Infinity }));
     });
-    this.#revision = Math.max(projection.revision, this.#spans.at(-1)?.last ?? 0);
+    this.#revision = projection.revision;
     if (this.#options.file !== null) this.#interval.start();
   }
 
@@ -80,35 +89,68 @@ export class RevisionTimes implements Module {
     return span !== undefined && span.first <= revision ? span.wallMs : null;
   }
 
+  /** Returns the newest revision that is known to have been written by this cluster time, or 0. */
+  revisionWrittenBy(clusterMs: number): Revision {
+    let newest = this.#bound.clusterMs <= clusterMs ? this.#bound.revision : 0;
+    const span = this.#spans.findLast((candidate) => candidate.clusterMs <= clusterMs);
+    if (span !== undefined) {
+      newest = Math.max(newest, span.lastClusterMs <= clusterMs ? span.last : span.first);
+    }
+    return revision(Math.min(newest, this.#revision));
+  }
+
   /** A snapshot is about to replace the state with one at this revision. */
   onInstalled(_: SnapshotInfo, { revision }: Pick<KvReader, "revision">): void {
-    this.#revision = Math.max(this.#revision, revision);
+    this.#revision = revision;
+    this.#needsBound = true;
   }
 
   onEntryApplied(entry: Entry): void {
     const { revision } = this.#options.projection;
+    if (this.#needsBound && !this.#isRecovered(entry)) {
+      this.#bound = { revision, clusterMs: entry.timeMs };
+      this.#needsBound = false;
+    }
     if (revision <= this.#revision) return;
     this.#revision = revision;
+    if (revision <= (this.#spans.at(-1)?.last ?? 0)) {
+      if (this.#isRecovered(entry)) return;
+      this.#dropFrom(revision);
+    }
     const newest = this.#spans.at(-1);
     const wallMs = this.#toWallMs(entry, newest);
     if (wallMs === null) return;
     if (newest?.last === revision - 1 && Math.abs(wallMs - newest.wallMs) < RESOLUTION_MS) {
       newest.last = revision;
+      newest.lastClusterMs = entry.timeMs;
       this.#unsavedFrom ??= this.#spans.length - 1;
       return;
     }
     this.#unsavedFrom ??= this.#spans.length;
-    this.#spans.push({ first: revision, last: revision, clusterMs: entry.timeMs, wallMs });
+    const times = { clusterMs: entry.timeMs, lastClusterMs: entry.timeMs, wallMs };
+    this.#spans.push({ first: revision, last: revision, ...times });
     if (this.#spans.length >= REVISION_SPANS_MAX) this.#shrink();
     // After a crash, this span dates the entries that follow it.
     this.#save();
   }
 
-  #toWallMs({ index, term, timeMs }: Entry, newest: RevisionSpan | undefined): number | null {
+  #isRecovered({ index, term }: Entry): boolean {
+    return index <= this.#recovered.lastIndex && term <= this.#recovered.lastTerm;
+  }
+
+  /** The log lost the entries of these revisions. After `balsa recover`, others reuse them. */
+  #dropFrom(revision: Revision): void {
+    this.#spans = this.#spans
+      .filter(({ first }) => first < revision)
+      .map((span) => ({ ...span, last: Math.min(span.last, revision - 1) }));
+    this.#unsavedFrom = 0;
+    this.#needsRewrite = true;
+  }
+
+  #toWallMs(entry: Entry, newest: Span | undefined): number | null {
     const { clock, time } = this.#options;
-    if (index > this.#recovered.lastIndex || term > this.#recovered.lastTerm) {
-      return clock.wallMs() - Math.max(0, time.estimateMs - timeMs);
-    }
+    const { timeMs } = entry;
+    if (!this.#isRecovered(entry)) return clock.wallMs() - Math.max(0, time.estimateMs - timeMs);
     return newest === undefined ? null : newest.wallMs + (timeMs - newest.clusterMs);
   }
 
@@ -140,7 +182,7 @@ export class RevisionTimes implements Module {
     });
   }
 
-  /** The times are only informative, so an error does not stop the node. The write is repeated. */
+  /** Lost times only delay compaction, so an error does not stop the node. It is retried. */
   #useFile(work: (file: RevisionTimesFile) => void): void {
     const { file, logger } = this.#options;
     try {
@@ -153,12 +195,13 @@ export class RevisionTimes implements Module {
 }
 
 /** Joins adjacent spans that begin within `widthMs`. */
-function merge(spans: readonly RevisionSpan[], widthMs: number): RevisionSpan[] {
-  const merged: RevisionSpan[] = [];
+function merge(spans: readonly Span[], widthMs: number): Span[] {
+  const merged: Span[] = [];
   for (const span of spans) {
     const previous = merged.at(-1);
-    if (previous?.last === span.first - 1 && span.wallMs - previous.wallMs < widthMs) {
+    if (previous?.last === span.first - 1 && Math.abs(span.wallMs - previous.wallMs) < widthMs) {
       previous.last = span.last;
+      previous.lastClusterMs = span.lastClusterMs;
     } else merged.push(span);
   }
   return merged;
