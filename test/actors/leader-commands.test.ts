@@ -207,10 +207,10 @@ describe("history", () => {
   });
 
   test("exceeds its limit by at most one write, however fast the writes arrive", () => {
-    const { compactor, decide, log, projection } = keeping({
-      historyBytes: 10_000,
-      historyAgeMs: 0,
-    });
+    const { compactor, decide, log, projection } = keeping(
+      { historyBytes: 10_000, historyAgeMs: 0 },
+      { historyUrgentBytesMin: 10_000 },
+    );
     for (let count = 0; count < 500; count++) {
       log.set("a", "x".repeat(200));
       compactor.onApplied();
@@ -218,6 +218,20 @@ describe("history", () => {
       expect(projection.historyBytes).toBeLessThanOrEqual(10_000);
     }
     expect(projection.historyBytes).toBeGreaterThan(8_000);
+  });
+
+  test("with a tiny limit is compacted once a second, or when it becomes large", () => {
+    const leader = keeping({ historyBytes: 0, historyAgeMs: 0 });
+    const write = (bytes) => {
+      leader.log.set("a", "x".repeat(bytes));
+      leader.compactor.onApplied();
+    };
+    for (let count = 0; count < 100; count++) write(200);
+    expect(leader.proposed).toEqual([]);
+    expect(leader.proposals()).toHaveLength(1);
+    leader.decide();
+    for (const bytes of [defaultLimits.historyUrgentBytesMin, 1]) write(bytes);
+    expect(leader.proposed).toHaveLength(1);
   });
 
   test("is compacted by at most eventsCompactedMax changes at a time", () => {

@@ -13,6 +13,8 @@ import type { Proposals } from "../writes/proposals";
 export const defaultCompactorLimits = {
   /** How often the leader checks the size and age of the history. */
   historyCheckMs: 1000,
+  /** A smaller history waits for that check, or a tiny limit would add an entry to every write. */
+  historyUrgentBytesMin: 1024 * 1024,
   /** The check interval while compacted history still has to be freed. */
   historyFreeIntervalMs: 50,
   /** Maximum number of changes deleted per automatic compaction. */
@@ -76,13 +78,10 @@ export class HistoryCompactor implements Module {
    * in memory and enter the snapshots, and near the quota, writes wait for the compaction.
    */
   onApplied(): void {
-    const { host, projection } = this.#options;
-    if (host.isServing && projection.historyBytes > this.#bytesMax) this.#compact();
-  }
-
-  get #bytesMax(): number {
-    const { history, quota } = this.#options;
-    return Math.min(history.historyBytes, quota.historyBytesMax);
+    const { history, host, limits, projection, quota } = this.#options;
+    if (!host.isServing) return;
+    const urgentBytes = Math.max(history.historyBytes, limits.historyUrgentBytesMin);
+    if (projection.historyBytes > Math.min(urgentBytes, quota.historyBytesMax)) this.#compact();
   }
 
   #compact(): void {
@@ -101,8 +100,8 @@ export class HistoryCompactor implements Module {
 
   /** Returns the oldest revision that must remain readable. */
   #revisionToKeep(): Revision {
-    const { history, limits, projection, revisionTimes, time } = this.#options;
-    const bytesMax = this.#bytesMax;
+    const { history, limits, projection, quota, revisionTimes, time } = this.#options;
+    const bytesMax = Math.min(history.historyBytes, quota.historyBytesMax);
     let oldest = projection.compactedRevision;
     if (projection.historyBytes > bytesMax) {
       const excess = projection.historyBytes - bytesMax * RETAINED_FRACTION;
