@@ -1,4 +1,5 @@
 import type { SimulatedNode } from "../../../src/simulation/node";
+import { inspect } from "../../support/inspect";
 import type { Invariant } from "./invariant";
 
 /**
@@ -12,11 +13,11 @@ export const accessNotified: Invariant = {
     const notified = new Map<SimulatedNode, number>();
     return {
       onBooted(node) {
-        const handle = node.running?.actor.handle;
-        if (handle === undefined) return;
-        const record = () => void notified.set(node, handle.access.index);
+        const { running } = node;
+        if (running === null) return;
+        const record = () => void notified.set(node, running.projection.access.index);
         record();
-        handle.onAccessChanged(record);
+        inspect(running).applier.accessListeners.add(record);
       },
       onEvent() {
         for (const [{ id, running }, index] of notified) {
