@@ -2,15 +2,13 @@
  * Replays figures 7 and 8 of the Raft paper and compares the result with the files in `traces/`. To
  * regenerate them, run `UPDATE_TRACES=1 bun test test/machines/traces.test.ts` and review the diff.
  */
-import { expect, test } from "bun:test";
+import { test } from "bun:test";
 import { join } from "node:path";
+import { expectGoldenTrace } from "../support/golden-trace";
 import { type Letter, Story } from "./story";
 
-async function expectTrace(name: string, text: string): Promise<void> {
-  const path = join(import.meta.dir, "traces", `${name}.txt`);
-  if (process.env.UPDATE_TRACES === "1") await Bun.write(path, text);
-  expect(text).toBe(await Bun.file(path).text());
-}
+const expectTrace = (name: string, text: string): Promise<void> =>
+  expectGoldenTrace(join(import.meta.dir, "traces", `${name}.txt`), text);
 
 const isAppend = ({ message }: Letter) => message.type === "AppendEntries";
 const isReply = ({ message }: Letter) => message.type === "AppendEntriesReply";

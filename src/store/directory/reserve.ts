@@ -126,9 +126,10 @@ export class Reserve {
 
   #publish(file: File): void {
     this.fileSystem.rename(TEMPORARY, RESERVE_FILE);
-    this.fileSystem.syncDirectory();
+    // The temporary file is gone, so there is nothing left to cancel if the sync fails.
     file.close();
     this.#restoring = null;
+    this.fileSystem.syncDirectory();
     this.#isAllocated = true;
   }
 
