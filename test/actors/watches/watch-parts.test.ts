@@ -1,0 +1,102 @@
+/** Compares the index of watchers, the search of large revisions and the messages with models. */
+import { expect, test } from "bun:test";
+import { findMatches, LargeRevisions } from "../../../src/actors/watches/large-revisions";
+import { WatchIndex } from "../../../src/actors/watches/watch-index";
+import { WatchMessages } from "../../../src/actors/watches/watch-messages";
+import { isWithin, spanOfPrefix } from "../../../src/model/txn";
+import { seededRandom } from "../../support/seeded-random";
+
+const { below, pick } = seededRandom("watch parts");
+const KEYS = ["a", "aa", "ab", "aba", "b", "ba", "c"];
+const drawSpan = () =>
+  pick([
+    { key: pick(KEYS), end: null },
+    spanOfPrefix(pick(KEYS)),
+    { key: pick(KEYS.slice(0, 4)), end: pick(["bb", "c"]) },
+  ]);
+const drawSpans = () => Array.from({ length: 1 + below(2) }, drawSpan);
+
+test("the index finds exactly the watchers of a key, at a cost that follows its spans", () => {
+  const index = new WatchIndex<number>();
+  const model = new Map();
+  for (let step = 0; step < 500; step++) {
+    const watcher = below(5);
+    if (model.has(watcher)) index.remove(watcher, model.get(watcher));
+    if (!model.delete(watcher)) index.add(watcher, model.set(watcher, drawSpans()).get(watcher));
+    for (const key of KEYS) {
+      const found = new Set();
+      index.find(key, (one) => found.add(one));
+      const expected = [...model].filter(([, spans]) => spans.some((span) => isWithin(key, span)));
+      expect(found).toEqual(new Set(expected.map(([one]) => one)));
+    }
+    const isPrefix = ({ end, key }) => end === spanOfPrefix(key).end;
+    const watched = [...model.values()];
+    const lengths = new Set(watched.flat().flatMap((one) => (isPrefix(one) ? one.key.length : [])));
+    const ranges = watched.filter((spans) => spans.some((one) => one.end && !isPrefix(one)));
+    expect(index.lookupCost).toBe(1 + lengths.size + ranges.length);
+  }
+});
+
+test("a window of a large revision is read once, and then skipped or bisected", () => {
+  for (let round = 0; round < 300; round++) {
+    const keys = Array.from({ length: 6 }, () => pick(KEYS));
+    const sorted = keys.slice(1, 5).sort();
+    if (round % 2 === 0) keys.splice(1, 4, ...sorted);
+    const changes = { keyAt: (position: number) => keys[position] };
+    const large = new LargeRevisions(changes, 0);
+    const spans = [drawSpan()];
+    const scanned = findMatches(changes, spans, 1, 5);
+    expect(large.findMatches(spans, 1, 5)).toEqual(scanned);
+    const { end, key } = spans[0];
+    const isOutside = key > sorted[3] || (end === null ? key < sorted[0] : end <= sorted[0]);
+    const isSorted = `${keys.slice(1, 5)}` === `${sorted}`;
+    const work = isOutside || isSorted ? 1 + scanned.positions.length : 4;
+    expect(large.findMatches(spans, 1, 5)).toEqual({ ...scanned, work });
+    const several = [...spans, drawSpan()];
+    large.clear();
+    expect(large.findMatches(several, 1, 5)).toEqual(findMatches(changes, several, 1, 5));
+  }
+});
+
+/** Each change is its own position and has 10 bytes. */
+const tenBytesEach = { byteLengthAt: () => 10, read: (position: number) => position };
+const partOf = (positions: number[], fields = {}) => ({
+  ...{ revision: 1, positions, wantsPrevious: false, isLast: true },
+  ...fields,
+});
+
+test.each([
+  [5, [1], true],
+  [29, [1, 2], true],
+  [30, [1, 2, 3], false],
+])("a message of at most %d bytes has the changes %j", (bytesMax, changes, more) => {
+  const messages = new WatchMessages(tenBytesEach, bytesMax);
+  expect(messages.of(partOf([1, 2, 3]))).toEqual({ kind: "changes", revision: 1, changes, more });
+  expect(messages.bytes).toBe(10 * changes.length);
+});
+
+test("watchers share a message only if they get the same part", () => {
+  const messages = new WatchMessages(tenBytesEach, 100);
+  const variants = [{}, { revision: 2 }, { wantsPrevious: true }, { isLast: false }];
+  const parts = [[], [1], [1, 2], [1, 3], [2, 3], [1, 2, 4], [1, 3, 4]].flatMap((positions) =>
+    variants.map((fields) => partOf(positions, fields)),
+  );
+  const first = parts.map((part) => messages.of(part));
+  expect(new Set([...first, ...parts.map((part) => messages.of(part))]).size).toBe(parts.length);
+});
+
+test("the messages of large revisions outlast a turn, up to a size limit and until cleared", () => {
+  const messageBytes = 2 * 10 + 2 * 256;
+  const large = new LargeRevisions(tenBytesEach, 2 * messageBytes);
+  const inNewTurn = (position: number) =>
+    new WatchMessages(tenBytesEach, 100).of(partOf([position]), large);
+  let previous = null;
+  for (let round = 0; round < 2; round++) {
+    expect(inNewTurn(3)).not.toBe(previous);
+    const [one, two, three] = [1, 2, 3].map(inNewTurn);
+    expect([inNewTurn(2) === two, inNewTurn(3) === three]).toEqual([true, true]);
+    expect(inNewTurn(1)).not.toBe(one);
+    previous = three;
+    large.clear();
+  }
+});
