@@ -49,6 +49,8 @@ export interface Call {
   readonly typeArguments: string;
   readonly parameters: readonly { readonly shape: Shape; readonly isOptional: boolean }[];
   readonly result: Shape;
+  /** What a type guard asserts about its first argument. */
+  readonly guards: Shape | undefined;
 }
 
 /** An exported value or type. A class is both. */
@@ -162,6 +164,7 @@ class TypeReader {
       for (const part of await type.getTypes()) shape.parts.push(await this.#read(part));
       return shape;
     }
+    if (type.isSubstitutionType()) return this.#read(await type.getBaseType());
     if (type.isConditionalType()) {
       // A branch can refer to the type itself.
       this.#shapes.set(type.id, OPAQUE);
@@ -174,7 +177,8 @@ class TypeReader {
     }
     if (type.isIntersectionType()) {
       // A branded primitive, such as a node ID, or a refined type parameter.
-      const base = (await type.getTypes()).find((part) => !part.isObjectType());
+      const parts = (await type.getTypes()).filter((part) => !part.isObjectType());
+      const base = parts.find((part) => part.isLiteralType()) ?? parts[0];
       const shape = base && (await this.#read(base));
       const isBranded = shape?.kind === "plain" && base?.isIntrinsicType();
       if (shape) return isBranded ? { ...shape, isBranded } : shape;
@@ -251,12 +255,14 @@ class TypeReader {
       });
     }
     const { typeParameters = [] } = Object(await signature.declaration?.resolve());
+    const guard = (await this.checker.getTypePredicateOfSignature(signature))?.type;
     const types: string[] = typeParameters.map(sampleArgument);
     return {
       isConstructor: signature.isConstruct,
       typeArguments: types.includes("any") ? "" : withArguments("", types),
       parameters,
       result: await this.#read(await this.checker.getReturnTypeOfSignature(signature)),
+      guards: guard && (await this.#read(guard)),
     };
   }
 
@@ -270,6 +276,8 @@ class TypeReader {
     const given = await (isReference
       ? this.checker.getTypeArguments(type)
       : type.getAliasTypeArguments());
+    // A literal argument, such as an error's code, selects members that the generic type lacks.
+    if (given.some((argument) => argument.isLiteralType())) return undefined;
     const texts = [];
     for (const [index, parameter] of (await typeParametersOf(symbol)).entries()) {
       const argument = given[index];

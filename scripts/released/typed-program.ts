@@ -189,7 +189,8 @@ class ProgramWriter {
     ];
   }
 
-  #call(callee: string, { isConstructor, parameters, result, typeArguments }: Call): string[] {
+  #call(callee: string, signature: Call): string[] {
+    const { guards, isConstructor, parameters, result, typeArguments } = signature;
     const choices = parameters.map(({ shape }) => this.#values(shape));
     const usual = choices.map(([first]) => first ?? ANYTHING);
     const required = parameters.filter(({ isOptional }) => !isOptional).length;
@@ -202,7 +203,19 @@ class ProgramWriter {
       ...this.#read(call(usual.slice(0, required)), result),
       `${call(usual, "")};`,
       ...variants.map((values) => `${call(values)};`),
+      ...(guards ? variants.flatMap((values) => this.#guard(call, values.slice(1), guards)) : []),
     ];
+  }
+
+  /** Reads a value after a type guard. A further argument selects the variant with that tag. */
+  #guard(call: (values: string[]) => string, [tag]: readonly string[], shape: Shape): string[] {
+    const hasTag = (part: Shape) =>
+      part.kind === "object" &&
+      part.members.some(({ shape }) => shape.kind === "literal" && shape.text === tag);
+    const parts = tag === undefined ? [shape] : partsOf(shape).flatMap(partsOf).filter(hasTag);
+    const test = call(tag === undefined ? ["v"] : ["v", tag]);
+    const lines = parts.flatMap((part) => this.#read("v", part));
+    return lines.map((line) => `{ const v = a<unknown>(); if (${test}) ${line} }`);
   }
 
   /** Expressions that a program may pass as a `shape`. The first is the simplest. */
@@ -211,7 +224,8 @@ class ProgramWriter {
     if (name === undefined) return this.#construct(shape, isNested);
     this.#inputs.add(name.replace(/<.*/, ""));
     // Only a literal shows that a function has lost an option, so arguments are spelled out.
-    const isSpelledOut = !isNested && shape.kind === "object";
+    const isList = partsOf(shape).every(({ kind }) => kind === "literal");
+    const isSpelledOut = !isNested && (shape.kind === "object" || isList);
     return [`a<${name}>()`, ...(isSpelledOut ? this.#construct(shape) : [])];
   }
 

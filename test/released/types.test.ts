@@ -38,7 +38,12 @@ describe("a generated program", () => {
       lock(work: Work): void;
     }
     export declare function open(clock?: Clock): Store;
-    export type Unused = number;`;
+    interface Failure<Code> { code: Code; facts: Code extends "full" ? { max: 9 } : object }
+    export type AnyFailure = Failure<"full"> | Failure<"lost">;
+    export declare function fails<Code extends AnyFailure["code"]>(
+      error: unknown, code: Code): error is Extract<AnyFailure, { code: Code }>;
+    export type Unused = number;
+    export {};`;
   const BREAKING = {
     "a removed type": ["export type Unused", "type Unused"],
     "a removed function": ["export declare function", "declare function"],
@@ -59,6 +64,8 @@ describe("a generated program", () => {
     "a callback with one more parameter": ["token: number", "token: number, more: string"],
     "a callback with one parameter less": ["token: number", ""],
     "a callback that must be asynchronous": ["string | Promise<string>", "Promise<string>"],
+    "a removed fact of one error": ["{ max: 9 }", "object"],
+    "a guard that no longer narrows": ["error is Extract<AnyFailure, { code: Code }>", "boolean"],
     "one more method to implement": ["now(): number", "now(): number; sleep(): void"],
   };
   const COMPATIBLE = {
@@ -77,8 +84,7 @@ describe("a generated program", () => {
     const changes = Object.entries({ ...BREAKING, ...COMPATIBLE });
     const entries = changes.map(([, [before, after]], at) => {
       expect(LIBRARY).toContain(before);
-      const text = `${LIBRARY.replace(before, after)}\nexport {};`;
-      return [`lib${at}`, writeFile(`lib${at}.d.ts`, text)];
+      return [`lib${at}`, writeFile(`lib${at}.d.ts`, LIBRARY.replace(before, after))];
     });
     const program = entries.flatMap(([name]) => lines.map((line) => line.replaceAll("lib", name)));
     const failed = [...(await compile(Object.fromEntries(entries), program)).keys()].join();
