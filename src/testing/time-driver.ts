@@ -26,7 +26,7 @@ const PACE_MS = 10;
 const TICK_MS = 0.001;
 
 /** Captured before a test can install fake timers. */
-const { clearTimeout, setTimeout } = globalThis;
+const { clearInterval, clearTimeout, setInterval, setTimeout } = globalThis;
 
 /**
  * How a pending call affects time. A `request` skips ahead to its response. A `timedWait` depends
@@ -142,10 +142,17 @@ export class TimeDriver {
   }
 
   async #run(): Promise<void> {
-    for (await nextTask(); !this.#isStopped; await nextTask()) {
-      const untilMs = this.#horizonMs();
-      if (untilMs - this.#nowMs < TICK_MS) break;
-      this.#runEvents(Math.min(untilMs, this.#nowMs + YIELD_EVERY_MS));
+    // Inside `expect(...).rejects`, Bun runs the next task only when something else wakes its event
+    // loop. With an open server or a pending timer, each step would wait for up to a minute.
+    const wakeUps = setInterval(() => {}, 1);
+    try {
+      for (await nextTask(); !this.#isStopped; await nextTask()) {
+        const untilMs = this.#horizonMs();
+        if (untilMs - this.#nowMs < TICK_MS) break;
+        this.#runEvents(Math.min(untilMs, this.#nowMs + YIELD_EVERY_MS));
+      }
+    } finally {
+      clearInterval(wakeUps);
     }
     this.#isRunning = false;
     this.#pace();

@@ -3,6 +3,7 @@ import { expect, jest, test } from "bun:test";
 import { BalsaError, type ClientError } from "balsa";
 import { startBalsa, type TestBalsa } from "balsa/testing";
 import { deferred } from "../../src/base/deferred";
+import { EVENT_MS_MAX } from "../support/timeouts";
 
 /** Waits in real time until virtual time has stopped, which it must do within `virtualMsMax`. */
 async function expectStandstill(balsa: TestBalsa, virtualMsMax: number): Promise<void> {
@@ -125,4 +126,20 @@ test("rejects bad input and use after close", async () => {
   await lease.end();
   await expect(balsa.client.get("a")).rejects.toThrow("closed");
   await expect(balsa.advance(1)).rejects.toThrow("closed");
+});
+
+test("expect(...).rejects does not wait for an unrelated real timer", async () => {
+  const onTimeout = jest.fn();
+  const timer = setTimeout(onTimeout, EVENT_MS_MAX);
+  try {
+    await using balsa = await startBalsa();
+    await balsa.client.set("a", 1);
+    balsa.kill(1);
+    for (let call = 0; call < 5; call++) {
+      await expect(balsa.client.get("a")).rejects.toMatchObject({ code: "unreachable" });
+    }
+    expect(onTimeout).not.toHaveBeenCalled();
+  } finally {
+    clearTimeout(timer);
+  }
 });
