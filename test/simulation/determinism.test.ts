@@ -1,10 +1,11 @@
 /** A seed produces an identical run, within one process and across processes. */
-import { describe, expect, test } from "bun:test";
+import { beforeAll, describe, expect, test } from "bun:test";
 import { TraceHash } from "../../src/simulation/trace-hash";
 import { drawScenario } from "../checker/draw-scenario";
 import { Run } from "../checker/run";
 import { cutAt } from "../checker/shrink";
 import { runProgram } from "../support/run-program";
+import { TEST_MS_MAX } from "../support/timeouts";
 
 /** The last seed uses the stream network. */
 const SEEDS = ["determinism-1", "determinism-2", "determinism-5"];
@@ -19,9 +20,14 @@ function hashOf(seed: string): string {
 }
 
 describe("determinism", () => {
-  for (const seed of SEEDS) {
+  let hashes: readonly string[] = [];
+  beforeAll(() => {
+    hashes = SEEDS.map(hashOf);
+  }, TEST_MS_MAX);
+
+  for (const [index, seed] of SEEDS.entries()) {
     test(`seed ${seed} gives the same trace twice in one process`, () => {
-      expect(hashOf(seed)).toBe(hashOf(seed));
+      expect(hashOf(seed)).toBe(hashes[index]);
     });
   }
 
@@ -31,7 +37,7 @@ describe("determinism", () => {
   });
 
   test("different seeds give different traces", () => {
-    expect(new Set(SEEDS.map(hashOf)).size).toBe(SEEDS.length);
+    expect(new Set(hashes).size).toBe(SEEDS.length);
   });
 
   test("another process gives the same trace", async () => {
@@ -48,6 +54,6 @@ describe("determinism", () => {
       }`;
     const { stdout, stderr } = await runProgram([process.execPath, "-e", script]);
     expect(stderr).toBe("");
-    expect(stdout.trim().split("\n")).toEqual(SEEDS.map(hashOf));
+    expect(stdout.trim().split("\n")).toEqual(hashes);
   });
 });
