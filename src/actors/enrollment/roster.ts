@@ -111,8 +111,9 @@ export class Roster implements Module {
     const { host, identity, projection } = this.#options;
     const { log, snapshot } = host.context;
     const initialIndex = projection.isRestoring ? snapshot?.lastIndex : 0;
+    if (log.lastIndex !== initialIndex) return null;
     const isFounder = identity.founders.voters.some(({ diskId }) => diskId === identity.diskId);
-    return isFounder && log.lastIndex === initialIndex ? identity.founders : null;
+    return isFounder ? identity.founders : null;
   }
 
   state(): MemberState {

@@ -21,6 +21,7 @@ type Parts = Pick<
   | "lag"
   | "proposals"
   | "quota"
+  | "roster"
   | "timings"
   | "view"
   | "watches"
@@ -60,6 +61,11 @@ export class LocalStatus {
   get isVoter(): boolean {
     const { nodeId } = this.#options.identity;
     return this.#parts.host.configuration.voters.some(({ id }) => id === nodeId);
+  }
+
+  /** Whether this node is a named founder without entries, which may yet found another cluster. */
+  get isForming(): boolean {
+    return this.#parts.roster.unformedFounders() !== null;
   }
 
   /** Whether this node kept up with the last leader that it heard. False after a start. */

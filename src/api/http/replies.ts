@@ -34,6 +34,7 @@ export class Replies {
   });
   /** The cluster ID, term and leader that `common` currently contains. */
   private inHeaders: NodeSummary | null = null;
+  private isClusterFinal = false;
 
   constructor(private readonly node: PublicNodeState) {}
 
@@ -62,7 +63,7 @@ export class Replies {
     const vitals = this.node.status.vitals();
     const { inHeaders } = this;
     const isSameLeader = vitals.term === inHeaders?.term && vitals.leaderId === inHeaders.leaderId;
-    if (!isSameLeader || vitals.clusterId !== inHeaders.clusterId)
+    if (!isSameLeader || vitals.clusterId !== inHeaders.clusterId || !this.isClusterFinal)
       this.updateLeadershipHeaders(vitals);
     if (this.node.status.leaving) this.common.set("Connection", "close");
     this.common.set("Content-Type", type);
@@ -76,8 +77,9 @@ export class Replies {
   private updateLeadershipHeaders(vitals: NodeSummary): void {
     const { clusterId, id, term, leaderId } = vitals;
     this.inHeaders = vitals;
-    // Clients pin the first cluster ID that they see, so a provisional ID must not be sent.
-    if (!isProvisional(clusterId)) this.common.set("X-Balsa-Cluster", clusterId);
+    // Clients pin the first cluster ID that they see, so one that may change must not be sent.
+    this.isClusterFinal = !isProvisional(clusterId) && !this.node.status.isForming;
+    if (this.isClusterFinal) this.common.set("X-Balsa-Cluster", clusterId);
     this.common.set("X-Balsa-Node", `${id}`);
     this.common.delete("X-Balsa-Term");
     this.common.delete("X-Balsa-Leader");

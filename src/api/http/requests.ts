@@ -168,6 +168,7 @@ export function assertCluster(headers: Headers, node: PublicNodeState): void {
     throw noLeader("this node has not finished its restore yet");
   }
   if (expectedId !== clusterId) {
+    if (node.status.isForming) throw noLeader("this node is still founding its cluster");
     throw invalidRequest(`this node belongs to cluster ${clusterId}, not to ${expectedId}`);
   }
 }
