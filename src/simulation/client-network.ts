@@ -17,7 +17,9 @@ import { SimulatedProcess } from "./simulated-process";
 /** Clients have the same mean network delay as nodes, up to this limit. */
 const DELAY_MS_MEAN_MAX = 30;
 
-export const endpointOf = ({ id }: { readonly id: number }): string => `http://node-${id}:8080`;
+/** The URL of a node's API. It stays the same when a named node gets a new ID. */
+export const endpointOf = (node: { readonly id: number; readonly host?: number }): string =>
+  `http://node-${node.host ?? node.id}:8080`;
 
 export interface HostOptions {
   /** Called when one of the host's connections sends or delivers data. */

@@ -17,6 +17,8 @@ import {
   nodeId,
 } from "../model/types";
 import { IDEMPOTENCY_LIMITS } from "../store/kv/idempotency";
+import type { Identity } from "../store/ports";
+import type { LogTracker } from "./log-tracker";
 import { MessageNetwork } from "./message-network";
 import {
   initialAddress,
@@ -58,7 +60,11 @@ export interface ClusterOptions extends Partial<NodeRecipe> {
   readonly nodes: number;
   /** Runs the production links over byte streams. By default, whole messages are delivered. */
   readonly streams?: boolean;
+  /** Starts the nodes with `--name` and `--peers` instead of fixed IDs. It implies `streams`. */
+  readonly named?: boolean;
 }
+
+type Founding = Pick<Identity, "clusterId" | "founders">;
 
 export class SimulatedCluster {
   readonly clock: VirtualClock;
@@ -77,9 +83,12 @@ export class SimulatedCluster {
   /** Chain hashes of all entries that any node has applied, starting at index 1. */
   readonly #appliedChains: number[] = [];
   readonly #lastContexts = new Map<SimulatedNode, RaftContext>();
+  /** The log of each member's latest process. It outlives the disk of a named node. */
+  readonly #witnesses = new Map<NodeId, LogTracker>();
+  #founding: Founding;
   #violation: InvariantViolation | null = null;
 
-  constructor({ seed, nodes, streams = false, ...recipe }: ClusterOptions) {
+  constructor({ seed, nodes, named = false, streams = false, ...recipe }: ClusterOptions) {
     assert(nodes >= NODES_MIN, "a cluster needs at least one node");
     assert(nodes <= NODES_MAX, "a cluster has at most seven nodes");
     const random = new Seeded(`${seed}`);
@@ -105,12 +114,19 @@ export class SimulatedCluster {
       isRepeatable: isRaftMessage,
       onSend: (sending) => this.#onSend(sending),
     };
-    this.network = streams ? new StreamNetwork(wiring) : new MessageNetwork(wiring);
+    this.#founding = this.recipe;
+    this.network = streams || named ? new StreamNetwork(wiring) : new MessageNetwork(wiring);
     const { clock, network, recipe: options } = this;
     const appliedChain = (index: LogIndex) => (index === 0 ? 0 : this.#appliedChains[index - 1]);
-    this.#parts = { clock, network, random, options, observers: this.#observers, appliedChain };
+    this.#parts = {
+      ...{ appliedChain, clock, network, options, random },
+      observers: this.#observers,
+      isNamed: named,
+      allNodes: () => this.#nodes,
+    };
     this.#nodes = ids.map((id) => new SimulatedNode(id, this.#parts));
     this.#observers.add({
+      onBooted: (node) => this.#recordStart(node),
       // Registered first, so that a node's last action is checked before its exit is reported.
       onEnded: (node) => this.#reportFinalChange(node),
       // A chunk can deliver several messages in one event. Check the state between them.
@@ -119,13 +135,18 @@ export class SimulatedCluster {
     });
   }
 
-  /** All nodes ever created, ordered by ID, including removed ones. */
+  /** All nodes ever created, ordered by `host`, including removed ones. */
   get nodes(): readonly SimulatedNode[] {
     return this.#nodes;
   }
 
   get first(): SimulatedNode {
     return this.node(nodeId(1));
+  }
+
+  /** The cluster's ID and initial configuration. For named nodes, those of the last to start. */
+  get founding(): Founding {
+    return this.#founding;
   }
 
   observe(observer: ClusterObserver): void {
@@ -144,7 +165,7 @@ export class SimulatedCluster {
   /** Changes the address that the node listens on and advertises after its next start. */
   rehouse(node: SimulatedNode, address: Address): void {
     node.movedTo = address;
-    this.network.place(node.id, address);
+    this.network.place(node.host, address);
   }
 
   /** Boots every node that is not running. */
@@ -153,10 +174,22 @@ export class SimulatedCluster {
     this.#notifyObservers();
   }
 
+  /** Returns the node with this `host` number, which is its ID unless nodes have names. */
   node(id: NodeId): SimulatedNode {
     const node = this.nodes[id - 1];
     assert(node !== undefined, `node ${id} must belong to this cluster`);
     return node;
+  }
+
+  /** Returns the node that has this member ID, or null if no disk has it. */
+  member(id: NodeId): SimulatedNode | null {
+    if (!this.#parts.isNamed) return this.#nodes[id - 1] ?? null;
+    return this.#nodes.find((node) => node.id === id) ?? null;
+  }
+
+  /** Returns the log that a member has or last had, or null if it has never started. */
+  witnessOf(id: NodeId): LogTracker | null {
+    return this.member(id)?.witness ?? this.#witnesses.get(id) ?? null;
   }
 
   /** Returns the leader with the highest term, or null. */
@@ -210,6 +243,12 @@ export class SimulatedCluster {
     throw this.#violation;
   }
 
+  #recordStart({ id, running, witness }: SimulatedNode): void {
+    if (!this.#parts.isNamed || running === null) return;
+    this.#founding = running.identity;
+    this.#witnesses.set(id, witness);
+  }
+
   #recordApplied({ witness }: SimulatedNode, index: LogIndex): void {
     if (index !== this.#appliedChains.length + 1) return;
     const chain = witness.chainAt(index);
@@ -241,7 +280,7 @@ export class SimulatedCluster {
     const sender = this.node(from);
     sender.beginSend();
     if (this.#observers.hasListeners("onSent")) {
-      this.#observers.emit("onSent", sender, new SentMessage(from, to, message, connection));
+      this.#observers.emit("onSent", sender, new SentMessage(sender.id, to, message, connection));
     }
   }
 }

@@ -80,6 +80,13 @@ export class SimulatedDisk {
     this.#durableNames.delete(name);
   }
 
+  /** Removes all files durably. */
+  erase(): void {
+    this.#names.clear();
+    this.#durableNames.clear();
+    this.#unsynced = [];
+  }
+
   list(): readonly string[] {
     return [...this.#names.keys()].sort();
   }

@@ -6,7 +6,6 @@ import { etcdCalls } from "../etcd/service";
 import { NodeMonitor } from "../observe/node-monitor";
 import type { Audit } from "../service/service";
 import type { SimulatedNode } from "./node";
-import { overriding } from "./overriding";
 
 export interface FrontEndOptions {
   readonly audit?: Audit;
@@ -14,6 +13,8 @@ export interface FrontEndOptions {
   readonly onInternalError: (error: unknown) => void;
   /** The default reports the node's status but not its statecharts. */
   readonly monitor?: NodeMonitor;
+  /** @deprecated Use {@link monitor}. */
+  readonly observatory?: NodeMonitor;
 }
 
 export type FrontEnds = ReturnType<typeof createFrontEnds>;
@@ -24,17 +25,13 @@ export function createFrontEnds(node: SimulatedNode, options: FrontEndOptions) {
   const { actor, clock, identity, openService, recovered } = node.running;
   const { process } = node;
   const { audit = null } = options;
-  // Promises can continue after their process has died. They must not reach the node.
-  const handle = overriding(actor.handle, {
-    execute: (request, context, done) =>
-      process.run(() => actor.handle.execute(request, context, done)),
-  });
   const onInternalError = (error: unknown) => {
     if (!process.isOver) options.onInternalError(error);
   };
   const getDiagnostics = () => actor.diagnostics();
   const monitor =
     options.monitor ??
+    options.observatory ??
     new NodeMonitor({
       identity,
       recovered,
@@ -43,7 +40,7 @@ export function createFrontEnds(node: SimulatedNode, options: FrontEndOptions) {
       logger: () => {},
       diagnostics: getDiagnostics,
     });
-  const service = openService({ requests: monitor.requests, audit, onInternalError }, handle);
+  const service = openService({ requests: monitor.requests, audit, onInternalError });
   const etcd = etcdCalls(service);
   let api: Api | undefined;
   return {
@@ -51,9 +48,11 @@ export function createFrontEnds(node: SimulatedNode, options: FrontEndOptions) {
     etcd,
     gateway: new Gateway(service, etcd),
     monitor,
+    /** @deprecated Use `monitor`. */
+    observatory: monitor,
     /** Built on first use, because compiling the routes costs as much as hundreds of requests. */
     get api(): Api {
-      api ??= createApi(service, { apiAddresses: [`node-${node.id}:8080`], monitor });
+      api ??= createApi(service, { apiAddresses: [`node-${node.host}:8080`], monitor });
       return api;
     },
   };

@@ -1,6 +1,9 @@
 /**
  * Base class of the two simulated networks. `MessageNetwork` carries whole messages and can drop,
  * duplicate and reorder them. `StreamNetwork` carries bytes for the production links.
+ *
+ * A network knows a node by its `host` number. Only the peer of a link is given by its member ID.
+ * The two are equal unless nodes have names.
  */
 import type { Transport, TransportHandlers } from "../actors/links/transport";
 import type { LinkOptions } from "../assembly/node-setup";

@@ -4,6 +4,7 @@
  */
 
 import type { BackupSchedule } from "../actors/backups/backup-scheduler";
+import type { Enrollment } from "../actors/enrollment/enrollment.actor";
 import type { NodeLimits } from "../actors/limits";
 import type { LinkLimits } from "../actors/links/link-environment";
 import type { Transport } from "../actors/links/transport";
@@ -14,11 +15,13 @@ import type { LogFacts, Logger, LogLevel } from "../actors/runtime/logger";
 import type { MachineWatch } from "../actors/runtime/machine-watch";
 import type { SnapshotSettings } from "../actors/snapshots/snapshotter";
 import type { NodeEnvironment, NodeObserver, NodeSetup, NodeStore } from "../assembly/node-setup";
-import { type OpenedNode, openNode } from "../assembly/open-node";
+import type { EnrolledStart } from "../assembly/open-enrollment";
+import { openNode, type ServiceHooks } from "../assembly/open-node";
 import { parseHostAndPort } from "../base/addresses";
 import { assert } from "../base/assert";
 import type { raftMachine } from "../machines/raft/raft.machine";
 import type { RaftTiming } from "../machines/raft/types";
+import type { ListedPeer, Naming } from "../model/enrollment";
 import type { RequestLimits } from "../model/request-limits";
 import {
   type Address,
@@ -30,6 +33,8 @@ import {
   type NodeId,
   startId,
 } from "../model/types";
+import { RequestMetrics } from "../observe/requests";
+import type { Service } from "../service/service";
 import { IDENTITY_FILE } from "../store/directory/identity";
 import type { OpenedStore } from "../store/directory/open-store";
 import type { IdempotencyLimits } from "../store/kv/idempotency";
@@ -41,11 +46,14 @@ import { seededCryptography } from "./cryptography";
 import { SimulatedDisk } from "./disk";
 import { type DiskFault, type DiskOperation, ProcessDiedError } from "./disk-faults";
 import { DurableHardState } from "./durable-hard-state";
+import { openSimulatedEnrollment, type ProcessResources } from "./enrollment";
 import { type CommittedChain, LogTracker } from "./log-tracker";
-import { initialAddress, type SimulatedNetwork } from "./network";
+import { initialAddress, NO_NODE, type SimulatedNetwork } from "./network";
 import type { Observer, Observers, ProcessEnd } from "./observer";
+import { overriding } from "./overriding";
 import type { Seeded } from "./seeded";
 import { SimulatedProcess } from "./simulated-process";
+import { StreamNetwork } from "./stream-network";
 import { InvariantViolation } from "./violation";
 import type { VirtualClock } from "./virtual-clock";
 import { watchProjection } from "./watched-projection";
@@ -55,7 +63,7 @@ import { watchTransport } from "./watched-transport";
 const REMOVAL_GRACE_MS = 500;
 
 /** State that exists only while the process runs. */
-export interface Running extends Pick<OpenedNode<unknown>, "openService"> {
+export interface Running {
   readonly actor: NodeActor;
   /** Its timers wait while the process is paused, and die with it. */
   readonly clock: Clock;
@@ -64,10 +72,15 @@ export interface Running extends Pick<OpenedNode<unknown>, "openService"> {
   readonly projection: KvProjection;
   readonly log: LogStore;
   readonly snapshots: SnapshotStore;
+  openService(hooks: ServiceHooks): Service;
 }
 
 export class SimulatedNode {
   readonly disk = new SimulatedDisk();
+  /** The value of `--name` at the next start, if the cluster's nodes have names. */
+  name: string;
+  /** The value of `--peers` at the next start. Null lists all nodes that exist by then. */
+  peers: readonly ListedPeer[] | null = null;
   /** Skew of the node's wall clock. */
   wallOffsetMs = 0;
   /** Called before each disk operation. Returns the fault to inject, or null. */
@@ -77,6 +90,9 @@ export class SimulatedNode {
 
   readonly #parts: ClusterParts;
   readonly #random: Seeded;
+  #id: NodeId;
+  #naming: Naming | null = null;
+  #enrollment: Enrollment | null = null;
   #process: SimulatedProcess;
   #running: Running | null = null;
   #witness: LogTracker;
@@ -93,14 +109,17 @@ export class SimulatedNode {
   /** Requests that a paused process has not read yet. */
   readonly #unread = new Set<() => void>();
 
+  /** `host` identifies the machine on the simulated network. It never changes. */
   constructor(
-    readonly id: NodeId,
+    readonly host: NodeId,
     parts: ClusterParts,
   ) {
+    this.#id = host;
+    this.name = `node-${host}`;
     this.#parts = parts;
-    this.#random = parts.random.fork(`node-${id}`);
-    this.#diskSeries = this.#random.fork("disks").word().toString(16).padStart(8, "0");
-    parts.network.place(id, initialAddress(id));
+    this.#random = parts.random.fork(`node-${host}`);
+    this.#diskSeries = hexWord(this.#random.fork("disks"));
+    parts.network.place(host, initialAddress(host));
     this.#process = new SimulatedProcess(() => {});
     this.#process.end();
     this.#witness = new LogTracker(this.disk, []);
@@ -108,7 +127,28 @@ export class SimulatedNode {
     this.disk.onOperation = (operation) => this.#beginOperation(operation);
   }
 
-  /** Null while the node is down. */
+  /** The member ID. A named node has the one that is on its disk, or else 0. */
+  get id(): NodeId {
+    const isEmpty = this.#parts.isNamed && !this.#running && !this.disk.has(IDENTITY_FILE);
+    return isEmpty ? NO_NODE : this.#id;
+  }
+  /** The peer address. */
+  get address(): Address {
+    return this.#parts.network.addressOf(this.host);
+  }
+  /** Whether the process exists. That of a named node exists before it is `running`. */
+  get isUp(): boolean {
+    return !this.#process.isOver;
+  }
+  /** The name and the peer list with which the latest process started. */
+  get naming(): Naming | null {
+    return this.#naming;
+  }
+  /** Null unless a named node is up. */
+  get enrollment(): Enrollment | null {
+    return this.isUp ? this.#enrollment : null;
+  }
+  /** Null while the node is down, or waits to be admitted. */
   get running(): Running | null {
     return this.#running;
   }
@@ -144,13 +184,8 @@ export class SimulatedNode {
 
   /** Starts the process if it is down. Startup can fail: check `running` and `end`. */
   boot(): void {
-    if (!this.#process.isOver) return;
-    const process = new SimulatedProcess((error) =>
-      this.#finish({ kind: "stopped", reason: error }),
-    );
-    this.#process = process;
-    this.#end = null;
-    process.run(() => this.#start(process));
+    if (this.isUp) return;
+    this.#spawn().run(() => (this.#parts.isNamed ? this.#enroll() : this.#start(null)));
   }
 
   /** Kills the process. Unsynced writes remain readable. */
@@ -167,7 +202,7 @@ export class SimulatedNode {
   /** Kills the process and erases its disk. */
   wipe(): void {
     this.#finish({ kind: "wiped" });
-    for (const name of this.disk.list()) this.disk.lose(name);
+    this.disk.erase();
   }
 
   /** Simulates SIGSTOP. Virtual time keeps advancing. */
@@ -205,30 +240,95 @@ export class SimulatedNode {
     else this.#process.run(arrive);
   }
 
-  #start(process: SimulatedProcess): void {
-    const { clock, observers, options } = this.#parts;
-    const ownClock = clock.clockOf(process, () => this.wallOffsetMs);
-    const found: { store?: NodeStore; log?: LogStore } = {};
-    const opened = openNode(this.#setup(ownClock), {
-      ...this.#environment(process, ownClock),
-      wrapStore: (recoveredStore) => {
-        found.store = this.#watchStore(
-          options.wrapOpened?.(recoveredStore, this) ?? recoveredStore,
-        );
-        const { snapshots } = found.store;
-        return { ...found.store, snapshots: options.wrapSnapshots?.(snapshots, this) ?? snapshots };
-      },
-      wrapLog: (log) => {
-        found.log = this.#witness.watchNode(log, (entries, replaced) =>
-          observers.emit("onAppended", this, entries, replaced),
-        );
-        return options.wrapLog?.(found.log, this) ?? found.log;
+  #spawn(): SimulatedProcess {
+    this.#process = new SimulatedProcess((reason) => this.#fail(reason));
+    this.#end = null;
+    return this.#process;
+  }
+
+  #enroll(): void {
+    const { allNodes, options } = this.#parts;
+    const peers = (this.peers ?? allNodes())
+      .map(({ address, name }) => ({ address, name }))
+      .sort((a, b) => (a.name < b.name ? -1 : 1));
+    const naming = { name: this.name, address: this.address, peers };
+    const { enrollmentToken: token = null, timing } = options;
+    const setup = { clusterToken: "", naming, peer: null, restores: false, timing, token };
+    this.#naming = naming;
+    this.#enrollment = openSimulatedEnrollment(setup, this.#resources(), {
+      disk: this.disk,
+      diskSeed: [0, 1, 2].map(() => hexWord(this.#random)).join(""),
+      logger: (...line) => this.#logger(this.#process)(...line),
+      startNode: (start) => this.#start(start),
+      stopNode: () => {
+        const actor = this.#running?.actor;
+        // The process ends before the promise settles.
+        actor?.stop().catch(() => {});
+        this.#finish({ kind: actor?.hasLeft ? "removed" : "killed" });
+        this.#spawn();
+        return this.#resources();
       },
     });
+    this.#enrollment.start();
+  }
+
+  #resources(): ProcessResources {
+    const { clock, network } = this.#parts;
+    assert(network instanceof StreamNetwork, "named nodes need streams");
+    return {
+      clock: clock.clockOf(this.#process, () => this.wallOffsetMs),
+      sockets: network.streamsOf(this.host, this.#process),
+    };
+  }
+
+  /** Starts the node within the current process. A named node gets `enrolled`. */
+  #start(enrolled: EnrolledStart | null): void {
+    const { clock, observers, options } = this.#parts;
+    const process = this.#process;
+    const ownClock = clock.clockOf(process, () => this.wallOffsetMs);
+    this.#id = enrolled?.nodeId ?? this.host;
+    if (enrolled?.joinInfo) {
+      this.#witness = new LogTracker(this.disk, []);
+      this.#hardState = new DurableHardState(this.disk);
+    }
+    const found: { store?: NodeStore; log?: LogStore } = {};
+    const opened = openNode(
+      { ...this.#setup(ownClock), ...enrolled },
+      {
+        ...this.#environment(process, ownClock),
+        enrollment: enrolled?.enrollment ?? null,
+        wrapStore: (recoveredStore) => {
+          found.store = this.#watchStore(
+            options.wrapOpened?.(recoveredStore, this) ?? recoveredStore,
+          );
+          const { snapshots } = found.store;
+          return {
+            ...found.store,
+            snapshots: options.wrapSnapshots?.(snapshots, this) ?? snapshots,
+          };
+        },
+        wrapLog: (log) => {
+          found.log = this.#witness.watchNode(log, (entries, replaced) =>
+            observers.emit("onAppended", this, entries, replaced),
+          );
+          return options.wrapLog?.(found.log, this) ?? found.log;
+        },
+      },
+    );
     const { log, store } = found;
     assert(log !== undefined && store !== undefined, "an opened node has a store");
     const { identity, projection, recovered, snapshots } = store;
-    const { node: actor, openService } = opened;
+    const { node: actor } = opened;
+    // Promises can continue after their process has died. They must not reach the node.
+    const handle = overriding(actor.handle, {
+      execute: (request, context, done) =>
+        process.run(() => actor.handle.execute(request, context, done)),
+    });
+    const openService = (hooks: ServiceHooks) => opened.openService(hooks, handle);
+    if (enrolled !== null) {
+      const onInternalError = (reason: unknown) => process.run(() => this.#fail(reason));
+      openService({ requests: new RequestMetrics(), onInternalError });
+    }
     options.changeActor?.(actor, projection);
     this.#running = {
       ...{ actor, identity, log, openService, projection, recovered, snapshots },
@@ -242,17 +342,17 @@ export class SimulatedNode {
   #setup(clock: Clock): NodeSetup {
     const { observers, options } = this.#parts;
     const { clusterId, founders, makeProjection = (limits) => new KvProjection(limits) } = options;
-    const peerAddress = initialAddress(this.id);
+    const peerAddress = initialAddress(this.host);
     return {
       ...options,
-      nodeId: this.id,
+      nodeId: this.host,
       joinInfo: this.disk.has(IDENTITY_FILE) ? null : { clusterId, founders, peerAddress },
       clusterToken: "",
-      dataDirectory: `the disk of node ${this.id}`,
+      dataDirectory: `the disk of node ${this.host}`,
       founders: null,
-      naming: null,
-      peer: parseHostAndPort(this.movedTo ?? peerAddress),
-      apiAddress: `node-${this.id}:8080`,
+      naming: this.#naming,
+      peer: this.#naming ? null : parseHostAndPort(this.movedTo ?? peerAddress),
+      apiAddress: `node-${this.host}:8080`,
       limits: { ...options.limits, ...options.limitsOf?.(this) },
       backups: options.backupsOf?.(this, clock),
       makeProjection: () =>
@@ -264,16 +364,18 @@ export class SimulatedNode {
     };
   }
 
-  #environment(process: SimulatedProcess, clock: Clock): NodeEnvironment<NodeObserver> {
+  #environment(
+    process: SimulatedProcess,
+    clock: Clock,
+  ): Omit<NodeEnvironment<NodeObserver>, "enrollment"> {
     const { network, observers, options } = this.#parts;
     const files = this.disk.mount(clock);
     return {
       clock,
       files: options.wrapFiles?.(files, this) ?? files,
       logger: this.#logger(process),
-      cryptography: seededCryptography(`${this.#diskSeries}-${this.id}-${++this.#starts}`),
-      enrollment: null,
-      createLinks: (links) => network.transportOf(this.id, process, links),
+      cryptography: seededCryptography(`${this.#diskSeries}-${this.host}-${++this.#starts}`),
+      createLinks: (links) => network.transportOf(this.host, process, links),
       createObserver: ({ identity, recovered }) => ({
         watch: options.watch?.(this, { clock, identity, recovered }),
         wrapTransport: (links) => {
@@ -281,11 +383,11 @@ export class SimulatedNode {
           return copyingSends(options.wrapTransport?.(transport, this) ?? transport);
         },
       }),
-      generateDiskId: () => diskId(`disk-${this.#diskSeries}-${this.id}-${++this.#disks}`),
+      generateDiskId: () => diskId(`disk-${this.#diskSeries}-${this.host}-${++this.#disks}`),
       generateStartId: ({ incarnation }) => startId(incarnation * 2 ** 32),
       onFatal: (reason) => {
         // Ignore errors from a process that was killed while closing its files.
-        if (!process.isOver) this.#finish({ kind: "stopped", reason });
+        if (!process.isOver) this.#fail(reason);
       },
       onRemoved: () => clock.setTimeout(() => this.#finish({ kind: "removed" }), REMOVAL_GRACE_MS),
     };
@@ -325,6 +427,10 @@ export class SimulatedNode {
     throw new ProcessDiedError("killed before it could send");
   }
 
+  #fail(reason: unknown): void {
+    this.#finish({ kind: "stopped", reason });
+  }
+
   #finish(end: ProcessEnd): void {
     if (this.#process.isOver) return;
     const { clock, network } = this.#parts;
@@ -334,7 +440,7 @@ export class SimulatedNode {
     this.disk.kill();
     this.#notifyExit(end);
     this.#running = null;
-    network.onProcessGone(this.id, end.kind === "powerLost" ? "powerLost" : "killed");
+    network.onProcessGone(this.host, end.kind === "powerLost" ? "powerLost" : "killed");
     for (const lost of this.#callers) clock.schedule(0, lost);
     this.#callers.clear();
     this.#unread.clear();
@@ -350,6 +456,8 @@ export class SimulatedNode {
   }
 }
 
+const hexWord = (random: Seeded): string => random.word().toString(16).padStart(8, "0");
+
 function readAllEntries({ store }: OpenedStore): readonly LogEntry[] {
   const { baseIndex, lastIndex } = store;
   if (lastIndex === baseIndex) return [];
@@ -360,8 +468,11 @@ function readAllEntries({ store }: OpenedStore): readonly LogEntry[] {
 
 /** Settings for every node of a cluster. */
 export interface NodeRecipe {
+  /** Named nodes ignore these two, and agree on their own. */
   readonly clusterId: ClusterId;
   readonly founders: Configuration;
+  /** The value of `BALSA_TOKEN`, with which a named node joins while accounts are on. */
+  readonly enrollmentToken?: string;
   readonly timing: RaftTiming;
   readonly limits: NodeLimits;
   /** Per-node overrides of `limits`. */
@@ -415,6 +526,8 @@ export interface ClusterParts {
   readonly random: Seeded;
   readonly observers: Observers<SimulatedNode>;
   readonly options: NodeRecipe;
+  readonly isNamed: boolean;
+  allNodes(): readonly SimulatedNode[];
   /** Chain hashes of the entries that any node has applied. */
   readonly appliedChain: CommittedChain;
 }

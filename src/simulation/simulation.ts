@@ -37,7 +37,7 @@ export interface WriteOptions extends RequestOptions {
   readonly idempotencyKey?: string;
 }
 
-/** A node or its 1-based ID. */
+/** A node or its 1-based `host` number, which is its ID unless nodes have names. */
 export type NodeRef = SimulatedNode | number;
 
 export interface SimulationOptions extends ClusterOptions {
@@ -142,7 +142,7 @@ export class Simulation {
     );
   }
 
-  /** Starts a new node, which is not a member yet. */
+  /** Starts a new node. A named one joins by itself, and any other needs `addMember`. */
   join(): SimulatedNode {
     const node = this.cluster.addNode();
     this.boot(node);
@@ -151,9 +151,8 @@ export class Simulation {
 
   /** Adds a node as a learner. With `stays`, it is not promoted automatically. */
   addMember(ref: NodeRef, options: RequestOptions & { readonly stays?: boolean } = {}) {
-    const { id } = this.node(ref);
+    const { address: peerAddress, id } = this.node(ref);
     const { stays = false } = options;
-    const peerAddress = this.cluster.network.addressOf(id);
     return this.changeMembers({ kind: "add", id, peerAddress, stays }, options);
   }
 
@@ -240,8 +239,8 @@ export class Simulation {
 
   /** Partitions the network into groups. Nodes that are in no group are isolated. */
   partition(...groups: readonly (readonly NodeRef[])[]): void {
-    const ids = groups.map((group) => group.map((ref) => this.node(ref).id));
-    const alone = this.others(...groups.flat()).map(({ id }) => [id]);
+    const ids = groups.map((group) => group.map((ref) => this.node(ref).host));
+    const alone = this.others(...groups.flat()).map(({ host }) => [host]);
     this.cluster.act(() => this.cluster.network.partition([...ids, ...alone]));
   }
 
@@ -252,7 +251,7 @@ export class Simulation {
 
   /** Drops all traffic in one direction. */
   cut(from: NodeRef, to: NodeRef): void {
-    this.cluster.act(() => this.cluster.network.cut(this.node(from).id, this.node(to).id));
+    this.cluster.act(() => this.cluster.network.cut(this.node(from).host, this.node(to).host));
   }
 
   /** Restores all connectivity. */
@@ -276,7 +275,7 @@ export class Simulation {
   ): PendingRequest<Answer> {
     const node = on === undefined ? this.#anyNode() : this.node(on);
     return new PendingRequest<Answer>(this.cluster, (settle) =>
-      this.cluster.act(() => send(node, (end) => settle(toResult(end, node.id)))),
+      this.cluster.act(() => send(node, (end) => settle(toResult(end, node.host)))),
     );
   }
 

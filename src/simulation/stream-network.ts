@@ -36,6 +36,8 @@ class Port implements Endpoint, StreamOwner {
   peers: ReadonlyMap<NodeId, Address> = new Map();
   /** The last dial to each address. */
   readonly dialled = new Map<Address, StreamConnection>();
+  /** The last dial that each peer has accepted. A replaced member has its successor's address. */
+  readonly opened = new Map<NodeId, StreamConnection>();
 
   constructor(
     readonly id: NodeId,
@@ -58,7 +60,7 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
   linkOf(from: NodeId, to: NodeId): object | null {
     const port = this.endpoints.get(from);
     const link = port?.links?.links().find(({ peer }) => peer === to);
-    const connection = this.#lastDial(port, to);
+    const connection = port?.opened.get(to);
     return link?.state === "open" && connection?.isWhole ? connection : null;
   }
 
@@ -117,7 +119,11 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
     return {
       start: (handlers) => {
         port.handlers = handlers;
-        return links.start(handlers);
+        const onHandshake = (hello: Hello) => {
+          if (port.reading?.dialler.holder === port) port.opened.set(hello.nodeId, port.reading);
+          handlers.onHandshake(hello);
+        };
+        return links.start({ ...handlers, onHandshake });
       },
       setPeers: (peers) => {
         port.peers = new Map(peers.map((peer) => [peer.id, peer.address]));
@@ -161,7 +167,7 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
   #send(port: Port, links: PeerLinks, { to, message }: { to: NodeId; message: Uint8Array }) {
     if (port.process.isOver || !links.send(to, message)) return false;
     // The message is buffered until the end of this turn, so a crash here loses it.
-    const connection = this.#lastDial(port, to)?.number ?? null;
+    const connection = port.opened.get(to)?.number ?? null;
     this.options.onSend({ from: port.id, to, message, connection });
     return true;
   }

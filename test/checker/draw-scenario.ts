@@ -22,6 +22,7 @@ import { upgrade } from "./actions/upgrade";
 import { useAccount } from "./actions/use-account";
 import { wrongClock } from "./actions/wrong-clock";
 import { drawLimits } from "./draw-limits";
+import { drawNaming, drawNamingActions } from "./draw-naming";
 import type {
   Action,
   ActionKind,
@@ -41,6 +42,7 @@ interface Pace {
 
 /** Durations of busy runs, which are the majority. */
 const DURATIONS_MS = [4000, 8000, 12_000, 20_000] as const;
+const NAMED_DURATION_MS_MAX = 12_000;
 const PAUSES_MS = [5, 20, 60] as const;
 /** A few runs are long and quiet, so that duplicates can arrive over a minute late. */
 const LONG_CHANCE = 0.02;
@@ -49,13 +51,15 @@ const LONG_REPEATS = { repeatProbability: 0.05, repeatDelayMsMax: 90_000 } as co
 
 export function drawScenario(seed: string): Scenario {
   const random = new Seeded(seed).fork("scenario");
-  const pace = drawPace(random.fork("pace"));
+  const drawnPace = drawPace(random.fork("pace"));
   const drawn = drawSetup(random.fork("setup"));
-  const network = { ...drawn.network, ...(pace === LONG && LONG_REPEATS) };
-  const churn = drawChurn(random.fork("churn"), pace);
+  const network = { ...drawn.network, ...(drawnPace === LONG && LONG_REPEATS) };
+  const churn = drawChurn(random.fork("churn"), drawnPace);
   const isEarlier = random.fork("version").chance(EARLIER_CHANCE);
   const limits = drawLimits(random, isEarlier);
-  const setup = { ...drawn, network, isEarlier, ...limits, ...(churn && { churn }) };
+  const numbered = { ...drawn, network, isEarlier, ...limits, ...(churn && { churn }) };
+  const setup = { ...numbered, ...drawNaming(random.fork("naming"), numbered) };
+  const pace = setup.naming ? namedPace(drawnPace) : drawnPace;
   const actions = drawActions(random.fork("actions"), setup, pace);
   const memberChanges = drawMemberChanges(
     random.fork("wishes"),
@@ -79,6 +83,7 @@ export function drawScenario(seed: string): Scenario {
   all.push(drawProgram(ttlClient, random.fork("ttls"), { setup, id: all.length }, pace));
   all.push(drawProgram(transactors, random.fork("transactors"), { setup, id: all.length }, pace));
   all.push(drawQueue(random.fork("queue"), { setup, id: all.length }, pace));
+  all.push(...drawNamingActions(random.fork("names"), { setup, id: all.length }, pace.durationMs));
   return {
     seed,
     setup,
@@ -210,6 +215,10 @@ const drawPace = (random: Seeded): Pace =>
   random.chance(LONG_CHANCE)
     ? LONG
     : { durationMs: random.pick(DURATIONS_MS), pauseMs: random.pick(PAUSES_MS) };
+
+/** A second with named nodes costs more, so their busy runs are shorter. */
+const namedPace = (pace: Pace): Pace =>
+  pace === LONG ? pace : { ...pace, durationMs: Math.min(pace.durationMs, NAMED_DURATION_MS_MAX) };
 
 /** One key is a prefix of another, and the last two sort differently in UTF-8 and UTF-16. */
 const keyNames = ["key", "key-1", "key-10", "key-\u{1F511}", "key-\uFF0E"] as const;

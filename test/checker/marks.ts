@@ -3,7 +3,7 @@
  * them.
  */
 import { raftKinds } from "../../src/codec/messages";
-import { configurationAt } from "../../src/machines/raft/context";
+import { configurationAt, isVoter } from "../../src/machines/raft/context";
 import type { RaftContext } from "../../src/machines/raft/types";
 import type { CommandResult } from "../../src/model/command";
 import { FatalError } from "../../src/model/errors";
@@ -11,7 +11,10 @@ import type { InstallSnapshot } from "../../src/model/messages";
 import { type Configuration, membersOf, type NodeId } from "../../src/model/types";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import type { SentMessage } from "../../src/simulation/observer";
+import { IDENTITY_FILE } from "../../src/store/directory/identity";
+import { SET_ASIDE_PREFIX } from "../../src/store/directory/set-aside";
 import { inspect } from "../support/inspect";
+import { isNewMember } from "./invariants/invariant";
 import type { Run } from "./run";
 
 type Mark = (reach: () => void, run: Run) => ClusterObserver;
@@ -142,6 +145,31 @@ const marks: Readonly<Record<string, Mark>> = {
   "a node joined by snapshot": sometimesChanged((node, after, before) =>
     Boolean(before && before.log.lastIndex === 0 && installs(node, after, before)),
   ),
+  "named nodes founded a cluster": sometimesChanged(
+    ({ naming }, { leadership }) => naming !== null && leadership !== null,
+  ),
+  "a wiped named node replaced itself": (reach) => {
+    const formerIds = new Map<SimulatedNode, NodeId>();
+    const replacing = new Set<SimulatedNode>();
+    return {
+      onBooted(node) {
+        // A node that was removed keeps its files under another name.
+        const wasWiped = !node.disk.has(SET_ASIDE_PREFIX + IDENTITY_FILE);
+        if (wasWiped && (formerIds.get(node) ?? node.id) !== node.id) replacing.add(node);
+        formerIds.set(node, node.id);
+      },
+      onChanged(node, context) {
+        if (replacing.has(node) && isVoter(context, node.id)) reach();
+      },
+    };
+  },
+  "a named node joined with a list that a member lacked": (reach, { cluster }) => ({
+    onBooted(node) {
+      const lacks = ({ naming, running }: SimulatedNode) =>
+        running !== null && !naming?.peers.some(({ name }) => name === node.name);
+      if (isNewMember(node) && cluster.nodes.some(lacks)) reach();
+    },
+  }),
   "a change was refused for quorum": sometimesReported(/voters: .* needed, .* reachable/),
   "two membership changes conflicted": sometimesReported(/one at a time/),
   "a follower replaced part of its log": (reach) => ({
@@ -166,7 +194,7 @@ const marks: Readonly<Record<string, Mark>> = {
   "a snapshot was refused as stale": (reach, { cluster }) => ({
     onSent(_, sent) {
       const message = snapshotIn(sent);
-      const commitIndex = inspect(cluster.node(sent.to))?.context.commitIndex ?? 0;
+      const commitIndex = inspect(cluster.member(sent.to))?.context.commitIndex ?? 0;
       if (message && message.snapshot.lastIndex <= commitIndex) reach();
     },
   }),

@@ -3,14 +3,15 @@
 import { type Configuration, membersOf, type NodeId } from "../../src/model/types";
 import { NODES_MAX, SimulatedCluster } from "../../src/simulation/cluster";
 import { GlobalState } from "../../src/simulation/invariants/global-state";
-import { calmNetwork } from "../../src/simulation/network";
+import { calmNetwork, NO_NODE } from "../../src/simulation/network";
 import type { NodeRecipe, SimulatedNode } from "../../src/simulation/node";
 import type { Seeded } from "../../src/simulation/seeded";
 import type { StoredFile } from "../../src/simulation/stored-file";
+import { inspect } from "../support/inspect";
 import { actionKinds } from "./actions";
 import { EarlierVersion } from "./environment/earlier-version";
 import { invariants } from "./invariants";
-import type { World } from "./invariants/invariant";
+import { isNewMember, type World } from "./invariants/invariant";
 import { WantedChanges } from "./invariants/requested-changes";
 import { limitsOf, quotaLimitsOf } from "./limits-of";
 import { checkLiveness } from "./liveness/liveness";
@@ -27,7 +28,7 @@ import { LeaseHolders } from "./workloads/lease-holders";
 import { LockClients } from "./workloads/lock-clients";
 import { Operators } from "./workloads/operators";
 import { Past } from "./workloads/past";
-import { Programs } from "./workloads/programs";
+import { ADMIN_TOKEN, Programs } from "./workloads/programs";
 import { QueuePrograms } from "./workloads/queue-programs";
 import { SessionWriters } from "./workloads/session-writers";
 import { Transactors } from "./workloads/transactors";
@@ -85,6 +86,8 @@ export class Run implements World {
       seed,
       nodes: setup.nodes,
       streams: setup.streams,
+      named: setup.naming !== undefined,
+      enrollmentToken: ADMIN_TOKEN,
       timing: setup.timing,
       ...limitsOf(setup),
       ...this.earlier.recipe(
@@ -94,7 +97,8 @@ export class Run implements World {
     this.#diskRandom = this.cluster.random.fork("disks");
     this.globalState = new GlobalState(this.cluster);
     this.cluster.observe(this.globalState.observer);
-    this.fold = new Fold(this.cluster.recipe);
+    this.cluster.observe({ onBooted: (node) => this.#forgetDamage(node) });
+    this.fold = new Fold(this.cluster);
     this.cluster.observe(this.fold.observer);
     this.freshness = new Freshness(this.cluster, this.globalState);
     this.cluster.observe(this.freshness.observer);
@@ -143,7 +147,8 @@ export class Run implements World {
     }
   }
 
-  #runAndCheck(): void {
+  /** Boots the nodes and performs the actions. No fault starts or ends afterwards. */
+  performActions(): void {
     const { actions, durationMs } = this.scenario;
     for (const action of actions) {
       this.cluster.clock.schedule(action.atMs, () => this.#perform(action));
@@ -151,6 +156,10 @@ export class Run implements World {
     this.cluster.boot();
     this.cluster.run(durationMs);
     this.#isCalm = true;
+  }
+
+  #runAndCheck(): void {
+    this.performActions();
     checkLiveness(this);
     this.past.checkHistory();
     this.keyClients.checkWrittenOnce();
@@ -185,6 +194,14 @@ export class Run implements World {
     for (const act of this.#whenElected.splice(0)) if (!this.#isCalm) act(leader);
   }
 
+  /** A new member is not exempt from any check because of what happened to an earlier disk. */
+  #forgetDamage(node: SimulatedNode): void {
+    if (!isNewMember(node)) return;
+    this.globalState.forgetful.delete(node.id);
+    this.#isUnrecoverable.delete(node);
+    this.#corrupted.delete(node);
+  }
+
   /** Restores the scenario's normal sync latency on a node. */
   useOwnDisk(node: SimulatedNode): void {
     const { syncMsMean } = this.scenario.setup;
@@ -193,7 +210,7 @@ export class Run implements World {
 
   /** Cuts a stuck node off from power, so that it can start again. */
   cutPower(node: SimulatedNode): void {
-    if (this.stuck.delete(node) && node.running) node.losePower();
+    if (this.stuck.delete(node) && node.isUp) node.losePower();
   }
 
   /** Resolves a target. Numbers beyond the last node wrap around. */
@@ -205,7 +222,7 @@ export class Run implements World {
 
   /** The last committed configuration. */
   get configuration(): Configuration {
-    return this.globalState.configuration ?? this.cluster.recipe.founders;
+    return this.globalState.configuration ?? this.cluster.founding.founders;
   }
 
   /** The newest revision that is committed, and that some node has applied. */
@@ -244,21 +261,45 @@ export class Run implements World {
    */
   allowForgetting(node: SimulatedNode, what: "tail" | "anything"): boolean {
     const { forgetful } = this.globalState;
-    const { removed, voters } = this.configuration;
-    const founders = this.cluster.recipe.founders.voters;
-    const isAmong = (members: readonly { readonly id: NodeId }[], id: NodeId) =>
-      members.some((member) => member.id === id);
-    const after = [...new Set([...forgetful, node.id])];
-    const weak = after.filter((id) => !isAmong(removed, id)).length;
-    const weakFounders = after.filter((id) => isAmong(founders, id)).length;
-    const isTolerable = weak <= minority(voters) && weakFounders <= minority(founders);
-    if (!forgetful.has(node.id) && !isTolerable) return false;
+    if (node.id === NO_NODE || !this.#toleratesLoss(node)) return false;
     forgetful.add(node.id);
     if (what === "anything") {
       this.#mayStop.add(node);
       this.#isUnrecoverable.add(node);
     }
     return true;
+  }
+
+  #toleratesLoss(node: SimulatedNode): boolean {
+    const { cluster, configuration, globalState } = this;
+    if (globalState.forgetful.has(node.id)) return true;
+    const { removed, voters } = configuration;
+    const founders = cluster.founding.founders.voters;
+    const isAmong = (members: readonly { readonly id: NodeId }[], id: NodeId) =>
+      members.some((member) => member.id === id);
+    const lost = membersOf(configuration).filter(({ id }) => cluster.member(id) === null);
+    const after = [...new Set([...globalState.forgetful, ...lost.map(({ id }) => id), node.id])];
+    const weak = after.filter((id) => !isAmong(removed, id)).length;
+    const weakFounders = after.filter((id) => isAmong(founders, id)).length;
+    // Named founders are bound to their disks from the start.
+    const mayBootstrap = node.naming === null && weakFounders > minority(founders);
+    return weak <= minority(voters) && !mayBootstrap;
+  }
+
+  /**
+   * A named node returns under a new ID, so it needs no exemption. Before the first election, any
+   * disks may be lost. After it, a quorum must remain, and so must a disk in every peer list:
+   * nodes that are all empty found a new cluster.
+   */
+  #allowNamedWipe(node: SimulatedNode): boolean {
+    const { nodes } = this.cluster;
+    if (node.id === NO_NODE) return true;
+    const termOf = (one: SimulatedNode) => inspect(one)?.context.currentTerm ?? 0;
+    const isBlank = (one: SimulatedNode) => termOf(one) + one.durableHardState.term === 0;
+    if (this.globalState.leaders.size === 0 && nodes.every(isBlank)) return true;
+    const founders = nodes.slice(0, this.scenario.setup.nodes);
+    const keepsData = (one: SimulatedNode) => one.id !== NO_NODE && !this.mayForget(one);
+    return founders.some((one) => one !== node && keepsData(one)) && this.#toleratesLoss(node);
   }
 
   /**
@@ -268,7 +309,8 @@ export class Run implements World {
    * configuration, so the founders that would accept the replacement must be a minority.
    */
   allowWipe(node: SimulatedNode): boolean {
-    const founders = this.cluster.recipe.founders.voters.map(({ id }) => this.cluster.node(id));
+    if (this.scenario.setup.naming) return this.#allowNamedWipe(node);
+    const founders = this.cluster.founding.founders.voters.map(({ id }) => this.cluster.node(id));
     const canDetect = (founder: SimulatedNode) => {
       const known = this.globalState.configurationOn(founder);
       const ever = known === null ? [] : [...membersOf(known), ...known.removed];

@@ -29,6 +29,8 @@ export interface Setup extends DrawnLimits {
   readonly isForgetful?: boolean;
   /** Settings for membership changes. Without them, the membership is fixed. */
   readonly churn?: ChurnSetup;
+  /** Set if the nodes run with `--name` and `--peers`. `hosts` includes those that join later. */
+  readonly naming?: { readonly hosts: number };
   /** Whether its founders are of an earlier version until they are upgraded. */
   readonly isEarlier?: boolean;
   /** Names of the kinds of action that this scenario may use. */
@@ -80,7 +82,15 @@ export interface Plan {
 /** A kind of fault or client request. Each has its own file in `actions/`. */
 export interface ActionKind<Params extends object = object> {
   readonly name: string;
-  readonly group: "fault" | "command" | "coordination" | "churn" | "upgrade" | "access" | "client";
+  readonly group:
+    | "fault"
+    | "command"
+    | "coordination"
+    | "churn"
+    | "naming"
+    | "upgrade"
+    | "access"
+    | "client";
   draw(random: Seeded, plan: Plan): Params;
   perform(run: Run, params: Params, id: number): void;
 }
@@ -88,6 +98,9 @@ export interface ActionKind<Params extends object = object> {
 /** A node number, or the leader at the time of the action. See `Run.target`. */
 export type Target = number | "leader";
 
+/** The number of machines, apart from those that operators add by ID. */
+export const hostCount = ({ naming, nodes }: Setup): number => naming?.hosts ?? nodes;
+
 /** With membership changes, the final number of nodes is not known in advance. */
 export const drawTarget = (random: Seeded, { setup }: Plan): Target =>
-  random.chance(0.3) ? "leader" : random.whole(1, setup.churn ? NODES_MAX : setup.nodes);
+  random.chance(0.3) ? "leader" : random.whole(1, setup.churn ? NODES_MAX : hostCount(setup));

@@ -99,7 +99,7 @@ function hurried(scenario: Scenario, gapMs: number): Scenario {
 const simplerSetups: readonly ((scenario: Scenario) => Scenario)[] = [
   (scenario) => withNodes(scenario, Math.min(3, scenario.setup.nodes)),
   (scenario) => withNodes(scenario, Math.max(1, scenario.setup.nodes - 1)),
-  (scenario) => withSetup(scenario, { streams: false }),
+  (scenario) => withSetup(scenario, { streams: scenario.setup.naming !== undefined }),
   (scenario) => withSetup(scenario, { isEarlier: false }),
   (scenario) => withSetup(scenario, { network: calmNetwork }),
   (scenario) => {

@@ -9,8 +9,8 @@ import type { Run } from "./run";
 const TIME_WIDTH = 12;
 const WHO_WIDTH = 26;
 
-const stateOf = ({ running }: SimulatedNode): string => {
-  if (!running) return "down";
+const stateOf = ({ isUp, running }: SimulatedNode): string => {
+  if (!running) return isUp ? "applicant" : "down";
   const { state, term } = inspect(running).host.roleStatus;
   return `${state} of term ${term}`;
 };
@@ -82,7 +82,7 @@ export class Trace {
   }
 
   #nodeLine(node: SimulatedNode, what: string): void {
-    this.#line(`${node.id} ${stateOf(node)}`, what);
+    this.#line(`${node.naming ? `${node.name} as ` : ""}${node.id} ${stateOf(node)}`, what);
   }
 
   #line(who: string, what: string): void {

@@ -1,4 +1,5 @@
 /** Runs the README's examples. */
+import { drainMicrotasks } from "bun:jsc";
 import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +8,7 @@ import { Simulation } from "../../src/simulation/simulation";
 
 const text = readFileSync(join(import.meta.dir, "../../src/simulation/README.md"), "utf8");
 const examples = [...text.matchAll(/```ts\n(.*?)```/gs)].map(([, code]) => code ?? "");
-const [whole = "", awaiting = "", client = "", members = ""] = examples;
+const [whole = "", awaiting = "", client = "", members = "", named = ""] = examples;
 
 /** What whole examples import, and what they may therefore use. */
 const IMPORTS = [
@@ -19,13 +20,14 @@ type Body = () => void | Promise<void>;
 const AsyncFunction = (async () => {}).constructor as FunctionConstructor;
 
 describe("the simulator's README", () => {
-  for (const [which, example] of Object.entries({ first: whole, members })) {
+  for (const [which, example] of Object.entries({ first: whole, members, named })) {
     test(`its ${which} example passes`, () => {
       for (const line of IMPORTS) expect(example).toContain(line);
       const code = example.split("\n").filter((line) => !line.startsWith("import "));
       const tests: Body[] = [];
       const collect = (_: string, body: Body) => tests.push(body);
-      new Function("expect", "test", "simulate", code.join("\n"))(expect, collect, kit.simulate);
+      const scope = { drainMicrotasks, expect, simulate: kit.simulate, test: collect };
+      new Function(...Object.keys(scope), code.join("\n"))(...Object.values(scope));
       expect(tests).toHaveLength(1);
       for (const body of tests) body();
     });

@@ -6,6 +6,7 @@ import { QUICK_SEEDS } from "./seed-tests";
 
 const FEATURES: Readonly<Record<string, (setup: Setup) => unknown>> = {
   "membership changes": ({ churn }) => churn,
+  "named nodes": ({ naming }) => naming,
   "an upgrade": ({ isEarlier }) => isEarlier,
   "a memory quota": ({ quotaBytes }) => quotaBytes,
   "the production links": ({ streams }) => streams,

@@ -146,12 +146,13 @@ export class Enrollment {
   #listen(): void {
     const { links, listen, logger } = this.#options;
     this.#closePort = serveInquiries(links, listen, {
-      onInquiry: (_, reply) => reply(this.#state()),
+      onInquiry: (_, reply) => reply(this.state()),
       onFault: (address, fault) => logger("warn", "a link failed", { address, fault }),
     });
   }
 
-  #state(): InquiryReply {
+  /** What this process answers to inquiries while it is not a member. */
+  state(): InquiryReply {
     if (this.#machine === null) return { kind: "failed", reason: "it is stopping" };
     const { diskId, formerCluster, naming, plan, pledge } = this.#machine.snapshot().context;
     const { name } = naming;
@@ -184,7 +185,7 @@ export class Enrollment {
 
   #enroll(to: Sponsor, replaces: NodeId | null): void {
     const { clusterToken, links, naming, token } = this.#options;
-    const state = this.#state();
+    const state = this.state();
     if (state.kind === "failed") return;
     const { address, name } = naming;
     const { diskId } = state;

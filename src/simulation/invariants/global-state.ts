@@ -156,7 +156,8 @@ export class GlobalState {
   isOnQuorum(voters: readonly Member[], index: LogIndex, chain: number | undefined): boolean {
     let holders = 0;
     for (const { id } of voters) {
-      const { witness } = this.#cluster.node(id);
+      const witness = this.#cluster.witnessOf(id);
+      if (witness === null) continue;
       if (this.forgetful.has(id)) holders++;
       else if (witness.durableIndex >= index && witness.chainAt(index) === chain) holders++;
     }

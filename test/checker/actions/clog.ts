@@ -1,5 +1,5 @@
 import { nodeId } from "../../../src/model/types";
-import type { ActionKind } from "../scenario";
+import { type ActionKind, hostCount } from "../scenario";
 
 interface Params {
   readonly from: number;
@@ -12,8 +12,8 @@ export const clog: ActionKind<Params> = {
   name: "clog",
   group: "fault",
   draw: (random, { setup }) => ({
-    from: random.whole(1, setup.nodes),
-    to: random.whole(1, setup.nodes),
+    from: random.whole(1, hostCount(setup)),
+    to: random.whole(1, hostCount(setup)),
     ms: random.whole(10, 1500),
   }),
   perform(run, { from, to, ms }) {

@@ -15,7 +15,7 @@ export const crashAll: ActionKind<Params> = {
   }),
   perform(run, { how, downMs }) {
     for (const node of run.cluster.nodes) {
-      if (node.running) node[how]();
+      if (node.isUp) node[how]();
       run.later(downMs, () => node.boot());
     }
   },

@@ -18,6 +18,6 @@ export const crash: ActionKind<Params> = {
   perform(run, { node, how, downMs }) {
     const victim = run.target(node);
     run.later(downMs, () => victim.boot());
-    if (victim.running) victim[how]();
+    if (victim.isUp) victim[how]();
   },
 };

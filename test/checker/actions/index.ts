@@ -4,6 +4,7 @@ import { addMember } from "./add-member";
 import { apiBatch } from "./api-batch";
 import { apiQuery } from "./api-query";
 import { apiRequest } from "./api-request";
+import { changePeers } from "./change-peers";
 import { changeRights } from "./change-rights";
 import { clientFault } from "./client-fault";
 import { clog } from "./clog";
@@ -118,6 +119,7 @@ export const actionKinds: readonly ActionKind[] = [
   concurrentChanges,
   removeAtEdge,
   uncommittedChange,
+  changePeers,
   changeRights,
   useAccount,
   apiRequest,

@@ -19,10 +19,10 @@ export const isolateElected: ActionKind<Params> = {
   }),
   perform(run, { afterMs, ms }) {
     const { network, nodes } = run.cluster;
-    run.whenElected(({ id }) => {
+    run.whenElected(({ host }) => {
       run.later(afterMs, () => {
-        const others = nodes.filter((node) => node.id !== id).map((node) => node.id);
-        network.partition([[id], others]);
+        const others = nodes.filter((node) => node.host !== host).map((node) => node.host);
+        network.partition([[host], others]);
         run.later(ms, () => network.heal());
       });
     });

@@ -1,4 +1,4 @@
-import { nodeId } from "../../../src/model/types";
+import type { NodeId } from "../../../src/model/types";
 import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 import { takeSnapshot } from "./snapshot";
@@ -29,7 +29,7 @@ export const lagBehind: ActionKind<Params> = {
     const { clock, network } = run.cluster;
     const untilMs = clock.nowMs + msMax;
     if (how === "isDown") victim.kill();
-    else cutOff(run, victim.id);
+    else cutOff(run, victim.host);
     const poll = () => {
       const leader = run.cluster.leader();
       const baseIndex = leader?.running?.log.baseIndex ?? 0;
@@ -45,10 +45,10 @@ export const lagBehind: ActionKind<Params> = {
   },
 };
 
-function cutOff({ cluster }: Run, id: number): void {
+function cutOff({ cluster }: Run, host: NodeId): void {
   for (const other of cluster.nodes) {
-    if (other.id === id) continue;
-    cluster.network.cut(nodeId(id), other.id);
-    cluster.network.cut(other.id, nodeId(id));
+    if (other.host === host) continue;
+    cluster.network.cut(host, other.host);
+    cluster.network.cut(other.host, host);
   }
 }

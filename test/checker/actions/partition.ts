@@ -1,7 +1,7 @@
 import { type NodeId, nodeId } from "../../../src/model/types";
 import type { Seeded } from "../../../src/simulation/seeded";
 import type { Run } from "../run";
-import type { ActionKind } from "../scenario";
+import { type ActionKind, hostCount } from "../scenario";
 
 const shapes = ["isolateOne", "isolateLeader", "split", "bridge", "ring", "oneWay"] as const;
 type Shape = (typeof shapes)[number];
@@ -19,7 +19,7 @@ export const partition: ActionKind<Params> = {
   group: "fault",
   draw: (random: Seeded, { setup }) => ({
     shape: random.pick(shapes),
-    order: random.shuffled(Array.from({ length: setup.nodes }, (_, position) => position + 1)),
+    order: random.shuffled(Array.from({ length: hostCount(setup) }, (_, position) => position + 1)),
     ms: Math.round(random.exponential(random.pick([200, 1000, 4000]))),
   }),
   perform(run, { shape, order, ms }) {
@@ -42,7 +42,7 @@ function cutsOf(run: Run, shape: Shape, ids: readonly NodeId[]): readonly Cut[] 
     case "isolateOne":
       return all.filter((cut) => cut.includes(first));
     case "isolateLeader": {
-      const leader = run.cluster.leader()?.id ?? first;
+      const leader = run.cluster.leader()?.host ?? first;
       return all.filter((cut) => cut.includes(leader));
     }
     case "split":

@@ -1,5 +1,5 @@
 import { nodeId } from "../../../src/model/types";
-import type { ActionKind } from "../scenario";
+import { type ActionKind, hostCount } from "../scenario";
 
 interface Params {
   readonly from: number;
@@ -11,9 +11,9 @@ export const resetLink: ActionKind<Params> = {
   name: "resetLink",
   group: "fault",
   draw(random, { setup }) {
-    return { from: random.whole(1, setup.nodes), to: random.whole(1, setup.nodes) };
+    return { from: random.whole(1, hostCount(setup)), to: random.whole(1, hostCount(setup)) };
   },
   perform(run, { from, to }) {
-    run.cluster.network.reset(nodeId(from), nodeId(to));
+    run.cluster.network.reset(nodeId(from), run.target(to).id);
   },
 };

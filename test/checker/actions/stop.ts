@@ -1,3 +1,4 @@
+import { inspect } from "../../support/inspect";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params {
@@ -8,8 +9,8 @@ interface Params {
 }
 
 /**
- * Simulates SIGTERM. The node transfers leadership, completes pending requests and exits before it
- * closes its files.
+ * Simulates SIGTERM. The node transfers leadership, announces its departure, completes pending
+ * requests and exits before it closes its files.
  */
 export const stop: ActionKind<Params> = {
   name: "stop",
@@ -27,15 +28,14 @@ export const stop: ActionKind<Params> = {
     // Both promises would settle only after the process has exited.
     const ignore = () => {};
     process.run(() => void actor.handOver().catch(ignore));
-    run.cluster.clock.schedule(
-      leavingMs,
-      () => {
-        actor.stop().catch(ignore);
-        run.clients.checkNoneOpen(victim);
-        run.later(downMs, () => victim.boot());
-        victim.kill();
-      },
-      process,
-    );
+    const exit = () => {
+      actor.stop().catch(ignore);
+      run.clients.checkNoneOpen(victim);
+      run.later(downMs, () => victim.boot());
+      victim.kill();
+    };
+    const { clock } = run.cluster;
+    const depart = () => inspect(actor).departures.announce(() => clock.schedule(0, exit, process));
+    clock.schedule(leavingMs, victim.naming === null ? exit : depart, process);
   },
 };

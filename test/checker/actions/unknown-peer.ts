@@ -17,11 +17,11 @@ export const unknownPeer: ActionKind<Params> = {
     who: random.pick(["ofAnotherCluster", "removed", "itself", "ofAnotherProtocol"] as const),
   }),
   perform(run, { node, who }) {
-    const host = run.target(node);
-    const hello = run.cluster.network.helloOf(host.id);
-    const before = inspect(host)?.context;
+    const target = run.target(node);
+    const hello = run.cluster.network.helloOf(target.host);
+    const before = inspect(target)?.context;
     if (hello === null || before === undefined) return;
-    const member = { ...hello, nodeId: nodeId((host.id % run.cluster.nodes.length) + 1) };
+    const member = { ...hello, nodeId: nodeId((target.id % run.cluster.nodes.length) + 1) };
     const { removed: gone } = configurationAt(before, before.commitIndex).configuration;
     const [removed = null] = gone;
     const outsiders = {
@@ -35,11 +35,11 @@ export const unknownPeer: ActionKind<Params> = {
     const isAccepted = () =>
       run.cluster.violate(
         "I18 unknown peers are rejected",
-        `node ${host.id} accepts the peer "${who}"`,
+        `node ${target.id} accepts the peer "${who}"`,
       );
-    run.cluster.network.knock(host.id, peer, (refusal) => {
+    run.cluster.network.knock(target.host, peer, (refusal) => {
       if (refusal === null) isAccepted();
     });
-    if (inspect(host)?.context !== before) isAccepted();
+    if (inspect(target)?.context !== before) isAccepted();
   },
 };

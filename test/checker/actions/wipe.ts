@@ -5,7 +5,7 @@ interface Params {
   readonly downMs: number;
 }
 
-/** A node restarts with its old ID on an empty disk, and must be rejected. */
+/** A node restarts on an empty disk. It must be rejected, or replace itself if it has a name. */
 export const wipe: ActionKind<Params> = {
   name: "wipe",
   group: "fault",

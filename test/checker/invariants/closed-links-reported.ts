@@ -29,7 +29,7 @@ export const closedLinksReported: Invariant = {
         use(outbound.get(node), to, connection, `node ${node.id} sends on ${connection} to`);
       },
       onReceiving(node, from) {
-        const connection = cluster.network.readingOf(node.id);
+        const connection = cluster.network.readingOf(node.host);
         if (connection === null) return;
         use(
           inbound.get(node),

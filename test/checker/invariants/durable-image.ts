@@ -2,7 +2,9 @@ import { diskId, indexPlus } from "../../../src/model/types";
 import type { SimulatedDisk } from "../../../src/simulation/disk";
 import type { DiskOperation } from "../../../src/simulation/disk-faults";
 import { LogTracker } from "../../../src/simulation/log-tracker";
+import { NO_NODE } from "../../../src/simulation/network";
 import type { SimulatedNode } from "../../../src/simulation/node";
+import { IDENTITY_FILE } from "../../../src/store/directory/identity";
 import { openStore } from "../../../src/store/directory/open-store";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import type { Invariant } from "./invariant";
@@ -42,11 +44,13 @@ export const durableImage: Invariant = {
       if (!fold.isTrue(projection)) violate(`node ${node.id} would recover a wrong state`);
     };
     const start = (node: SimulatedNode, image: SimulatedDisk) => {
-      const { clusterId, founders, idempotencyLimits, storeLimits } = cluster.recipe;
+      const { clusterId, founders } = cluster.founding;
+      const { idempotencyLimits, storeLimits } = cluster.recipe;
       try {
         return openStore(image.mount({ setTimeout: () => null }), {
           nodeId: node.id,
-          clusterId,
+          // A founder is opened before the simulator learns which cluster it has founded.
+          clusterId: node.naming && !node.running && image.has(IDENTITY_FILE) ? null : clusterId,
           founders,
           generateDiskId: () => diskId("image"),
           onDurable: () => {},
@@ -61,6 +65,7 @@ export const durableImage: Invariant = {
     return {
       onDiskOperation(node, { kind }) {
         if (!turns.has(kind) || !random.chance(CHECK_CHANCE)) return;
+        if (node.id === NO_NODE) return;
         if (mayForget(node) || rottenOf(node, "a power loss").size > 0) return;
         check(node, node.disk.durableCopy());
       },

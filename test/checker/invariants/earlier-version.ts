@@ -42,9 +42,9 @@ const isLater = ({ bytes, offset }: InstallSnapshot): boolean =>
 /** U1: an earlier version is sent nothing that it does not understand. */
 export const earlierVersion: Invariant = {
   name: "U1 backward compatibility",
-  watch: ({ earlier, cluster }, violate) => ({
+  watch: ({ earlier }, violate) => ({
     onSent(sender, sent) {
-      if (!earlier.runsOn(cluster.node(sent.to))) return;
+      if (!earlier.runsOn({ id: sent.to })) return;
       const foreign = foreignPartOf(sent.decoded);
       if (foreign === null) return;
       violate(`node ${sender.id} sends ${foreign} to node ${sent.to}, which is not upgraded yet`);

@@ -25,6 +25,7 @@ import { linkIntegrity } from "./link-integrity";
 import { matchIndexIsTrue } from "./match-index";
 import { membersOnly } from "./members-only";
 import { monotonicState } from "./monotonic-state";
+import { foundersAgree, learnerFirst, oneCluster, oneDiskPerId } from "./named-nodes";
 import { oldIncarnations } from "./old-incarnations";
 import { olderSnapshot } from "./older-snapshot";
 import { plannedTransfer } from "./planned-transfer";
@@ -46,6 +47,10 @@ import { voteOnce } from "./vote-once";
 import { withinQuota } from "./within-quota";
 
 export const invariants: readonly Invariant[] = [
+  oneCluster,
+  foundersAgree,
+  oneDiskPerId,
+  learnerFirst,
   electionSafety,
   electedByMajority,
   knownLeader,

@@ -40,3 +40,7 @@ export function contextOf(node: SimulatedNode) {
   if (running === null) throw new Error(`node ${node.id} is not running`);
   return inspect(running).context;
 }
+
+/** Whether a named node has just started on a new disk, so that it owes nothing to its past. */
+export const isNewMember = ({ naming, running }: SimulatedNode): boolean =>
+  naming !== null && running?.identity.incarnation === 1;

@@ -42,7 +42,7 @@ export const linkIntegrity: Invariant = {
         sentMessages.set(connection, known);
       },
       onReceiving(receiver, from, message) {
-        const connection = cluster.network.readingOf(receiver.id);
+        const connection = cluster.network.readingOf(receiver.host);
         if (connection === null) return;
         const prefix = `link ${connection} (${from.nodeId} to ${receiver.id}) delivers`;
         const known = sentMessages.get(connection);

@@ -24,11 +24,13 @@ export const matchIndexIsTrue: Invariant = {
         if (!members.some((member) => member.id === id)) {
           violate(`leader ${node.id} has a matchIndex for ${id}, which is no longer a member`);
         }
-        const peer = cluster.node(id);
+        const peer = cluster.member(id);
         const known = before?.leadership?.matchIndex.get(id) ?? 0;
         if (after.currentTerm === before?.currentTerm && match < known) {
           violate(`leader ${node.id} lowers the matchIndex of ${id} from ${known} to ${match}`);
         }
+        // The log of a replaced member is gone. I7 checks commits against what it held.
+        if (peer === null) continue;
         if (mayForget(peer) || match === before?.leadership?.matchIndex.get(id)) continue;
         if (termOf(peer) > after.currentTerm) continue;
         const { witness } = peer;

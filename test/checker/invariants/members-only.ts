@@ -24,7 +24,7 @@ export const membersOnly: Invariant = {
       onMet(node, { clusterId, diskId, nodeId }) {
         const context = contextOf(node);
         const member = membersOf(committedIn(context)).find(({ id }) => id === nodeId);
-        const isOurs = clusterId === cluster.recipe.clusterId && !isGone(context, nodeId);
+        const isOurs = clusterId === cluster.founding.clusterId && !isGone(context, nodeId);
         if (isOurs && nodeId !== node.id && (member?.diskId ?? diskId) === diskId) return;
         violate(`node ${node.id} accepts node ${nodeId} of cluster ${clusterId} on disk ${diskId}`);
       },

@@ -1,7 +1,7 @@
 import type { RaftContext } from "../../../src/machines/raft/types";
 import type { HardState } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
-import type { Invariant } from "./invariant";
+import { type Invariant, isNewMember } from "./invariant";
 
 /**
  * I3: the term and the commit, snapshot and applied indexes never decrease, and a vote never
@@ -36,6 +36,9 @@ export const monotonicState: Invariant = {
       }
     };
     return {
+      onBooted(node) {
+        if (isNewMember(node)) durableAtEnd.delete(node);
+      },
       onEnded(node) {
         durableAtEnd.set(node, node.durableHardState);
       },

@@ -4,10 +4,9 @@
  */
 
 import type { NodeId, Term } from "../../../src/model/types";
-import { NODES_MAX } from "../../../src/simulation/cluster";
 
-/** More than any node's id. */
-const IDS = NODES_MAX + 1;
+/** More than any node's id. A named node gets a new one whenever it replaces itself. */
+const IDS = 256;
 /** More rounds than a leader opens in one term of a simulation. */
 const ROUNDS = 2 ** 24;
 

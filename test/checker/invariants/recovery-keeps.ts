@@ -3,7 +3,7 @@ import type { LogTracker } from "../../../src/simulation/log-tracker";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Recovered } from "../../../src/store/ports";
 import { snapshotName } from "../../../src/store/snapshots/snapshot-file";
-import type { Invariant } from "./invariant";
+import { type Invariant, isNewMember } from "./invariant";
 
 /** The durable state left by the previous process. */
 interface DiskState {
@@ -47,7 +47,7 @@ export const recoveryKeeps: Invariant = {
       },
       onBooted(node) {
         const before = left.get(node);
-        if (!before || !node.running) return;
+        if (!before || !node.running || isNewMember(node)) return;
         const { identity, recovered } = node.running;
         const { durableIndex } = before.witness;
         const isSame = identity.diskId === before.diskId;

@@ -15,8 +15,9 @@ import type { Invariant } from "./invariant";
 export const snapshotMatchesLog: Invariant = {
   name: "I13 snapshot matches the log",
   watch: ({ cluster, fold }, violate) => {
-    const { clusterId, idempotencyLimits } = cluster.recipe;
+    const { idempotencyLimits } = cluster.recipe;
     const read = (node: SimulatedNode, info: SnapshotInfo) => {
+      const { clusterId } = cluster.founding;
       const name = snapshotName(info);
       const file = node.disk.durableFile(name)?.durableCopy();
       if (!file) return violate(`node ${node.id} has no durable ${name}`);

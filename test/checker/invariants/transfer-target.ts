@@ -11,12 +11,12 @@ export const transferTarget: Invariant = {
   watch: ({ cluster, mayForget }, violate) => ({
     onSent(sender, sent) {
       if (sent.kind !== raftKinds.TimeoutNow) return;
-      const target = cluster.node(sent.to);
+      const target = cluster.member(sent.to);
       const { lastIndex } = sender.witness;
       if (!isVoter(contextOf(sender), sent.to)) {
         violate(`leader ${sender.id} transfers leadership to non-voter ${sent.to}`);
       }
-      if (mayForget(target) || mayForget(sender)) return;
+      if (target === null || mayForget(target) || mayForget(sender)) return;
       if (target.witness.chainAt(lastIndex) === sender.witness.chainAt(lastIndex)) return;
       violate(`leader ${sender.id} transfers to ${sent.to}, which lacks entry ${lastIndex}`);
     },

@@ -12,7 +12,7 @@ export const verifiedIndexIsTrue: Invariant = {
       if (leadership !== null || verifiedIndex === 0 || node.process.isOver) return;
       if (verifiedIndex === before?.verifiedIndex && currentTerm === before.currentTerm) return;
       const leaderId = globalState.leaders.get(currentTerm);
-      const leader = leaderId === undefined ? undefined : cluster.node(leaderId);
+      const leader = leaderId === undefined ? null : cluster.member(leaderId);
       const leading = inspect(leader)?.context;
       // The term has no leader now, so there is no log to compare with.
       if (!leader || !leading?.leadership || leading.currentTerm !== currentTerm) {

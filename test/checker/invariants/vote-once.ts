@@ -41,7 +41,7 @@ export const voteOnce: Invariant = {
         const vote = voteIn(message, from, to);
         checkDurable(sender, message, vote);
         if (vote === null) return;
-        const voterInTerm = `${from} in ${message.term}`;
+        const voterInTerm = `${from} of ${sender.running?.identity.clusterId} in ${message.term}`;
         const known = votes.get(voterInTerm) ?? vote;
         if (known !== vote) violate(`node ${voterInTerm} votes for ${known} and for ${vote}`);
         votes.set(voterInTerm, vote);

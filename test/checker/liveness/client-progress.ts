@@ -26,9 +26,9 @@ const KEY = "progress";
 /** The ways in which the node that a client uses can fail. */
 export const NODE_FAILURES = {
   isolated({ cluster }: Run, victim: SimulatedNode) {
-    for (const { id } of cluster.nodes.filter((node) => node !== victim)) {
-      cluster.network.cut(id, victim.id);
-      cluster.network.cut(victim.id, id);
+    for (const { host } of cluster.nodes.filter((node) => node !== victim)) {
+      cluster.network.cut(host, victim.host);
+      cluster.network.cut(victim.host, host);
     }
   },
   fullDisk(_: Run, { disk }: SimulatedNode) {

@@ -24,14 +24,8 @@ function isMajority(configuration: Configuration, nodes: readonly SimulatedNode[
 }
 
 /** Whether the configuration has the node's current address. */
-const hasAddressOf = (
-  { cluster }: Run,
-  configuration: Configuration,
-  { id }: SimulatedNode,
-): boolean =>
-  membersOf(configuration).some(
-    (member) => member.id === id && member.peerAddress === cluster.network.addressOf(id),
-  );
+const hasAddressOf = (configuration: Configuration, { address, id }: SimulatedNode): boolean =>
+  membersOf(configuration).some((member) => member.id === id && member.peerAddress === address);
 
 /**
  * Whether a moved node and another node can no longer find each other. Nodes dial the addresses in
@@ -42,8 +36,8 @@ const hasAddressOf = (
  */
 function hasLost(run: Run, node: SimulatedNode, other: SimulatedNode): boolean {
   const { cluster, configuration, globalState } = run;
-  if (hasAddressOf(run, configuration, node)) return false;
-  return !hasAddressOf(run, globalState.configurationOn(node) ?? cluster.recipe.founders, other);
+  if (hasAddressOf(configuration, node)) return false;
+  return !hasAddressOf(globalState.configurationOn(node) ?? cluster.founding.founders, other);
 }
 
 /** Whether the node's log binds no disk IDs, so that it has only its initial state. */
@@ -58,8 +52,8 @@ const isBlank = ({ globalState }: Run, node: SimulatedNode): boolean =>
  */
 export function coreOf(run: Run): readonly SimulatedNode[] {
   const { cluster, configuration, globalState, mayForget, mustCatchUp, scenario } = run;
-  const isDrawn = ({ id }: SimulatedNode) => scenario.core.includes(id);
-  const hasCurrentAddress = (node: SimulatedNode) => hasAddressOf(run, configuration, node);
+  const isDrawn = ({ host }: SimulatedNode) => scenario.core.includes(host);
+  const hasCurrentAddress = (node: SimulatedNode) => hasAddressOf(configuration, node);
   // Prefer to exclude a moved node rather than the nodes that it cannot reach.
   const healthy = cluster.nodes
     .filter((node) => !mayForget(node))
@@ -102,6 +96,6 @@ export function leaversOf(run: Run, core: readonly SimulatedNode[]): readonly Si
   return cluster.nodes.filter((node) => {
     const context = inspect(node)?.context;
     if (!context || !isAmong(configuration.removed, node)) return false;
-    return core.some((member) => hasAddressOf(run, configurationOf(context), member));
+    return core.some((member) => hasAddressOf(configurationOf(context), member));
   });
 }

@@ -36,11 +36,9 @@ export function checkLearnersPromoted(run: Run, core: Core): void {
 
 /** Checks that the log records the new address of every moved node. */
 export function checkAddressesUpdated(run: Run, core: Core): void {
-  const { network } = run.cluster;
   const lost = () =>
-    membersOf(run.configuration).filter(
-      ({ id, peerAddress }) =>
-        core.some((node) => node.id === id) && network.addressOf(id) !== peerAddress,
+    membersOf(run.configuration).filter(({ id, peerAddress }) =>
+      core.some((node) => node.id === id && node.address !== peerAddress),
     );
   if (run.cluster.runUntil(() => lost().length === 0, MOVED_MS_MAX)) return;
   const addresses = lost().map(({ id, peerAddress }) => `${id} at ${peerAddress}`);

@@ -104,8 +104,8 @@ export function checkStableTerms(run: Run, core: Core): boolean {
   cluster.network.heal();
   for (const [place, other] of others.entries()) {
     for (const node of [leader, ...others.slice(place + 1)]) {
-      cluster.network.cut(node.id, other.id);
-      cluster.network.cut(other.id, node.id);
+      cluster.network.cut(node.host, other.host);
+      cluster.network.cut(other.host, node.host);
     }
   }
   const highest = () => Math.max(...cluster.nodes.map((node) => contextOf(node)?.currentTerm ?? 0));

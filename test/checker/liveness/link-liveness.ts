@@ -20,7 +20,7 @@ export function checkLinksOpen({ cluster }: Run, core: readonly SimulatedNode[])
   const pairs = core.flatMap((from) =>
     core.filter((to) => to !== from).map((to) => ({ from, to })),
   );
-  const links = () => pairs.map(({ from, to }) => network.linkOf(from.id, to.id));
+  const links = () => pairs.map(({ from, to }) => network.linkOf(from.host, to.id));
   const named = (isAtFault: (position: number) => boolean) =>
     pairs.filter((_, position) => isAtFault(position)).map(({ from, to }) => `${from.id}→${to.id}`);
 
@@ -35,8 +35,8 @@ export function checkLinksOpen({ cluster }: Run, core: readonly SimulatedNode[])
   const after = links();
   const lost = named((position) => after[position] !== before[position]);
   if (lost.length > 0) cluster.violate(NAME, `links closed without a fault: ${lost}`);
-  for (const { id } of core) {
-    const { accepted, reached } = network.connectionsOf(id);
+  for (const { host, id } of core) {
+    const { accepted, reached } = network.connectionsOf(host);
     const detail = `node ${id} reports ${reached} as reachable and has ${accepted} inbound links`;
     const isOfCore = (peer: NodeId) => core.some((node) => node.id === peer);
     if (!reached.every(isOfCore) || accepted !== core.length - 1) cluster.violate(NAME, detail);

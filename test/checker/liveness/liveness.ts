@@ -31,6 +31,7 @@ import {
   checkStalenessKnown,
 } from "./leadership-liveness";
 import { checkLinksOpen } from "./link-liveness";
+import { checkAllEnroll } from "./named-nodes";
 import { checkPromptness } from "./promptness";
 
 /** Deadline for recovery, in virtual time. */
@@ -104,6 +105,7 @@ export function checkLiveness(run: Run, chosen?: Core): void {
  */
 function settledCore(run: Run): Core {
   const { cluster, globalState } = run;
+  if (run.scenario.setup.naming) enrollAll(run);
   const healed = new Set<SimulatedNode>();
   let core = coreOf(run);
   while (run.scenario.setup.churn && core.some((node) => !healed.has(node))) {
@@ -117,12 +119,24 @@ function settledCore(run: Run): Core {
   return core;
 }
 
+/** Heals all named nodes and replaces damaged disks, unless the quorum is lost for good. */
+export function enrollAll(run: Run): void {
+  const { cluster, globalState } = run;
+  if (globalState.leaders.size > 0 && coreOf(run).length === 0) return;
+  for (const node of cluster.nodes) {
+    node.peers = cluster.nodes;
+    if (run.mayForget(node) && !run.mustCatchUp(node)) cluster.act(() => node.wipe());
+  }
+  healCore(run, cluster.nodes);
+  checkAllEnroll(run);
+}
+
 function healCore(run: Run, core: Core): void {
   const { cluster } = run;
   run.calm();
   const healed = [...core, ...leaversOf(run, core)];
   const others = cluster.nodes.filter((node) => !healed.includes(node));
-  cluster.network.partition([healed.map(({ id }) => id), ...others.map(({ id }) => [id])]);
+  cluster.network.partition([healed.map(({ host }) => host), ...others.map(({ host }) => [host])]);
   // A pending fault may still stop a node. Restart it, as a supervisor would.
   cluster.observe({
     onEnded(node, { kind }) {

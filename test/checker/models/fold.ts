@@ -10,20 +10,20 @@ import {
   logIndex,
   membersOf,
 } from "../../../src/model/types";
-import type { ClusterObserver, NodeRecipe } from "../../../src/simulation/node";
+import type { SimulatedCluster } from "../../../src/simulation/cluster";
+import type { ClusterObserver } from "../../../src/simulation/node";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 
 export class Fold {
   readonly #projection: KvProjection;
   /** The state after each entry, starting with the empty state. */
   readonly #states: string[];
-  /** All configurations, starting with the initial one. */
-  readonly #configurations: ConfigurationEntry[];
+  /** The configurations that follow the initial one. */
+  readonly #configurations: ConfigurationEntry[] = [];
 
-  constructor({ founders, idempotencyLimits }: NodeRecipe) {
-    this.#projection = new KvProjection(idempotencyLimits);
+  constructor(private readonly cluster: SimulatedCluster) {
+    this.#projection = new KvProjection(cluster.recipe.idempotencyLimits);
     this.#states = [stateText(this.#projection)];
-    this.#configurations = [{ index: logIndex(0), configuration: founders }];
   }
 
   /** Takes each entry from the first node to apply it. I8 checks that the others agree. */
@@ -36,7 +36,8 @@ export class Fold {
 
   /** Returns the configurations up to the one in effect at `index`, oldest first. */
   configurationsAt(index: LogIndex): readonly ConfigurationEntry[] {
-    return this.#configurations.filter((entry) => entry.index <= index);
+    const initial = { index: logIndex(0), configuration: this.cluster.founding.founders };
+    return [initial, ...this.#configurations.filter((entry) => entry.index <= index)];
   }
 
   #apply(entry: LogEntry): void {

@@ -1,23 +1,32 @@
 /** One bug for each rule of a node with an empty disk: found, join and replace. */
 import { assign } from "xstate";
 import { enrollmentMachine } from "../../../src/machines/enrollment/enrollment.machine";
-import { findFormerSelf, findSponsor, type Survey } from "../../../src/machines/enrollment/survey";
+import {
+  findFormerSelf,
+  findSponsor,
+  pledgesIn,
+  type Survey,
+} from "../../../src/machines/enrollment/survey";
 import { changeMembers } from "../../../src/machines/raft/change-members";
 import { configurationOf, inOrder, NO_UPDATE } from "../../../src/machines/raft/context";
 import { appendConfiguration, withVoter } from "../../../src/machines/raft/membership";
-import { raftMachine } from "../../../src/machines/raft/raft.machine";
-import { actionOn } from "../../../src/machines/raft/setup";
-import { founded, unfounded } from "../../simulation/names/named-cluster";
-import { type Mutant, replace } from "./mutant";
+import { playFounding } from "../founding";
+import { areVoters, ENROLLMENT } from "../liveness/named-nodes";
+import { type Mutant, replace, ruleOn } from "./mutant";
+import type { Stage } from "./script";
 
 type Context = Parameters<typeof findSponsor>[1] & { readonly survey: Survey };
 const { actions, guards } = enrollmentMachine.implementations;
+
+const named = (nodes: number) => ({ nodes, naming: { hosts: nodes }, streams: true });
+const awaitVoters = ({ demand, kit, run }: Stage): void =>
+  demand(ENROLLMENT, () => areVoters(run, kit.nodes), 20_000);
 
 const silenceFounds: Mutant = {
   id: "N1",
   bug: "An empty node founds a cluster with the peers that answer, and ignores the silent ones.",
   source: "bitnami/charts#31161",
-  caughtBy: ["one cluster"],
+  caughtBy: ["I21 one cluster"],
   patches: (countCall) => [
     replace(actions, "noteSurvey", () =>
       assign(({ event }) => {
@@ -29,13 +38,13 @@ const silenceFounds: Mutant = {
   ],
   script: {
     seedsMax: 1,
-    play() {
-      const { a, b, c, cluster, three } = unfounded("N1");
-      cluster.network.partition([[a.host], [b.host, c.host]]);
-      for (const node of three) node.start(three);
-      cluster.run(10_000);
-      cluster.network.heal();
-      cluster.settle(three);
+    setup: named(3),
+    play(stage) {
+      const { kit } = stage;
+      kit.partition([1], [2, 3]);
+      kit.run(10_000);
+      kit.heal();
+      awaitVoters(stage);
     },
   },
 };
@@ -44,25 +53,23 @@ const joinsAsVoter: Mutant = {
   id: "N2",
   bug: "A node with a new name joins as a voter, although it has no data and may never start.",
   source: "Thesis §4.2.1",
-  caughtBy: ["a new member is a learner first"],
-  patches: (countCall) => [
-    replace(raftMachine.implementations.actions, "changeMembers", () =>
-      actionOn(["member.changeRequested"], (context, event) => {
-        countCall();
-        const correct = inOrder(context, event, changeMembers);
-        const added = configurationOf(correct.context);
-        const learner = event.change.kind === "enroll" ? added.learners.at(-1) : undefined;
-        if (learner === undefined) return NO_UPDATE;
-        return appendConfiguration(context, withVoter(added, learner));
-      }),
-    ),
-  ],
+  caughtBy: ["I12 a new member is a learner first"],
+  actions: {
+    changeMembers: ruleOn(["member.changeRequested"], (context, event) => {
+      const correct = inOrder(context, event, changeMembers);
+      const added = configurationOf(correct.context);
+      const learner = event.change.kind === "enroll" ? added.learners.at(-1) : undefined;
+      if (learner === undefined) return NO_UPDATE;
+      return appendConfiguration(context, withVoter(added, learner));
+    }),
+  },
   script: {
     seedsMax: 1,
-    play() {
-      const { a, b, cluster } = founded("N2", 1);
-      b.start([a, b]);
-      cluster.settle([a, b]);
+    setup: named(1),
+    play(stage) {
+      awaitVoters(stage);
+      stage.kit.join();
+      awaitVoters(stage);
     },
   },
 };
@@ -71,7 +78,7 @@ const keepsIdentity: Mutant = {
   id: "N3",
   bug: "A node with an empty disk resumes the identity of the member that has its name.",
   source: "tigerbeetle/tigerbeetle#2767",
-  caughtBy: ["an ID has one disk"],
+  caughtBy: ["I21 an ID has one disk"],
   patches: (countCall) => {
     const formerSelf = (context: Context) => findFormerSelf(context.survey, context);
     return [
@@ -95,13 +102,33 @@ const keepsIdentity: Mutant = {
   },
   script: {
     seedsMax: 1,
-    play() {
-      const { c, cluster, three } = founded("N3");
-      c.wipe();
-      c.start(three);
-      cluster.settle(three);
+    setup: named(3),
+    play(stage) {
+      awaitVoters(stage);
+      stage.kit.wipe(3);
+      stage.kit.boot(3);
+      awaitVoters(stage);
     },
   },
 };
 
-export const nameMutants: readonly Mutant[] = [silenceFounds, joinsAsVoter, keepsIdentity];
+const foundsOnAnyPledge: Mutant = {
+  id: "N4",
+  bug: "A node founds a cluster once its peers have pledged, even if to other founders.",
+  source: "docs/membership.md",
+  caughtBy: ["I21 founders agree"],
+  patches: (countCall) => [
+    replace(guards, "haveAllPledged", () => ({ context }: { context: Context }) => {
+      countCall();
+      return pledgesIn(context.survey, context).every((pledge) => pledge !== null);
+    }),
+  ],
+  script: { seedsMax: 30, play: ({ run }) => playFounding(run.scenario.seed) },
+};
+
+export const nameMutants: readonly Mutant[] = [
+  silenceFounds,
+  joinsAsVoter,
+  keepsIdentity,
+  foundsOnAnyPledge,
+];

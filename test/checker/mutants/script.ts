@@ -41,7 +41,7 @@ export const onRequest: SnapshotSetup = {
   chunksMax: 1,
 };
 
-const calmSetup: Setup = {
+export const calmSetup: Setup = {
   nodes: 3,
   keys: ["key"],
   timing: { electionTimeoutMs: 150, heartbeatIntervalMs: 40 },

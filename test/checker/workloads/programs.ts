@@ -9,6 +9,7 @@ import { NODES_MAX } from "../../../src/simulation/cluster";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { InvariantViolation } from "../../../src/simulation/violation";
 import type { Run } from "../run";
+import { hostCount } from "../scenario";
 
 /** Violated by a response or an error that a correct cluster never gives to this request. */
 export const RESPONSES = "I25 responses";
@@ -100,9 +101,10 @@ export class Programs {
    * does not discover members, so this one also gets the endpoints of nodes that may join later.
    */
   longLivedClient(host: ClientHost, first: SimulatedNode): Client {
-    const { cluster, scenario } = this.#run;
+    const { cluster } = this.#run;
+    const { setup } = this.#run.scenario;
     const ids = Array.from({ length: NODES_MAX }, (_, index) => ({ id: index + 1 }));
-    const later = scenario.setup.churn ? ids.slice(cluster.nodes.length) : [];
+    const later = ids.slice(cluster.nodes.length, setup.churn ? NODES_MAX : hostCount(setup));
     const nodes = [first, ...host.random.shuffled(cluster.nodes), ...later];
     return host.createClient({ endpoints: nodes.map(endpointOf), token: ADMIN_TOKEN });
   }

@@ -3,19 +3,17 @@ import { describe, expect, test } from "bun:test";
 import { ABSENCE_MS } from "../../../src/actors/enrollment/roster";
 import { majority } from "../../../src/machines/raft/context";
 import { membersOf } from "../../../src/model/types";
-import { founded, type NamedCluster, unfounded } from "./named-cluster";
-import type { NamedNode } from "./named-node";
-import { runRandomLife } from "./random-run";
+import { ClientNetwork } from "../../../src/simulation/client-network";
+import type { SimulatedNode } from "../../../src/simulation/node";
+import { runUntilSettled } from "../../../src/simulation/run-async";
+import { playFounding } from "../../checker/founding";
+import { founded, type NamedStage, unfounded } from "./stage";
 
-/** `NAMES_SEEDS=500 bun test test/simulation/names` searches longer. */
-const SEEDS = Array.from({ length: Number(process.env.NAMES_SEEDS ?? 2) }, (_, at) => `${at + 1}`);
+const SEEDS = ["1", "2"];
+const FOUNDING_SEEDS = Array.from({ length: 40 }, (_, position) => `${position + 1}`);
 
-const startAll = (nodes: readonly NamedNode[], listed = nodes) => {
-  for (const node of nodes) node.start(listed);
-};
-const idOf = ({ running }: NamedNode) => Number(running?.identity.nodeId);
-const hasLogged = ({ log }: NamedNode, text: string) => log.some((line) => line.includes(text));
-const names = ({ configuration }: NamedCluster) =>
+const idOf = ({ running }: SimulatedNode) => Number(running?.identity.nodeId);
+const names = ({ configuration }: NamedStage) =>
   configuration &&
   membersOf(configuration)
     .map(({ name }) => name)
@@ -23,292 +21,312 @@ const names = ({ configuration }: NamedCluster) =>
     .join("");
 
 describe("founding", () => {
+  test.each(FOUNDING_SEEDS)("gives one cluster despite random faults (seed %s)", (seed) => {
+    expect(() => playFounding(seed)).not.toThrow();
+  });
+
   test("waits for every peer, and says which one is silent", () => {
-    const { a, b, c, cluster, three } = unfounded("1");
-    startAll([a, b], three);
-    cluster.run(20_000);
+    const { a, b, c, stage, three } = unfounded("1");
+    stage.start([a, b], three);
+    stage.run(20_000);
     expect([a.running, b.running]).toEqual([null, null]);
-    expect(hasLogged(a, `c at ${c.address}: connection refused`)).toBe(true);
-    c.start(three);
-    cluster.settle(three);
+    expect(stage.hasLogged(a, `c at ${c.address}: connection refused`)).toBe(true);
+    stage.start([c], three);
+    stage.settle(three);
   });
 
   test("refuses peers with another list", () => {
-    const { a, b, c, cluster, three } = unfounded("1");
-    startAll([a, b]);
-    cluster.settle([a, b]);
+    const { a, b, c, stage, three } = unfounded("1");
+    stage.start([a, b]);
+    stage.settle([a, b]);
     const other = unfounded("1");
-    startAll([other.a, other.b], other.three);
-    other.c.start([other.b, other.c]);
-    other.cluster.run(10_000);
-    expect(other.cluster.clusterId).toBeNull();
-    expect(hasLogged(other.a, "c has other --peers")).toBe(true);
-    c.start(three);
-    cluster.settle(three);
+    other.stage.start([other.a, other.b], other.three);
+    other.stage.start([other.c], [other.b, other.c]);
+    other.stage.run(10_000);
+    expect(other.stage.configuration).toBeNull();
+    expect(other.stage.hasLogged(other.a, "c has other --peers")).toBe(true);
+    stage.start([c], three);
+    stage.settle(three);
   });
 
   test.each([2, 3, 5])("starts again if only the first of %d founders keeps its disk", (size) => {
-    const { cluster, five } = unfounded("1");
+    const { stage, five } = unfounded("1");
     const founders = five.slice(0, size);
-    startAll(founders);
-    cluster.run(5_000, () => founders.some(({ running }) => running));
+    stage.start(founders);
+    stage.cluster.runUntil(() => founders.some(({ running }) => running), 5_000);
     for (const node of founders) if (node.running === null) node.wipe();
-    startAll(founders);
-    cluster.settle(founders);
-    expect(founders.some((node) => hasLogged(node, "most founders lost their disks"))).toBe(true);
+    stage.start(founders);
+    stage.settle(founders);
+    expect(founders.some((node) => stage.hasLogged(node, "most founders lost their disks"))).toBe(
+      true,
+    );
+  });
+
+  test("a client that reached an abandoned cluster works with the next one", async () => {
+    const { a, b, stage } = unfounded("1");
+    stage.start([a, b]);
+    stage.until(() => a.running !== null || b.running !== null);
+    const [first, second] = a.running ? [a, b] : [b, a];
+    stage.wipe(second);
+    const network = new ClientNetwork(stage.cluster, { onInternalError: console.error });
+    const client = network.addHost("app").createClient({ timeoutMs: 20_000 });
+    const written = client.set("greeting", "hello");
+    stage.run(1_000);
+    stage.start([second], [a, b]);
+    expect(await runUntilSettled(stage.cluster, written)).toHaveProperty("revision");
+    expect(stage.hasLogged(first, "most founders lost their disks")).toBe(true);
+    network.close();
   });
 
   test("replaces a founder that is wiped before the first election", () => {
-    const { c, cluster, three } = unfounded("1");
-    startAll(three);
-    cluster.run(5_000, () => three.every(({ running }) => running));
+    const { c, stage, three } = unfounded("1");
+    stage.start(three);
+    stage.cluster.runUntil(() => three.every(({ running }) => running), 5_000);
     c.wipe();
-    c.start(three);
-    cluster.settle(three);
+    stage.start([c], three);
+    stage.settle(three);
     expect(idOf(c)).toBe(4);
   });
 });
 
 describe("joining and replacing", () => {
   test("widening one node to three gives one cluster, even while the first is down", () => {
-    const { a, b, c, cluster, three } = founded("1", 1);
+    const { a, b, c, stage, three } = founded("1", 1);
     a.kill();
-    startAll([b, c], three);
-    cluster.run(10_000);
-    a.start(three);
-    cluster.settle(three);
+    stage.start([b, c], three);
+    stage.run(10_000);
+    stage.start([a], three);
+    stage.settle(three);
   });
 
   test("a wiped node votes again within 5 s under a new ID", () => {
-    const { cluster, three } = founded("1");
+    const { stage, three } = founded("1");
     for (const [at, node] of three.entries()) {
       node.wipe();
-      node.start(three);
-      cluster.demand("it votes again", () => cluster.isVoter(node), 5_000);
+      stage.start([node], three);
+      stage.demand("it votes again", () => stage.isVoter(node), 5_000);
       expect(idOf(node)).toBe(4 + at);
-      expect(hasLogged(node, "refuses this node")).toBe(false);
-      cluster.settle(three);
+      expect(stage.hasLogged(node, "refuses this node")).toBe(false);
+      stage.settle(three);
     }
   });
 
   test("a wiped node waits for a majority, and says so", () => {
-    const { b, c, cluster, three } = founded("1");
+    const { b, c, stage, three } = founded("1");
     b.kill();
     c.wipe();
-    c.start(three);
-    cluster.run(20_000);
+    stage.start([c], three);
+    stage.run(20_000);
     expect(c.running).toBeNull();
-    expect(hasLogged(c, "a majority of its voters must agree")).toBe(true);
-    b.start(three);
-    cluster.settle(three);
+    expect(stage.hasLogged(c, "a majority of its voters must agree")).toBe(true);
+    stage.start([b], three);
+    stage.settle(three);
   });
 
   test("a wiped node of two waits, because the other one alone is no majority", () => {
-    const { a, b, cluster } = founded("1", 2);
+    const { a, b, stage } = founded("1", 2);
     b.wipe();
-    cluster.run(3_000);
-    b.start([a, b]);
-    cluster.run(20_000);
+    stage.run(3_000);
+    stage.start([b], [a, b]);
+    stage.run(20_000);
     expect(b.running).toBeNull();
-    expect(hasLogged(b, "balsa recover")).toBe(true);
+    expect(stage.hasLogged(b, "balsa recover")).toBe(true);
   });
 
   test("a node that dies after its enrollment has committed enrolls again", () => {
-    const { c, cluster, three } = founded("1");
+    const { c, stage, three } = founded("1");
     c.wipe();
-    c.start(three);
-    cluster.run(10_000, () => cluster.configuration?.learners.length === 1);
+    stage.start([c], three);
+    stage.cluster.runUntil(() => stage.configuration?.learners.length === 1, 10_000);
     c.wipe();
-    c.start(three);
-    cluster.settle(three);
+    stage.start([c], three);
+    stage.settle(three);
     expect(idOf(c)).toBe(5);
   });
 
   test("a second process with a member's name waits", () => {
-    const { a, b, c, cluster, three } = founded("1");
-    const [twin, stranger] = [cluster.add("c"), cluster.add("c")];
-    twin.start([a, b, twin]);
-    stranger.start(three);
-    cluster.run(20_000);
-    expect(hasLogged(twin, "node 3 has the name c, and it is still reachable")).toBe(true);
-    expect(hasLogged(stranger, "another process answers at")).toBe(true);
+    const { a, b, c, stage, three } = founded("1");
+    const [twin, stranger] = [stage.named("c"), stage.named("c")];
+    stage.start([twin], [a, b, twin]);
+    stage.start([stranger], three);
+    stage.run(20_000);
+    expect(stage.hasLogged(twin, "node 3 has the name c, and it is still reachable")).toBe(true);
+    expect(stage.hasLogged(stranger, "another process answers at")).toBe(true);
     expect([twin.running, stranger.running, idOf(c)]).toEqual([null, null, 3]);
   });
 
   test("a replaced machine that returns does not displace its successor", () => {
-    const { a, b, c, cluster, three } = founded("1");
+    const { a, b, c, stage, three } = founded("1");
     c.kill();
-    const successor = cluster.add("c");
+    const successor = stage.named("c");
     const listed = [a, b, successor];
-    successor.start(listed);
-    cluster.settle(listed);
-    c.start(three);
-    cluster.run(3_000);
+    stage.start([successor], listed);
+    stage.settle(listed);
+    stage.start([c], three);
+    stage.run(3_000);
     successor.kill();
-    cluster.run(5_000);
-    successor.start(listed);
-    cluster.settle(listed);
+    stage.run(5_000);
+    stage.start([successor], listed);
+    stage.settle(listed);
     expect([c.running, idOf(successor)]).toEqual([null, 4]);
-    expect(hasLogged(c, `node 4 at ${successor.address} has replaced this node`)).toBe(true);
+    expect(stage.hasLogged(c, `node 4 at ${successor.address} has replaced this node`)).toBe(true);
   });
 
   test("a node whose old disk returns replaces the member that ran in its place", () => {
-    const { a, b, c, cluster, three } = founded("1");
+    const { a, b, c, stage, three } = founded("1");
     const { address } = c;
     c.kill();
-    c.moveTo("unused:9080");
-    const substitute = cluster.add("c");
-    substitute.moveTo(address);
-    substitute.start([a, b, substitute]);
-    cluster.settle([a, b, substitute]);
+    stage.cluster.rehouse(c, "unused:9080");
+    const substitute = stage.named("c");
+    stage.cluster.rehouse(substitute, address);
+    stage.start([substitute], [a, b, substitute]);
+    stage.settle([a, b, substitute]);
     substitute.kill();
-    substitute.moveTo("gone:9080");
-    c.moveTo(address);
-    c.start(three);
-    cluster.settle(three);
+    stage.cluster.rehouse(substitute, "gone:9080");
+    stage.cluster.rehouse(c, address);
+    stage.start([c], three);
+    stage.settle(three);
   });
 
   test("nodes find each other after all addresses have changed", () => {
-    const { cluster, three } = founded("1");
+    const { stage, three } = founded("1");
     for (const node of three) node.kill();
-    for (const node of three) node.moveTo(`new-${node.address}`);
-    startAll(three);
-    cluster.settle(three);
-    cluster.run(2_000);
-    const addresses = cluster.configuration?.voters.map(({ peerAddress }) => peerAddress);
+    for (const node of three) stage.cluster.rehouse(node, `new-${node.address}`);
+    stage.start(three);
+    stage.settle(three);
+    stage.run(2_000);
+    const addresses = stage.configuration?.voters.map(({ peerAddress }) => peerAddress);
     expect(addresses).toEqual(three.map(({ address }) => address));
   });
 });
 
 /** Fails the run if the running nodes are ever fewer than a majority of the newest voters. */
-function watchMajority(cluster: NamedCluster): void {
-  let newest = cluster.configuration;
-  cluster.onEvent = () => {
-    newest = cluster.configuration ?? newest;
-    const voters = newest?.voters ?? [];
-    const up = voters.filter(({ id }) => cluster.nodes.some((node) => idOf(node) === id));
-    if (up.length < majority(voters.length)) cluster.violate("a majority runs", `${up.length} do`);
+function watchMajority(stage: NamedStage): void {
+  const onEvent = () => {
+    const voters = stage.configuration?.voters ?? [];
+    const up = voters.filter(({ id }) => stage.nodes.some((node) => idOf(node) === id));
+    if (up.length < majority(voters.length))
+      stage.cluster.violate("a majority runs", `${up.length} do`);
   };
+  stage.cluster.observe({ onEvent });
 }
 
 describe("scaling", () => {
   test.each(SEEDS)("5 → 3 → 5 keeps the majority when three stop at once (seed %s)", (seed) => {
-    const { a, b, c, cluster, d, e, five, three } = founded(seed, 5);
-    watchMajority(cluster);
-    for (const node of [e, d]) node[seed === "2" ? "kill" : "terminate"]();
+    const { a, b, c, stage, d, e, five, three } = founded(seed, 5);
+    watchMajority(stage);
+    for (const node of [e, d]) stage[seed === "2" ? "kill" : "terminate"](node);
     for (const node of [c, b, a]) {
-      node.terminate();
-      cluster.demand("it stops", () => !node.isUp);
-      cluster.run(3_000);
-      node.start(three);
-      cluster.demand("it is ready", () => node.running?.actor.raft.hasLeader === true);
+      stage.terminate(node);
+      stage.demand("it stops", () => !node.isUp);
+      stage.run(3_000);
+      stage.start([node], three);
+      stage.demand("it is ready", () => node.running?.actor.raft.hasLeader === true);
     }
-    cluster.settle(three);
-    startAll([d, e], five);
-    cluster.settle(five);
+    stage.settle(three);
+    stage.start([d, e], five);
+    stage.settle(five);
     expect([idOf(d), idOf(e)].sort()).toEqual([6, 7]);
     expect(d.disk.has("removed-identity.balsa")).toBe(true);
   });
 
   test("a node that stops just after a replacement waits for its promotion", () => {
-    const { b, c, cluster, three } = founded("1");
+    const { b, c, stage, three } = founded("1");
     c.wipe();
-    c.start(three);
-    cluster.demand("it is ready", () => c.running?.actor.raft.hasLeader === true);
-    cluster.run(50);
-    watchMajority(cluster);
-    b.terminate();
-    cluster.demand("it stops", () => !b.isUp);
-    expect(cluster.isVoter(c)).toBe(true);
+    stage.start([c], three);
+    stage.demand("it is ready", () => c.running?.actor.raft.hasLeader === true);
+    stage.run(50);
+    watchMajority(stage);
+    stage.terminate(b);
+    stage.demand("it stops", () => !b.isUp);
+    expect(stage.isVoter(c)).toBe(true);
   });
 
   test("stopping all five nodes at once demotes none", () => {
-    const { cluster, five } = founded("1", 5);
-    for (const node of five) node.terminate();
-    cluster.demand("all stop", () => five.every(({ isUp }) => !isUp), 4_500);
-    expect(five.some((node) => hasLogged(node, "no longer votes"))).toBe(false);
+    const { stage, five } = founded("1", 5);
+    for (const node of five) stage.terminate(node);
+    stage.demand("all stop", () => five.every(({ isUp }) => !isUp), 4_500);
+    expect(five.some((node) => stage.hasLogged(node, "no longer votes"))).toBe(false);
   });
 
   test("a member stays while it runs or while one running member lists it", () => {
-    const { cluster, d, e, five } = founded("1");
-    startAll([d, e], five);
-    cluster.settle(five);
+    const { stage, d, e, five } = founded("1");
+    stage.start([d, e], five);
+    stage.settle(five);
     e.kill();
-    cluster.run(2 * ABSENCE_MS);
-    expect(names(cluster)).toBe("abcde");
-    expect(cluster.configuration?.voters).toHaveLength(5);
+    stage.run(2 * ABSENCE_MS);
+    expect(names(stage)).toBe("abcde");
+    expect(stage.configuration?.voters).toHaveLength(5);
     d.kill();
-    cluster.run(2 * ABSENCE_MS);
-    expect(names(cluster)).toBe("abc");
+    stage.run(2 * ABSENCE_MS);
+    expect(names(stage)).toBe("abc");
   });
 
   test.each(["paused", "isolated", "isolated as a learner"])(
     "a running node that was removed while it was %s rejoins",
     (fault) => {
-      const { cluster, d, three } = founded("1");
+      const { stage, d, three } = founded("1");
       const four = [...three, d];
-      d.start(four);
-      cluster.demand("it is ready", () => d.running?.actor.raft.hasLeader === true);
-      if (fault !== "isolated as a learner") cluster.settle(four);
-      if (fault === "paused") d.pause(2 * ABSENCE_MS);
-      else cluster.network.partition([three.map(({ host }) => host), [d.host]]);
-      cluster.demand("it is removed", () => names(cluster) === "abc");
-      cluster.network.heal();
-      cluster.settle(four);
+      stage.start([d], four);
+      stage.demand("it is ready", () => d.running?.actor.raft.hasLeader === true);
+      if (fault !== "isolated as a learner") stage.settle(four);
+      if (fault === "paused") stage.pause(d);
+      else stage.partition(three, [d]);
+      stage.cluster.clock.schedule(2 * ABSENCE_MS, () => d.resume());
+      stage.demand("it is removed", () => names(stage) === "abc");
+      stage.heal();
+      stage.settle(four);
     },
   );
 
   test("a removed node rejoins after all members that it knew were replaced", () => {
-    const { cluster, d, three } = founded("1");
+    const { stage, d, three } = founded("1");
     const four = [...three, d];
-    d.start(four);
-    cluster.settle(four);
+    stage.start([d], four);
+    stage.settle(four);
     d.kill();
     for (const node of three) {
-      cluster.settle(three);
+      stage.settle(three);
       node.wipe();
-      node.start(three);
+      stage.start([node], three);
     }
-    d.start(four);
-    cluster.settle(four);
+    stage.start([d], four);
+    stage.settle(four);
   });
 
   test("a removed node keeps the only copy of the data, and founds nothing over it", () => {
-    const { a, b, c, cluster, d, three } = founded("1");
+    const { a, b, c, stage, d, three } = founded("1");
     const four = [...three, d];
-    d.start(four);
-    cluster.settle(four);
+    stage.start([d], four);
+    stage.settle(four);
     d.kill();
-    cluster.settle(three);
-    d.start(four);
-    cluster.run(5_000, () => hasLogged(d, "it was removed"));
+    stage.settle(three);
+    stage.start([d], four);
+    stage.cluster.runUntil(() => stage.hasLogged(d, "it was removed"), 5_000);
     for (const node of [a, b, c]) node.wipe();
-    startAll(three, four);
-    cluster.run(20_000);
+    stage.start(three, four);
+    stage.run(20_000);
     expect(four.map(({ running }) => running)).toEqual([null, null, null, null]);
     expect(d.disk.has("identity.balsa")).toBe(true);
-    expect(hasLogged(a, "d has data of cluster")).toBe(true);
+    expect(stage.hasLogged(a, "d has data of cluster")).toBe(true);
   });
 
   test("a removed node returns although it loses power while it sets its data aside", () => {
-    const { cluster, d, three } = founded("1");
+    const { stage, d, three } = founded("1");
     const four = [...three, d];
-    d.start(four);
+    stage.start([d], four);
     for (let operations = 2; operations < 30; operations += 5) {
-      cluster.settle(four);
+      stage.settle(four);
       d.kill();
-      cluster.settle(three);
-      d.start(four);
-      cluster.run(5_000, () => d.running !== null);
-      cluster.run(5_000, () => d.running === null);
-      d.operationsUntilCrash = operations;
-      cluster.demand("it crashes", () => !d.isUp);
-      d.start(four);
+      stage.settle(three);
+      stage.start([d], four);
+      stage.cluster.runUntil(() => d.running !== null, 5_000);
+      stage.cluster.runUntil(() => d.running === null, 5_000);
+      let left = operations;
+      d.diskFault = () => (--left === 0 ? { kind: "crash" } : null);
+      stage.demand("it crashes", () => !d.isUp);
+      stage.start([d], four);
     }
-    cluster.settle(four);
+    stage.settle(four);
   });
-});
-
-test.each(SEEDS)("a random life keeps one cluster and all its writes (seed %s)", (seed) => {
-  expect(runRandomLife(seed).acknowledged).not.toBeEmpty();
 });

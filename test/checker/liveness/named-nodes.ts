@@ -1,0 +1,48 @@
+/** Named nodes found their cluster, join it and replace themselves without an operator. */
+import { LEVEL_MAX } from "../../../src/model/levels";
+import type { SimulatedNode } from "../../../src/simulation/node";
+import type { Run } from "../run";
+
+/** Violated by a named node that does not become a voter. */
+export const ENROLLMENT = "L listed nodes become the voters";
+/** Time for every node to enroll, catch up and be promoted, one after another. */
+const ENROLLED_MS_MAX = 60_000;
+
+/** Whether exactly these nodes are members, and all of them run and vote. */
+export function areVoters({ globalState }: Run, nodes: readonly SimulatedNode[]): boolean {
+  const { learners = [], voters = [] } = globalState.configuration ?? {};
+  const votes = ({ id, running }: SimulatedNode) =>
+    running !== null && voters.some((voter) => voter.id === id);
+  return learners.length === 0 && voters.length === nodes.length && nodes.every(votes);
+}
+
+/**
+ * Checks that all nodes of a healed cluster become voters, first while some have stale peer lists.
+ * These then restart, because they would let the leader remove a node that a later check cuts off.
+ */
+export function checkAllEnroll(run: Run): void {
+  const { nodes } = run.cluster;
+  awaitVoters(run);
+  const stale = nodes.filter(({ naming }) => naming?.peers.length !== nodes.length);
+  for (const node of stale) run.cluster.act(() => node.kill());
+  awaitVoters(run);
+}
+
+function awaitVoters(run: Run): void {
+  const { cluster, globalState } = run;
+  const { nodes } = cluster;
+  const isSettled = () => {
+    // A supervisor restarts a node that has exited.
+    for (const node of nodes) if (!node.isUp) cluster.act(() => node.boot());
+    return (
+      areVoters(run, nodes) &&
+      nodes.every(({ running }) => running?.projection.level === LEVEL_MAX) &&
+      nodes.every(({ running }) => running?.actor.handle.status.notReadyReason() === null) &&
+      globalState.pendingOf(nodes).length === 0
+    );
+  };
+  if (cluster.runUntil(isSettled, ENROLLED_MS_MAX)) return;
+  const ids = nodes.map(({ id, name, running }) => `${name} is ${running ? id : "no member"}`);
+  const voters = globalState.configuration?.voters.map(({ id }) => id) ?? "none";
+  cluster.violate(ENROLLMENT, `${ids.join(", ")}; the voters are ${voters}`);
+}
