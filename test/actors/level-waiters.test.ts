@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { Deadlines } from "../../src/actors/runtime/deadlines";
 import { LevelWaiters } from "../../src/actors/state/level-waiters";
+import { timedOut } from "../../src/model/errors";
 import { FakeClock } from "../support/fake-clock";
 import { describeResult } from "./waiting-world";
 
@@ -51,4 +52,26 @@ test("a request is rejected once when the node stops", () => {
   waiters.stop();
   clock.advance(2000);
   expect(ends).toEqual(["shutting_down, not_applied"]);
+});
+
+test.each([
+  ["at its level continues without catching up", 4, null, [], 1000],
+  ["fails if it cannot catch up", 0, timedOut("slow", null), [], "timeout, not_applied"],
+  ["fails at once during a manual upgrade", 0, null, [2], "not_enabled, not_applied"],
+])("a request %s, and ends once", (_, level, error, manual, end) => {
+  const clock = new FakeClock();
+  const waiters = new LevelWaiters({
+    clock,
+    deadlines: new Deadlines(clock),
+    projection: { level },
+    reader: { catchUp: (_, done) => done(level === 0 ? error : timedOut("unexpected", null)) },
+    levels: { heldBackBy: () => [], heldManuallyBy: () => manual },
+  });
+  const ends = [];
+  waiters.wait(4, 1000, (result) => ends.push(describeResult(result)));
+  expect(ends).toEqual([end]);
+  waiters.onPeerHello();
+  clock.advance(2000);
+  waiters.stop();
+  expect(ends).toEqual([end]);
 });
