@@ -2,15 +2,11 @@ import { describe, expect, test } from "bun:test";
 import type { LinkStatus } from "../../src/actors/links/transport";
 import { ClusterView } from "../../src/actors/members/cluster-view";
 import type { NodeReport } from "../../src/model/messages";
-import {
-  clusterId,
-  initialConfiguration,
-  logIndex,
-  type NodeId,
-  nodeId,
-  term,
-} from "../../src/model/types";
+import { logIndex, type NodeId, nodeId, term } from "../../src/model/types";
+import type { SimulatedNode } from "../../src/simulation/node";
+import { simulate } from "../../src/simulation/simulation";
 import { helloOf } from "../codec/hello-fixture";
+import { inspect } from "../support/inspect";
 import { waitingWorld } from "./waiting-world";
 
 const [ONE, TWO, THREE] = [nodeId(1), nodeId(2), nodeId(3)];
@@ -28,33 +24,36 @@ const reportOf = (index: number): NodeReport => ({
 
 const statusOf = (view: ClusterView) => new Promise((done) => view.status(Infinity, done));
 
-/** The cluster view of node 1 in a cluster of three. */
-function viewing(members: readonly NodeId[] = [ONE, TWO, THREE]) {
+/** Node 1 of three, which follows node 2. */
+function follower(): SimulatedNode {
+  const sim = simulate({ seed: "cluster view", nodes: 3 });
+  if (sim.leader().id !== TWO) sim.transfer(TWO).wait();
+  sim.run(1000);
+  return sim.node(ONE);
+}
+
+/** A view of a real node's state. The test controls its clock and links, and the peers' reports. */
+function viewing(node = follower()) {
   const { world, parts } = waitingWorld();
+  const { context, host, levels } = inspect(node);
+  const { identity, projection } = node.running;
   const links: LinkStatus[] = [];
   const view = new ClusterView({
     ...parts,
     transport: { links: () => links },
-    identity: { nodeId: ONE, clusterId: clusterId("c"), configured: "one:9080" },
+    identity: { ...identity, configured: "own:9080" },
     apiAddress: "one:8080",
     etcdUrl: null,
     electionTimeoutMs: ELECTION_TIMEOUT_MS,
-    host: {
-      configuration: initialConfiguration(
-        members.map((id) => ({ id, peerAddress: `node-${id}:9080`, diskId: null })),
-      ),
-      context: { commitIndex: 9, currentTerm: 4, log: { lastIndex: 9 }, receiving: null },
-      role: "Follower",
-      roleStatus: { leaderId: TWO },
-    },
-    projection: { appliedIndex: 9, clusterId: null, level: 4 },
-    levels: { heldBackBy: () => [], heldManuallyBy: () => [] },
+    host,
+    projection,
+    levels,
   });
   const answerFrom = (peer: NodeId, index: number) => {
     const id = world.sentRequests.find(({ to }) => to === peer)?.id ?? 0;
     world.requests.onResponse(peer, id, { type: "report", report: reportOf(index) });
   };
-  return { world, view, links, answerFrom };
+  return { world, view, links, answerFrom, context };
 }
 
 describe("the cluster view", () => {
@@ -101,52 +100,52 @@ describe("the cluster view", () => {
 
 describe("the cluster status", () => {
   test("contains timely reports, and null for peers that never replied", async () => {
-    const { answerFrom, view, world } = viewing();
+    const { answerFrom, context, view, world } = viewing();
     const pending = statusOf(view);
     world.clock.advance(100);
     view.lastContactMs.set(TWO, world.clock.nowMs());
     answerFrom(TWO, 7);
     world.clock.advance(1000);
     const { leaderId, nodes, quorum, term: currentTerm } = await pending;
-    expect([leaderId, quorum.needed, currentTerm]).toEqual([TWO, 2, term(4)]);
+    expect([leaderId, quorum.needed, currentTerm]).toEqual([TWO, 2, context.currentTerm]);
     expect(
       nodes.map(({ id, commitIndex, lastContactMs }) => [id, commitIndex, lastContactMs]),
     ).toEqual([
-      [ONE, logIndex(9), 0],
+      [ONE, context.commitIndex, 0],
       [TWO, logIndex(7), world.limits.reportTimeoutMs - 100],
       [THREE, null, null],
     ]);
   });
 
   test("keeps the last report of an unresponsive peer", async () => {
-    const { answerFrom, view, world } = viewing();
+    const { answerFrom, context, view, world } = viewing();
     const first = statusOf(view);
     answerFrom(TWO, 7);
     answerFrom(THREE, 6);
     await first;
     world.isLinkOpen = false;
     const { nodes } = await statusOf(view);
-    expect(nodes.map(({ commitIndex }) => commitIndex)).toEqual([9, 7, 6].map(logIndex));
+    expect(nodes.map(({ commitIndex }) => commitIndex)).toEqual([context.commitIndex, 7, 6]);
   });
 
   test("completes immediately when the node stops", async () => {
-    const { view, world } = viewing();
+    const { context, view, world } = viewing();
     const pending = statusOf(view);
     world.requests.stop();
     expect((await pending).nodes.map(({ commitIndex }) => commitIndex)).toEqual([
-      logIndex(9),
+      context.commitIndex,
       null,
       null,
     ]);
   });
 
   test("lists this node before its log contains it", async () => {
-    const { view, world } = viewing([TWO, THREE]);
+    const { view, world } = viewing(simulate({ seed: "cluster view", nodes: 2 }).join());
     const status = statusOf(view);
     world.clock.advance(world.limits.reportTimeoutMs);
     const { nodes, quorum } = await status;
-    expect(nodes.map(({ id }) => id)).toEqual([TWO, THREE, ONE]);
-    expect(nodes[2]).toMatchObject({ peerAddress: "one:9080", voter: false, healthy: true });
+    expect(nodes.map(({ id }) => id)).toEqual([ONE, TWO, THREE]);
+    expect(nodes[2]).toMatchObject({ peerAddress: "own:9080", voter: false, healthy: true });
     expect(quorum).toEqual({ voters: 2, needed: 2, reachable: 0 });
   });
 });

@@ -8,14 +8,14 @@ import { SimulatedDisk } from "../../src/simulation/disk";
 import { openStore } from "../../src/store/directory/open-store";
 import { BufferingLog } from "../../src/store/log/buffering-log";
 import { helloOf } from "../codec/hello-fixture";
-import { founders, ManualClock } from "../store/store-rig";
+import { founders } from "../store/store-rig";
 import { FakeClock } from "../support/fake-clock";
 
 /** Node 1, with its transport handlers and recorded failures. */
 async function nodeOne() {
   const failures: unknown[] = [];
   const captured: { handlers: TransportHandlers | null } = { handlers: null };
-  const { store, ...opened } = openStore(new SimulatedDisk().mount(new ManualClock()), {
+  const { store, ...opened } = openStore(new SimulatedDisk().mount(new FakeClock()), {
     nodeId: nodeId(1),
     clusterId: clusterId("c"),
     founders,

@@ -9,13 +9,14 @@ import { clusterId, diskId, logIndex, nodeId, startId } from "../../src/model/ty
 import { SimulatedDisk } from "../../src/simulation/disk";
 import { openStore } from "../../src/store/directory/open-store";
 import { BufferingLog } from "../../src/store/log/buffering-log";
-import { founders, ManualClock, makeEntries } from "../store/store-rig";
+import { founders, makeEntries } from "../store/store-rig";
+import { FakeClock } from "../support/fake-clock";
 
 const ENTRIES = 5000;
 const NODES = 6;
 
 function open(disk: SimulatedDisk) {
-  const clock = new ManualClock();
+  const clock = new FakeClock();
   const opened = openStore(disk.mount(clock), {
     nodeId: nodeId(1),
     clusterId: clusterId("c"),
@@ -56,7 +57,7 @@ function startNode(disk: SimulatedDisk): NodeActor {
     snapshots,
     compaction: { snapshotIntervalMs: 300_000, snapshotEntries: 100_000 },
     transport: silent,
-    clock: { ...stillClock, setTimeout: (fire, ms) => clock.setTimeout(fire, ms) },
+    clock,
     logger: () => {},
     timing: { electionTimeoutMs: 500, heartbeatIntervalMs: 100 },
     limits: defaultLimits,
@@ -67,13 +68,6 @@ function startNode(disk: SimulatedDisk): NodeActor {
     onRemoved: () => expect.unreachable(),
   });
 }
-
-const stillClock = {
-  nowMs: () => 0,
-  wallMs: () => 0,
-  clearTimeout: () => {},
-  defer: () => {},
-};
 
 /** Counts live objects after the stack that created them has unwound. */
 async function objectCount(): Promise<number> {

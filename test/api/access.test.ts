@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { noLeader } from "../../src/model/errors";
 import type { AuditRecord } from "../../src/service/service";
+import { until } from "../support/until";
 import { bearer, guardedApi, laggingFollowerApi } from "./accounts";
 import { type TestResponse, testApi } from "./test-api";
 
@@ -269,8 +270,7 @@ test("reports an unknown outcome to a lock waiter whose account is removed", asy
   const waiter = await add({ name: "waiter", read: [""], write: [""] });
   await send("POST", "/v1/locks/job", admin);
   const waited = send("POST", "/v1/locks/job?wait=60s", waiter);
-  while ((await send("GET", "/v1/locks/job", admin)).json().waiting.length === 0)
-    await Bun.sleep(1);
+  await until(async () => (await send("GET", "/v1/locks/job", admin)).json().waiting.length > 0);
   await send("DELETE", "/v1/auth/accounts/waiter", admin);
   expect((await waited).json()).toMatchObject({ code: "unauthenticated", outcome: "unknown" });
 });

@@ -4,6 +4,7 @@ import { connect, createServer } from "node:net";
 import { networkInterfaces } from "node:os";
 import { StartupError } from "../../src/model/errors";
 import { listenApi } from "../../src/program/client-ports";
+import { until } from "../support/until";
 import { replacePieces, testApi } from "./test-api";
 import { sendAndClose, serve } from "./test-server";
 
@@ -21,7 +22,7 @@ describe("a stream of events", () => {
     expect(new TextDecoder().decode((await reader?.read())?.value)).toStartWith("event: live\n");
     expect(clock.pending).toBe(2);
     going.abort();
-    while (clock.pending > 0) await Bun.sleep(1);
+    await until(() => clock.pending === 0);
     const staying = await fetch(`${url}/v1/inspect/transitions`, { headers });
     monitor.end("stopped", "good night");
     await server.stop(60_000);
@@ -41,7 +42,7 @@ describe("a backup releases its copy of the state", () => {
     await body?.getReader().read();
     expect(node.pinnedCopies).toBe(1);
     going.abort(goAway);
-    while (node.pinnedCopies > 0) await Bun.sleep(1);
+    await until(() => node.pinnedCopies === 0);
     expect(node.pinnedCopies).toBe(0);
   });
 
@@ -63,7 +64,7 @@ describe("a backup releases its copy of the state", () => {
     // Once a second connection gets its response, the server has seen the first one close.
     expect((await fetch(`${url}/livez`, { keepalive: false })).status).toBe(200);
     begun.resolve();
-    while (node.pinnedCopies > 0) await Bun.sleep(1);
+    await until(() => node.pinnedCopies === 0);
     expect(node.pinnedCopies).toBe(0);
   });
 
@@ -76,7 +77,7 @@ describe("a backup releases its copy of the state", () => {
     replacePieces(node, failing());
     const response = await fetch(`${url}/v1/backup`);
     await expect(response.bytes()).rejects.toThrow();
-    while (node.pinnedCopies > 0) await Bun.sleep(1);
+    await until(() => node.pinnedCopies === 0);
     expect(node.pinnedCopies).toBe(0);
   });
 

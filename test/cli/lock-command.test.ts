@@ -4,6 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { requires } from "../support/requirements";
+import { until } from "../support/until";
 
 const CHILD = join(import.meta.dir, "../../src/cli/child");
 const folder = mkdtempSync(join(tmpdir(), "balsa-lock-"));
@@ -43,10 +44,6 @@ function stateOf(pid) {
   }
 }
 const running = (pids) => pids.filter((pid) => stateOf(pid) !== "Z");
-
-async function until(holds) {
-  while (!holds()) await Bun.sleep(10);
-}
 
 const WORKER = "sh -c 'echo $$; exec sleep 30'";
 const linux = test.if(requires(existsSync("/proc/self"), "/proc missing"));

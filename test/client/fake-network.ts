@@ -1,6 +1,7 @@
 /** Scripted endpoints in front of a simulated node's API, on virtual time. */
 import type { Surroundings } from "../../src/client";
 import { type TestApiOptions, testApi } from "../api/test-api";
+import { FakeClock } from "../support/fake-clock";
 
 /** The scripted outcome of a request. */
 export type Behaviour =
@@ -16,11 +17,6 @@ export type Behaviour =
   | "request lost"
   /** Returns a custom response. */
   | ((request: Request) => Response | Promise<Response>);
-
-interface Timer {
-  readonly dueMs: number;
-  readonly fire: () => void;
-}
 
 /** Builds an error in Bun's format. */
 export const failure = (code: string) => Object.assign(new TypeError(`${code}: told to`), { code });
@@ -38,23 +34,19 @@ export class FakeNetwork {
   /** The value that `random` returns. */
   chance = 0.5;
   private readonly queues = new Map<string, Behaviour[]>();
-  private nowMs = 0;
-  private timers: Timer[] = [];
+  private readonly clock = new FakeClock();
   private inFlight = 0;
   private keys = 0;
 
   readonly surroundings: Surroundings = {
     fetch: (url, init) => this.fetch(url, init),
     proxyOf: () => null,
-    nowMs: () => this.nowMs,
-    wallMs: () => this.nowMs,
+    nowMs: this.clock.nowMs,
+    wallMs: this.clock.nowMs,
     after: (delayMs, fire) => {
       this.waitsMs.push(delayMs);
-      const timer = { dueMs: this.nowMs + delayMs, fire };
-      this.timers.push(timer);
-      return () => {
-        this.timers = this.timers.filter((other) => other !== timer);
-      };
+      const timer = this.clock.setTimeout(fire, delayMs);
+      return () => this.clock.clearTimeout(timer);
     },
     random: () => this.chance,
     drawIdempotencyKey: () => `key-${++this.keys}`,
@@ -76,7 +68,7 @@ export class FakeNetwork {
   }
 
   get now() {
-    return this.nowMs;
+    return this.clock.nowMs();
   }
 
   /** Scripts the outcomes of the next requests to `endpoint`. The last one repeats. */
@@ -86,7 +78,7 @@ export class FakeNetwork {
 
   /** Simulates a process suspension, after which timers fire late. */
   stop(ms: number): void {
-    this.nowMs += ms;
+    this.clock.skip(ms);
   }
 
   /** Resolves after `ms` of virtual time. */
@@ -104,18 +96,10 @@ export class FakeNetwork {
     while (!isOver) {
       // Bun's `setImmediate` may wait for the next event of a socket that another test left open.
       await new Promise((resume) => setTimeout(resume, 0));
-      if (!isOver && this.inFlight === 0) this.jump();
+      // Virtual time must not advance during real file or stream I/O.
+      if (!isOver && this.inFlight === 0) this.clock.fireNext();
     }
     return promise;
-  }
-
-  private jump(): void {
-    const [next] = this.timers.toSorted((a, b) => a.dueMs - b.dueMs);
-    // Virtual time must not advance during real file or stream I/O.
-    if (next === undefined) return;
-    this.timers = this.timers.filter((other) => other !== next);
-    this.nowMs = Math.max(this.nowMs, next.dueMs);
-    next.fire();
   }
 
   private async fetch(url: string, init: RequestInit): Promise<Response> {

@@ -2,6 +2,7 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
 import { testApi } from "../api/test-api";
+import { until } from "../support/until";
 import { FakeNetwork, failure, fakeResponse, problem } from "./fake-network";
 
 const A = "http://a:1";
@@ -18,9 +19,6 @@ describe("a holder's signal", () => {
   const server = Bun.serve({ port: 0, hostname: "127.0.0.1", fetch: api.fetch });
   afterAll(() => server.stop(true));
   const client = createClient({ endpoints: [server.url.origin] });
-  const until = async (isSo) => {
-    while (!isSo()) await Bun.sleep(1);
-  };
 
   test.each([
     ["lock", "deleted at once", (key) => client.delete(key), 0],

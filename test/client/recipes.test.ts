@@ -3,6 +3,7 @@ import { afterAll, beforeEach, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
 import { testApi } from "../api/test-api";
 import { readPage } from "../support/markdown";
+import { until } from "../support/until";
 
 const codes = [
   ...readPage("docs/coordination.md").matchAll(/```ts\n\/\/ recipe: (\w+)\n(.*?)```/gs),
@@ -35,10 +36,6 @@ function run(name: string, { wanted = "undefined", ...given }: Record<string, un
   const ended: Promise<{ defined: never }> = recipe(...Object.values(names));
   return { ended, logged };
 }
-
-const until = async (isSo: () => boolean) => {
-  while (!isSo()) await Bun.sleep(2);
-};
 
 test("the service discovery recipe finds running services", async () => {
   const registration = (await run("register", { wanted: "registration" }).ended).defined;

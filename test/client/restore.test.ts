@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
 import { KnownCluster } from "../../src/client/http/known-cluster";
 import { testApi } from "../api/test-api";
+import { until } from "../support/until";
 import { A, B, C, createClientFor } from "./three-endpoints";
 
 /** A cluster whose streams break when it is stopped, and a client that reaches it directly. */
@@ -139,7 +140,7 @@ describe.each([
     const { client, network, old, restore } = await begin();
     await old.direct.lock("job", async () => {
       const held = client.lock("job", () => client.clusterId);
-      while (old.node.items.size < 2) await Bun.sleep(1);
+      await until(() => old.node.items.size >= 2);
       restore();
       expect(await network.settle(held)).toBe("restored");
     });

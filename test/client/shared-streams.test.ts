@@ -2,6 +2,7 @@
 import { afterEach, describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
 import { testApi } from "../api/test-api";
+import { until } from "../support/until";
 
 const ENDPOINT = "http://localhost";
 let stop = new AbortController();
@@ -9,12 +10,6 @@ afterEach(() => {
   stop.abort();
   stop = new AbortController();
 });
-
-async function until(isSo) {
-  for (const endMs = Date.now() + 20_000; !(await isSo()); await Bun.sleep(1)) {
-    if (Date.now() > endMs) throw new Error(`timed out waiting for ${isSo}`);
-  }
-}
 
 /** A client whose `fetch` counts open requests. `intercept` may answer in place of the node. */
 function setUp({ intercept = (_url, _init) => undefined, pageOrigin = null } = {}) {

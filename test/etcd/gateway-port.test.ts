@@ -18,6 +18,7 @@ import { encodeLogin } from "../../src/service/auth/secrets";
 import { serve as serveApi } from "../api/test-server";
 import { framed, put } from "../grpc/frame-client";
 import { credentialsOf, ours } from "../support/certificates";
+import { until } from "../support/until";
 import { testEtcd } from "./test-calls";
 
 const TOO_LARGE = "etcdserver: request is too large";
@@ -140,7 +141,7 @@ describe("over HTTP/2", () => {
     const [event] = await Promise.all([next(), put("k", "1")]);
     expect(event).toContain('"value":"MQ=="');
     stream.destroy();
-    while (node.watchCount > 0) await Bun.sleep(1);
+    await until(() => node.watchCount === 0);
   });
 });
 

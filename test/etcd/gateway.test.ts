@@ -6,6 +6,7 @@ import { etcdError } from "../../src/etcd/errors";
 import { Gateway } from "../../src/etcd/gateway";
 import type { Listener } from "../../src/net/listener";
 import { listenEtcd } from "../../src/program/client-ports";
+import { until } from "../support/until";
 import { testEtcd } from "./test-calls";
 
 const ports: Listener[] = [];
@@ -170,7 +171,7 @@ test("each watch response is one chunk and one line", async () => {
   }
   expect(node.watchCount).toBe(1);
   await chunks.return(undefined);
-  while (node.watchCount > 0) await Bun.sleep(1);
+  await until(() => node.watchCount === 0);
 });
 
 test("a keepalive gets one response, with no TTL if the lease is gone", async () => {

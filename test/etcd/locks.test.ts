@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import type { Draft } from "../../src/etcd/protocol/messages";
 import type { CallContext } from "../../src/grpc/calls";
+import { until } from "../support/until";
 import { bytes, complete, contextOf, testEtcd, textOf } from "./test-calls";
 
 const LOCK = "/v3lockpb.Lock/Lock";
@@ -17,14 +18,11 @@ function world() {
   const etcd = testEtcd();
   const grant = async () =>
     (await etcd.call("/etcdserverpb.Lease/LeaseGrant", { TTL: 60 })).ID ?? 0n;
-  const until = async (isSo: () => boolean) => {
-    while (!isSo()) await Bun.sleep(1);
-  };
-  return { ...etcd, grant, until };
+  return { ...etcd, grant };
 }
 
 test("a lock passes to the next waiter when its key is deleted", async () => {
-  const { call, grant, node, until } = world();
+  const { call, grant, node } = world();
   const [one, other] = [await grant(), await grant()];
   const held = await call(LOCK, { name, lease: one });
   expect(textOf(held.key)).toBe(`job/${one.toString(16)}`);
@@ -54,7 +52,7 @@ test("a lock request with a missing lease is rejected", async () => {
 });
 
 test("a cancelled lock request removes its key", async () => {
-  const { call, calls, grant, node, until } = world();
+  const { call, calls, grant, node } = world();
   await call(LOCK, { name, lease: await grant() });
   const client = new AbortController();
   const request = complete("LockRequest", { name, lease: await grant() });
@@ -87,7 +85,7 @@ test("an elected leader can proclaim a new value and resign", async () => {
 });
 
 test("an observer receives each leader and its value until it disconnects", async () => {
-  const { call, calls, grant, node, until } = world();
+  const { call, calls, grant, node } = world();
   const client = new AbortController();
   async function* requests() {
     yield complete("LeaderRequest", { name });

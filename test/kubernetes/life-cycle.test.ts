@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { disableDnsCache } from "../../src/net/dns";
 import { IMAGE_REPOSITORY } from "./images";
-import { OneNodeCluster, STEP_MS_MAX, until } from "./one-node";
+import { OneNodeCluster, STEP_MS_MAX, untilPasses } from "./one-node";
 import { Traffic } from "./traffic";
 
 interface Pod {
@@ -54,7 +54,7 @@ const upgrade = (setting: string) =>
 /** Waits until exactly the first `count` pods are the members, all of them healthy voters. */
 async function settle(count: number): Promise<void> {
   await kubectl(`rollout status statefulset/balsa --timeout=${STEP_MS_MAX}ms`);
-  await until(async () => {
+  await untilPasses(async () => {
     const found = (await members()).map((one) => `${one.peer_address} ${one.state} ${one.healthy}`);
     expect(found.toSorted()).toEqual(hosts(count).map((host) => `${host}:9080 voter true`));
     expect(await pods()).toHaveLength(count);
@@ -71,7 +71,7 @@ function step(name: string, count: number, act: () => Promise<unknown>): void {
     await act();
     await settle(count);
     const { length } = traffic.acknowledged;
-    await until(async () => expect(traffic.acknowledged.length).toBeGreaterThan(length + 20));
+    await untilPasses(async () => expect(traffic.acknowledged.length).toBeGreaterThan(length + 20));
     for (const url of urls(count)) expect(await traffic.missingAt(url)).toEqual([]);
     expect(traffic.clusterIds.size).toBe(1);
     const containers = (await pods()).flatMap(({ status }) => status.containerStatuses);
@@ -97,7 +97,7 @@ step("install", 3, async () => {
   expect(await statusOf("/v1/kv/key", { authorization: `Basic ${login}` })).toBe(403);
   expect(await statusOf("/metrics", { authorization: `Basic ${login}` })).toBe(200);
   const allowed = "get poddisruptionbudget balsa -o jsonpath={.status.disruptionsAllowed}";
-  await until(async () => expect(await kubectl(allowed)).toBe("1"));
+  await untilPasses(async () => expect(await kubectl(allowed)).toBe("1"));
 });
 
 step("rolling update", 3, async () => {
@@ -118,7 +118,7 @@ step("rolling update", 3, async () => {
 step("delete a pod with its volume", 3, async () => {
   const before = (await members()).map(({ id }) => id);
   await kubectl("delete pvc/data-balsa-1 pod/balsa-1");
-  await until(async () =>
+  await untilPasses(async () =>
     expect((await members()).filter(({ id }) => !before.includes(id))).toHaveLength(1),
   );
 });
@@ -149,7 +149,7 @@ test(
     const volume = await kubectl("get pvc backups -o jsonpath={.spec.volumeName}");
     const folder = await kubectl(`get pv ${volume} -o jsonpath={.spec.local.path}`);
     const isComplete = (name: string) => new RegExp(`-r${revision}-i\\d+\\.backup$`).test(name);
-    const [file] = await until(async () => {
+    const [file] = await untilPasses(async () => {
       const files = readdirSync(folder).filter(isComplete);
       expect(files).not.toEqual([]);
       return files;

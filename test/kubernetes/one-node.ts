@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { $ } from "bun";
 import { projectRoot } from "../architecture/source";
 import { Kubernetes } from "../cluster/etcd/kubernetes";
-import { pause } from "../cluster/harness/deadline";
+import { until } from "../support/until";
 import { serveClusterDns } from "./cluster-dns";
 import { ARCHIVES, PAUSE_IMAGE } from "./images";
 
@@ -32,16 +32,10 @@ const SYSCTLS = {
 };
 
 /** Polls until `check` stops throwing. It polls slowly, because most checks start a program. */
-export async function until<Result>(check: () => Promise<Result>): Promise<Result> {
-  const endMs = performance.now() + STEP_MS_MAX;
-  for (;;) {
-    try {
-      return await check();
-    } catch (error) {
-      if (performance.now() > endMs) throw error;
-      await pause(POLL_MS);
-    }
-  }
+export async function untilPasses<Result>(check: () => Promise<Result>): Promise<Result> {
+  const options = { intervalMs: POLL_MS, retriesErrors: true, timeoutMs: STEP_MS_MAX };
+  const found = async () => ({ value: await check() });
+  return (await until(found, { ...options, what: `${check}` })).value;
 }
 
 export class OneNodeCluster {
@@ -64,7 +58,7 @@ export class OneNodeCluster {
     this.#stopDns = serveClusterDns(this.api, NODE_ADDRESS, this.folder);
     this.#startKubelet();
     await this.#createVolumes();
-    await until(() => this.api.kubectl(`wait --for=condition=Ready node/${NODE}`));
+    await untilPasses(() => this.api.kubectl(`wait --for=condition=Ready node/${NODE}`));
     // The controller that would remove this taint is not running.
     await this.api.kubectl(`taint node ${NODE} node.kubernetes.io/not-ready-`);
   }
@@ -125,7 +119,7 @@ export class OneNodeCluster {
       restrict_oom_score_adj = true
       cni = { bin_dir = "/usr/lib/cni", conf_dir = "${this.#path("cni")}" }`;
     this.#spawn("containerd", "containerd", "-c", this.#write("containerd.toml", configuration));
-    await until(() => $`ctr version`.quiet());
+    await untilPasses(() => $`ctr version`.quiet());
     for (const name of ARCHIVES) await $`ctr -n k8s.io images import ${this.#path(name)}`.quiet();
   }
 

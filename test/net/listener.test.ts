@@ -5,6 +5,7 @@ import { connect as connectTls } from "node:tls";
 import { listen } from "../../src/net/listener";
 import { Relay } from "../../src/net/relay";
 import { credentialsOf, ours, theirs } from "../support/certificates";
+import { until } from "../support/until";
 
 const HOST = "127.0.0.1";
 const { cert, key } = credentialsOf({ hosts: [HOST] });
@@ -124,7 +125,7 @@ describe("client certificates", () => {
       },
     });
     expect(await get(`http://${HOST}:${port.port}`)).toBe("app");
-    while (relay.identityOf(source) !== undefined) await Bun.sleep(1);
+    await until(() => relay.identityOf(source) === undefined);
   });
 });
 

@@ -7,6 +7,7 @@ import { tcpNetwork } from "../../src/net/tcp";
 import { bunClock } from "../../src/platform/clock";
 import { helloOf } from "../codec/hello-fixture";
 import { credentialsOf, PAST, theirs } from "../support/certificates";
+import { until } from "../support/until";
 
 const closers: (() => unknown)[] = [];
 afterEach(async () => {
@@ -103,7 +104,7 @@ describe("a node with certificates", () => {
     for (let tries = 0; tries < 3; tries++) {
       two.links.setPeers([]);
       two.dial(1, one);
-      while (two.links.links()[0]?.reason == null) await Bun.sleep(1);
+      await until(() => two.links.links()[0]?.reason != null);
     }
     expect(one.events).toHaveLength(1);
   });
@@ -113,7 +114,7 @@ describe("a node with certificates", () => {
     const two = await startNode(2, credentialsOf({ name: "node-2", notAfter: PAST }));
     two.dial(1, one);
     const reason = "it may not accept this node's certificate";
-    while (!two.links.links()[0]?.reason?.includes(reason)) await Bun.sleep(1);
+    await until(() => two.links.links()[0]?.reason?.includes(reason));
   });
 
   test("rejects a peer without a certificate, and says why", async () => {
@@ -151,7 +152,7 @@ describe("a node with certificates", () => {
       const one = await startNode(1, credentialsOf({ name: "node-1" }));
       const two = await startNode(2, shown);
       one.dial(2, two);
-      while (!one.links.links()[0]?.reason?.includes(reason)) await Bun.sleep(1);
+      await until(() => one.links.links()[0]?.reason?.includes(reason));
       expect(two.events.filter((line) => line.startsWith("met"))).toEqual([]);
     },
   );

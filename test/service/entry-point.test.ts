@@ -8,6 +8,7 @@ import { bunClock } from "../../src/platform/clock";
 import { SESSION_TTL_MS } from "../../src/service/auth/sessions";
 import { testApi } from "../api/test-api";
 import { bytes, complete, contextOf, textOf } from "../etcd/test-calls";
+import { until } from "../support/until";
 import { frontEndsOf } from "./front-ends";
 import { codeOf, command, serviceOn, testService, text } from "./test-service";
 
@@ -49,7 +50,7 @@ test("a campaign succeeds although its session token expired while it waited", a
     { ...contextOf(), metadata: new Map([["token", token]]) },
   );
   const admin = serviceOn(node.handle, { credentials: { token: administrator.token } });
-  while ((await admin.locks.queue("job")).length < 2) await Bun.sleep(1);
+  await until(async () => (await admin.locks.queue("job")).length >= 2);
   clock.skippedMs = SESSION_TTL_MS + 1;
   await admin.locks.release("job", holder.token);
 

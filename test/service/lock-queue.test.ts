@@ -1,11 +1,8 @@
 /** Which keys count as entries in a lock's queue, and which remain after a failure. */
 import { describe, expect, test } from "bun:test";
 import { isLockEntry } from "../../src/service/handlers/lock-queue";
+import { until } from "../support/until";
 import { testService, text } from "./test-service";
-
-const until = async (isSo) => {
-  while (!isSo()) await Bun.sleep(1);
-};
 
 function service() {
   const { locks, node } = testService();

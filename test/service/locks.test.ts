@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { noLeader } from "../../src/model/errors";
 import { textToKey } from "../../src/model/key";
+import { until } from "../support/until";
 import { command, testService, text } from "./test-service";
 
 const NO_VALUE = { kind: "text", text: "" };
@@ -13,9 +14,6 @@ function service() {
 }
 
 const codeOf = (promise) => promise.then(() => "held").catch((error) => error.code ?? error);
-const until = async (isSo) => {
-  while (!isSo()) await new Promise((resolve) => setTimeout(resolve, 1));
-};
 
 describe("a lock", () => {
   test("has one holder at a time, and a failed attempt leaves no key or lease", async () => {

@@ -4,14 +4,11 @@ import { forbidden } from "../../src/model/errors";
 import { Caller } from "../../src/service/caller";
 import { LockQueue } from "../../src/service/handlers/lock-queue";
 import { CACHED_LENGTH_MIN } from "../../src/service/handlers/lock-queue-cache";
+import { until } from "../support/until";
 import { codeOf, testService, text } from "./test-service";
 
 const LONG_MS = 600_000;
 const WAIT = { lease: { ttlMs: LONG_MS }, waitMs: LONG_MS };
-
-const until = async (isSo) => {
-  while (!isSo()) await Bun.sleep(1);
-};
 
 /** A held lock with `count` waiters, each of which releases the lock as soon as it has it. */
 async function queued(count = 2 * CACHED_LENGTH_MIN) {

@@ -3,7 +3,7 @@ import { SimulatedDisk } from "../../src/simulation/disk";
 import { ProcessDiedError } from "../../src/simulation/disk-faults";
 import { SECTOR_BYTES } from "../../src/simulation/stored-file";
 import { NoSpaceError } from "../../src/store/ports";
-import { ManualClock } from "../store/store-rig";
+import { FakeClock } from "../support/fake-clock";
 import { randomFrom } from "../support/seeded-random";
 
 /** Draws that lose everything a power loss may lose. */
@@ -13,7 +13,7 @@ const keepAll = () => 0.3;
 
 function mounted() {
   const disk = new SimulatedDisk();
-  const clock = new ManualClock();
+  const clock = new FakeClock();
   return { disk, clock, files: disk.mount(clock) };
 }
 const bytes = (length: number, fill: number) => new Uint8Array(length).fill(fill);

@@ -19,6 +19,7 @@ import {
   type StoreOptions,
 } from "../../src/store/directory/open-store";
 import type { StoreLimits } from "../../src/store/limits";
+import { FakeClock } from "../support/fake-clock";
 import { CrashRig } from "./crash-rig";
 
 /** Small enough that a few appends cause rolls, growth and eviction. */
@@ -38,31 +39,6 @@ export const founders = initialConfiguration(
   })),
 );
 
-/** Fires timers on demand in deadline order. */
-export class ManualClock {
-  #timers: { readonly dueMs: number; readonly fire: () => void }[] = [];
-  #nowMs = 0;
-
-  setTimeout(fire: () => void, delayMs: number): null {
-    this.#timers.push({ dueMs: this.#nowMs + delayMs, fire });
-    this.#timers.sort((a, b) => a.dueMs - b.dueMs);
-    return null;
-  }
-
-  /** Fires the next timer; false when none is left. */
-  step(): boolean {
-    const timer = this.#timers.shift();
-    if (!timer) return false;
-    this.#nowMs = timer.dueMs;
-    timer.fire();
-    return true;
-  }
-
-  run(): void {
-    while (this.step());
-  }
-}
-
 /** An append that the store accepted. */
 interface Batch {
   readonly entries: readonly LogEntry[];
@@ -81,7 +57,7 @@ export function makeEntries(first: number, count: number, bytes = 40): LogEntry[
 }
 
 export class StoreRig extends CrashRig {
-  clock = new ManualClock();
+  clock = new FakeClock();
   fatal: FatalError[] = [];
   /**
    * Set by tests that corrupt durable data. The store may then lose it, but must report the loss.
@@ -102,7 +78,7 @@ export class StoreRig extends CrashRig {
 
   /** Opens the store and checks the recovered data against the model. */
   open(options: Partial<StoreOptions> = {}): OpenedStore {
-    this.clock = new ManualClock();
+    this.clock = new FakeClock();
     this.fatal = [];
     this.hasDied = false;
     const opened = openStore(this.disk.mount(this.clock), {

@@ -51,14 +51,24 @@ export class FakeClock implements Clock {
     this.now = untilMs;
   }
 
-  /** The timer that is due first, and among equals the oldest, fires; false if there is none. */
+  /** Passes time without firing timers, as in a suspended process. They then fire late. */
+  skip(ms: number): void {
+    this.now += ms;
+  }
+
+  /** Fires timers until none is left. */
+  run(): void {
+    while (this.fireNext());
+  }
+
+  /** Fires the timer that is due first, and among equals the oldest. False if there is none. */
   fireNext(untilMs = Number.POSITIVE_INFINITY): boolean {
     let first: Timer | undefined;
     for (const timer of this.timers) {
       if (timer.dueMs <= untilMs && (!first || timer.dueMs < first.dueMs)) first = timer;
     }
     if (first === undefined) return false;
-    this.now = first.dueMs;
+    this.now = Math.max(this.now, first.dueMs);
     this.timers.delete(first);
     first.callback();
     this.settle();

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { TEST_MS_MAX } from "../../support/timeouts";
+import { until } from "../../support/until";
 import { freePort } from "../harness/ports";
 
 const MAIN = join(import.meta.dir, "../../../src/main.ts");
@@ -16,13 +17,8 @@ const signIn = async ({ etcd }) =>
 const read = async ({ etcd }, authorization) =>
   (await post(etcd, "/v3/kv/range", { key: "YQ==" }, { authorization })).status;
 
-async function until(isDone) {
-  const deadlineMs = performance.now() + TEST_MS_MAX / 2;
-  while (!(await isDone().catch(() => false))) {
-    if (performance.now() > deadlineMs) throw new Error(`timed out: ${isDone}`);
-    await Bun.sleep(100);
-  }
-}
+const eventuallyTrue = (isDone) =>
+  until(isDone, { intervalMs: 100, retriesErrors: true, timeoutMs: TEST_MS_MAX / 2 });
 
 test(
   "a token from any node works on every node, also after a restart",
@@ -42,18 +38,19 @@ test(
     };
     const awaitTokensEverywhere = async () => {
       for (const { api } of nodes)
-        await until(async () => (await fetch(`http://${api}/readyz`)).ok);
+        await eventuallyTrue(async () => (await fetch(`http://${api}/readyz`)).ok);
       for (const issuer of nodes) {
-        await until(async () => (await signIn(issuer)).startsWith("balsa_session."));
+        await eventuallyTrue(async () => (await signIn(issuer)).startsWith("balsa_session."));
         const token = await signIn(issuer);
-        for (const node of nodes) await until(async () => (await read(node, token)) === 200);
+        for (const node of nodes)
+          await eventuallyTrue(async () => (await read(node, token)) === 200);
       }
     };
     const children = nodes.map(start);
     try {
       const [first] = nodes;
       const account = { ...ANN, read: [""] };
-      await until(async () => (await post(first.api, "/v1/auth/accounts", account)).ok);
+      await eventuallyTrue(async () => (await post(first.api, "/v1/auth/accounts", account)).ok);
       expect((await post(first.api, "/v1/auth/enable", {})).ok).toBeTrue();
       await awaitTokensEverywhere();
       const old = await signIn(first);

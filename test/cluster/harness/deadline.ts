@@ -1,4 +1,5 @@
 /** Polling with a deadline. */
+import { until } from "../../support/until";
 
 const POLL_INTERVAL_MS = 20;
 
@@ -13,22 +14,12 @@ export async function eventually<T>(
   timeoutMs: number,
   probe: () => Promise<T | null> | T | null,
 ): Promise<T> {
-  const endMs = performance.now() + timeoutMs;
-  let lastError: unknown = null;
-  for (;;) {
-    try {
-      const response = await probe();
-      if (response !== null) return response;
-      lastError = null;
-    } catch (error) {
-      lastError = error;
-    }
-    if (performance.now() > endMs) {
-      const why = lastError === null ? "" : `: ${lastError}`;
-      throw new Error(`waited ${timeoutMs} ms in vain for ${what}${why}`);
-    }
-    await pause(POLL_INTERVAL_MS);
-  }
+  const found = async () => {
+    const value = await probe();
+    return value !== null && { value };
+  };
+  const options = { intervalMs: POLL_INTERVAL_MS, retriesErrors: true, timeoutMs, what };
+  return (await until(found, options)).value;
 }
 
 /** Returns the result of `promise`, or null after `timeoutMs`. */

@@ -25,9 +25,9 @@ describe("the hard state", () => {
       store.persistHardState(votes(number, 1), () => done.push(number));
     }
     const before = store.syncs;
-    rig.clock.step();
+    rig.clock.fireNext();
     expect(done).toEqual([1]);
-    rig.clock.step();
+    rig.clock.fireNext();
     expect(done).toEqual([1, 2, 3, 4]);
     expect(store.syncs - before).toBe(2);
   });

@@ -2,7 +2,6 @@
 import { expect, spyOn, test } from "bun:test";
 import { runToEnd } from "../../../src/base/sliced";
 import { Seeded } from "../../../src/simulation/seeded";
-import { KeyVersions } from "../../../src/store/kv/key-versions";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { findLeaseKeys } from "../../../src/store/kv/lease-keys";
 import { decideReadOnly } from "../../../src/store/kv/read-only-txn";
@@ -213,17 +212,16 @@ test("a page of a long history costs no more than the first one", () => {
     revisions.unshift(log.set("hot", `${count}`).revision);
     if (count % 3 === 0) log.set("other", "");
   }
-  const steps = spyOn(KeyVersions.prototype, "before");
+  // The cost of a page is the number of versions that it follows in this store.
+  const steps = spyOn(kv.openRead().state.versions, "before");
   const listed = [];
   for (let more = true; more; ) {
     const page = kv.history("hot", { before: listed.at(-1) ?? null, limit: 100, bytesMax: 1e6 });
     listed.push(...page.changes().map(({ revision }) => revision));
     more = page.more;
   }
-  const stepCount = steps.mock.calls.length;
-  steps.mockRestore();
   expect(listed).toEqual(revisions);
-  expect(stepCount).toBeLessThan(2 * revisions.length);
+  expect(steps.mock.calls.length).toBeWithin(revisions.length, 2 * revisions.length);
   expect(kv.get("hot", revisions.at(-8)).value.text).toBe("7");
 });
 

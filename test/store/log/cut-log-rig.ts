@@ -17,8 +17,9 @@ import {
 import type { SnapshotEnd } from "../../../src/store/log/replayed-log";
 import { SegmentedLog } from "../../../src/store/log/segmented-log";
 import type { FileSystem } from "../../../src/store/ports";
+import { FakeClock } from "../../support/fake-clock";
 import { CrashRig } from "../crash-rig";
-import { ManualClock, tinyLimits } from "../store-rig";
+import { tinyLimits } from "../store-rig";
 
 /** An entry in the model. If a snapshot covers it, only its term is known. */
 interface Known {
@@ -36,7 +37,7 @@ interface Change {
 }
 
 export class CutLogRig extends CrashRig {
-  clock = new ManualClock();
+  clock = new FakeClock();
   fatal: FatalError[] = [];
   /** At most two durable snapshots, oldest first. */
   snapshots: SnapshotEnd[] = [];
@@ -81,7 +82,7 @@ export class CutLogRig extends CrashRig {
 
   /** Recovers from a deliberately corrupted disk, without checking for lost entries. */
   openDamaged(mount = (fileSystem: FileSystem) => fileSystem): RecoveredLog {
-    this.clock = new ManualClock();
+    this.clock = new FakeClock();
     this.hasDied = false;
     const onFatal = (error: FatalError) => this.#store?.fail(error);
     const fileSystem = mount(this.disk.mount(this.clock));

@@ -155,7 +155,7 @@ function follow({ rig, committed, below, pick }: World): void {
       matched = Math.min(matched, first - 1);
       append(makeEntries(first, 1 + below(3), below(700)));
     },
-    () => rig.clock.step(),
+    () => rig.clock.fireNext(),
     () => store.rewriteDurableMark(),
   ];
   for (let work = 0; work < 12; work++) pick(works)();

@@ -20,7 +20,7 @@ const script: readonly ((rig: CutLogRig) => void)[] = [
   (rig) => rig.clock.run(),
   (rig) => rig.store.roll(),
   (rig) => rig.append(5, { bytes: 100 }),
-  (rig) => rig.clock.step(),
+  (rig) => rig.clock.fireNext(),
   (rig) => compact(rig, 4),
   (rig) => rig.store.rewriteDurableMark(),
   (rig) => rig.append(1, { bytes: 5000 }),
@@ -34,7 +34,7 @@ const script: readonly ((rig: CutLogRig) => void)[] = [
   (rig) => rig.install(rig.store.lastIndex + 10),
   (rig) => rig.append(6, { bytes: 200 }),
   (rig) => rig.append(1),
-  (rig) => rig.clock.step(),
+  (rig) => rig.clock.fireNext(),
   (rig) => rig.install(rig.store.lastIndex - 2),
   (rig) => rig.clock.run(),
   (rig) => rig.append(4, { bytes: 400 }),
@@ -139,8 +139,8 @@ function live(rig: CutLogRig, { below, pick }: SeededRandom): void {
     () => store.roll(),
     () => compact(rig, below(6)),
     () => compact(rig, below(6)),
-    () => rig.clock.step(),
-    () => rig.clock.step(),
+    () => rig.clock.fireNext(),
+    () => rig.clock.fireNext(),
     () => store.rewriteDurableMark(),
     () => {
       // Install a snapshot only rarely, so that the log can grow.

@@ -29,8 +29,8 @@ function live(rig: StoreRig, { below, pick }: SeededRandom): void {
     () => rig.append(store, 1, { first: 1 + below(log.lastIndex + 1), bytes: below(400) }),
     () => rig.vote(store, 1 + below(3)),
     () => log.rewriteDurableMark(),
-    () => rig.clock.step(),
-    () => rig.clock.step(),
+    () => rig.clock.fireNext(),
+    () => rig.clock.fireNext(),
     () => {
       rig.leaveRoom(below(2) === 0 ? Number.POSITIVE_INFINITY : below(3000));
       log.restoreReserve();

@@ -29,7 +29,7 @@ describe("appending", () => {
     store.append(makeEntries(1, 3), none);
     expect([store.lastIndex, store.durableIndex]).toEqual([logIndex(3), logIndex(0)]);
     expect(reports).toEqual([]);
-    rig.clock.step();
+    rig.clock.fireNext();
     expect(reports).toEqual([[3, 0]]);
     expect(store.durableIndex).toBe(logIndex(3));
   });
@@ -38,7 +38,7 @@ describe("appending", () => {
     const { rig, store, reports } = reporting();
     const before = store.syncs;
     for (const first of [1, 2, 3, 4]) store.append(makeEntries(first, 1), none);
-    rig.clock.step();
+    rig.clock.fireNext();
     expect(reports).toEqual([[1, 0]]);
     store.append(makeEntries(5, 1), none);
     rig.clock.run();
@@ -55,8 +55,8 @@ describe("appending", () => {
     });
     store.append(makeEntries(1, 1), none);
     store.append(makeEntries(2, 1), none);
-    rig.clock.step();
-    rig.clock.step();
+    rig.clock.fireNext();
+    rig.clock.fireNext();
     expect(store.durableIndex).toBe(logIndex(2));
     rig.clock.run();
     expect(store.durableIndex).toBe(logIndex(3));
@@ -67,7 +67,7 @@ describe("appending", () => {
     store.append(makeEntries(1, 5), none);
     store.append(makeEntries(3, 2), { ...none, generation: 1 });
     expect([store.lastIndex, store.durableIndex]).toEqual([logIndex(4), logIndex(0)]);
-    rig.clock.step();
+    rig.clock.fireNext();
     expect(reports).toEqual([[5, 0]]);
     expect(store.durableIndex).toBe(logIndex(2));
     rig.clock.run();

@@ -25,10 +25,11 @@ import {
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import type { SnapshotWriting } from "../../../src/store/snapshots/snapshot-files";
 import { encodeSnapshot, type SnapshotOrigin } from "../../../src/store/snapshots/snapshot-format";
+import { FakeClock } from "../../support/fake-clock";
 import { CrashRig } from "../crash-rig";
 import { deleteCommand, setCommand, text } from "../kv/applied-log";
 import { pageOf } from "../kv/pages";
-import { founders, ManualClock, tinyLimits } from "../store-rig";
+import { founders, tinyLimits } from "../store-rig";
 
 /** So small that a few items fill a block. */
 export const BLOCK_BYTES = 200;
@@ -92,7 +93,7 @@ export function foldOf(count: number, kv = new KvProjection()): KvProjection {
 }
 
 export class SnapshotRig extends CrashRig {
-  clock = new ManualClock();
+  clock = new FakeClock();
   fatal: FatalError[] = [];
   durableIndex = 0;
   #opened: OpenedStore | null = null;
@@ -111,7 +112,7 @@ export class SnapshotRig extends CrashRig {
 
   /** Opens the store and applies all of its log. */
   open(options: Partial<StoreOptions> = {}): OpenedStore {
-    this.clock = new ManualClock();
+    this.clock = new FakeClock();
     this.fatal = [];
     this.hasDied = false;
     const opened = openStore(this.disk.mount(this.clock), {
