@@ -7,6 +7,7 @@ import { ClientNetwork } from "../../../src/simulation/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { runUntilSettled } from "../../../src/simulation/run-async";
 import { playFounding } from "../../checker/founding";
+import { inspect } from "../../support/inspect";
 import { founded, type NamedStage, unfounded } from "./stage";
 
 const SEEDS = ["1", "2"];
@@ -221,7 +222,7 @@ describe("scaling", () => {
       stage.demand("it stops", () => !node.isUp);
       stage.run(3_000);
       stage.start([node], three);
-      stage.demand("it is ready", () => node.running?.actor.raft.hasLeader === true);
+      stage.demand("it is ready", () => inspect(node)?.host.hasLeader === true);
     }
     stage.settle(three);
     stage.start([d, e], five);
@@ -234,7 +235,7 @@ describe("scaling", () => {
     const { b, c, stage, three } = founded("1");
     c.wipe();
     stage.start([c], three);
-    stage.demand("it is ready", () => c.running?.actor.raft.hasLeader === true);
+    stage.demand("it is ready", () => inspect(c)?.host.hasLeader === true);
     stage.run(50);
     watchMajority(stage);
     stage.terminate(b);
@@ -268,7 +269,7 @@ describe("scaling", () => {
       const { stage, d, three } = founded("1");
       const four = [...three, d];
       stage.start([d], four);
-      stage.demand("it is ready", () => d.running?.actor.raft.hasLeader === true);
+      stage.demand("it is ready", () => inspect(d)?.host.hasLeader === true);
       if (fault !== "isolated as a learner") stage.settle(four);
       if (fault === "paused") stage.pause(d);
       else stage.partition(three, [d]);
