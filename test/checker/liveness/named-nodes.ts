@@ -7,6 +7,8 @@ import type { Run } from "../run";
 export const ENROLLMENT = "L listed nodes become the voters";
 /** Time for every node to enroll, catch up and be promoted, one after another. */
 const ENROLLED_MS_MAX = 60_000;
+/** The leader removes a node only after a long absence, so only some runs wait for that. */
+const ABSENCE_CHANCE = 0.5;
 
 /** Whether exactly these nodes are members, and all of them run and vote. */
 export function areVoters({ globalState }: Run, nodes: readonly SimulatedNode[]): boolean {
@@ -22,15 +24,31 @@ export function areVoters({ globalState }: Run, nodes: readonly SimulatedNode[])
  */
 export function checkAllEnroll(run: Run): void {
   const { nodes } = run.cluster;
-  awaitVoters(run);
+  awaitVoters(run, nodes);
+  if (run.cluster.random.fork("absence").chance(ABSENCE_CHANCE)) checkAbsentNodeReturns(run);
   const stale = nodes.filter(({ naming }) => naming?.peers.length !== nodes.length);
   for (const node of stale) run.cluster.act(() => node.kill());
-  awaitVoters(run);
+  awaitVoters(run, nodes);
 }
 
-function awaitVoters(run: Run): void {
+/** A node that is absent and unlisted is removed. When it returns, it must enroll again. */
+function checkAbsentNodeReturns(run: Run): void {
+  const { network, nodes } = run.cluster;
+  const rest = nodes.slice(0, -1);
+  if (rest.length < Math.max(2, run.scenario.setup.nodes)) return;
+  network.partition([rest.map(({ host }) => host), nodes.slice(-1).map(({ host }) => host)]);
+  for (const node of rest) {
+    node.peers = rest;
+    run.cluster.act(() => node.kill());
+  }
+  awaitVoters(run, rest);
+  network.heal();
+  for (const node of rest) node.peers = nodes;
+  awaitVoters(run, nodes);
+}
+
+function awaitVoters(run: Run, nodes: readonly SimulatedNode[]): void {
   const { cluster, globalState } = run;
-  const { nodes } = cluster;
   const isSettled = () => {
     // A supervisor restarts a node that has exited.
     for (const node of nodes) if (!node.isUp) cluster.act(() => node.boot());
