@@ -138,9 +138,16 @@ export class Enrollment {
         break;
       case "stopNode":
         this.#node = null;
-        this.#options.stopNode(() => this.#send({ type: "node.stopped" }));
+        this.#options.stopNode(() => this.#onNodeStopped());
         break;
     }
+  }
+
+  /** A founder that starts over reports itself as empty, which must stay true after a restart. */
+  #onNodeStopped(): void {
+    const { files } = this.#options;
+    if (this.state().kind === "empty") whileLocked(files, () => setAside(files));
+    this.#send({ type: "node.stopped" });
   }
 
   #listen(): void {

@@ -63,6 +63,20 @@ describe("founding", () => {
     );
   });
 
+  test("a founder that has started over does not return to its first cluster", () => {
+    const { stage, three } = unfounded("1");
+    stage.start(three);
+    stage.until(() => three.some(({ running }) => running));
+    const [first] = three.filter(({ running }) => running);
+    for (const node of three) if (node !== first) stage.wipe(node);
+    stage.start(three);
+    stage.until(() => three.some((node) => node !== first && node.running));
+    expect(first.running).toBeNull();
+    stage.losePower(first);
+    stage.start(three);
+    stage.settle(three);
+  });
+
   test("a client that reached an abandoned cluster works with the next one", async () => {
     const { a, b, stage } = unfounded("1");
     stage.start([a, b]);
