@@ -132,7 +132,7 @@ export class RevisionReader {
     return (await readKey(this.calls, key, "linearizable", { ...this.options, revision })).item;
   }
 
-  /** Reads the keys in a transaction, or only the first if their values exceed one response. */
+  /** Reads the keys in a transaction, or only the first if all would exceed a limit of the node. */
   private async getCurrent(keys: readonly string[]): Promise<[(KeyValue | null)[], number]> {
     const body = JSON.stringify({ then: keys.map((key) => ({ get: key })) });
     const headers = { "content-type": "application/json" };
@@ -146,7 +146,10 @@ export class RevisionReader {
       const { results, revision } = (await this.calls.run(call, this.options)).data;
       return [(results ?? []).map(({ item }) => (item ? decodeItem(item) : null)), revision];
     } catch (error) {
-      if (!isClientError(error, "too_large") || keys.length === 1) throw error;
+      // The keys are valid, so an invalid request has more of them than `--max-txn-ops` allows.
+      const isTooMuch =
+        isClientError(error, "too_large") || isClientError(error, "invalid_request");
+      if (!isTooMuch || keys.length === 1) throw error;
       return this.getCurrent(keys.slice(0, 1));
     }
   }

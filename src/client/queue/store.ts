@@ -20,6 +20,7 @@ import type { Lease } from "../coordination/renewed-lease";
 import type { CallOptions } from "../http/call";
 import { readPage } from "../keys/pages";
 import type { Condition, InputValue, Operation, Txn } from "../keys/txn";
+import { isClientError } from "../model/errors";
 import type { EventOptions } from "../model/events";
 import type { KeyValue, ListedKey, TxnAnswer } from "../model/responses";
 
@@ -151,7 +152,19 @@ export class QueueStore {
   async finish(claim: Claim, disposition: Disposition, options: CallOptions): Promise<boolean> {
     const then = this.dispose(claim, disposition);
     const txn = { if: this.conditionsOf(claim), then };
-    if ((await this.client.txn(txn, options)).succeeded) return true;
+    try {
+      if ((await this.client.txn(txn, options)).succeeded) return true;
+    } catch (error) {
+      const canShorten = disposition.type === "dead" && disposition.error !== "";
+      if (!canShorten || !isClientError(error, "too_large")) throw error;
+      // A low `--max-request-bytes` must not leave the job active forever.
+      const length = Math.min(disposition.error.length, ERROR_LENGTH_MAX) >> 1;
+      return this.finish(
+        claim,
+        { ...disposition, error: disposition.error.slice(0, length) },
+        options,
+      );
+    }
     // While a worker's key exists, only that worker ends its claims. An earlier call has done so.
     return (await this.client.txn({ if: [this.isAlive(claim.worker)] }, options)).succeeded;
   }
