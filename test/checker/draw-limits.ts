@@ -1,18 +1,49 @@
 /** Draws the limits of a scenario's nodes. */
 
+import { REQUEST_LIMIT_CEILINGS, type RequestLimits } from "../../src/model/request-limits";
 import type { Seeded } from "../../src/simulation/seeded";
 
 /** A missing limit has its default. */
 export interface DrawnLimits {
   /** The memory quota of every node. The operator lifts it for the liveness phase. */
   readonly quotaBytes?: number;
+  /** The flags of every node. With them, frames and snapshot blocks are `scaledDown` too. */
+  readonly requestLimits?: RequestLimits;
 }
 
-/** Fraction of runs with a memory quota, among those without an upgrade. */
+/** Divides a production size. All sizes shrink alike, so they meet where they do in production. */
+export const scaledDown = (size: number): number => Math.floor(size / 512);
+
+/** The highest flags that the scaled-down frames and blocks must support: 20 KiB, 32 operations. */
+export const SCALED_CEILINGS: RequestLimits = {
+  requestBytesMax: scaledDown(REQUEST_LIMIT_CEILINGS.requestBytesMax),
+  txnOperationsMax: scaledDown(REQUEST_LIMIT_CEILINGS.txnOperationsMax),
+};
+
+/** The lowest flags. A queue worker claims up to two jobs at once, with four operations each. */
+export const LOWEST_LIMITS: RequestLimits = { requestBytesMax: 1024, txnOperationsMax: 8 };
+
+/** Fractions of the runs without an upgrade. */
 const QUOTA_CHANCE = 0.15;
+const REQUEST_LIMITS_CHANCE = 0.25;
+/** Runs with request limits get a quota more often, so that the two meet. */
+const EXTRA_QUOTA_CHANCE = 0.2;
 
 export function drawLimits(random: Seeded, isEarlier: boolean): DrawnLimits {
-  const quota = random.fork("quota");
-  if (isEarlier || !quota.chance(QUOTA_CHANCE)) return {};
-  return { quotaBytes: quota.pick([8_000, 25_000, 60_000]) };
+  if (isEarlier) return {};
+  const quota = drawQuota(random.fork("quota"), QUOTA_CHANCE);
+  const sizes = random.fork("request limits");
+  if (!sizes.chance(REQUEST_LIMITS_CHANCE)) return quota;
+  const drawFlag = (name: keyof RequestLimits) => {
+    const [lowest, highest] = [LOWEST_LIMITS[name], SCALED_CEILINGS[name]];
+    return sizes.pick([lowest, sizes.whole(lowest, highest), highest, highest]);
+  };
+  const requestLimits = {
+    requestBytesMax: drawFlag("requestBytesMax"),
+    txnOperationsMax: drawFlag("txnOperationsMax"),
+  };
+  return { ...drawQuota(sizes, EXTRA_QUOTA_CHANCE), ...quota, requestLimits };
 }
+
+const drawQuota = (random: Seeded, chance: number): DrawnLimits =>
+  random.chance(chance) ? { quotaBytes: random.pick([8_000, 25_000, 60_000]) } : {};

@@ -14,6 +14,7 @@ import { apiQuery } from "./actions/api-query";
 import { apiRequest } from "./actions/api-request";
 import { changeRights } from "./actions/change-rights";
 import { clientFault } from "./actions/client-fault";
+import { drawLimitRequests } from "./actions/limit-request";
 import { runQueue } from "./actions/run-queue";
 import { sessionWriter } from "./actions/session-writer";
 import { transactors } from "./actions/transactors";
@@ -83,6 +84,8 @@ export function drawScenario(seed: string): Scenario {
   all.push(drawProgram(ttlClient, random.fork("ttls"), { setup, id: all.length }, pace));
   all.push(drawProgram(transactors, random.fork("transactors"), { setup, id: all.length }, pace));
   all.push(drawQueue(random.fork("queue"), { setup, id: all.length }, pace));
+  const plan = { setup, id: all.length };
+  all.push(...drawLimitRequests(random.fork("limit requests"), plan, pace.durationMs));
   all.push(...drawNamingActions(random.fork("names"), { setup, id: all.length }, pace.durationMs));
   return {
     seed,
@@ -177,7 +180,9 @@ function drawAccess(random: Seeded, { id, setup }: Plan, { durationMs }: Pace): 
  */
 function drawClients(random: Seeded, { id, setup }: Plan, { durationMs }: Pace): Action[] {
   const faults = random.pick([0, 3, 15]);
-  return Array.from({ length: faults + random.pick([0, 0, 0, 30, 120]) }, (_, position) => {
+  // A run with request limits has further requests at those limits.
+  const requests = random.pick([0, 0, 0, 30, setup.requestLimits ? 30 : 120]);
+  return Array.from({ length: faults + requests }, (_, position) => {
     const call = random.chance(0.15) ? apiQuery : apiRequest;
     const kind: ActionKind = position < faults ? clientFault : call;
     const atMs = Math.round(random.between(0, durationMs));

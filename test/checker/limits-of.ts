@@ -5,9 +5,13 @@
 
 import { defaultLimits, type NodeLimits } from "../../src/actors/limits";
 import { defaultHistory } from "../../src/actors/retention/history-compactor";
+import { defaultFrameLimits } from "../../src/codec/frames";
+import { SIZE_MARK_SPACING_BYTES } from "../../src/machines/raft/log-shape";
 import { simulatedSnapshotSettings, tinyStore } from "../../src/simulation/cluster";
 import type { NodeRecipe } from "../../src/simulation/node";
 import { IDEMPOTENCY_LIMITS } from "../../src/store/kv/idempotency";
+import { defaultStoreLimits } from "../../src/store/limits";
+import { scaledDown } from "./draw-limits";
 import type { Setup, SnapshotSetup } from "./scenario";
 
 const smallLimits = {
@@ -51,10 +55,51 @@ const shortSessions = { idleMsMin: 400, newerUsesMin: 0, sessionsMax: 2 } as con
 
 type Limits = Pick<
   NodeRecipe,
-  "limits" | "storeLimits" | "idempotencyLimits" | "compaction" | "history"
+  | "limits"
+  | "storeLimits"
+  | "idempotencyLimits"
+  | "compaction"
+  | "history"
+  | "requestLimits"
+  | "linkLimits"
 >;
 
-export function limitsOf({ isCramped, isForgetful, segmentBytesMax, snapshots }: Setup): Limits {
+export function limitsOf(setup: Setup): Limits {
+  const { requestLimits } = setup;
+  const limits = unscaledLimitsOf(setup);
+  return requestLimits === undefined ? limits : { ...scaleDown(limits), requestLimits };
+}
+
+/** Shrinks the formats' maximum sizes, and the sizes that determine what goes into one frame. */
+function scaleDown({ limits, storeLimits, ...rest }: Limits): Limits {
+  const lower = (name: "batchBytesMax" | "keyBytesExpiredMax" | "readPageBytes") =>
+    Math.min(limits[name], scaledDown(defaultLimits[name]));
+  return {
+    ...rest,
+    limits: {
+      ...limits,
+      batchBytesMax: lower("batchBytesMax"),
+      keyBytesExpiredMax: lower("keyBytesExpiredMax"),
+      readPageBytes: lower("readPageBytes"),
+      window: {
+        ...limits.window,
+        bytesMax: scaledDown(defaultLimits.window.bytesMax),
+        messageBytesMax: scaledDown(defaultLimits.window.messageBytesMax),
+        markSpacingBytes: scaledDown(SIZE_MARK_SPACING_BYTES),
+      },
+    },
+    linkLimits: {
+      frameBytesMax: scaledDown(defaultFrameLimits.frameBytesMax),
+      queueBytesMax: scaledDown(defaultFrameLimits.queueBytesMax),
+    },
+    storeLimits: {
+      ...storeLimits,
+      snapshotBlockBytesMax: scaledDown(defaultStoreLimits.snapshotBlockBytesMax),
+    },
+  };
+}
+
+function unscaledLimitsOf({ isCramped, isForgetful, segmentBytesMax, snapshots }: Setup): Limits {
   const limits = { ...(isCramped ? smallLimits : defaultLimits), ...often };
   return {
     limits: snapshots ? smallChunks(limits, snapshots) : limits,

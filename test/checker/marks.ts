@@ -15,6 +15,7 @@ import { IDENTITY_FILE } from "../../src/store/directory/identity";
 import { SET_ASIDE_PREFIX } from "../../src/store/directory/set-aside";
 import { inspect } from "../support/inspect";
 import { isNewMember } from "./invariants/invariant";
+import { limitMarks } from "./limit-marks";
 import type { Run } from "./run";
 
 type Mark = (reach: () => void, run: Run) => ClusterObserver;
@@ -274,6 +275,7 @@ const marks: Readonly<Record<string, Mark>> = {
       if (cluster.nodes.some(({ disk }) => disk.roomBytes < LITTLE_BYTES)) reach();
     },
   }),
+  ...limitMarks,
   "a request had an unknown outcome": (reach, { clients }) => ({
     onEvent: () => {
       if (clients.ends.has("unknown")) reach();

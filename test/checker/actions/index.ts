@@ -24,6 +24,7 @@ import { hungDisk } from "./hung-disk";
 import { isolateElected } from "./isolate-elected";
 import { lagBehind } from "./lag-behind";
 import { lease } from "./lease";
+import { limitRequest } from "./limit-request";
 import { list } from "./list";
 import { lock } from "./lock";
 import { moveMember } from "./move-member";
@@ -130,4 +131,5 @@ export const actionKinds: readonly ActionKind[] = [
   runQueue,
   transactors,
   ttlClient,
+  limitRequest,
 ];

@@ -19,11 +19,10 @@ export const accessNotified: Invariant = {
         record();
         inspect(running).applier.accessListeners.add(record);
       },
-      onEvent() {
-        for (const [{ id, running }, index] of notified) {
-          const current = running?.projection.access.index ?? index;
-          if (current !== index) violate(`node ${id} silently has the accounts of ${current}`);
-        }
+      onChanged(node) {
+        const index = node.running?.projection.access.index;
+        if (index === undefined || index === notified.get(node)) return;
+        violate(`node ${node.id} silently has the accounts of entry ${index}`);
       },
     };
   },

@@ -16,6 +16,7 @@ import { durableImage } from "./durable-image";
 import { earlierVersion } from "./earlier-version";
 import { electedByMajority } from "./elected-by-majority";
 import { electionRestriction } from "./election-restriction";
+import { fitsFrame } from "./fits-frame";
 import { followerCommit } from "./follower-commit";
 import { indexOrder } from "./index-order";
 import type { Invariant } from "./invariant";
@@ -94,4 +95,5 @@ export const invariants: readonly Invariant[] = [
   earlierVersion,
   withinQuota,
   accessNotified,
+  fitsFrame,
 ];

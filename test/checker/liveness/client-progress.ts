@@ -82,7 +82,10 @@ export function checkClientFailover(
   programs.start("writer", async (writer) => {
     const client = createClientFor(writer, others);
     // This exceeds the space that a node with a full disk has set aside.
-    for (let count = 0; count < 4; count++) await client.set(`${KEY}-filler`, ".".repeat(4000));
+    const filler = ".".repeat(Math.min(4000, run.keyClients.limits.requestBytesMax));
+    for (let bytes = 0; bytes < 16_000; bytes += filler.length) {
+      await client.set(`${KEY}-filler`, filler);
+    }
     written = (await client.set(KEY, failure)).revision;
   });
   const isDone = () => (check.next ?? 0) > written && cluster.clock.nowMs > failedMs + TTL_MS;

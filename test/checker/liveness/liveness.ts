@@ -30,6 +30,7 @@ import {
   checkStableTerms,
   checkStalenessKnown,
 } from "./leadership-liveness";
+import { checkLimitsServed } from "./limit-liveness";
 import { checkLinksOpen } from "./link-liveness";
 import { checkAllEnroll } from "./named-nodes";
 import { checkPromptness } from "./promptness";
@@ -94,6 +95,7 @@ export function checkLiveness(run: Run, chosen?: Core): void {
   run.ttlClients.checkExpired();
   run.accountHolders.checkRights(core);
   run.sessionWriters.checkProgress(core);
+  checkLimitsServed(run, core, PROGRESS_MS_MAX);
   run.queues.checkDrained(core);
   // Each of these two leaves the core damaged.
   if (!checkStableTerms(run, core)) checkClientProgress(run, core);

@@ -3,16 +3,27 @@
 import { isClientError } from "../../../src/client";
 import { GrpcError, STATUS } from "../../../src/grpc/calls";
 import { textToKey } from "../../../src/model/key";
+import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from "../../../src/model/request-limits";
 import type { KeySpan, Operation, Txn } from "../../../src/model/txn";
 import { summarize } from "../../../src/model/txn-summary";
 import { type Key, type LogIndex, logIndex } from "../../../src/model/types";
 import type { ClientHost } from "../../../src/simulation/client-network";
 import type { Answer, Call, PendingOperation } from "../../../src/simulation/history";
 import type { SimulatedNode } from "../../../src/simulation/node";
+import { type Excess, exceedsEtcdNesting, excessOf } from "../models/request-size";
 import { inSpan, type Plan, textOf } from "../models/txn-model";
 import type { Run } from "../run";
 import { fitsRest, type Observed, sendByEtcd, sendByRest } from "./key-apis";
 import { ADMIN_TOKEN, RESPONSES, type Via } from "./programs";
+
+/** Violated if a request beyond a limit succeeds, or if a limit refuses one within all limits. */
+export const REQUEST_LIMITS = "request limits";
+
+/** How requests at a limit and beyond it are counted among the outcomes of a run. */
+export const LIMIT_OUTCOMES = {
+  bytes: { at: "applied at the size limit", beyond: "refused for its size" },
+  operations: { at: "applied at the operation limit", beyond: "refused for its operations" },
+} as const;
 
 const HOSTS = 2;
 
@@ -29,6 +40,8 @@ interface Request {
   readonly txn: Txn;
   readonly via: Via;
   readonly timeoutMs: number;
+  /** Whether its values already distinguish it from every other write. */
+  readonly isUnique?: boolean;
 }
 
 /** A put or delete of one key that a transaction may perform. */
@@ -43,25 +56,34 @@ interface PossibleWrite {
 export class KeyClients {
   readonly #run: Run;
   readonly #hosts: ClientHost[] = [];
-  readonly #writes: PossibleWrite[] = [];
+  readonly #writes: Omit<PossibleWrite, "operation">[] = [];
 
   constructor(run: Run) {
     this.#run = run;
   }
 
+  get limits(): RequestLimits {
+    return this.#run.scenario.setup.requestLimits ?? DEFAULT_REQUEST_LIMITS;
+  }
+
   /** Sends the request of the action `id`. */
-  send(id: number, { node, timeoutMs, txn: drawn, via }: Request): void {
+  send(id: number, request: Request): void {
+    this.#run.programs.runOn(this.hostFor(id), async (host) => {
+      await this.sendFrom(host, id, request);
+    });
+  }
+
+  /** Sends a request from a running program, and returns the result of `check`. */
+  sendFrom(host: ClientHost, id: number, request: Request): Promise<boolean> {
+    const { isUnique, node, timeoutMs, txn: drawn, via } = request;
     const { order, programs } = this.#run;
     const isRest = via === "rest" && fitsRest(drawn);
-    const txn = isRest ? drawn : withIdentity(drawn, id);
-    const host = this.hostFor(id);
-    programs.runOn(host, async () => {
-      await this.check(`client-${id}`, txn, () =>
-        isRest
-          ? sendByRest(programs.client(host, node), txn, timeoutMs)
-          : sendByEtcd(order.model, { host, node, timeoutMs, token: ADMIN_TOKEN }, txn),
-      );
-    });
+    const txn = isRest || isUnique ? drawn : withIdentity(drawn, id);
+    return this.check(`client-${id}`, txn, () =>
+      isRest
+        ? sendByRest(programs.client(host, node), txn, timeoutMs)
+        : sendByEtcd(order.model, { host, node, timeoutMs, token: ADMIN_TOKEN }, txn),
+    );
   }
 
   /** Starts the requests in one turn through one REST client, which gathers them into batches. */
@@ -89,19 +111,35 @@ export class KeyClients {
     return host;
   }
 
-  /** Calls `send`, records the call in the history, and checks its response. Rethrows its error. */
-  async check(client: string, txn: Txn, send: () => Promise<Observed>): Promise<void> {
+  /**
+   * Calls `send`, records the call in the history, and checks its response. Rethrows its error,
+   * unless a limit refused it. Returns false if that refusal left the outcome unknown.
+   */
+  async check(client: string, txn: Txn, send: () => Promise<Observed>): Promise<boolean> {
     const { clients, cluster, globalState } = this.#run;
     const invokedAt = cluster.clock.nowMs;
     const { committedIndex } = globalState;
     const writes = this.#beginWrites(txn, { client, invokedAt });
-    const observed = await send().catch((error) => {
+    const excess = excessOf(txn, this.limits);
+    const isBeyond = excess.bytes > 0 || excess.operations > 0;
+    if (isBeyond) this.#forbidPuts(txn);
+    let observed: Observed;
+    try {
+      observed = await send();
+    } catch (error) {
       const isDenied = isClientError(error)
         ? error.facts.outcome === "not_applied"
         : error instanceof GrpcError && NOT_APPLIED.includes(error.code);
       if (isDenied) for (const write of writes) this.#deny(write);
-      throw error;
-    });
+      if (!isRefusedByLimit(error)) throw error;
+      const isNested =
+        error instanceof GrpcError && exceedsEtcdNesting(txn, this.limits.txnOperationsMax);
+      if (!isBeyond && !isNested) this.#violateLimits(excess, `is refused: ${error}`);
+      if (isDenied) this.#countLimits(excess, "beyond");
+      return isDenied;
+    }
+    if (isBeyond) this.#violateLimits(excess, "succeeds");
+    this.#countLimits(excess, "at");
     clients.count("ok through an API");
     const { plan, revision } = this.#explain(txn, observed, this.#revisionAt(committedIndex));
     const pending = new Set(writes);
@@ -117,6 +155,7 @@ export class KeyClients {
     }
     for (const write of pending) this.#deny(write);
     if (summarize(txn).isReadOnly) this.#recordReads(txn, revision, { client, invokedAt });
+    return true;
   }
 
   /** However often a write was retried, it was applied at most once, and never if it was denied. */
@@ -131,6 +170,26 @@ export class KeyClients {
       }
       if (times > timesMax) cluster.violate(RESPONSES, `${value} was written ${times} times`);
     }
+  }
+
+  /** Makes `checkWrittenOnce` fail if any value of the transaction is ever written. */
+  #forbidPuts(txn: Txn): void {
+    for (const step of stepsOf(txn)) {
+      if (step.op !== "put" || step.value === null) continue;
+      this.#writes.push({ key: step.key, value: textOf(step.value), timesMax: 0 });
+    }
+  }
+
+  #countLimits(excess: Excess, side: "at" | "beyond"): void {
+    for (const limit of ["bytes", "operations"] as const) {
+      const isReached = side === "at" ? excess[limit] === 0 : excess[limit] > 0;
+      if (isReached) this.#run.clients.count(LIMIT_OUTCOMES[limit][side]);
+    }
+  }
+
+  #violateLimits({ bytes, operations }: Excess, outcome: string): never {
+    const request = `a request with an excess of ${bytes} bytes and ${operations} operations`;
+    return this.#run.cluster.violate(REQUEST_LIMITS, `${request} ${outcome}`);
   }
 
   /** A response reflects every entry that was committed before its request. */
@@ -214,6 +273,13 @@ export class KeyClients {
     write.operation.fail(this.#run.cluster.clock.nowMs);
   }
 }
+
+/** Both APIs report too many operations as an invalid request, so only the message shows it. */
+const isRefusedByLimit = (error: unknown): boolean =>
+  isClientError(error, "too_large") ||
+  ((isClientError(error, "invalid_request") ||
+    (error instanceof GrpcError && error.code === STATUS.INVALID_ARGUMENT)) &&
+    /too large|too many operations|at most \d+/.test(error.message));
 
 const stepsOf = ({ failure, success }: Txn): Exclude<Operation, { op: "txn" }>[] =>
   [...success, ...failure].flatMap((step) => (step.op === "txn" ? stepsOf(step) : [step]));

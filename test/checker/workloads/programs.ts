@@ -25,6 +25,7 @@ const NEVER: readonly ClientErrorCode[] = [
   "idempotency_mismatch",
   "internal",
   "method_not_allowed",
+  "too_large",
   "unexpected_answer",
   "wrong_cluster",
 ];
