@@ -5,6 +5,7 @@ import type { Setup } from "../checker/scenario";
 import { QUICK_SEEDS } from "./seed-tests";
 
 const FEATURES: Readonly<Record<string, (setup: Setup) => unknown>> = {
+  "drawn request limits": ({ requestLimits }) => requestLimits,
   "membership changes": ({ churn }) => churn,
   "named nodes": ({ naming }) => naming,
   "an upgrade": ({ isEarlier }) => isEarlier,
