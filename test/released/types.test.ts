@@ -20,8 +20,7 @@ function writeFile(name: string, text: string): string {
 }
 
 test("the programs of all releases compile", async () => {
-  const statements = releasedStatements().filter((line) => !line.includes("observatory"));
-  expect([...(await compile(readEntries(projectRoot), statements))]).toEqual([]);
+  expect([...(await compile(readEntries(projectRoot), releasedStatements()))]).toEqual([]);
 });
 
 describe("a generated program", () => {
