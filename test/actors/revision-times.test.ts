@@ -1,5 +1,5 @@
 /** The approximate times of revisions, across restarts, outages and snapshots. */
-import { afterEach, beforeEach, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync, statSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -140,4 +140,15 @@ test("a follower that catches up reports when a write happened, also after an ou
   kit.until(() => kit.textAt(3, "key") === "second");
   const wallMs = inspect(kit.node(3))?.revisionTimes.wallMsOf(written.revision);
   expect(Math.abs((wallMs ?? 0) - writtenAtMs)).toBeLessThan(500);
+});
+
+test("writes the file only if there is something new", () => {
+  const { apply, times } = start();
+  apply(1, 100, 50_100);
+  times.stop();
+  const writes = ["update", "replace"].map((name) => spyOn(RevisionTimesFile.prototype, name));
+  times.stop();
+  const counts = writes.map(({ mock }) => mock.calls.length);
+  for (const write of writes) write.mockRestore();
+  expect(counts).toEqual([0, 0]);
 });

@@ -122,3 +122,19 @@ describe("slow disk detection", () => {
     expect(clock.pending).toBe(0);
   });
 });
+
+test("only consecutive samples change the reported state, in every order of samples", () => {
+  const [toWarn, toClear, length] = [3, 2, 9];
+  for (let pattern = 0; pattern < 2 ** length; pattern++) {
+    const { sync, watch } = watching({ slowSamplesToWarn: toWarn, fastSamplesToClear: toClear });
+    let samples = "";
+    let isSlow = false;
+    for (let at = 0; at < length; at++) {
+      samples += (pattern >> at) & 1 ? "s" : "f";
+      sync(1, samples.endsWith("s") ? 30 : 1);
+      if (samples.endsWith("s".repeat(toWarn))) isSlow = true;
+      if (samples.endsWith("f".repeat(toClear))) isSlow = false;
+      expect(watch.slowMs, samples).toBe(isSlow ? 30 : null);
+    }
+  }
+});

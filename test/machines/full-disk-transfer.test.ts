@@ -71,6 +71,14 @@ describe("a leader whose own disk is full", () => {
     });
   });
 
+  test("does not send TimeoutNow while it has no link to the target", () => {
+    const node = leader();
+    node.hear(filled(1));
+    node.lose(2);
+    const { effects } = node.receive(3, accepted({ term: 4, match: 4 }));
+    expect(handedTo(effects)).not.toContain(2);
+  });
+
   test("declines writes during the transfer and then becomes a follower", () => {
     const node = leader();
     node.hear(filled(1));

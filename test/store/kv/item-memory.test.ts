@@ -30,6 +30,15 @@ function replace(memory: ItemMemory, slot: Slot, item: ByteSlice): Slot {
 }
 
 describe("ItemMemory", () => {
+  test("frees an empty chunk's buffer without waiting for the garbage collector", () => {
+    const memory = new ItemMemory();
+    const add = () => memory.add(encoded("key", "x".repeat(1000)));
+    const slots = Array.from({ length: (2 * CHUNK_BYTES_MIN) / 1000 }, add);
+    const { buffer } = memory.open(slots[0]).bytes;
+    for (const slot of slots) memory.remove(slot);
+    expect(buffer.byteLength).toBe(0);
+  });
+
   test("returns every item after random adds, removals and moves", () => {
     const seeds = seededRandom("item memory");
     for (let round = 0; round < 12; round++) {

@@ -25,6 +25,13 @@ describe("zstd", () => {
     expect(decompress(lying, 70_000)).toBeNull();
   });
 
+  test("returns null for a compressed frame that is cut off anywhere", () => {
+    const packed = compress(bytesOf(1000));
+    for (let length = 0; length < packed.length; length++) {
+      expect(decompress(packed.subarray(0, length), 1000)).toBeNull();
+    }
+  });
+
   test("rejects truncated or invalid frames with both decoders", () => {
     const stored = store(bytesOf(1000));
     for (let length = 0; length < stored.length; length++) {

@@ -1,0 +1,30 @@
+import { expect, test } from "bun:test";
+import { LEVEL_MAX } from "../../../src/model/levels";
+import { setTxn } from "../../../src/model/single-key";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { AppliedLog, text } from "./applied-log";
+
+const command = (op: string, fields: object) => ({ op, idempotencyKey: null, ...fields });
+
+/** Exports a key with a TTL of two seconds and one with five, beside the leases in `granted`. */
+function exported(granted: readonly bigint[]) {
+  const kv = new KvProjection();
+  const log = new AppliedLog(kv);
+  log.command(command("raiseLevel", { level: LEVEL_MAX }));
+  for (const lease of granted) log.command(command("grant", { lease, ttlMs: 60_000 }));
+  for (const ttlMs of [2000, 5000]) {
+    log.command(command("txn", setTxn(`key ${ttlMs}`, text(""), undefined, 0, ttlMs)));
+  }
+  const steps = kv.openImage(0);
+  let step = steps.next();
+  while (!step.done) step = steps.next();
+  return { leases: step.value.leases, ids: Array.from(step.value.versions(), (v) => v.lease) };
+}
+
+test("the leases that stand in for TTLs avoid the IDs of granted leases", () => {
+  const granted = exported([]).ids;
+  const { ids, leases } = exported(granted);
+  expect(leases.map(({ id }) => id)).toEqual([...granted, ...ids]);
+  expect(new Set([...granted, ...ids]).size).toBe(4);
+  expect(leases.map(({ ttlMs }) => ttlMs)).toEqual([60_000, 60_000, 2000, 5000]);
+});
