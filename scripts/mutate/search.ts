@@ -61,6 +61,21 @@ export class Search {
 
   /** Runs all pending files, in up to `jobs` processes at a time. */
   async run(jobs: number): Promise<void> {
+    const files = this.#progress.pending;
+    await this.#runPending(jobs);
+    this.#progress.pending = files.flatMap((file) => this.#secondRun(file));
+    await this.#runPending(jobs);
+  }
+
+  /** Mutants of one source file can cancel out, so a quick file that caught one runs again. */
+  #secondRun(file: TestFile): TestFile[] {
+    const { caughtBy, mutants } = this.#progress;
+    const caught = mutants.filter(({ id }) => caughtBy[id]?.startsWith(`${file.path} > `));
+    if (file.durationMs > GROUP_DURATION_MS || caught.length === 0) return [];
+    return [{ ...file, loads: caught.map(({ path }) => path) }];
+  }
+
+  async #runPending(jobs: number): Promise<void> {
     const work = async (): Promise<void> => {
       for (let group = this.#take(jobs); group.length > 0; group = this.#take(jobs)) {
         const done = await this.#runGroup(group);

@@ -95,6 +95,14 @@ describe("the search", () => {
     expect(caught).toEqual([undefined, "one", undefined, "one", "three", undefined]);
   });
 
+  test("finds a mutant that another one in the same file has hidden", async () => {
+    const caught = await catches({
+      one: (enabled) => (failsWith(2)(enabled) ? undefined : failsWith(1)(enabled)),
+      two: failsWith(2),
+    });
+    expect(caught).toEqual([undefined, "one", "two", undefined, undefined, undefined]);
+  });
+
   test("ignores broken tests, flaky tests, timeouts and combinations of mutants", async () => {
     let runCount = 0;
     const caught = await catches({
