@@ -15,6 +15,8 @@ const EXCLUDED = [
   /^test\/architecture/,
   /^test\/machines\/(readme|raft-chart)\.test\.ts$/,
   /^test\/simulation\/sweep\/mutants\b/,
+  // These compare a trace with that of a child process, in which no mutant is enabled.
+  /^test\/simulation\/(determinism|on-node)\.test\.ts$/,
 ];
 
 /** Estimates the duration of a file that has no recorded one. */

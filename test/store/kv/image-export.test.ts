@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { runToEnd } from "../../../src/base/sliced";
 import { LEVEL_MAX } from "../../../src/model/levels";
 import { setTxn } from "../../../src/model/single-key";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
@@ -15,10 +16,8 @@ function exported(granted: readonly bigint[]) {
   for (const ttlMs of [2000, 5000]) {
     log.command(command("txn", setTxn(`key ${ttlMs}`, text(""), undefined, 0, ttlMs)));
   }
-  const steps = kv.openImage(0);
-  let step = steps.next();
-  while (!step.done) step = steps.next();
-  return { leases: step.value.leases, ids: Array.from(step.value.versions(), (v) => v.lease) };
+  const image = runToEnd(kv.openImage(0));
+  return { leases: image.leases, ids: Array.from(image.versions(), ({ lease }) => lease) };
 }
 
 test("the leases that stand in for TTLs avoid the IDs of granted leases", () => {
