@@ -19,6 +19,7 @@ import type { EnrolledStart } from "../assembly/open-enrollment";
 import { openNode, type ServiceHooks } from "../assembly/open-node";
 import { parseHostAndPort } from "../base/addresses";
 import { assert } from "../base/assert";
+import type { Cryptography } from "../base/cryptography";
 import type { raftMachine } from "../machines/raft/raft.machine";
 import type { RaftTiming } from "../machines/raft/types";
 import type { ListedPeer, Naming } from "../model/enrollment";
@@ -67,6 +68,8 @@ export interface Running {
   readonly actor: NodeActor;
   /** Its timers wait while the process is paused, and die with it. */
   readonly clock: Clock;
+  /** Has the key that the node announces to its peers. */
+  readonly cryptography: Cryptography;
   readonly identity: Identity;
   readonly recovered: Recovered;
   readonly projection: KvProjection;
@@ -292,10 +295,11 @@ export class SimulatedNode {
       this.#hardState = new DurableHardState(this.disk);
     }
     const found: { store?: NodeStore; log?: LogStore } = {};
+    const environment = this.#environment(process, ownClock);
     const opened = openNode(
       { ...this.#setup(ownClock), ...enrolled },
       {
-        ...this.#environment(process, ownClock),
+        ...environment,
         enrollment: enrolled?.enrollment ?? null,
         wrapStore: (recoveredStore) => {
           found.store = this.#watchStore(
@@ -333,6 +337,7 @@ export class SimulatedNode {
     this.#running = {
       ...{ actor, identity, log, openService, projection, recovered, snapshots },
       clock: ownClock,
+      cryptography: environment.cryptography,
     };
     observers.emit("onBooted", this);
     // Startup is synchronous except for the transport's promise, which is not needed here.

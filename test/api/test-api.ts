@@ -60,9 +60,11 @@ export function startService({ audit, msPerReading = 0, ...options }: TestApiOpt
       callback();
     }, delayMs);
   };
+  // Other nodes verify session tokens with the key that this node announces.
+  const { publicKey, sign, verify } = node.simulated.running.cryptography;
   const service = new Service(node.handle, {
     clock: { ...bunClock, nowMs: readClock, setTimeout: setTimer },
-    cryptography: createCryptography(),
+    cryptography: { ...createCryptography(), publicKey, sign, verify },
     requests: monitor.requests,
     audit,
     limits: options.requestLimits,
