@@ -1,5 +1,6 @@
 /** Grows a cluster from three nodes to five and back under load, also removing the leader. */
 import { expect, test } from "bun:test";
+import { realMs } from "../../support/timeouts";
 import { sameContents } from "../harness/bulk";
 import { type Cluster, STEADY_LEADER, timeoutsOf, withCluster } from "../harness/cluster";
 import type { LoadHistory } from "../harness/history";
@@ -12,8 +13,8 @@ import { sized } from "../harness/size";
 const ROUNDS = sized(1, 5);
 /** A request that a change leaves unanswered waits this long. */
 const REQUEST_TIMEOUT_MS = 20_000;
-/** Only a run at full size has an idle machine, on which latency means something. */
-const SLOWEST_MS_MAX = sized(REQUEST_TIMEOUT_MS, 2_000);
+/** CI must not depend on a fast machine, so there it only checks that no request times out. */
+const slowestMsMax = () => (process.env.CI ? REQUEST_TIMEOUT_MS : realMs(2_000));
 const flags = STEADY_LEADER;
 const WRITES_BETWEEN = 200;
 
@@ -75,7 +76,7 @@ test(`resizing 3 → 5 → 3 ${ROUNDS} times loses no write and stalls no client
       { clients: 24, persistent: true, requestTimeoutMs: REQUEST_TIMEOUT_MS },
     );
     expect(history.failures).toEqual([]);
-    expect(history.slowestMs()).toBeLessThan(SLOWEST_MS_MAX);
+    expect(history.slowestMs()).toBeLessThan(slowestMsMax());
     expect(timeoutsOf(founders)).toBe(timeouts);
     for (const node of cluster.nodes) {
       const ids = cluster.nodes.map(({ id }) => id);
