@@ -100,6 +100,11 @@ export class ByteWriter {
     const { bytes, end } = this.takeView();
     return bytes.subarray(0, end);
   }
+  /** Drops what an encoder left behind when it threw. A shared writer begins each use with this. */
+  clear(): this {
+    this.#length = 0;
+    return this;
+  }
   /** Drops the first `count` bytes and moves the rest to the front. */
   discard(count: number): void {
     if (count < this.#length) this.#bytes.copyWithin(0, count, this.#length);

@@ -108,7 +108,7 @@ const DEPTH_MAX = 16;
 const writer = new ByteWriter();
 
 export const encodeCommandV2 = (command: Command): Uint8Array =>
-  writer.value(commandFields(command)).take();
+  writer.clear().value(commandFields(command)).take();
 
 function commandFields(command: Command): Field {
   switch (command.op) {

@@ -85,6 +85,7 @@ const reader = new ByteReader("command");
 
 /** Encodes a command together with the account that issued it. Returns a new array. */
 export function encodeCommandWithAccount(account: AccountId, command: Command): Uint8Array {
+  writer.clear();
   if (command.op !== "txn") return encodeLong(account, command);
   const write = findSingleWrite(command);
   if (write === null) return encodeLong(account, command);

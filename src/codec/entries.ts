@@ -46,7 +46,7 @@ const reader = new ByteReader("log entry");
 
 /** Encodes a draft as the log entry at the given index, term and time. */
 export function encodeEntry(draft: EntryDraft, { index, term, timeMs }: EntryMetadata): LogEntry {
-  const start = writer.beginRecord();
+  const start = writer.clear().beginRecord();
   writer
     .list(ENTRY_FIELDS)
     .integer(ENTRY_VERSION)
@@ -76,6 +76,7 @@ export const decodeEntryAccount = ({ record }: LogEntry): AccountId =>
 
 /** Concatenates the records of consecutive entries. Valid until the next call in this file. */
 export function joinRecords(entries: readonly LogEntry[]): Uint8Array {
+  writer.clear();
   for (const { record } of entries) writer.append(record);
   return writer.takeSubarray();
 }

@@ -14,7 +14,10 @@ const writer = new ByteWriter();
 
 /** Encodes the version and `fields` as one msgpack array. */
 export const packFields = (fields: readonly Field[]): Uint8Array =>
-  writer.value([FIELDS_VERSION, ...fields]).take();
+  writer
+    .clear()
+    .value([FIELDS_VERSION, ...fields])
+    .take();
 
 /** Returns a reader for the output of `packFields`. Throws `MalformedError`. */
 export const unpackFields = (bytes: Uint8Array, subject: string): ByteReader =>

@@ -294,7 +294,7 @@ export function encodePeerMessageView(peerMessage: PeerMessage): Uint8Array {
     responses.write(fields, response);
   }
   // msgpackr writes a `bigint` below 2^63 as a signed integer, which earlier versions cannot read.
-  if (fields.some((field) => typeof field === "bigint")) return writer.value(fields).take();
+  if (fields.some((field) => typeof field === "bigint")) return writer.clear().value(fields).take();
   // Without the reset, msgpackr keeps allocating new buffers of its largest size so far.
   const { buffer, byteOffset, length } = packr.pack(fields, RESET_BUFFER_MODE);
   // The result is a `Buffer`, whose `slice` would not copy.

@@ -172,3 +172,20 @@ describe("malformed commands", () => {
     expect(() => decodeCommand(twice)).toThrow(MalformedError);
   });
 });
+
+test("a command that cannot be encoded leaves nothing in the next one", () => {
+  const unsafe = revision(2 ** 60);
+  const compact = (at) => ({ op: "compact", idempotencyKey: null, revision: at });
+  const pairs = [
+    [
+      set("a", text("1")),
+      set("a", text("1"), { condition: { kind: "revisionIs", revision: unsafe } }),
+    ],
+    [compact(1), compact(unsafe)],
+  ];
+  for (const [valid, invalid] of pairs) {
+    const expected = encodeCommand(valid);
+    expect(() => encodeCommand(invalid)).toThrow("safe integer");
+    expect(encodeCommand(valid)).toEqual(expected);
+  }
+});
