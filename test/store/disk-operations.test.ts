@@ -252,6 +252,18 @@ test.each(Object.keys(TASKS))("%s survives the failure of any operation", async 
   await expectGoldenTrace(path, `${table}\n\nfiles afterward\n${files}\n`);
 });
 
+test("a start closes the segments that an interrupted installation left behind", () => {
+  const steps = TASKS["installation of a snapshot"];
+  const removal = perform(steps).operations.findIndex((name) => name.startsWith("remove log"));
+  const { rig } = perform(steps, removal, { kind: "ioError" });
+  const countSegments = () => rig.disk.list().filter((name) => name.startsWith("log")).length;
+  rig.kill();
+  expect(countSegments()).toBeGreaterThan(1);
+  rig.open();
+  rig.close();
+  expect([countSegments(), rig.openFiles.size]).toEqual([1, 0]);
+});
+
 test("the file of revision times is closed after each use, and a leftover is replaced", () => {
   const rig = new TrackingRig();
   const file = new RevisionTimesFile(rig.files);

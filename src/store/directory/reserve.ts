@@ -133,7 +133,10 @@ export class Reserve {
     this.#isAllocated = true;
   }
 
-  /** Cancels a running `restore`. Returns false if there was none. */
+  /**
+   * Cancels a running `restore`. Returns false if there was none. It does not wait for the sync,
+   * because an open file keeps its space. The result of that sync is ignored.
+   */
   #cancel(): boolean {
     if (!this.#restoring) return false;
     this.#restoring.close();

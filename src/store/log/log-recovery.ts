@@ -27,7 +27,7 @@ import { type FileSystem, NoSpaceError } from "../ports";
 import { ReplayedLog, type ScanEnd, type SnapshotEnd, scanSegment } from "./replayed-log";
 import type { Segment } from "./segment";
 import { findBatchHeaders } from "./segment-format";
-import { removeSegments, SegmentList } from "./segment-list";
+import { type FoundSegments, removeSegments, SegmentList } from "./segment-list";
 
 export interface RecoveredLog {
   readonly log: ReplayedLog;
@@ -41,11 +41,11 @@ export interface RecoveredLog {
  * at entry 1. Reads only the segment headers. Throws like `recoverLog`.
  */
 export function requiredSnapshotIndex(fileSystem: FileSystem): LogIndex {
-  const { segmentList } = SegmentList.open(fileSystem, Number.POSITIVE_INFINITY);
+  const { segmentList, obsolete } = SegmentList.open(fileSystem, Number.POSITIVE_INFINITY);
   const heads = segmentList.segments
     .filter(({ hasHead }) => hasHead)
     .map(({ head }) => head.previousIndex);
-  segmentList.close();
+  closeAll(segmentList, obsolete);
   return logIndex(heads.length > 0 ? Math.min(...heads) : 0);
 }
 
@@ -62,6 +62,26 @@ export function recoverLog(
   snapshot: SnapshotEnd | null,
 ): RecoveredLog {
   const { segmentList, obsolete } = SegmentList.open(fileSystem, snapshot?.lastIndex ?? 0);
+  try {
+    return recoverSegments({ segmentList, obsolete }, fileSystem, mark, snapshot);
+  } catch (error) {
+    closeAll(segmentList, obsolete);
+    throw error;
+  }
+}
+
+/** An open file would keep its disk space after the segment is removed. */
+function closeAll(segmentList: SegmentList, obsolete: readonly Segment[]): void {
+  segmentList.close();
+  for (const segment of obsolete) segment.close();
+}
+
+function recoverSegments(
+  { segmentList, obsolete }: FoundSegments,
+  fileSystem: FileSystem,
+  mark: DurableMark,
+  snapshot: SnapshotEnd | null,
+): RecoveredLog {
   checkConnected(segmentList, snapshot);
   const log = new ReplayedLog();
   const end = replay(segmentList, log);

@@ -16,7 +16,7 @@ import { FIRST_BATCH_OFFSET, type SegmentHead } from "./segment-format";
 const SPARE_FILE = temporaryName("spare.balsa");
 
 /** The segments of the log, and obsolete segments whose removal a crash undid. */
-interface FoundSegments {
+export interface FoundSegments {
   readonly segmentList: SegmentList;
   readonly obsolete: readonly Segment[];
 }
