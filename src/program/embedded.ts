@@ -68,7 +68,7 @@ class EmbeddedNode {
 
   constructor(private readonly options: ServerOptions) {}
 
-  async start(config: Config): Promise<RunningNode> {
+  start(config: Config): Promise<RunningNode> {
     this.#running = launchNode(config, {
       clock: this.#clock(),
       onOpened: (opened) => {
@@ -77,16 +77,16 @@ class EmbeddedNode {
       writeLog: (line) => this.#log(line.trimEnd()),
       onFatal: (error) => this.#fail(error),
       onRemoved: (line) => this.#fail(new Error(line), line),
-    });
-    try {
-      return await this.#running;
-    } catch (error) {
-      // The application keeps running, and may try again.
-      this.#opened?.monitor.end("failed", describeFatalError(error));
-      await this.#opened?.node.stop();
-      this.#halt();
-      throw error;
-    }
+    }).catch((error) => this.#abandonStart(error));
+    return this.#running;
+  }
+
+  /** Releases the directory before the application hears of the error, because it may try again. */
+  async #abandonStart(error: unknown): Promise<never> {
+    this.#opened?.monitor.end("failed", describeFatalError(error));
+    await this.#opened?.node.stop();
+    this.#halt();
+    throw error;
   }
 
   close(): Promise<void> {
