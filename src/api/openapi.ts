@@ -134,8 +134,9 @@ function generateDocument(app: AnyElysia) {
       version: "1",
       description:
         "A distributed key-value store with Raft consensus. Any node accepts any request. " +
-        "Every response carries `X-Balsa-Cluster`, `X-Balsa-Node` and, if known, " +
-        "`X-Balsa-Leader`, `X-Balsa-Term` and `X-Balsa-Revision`. " +
+        "Every response carries `X-Balsa-Node` and, if known, `X-Balsa-Cluster`, " +
+        "`X-Balsa-Leader`, `X-Balsa-Term` and `X-Balsa-Revision`. A restored or named founder " +
+        "withholds `X-Balsa-Cluster` until it has its first entry, because the ID may change. " +
         "Later releases can add fields to a response, and values to its lists of strings.",
     },
     servers: [{ url: "/" }],
