@@ -6,9 +6,17 @@ import { runProgram } from "../support/run-program";
 const simulate = (...args: readonly string[]) =>
   runProgram([process.execPath, "scripts/simulate.ts", ...args], { cwd: projectRoot });
 
+/** In a run this short, the optimizing compilers cost more CPU time than they save. */
+const replayShortSeed = () =>
+  runProgram([process.execPath, "scripts/simulate.ts", "--seed", "403"], {
+    cwd: projectRoot,
+    env: { ...process.env, BUN_JSC_useDFGJIT: "0" },
+  });
+
+// The seeds draw short scenarios, because the length of a run does not matter here.
 describe("npm run simulate", () => {
   test("replays a seed deterministically", async () => {
-    const { exitCode, stdout: told } = await simulate("--seed", "4");
+    const { exitCode, stdout: told } = await replayShortSeed();
     expect(exitCode).toBe(0);
     // Avoid printing thousands of lines on failure.
     expect(/this node is the leader of term \d+/.test(told)).toBe(true);
@@ -16,7 +24,7 @@ describe("npm run simulate", () => {
       "all invariants held",
       expect.stringMatching(/trace [0-9a-f]{8}$/),
     ]);
-    expect((await simulate("--seed", "4")).stdout === told).toBe(true);
+    expect((await replayShortSeed()).stdout === told).toBe(true);
   });
 
   test("reports the invariant that a mutant violates, and fails", async () => {
@@ -26,7 +34,7 @@ describe("npm run simulate", () => {
   });
 
   test("searches on all cores and prints a summary", async () => {
-    const { exitCode, stderr, stdout: told } = await simulate("--seeds", "3", "--from", "7");
+    const { exitCode, stderr, stdout: told } = await simulate("--seeds", "3", "--from", "173");
     expect(stderr).toContain("3/3 seeds, 0 failed");
     expect(told).toMatch(/^3 seeds, \d+ events in/);
     expect(told).toMatch(/\nactions: .*write \d+/);
