@@ -17,6 +17,7 @@ import { draw, type Mutant, mutantsOf } from "./mutate/sites";
 import { testFilesOf } from "./mutate/test-files";
 import { runTests } from "./mutate/test-process";
 import { createWorkspace, loadProgress, saveProgress } from "./mutate/workspace";
+import { tryLock } from "./run-tests/lock";
 
 const MUTATED_FILES = /^src\/(machines|store|actors|service)\//;
 
@@ -72,6 +73,7 @@ function prepare(): string {
   const pending = testFilesOf(sources, paths, timings.files).filter(({ path }) =>
     new RegExp(values.tests).test(path),
   );
+  if (pending.length === 0) exitWithUsage("no selected test file loads a mutated file");
   const root = createWorkspace(mutants);
   saveProgress(root, { mutants, pending, finished: {}, caughtBy: {}, unnoticed: {} });
   return root;
@@ -96,6 +98,8 @@ const root = values.resume ?? prepare();
 // The directory is deleted at the end, so it must be one that this command has created.
 if (!basename(root).startsWith("balsa-mutate-")) exitWithUsage(`${root} is not a saved run`);
 const progress = loadProgress(root);
+const refusal = tryLock(join(root, "run.lock"));
+if (refusal !== null) exitWithUsage(refusal);
 console.log(`${progress.pending.length} test files to run. To continue later: --resume ${root}`);
 await new Search(progress, {
   run: (request) => runTests(root, request),

@@ -12,12 +12,13 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { Journal } from "./run-tests/journal";
+import { tryLock } from "./run-tests/lock";
 import { CI_SEED, ciSteps, QUICK_TESTS, releaseSteps } from "./run-tests/plans";
 import { summarize } from "./run-tests/report";
 import { resultOf } from "./run-tests/result";
 import { runSteps } from "./run-tests/run-steps";
 import { selectSteps } from "./run-tests/step";
-import { identifyTree } from "./run-tests/working-tree";
+import { identifySettings, identifyTree } from "./run-tests/working-tree";
 
 const root = join(import.meta.dir, "..");
 const RUNS = join(root, ".test-runs");
@@ -41,8 +42,14 @@ function exitWithUsage(reason: string): never {
   process.exit(2);
 }
 
+/** Exits if another run uses the folder. Listing the steps does not disturb a run. */
+function claim(folder: string): string {
+  const refusal = values.list ? null : tryLock(`${folder}.lock`);
+  return refusal === null ? folder : exitWithUsage(refusal);
+}
+
 function planCi() {
-  const folder = join(RUNS, "ci");
+  const folder = claim(join(RUNS, "ci"));
   if (!values.list) rmSync(folder, { recursive: true, force: true });
   return { journal: new Journal(folder, CI_SEED), steps: ciSteps(root), isSameTree: () => true };
 }
@@ -50,7 +57,8 @@ function planCi() {
 function planRelease() {
   const tree = identifyTree(root);
   const freshSeed = 10_000_000 + Math.floor(Math.random() * 2_000_000_000);
-  const journal = new Journal(join(RUNS, tree), freshSeed);
+  const folder = claim(join(RUNS, tree + identifySettings(process.env)));
+  const journal = new Journal(folder, freshSeed);
   const steps = releaseSteps(root, journal.seed);
   return { journal, steps, isSameTree: () => identifyTree(root) === tree };
 }

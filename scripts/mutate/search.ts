@@ -31,6 +31,13 @@ export interface SearchOptions {
   readonly save: () => void;
 }
 
+interface Explanation {
+  readonly isExplained: boolean;
+  /** Whether the test also fails without mutants. */
+  readonly isBroken: boolean;
+  readonly name: string | undefined;
+}
+
 /** Quick files share a process up to this total duration, because loading the code takes longer. */
 const GROUP_DURATION_MS = 4000;
 /** Limits of a test without mutants. */
@@ -169,7 +176,10 @@ export class Search {
         const { name } = outcome;
         const isStuck = name === undefined || passed.includes(name);
         const subject = isStuck ? `the rest of ${file.path}` : `${file.path} > ${name}`;
-        this.#options.print(`ignored  ${subject}: no single mutant causes its ${result.failure}`);
+        const reason = outcome.isBroken
+          ? "it fails without mutants"
+          : `no single mutant causes its ${result.failure}`;
+        this.#options.print(`ignored  ${subject}: ${reason}`);
         if (isStuck) return;
         finished[file.path] = [...passed, name];
       }
@@ -181,11 +191,11 @@ export class Search {
   async #explain(
     test: Omit<TestRequest, "mutantIds" | "limits">,
     failed: TestResult,
-  ): Promise<{ readonly isExplained: boolean; readonly name: string | undefined }> {
+  ): Promise<Explanation> {
     const { caughtBy, mutants, unnoticed } = this.#progress;
     const baseline = await this.#options.run({ ...test, mutantIds: [], limits: BASELINE_LIMITS });
     const name = baseline.failedTest ?? baseline.passed.at(-1)?.name;
-    if (baseline.failure !== undefined) return { isExplained: false, name };
+    if (baseline.failure !== undefined) return { isExplained: false, isBroken: true, name };
     const { cpuMs, idleMs } = baseline.usage;
     const limits = { cpuMs: limitFor(cpuMs), idleMs: limitFor(cpuMs + idleMs) };
     const failureWith = async (mutantIds: readonly string[]): Promise<TestResult | null> => {
@@ -216,6 +226,6 @@ export class Search {
       }
       return false;
     };
-    return { isExplained: await bisect(suspectsOf(failed), 1), name };
+    return { isExplained: await bisect(suspectsOf(failed), 1), isBroken: false, name };
   }
 }

@@ -84,6 +84,8 @@ export async function runTests(root: string, request: TestRequest): Promise<Test
     env: {
       ...process.env,
       ...env,
+      // It overrides `NO_COLOR`, and Bun then prints results in another format.
+      FORCE_COLOR: undefined,
       BALSA_MUTANTS: request.mutantIds.join(","),
     },
     stdio: ["ignore", "ignore", "pipe"],

@@ -1,4 +1,5 @@
 /** Runs a command in a process group of its own, so that none of its children outlives it. */
+import { spawnSync } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 
 export interface Exit {
@@ -29,6 +30,22 @@ function signalGroup(id: number, signal: NodeJS.Signals | 0): boolean {
   }
 }
 
+/** Returns the group and those that its descendants have started. Without `ps`, only the first. */
+function groupsUnder(id: number): readonly number[] {
+  const { stdout } = spawnSync("ps", ["-A", "-o", "pid=", "-o", "ppid=", "-o", "pgid="]);
+  const rows = [...`${stdout}`.matchAll(/(\d+) +(\d+) +(\d+)/g)].map((row) => ({
+    pid: Number(row[1]),
+    parent: Number(row[2]),
+    group: Number(row[3]),
+  }));
+  const groups = new Set([id]);
+  for (const known of groups) {
+    const members = new Set(rows.filter(({ group }) => group === known).map(({ pid }) => pid));
+    for (const { group, parent } of rows) if (members.has(parent) && group > 1) groups.add(group);
+  }
+  return [...groups];
+}
+
 async function stopGroup(id: number): Promise<void> {
   signalGroup(id, "SIGTERM");
   // A test may have suspended a node.
@@ -53,6 +70,6 @@ export async function runInGroup(command: readonly string[], options: GroupOptio
   clearTimeout(timer);
   signal.removeEventListener("abort", onAbort);
   if (cause === "exited") signalGroup(child.pid, "SIGKILL");
-  else await stopGroup(child.pid);
+  else await Promise.all(groupsUnder(child.pid).map(stopGroup));
   return { code: await child.exited, isTimedOut: cause === "timedOut" };
 }

@@ -27,6 +27,8 @@ async function runStep(step: Step, options: RunOptions): Promise<Result | null> 
     ...process.env,
     PATH: [join(root, "node_modules/.bin"), process.env.PATH].join(delimiter),
     BALSA_TEST_SEED: `${journal.seed}`,
+    // With this variable, the golden traces are rewritten and cannot differ.
+    UPDATE_TRACES: undefined,
   };
   const { command, timeoutMs } = step;
   const logPath = journal.logPath(step);

@@ -1,4 +1,4 @@
-/** Reads the state of a Git working tree. */
+/** Reads the state that results belong to: the Git working tree and the settings. */
 import { execFileSync } from "node:child_process";
 import { lstatSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -24,4 +24,13 @@ export function identifyTree(root: string): string {
     if (lstatSync(join(root, path)).isFile()) changes.update(readFileSync(join(root, path)));
   }
   return `${git(root, "rev-parse", "HEAD").slice(0, 10)}-${changes.digest("hex").slice(0, 10)}`;
+}
+
+/** Returns a suffix that changes with the variables that affect tests, or "" if none is set. */
+export function identifySettings(env: Readonly<Record<string, string | undefined>>): string {
+  const settings = Object.entries(env)
+    .filter(([name]) => name.startsWith("BALSA_") && name !== "BALSA_TEST_SEED")
+    .sort();
+  if (settings.length === 0) return "";
+  return `-${Bun.CryptoHasher.hash("sha256", JSON.stringify(settings), "hex").slice(0, 10)}`;
 }

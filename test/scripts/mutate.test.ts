@@ -64,7 +64,7 @@ describe("the search", () => {
   type Tests = Record<string, (enabled: readonly string[]) => TestResult["failure"]>;
 
   /** Searches with one simulated test file, and returns the test that caught each mutant. */
-  async function catches(tests: Tests): Promise<(string | undefined)[]> {
+  async function catches(tests: Tests, lines: string[] = []): Promise<(string | undefined)[]> {
     const run: TestRunner = async ({ mutantIds, skipped, testsMax }) => {
       const usage = { cpuMs: 0, idleMs: 0 };
       const result: TestResult = { files: ["a"], passed: [], effects: new Set(mutantIds), usage };
@@ -78,7 +78,7 @@ describe("the search", () => {
     };
     const pending = [{ path: "a", durationMs: 1, loads: ["src/sample.ts"] }];
     const progress: Progress = { mutants, pending, finished: {}, caughtBy: {}, unnoticed: {} };
-    await new Search(progress, { run, print: () => {}, save: () => {} }).run(2);
+    await new Search(progress, { run, print: (line) => lines.push(line), save: () => {} }).run(2);
     return ids.map((id) => progress.caughtBy[id]?.split(" ")[2]);
   }
   const failsWith =
@@ -101,6 +101,12 @@ describe("the search", () => {
       two: failsWith(2),
     });
     expect(caught).toEqual([undefined, "one", "two", undefined, undefined, undefined]);
+  });
+
+  test("reports a test that fails without mutants", async () => {
+    const lines: string[] = [];
+    await catches({ broken: () => "failure" }, lines);
+    expect(lines).toEqual(["ignored  a > broken: it fails without mutants"]);
   });
 
   test("ignores broken tests, flaky tests, timeouts and combinations of mutants", async () => {
@@ -144,6 +150,15 @@ describe.if(existsSync("/proc/self/schedstat"))("a test process", () => {
   test("passes without mutants", async () => {
     const { failure, passed } = await run(null, []);
     expect([failure, passed.length, passed[0]?.name]).toEqual([undefined, 3, SUMS]);
+  });
+
+  test("reads the results if the caller forces colors", async () => {
+    const { FORCE_COLOR } = process.env;
+    process.env.FORCE_COLOR = "1";
+    const running = run(null, []);
+    if (FORCE_COLOR === undefined) delete process.env.FORCE_COLOR;
+    else process.env.FORCE_COLOR = FORCE_COLOR;
+    expect((await running).passed).toHaveLength(3);
   });
 
   test("reports the failed test and the mutant that took effect", async () => {

@@ -4,11 +4,12 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { Journal } from "../../scripts/run-tests/journal";
+import { tryLock } from "../../scripts/run-tests/lock";
 import { CI_SEED, ciSteps, guaranteeTests, releaseSteps } from "../../scripts/run-tests/plans";
 import { summarize } from "../../scripts/run-tests/report";
 import { type RunOptions, runSteps } from "../../scripts/run-tests/run-steps";
 import { type Step, selectSteps } from "../../scripts/run-tests/step";
-import { identifyTree } from "../../scripts/run-tests/working-tree";
+import { identifySettings, identifyTree } from "../../scripts/run-tests/working-tree";
 import { projectRoot } from "../architecture/source";
 import { runProgram } from "../support/run-program";
 import { EVENT_MS_MAX } from "../support/timeouts";
@@ -102,6 +103,15 @@ describe("the report", () => {
     });
   }
 
+  test("does not let the caller's environment rewrite the golden traces", async () => {
+    const { UPDATE_TRACES } = process.env;
+    process.env.UPDATE_TRACES = "1";
+    const running = run([shell("a", '[ -z "$UPDATE_TRACES" ]')]);
+    if (UPDATE_TRACES === undefined) delete process.env.UPDATE_TRACES;
+    else process.env.UPDATE_TRACES = UPDATE_TRACES;
+    expect((await running).isPassed).toBe(true);
+  });
+
   test("fails if every test was skipped", async () => {
     expect((await run([tests(SKIP)])).text).toEndWith("no test ran\n\n0 passed, 1 failed");
   });
@@ -132,6 +142,23 @@ describe("resuming", () => {
     expect((await run(steps, { isSameTree: () => false })).isPassed).toBe(false);
     expect((await run(steps)).isPassed).toBe(true);
     expect(read("ran")).toBe("a\na\nb\n");
+  });
+
+  test("distinguishes the variables that affect tests", () => {
+    expect(identifySettings({ HOME: "/", BALSA_TEST_SEED: "3" })).toBe("");
+    const settings = [{}, { BALSA_WRITE_SECONDS: "1" }, { BALSA_WRITE_SECONDS: "600" }];
+    expect(new Set(settings.map(identifySettings)).size).toBe(settings.length);
+  });
+
+  test("refuses a second run until the first has been killed", async () => {
+    const path = join(root, "run.lock");
+    const first = Bun.spawn(["sleep", "600"]);
+    write("run.lock", `${first.pid}`);
+    const refusal = tryLock(path);
+    first.kill("SIGKILL");
+    await first.exited;
+    expect(refusal).toContain(`in progress as process ${first.pid}`);
+    expect([tryLock(path), read("run.lock")]).toEqual([null, `${process.pid}`]);
   });
 
   test("distinguishes commits, edits and untracked files", async () => {
@@ -174,6 +201,11 @@ describe("child processes", () => {
     await expectChildStopped();
   });
 
+  test.if(Bun.which("ps") !== null)("are stopped in a process group of their own", async () => {
+    await runAndInterrupt([shell("a", "set -m; sleep 600 & echo $! > child; : > ready; wait")]);
+    await expectChildStopped();
+  });
+
   test("do not outlive their step", async () => {
     expect((await run([shell("a", "sleep 600 & echo $! > child")])).isPassed).toBe(true);
     await expectChildStopped();
@@ -195,6 +227,15 @@ describe("the plans", () => {
     ]);
     expect(() => guaranteeTests("| 1 | `fdatasync` | the simulator |")).toThrow("names no test");
     expect(() => guaranteeTests("")).toThrow("no numbered guarantees");
+  });
+
+  test("the checks reject `.only`, which omits tests without counting them", async () => {
+    const { overrides } = JSON.parse(readOwn("biome.json"));
+    write("biome.json", JSON.stringify({ overrides }));
+    write("a.test.ts", 'import { test } from "bun:test";\ntest.only("a", () => {});\n');
+    const biome = join(projectRoot, "node_modules/.bin/biome");
+    const { exitCode, stderr } = await runProgram([biome, "lint", "a.test.ts"], { cwd: root });
+    expect([exitCode, stderr]).toEqual([1, expect.stringContaining("noFocusedTests")]);
   });
 
   test("CI uses one fixed seed", () => {
