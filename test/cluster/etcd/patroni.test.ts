@@ -1,12 +1,18 @@
 /** Tests Patroni failover of two PostgreSQL nodes on Balsa, and on etcd for comparison. */
 import { expect, test } from "bun:test";
-import { hasPrograms } from "../../support/requirements";
+import { hasPrograms, requires } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually } from "../harness/deadline";
 import { type PatroniNode, patroniPair } from "./patroni";
 import { onBalsa, onEtcd, type Store } from "./programs";
 
-const hasPatroni = hasPrograms({ patroni: "patroni", pg_ctlcluster: "postgresql-15" });
+const hasPatroni =
+  hasPrograms({ patroni: "patroni", pg_ctlcluster: "postgresql-15" }) &&
+  // Debian's package is content with the driver for any one store.
+  requires(
+    Bun.spawnSync(["/usr/bin/python3", "-c", "import etcd"]).success,
+    "Patroni's driver for etcd is missing (apt-get install python3-etcd)",
+  );
 const hasEtcd = hasPrograms({ etcd: "etcd-server" });
 /** How long PostgreSQL is monitored after the store's leader is killed. */
 const WATCHED_MS = 25_000;

@@ -142,6 +142,7 @@ export class PatroniNode {
   }
 
   log(): string {
+    if (this.#process === null) return "not started";
     return readFileSync(`${this.#folder}.log`, "utf8").split("\n").slice(-60).join("\n");
   }
 }
