@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { requires } from "../support/requirements";
 import { runProgram } from "../support/run-program";
 
 const source = (name: string) => JSON.stringify(join(import.meta.dir, "../../src", name));

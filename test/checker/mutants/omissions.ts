@@ -10,6 +10,7 @@ import { checkLearnersPromoted, checkMembershipChange } from "../liveness/depart
 import { checkSuccessorElected } from "../liveness/full-disk-liveness";
 import { checkDisksBound, checkLeaderStepsDown } from "../liveness/leadership-liveness";
 import { checkLiveness } from "../liveness/liveness";
+import { ENROLLMENT } from "../liveness/named-nodes";
 import { FAILOVER, flappingLink, killedLeader, lateFollower } from "./failover";
 import { addLearner } from "./growing";
 import { compact, leaveBehind } from "./lagging";
@@ -138,7 +139,8 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
 
   becomeLeader: detectedBy("I19"),
   stepDown: detectedBy("I1 known leader"),
-  appendFirstEntry: progress,
+  // Without an entry of its own term, a leader can neither serve reads nor change the membership.
+  appendFirstEntry: detectedBy("L progress", ENROLLMENT),
   // Neither appended nor declined, a write waits for ever.
   appendProposals: withoutFaults("L progress", "L response within the timeout"),
   notifyCommit:
