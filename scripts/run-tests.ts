@@ -86,9 +86,7 @@ const interruption = new AbortController();
 for (const name of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(name, () => interruption.abort());
 const { signal } = interruption;
 
-console.log(
-  `running ${selected.length} of ${steps.length} steps with BALSA_TEST_SEED=${journal.seed}`,
-);
+console.log(`running ${selected.length} of ${steps.length} steps with TEST_SEED=${journal.seed}`);
 console.log(`logs: ${journal.folder}`);
 const results = await runSteps(selected, { root, journal, signal, isSameTree, print: console.log });
 const { isPassed, text } = summarize(

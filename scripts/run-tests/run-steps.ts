@@ -26,7 +26,7 @@ async function runStep(step: Step, options: RunOptions): Promise<Result | null> 
   const env = {
     ...process.env,
     PATH: [join(root, "node_modules/.bin"), process.env.PATH].join(delimiter),
-    BALSA_TEST_SEED: `${journal.seed}`,
+    TEST_SEED: `${journal.seed}`,
     // With this variable, the golden traces are rewritten and cannot differ.
     UPDATE_TRACES: undefined,
   };
@@ -41,7 +41,7 @@ function printFailure(step: Step, isEarlier: boolean, { journal, print }: RunOpt
   if (!isEarlier) print(journal.readLog(step).split("\n").slice(-LOG_LINES_MAX).join("\n"));
   print(`  log: ${journal.logPath(step)}`);
   const command = step.command.join(" ").replace(/^bun /, "npx bun ");
-  print(`  replay: BALSA_TEST_SEED=${journal.seed} ${command}`);
+  print(`  replay: TEST_SEED=${journal.seed} ${command}`);
 }
 
 /**

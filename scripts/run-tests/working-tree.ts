@@ -29,7 +29,7 @@ export function identifyTree(root: string): string {
 /** Returns a suffix that changes with the variables that affect tests, or "" if none is set. */
 export function identifySettings(env: Readonly<Record<string, string | undefined>>): string {
   const settings = Object.entries(env)
-    .filter(([name]) => name.startsWith("BALSA_") && name !== "BALSA_TEST_SEED")
+    .filter(([name]) => name.startsWith("BALSA_"))
     .sort();
   if (settings.length === 0) return "";
   return `-${Bun.CryptoHasher.hash("sha256", JSON.stringify(settings), "hex").slice(0, 10)}`;

@@ -122,7 +122,7 @@ describe("resuming", () => {
     const steps = [
       shell("passes", "echo passes >> ran"),
       shell("fails", "echo fails >> ran; echo the reason; [ -e ready ]"),
-      shell("slow", "echo $BALSA_TEST_SEED >> ran; [ -e ready ] || { : > ready; exec sleep 600; }"),
+      shell("slow", "echo $TEST_SEED >> ran; [ -e ready ] || { : > ready; exec sleep 600; }"),
     ];
     expect((await runAndInterrupt(steps)).text).toContain("steps that did not finish: 1");
     const resumed = await run(steps, { journal: new Journal(join(root, "run"), 8) });
@@ -145,7 +145,7 @@ describe("resuming", () => {
   });
 
   test("distinguishes the variables that affect tests", () => {
-    expect(identifySettings({ HOME: "/", BALSA_TEST_SEED: "3" })).toBe("");
+    expect(identifySettings({ HOME: "/", TEST_SEED: "3" })).toBe("");
     const settings = [{}, { BALSA_WRITE_SECONDS: "1" }, { BALSA_WRITE_SECONDS: "600" }];
     expect(new Set(settings.map(identifySettings)).size).toBe(settings.length);
   });
@@ -239,7 +239,7 @@ describe("the plans", () => {
   });
 
   test("CI uses one fixed seed", () => {
-    expect(readOwn(".ci/run")).toContain(`\nexport BALSA_TEST_SEED=${CI_SEED}\n`);
+    expect(readOwn(".ci/run")).toContain(`\nexport TEST_SEED=${CI_SEED}\n`);
   });
 
   test("the release check runs each test file that no other command runs", async () => {

@@ -8,11 +8,11 @@ export interface SeededRandom {
   readonly pick: <T>(choices: readonly T[]) => T;
 }
 
-/** Returns a generator for the seed `BALSA_TEST_SEED`, or for seed 1 if that is not set. */
+/** Returns a generator for the seed `TEST_SEED`, or for seed 1 if that is not set. */
 export function seededRandom(label = "test"): SeededRandom {
-  const chosen = process.env.BALSA_TEST_SEED;
+  const chosen = process.env.TEST_SEED;
   if (chosen === undefined) return randomFrom(1);
-  console.log(`${label}: BALSA_TEST_SEED=${chosen}`);
+  console.log(`${label}: TEST_SEED=${chosen}`);
   return randomFrom(Number(chosen));
 }
 
