@@ -61,6 +61,7 @@ beforeAll(async () => {
   server = Bun.spawn(["minio", "server", join(root, "data"), "--address", address], {
     env: {
       HOME: root,
+      PATH: process.env.PATH,
       MINIO_BROWSER: "off",
       MINIO_UPDATE: "off",
       MINIO_ROOT_USER: credentials.accessKeyId,
