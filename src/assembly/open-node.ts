@@ -9,7 +9,6 @@ import type { NodeHandle } from "../actors/node-handle";
 import { noLeader } from "../model/errors";
 import { logStartup } from "../observe/startup-log";
 import { Service, type ServiceOptions } from "../service/service";
-import { recordAddressChange } from "../store/directory/identity";
 import { openStore } from "../store/directory/open-store";
 import { RevisionTimesFile } from "../store/directory/revision-times-file";
 import { BufferingLog } from "../store/log/buffering-log";
@@ -79,6 +78,8 @@ function openNodeStore(
     ...(makeProjection && { makeProjection }),
     limits: setup.storeLimits,
     resolveClusterId: ({ voters }, backup) => deriveClusterId(clusterToken, voters, backup),
+    resolveListenAddress: (identity, recovered) =>
+      listenAddress(setup, identity, givenAddresses(setup, identity, recovered)),
     restoreFrom,
     generateDiskId: () => joinInfo?.diskId ?? environment.generateDiskId(),
     onDurable: (lastIndex, generation) => node().onLogDurable(lastIndex, generation),
@@ -100,9 +101,6 @@ function buildNode<Observer extends NodeObserver>(
   logStartup(logger, identity, recovered);
   const given = givenAddresses(setup, identity, recovered);
   const listen = listenAddress(setup, identity, given);
-  if (identity.listen !== null && identity.listen !== listen) {
-    recordAddressChange(files, identity, listen);
-  }
   const diagnostics = () => node.diagnostics();
   const observer = environment.createObserver({ identity, recovered, diagnostics });
   const watching = observer.watch && { watch: observer.watch };

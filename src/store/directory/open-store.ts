@@ -5,6 +5,7 @@
 import { AssertionError, assert } from "../../base/assert";
 import { FatalError, StartupError } from "../../model/errors";
 import {
+  type Address,
   type Configuration,
   type DiskId,
   incarnation,
@@ -35,6 +36,7 @@ import {
   IDENTITY_FILE,
   missingIdentity,
   readIdentity,
+  recordAddressChange,
   type StoredIdentity,
   writeIdentity,
 } from "./identity";
@@ -58,6 +60,8 @@ export interface StoreOptions extends ClaimedIdentity {
   readonly restoreFrom?: RestoreSource | null;
   /** Keeps a state marked as corrupt, for disaster recovery; see `corruption-marker.ts`. */
   readonly keepsCorruptState?: boolean;
+  /** Returns the address of the peer port. If it has changed, the identity records that. */
+  readonly resolveListenAddress?: (identity: Identity, recovered: Recovered) => Address;
   /** Creates an empty store, at startup and for each received snapshot. */
   readonly makeProjection?: () => KvProjection;
 }
@@ -141,6 +145,12 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
   withReserve(dropReserve, () => hardState.writeNow(start));
   // A closure would retain `found` and all recovered entries for the lifetime of `onFatal`.
   withReserve(dropReserve, cleanUpSnapshots.bind(null, fileSystem, found));
+  const identity = { ...stored, incarnation: hardState.slot.incarnation };
+  const recovered = toRecovered(found, hardState, discarded);
+  const listen = options.resolveListenAddress?.(identity, recovered) ?? stored.listen;
+  if (stored.listen !== null && listen !== null && listen !== stored.listen) {
+    withReserve(dropReserve, () => recordAddressChange(fileSystem, stored, listen));
+  }
   const reserve = new Reserve(fileSystem, limits.reserveBytes, onFatal, options.onReserveUsed);
   reserve.restoreNow();
   const { segments } = found.log;
@@ -165,8 +175,6 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
     onFatal,
   });
   const { projection } = found;
-  const identity = { ...stored, incarnation: hardState.slot.incarnation };
-  const recovered = toRecovered(found, hardState, discarded);
   return { store, snapshots, projection, identity, recovered };
 }
 

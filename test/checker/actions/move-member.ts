@@ -1,6 +1,7 @@
 import { configurationOf } from "../../../src/machines/raft/context";
 import { type Configuration, membersOf } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
+import { RESERVE_FILE } from "../../../src/store/directory/reserve";
 import { inspect } from "../../support/inspect";
 import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
@@ -28,6 +29,8 @@ export const moveMember: ActionKind<Params> = {
     if (!running || !isMember || !isRight(run, run.configuration)) return;
     if (!isRight(run, configurationOf(inspect(running).context))) return;
     mover.kill();
+    // Recording the new address takes disk space, which a node without a reserve may lack.
+    if (!mover.disk.has(RESERVE_FILE)) run.allowStop(mover);
     run.cluster.rehouse(mover, `place-${id}:9080`);
     run.later(downMs, () => mover.boot());
   },
