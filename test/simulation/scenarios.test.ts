@@ -6,6 +6,7 @@ import { attempt } from "../checker/attempt";
 import { invariants } from "../checker/invariants";
 import { FULL_DISK_LIVENESS } from "../checker/liveness/full-disk-liveness";
 import { PROGRESS } from "../checker/liveness/liveness";
+import { ENROLLMENT } from "../checker/liveness/named-nodes";
 import { RESPONSE_IN_TIME } from "../checker/liveness/response-time";
 import { LINEARIZABLE } from "../checker/run";
 import { readScenario, scenarioFiles } from "../checker/scenario-file";
@@ -23,6 +24,7 @@ describe("regression scenarios", () => {
         LINEARIZABLE,
         PROGRESS,
         FULL_DISK_LIVENESS,
+        ENROLLMENT,
       ];
       const names = [...invariants.map(({ name }) => name), ...demands];
       expect(names).toContain(invariant);

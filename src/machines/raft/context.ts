@@ -139,9 +139,12 @@ export const isRemoved = (context: RaftContext, id: NodeId): boolean =>
 /**
  * Whether the node cannot be a member, because this node is the only committed voter and its log
  * does not name the other. Such a node may come from before this one was recovered.
+ *
+ * A node that has lost entries cannot know this, because they may have added the other node. It
+ * does not lead meanwhile, and only another leader can restore those entries.
  */
 function cannotBeMember(context: RaftContext, id: NodeId): boolean {
-  if (isMember(context, id)) return false;
+  if (isMember(context, id) || context.lostEntries !== null) return false;
   const { voters } = trustedConfiguration(context);
   return voters.length === 1 && voters[0]?.id === context.id;
 }
