@@ -6,6 +6,7 @@ import { majority } from "../../../src/machines/raft/context";
 import { textToKey } from "../../../src/model/key";
 import { type ClientHost, endpointOf } from "../../../src/simulation/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node";
+import { inspect } from "../../support/inspect";
 import { WatchCheck } from "../models/watch-check";
 import type { Run } from "../run";
 import { LATE_MS_MAX } from "../workloads/lease-holders";
@@ -76,6 +77,10 @@ export function checkClientFailover(
   if (!cluster.runUntil(() => check.next !== null, START_MS_MAX)) {
     cluster.violate(WATCH_ADVANCES, "a client gets no lease or no watch in a healthy cluster");
   }
+  // A disk that an earlier check filled counts as full until its node has noticed the free space.
+  const hasSpace = ({ running }: SimulatedNode) =>
+    running === null || inspect(running).context.fullDisks.size === 0;
+  if (failure === "fullDisk") cluster.runUntil(() => voters.every(hasSpace), START_MS_MAX);
   cluster.act(() => NODE_FAILURES[failure](run, victim, host));
   const failedMs = cluster.clock.nowMs;
   let written = Number.POSITIVE_INFINITY;
