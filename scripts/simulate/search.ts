@@ -18,7 +18,7 @@ type SeedResult = Attempt & { readonly seed: number };
 
 /** Maximum number of attempts to shrink one failure. */
 const SHRINK_ATTEMPTS_MAX = 400;
-/** Failures beyond these are only counted. */
+/** Failures beyond these are only listed. */
 const SHRUNK_MAX = 3;
 /** With fewer seeds, a coverage mark can be missed by chance. */
 const COVERAGE_SEEDS_MIN = 2000;
@@ -39,8 +39,9 @@ export async function search(options: SearchOptions): Promise<boolean> {
   results.sort((a, b) => a.seed - b.seed);
   summarize(results, elapsedS);
   const failures = results.filter(({ violation }) => violation !== null);
+  // Shrinking takes minutes, and covers only the first failures.
+  for (const { seed, violation } of failures) console.log(`seed ${seed}: ${violation?.invariant}`);
   for (const failure of failures.slice(0, SHRUNK_MAX)) reportFailure(failure, mutant);
-  if (failures.length > SHRUNK_MAX) console.log(`and ${failures.length - SHRUNK_MAX} more`);
   const missed = results.length < COVERAGE_SEEDS_MIN ? [] : findUnreachedMarks(results);
   if (missed.length > 0) console.log(`never reached: ${missed.join("; ")}`);
   const isComplete = results.length === seeds && codes.every((code) => code === 0);
