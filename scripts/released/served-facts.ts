@@ -20,6 +20,8 @@ const PROBES: readonly (readonly [method: string, path: string])[] = [
 ];
 /** The HTTP server adds these as the connection requires. */
 const TRANSPORT_HEADERS = ["connection", "content-length", "date", "transfer-encoding"];
+/** A new leader adds this metric last, at its first periodic check of the backups. */
+const LATEST_METRIC = "balsa_backup_age_seconds";
 
 /** Runs two nodes, because some metrics describe a peer and some only exist on a leader. */
 export async function servedFacts(root: string): Promise<string[]> {
@@ -83,9 +85,12 @@ async function headerFacts(api: string): Promise<string[]> {
   return facts;
 }
 
+/** Throws until the leader has all its metrics. */
 async function scrape(urls: readonly string[]): Promise<string> {
   const texts = urls.map(async (url) => (await fetch(`${url}/metrics`)).text());
-  return (await Promise.all(texts)).join("");
+  const text = (await Promise.all(texts)).join("");
+  if (!text.includes(LATEST_METRIC)) throw new Error(`no node has ${LATEST_METRIC}`);
+  return text;
 }
 
 /** Throws if a metric has no sample yet, because only a sample shows its labels. */
