@@ -33,7 +33,7 @@ const here = {
 };
 
 /** Node 1's handshake validator and Raft machine. */
-function gateWith(voters: Configuration, level = 0) {
+function gateWith(voters: Configuration, level = 0, naming?: Hello["naming"]) {
   const node = new MachineDriver({ voters, hardState: hardState(3), log: logOf(1, 3) });
   const identity = {
     nodeId: nodeId(1),
@@ -45,11 +45,15 @@ function gateWith(voters: Configuration, level = 0) {
     listen: null,
     configured: null,
   };
-  const gate = new Handshake(identity, here, {
-    context: () => node.context,
-    level: () => level,
-    clusterId: () => identity.clusterId,
-  });
+  const gate = new Handshake(
+    identity,
+    { ...here, naming },
+    {
+      context: () => node.context,
+      level: () => level,
+      clusterId: () => identity.clusterId,
+    },
+  );
   return { gate, node };
 }
 
@@ -166,12 +170,22 @@ test("a node that cannot apply the commands of this cluster is refused", () => {
   expect(gate.validateHello(greeting({ levelMax: 1 }))).toBeNull();
 });
 
-test("a name identifies only a member that has it, or a newcomer to a cluster with names", () => {
-  const naming = { name: "b", listed: [] };
-  const trustedIds = (voters: Configuration) =>
-    [2, 3, 4].filter((id) => gateWith(voters).gate.trustsName(helloOf(id, { naming })));
-  const unnamed = votersUpTo(3);
-  expect(trustedIds(unnamed)).toEqual([]);
-  const voters = unnamed.voters.map((one) => (one.id === 2 ? { ...one, name: "b" } : one));
-  expect(trustedIds({ ...unnamed, voters })).toEqual([2, 4]);
+// Node 4 is never a member, and node 1 is the one that decides.
+test.each([
+  { isNamed: false, members: [1, 2, 3], named: [], trusted: [] },
+  { isNamed: false, members: [1, 2, 3], named: [2], trusted: [2, 4] },
+  { isNamed: false, members: [2, 3], named: [], trusted: [] },
+  { isNamed: false, members: [2, 3], named: [2], trusted: [2, 4] },
+  { isNamed: true, members: [1, 2, 3], named: [], trusted: [4] },
+  { isNamed: true, members: [1, 2, 3], named: [2], trusted: [2, 4] },
+  { isNamed: true, members: [2, 3], named: [], trusted: [2, 3, 4] },
+  { isNamed: true, members: [2, 3], named: [2], trusted: [2, 3, 4] },
+])("decides whether a name identifies a peer: %j", ({ isNamed, members, named, trusted }) => {
+  const namingOf = (id: number) => ({ name: `node-${id}`, listed: [] });
+  const voters = votersUpTo(3)
+    .voters.filter(({ id }) => members.includes(id))
+    .map((one) => (named.includes(one.id) ? { ...one, name: namingOf(one.id).name } : one));
+  const { gate } = gateWith({ ...votersUpTo(3), voters }, 0, isNamed ? namingOf(1) : undefined);
+  const isTrusted = (id: number) => gate.trustsName(helloOf(id, { naming: namingOf(id) }));
+  expect([2, 3, 4].filter(isTrusted)).toEqual(trusted);
 });

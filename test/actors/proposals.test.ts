@@ -1,7 +1,10 @@
 import { describe, expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
+import { decodeAccountId } from "../../src/codec/commands";
+import { ANONYMOUS } from "../../src/model/access";
 import { outOfSpace } from "../../src/model/errors";
-import { logIndex, term } from "../../src/model/types";
+import { LEVEL_MAX } from "../../src/model/levels";
+import { accountId, logIndex, NO_ACCOUNT, term } from "../../src/model/types";
 import { LEADER } from "./waiting-world";
 import { resultAt, TERM, writing } from "./writing-world";
 
@@ -54,6 +57,23 @@ describe("writes on a leader", () => {
     world.clock.advance(1);
     expect(offered).toEqual([[1, 2]]);
   });
+
+  test.each([{ isLevelReady: false }, { quota: "wait" }])(
+    "are checked again every retryDelayMs while they wait with %j",
+    (obstacle) => {
+      const { checks, offered, submit, world } = writing();
+      const passing = { ...checks };
+      world.route = "here";
+      Object.assign(checks, obstacle);
+      submit();
+      world.clock.advance(3 * world.limits.retryDelayMs);
+      Object.assign(checks, passing);
+      world.clock.advance(world.limits.retryDelayMs - 1);
+      expect(offered).toEqual([]);
+      world.clock.advance(1);
+      expect(offered).toEqual([[1]]);
+    },
+  );
 
   test("are never forwarded if they are internal", () => {
     const { proposals, world } = writing();
@@ -144,6 +164,23 @@ describe("writes on a leader", () => {
     expect(ends).toEqual(["no_leader, not_applied"]);
     expect(world.sentRequests.map(({ to }) => to)).toEqual([LEADER]);
   });
+});
+
+test.each([
+  [0, NO_ACCOUNT],
+  [4, ANONYMOUS],
+  [LEVEL_MAX, ANONYMOUS],
+])("at level %d, a write carries its account, and an anonymous one carries %d", (level, stored) => {
+  const { projection, proposals, world } = writing();
+  projection.level = level;
+  world.route = LEADER;
+  const command = { op: "compact", idempotencyKey: null, revision: 1 };
+  for (const account of [NO_ACCOUNT, accountId(7), ANONYMOUS]) {
+    proposals.propose(command, { account, timeoutMs: 1000 }, () => {});
+  }
+  world.clock.settle();
+  const accounts = world.sentRequests.map(({ request }) => decodeAccountId(request.command));
+  expect(accounts).toEqual([NO_ACCOUNT, 7, stored]);
 });
 
 describe("pending writes", () => {

@@ -107,6 +107,22 @@ test("dates the revisions of a new log afresh if the file has times for them", (
   expect([of(1, 2, 3), start(2).of(1, 2, 3)]).toEqual(Array(2).fill([2000, 900_000, null]));
 });
 
+test.each([1, 2, 3, 4, 5])("replaces the times after revision %d, also within a span", (kept) => {
+  const timesMs = [2000, 2100, 2200, 6000, 6100, 6200];
+  const revisions = [1, 2, 3, 4, 5, 6];
+  const before = start();
+  for (const at of revisions) before.apply(at, timesMs[at - 1], timesMs[at - 1]);
+  before.times.stop();
+  const { apply, of } = start(kept);
+  apply(kept + 1, 9000, 900_000);
+  const expected = [
+    ...before.of(...revisions).slice(0, kept),
+    900_000,
+    ...Array(5 - kept).fill(null),
+  ];
+  expect([of(...revisions), start(kept + 1).of(...revisions)]).toEqual([expected, expected]);
+});
+
 test("never reports a revision before its time, whatever the wall clock does", () => {
   const random = new Seeded("wall clock");
   let node = start();

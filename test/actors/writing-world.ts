@@ -1,4 +1,5 @@
 import type { NodeLimits } from "../../src/actors/limits";
+import type { QuotaDecision } from "../../src/actors/writes/memory-quota";
 import { type Proposal, Proposals } from "../../src/actors/writes/proposals";
 import type { CommandResult } from "../../src/model/command";
 import type { RequestError } from "../../src/model/errors";
@@ -21,6 +22,9 @@ export function writing(limits: Partial<NodeLimits> = {}) {
   const ends: (CommandResult | string)[] = [];
   const batch = { isUnderWay: false };
   const disk = { refusal: null as RequestError | null };
+  const projection = { level: 0 };
+  /** What the leader checks before it appends a write. */
+  const checks = { isLevelReady: true, quota: "accept" as QuotaDecision };
   /** How the fake machine handles a proposed batch. */
   let decide: (count: number) => void = () => {};
   const proposals = new Proposals({
@@ -34,10 +38,11 @@ export function writing(limits: Partial<NodeLimits> = {}) {
         decide(commands.length);
       },
     },
+    projection,
     isLarge: () => false,
-    levels: { prepareForWrites: () => true },
+    levels: { prepareForWrites: () => checks.isLevelReady },
     diskMonitor: { refuse: () => disk.refusal },
-    quota: { beginBatch: () => () => "accept" },
+    quota: { beginBatch: () => () => checks.quota },
   });
   let lastNumber = 0;
   let lastIndex = 0;
@@ -47,7 +52,7 @@ export function writing(limits: Partial<NodeLimits> = {}) {
   };
   decide = append;
   return {
-    ...{ world, proposals, offered, ends, batch, disk },
+    ...{ world, proposals, offered, ends, batch, checks, disk, projection },
     submit: (how: Partial<Proposal> = {}) =>
       proposals.submit({
         command: new Uint8Array([++lastNumber]),

@@ -101,6 +101,41 @@ describe("a lock", () => {
     }
   });
 
+  test.each([
+    { isQueued: false, waitMs: 20 },
+    { isQueued: true, waitMs: 20 },
+    { isQueued: true, waitMs: 0 },
+  ])("has an unknown outcome if any step fails once its lease is queued: %j", async (given) => {
+    for (let steps = 0; ; steps++) {
+      const { acquire, leaseOf, node } = service();
+      await acquire();
+      const lease = { id: await leaseOf(5000) };
+      if (given.isQueued) {
+        const gone = new AbortController();
+        const first = acquire(
+          { lease, waitMs: 5000 },
+          { idempotencyKey: "k", signal: gone.signal },
+        );
+        await until(() => node.items.size === 2);
+        gone.abort();
+        await codeOf(first);
+      }
+      // The first transaction creates or finds the entry.
+      let [stepsLeft, hasFailed] = [steps, false];
+      node.on("txn", (_, enqueue) => {
+        node.intercept = (_request, proceed) => {
+          hasFailed ||= stepsLeft-- === 0;
+          return hasFailed ? Promise.reject(noLeader("the leader is gone")) : proceed();
+        };
+        return enqueue();
+      });
+      const attempt = acquire({ lease, waitMs: given.waitMs });
+      const { facts } = await attempt.catch((error) => error);
+      if (!hasFailed) return expect(steps).toBeGreaterThan(0);
+      expect([facts.outcome, node.items.size]).toEqual(["unknown", 2]);
+    }
+  });
+
   test("is abandoned by a retry with its own lease, but not by another request", async () => {
     const { acquire, leaseOf, node } = service();
     const holder = await acquire();

@@ -12,6 +12,7 @@ import {
   writeIdentity,
 } from "../../../src/store/directory/identity";
 import type { StoreOptions } from "../../../src/store/directory/open-store";
+import { SnapshotRig } from "../snapshots/snapshot-rig";
 import { founders, StoreRig } from "../store-rig";
 
 const PAYLOAD_OFFSET = PREAMBLE_BYTES + RECORD_HEADER_BYTES;
@@ -139,12 +140,32 @@ describe("the identity", () => {
     expect(restored.open().identity).toMatchObject({ ...unknown, restoredFrom: 7 });
   });
 
-  test("stops the node if it is missing although a log or vote exists", () => {
+  test.each([
+    [["hard-state"]],
+    [["log"]],
+    [["snapshot"]],
+    [["hard-state", "log"]],
+    [["hard-state", "snapshot"]],
+    [["log", "snapshot"]],
+    [["hard-state", "log", "snapshot"]],
+  ])("stops the node if it is missing although %j remain", (kept) => {
+    const rig = new SnapshotRig();
+    rig.open();
+    rig.append(3);
+    rig.takeSnapshot();
+    rig.close();
+    const isKept = (name: string) => kept.some((prefix) => name.startsWith(prefix));
+    for (const name of rig.disk.list()) if (!isKept(name)) rig.disk.lose(name);
+    const remaining = rig.disk.list();
+    expect(() => rig.open()).toThrow(/missing although a log or vote/);
+    expect(rig.disk.list()).toEqual(remaining);
+  });
+
+  test("is created again if no log, vote or snapshot remains", () => {
     const rig = founded();
     rig.disk.lose(IDENTITY_FILE);
-    expect(() => rig.open()).toThrow(/missing although a log or vote/);
     rig.disk.lose(HARD_STATE_FILE);
-    rig.open();
+    expect(rig.open().identity.incarnation).toBe(1);
   });
 
   test("reports a file from a later version without changing it", () => {

@@ -61,9 +61,17 @@ test.each([1, 999, 387])(
   (step) => {
     const index = indexOf(1000);
     const descents = watch(Branch.prototype, "positionOf");
+    const searches = watch(Leaf.prototype, "search");
     const countBranchLevels = () => {
       descents.mockClear();
+      searches.mockClear();
       index.count({ start: keyOf(0), end: null }, 1, Infinity);
+      // The way up from the leaf is the way down, so no removed branch is retained.
+      let ancestors = 0;
+      for (let node = searches.mock.contexts[0].parent; node !== null; node = node.parent) {
+        ancestors++;
+      }
+      expect(ancestors).toBe(descents.mock.calls.length);
       return descents.mock.calls.length;
     };
     expect(countBranchLevels()).toBe(2);
