@@ -6,10 +6,12 @@ import { ENROLL_TIMEOUT_MS, type SubmitEnrollment } from "../actors/enrollment/r
 import { linkLimitsFor } from "../actors/links/link-environment";
 import { NodeActor } from "../actors/node.actor";
 import type { NodeHandle } from "../actors/node-handle";
+import { assert } from "../base/assert";
 import { noLeader } from "../model/errors";
+import type { Address, NodeId } from "../model/types";
 import { logStartup } from "../observe/startup-log";
 import { Service, type ServiceOptions } from "../service/service";
-import { openStore } from "../store/directory/open-store";
+import { type OpenedStore, openStore } from "../store/directory/open-store";
 import { RevisionTimesFile } from "../store/directory/revision-times-file";
 import { BufferingLog } from "../store/log/buffering-log";
 import { deriveClusterId } from "./cluster-id";
@@ -28,19 +30,34 @@ export interface OpenedNode<Observer> {
   openService(hooks: ServiceHooks, handle?: NodeHandle): Service;
 }
 
+/** The peer addresses of one start. */
+interface StartAddresses {
+  readonly given: ReadonlyMap<NodeId, Address>;
+  readonly listen: Address;
+}
+
+interface NodeInputs {
+  readonly addresses: StartAddresses;
+  readonly store: NodeStore;
+  readonly submit: SubmitEnrollment;
+}
+
 /** Opens the store and builds the node. Throws a `StartupError` or a `FatalError`. */
 export function openNode<Observer extends NodeObserver>(
   setup: NodeSetup,
   environment: NodeEnvironment<Observer>,
 ): OpenedNode<Observer> {
-  const { clock, cryptography, enrollment, files, logger } = environment;
+  const { clock, cryptography, enrollment, logger } = environment;
   let service: Service | null = null;
   let built: Pick<OpenedNode<Observer>, "node" | "observer">;
-  const store = openNodeStore(setup, environment, () => built.node);
+  const { addresses, opened } = openNodeStore(setup, environment, () => built.node);
   try {
-    built = buildNode(setup, environment, { store, submit: enrollThrough(() => service) });
+    const store = environment.wrapStore?.(opened) ?? opened;
+    const submit = enrollThrough(() => service);
+    built = buildNode(setup, environment, { addresses, store, submit });
   } catch (error) {
-    files.unlock();
+    // The store is idle, so it closes its files and releases the lock at once.
+    opened.store.close(() => {});
     throw error;
   }
   const { node, observer } = built;
@@ -68,8 +85,9 @@ function openNodeStore(
   setup: NodeSetup,
   environment: NodeEnvironment<NodeObserver>,
   node: () => NodeActor,
-): NodeStore {
+): { readonly addresses: StartAddresses; readonly opened: OpenedStore } {
   const { clusterToken, joinInfo, makeProjection, nodeId, restoreFrom = null } = setup;
+  let addresses: StartAddresses | undefined;
   const opened = openStore(environment.files, {
     nodeId,
     clusterId: joinInfo?.clusterId ?? null,
@@ -78,8 +96,13 @@ function openNodeStore(
     ...(makeProjection && { makeProjection }),
     limits: setup.storeLimits,
     resolveClusterId: ({ voters }, backup) => deriveClusterId(clusterToken, voters, backup),
-    resolveListenAddress: (identity, recovered) =>
-      listenAddress(setup, identity, givenAddresses(setup, identity, recovered)),
+    resolveListenAddress: (identity, recovered) => {
+      // Log first: a wrong flag ends this start, and the next one finds nothing left to repair.
+      logStartup(environment.logger, identity, recovered);
+      const given = givenAddresses(setup, identity, recovered);
+      addresses = { given, listen: listenAddress(setup, identity, given) };
+      return addresses.listen;
+    },
     restoreFrom,
     generateDiskId: () => joinInfo?.diskId ?? environment.generateDiskId(),
     onDurable: (lastIndex, generation) => node().onLogDurable(lastIndex, generation),
@@ -87,20 +110,18 @@ function openNodeStore(
     onReserveUsed: () => node().onReserveUsed(),
     onFatal: environment.onFatal,
   });
-  return environment.wrapStore?.(opened) ?? opened;
+  assert(addresses !== undefined, "an opened store has resolved the listen address");
+  return { addresses, opened };
 }
 
 function buildNode<Observer extends NodeObserver>(
   setup: NodeSetup,
   environment: NodeEnvironment<Observer>,
-  { store, submit }: { readonly store: NodeStore; readonly submit: SubmitEnrollment },
+  { addresses: { given, listen }, store, submit }: NodeInputs,
 ) {
   const { clock, cryptography, files, logger } = environment;
   const { backups, clusterToken, compaction, history, limits, machine, naming, timing } = setup;
   const { identity, projection, recovered, snapshots } = store;
-  logStartup(logger, identity, recovered);
-  const given = givenAddresses(setup, identity, recovered);
-  const listen = listenAddress(setup, identity, given);
   const diagnostics = () => node.diagnostics();
   const observer = environment.createObserver({ identity, recovered, diagnostics });
   const watching = observer.watch && { watch: observer.watch };

@@ -207,6 +207,7 @@ function perform(steps: readonly Step[], faultAt = -1, fault?: DiskFault) {
  * number of files that it left open.
  */
 function expectRecovery({ hasFailed, rig }: ReturnType<typeof perform>): number {
+  const wasOpen = rig.isOpen;
   if (rig.isOpen && rig.fatal.length === 0) {
     checkDisk(rig);
     checkDisk(rig);
@@ -215,8 +216,8 @@ function expectRecovery({ hasFailed, rig }: ReturnType<typeof perform>): number 
   }
   if (rig.isOpen) rig.close();
   expect(rig.misuses).toEqual([]);
-  // A process that has failed exits, which closes its files.
-  const leaked = hasFailed ? 0 : rig.openFiles.size;
+  // A running node that has failed exits, which closes its files. A failed start must close them.
+  const leaked = hasFailed && wasOpen ? 0 : rig.openFiles.size;
   const { files } = rig;
   const hasData = whileLocked(files, () => {
     finishSettingAside(files);

@@ -27,6 +27,7 @@ import {
 } from "../ports";
 import { findSnapshots, keepOnly } from "../snapshots/snapshot-file";
 import { SnapshotFiles } from "../snapshots/snapshot-files";
+import { closeOnFailure } from "./close-on-failure";
 import { type CorruptionMarker, discardCorruptState } from "./corruption-marker";
 import { adviceForError, removeTemporaryFiles } from "./data-files";
 import { HARD_STATE_FILE, HardStateFile } from "./hard-state";
@@ -76,7 +77,7 @@ export interface OpenedStore {
 }
 
 /**
- * Opens the store synchronously. The lock is released if this fails.
+ * Opens the store synchronously. If this fails, it closes its files and releases the lock.
  *
  * Throws `StartupError` (`data_locked`, `wrong_node`, `wrong_cluster`, `bad_flag`,
  * `data_unreadable`, `disk_full`) or `FatalError` (`log_corrupted`, `hard_state_corrupted`,
@@ -89,7 +90,7 @@ export function openStore(fileSystem: FileSystem, options: StoreOptions): Opened
     throw toTypedError(error, fileSystem);
   }
   try {
-    return openLocked(fileSystem, options);
+    return closeOnFailure(fileSystem, (files) => openLocked(files, options));
   } catch (error) {
     fileSystem.unlock();
     throw toTypedError(error, fileSystem);
@@ -121,7 +122,11 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
   const limits = { ...defaultStoreLimits, ...options.limits };
   removeTemporaryFiles(fileSystem);
   const stored = establishIdentity(fileSystem, options, limits);
-  const onFatal = (error: FatalError) => store.fail(error);
+  let isOpen = false;
+  const onFatal = (error: FatalError) => {
+    if (!isOpen) throw error;
+    store.fail(error);
+  };
   const releaseReserve = () => reserve.release();
   const hardState = HardStateFile.open(fileSystem, onFatal, releaseReserve);
   const dropReserve = () => Reserve.drop(fileSystem);
@@ -174,6 +179,7 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
     releaseReserve,
     onFatal,
   });
+  isOpen = true;
   const { projection } = found;
   return { store, snapshots, projection, identity, recovered };
 }
