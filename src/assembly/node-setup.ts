@@ -37,6 +37,8 @@ export interface NodeSetup
   readonly clusterToken: string;
   /** Required if the data directory is empty. */
   readonly joinInfo: JoinInfo | null;
+  /** Overrides the advertised peer address of a node without a name. Only the simulator sets it. */
+  readonly advertisedAddress?: Address | null;
   readonly storeLimits: Partial<StoreLimits>;
   readonly requestLimits?: RequestLimits | undefined;
   /** Overrides the limits that follow from the election timeout. */

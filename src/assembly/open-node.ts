@@ -134,7 +134,8 @@ function buildNode<Observer extends NodeObserver>(
     onInquiry: (inquiry, reply) => node.parts.roster.answer(inquiry, submit, reply),
   });
   const log = new BufferingLog(store.store, setup.storeLimits);
-  const announced = naming?.address ?? announcedAddress(listen, identity);
+  const announced =
+    naming?.address ?? setup.advertisedAddress ?? announcedAddress(listen, identity);
   const node: NodeActor = new NodeActor({
     ...{ identity, projection, recovered, snapshots, clock, logger },
     ...{ backups, clusterToken, compaction, limits, naming, timing },

@@ -103,6 +103,8 @@ export class SimulatedNode {
   #end: ProcessEnd | null = null;
   /** The address advertised after the next start, or null to use the configured one. */
   movedTo: Address | null = null;
+  /** The value of `movedTo` at the first start on the current disk. */
+  #firstMovedTo: Address | null = null;
   /** Part of every disk id. Disk ids seed the election timers, so they must vary with the seed. */
   readonly #diskSeries: string;
   #disks = 0;
@@ -348,15 +350,21 @@ export class SimulatedNode {
     const { observers, options } = this.#parts;
     const { clusterId, founders, makeProjection = (limits) => new KvProjection(limits) } = options;
     const peerAddress = initialAddress(this.host);
+    const isFirstStart = !this.disk.has(IDENTITY_FILE);
+    if (isFirstStart) this.#firstMovedTo = this.movedTo;
+    const peer = parseHostAndPort(this.movedTo ?? peerAddress);
+    // A node detects a move only after its first start, and only to an address with a port.
+    const detectsMove = this.movedTo !== this.#firstMovedTo && Boolean(peer?.port);
     return {
       ...options,
       nodeId: this.host,
-      joinInfo: this.disk.has(IDENTITY_FILE) ? null : { clusterId, founders, peerAddress },
+      joinInfo: isFirstStart ? { clusterId, founders, peerAddress } : null,
       clusterToken: "",
       dataDirectory: `the disk of node ${this.host}`,
       founders: null,
       naming: this.#naming,
-      peer: this.#naming ? null : parseHostAndPort(this.movedTo ?? peerAddress),
+      peer: this.#naming ? null : peer,
+      advertisedAddress: detectsMove ? null : this.movedTo,
       apiAddress: `node-${this.host}:8080`,
       limits: { ...options.limits, ...options.limitsOf?.(this) },
       backups: options.backupsOf?.(this, clock),

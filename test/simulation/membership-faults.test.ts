@@ -1,5 +1,6 @@
 /** Membership changes that are interrupted by faults. */
 import { describe, expect, test } from "bun:test";
+import { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { simulate } from "../../src/simulation/simulation";
 import { inspect } from "../support/inspect";
@@ -63,6 +64,27 @@ for (const streams of [false, true])
       sim.heal();
       sim.run(30_000);
       sim.set("key", "2", { on: b }).wait();
+    });
+
+    test.each([
+      ["elsewhere:1", "before"],
+      ["elsewhere:1", "after"],
+      ["elsewhere", "before"],
+      ["elsewhere", "after"],
+    ])("the cluster records a move to %s %s the node's first start", (address, when) => {
+      const cluster = new SimulatedCluster({ seed: 1, nodes: 3, streams });
+      const [first, , mover] = cluster.nodes;
+      const bootAndRun = () => {
+        for (const node of cluster.nodes) cluster.act(() => node.boot());
+        const untilMs = cluster.clock.nowMs + 10_000;
+        while (cluster.step(untilMs));
+      };
+      if (when === "after") bootAndRun();
+      cluster.act(() => mover.kill());
+      cluster.rehouse(mover, address);
+      bootAndRun();
+      const { voters } = inspect(first.running).context.configurations.at(-1).configuration;
+      expect(voters.at(-1).peerAddress).toBe(address);
     });
 
     test("two nodes that swap addresses reconnect without the third", () => {
