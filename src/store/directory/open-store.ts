@@ -153,9 +153,7 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
   const identity = { ...stored, incarnation: hardState.slot.incarnation };
   const recovered = toRecovered(found, hardState, discarded);
   const listen = options.resolveListenAddress?.(identity, recovered) ?? stored.listen;
-  if (stored.listen !== null && listen !== null && listen !== stored.listen) {
-    withReserve(dropReserve, () => recordAddressChange(fileSystem, stored, listen));
-  }
+  withReserve(dropReserve, () => recordMove(fileSystem, stored, listen));
   const reserve = new Reserve(fileSystem, limits.reserveBytes, onFatal, options.onReserveUsed);
   reserve.restoreNow();
   const { segments } = found.log;
@@ -180,8 +178,13 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
     onFatal,
   });
   isOpen = true;
-  const { projection } = found;
-  return { store, snapshots, projection, identity, recovered };
+  return { store, snapshots, projection: found.projection, identity, recovered };
+}
+
+/** Updates the identity if the node listens on another address than before. */
+function recordMove(fileSystem: FileSystem, stored: StoredIdentity, listen: Address | null): void {
+  if (stored.listen === null || listen === null || listen === stored.listen) return;
+  recordAddressChange(fileSystem, stored, listen);
 }
 
 /** Summarizes the recovery for the Raft state machine. */
