@@ -37,6 +37,8 @@ test.skipIf(!hasPrograms({ strace: "strace" }))(
       await cluster.node(3).kill();
       await writeOn(cluster.node(2), "slow-follower");
       await writeOn(cluster.node(SLOW_NODE), "slow-leader");
+      // A kill can precede the return of the last response's system call, which is then not traced.
+      await cluster.write(cluster.node(SLOW_NODE), "last", "");
 
       await Promise.all(cluster.nodes.map((node) => node.kill()));
       const traces = await Promise.all(
