@@ -8,6 +8,7 @@
 
 const LEVEL_4 = 4;
 const LEVEL_5 = 5;
+const LEVEL_6 = 6;
 
 /** Sets and deletes of one key, without a lease and with at most one simple condition. */
 export const BASE_LEVEL = 0;
@@ -55,6 +56,6 @@ export const RESULT_EVICTION_LEVEL = LEVEL_5;
 export const IMPORT_LEVEL = LEVEL_5;
 
 /** The highest level that this version can apply. The handshake reports it to other members. */
-export const LEVEL_MAX = LEVEL_5;
+export const LEVEL_MAX = LEVEL_6;
 /** The levels that a cluster can be raised to, in ascending order. */
-export const RAISED_LEVELS = [LEVEL_4, LEVEL_5] as const;
+export const RAISED_LEVELS = [LEVEL_4, LEVEL_5, LEVEL_6] as const;

@@ -131,7 +131,7 @@ describe("the command level is raised", () => {
     levels.onPeerHello({ nodeId: 3, levelMax: LEVEL_MAX });
     expect(proposals()).toEqual([raised]);
     decide();
-    expect([proposals(), lines]).toEqual([[], [expect.stringContaining("level 5")]]);
+    expect([proposals(), lines]).toEqual([[], [expect.stringContaining(`level ${LEVEL_MAX}`)]]);
   });
 
   test("only by the leader", () => {
@@ -155,7 +155,9 @@ describe("the downgrade warning", () => {
     log.command(raised);
     clock.advance(3 * SECOND_MS);
     expect(lines).toHaveLength(1);
-    expect(lines[0]).toStartWith("commands of level 5 are in use; versions without them can no");
+    expect(lines[0]).toStartWith(
+      `commands of level ${LEVEL_MAX} are in use; versions without them`,
+    );
     start();
     clock.advance(3 * SECOND_MS);
     expect(lines).toHaveLength(1);

@@ -18,7 +18,7 @@ type Who = keyof typeof PREFIXES;
 const inTurn = (...deeds: readonly (readonly [Who, AccountOperationKind])[]): Script => ({
   seedsMax: 1,
   play({ kit, run }) {
-    kit.until(() => kit.leader().running?.projection.level === OWNER_LEVEL);
+    kit.until(() => (kit.leader().running?.projection.level ?? 0) >= OWNER_LEVEL);
     for (const [holder, prefix] of Object.values(PREFIXES).entries()) {
       const rights = { read: [prefix], write: [prefix] };
       run.cluster.act(() => run.accountHolders.change(kit.leader(), { holder, rights }));

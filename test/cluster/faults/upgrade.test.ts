@@ -394,8 +394,8 @@ test.skipIf(!canRun)(`a cluster of ${WITH_LEASES} is upgraded without a failed c
       expect((await createClientFor(cluster).status()).level).toBe(4);
       await restartAs(cluster, 3);
       await leadFor(cluster, 3);
-      await eventually("level 5", EVENT_MS_MAX, async () =>
-        (await createClientFor(cluster).status()).level === 5 ? true : null,
+      await eventually("level 6", EVENT_MS_MAX, async () =>
+        (await createClientFor(cluster).status()).level === 6 ? true : null,
       );
       await expectTtls(cluster);
     };
@@ -480,8 +480,8 @@ test.skipIf(!canRun)(`a manual upgrade goes forward, back to ${WITH_LEASES} and 
       await restartAll(cluster, () => ({ version: undefined, flags: MANUAL }));
       await leadFor(cluster, 1);
       expect(await level()).toBe(4);
-      expect((await finish(2)).out).toBe("the upgrade is finished; the level is 5\n");
-      expect((await finish(3)).out).toBe("there is no upgrade to finish; the level is 5\n");
+      expect((await finish(2)).out).toBe("the upgrade is finished; the level is 6\n");
+      expect((await finish(3)).out).toBe("there is no upgrade to finish; the level is 6\n");
     };
     await whileServing(cluster, () => whileCoordinating(cluster, scenario));
     await cluster.caughtUp();
