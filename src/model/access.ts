@@ -12,7 +12,7 @@ import {
   ROOT_ROLE,
   type Role,
 } from "./account";
-import { combineRights, covers, type EffectiveRights, intersect } from "./rights";
+import { ALL_KEYS, combineRights, covers, type EffectiveRights, intersect } from "./rights";
 import type { KeySpan } from "./txn";
 import type { TxnSummary } from "./txn-summary";
 import { type AccountId, accountId, type Key, type LogIndex, logIndex, NO_ACCOUNT } from "./types";
@@ -107,6 +107,15 @@ export const mayWrite = ({ writable }: EffectiveRights, span: KeySpan): boolean 
 /** Requires both read and write access, because most writes reveal the previous state. */
 export const mayChange = ({ readable, writable }: EffectiveRights, span: KeySpan): boolean =>
   covers(writable, span) && covers(readable, span);
+
+/**
+ * Whether a response may name an account to `viewer`. Administrators can list all accounts, and an
+ * operator that may read every key finds them in a backup.
+ */
+export const maySeeAccount = (viewer: Principal, name: string): boolean =>
+  viewer.name === name ||
+  hasClusterRight(viewer, "administer") ||
+  (hasClusterRight(viewer, "operate") && mayRead(viewer, ALL_KEYS));
 
 /** Whether two accounts have the same name, or some key is writable by both. */
 export const areRelated = (one: Principal, other: Principal): boolean =>
