@@ -4,6 +4,7 @@ import type { Metric } from "../../base/metric";
 import type { Alarm } from "../../model/alarm";
 import type { NodeSummary, StorageUsage } from "../../model/cluster-status";
 import { HISTORY_LEVEL } from "../../model/levels";
+import type { BudgetUsage } from "../../model/shares";
 import { type Address, membersOf, type Revision } from "../../model/types";
 import { describeNoLeader } from "../members/no-leader";
 import { getReachability, quorumAmong } from "../members/peer-reachability";
@@ -105,6 +106,11 @@ export class LocalStatus {
     const { byteLength: liveBytes, historyBytes } = projection;
     const quota = this.#parts.quota.status();
     return { liveBytes, historyBytes, hasFreeDiskSpace: log.hasFreeSpace, quota };
+  }
+
+  /** The budgets of this node, each with its holders. */
+  budgets(): readonly BudgetUsage[] {
+    return [this.#parts.watches.budget.usage()];
   }
 
   /** Returns why the node is not ready, or null if it is. A short election does not count. */

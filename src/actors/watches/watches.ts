@@ -5,12 +5,13 @@
  */
 import { overloaded, type RequestError } from "../../model/errors";
 import { WATCH_PROGRESS_MS, WATCH_STALL_MS } from "../../model/limits";
-import { type Revision, revision } from "../../model/types";
+import { NO_ACCOUNT, type Revision, revision } from "../../model/types";
 import type { Watch, WatchMessage, WatchRequest, WatchSink } from "../../model/watch";
 import type { KvReader } from "../../store/kv/kv-reader";
 import type { ReplicationLag } from "../health/replication-lag";
 import { every, type Interval, type Module } from "../raft/module";
 import type { RaftHost } from "../raft/raft-host";
+import { Budget } from "../requests/budget";
 import type { Clock } from "../runtime/clock";
 import { findMatches, LargeRevisions } from "./large-revisions";
 import { WatchIndex } from "./watch-index";
@@ -74,6 +75,7 @@ interface Cursor {
 export class Watches implements Module {
   /** The number of open watches. */
   count = 0;
+  readonly budget: Budget;
   readonly #options: WatchesOptions;
   readonly #watchers = new Set<Watcher>();
   readonly #index = new WatchIndex<Watcher>();
@@ -92,6 +94,7 @@ export class Watches implements Module {
 
   constructor(options: WatchesOptions) {
     this.#options = options;
+    this.budget = new Budget("watches", options.limits.watchesMax);
     this.#large = new LargeRevisions(options.projection.changes, options.limits.watchCacheBytes);
     this.#interval = every(options.clock, options.limits.watchProgressMs, () => {
       this.#large.clear();
@@ -126,6 +129,7 @@ export class Watches implements Module {
       this.#interval.start();
     }
     this.#watchers.add(watcher);
+    this.budget.add(NO_ACCOUNT, 1);
     this.#fallBehind(watcher, next);
     return {
       resume: () => {
@@ -356,6 +360,7 @@ export class Watches implements Module {
   #remove(watcher: Watcher): void {
     if (!this.#watchers.delete(watcher)) return;
     watcher.state = "over";
+    this.budget.add(NO_ACCOUNT, -1);
     this.#behind.delete(watcher);
     this.#unindex(watcher);
     if (--this.count > 0) return;
