@@ -24,6 +24,7 @@
  *                [4, the fields of a put, ttlMs | nil]                         put; nil keeps TTL
  *                [5, key, ttlMs]                                               touch
  *                [6, key, isNegative, absolute, ttlMs | nil]                   increment
+ *                [7, the fields of a put, ttlMs]                               put; TTL if new
  *
  * Targets, relations and kinds of value are encoded as their indexes in the lists in `txn.ts` and
  * `types.ts`, so those lists must never be reordered.
@@ -99,8 +100,9 @@ const NESTED_TXN = 3;
 const PUT_WITH_TTL = 4;
 const TOUCH = 5;
 const INCREMENT = 6;
+const PUT_WITH_NEW_KEY_TTL = 7;
 /** Number of fields by operation code. */
-const OPERATION_FIELDS = [7, 6, 4, 4, 7, 3, 5];
+const OPERATION_FIELDS = [7, 6, 4, 4, 7, 3, 5, 7];
 
 /** The decoder's nesting limit. The limit for clients, `TXN_DEPTH_MAX`, is lower. */
 const DEPTH_MAX = 16;
@@ -173,6 +175,7 @@ function operationFields(operation: Operation): Field {
       const kind = value === null ? null : VALUE_KINDS.indexOf(value.kind);
       const fields = [keyToBytes(key), kind, toPayload(value), lease, wantsPrevious];
       if (ttl === undefined) return [PUT, ...fields];
+      if (typeof ttl === "object") return [PUT_WITH_NEW_KEY_TTL, ...fields, ttl.newKeyMs];
       return [PUT_WITH_TTL, ...fields, ttl === KEEP_TTL ? null : ttl];
     }
     case "touch":
@@ -300,11 +303,13 @@ function readOperation(reader: ByteReader, depth: number): Operation {
       return { op: "range", ...span, options };
     }
     case PUT:
-    case PUT_WITH_TTL: {
+    case PUT_WITH_TTL:
+    case PUT_WITH_NEW_KEY_TTL: {
       const key = readKey(reader);
       const value = readValue(reader);
       const lease = reader.nil() ? null : readLease(reader);
       const put = { op: "put", key, value, lease, wantsPrevious: reader.boolean() } as const;
+      if (kind === PUT_WITH_NEW_KEY_TTL) return { ...put, ttl: { newKeyMs: reader.positive() } };
       return kind === PUT ? put : { ...put, ttl: reader.nil() ? KEEP_TTL : reader.positive() };
     }
     case TOUCH:

@@ -55,6 +55,9 @@ export const RESULT_EVICTION_LEVEL = LEVEL_5;
 /** The level of a state that is imported from etcd. */
 export const IMPORT_LEVEL = LEVEL_5;
 
+/** A set can keep the TTL of a key and name one for a new key. */
+export const NEW_KEY_TTL_LEVEL = LEVEL_6;
+
 /** The highest level that this version can apply. The handshake reports it to other members. */
 export const LEVEL_MAX = LEVEL_6;
 /** The levels that a cluster can be raised to, in ascending order. */

@@ -1,7 +1,14 @@
 /** Analyzes a transaction in one pass, for authorization, limits, auditing and the disk check. */
 
 import { utf8Length } from "../base/bytes";
-import { BASE_LEVEL, COUNT_LEVEL, HISTORY_LEVEL, LARGE_REQUEST_LEVEL, TTL_LEVEL } from "./levels";
+import {
+  BASE_LEVEL,
+  COUNT_LEVEL,
+  HISTORY_LEVEL,
+  LARGE_REQUEST_LEVEL,
+  NEW_KEY_TTL_LEVEL,
+  TTL_LEVEL,
+} from "./levels";
 import { SHORT_KEY_BYTES_MAX, TXN_BYTES_MAX, TXN_OPERATIONS_MAX } from "./limits";
 import { findSingleWrite, isLargeWrite, toBaseCondition } from "./single-key";
 import type { KeySpan, Operation, Txn } from "./txn";
@@ -62,7 +69,12 @@ class Summary implements TxnSummary {
       this.#addBranch(txn.failure, 1, isBlind),
     );
     const write = findSingleWrite(txn);
-    if (write === null ? this.#isLarge() : isLargeWrite(write)) this.level = LARGE_REQUEST_LEVEL;
+    const isLarge = write === null ? this.#isLarge() : isLargeWrite(write);
+    if (isLarge) this.#requireLevel(LARGE_REQUEST_LEVEL);
+  }
+
+  #requireLevel(level: number): void {
+    if (level > this.level) this.level = level;
   }
 
   /** Whether it exceeds the fixed limits of earlier releases. */
@@ -82,7 +94,7 @@ class Summary implements TxnSummary {
   #addCompares({ compares }: Txn): void {
     for (const compare of compares) {
       this.compareCount++;
-      if (compare.target === "count") this.level = Math.max(this.level, COUNT_LEVEL);
+      if (compare.target === "count") this.#requireLevel(COUNT_LEVEL);
       this.#addRead(compare);
       if (compare.operand instanceof Uint8Array) this.bytes += compare.operand.length;
     }
@@ -108,7 +120,7 @@ class Summary implements TxnSummary {
           this.writes.push(operation);
           break;
         case "put": {
-          const { key, lease, value } = operation;
+          const { key, lease, ttl, value } = operation;
           const span = { key, end: null };
           const bytes = value === null ? 0 : valueBytes(value);
           if (!isBlind) this.reads.push(span);
@@ -117,7 +129,8 @@ class Summary implements TxnSummary {
           this.bytes += key.length + bytes;
           this.largestValueBytes = Math.max(this.largestValueBytes, bytes);
           this.onlyDeletes = false;
-          if (operation.ttl !== undefined) this.level = Math.max(this.level, TTL_LEVEL);
+          if (ttl === undefined) break;
+          this.#requireLevel(typeof ttl === "object" ? NEW_KEY_TTL_LEVEL : TTL_LEVEL);
           break;
         }
         case "touch":
@@ -127,7 +140,7 @@ class Summary implements TxnSummary {
           this.#addRead(span);
           this.writes.push(span);
           this.onlyDeletes = false;
-          this.level = Math.max(this.level, TTL_LEVEL);
+          this.#requireLevel(TTL_LEVEL);
           break;
         }
         default:

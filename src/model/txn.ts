@@ -88,8 +88,12 @@ export interface RangeOperation extends KeySpan {
 }
 /** Keeps the deadline of the key, if it has one. */
 export const KEEP_TTL = "keep";
-/** A new TTL in ms, or `KEEP_TTL`. */
-export type PutTtl = number | typeof KEEP_TTL;
+/** Like `KEEP_TTL`, but a key that is absent or due gets this TTL. */
+export interface NewKeyTtl {
+  readonly newKeyMs: number;
+}
+/** A number is a new TTL in ms. */
+export type PutTtl = number | typeof KEEP_TTL | NewKeyTtl;
 
 export interface PutOperation {
   readonly op: "put";

@@ -47,10 +47,25 @@ describe.each(Object.keys(WAYS))("a set by %s", (name) => {
     expect([api.node.items.size, api.node.entries.length]).toEqual([1, 4]);
   });
 
+  test("with keep_ttl gives the TTL only to a new key", async () => {
+    const api = start();
+    const remainingAfterSet = async () => {
+      expect((await WAYS[name](api, { ttl: "1m", keep_ttl: true })).status).toBe(200);
+      return (await api.get("a")).expires_in_ms;
+    };
+    expect(await remainingAfterSet()).toBeWithin(59_900, 60_001);
+    api.node.run(10_000);
+    expect(await remainingAfterSet()).toBeWithin(49_900, 50_001);
+    api.node.run(60_000);
+    expect(await remainingAfterSet()).toBeWithin(59_900, 60_001);
+    await api.put("a");
+    expect(await remainingAfterSet()).toBeUndefined();
+  });
+
   test("rejects an invalid TTL", async () => {
     const api = start();
     const ttls = ["0ms", "30", "-1s", "", "soon", "200000d", 30].map((ttl) => ({ ttl }));
-    for (const fields of [...ttls, { ttl: "1s", keep_ttl: true }, { keep_ttl: "yes" }]) {
+    for (const fields of [...ttls, { ttl: "0s", keep_ttl: true }, { keep_ttl: "yes" }]) {
       const response = await WAYS[name](api, fields);
       expect([fields, response.status]).toEqual([fields, 400]);
       expect((response.body ?? response.json()).detail).toContain("ttl");
@@ -177,4 +192,11 @@ test("TTLs and increments are refused until every member supports them", async (
   ];
   expect(responses.map(({ code }) => code)).toEqual(Array(4).fill("not_enabled"));
   expect((await run({ set: "a", value: 1 })).revision).toBe(1);
+
+  await node.peer(2).commit({ op: "raiseLevel", level: 5 });
+  node.run(500);
+  expect((await put("a?ttl=1s")).status).toBe(200);
+  for (const key of ["a", "k".repeat(2000)]) {
+    expect((await put(`${key}?ttl=1s&keep_ttl=true`)).json().code).toBe("not_enabled");
+  }
 });

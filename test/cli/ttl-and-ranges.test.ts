@@ -12,8 +12,11 @@ function start() {
 
 test("set gives, keeps and removes a TTL, and touch replaces it", async () => {
   const { minutesLeft, run } = start();
+  await run("set s zero --ttl 5m --keep-ttl");
+  expect(await minutesLeft("s")).toBe(5);
   await run("set s one --ttl 30m");
   await run("set s two --keep-ttl");
+  await run("set s two --ttl 5m --keep-ttl");
   expect(await minutesLeft("s")).toBe(30);
   expect((await run("touch s --ttl 30d")).out).toBe("expires in 30d\n");
   expect(await minutesLeft("s")).toBe(30 * 24 * 60);
@@ -47,7 +50,6 @@ test("increment prints the new value, and sets the TTL of a new key only", async
 test.each([
   ["set k v --ttl 60", "as in 60s"],
   ["set k v --ttl 0s", "above 0"],
-  ["set k v --ttl 1s --keep-ttl", "cannot be used with"],
   ["touch k", "--ttl"],
   ["increment k --by 1.5", "not an integer"],
   ["list --count --limit 1", "cannot be used with"],

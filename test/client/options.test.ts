@@ -83,7 +83,6 @@ describe("options", () => {
     ["set", { revision: 3 }, 'did you mean "ifRevision"?'],
     ["set", { ttl: 5 }, 'did you mean "ttlMs"?'],
     ["set", { ttlMs: 0 }, "ttlMs must be a positive number"],
-    ["set", { ttlMs: 5, keepTtl: true }, "either ttlMs or keepTtl"],
     ["increment", { by: 0.5 }, "by must be an integer"],
     ["touch", {}, "ttlMs must be a positive number"],
     ["transact", { maxAttempts: 0 }, "maxAttempts must be 1 or more"],

@@ -10,7 +10,8 @@ const TTL_RULE = "ttl must be a duration from 1ms to 285 years, such as 500ms, 3
 export const ttlSchema = (description: string) =>
   Type.String({ pattern: DURATION_PATTERN, error: TTL_RULE, description, examples: ["30m"] });
 
-export const KEEP_TTL_DESCRIPTION = "Keeps the key's current expiry time, if it has one.";
+export const KEEP_TTL_DESCRIPTION =
+  "Keeps the key's current expiry time, if it has one. `ttl` then applies only to a new key.";
 
 export const ttlFields = {
   ttl: Type.Optional(
@@ -33,6 +34,5 @@ export function readPutTtl(fields: {
 }): PutTtl | undefined {
   const { keep_ttl: keepsTtl, ttl } = fields;
   if (ttl === undefined) return keepsTtl ? KEEP_TTL : undefined;
-  if (keepsTtl) throw invalidRequest("set either ttl or keep_ttl, not both");
-  return readTtlMs(ttl);
+  return keepsTtl ? { newKeyMs: readTtlMs(ttl) } : readTtlMs(ttl);
 }

@@ -132,12 +132,8 @@ function addSet(program: CommandUnknownOpts, run: Run): void {
     .argument("<key>")
     .argument("<value>", "the value, or - to read it from standard input")
     .addOption(new Option("--as <kind>", "type of the value").choices(VALUE_KINDS).default("text"))
-    .addOption(
-      new Option("--ttl <duration>", "delete the key after this time")
-        .argParser(readDuration)
-        .conflicts("keepTtl"),
-    )
-    .option("--keep-ttl", "keep the key's expiry time, which a set otherwise removes")
+    .option("--ttl <duration>", "delete the key after this time", readDuration)
+    .option("--keep-ttl", "keep the key's expiry time; --ttl then applies only to a new key")
     .option("--lease <lease>", "attach the key to this lease")
     .addOption(ifRevision())
     .addOption(idempotencyKey())

@@ -4,7 +4,7 @@ import { invalidRequestError } from "../http/error-mapping";
 export interface TtlOptions {
   /** Deletes the key after this time. A write without `ttlMs` or `keepTtl` removes the TTL. */
   readonly ttlMs?: number | undefined;
-  /** Keeps the key's current expiry time, if it has one. */
+  /** Keeps the key's current expiry time, if it has one. `ttlMs` then applies only to a new key. */
   readonly keepTtl?: boolean | undefined;
 }
 
@@ -16,9 +16,8 @@ export interface TtlFields {
 
 /** Omits the fields that have no effect, because earlier releases reject them. */
 export function ttlFields({ keepTtl, ttlMs }: TtlOptions): TtlFields {
-  if (ttlMs === undefined || ttlMs === null) return keepTtl ? { keep_ttl: true } : {};
-  if (keepTtl) throw invalidRequestError("pass either ttlMs or keepTtl, not both");
-  return { ttl: formatTtl(ttlMs) };
+  const kept = keepTtl ? { keep_ttl: true } : {};
+  return ttlMs === undefined || ttlMs === null ? kept : { ttl: formatTtl(ttlMs), ...kept };
 }
 
 /** Rounds up, so that a key never expires early. Throws `invalid_request`. */

@@ -186,7 +186,8 @@ export class TransactionState {
   buffer(key: string, write: BufferedWrite): void {
     const earlier = this.writes.get(key);
     if (write.kind === "set" && write.keepTtl && earlier !== undefined) {
-      const { keepTtl, ttlMs }: TtlOptions = earlier.kind === "delete" ? {} : earlier;
+      const { keepTtl, ttlMs }: TtlOptions =
+        earlier.kind === "delete" ? { ttlMs: write.ttlMs } : earlier;
       this.writes.set(key, { ...write, keepTtl, ttlMs });
     } else this.writes.set(key, write);
   }
@@ -217,7 +218,8 @@ function afterWrite(
   write: BufferedWrite | undefined,
 ): KeyValue | null {
   if (write?.kind === "delete") return null;
-  const expiry = write?.ttlMs !== undefined && { expires_in_ms: write.ttlMs };
+  const keepsTtl = write?.kind === "set" && write.keepTtl;
+  const expiry = !keepsTtl && write?.ttlMs !== undefined && { expires_in_ms: write.ttlMs };
   if (write?.kind !== "set") return stored && { ...stored, value: copy(stored.value), ...expiry };
   const lease = write.lease !== undefined && { lease: write.lease };
   const uncommitted = { create_revision: 0, mod_revision: 0, version: 0 };

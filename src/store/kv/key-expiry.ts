@@ -4,6 +4,7 @@
  */
 import type { Sliced } from "../../base/sliced";
 import type { ExpireKeysCommand } from "../../model/command";
+import { KEEP_TTL, type PutTtl } from "../../model/txn";
 import { type Key, revision } from "../../model/types";
 import { type ItemFields, NO_DEADLINE } from "./item-bytes";
 import type { KvState } from "./kv-state";
@@ -22,6 +23,17 @@ export const deadlineAfter = ({ lastTimeMs }: KvState, ttlMs: number): number =>
 /** Whether a version's TTL has run out at the time of the current entry. */
 export const isDue = ({ lastTimeMs }: KvState, { deadlineMs }: ItemFields): boolean =>
   deadlineMs !== NO_DEADLINE && deadlineMs <= lastTimeMs;
+
+/**
+ * The deadline that a put gives to the successor of `present`. For `NewKeyTtl`, a key that is due
+ * counts as new, because the value would otherwise be deleted at once.
+ */
+export function deadlineAfterPut(state: KvState, present: ItemFields | null, ttl: PutTtl): number {
+  if (typeof ttl === "number") return deadlineAfter(state, ttl);
+  if (ttl === KEEP_TTL) return present?.deadlineMs ?? NO_DEADLINE;
+  const isNew = present === null || isDue(state, present);
+  return isNew ? deadlineAfter(state, ttl.newKeyMs) : present.deadlineMs;
+}
 
 /** Returns keys that are due at `nowMs`, in key order. They include the earliest one. */
 export function findDueKeys(state: KvState, nowMs: number, query: DueKeysQuery): readonly Key[] {

@@ -6,7 +6,7 @@
 import type { StoredCommand } from "../../codec/commands";
 import { RESULT_EVICTION_LEVEL, SESSION_LEVEL } from "../../model/levels";
 import { parseSessionKey } from "../../model/session";
-import { isKeyWrite, type KeyWrite, type Operation } from "../../model/txn";
+import { isKeyWrite, KEEP_TTL, type KeyWrite, type Operation } from "../../model/txn";
 import { valueBytes } from "../../model/txn-summary";
 import type { Key } from "../../model/types";
 import { NO_DEADLINE } from "./item-bytes";
@@ -83,7 +83,8 @@ export function estimateGrowth(
     return scope === "data" ? 0 : currentBytes(key);
   };
   const ofTtl = (write: KeyWrite): number => {
-    if (typeof (write.op === "put" ? write.ttl : write.ttlMs) !== "number") return 0;
+    const ttl = write.op === "put" ? write.ttl : write.ttlMs;
+    if (ttl === undefined || ttl === null || ttl === KEEP_TTL) return 0;
     return (currentOf(write.key)?.deadlineMs ?? NO_DEADLINE) === NO_DEADLINE ? TTL_BYTES : 0;
   };
   const ofOperation = (operation: Operation): number => {

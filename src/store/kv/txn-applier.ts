@@ -27,7 +27,7 @@ import { type Key, type LeaseId, NO_LEASE, type Revision, revision } from "../..
 import { addToCounter, encodeCounter } from "./counters";
 import { type ItemFields, NO_DEADLINE } from "./item-bytes";
 import { NO_SLOT } from "./item-memory";
-import { deadlineAfter, isDue } from "./key-expiry";
+import { deadlineAfter, deadlineAfterPut, isDue } from "./key-expiry";
 import { type KeyId, NO_KEY } from "./key-index";
 import type { KvState } from "./kv-state";
 import { Level4Limits } from "./level-4-limits";
@@ -157,13 +157,11 @@ export class TxnApplier {
     const state = this.#state;
     const id = state.versions.idOf(key);
     const present = state.currentVersion(id);
-    const keptDeadlineMs = ttl === KEEP_TTL ? present?.deadlineMs : undefined;
     this.#addVersion(id, present, {
       key,
       value: value === null ? copyCurrentValue(present) : valueInPlace(value),
       lease: lease ?? present?.lease ?? NO_LEASE,
-      deadlineMs:
-        typeof ttl === "number" ? deadlineAfter(state, ttl) : (keptDeadlineMs ?? NO_DEADLINE),
+      deadlineMs: ttl === undefined ? NO_DEADLINE : deadlineAfterPut(state, present, ttl),
     });
   }
 

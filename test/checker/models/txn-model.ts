@@ -229,11 +229,13 @@ class Execution {
     if (step.op === "put") {
       const { key, lease, ttl, value } = step;
       const before = this.#present(key);
-      const kept = ttl === "keep" || lease === null ? before.endsAtMs : undefined;
+      const isNew = before.value === null || isOver(before, timeMs);
+      const startedMs = typeof ttl === "object" && isNew ? ttl.newKeyMs : ttl;
+      const kept = ttl !== undefined || lease === null ? before.endsAtMs : undefined;
       const next = this.#write(key, before, {
         value: value === null ? before.value : textOf(value),
         lease: lease ?? before.lease,
-        endsAtMs: typeof ttl === "number" ? timeMs + ttl : kept,
+        endsAtMs: typeof startedMs === "number" ? timeMs + startedMs : kept,
       });
       const isTold = step.wantsPrevious && before.value !== null;
       return ["put", next.version, isTold ? itemText(key, before) : null];

@@ -5,11 +5,13 @@ import { Proposals } from "../../../src/actors/writes/proposals";
 import type { Client } from "../../../src/client";
 import { decodeEntryCommand } from "../../../src/codec/entries";
 import type { CommandResult } from "../../../src/model/command";
-import { TTL_LEVEL } from "../../../src/model/levels";
+import { NEW_KEY_TTL_LEVEL } from "../../../src/model/levels";
+import { KEEP_TTL } from "../../../src/model/txn";
 import type { LogEntry } from "../../../src/model/types";
 import type { ClientHost } from "../../../src/simulation/client-network";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { KvState } from "../../../src/store/kv/kv-state";
+import { TxnApplier } from "../../../src/store/kv/txn-applier";
 import { COUNTERS, KEY_TTLS, KEYS_EXPIRE } from "../workloads/ttl-clients";
 import { type Mutant, replace } from "./mutant";
 import type { Script, Stage } from "./script";
@@ -23,7 +25,7 @@ function runProgram(
   { kit, run }: Stage,
   main: (client: Client, host: ClientHost) => Promise<void>,
 ): void {
-  kit.until(() => (kit.leader().running?.projection.level ?? 0) >= TTL_LEVEL);
+  kit.until(() => (kit.leader().running?.projection.level ?? 0) >= NEW_KEY_TTL_LEVEL);
   const leader = kit.leader();
   let isDone = false;
   run.programs.start("program", async (host) => {
@@ -151,6 +153,35 @@ export const ttlMutants: readonly Mutant[] = [
         const { kit, run } = stage;
         runProgram(stage, (client) => run.ttlClients.startTtl(client, SET, 1200, TIMEOUT_MS));
         kit.run(2 * TTL_MS);
+      },
+    },
+  },
+  {
+    id: "TT4",
+    bug: "A set that keeps the TTL creates a permanent key although it names a TTL for a new one.",
+    source: "Redis: SET with KEEPTTL after the key has expired",
+    caughtBy: ["I14 I15"],
+    patches: (countCall) => [
+      replace<TxnApplier["run"]>(
+        TxnApplier.prototype,
+        "run",
+        (run) =>
+          function (this: TxnApplier, txn) {
+            countCall();
+            const success = txn.success.map((step) =>
+              step.op === "put" && typeof step.ttl === "object" ? { ...step, ttl: KEEP_TTL } : step,
+            );
+            return run.call(this, { ...txn, success });
+          },
+      ),
+    ],
+    script: {
+      seedsMax: 1,
+      play(stage) {
+        runProgram(stage, async (client) => {
+          await client.txn({ then: [{ ...SET, keepTtl: true, ttlMs: TTL_MS }] });
+        });
+        stage.run.ttlClients.checkExpired();
       },
     },
   },

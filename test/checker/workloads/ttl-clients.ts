@@ -122,7 +122,8 @@ export class TtlClients {
       () => this.startTtl(client, { touch: key }, ttlMs, timeoutMs),
       () => this.#read(client, key, timeoutMs),
       async () => {
-        const others = [{ ...set, keep_ttl: true }, set, { delete: key }, { increment: key }];
+        const keeping = [undefined, ttlMs].map((ttlMs) => ({ ...set, keepTtl: true, ttlMs }));
+        const others = [...keeping, set, { delete: key }, { increment: key }];
         await client.txn({ then: [random.pick(others)] }, { timeoutMs });
       },
     ];
