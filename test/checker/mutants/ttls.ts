@@ -6,7 +6,7 @@ import type { Client } from "../../../src/client";
 import { decodeEntryCommand } from "../../../src/codec/entries";
 import type { CommandResult } from "../../../src/model/command";
 import { NEW_KEY_TTL_LEVEL } from "../../../src/model/levels";
-import { KEEP_TTL } from "../../../src/model/txn";
+import { KEEP_TTL, type Operation } from "../../../src/model/txn";
 import type { LogEntry } from "../../../src/model/types";
 import type { ClientHost } from "../../../src/simulation/client-network";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
@@ -168,8 +168,11 @@ export const ttlMutants: readonly Mutant[] = [
         (run) =>
           function (this: TxnApplier, txn) {
             countCall();
-            const success = txn.success.map((step) =>
-              step.op === "put" && typeof step.ttl === "object" ? { ...step, ttl: KEEP_TTL } : step,
+            const success = txn.success.map(
+              (step): Operation =>
+                step.op === "put" && typeof step.ttl === "object"
+                  ? { ...step, ttl: KEEP_TTL }
+                  : step,
             );
             return run.call(this, { ...txn, success });
           },
