@@ -10,6 +10,7 @@ import { Members } from "./admin/members";
 import type { ClientOptions, LogOptions, SchemaOption } from "./arguments/options";
 import { validatedItem, validatedItems } from "./arguments/schema";
 import { type Calls, createCalls } from "./calls/calls";
+import { reopenDelayMs, retryUntilAborted } from "./calls/retry-loop";
 import { Sessions } from "./calls/sessions";
 import { campaign, type ElectOptions } from "./coordination/election";
 import { Leases } from "./coordination/leases";
@@ -28,11 +29,10 @@ import { withEnvironment } from "./environment";
 import type { CallOptions } from "./http/call";
 import { invalidRequestError } from "./http/error-mapping";
 import { jsonRequest, keyPath, pathWith } from "./http/requests";
-import { pause } from "./http/runtime";
 import { Scope } from "./keys/scope";
 import { isClientError } from "./model/errors";
 import type { EventOptions } from "./model/events";
-import { LEASE_TTL_MS_DEFAULT, REOPEN_MS_MAX, TIMEOUT_MS_DEFAULT } from "./model/limits";
+import { LEASE_TTL_MS_DEFAULT, TIMEOUT_MS_DEFAULT } from "./model/limits";
 import type {
   CompactAnswer,
   Leader,
@@ -58,7 +58,6 @@ import { Namespace } from "./namespace";
 import type { QueueClient } from "./queue/store";
 import { cancellable, withSchema } from "./streams/cancellable";
 import type { ReconnectOptions } from "./streams/event-stream";
-import { longRequestsOf } from "./streams/shared-streams";
 
 type LeaseOptions = CallOptions & EventOptions & { readonly ttlMs?: number | undefined };
 
@@ -392,37 +391,39 @@ export class Client extends Namespace {
    * anyway, the client queues again with a new one.
    */
   private async waitForLock(path: string, options: LockOptions): Promise<HeldLock> {
-    const { runtime } = this.calls;
+    const { longRequests, runtime } = this.calls;
     const { signal, waitMs = Number.POSITIVE_INFINITY } = options;
-    let calls: Calls | null = null;
     const endsAtMs = runtime.nowMs() + waitMs;
-    let lease: Lease | null = null;
-    for (let hasWaited = false; ; ) {
-      try {
-        const remainingMs = () => Math.max(0, endsAtMs - runtime.nowMs());
-        // With `waitMs: 0` the normal timeout applies. Otherwise the remaining wait sets it.
-        const timeoutMs = () =>
-          waitMs === 0 ? options.timeoutMs : waitRequestTimeoutMs(remainingMs());
-        const bounded = hasWaited ? { ...options, timeoutMs: timeoutMs() } : options;
-        const grant = () => this.grant(bounded, { outlastsOutages: true });
-        lease ??= await longRequestsOf(this.calls).lockGrants.run(grant, signal);
-        hasWaited = true;
-        const request = { ...options, timeoutMs: timeoutMs(), waitMs: remainingMs() };
-        // Starts at the node that granted the lease, because it is known to respond.
-        calls ??= this.calls.fork();
-        const acquired = await acquire(calls, { lease, path }, request);
-        return { ...acquired, lease: await lease.afterWait(options) };
-      } catch (error) {
-        const isLost = isClientError(error, "lease_not_found");
-        const hasTime = !signal?.aborted && runtime.nowMs() < endsAtMs;
-        const shouldRetry = hasTime && (isLost || (hasWaited && isRetryableLockError(error)));
-        if (lease !== null && (isLost || !shouldRetry)) {
-          await lease.abandon();
-          lease = null;
-        }
-        if (!shouldRetry) throw error;
-      }
-      await pause(runtime, runtime.random() * REOPEN_MS_MAX, signal);
+    const remainingMs = () => Math.max(0, endsAtMs - runtime.nowMs());
+    // With `waitMs: 0` the normal timeout applies. Otherwise the remaining wait sets it.
+    const timeoutMs = () =>
+      waitMs === 0 ? options.timeoutMs : waitRequestTimeoutMs(remainingMs());
+    /** Null until the first lease is granted. */
+    let calls: Calls | null = null;
+    let lease: Lease | undefined;
+    const attempt = async () => {
+      const bounded = calls === null ? options : { ...options, timeoutMs: timeoutMs() };
+      const grant = () => this.grant(bounded, { outlastsOutages: true });
+      lease ??= await longRequests.lockGrants.run(grant, signal);
+      // Starts at the node that granted the lease, because it is known to respond.
+      calls ??= this.calls.fork();
+      const request = { ...options, timeoutMs: timeoutMs(), waitMs: remainingMs() };
+      const acquired = await acquire(calls, { lease, path }, request);
+      return { ...acquired, lease: await lease.afterWait(options) };
+    };
+    const onFailure = (error: unknown) => {
+      if (remainingMs() === 0) throw error;
+      if (isClientError(error, "lease_not_found")) {
+        void lease?.abandon();
+        lease = undefined;
+      } else if (calls === null || !isRetryableLockError(error)) throw error;
+      return reopenDelayMs(runtime);
+    };
+    try {
+      return await retryUntilAborted(runtime, signal, attempt, onFailure);
+    } catch (error) {
+      await lease?.abandon();
+      throw error;
     }
   }
 }

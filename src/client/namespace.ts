@@ -29,7 +29,7 @@ import {
   type WriteFields,
 } from "./keys/batch-operations";
 import { Mirror, type MirrorOptions } from "./keys/mirror";
-import { readPage } from "./keys/pages";
+import { pages, readPage } from "./keys/pages";
 import { COUNT_ONLY, RevisionReader, readKey } from "./keys/revision-reader";
 import type { NewValues, Scope } from "./keys/scope";
 import { watchState } from "./keys/state-watch";
@@ -415,15 +415,11 @@ export class Namespace<Stored = StoredValue> {
     const { calls, scope } = this;
     calls.checkOptions("list", options);
     const range = scope.fullRange(options);
-    let cursor: string | null = null;
-    do {
-      const page: ListPage = await readPage(calls, {
-        ...range,
-        ...(cursor !== null && { cursor }),
-      });
-      for (const item of page.items) yield await scope.present(item, options);
-      cursor = page.next_cursor;
-    } while (cursor !== null);
+    for await (const items of pages((cursor) =>
+      readPage(calls, cursor ? { ...range, cursor } : range),
+    )) {
+      for (const item of items) yield await scope.present(item, options);
+    }
   }
 
   /**

@@ -1,6 +1,7 @@
 /** The client writes through sessions, and every key that it reports stays safe to retry. */
 import { describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
+import { tuneSessions } from "../support/client-tuning";
 import { FakeNetwork, fakeResponse, problem } from "./fake-network";
 import { A, B } from "./three-endpoints";
 
@@ -8,8 +9,9 @@ const SESSION_KEY = /^bs1-\d+-[\w-]{11}\.\d+\.\d+$/;
 
 function start(sessionTuning = {}, backendOptions = {}) {
   const network = Object.assign(new FakeNetwork(), { backendOptions });
-  const surroundings = { ...network.surroundings, sessionTuning };
-  const newClient = () => createClient({ endpoints: [A, B], surroundings });
+  const { surroundings } = network;
+  const newClient = () =>
+    tuneSessions(createClient({ endpoints: [A, B], surroundings }), sessionTuning);
   const client = newClient();
   const { projection } = network.backend.node.simulated.running;
   /** Also waits for a session that is being opened. */

@@ -2,6 +2,7 @@
 import { afterEach, describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
 import { testApi } from "../api/test-api";
+import { shareAllStreams } from "../support/client-tuning";
 import { until } from "../support/until";
 
 const ENDPOINT = "http://localhost";
@@ -37,8 +38,9 @@ function setUp({ intercept = (_url, _init) => undefined, pageOrigin = null } = {
     };
     return new Response(new ReadableStream({ pull }), response);
   };
-  const surroundings = { fetch, pageOrigin, random: () => 0, sharesAllStreams: true };
-  const connect = (token) => createClient({ endpoints: [ENDPOINT], surroundings, token });
+  const surroundings = { fetch, pageOrigin, random: () => 0 };
+  const connect = (token) =>
+    shareAllStreams(createClient({ endpoints: [ENDPOINT], surroundings, token }));
   const breakAll = () => {
     for (const close of [...seen.open]) close();
   };

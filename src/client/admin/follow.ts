@@ -5,11 +5,9 @@
 
 import type { Calls } from "../calls/calls";
 import type { CallOptions } from "../http/call";
-import { pause } from "../http/runtime";
-import { REOPEN_MS_MAX } from "../model/limits";
 import type { Transition } from "../model/responses";
 import { isTransition } from "../model/responses";
-import { type EventStream, openEvents } from "../streams/event-stream";
+import { type EventStream, readWithReconnect } from "../streams/event-stream";
 
 export interface FollowOptions extends CallOptions {
   /**
@@ -35,27 +33,17 @@ export type Followed =
   | { readonly kind: "lost"; readonly endpoint: string | null; readonly reason: string };
 
 /** Yields events until the signal is aborted. Throws a `ClientError` on a permanent failure. */
-export async function* follow(
+export function follow(
   calls: Calls,
-  options: FollowOptions,
+  { from, machine, signal, timeoutMs }: FollowOptions,
 ): AsyncGenerator<Followed, void, undefined> {
-  const { endpoints, runtime } = calls;
-  const cursors = new Cursors(options.from ?? null);
-  while (!options.signal?.aborted) {
-    const opened = await openEvents(calls, options, ({ endpoint }) =>
-      cursors.buildRequest(endpoint, options.machine),
-    );
-    if (opened instanceof Error) {
-      if (options.signal?.aborted) return;
-      yield { kind: "lost", endpoint: null, reason: opened.message };
-    } else {
-      const reason = yield* readTransitions(opened, cursors);
-      if (options.signal?.aborted) return;
-      endpoints.failOver(opened.endpoint);
-      yield { kind: "lost", endpoint: opened.endpoint, reason };
-    }
-    await pause(runtime, runtime.random() * REOPEN_MS_MAX, options.signal);
-  }
+  const cursors = new Cursors(from ?? null);
+  const bounds = { signal, timeoutMs };
+  return readWithReconnect<Followed>(calls, bounds, {
+    read: (stream) => readTransitions(stream, cursors),
+    buildRequest: ({ endpoint }) => cursors.buildRequest(endpoint, machine),
+    describeLoss: (reason, endpoint) => ({ kind: "lost", endpoint, reason }),
+  });
 }
 
 /** Yields the events of one stream, and returns why it closed. */

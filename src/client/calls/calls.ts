@@ -25,8 +25,9 @@ import {
   TRY_MS_MIN,
   TRY_TIMEOUT_MS_DEFAULT,
 } from "../model/limits";
+import { LongRequests } from "../subscriptions/shared-streams";
 import { chooseTransport } from "./choose-transport";
-import { isNodeFailure, RetryState } from "./retry-state";
+import { isNodeFailure, isUnanswered, RetryState } from "./retry-state";
 
 export interface CallLimits {
   /** The default timeout of a call. */
@@ -42,14 +43,8 @@ interface Senders {
   readonly attempts: Attempts;
   /** Null if batching is turned off. */
   readonly batches: Batches | null;
+  readonly longRequests: LongRequests;
 }
-
-/** Failures in which no node has responded. */
-const NO_NODE_CODES: ReadonlySet<string> = new Set([
-  "unreachable",
-  "no_answer",
-  "unexpected_answer",
-]);
 
 const NOT_SENT = { outcome: "not_applied", retryable: false } as const;
 
@@ -72,12 +67,14 @@ export function createCalls(options: ClientOptions): Calls {
   const batches = (options.batching ?? true) ? new Batches(attempts) : null;
   const endpoints = new Endpoints(options.endpoints, certificates === null ? "http" : "https");
   const limits = { timeoutMs, tryTimeoutMs, unreachableTimeoutMs };
-  return new Calls(endpoints, { attempts, batches }, limits, options);
+  const longRequests = new LongRequests(runtime, attempts.cluster);
+  return new Calls(endpoints, { attempts, batches, longRequests }, limits, options);
 }
 
 export class Calls {
   readonly runtime: ClientRuntime;
   readonly cluster: KnownCluster;
+  readonly longRequests: LongRequests;
   private readonly proxies: ReadonlyMap<string, string | null>;
 
   constructor(
@@ -89,6 +86,7 @@ export class Calls {
     for (const limitMs of Object.values(limits)) assertTimeout(limitMs);
     this.runtime = senders.attempts.runtime;
     this.cluster = senders.attempts.cluster;
+    this.longRequests = senders.longRequests;
     const { proxyOf = () => null } = this.runtime;
     this.proxies = new Map(endpoints.all.map((endpoint) => [endpoint, proxyOf(endpoint)]));
   }
@@ -142,7 +140,7 @@ export class Calls {
       const sentAtMs = this.runtime.nowMs();
       const result = await this.attempt(call, tried, deadline);
       if (!isClientError(result)) return result;
-      if (NO_NODE_CODES.has(result.code)) this.cluster.markUnreachable(current);
+      if (isUnanswered(result)) this.cluster.markUnreachable(current);
       // Even if this call cannot be repeated, the next one starts at another endpoint.
       const isUnusable = isNodeFailure(result) || result.code === "wrong_cluster";
       if (isUnusable || this.wasAbortedAsSlow(result, sentAtMs, deadline)) {
@@ -185,7 +183,7 @@ export class Calls {
         retries.recordFailure(unsent);
         throw retries.finalError(unsent);
       }
-      if (!NO_NODE_CODES.has(result.code)) responsive ??= endpoint;
+      if (!isUnanswered(result)) responsive ??= endpoint;
       endpoints.failOver(endpoint);
     }
     if (responsive !== null) endpoints.moveTo(responsive);

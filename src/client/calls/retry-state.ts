@@ -31,9 +31,13 @@ const NO_NODE_CODES: ReadonlySet<string> = new Set([
 /** A node responds with these when it cannot reach a quorum in the time that the request has. */
 const TIMEOUT_CODES: ReadonlySet<string> = new Set(["timeout", "no_leader"]);
 
+/** Whether no node has responded: none was reached, or its response did not arrive. */
+export const isUnanswered = ({ code }: ClientError): boolean =>
+  NO_NODE_CODES.has(code) || code === "no_answer";
+
 /** Whether a failure is specific to the endpoint, so that another one may succeed. */
-export const isNodeFailure = ({ code, facts }: ClientError): boolean =>
-  NO_NODE_CODES.has(code) || code === "no_answer" || (facts.status ?? 0) >= 500;
+export const isNodeFailure = (error: ClientError): boolean =>
+  isUnanswered(error) || (error.facts.status ?? 0) >= 500;
 
 export class RetryState {
   failures = 0;

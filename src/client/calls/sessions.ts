@@ -7,10 +7,21 @@ import { SESSION_IDLE_MS_MIN } from "../../model/limits";
 import { formatSessionKey } from "../../model/session";
 import type { Call, CallOptions } from "../http/call";
 import { jsonRequest } from "../http/requests";
-import type { SessionTuning } from "../http/runtime";
 import { BalsaError, type ClientError, isClientError } from "../model/errors";
 import { isSessionAnswer } from "../model/responses";
 import type { Calls } from "./calls";
+
+/** When a client opens and leaves sessions. */
+export interface SessionTuning {
+  /** A program that writes less often than this never opens a session. */
+  readonly writesBeforeOpening: number;
+  /** The delay after a failed attempt to open one. */
+  readonly reopenDelayMs: number;
+  /** A session that has been idle this long gets no new writes, because it may expire soon. */
+  readonly idleMsMax: number;
+  /** Limits the slots that are used in each session. */
+  readonly slotsMax: number;
+}
 
 const DEFAULT_TUNING: SessionTuning = {
   writesBeforeOpening: 16,
@@ -52,7 +63,7 @@ interface Slot {
 }
 
 export class Sessions {
-  private readonly tuning: SessionTuning;
+  readonly tuning: SessionTuning = { ...DEFAULT_TUNING };
   /** There are several if one has too few slots for the concurrent writes. */
   private readonly sessions = new Set<Session>();
   /** Successful writes with a random key since the last attempt to open a session. */
@@ -63,9 +74,7 @@ export class Sessions {
   constructor(
     private readonly calls: Calls,
     private readonly defaultTimeoutMs: number,
-  ) {
-    this.tuning = { ...DEFAULT_TUNING, ...calls.runtime.sessionTuning };
-  }
+  ) {}
 
   /** Runs a write exactly once, with the caller's idempotency key if there is one. */
   async write<Data>(

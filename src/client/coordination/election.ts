@@ -1,9 +1,8 @@
 /** Runs the terms of one candidate in an election. */
 import type { Calls } from "../calls/calls";
-import { pause } from "../http/runtime";
+import { reopenDelayMs, retryUntilAborted } from "../calls/retry-loop";
 import { isClientError } from "../model/errors";
 import { failure } from "../model/events";
-import { REOPEN_MS_MAX } from "../model/limits";
 import { isTransient } from "../streams/event-stream";
 import { isRetryableLockError, type LockOptions, type Work } from "./locks";
 
@@ -23,7 +22,7 @@ interface Candidate<Result> {
 }
 
 /** Returns the result of the first call of `work` that finishes while the candidate leads. */
-export async function campaign<Result>(
+export function campaign<Result>(
   calls: Calls,
   { name, runTerm, work }: Candidate<Result>,
   options: ElectOptions,
@@ -31,30 +30,30 @@ export async function campaign<Result>(
   const { rejoin, signal } = options;
   const emit = calls.emitter(options);
   const election = { source: "election", name } as const;
-  for (let hasLed = false; ; ) {
-    const term = { hasStarted: false, hasOwnError: false, hasLostSignal: false };
+  let hasLed = false;
+  let term: "waiting" | "leading" | "lost" | "failed" = "waiting";
+  const lead: Work<Result> = async (token, lost, key, lease) => {
+    hasLed = true;
+    term = "leading";
+    emit({ ...election, type: "elected", message: `elected with the token ${token}` });
     try {
-      return await runTerm(async (token, lost, key, lease) => {
-        term.hasStarted = hasLed = true;
-        emit({ ...election, type: "elected", message: `elected with the token ${token}` });
-        try {
-          return await work(token, lost, key, lease);
-        } catch (error) {
-          // Work that is aborted can throw anything, such as the `AbortError` of a timer.
-          term.hasLostSignal = lost.aborted;
-          term.hasOwnError = !lost.aborted;
-          throw error;
-        }
-      });
+      return await work(token, lost, key, lease);
     } catch (error) {
-      if (signal?.aborted || term.hasOwnError) throw error;
-      const isLost = term.hasLostSignal || isClientError(error, "lease_not_found");
-      if (term.hasStarted && isLost) emit({ ...election, type: "lost", ...failure(error) });
-      // The outage that ended a term usually also fails the next campaign.
-      const isOutage = isClientError(error) && (isTransient(error) || isRetryableLockError(error));
-      if (!rejoin || !hasLed || !(isLost || isOutage)) throw error;
-      if (!term.hasStarted) emit({ ...election, type: "retrying", ...failure(error) });
+      // Work that is aborted can throw anything, such as the `AbortError` of a timer.
+      term = lost.aborted ? "lost" : "failed";
+      throw error;
     }
-    await pause(calls.runtime, calls.runtime.random() * REOPEN_MS_MAX, signal);
-  }
+  };
+  const onFailure = (error: unknown) => {
+    if (term === "failed") throw error;
+    const isLost = term === "lost" || isClientError(error, "lease_not_found");
+    if (term !== "waiting" && isLost) emit({ ...election, type: "lost", ...failure(error) });
+    // The outage that ended a term usually also fails the next campaign.
+    const isOutage = isClientError(error) && (isTransient(error) || isRetryableLockError(error));
+    if (!rejoin || !hasLed || !(isLost || isOutage)) throw error;
+    if (term === "waiting") emit({ ...election, type: "retrying", ...failure(error) });
+    term = "waiting";
+    return reopenDelayMs(calls.runtime);
+  };
+  return retryUntilAborted(calls.runtime, signal, () => runTerm(lead), onFailure);
 }

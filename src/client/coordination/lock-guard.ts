@@ -1,9 +1,10 @@
 /** Detects that a held lock's key is gone, which renewing its lease does not reveal. */
 
 import type { Calls } from "../calls/calls";
+import { retryUntilAborted } from "../calls/retry-loop";
 import { isDenial } from "../http/error-mapping";
 import { jsonRequest } from "../http/requests";
-import { pause, type Timers } from "../http/runtime";
+import { pause } from "../http/runtime";
 import { watch } from "../keys/watch";
 import { isClientError } from "../model/errors";
 import { isTxnAnswer } from "../model/responses";
@@ -21,8 +22,6 @@ const POLL_MS_MAX = 10_000;
  */
 const WATCHES_MAX = 32;
 const WATCHES_MAX_IN_BROWSER = 2;
-/** The number of watches per process. Each simulated process has its own timers. */
-const watchCounts = new WeakMap<Timers["after"], { watches: number }>();
 
 interface Guarded extends Acquired {
   readonly lease: Lease;
@@ -34,17 +33,20 @@ export async function guardLock(calls: Calls, held: Guarded): Promise<void> {
   const { key, lease } = held;
   const { signal } = lease;
   await pause(runtime, FIRST_CHECK_MS, signal);
-  while (!signal.aborted) {
-    try {
+  const guard = async () => {
+    while (!signal.aborted) {
       const { revision, succeeded } = await checkKey(calls, held);
       if (succeeded) await untilChanged(calls, held, revision + 1);
       else lease.onKeyDeleted(key);
-    } catch (error) {
-      // In an outage the renewals decide how long the lock can be relied on.
-      if (isClientError(error) && isDenial(error)) lease.onDenied(error);
-      await pause(runtime, RETRY_MS, signal);
     }
-  }
+  };
+  const onFailure = (error: unknown) => {
+    // In an outage the renewals decide how long the lock can be relied on.
+    if (isClientError(error) && isDenial(error)) lease.onDenied(error);
+    return RETRY_MS;
+  };
+  // The retries throw only once the lease has ended.
+  await retryUntilAborted(runtime, signal, guard, onFailure).catch(() => {});
 }
 
 async function checkKey(calls: Calls, { key, lease, token }: Guarded) {
@@ -57,10 +59,9 @@ async function checkKey(calls: Calls, { key, lease, token }: Guarded) {
 /** Returns when the key should be checked again. */
 async function untilChanged(calls: Calls, { key, lease }: Guarded, from: number): Promise<void> {
   const { runtime } = calls;
-  const count = watchCounts.get(runtime.after) ?? { watches: 0 };
-  watchCounts.set(runtime.after, count);
-  const mustShare = count.watches >= (runtime.pageOrigin ? WATCHES_MAX_IN_BROWSER : WATCHES_MAX);
-  if (!mustShare) count.watches++;
+  const watches = calls.longRequests.lockWatches;
+  const mustShare = watches.count >= (runtime.pageOrigin ? WATCHES_MAX_IN_BROWSER : WATCHES_MAX);
+  if (!mustShare) watches.count++;
   try {
     for await (const _ of watch(calls, { key, from, mustShare, signal: lease.signal })) return;
   } catch (error) {
@@ -69,6 +70,6 @@ async function untilChanged(calls: Calls, { key, lease }: Guarded, from: number)
     // The next check reports a denial, and finds a revision that is not compacted.
     await pause(runtime, isPolled ? pollMs : runtime.random() * RETRY_MS, lease.signal);
   } finally {
-    if (!mustShare) count.watches--;
+    if (!mustShare) watches.count--;
   }
 }

@@ -1,6 +1,7 @@
 /** Locks and elections. Waiters acquire a lock one at a time, in arrival order. */
 
 import type { Calls } from "../calls/calls";
+import { reopenDelayMs } from "../calls/retry-loop";
 import type { Attempt, Call, CallOptions, Reply } from "../http/call";
 import { clientError, errorFromReply, isDenial, noResponseError } from "../http/error-mapping";
 import { jsonRequest } from "../http/requests";
@@ -8,7 +9,7 @@ import { pause } from "../http/runtime";
 import { type InputValue, txnBody } from "../keys/txn";
 import { isClientError } from "../model/errors";
 import type { EventOptions } from "../model/events";
-import { LOCK_TRY_MS, LOCK_WAIT_MS_MAX, REOPEN_MS_MAX, TIMER_MS_MAX } from "../model/limits";
+import { LOCK_TRY_MS, LOCK_WAIT_MS_MAX, TIMER_MS_MAX } from "../model/limits";
 import type { Leader } from "../model/responses";
 import { isLeaderAnswer, isLockAnswer } from "../model/responses";
 import type { Acquired } from "../model/results";
@@ -18,8 +19,7 @@ import {
   type ReconnectOptions,
   readWithReconnect,
 } from "../streams/event-stream";
-import { longRequestsOf } from "../streams/shared-streams";
-import { Subscription, type Topic } from "../streams/subscription";
+import { Subscription, type Topic } from "../subscriptions/subscription";
 import type { Lease } from "./renewed-lease";
 
 export interface LockOptions extends CallOptions, EventOptions {
@@ -162,7 +162,7 @@ class LockRequest {
     if (!isRetryableLockError(error)) throw error;
     calls.endpoints.failOver(endpoint);
     // All waiters of the connection come back, so spread them out.
-    const delayMs = Math.min(this.remainingMs, calls.runtime.random() * REOPEN_MS_MAX);
+    const delayMs = Math.min(this.remainingMs, reopenDelayMs(calls.runtime));
     await pause(calls.runtime, delayMs, signal);
     return null;
   }
@@ -187,7 +187,7 @@ class LockRequest {
         this.token = JSON.parse(data).token;
       },
     };
-    return longRequestsOf(this.calls).send(attempt, topic, sendAlone);
+    return this.calls.longRequests.send(attempt, topic, sendAlone);
   }
 
   private members(): string {

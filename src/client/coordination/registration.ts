@@ -1,6 +1,7 @@
 /** A key that exists as long as its process runs, such as the address of a service. */
 
 import type { Calls } from "../calls/calls";
+import { retryUntilAborted } from "../calls/retry-loop";
 import type { Sessions } from "../calls/sessions";
 import type { CallOptions } from "../http/call";
 import {
@@ -10,7 +11,6 @@ import {
   isDenial,
 } from "../http/error-mapping";
 import { jsonRequest } from "../http/requests";
-import { pause } from "../http/runtime";
 import { txnBody } from "../keys/txn";
 import { type ClientError, isClientError } from "../model/errors";
 import { type Emit, failure } from "../model/events";
@@ -61,7 +61,8 @@ export class Registration {
       await this.lease?.abandon();
       throw error;
     }
-    void this.keepRegistered();
+    // It throws only after `end`.
+    this.keepRegistered().catch(() => {});
     return this;
   }
 
@@ -155,23 +156,19 @@ export class Registration {
     const { signal } = this.ended;
     const { emit, key: name } = this.parts;
     const source = "registration";
-    for (let isSet = true; !signal.aborted; ) {
-      if (isSet) emit({ source, type: "registered", name, message: "the key is set" });
-      const delayMs = this.refused.signal.aborted ? REFUSED_RETRY_MS : REOPEN_MS_MAX;
-      if (isSet) await whenAborted(this.lease?.signal);
-      else await pause(this.parts.calls.runtime, delayMs, signal);
+    // Every failure is retried, because an operator can restore the account's rights.
+    const onFailure = (error: unknown) => {
+      if (isClientError(error) && isRefusal(error)) this.refused.abort(this.lostError(error));
+      emit({ source, type: "retrying", name, ...failure(error) });
+      return this.refused.signal.aborted ? REFUSED_RETRY_MS : REOPEN_MS_MAX;
+    };
+    while (!signal.aborted) {
+      if (this.refused.signal.aborted) this.resetSignal();
+      emit({ source, type: "registered", name, message: "the key is set" });
+      await whenAborted(this.lease?.signal);
       if (signal.aborted) return;
-      if (isSet) emit({ source, type: "lost", name, ...failure(this.lease?.signal.reason) });
-      // Every failure is retried, because an operator can restore the account's rights.
-      try {
-        await this.put({});
-        isSet = true;
-        if (this.refused.signal.aborted) this.resetSignal();
-      } catch (error) {
-        if (isClientError(error) && isRefusal(error)) this.refused.abort(this.lostError(error));
-        emit({ source, type: "retrying", name, ...failure(error) });
-        isSet = false;
-      }
+      emit({ source, type: "lost", name, ...failure(this.lease?.signal.reason) });
+      await retryUntilAborted(this.parts.calls.runtime, signal, () => this.put({}), onFailure);
     }
   }
 

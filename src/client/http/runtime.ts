@@ -22,22 +22,6 @@ export interface Timers {
   discardSignal?(): AbortSignal;
 }
 
-/**
- * When a client opens and leaves sessions.
- *
- * @internal
- */
-export interface SessionTuning {
-  /** A program that writes less often than this never opens a session. */
-  readonly writesBeforeOpening: number;
-  /** The delay after a failed attempt to open one. */
-  readonly reopenDelayMs: number;
-  /** A session that has been idle this long gets no new writes, because it may expire soon. */
-  readonly idleMsMax: number;
-  /** Limits the slots that are used in each session. */
-  readonly slotsMax: number;
-}
-
 export interface ClientRuntime extends Timers {
   readonly fetch: Fetch;
   /** Returns the HTTP proxy that `fetch` uses for an endpoint. Used only in error messages. */
@@ -53,20 +37,8 @@ export interface ClientRuntime extends Timers {
   random(): number;
   /** Parses the JSON of a response. Default: `JSON.parse`. */
   readonly readJson?: (json: string) => unknown;
-  /**
-   * Makes even a lone watch or lock wait use a shared stream, so that simulations exercise those.
-   *
-   * @internal
-   */
-  readonly sharesAllStreams?: boolean;
   /** Returns a globally unique idempotency key. */
   drawIdempotencyKey(): string;
-  /**
-   * Lets a simulation use sessions within a few writes.
-   *
-   * @internal
-   */
-  readonly sessionTuning?: Partial<SessionTuning>;
 }
 
 /** @deprecated Use `ClientRuntime`. */

@@ -27,3 +27,14 @@ export async function readPage(calls: Calls, options: PageOptions): Promise<List
   const items = data.items.map(decodeItem);
   return { ...data, items, staleness_ms: parseStaleness(response) };
 }
+
+/** Yields the items of a listing, one page at a time. `read` gets no cursor for the first page. */
+export async function* pages(
+  read: (cursor: string | undefined) => Promise<ListPage>,
+): AsyncGenerator<ListPage["items"], void, undefined> {
+  for (let cursor: string | null | undefined; cursor !== null; ) {
+    const page: ListPage = await read(cursor);
+    yield page.items;
+    cursor = page.next_cursor;
+  }
+}

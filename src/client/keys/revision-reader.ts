@@ -12,7 +12,7 @@ import { isKeyValue, isTxnAnswer, type KeyValue, type TxnAnswer } from "../model
 import type { ListPage, StaleRead } from "../model/results";
 import { decodeItem } from "../model/values";
 import { batchedGet } from "./batch-operations";
-import { readPage } from "./pages";
+import { pages, readPage } from "./pages";
 
 type RevisionOptions = CallOptions & { readonly revision?: number | undefined };
 
@@ -84,10 +84,8 @@ export class RevisionReader {
 
   async list(prefix: string): Promise<KeyValue[]> {
     const items: KeyValue[] = [];
-    for (let cursor: string | null | undefined; cursor !== null; ) {
-      const page: ListPage = await this.page({ prefix, cursor });
-      items.push(...(page.items as readonly KeyValue[]));
-      cursor = page.next_cursor;
+    for await (const page of pages((cursor) => this.page({ prefix, cursor }))) {
+      items.push(...(page as readonly KeyValue[]));
     }
     return items;
   }
@@ -96,7 +94,7 @@ export class RevisionReader {
     return (await this.page({ prefix, ...COUNT_ONLY })).count ?? 0;
   }
 
-  private page(options: PageOptions): Promise<ListPage> {
+  page(options: PageOptions): Promise<ListPage> {
     const read = (revision?: number) =>
       readPage(this.calls, { ...options, ...this.options, revision });
     return this.read(

@@ -1,14 +1,13 @@
 /** A watch that starts with the current keys, so that a consumer can maintain a local copy. */
 
-import type { PageOptions } from "../arguments/options";
 import type { Calls } from "../calls/calls";
-import { pause } from "../http/runtime";
+import { reopenDelayMs, retryUntilAborted } from "../calls/retry-loop";
 import { isClientError } from "../model/errors";
-import { REFUSED_RETRY_MS, REOPEN_MS_MAX } from "../model/limits";
+import { REFUSED_RETRY_MS } from "../model/limits";
 import type { KeyValue, WatchedChange } from "../model/responses";
 import type { WatchedRevision } from "../model/results";
 import { isTransient } from "../streams/event-stream";
-import { readPage } from "./pages";
+import { RevisionReader } from "./revision-reader";
 import { parseWatchTargets, type WatchOptions, watch } from "./watch";
 
 /**
@@ -24,10 +23,12 @@ export async function* watchState(
 ): AsyncGenerator<WatchedRevision, void, undefined> {
   const { onLost = () => {}, signal } = options;
   const known = new KnownKeys();
-  const { cluster } = calls;
-  for (let hasStarted = false; !signal?.aborted; ) {
-    let clusterId = cluster.id;
-    try {
+  const { cluster, runtime } = calls;
+  let hasStarted = false;
+  let clusterId = cluster.id;
+  async function* loadAndWatch(): AsyncGenerator<WatchedRevision, void, undefined> {
+    while (!signal?.aborted) {
+      clusterId = cluster.id;
       const { items, revision } = await readState(calls, options);
       // The pages may come from two clusters.
       if (cluster.isReplaced(clusterId)) continue;
@@ -39,18 +40,29 @@ export async function* watchState(
         known.record(update.events);
         yield update;
       }
-    } catch (error) {
-      if (signal?.aborted) return;
-      const isCompacted = isClientError(error, "compacted");
-      if (!isClientError(error)) throw error;
-      // A restored cluster can reject a revision of the old one with any code.
-      const isRecoverable = hasStarted && (isTransient(error) || cluster.isReplaced(clusterId));
-      const isRefusal = !isCompacted && !isRecoverable;
-      if (isRefusal && !(hasStarted && retriesRefusals)) throw error;
-      onLost(error.message);
-      const delayMs = isRefusal ? REFUSED_RETRY_MS : calls.runtime.random() * REOPEN_MS_MAX;
-      await pause(calls.runtime, delayMs, signal);
     }
+  }
+  let updates = loadAndWatch();
+  const onFailure = (error: unknown) => {
+    if (!isClientError(error)) throw error;
+    // A restored cluster can reject a revision of the old one with any code.
+    const isRecoverable = hasStarted && (isTransient(error) || cluster.isReplaced(clusterId));
+    const isRefusal = error.code !== "compacted" && !isRecoverable;
+    if (isRefusal && !(hasStarted && retriesRefusals)) throw error;
+    onLost(error.message);
+    updates = loadAndWatch();
+    return isRefusal ? REFUSED_RETRY_MS : reopenDelayMs(runtime);
+  };
+  try {
+    for (;;) {
+      const next = await retryUntilAborted(runtime, signal, () => updates.next(), onFailure);
+      if (next.done) return;
+      yield next.value;
+    }
+  } catch (error) {
+    if (!signal?.aborted) throw error;
+  } finally {
+    await updates.return();
   }
 }
 
@@ -62,28 +74,16 @@ async function readState(
   const { signal, timeoutMs } = options;
   const { keys, prefixes } = parseWatchTargets(options);
   const items = new Map<string, KeyValue>();
-  let revision: number | undefined;
-  const read = async (pageOptions: PageOptions) => {
-    // Revision 0 (an empty store) cannot be requested. The watch delivers any later changes.
-    if (revision === 0) return { items: [], next_cursor: null };
-    const page = await readPage(calls, { ...pageOptions, revision, signal, timeoutMs });
-    revision ??= page.revision;
-    return page;
-  };
+  const reader = new RevisionReader(calls, { signal, timeoutMs });
   // A key sorts first among all keys that have it as a prefix.
   for (const key of keys) {
-    const [first] = (await read({ prefix: key, limit: 1 })).items;
+    const [first] = (await reader.page({ prefix: key, limit: 1 })).items;
     if (first?.key === key && !first.key_encoding) items.set(keyId(first), first as KeyValue);
   }
-  for (const all of prefixes) {
-    let cursor: string | null | undefined;
-    while (cursor !== null) {
-      const page = await read({ prefix: all, cursor });
-      for (const item of page.items) items.set(keyId(item), item as KeyValue);
-      cursor = page.next_cursor;
-    }
+  for (const prefix of prefixes) {
+    for (const item of await reader.list(prefix)) items.set(keyId(item), item);
   }
-  return { items: [...items.values()], revision: revision ?? 0 };
+  return { items: [...items.values()], revision: reader.revision ?? 0 };
 }
 
 type KnownKey = Pick<KeyValue, "key" | "key_encoding" | "mod_revision">;

@@ -14,7 +14,7 @@ import {
   type ReconnectOptions,
   readWithReconnect,
 } from "../streams/event-stream";
-import type { Topic } from "../streams/subscription";
+import type { Topic } from "../subscriptions/subscription";
 
 /** Options of a watch. It needs between 1 and 128 keys and prefixes. */
 export interface WatchOptions extends ReconnectOptions {

@@ -18,7 +18,7 @@ import type { PageOptions } from "../arguments/options";
 import type { Calls } from "../calls/calls";
 import type { Lease } from "../coordination/renewed-lease";
 import type { CallOptions } from "../http/call";
-import { readPage } from "../keys/pages";
+import { pages, readPage } from "../keys/pages";
 import type { Condition, InputValue, Operation, Txn } from "../keys/txn";
 import { isClientError } from "../model/errors";
 import type { EventOptions } from "../model/events";
@@ -200,10 +200,9 @@ export class QueueStore {
 
   /** Iterates over all pages of a listing. */
   async *list(options: PageOptions): AsyncGenerator<ListedKey, void, undefined> {
-    for (let cursor: string | null | undefined; cursor !== null; ) {
-      const page = await readPage(this.client.calls, { ...options, cursor });
-      yield* page.items;
-      cursor = page.next_cursor;
+    const { calls } = this.client;
+    for await (const items of pages((cursor) => readPage(calls, { ...options, cursor }))) {
+      yield* items;
     }
   }
 

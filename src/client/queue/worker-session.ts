@@ -3,13 +3,13 @@
  * are all claims of the session, and the worker opens a new one.
  */
 
+import { reopenDelayMs, retryUntilAborted } from "../calls/retry-loop";
 import type { Lease } from "../coordination/renewed-lease";
 import type { CallOptions } from "../http/call";
-import { pause } from "../http/runtime";
 import { watch } from "../keys/watch";
 import { isClientError } from "../model/errors";
 import { type Emit, failure } from "../model/events";
-import { REFUSED_RETRY_MS, REOPEN_MS_MAX } from "../model/limits";
+import { REFUSED_RETRY_MS } from "../model/limits";
 import type { WatchedRevision } from "../model/results";
 import type { WorkerOptions } from "./options";
 import type { QueueStore } from "./store";
@@ -26,17 +26,19 @@ export async function retry<Result>(
   request: (bounds: CallOptions) => Promise<Result>,
 ): Promise<Result> {
   const { runtime } = store.client.calls;
-  for (;;) {
+  const attempt = () => {
     signal.throwIfAborted();
-    try {
-      return await request({ signal });
-    } catch (error) {
-      signal.throwIfAborted();
+    return request({ signal });
+  };
+  try {
+    return await retryUntilAborted(runtime, signal, attempt, (error) => {
       emit({ source: "worker", type: "retrying", name: store.name, ...failure(error) });
       // Refusals are retried too, because an operator can restore rights or free space.
       const isBrief = isClientError(error) && (error.facts.retryable || error.code === "compacted");
-      await pause(runtime, isBrief ? runtime.random() * REOPEN_MS_MAX : REFUSED_RETRY_MS, signal);
-    }
+      return isBrief ? reopenDelayMs(runtime) : REFUSED_RETRY_MS;
+    });
+  } catch (error) {
+    throw signal.aborted ? signal.reason : error;
   }
 }
 

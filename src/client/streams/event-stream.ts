@@ -1,6 +1,7 @@
 /** Opens, reads and reconnects streams of server-sent events. */
 import { createParser, type EventSourceMessage } from "eventsource-parser";
 import type { Calls } from "../calls/calls";
+import { reopenDelayMs } from "../calls/retry-loop";
 import { isNodeFailure } from "../calls/retry-state";
 import type { Attempt, CallOptions } from "../http/call";
 import { describeDisconnect, invalidRequestError } from "../http/error-mapping";
@@ -8,10 +9,9 @@ import { openStream, streamShape } from "../http/requests";
 import { pause } from "../http/runtime";
 import { type ClientError, isClientError } from "../model/errors";
 import type { EventOptions } from "../model/events";
-import { REOPEN_MS_MAX, STREAM_IDLE_MS_MAX } from "../model/limits";
-import { EVENT_STREAM } from "./connection";
-import { longRequestsOf } from "./shared-streams";
-import { Subscription, type Topic } from "./subscription";
+import { STREAM_IDLE_MS_MAX } from "../model/limits";
+import { EVENT_STREAM } from "../subscriptions/connection";
+import { Subscription, type Topic } from "../subscriptions/subscription";
 
 /** The request that opens a stream. */
 export interface EventsRequest {
@@ -76,12 +76,12 @@ class DedicatedStream implements EventStream {
  * Opens a stream on the first endpoint that accepts it. Returns transient errors and throws
  * permanent ones.
  */
-export async function openEvents(
+async function openEvents(
   calls: Calls,
   options: CallOptions,
   buildRequest: (attempt: Attempt) => EventsRequest,
 ): Promise<EventStream | ClientError> {
-  const { runtime } = calls;
+  const { longRequests, runtime } = calls;
   const idleTimer = new IdleTimer((onIdle) => runtime.after(STREAM_IDLE_MS_MAX, onIdle));
   const signals = options.signal === undefined ? [] : [options.signal];
   const send = async (attempt: Attempt) => {
@@ -94,8 +94,8 @@ export async function openEvents(
         numberHeader: "x-balsa-node",
       });
     if (topic === undefined) return sendAlone();
-    if (!mustShare) return longRequestsOf(calls).send(attempt, topic, sendAlone);
-    const reply = await longRequestsOf(calls).subscribe(attempt, topic);
+    if (!mustShare) return longRequests.send(attempt, topic, sendAlone);
+    const reply = await longRequests.subscribe(attempt, topic);
     if (reply !== null) return reply;
     attempt.exchange.isSent = false;
     throw invalidRequestError("the endpoint does not support shared streams");
@@ -106,7 +106,7 @@ export async function openEvents(
         { retryPolicy: "read", shape: streamShape, send },
         { ...options, signal: AbortSignal.any([...signals, idleTimer.signal]) },
       );
-    const { data } = await longRequestsOf(calls).streamStarts.run(start, options.signal);
+    const { data } = await longRequests.streamStarts.run(start, options.signal);
     if (data instanceof Subscription) return data;
     return new DedicatedStream(data.endpoint, data.number, data.body, idleTimer);
   } catch (error) {
@@ -138,29 +138,34 @@ export async function* readWithReconnect<Item>(
     read,
     isBoundToCluster = false,
     buildRequest,
+    describeLoss,
   }: {
     /** Whether the loop throws `wrong_cluster` instead of continuing after a restore. */
     readonly isBoundToCluster?: boolean;
     readonly read: (stream: EventStream) => AsyncGenerator<Item, string, undefined>;
     readonly buildRequest: (attempt: Attempt) => EventsRequest;
+    /** Turns each loss into an item, including a failure of the first connection. */
+    readonly describeLoss?: (reason: string, endpoint: string | null) => Item;
   },
 ): AsyncGenerator<Item, void, undefined> {
   const { endpoints, runtime } = calls;
   const { signal } = options;
-  for (let hasConnected = false; !signal?.aborted; ) {
+  for (let isRetrying = describeLoss !== undefined; !signal?.aborted; ) {
     const opened = await openEvents(calls, options, buildRequest);
     if (signal?.aborted) return;
     if (opened instanceof Error) {
-      if (!hasConnected || (isBoundToCluster && opened.code === "wrong_cluster")) throw opened;
+      if (!isRetrying || (isBoundToCluster && opened.code === "wrong_cluster")) throw opened;
       onLost(opened.message);
+      if (describeLoss) yield describeLoss(opened.message, null);
     } else {
-      hasConnected = true;
+      isRetrying = true;
       const reason = yield* read(opened);
       if (signal?.aborted) return;
       endpoints.failOver(opened.endpoint);
       onLost(reason);
+      if (describeLoss) yield describeLoss(reason, opened.endpoint);
     }
-    await pause(runtime, runtime.random() * REOPEN_MS_MAX, signal);
+    await pause(runtime, reopenDelayMs(runtime), signal);
   }
 }
 

@@ -1,6 +1,6 @@
 /** Bugs of watches: what etcd's own tests look for, and what its clients rely on. */
 import type { Watches } from "../../../src/actors/watches/watches";
-import { Subscription } from "../../../src/client/streams/subscription";
+import { Subscription } from "../../../src/client/subscriptions/subscription";
 import { RequestError } from "../../../src/model/errors";
 import { textToKey } from "../../../src/model/key";
 import { spanOfPrefix } from "../../../src/model/txn";

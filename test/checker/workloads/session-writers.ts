@@ -3,6 +3,7 @@ import { type Client, createClient, isClientError } from "../../../src/client";
 import { SESSION_LEVEL } from "../../../src/model/levels";
 import { type ClientHost, endpointOf } from "../../../src/simulation/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node";
+import { tuneSessions } from "../../support/client-tuning";
 import { slotWriteOf } from "../models/session-model";
 import type { Run } from "../run";
 import { ADMIN_TOKEN } from "./programs";
@@ -58,9 +59,13 @@ export class SessionWriters {
   /** A client that opens a session after its first write. */
   client(host: ClientHost, first: SimulatedNode, slotsMax: number): Client {
     const nodes = [first, ...host.random.shuffled(this.#run.cluster.nodes)];
-    const sessionTuning = { writesBeforeOpening: 1, reopenDelayMs: 300, slotsMax };
-    const surroundings = { ...host.surroundings, sessionTuning };
-    return createClient({ endpoints: nodes.map(endpointOf), token: ADMIN_TOKEN, surroundings });
+    const { surroundings } = host;
+    const client = createClient({
+      endpoints: nodes.map(endpointOf),
+      token: ADMIN_TOKEN,
+      surroundings,
+    });
+    return tuneSessions(client, { writesBeforeOpening: 1, reopenDelayMs: 300, slotsMax });
   }
 
   /** Sets a new value. After a failure, awaits `beforeRetry` and retries with the reported key. */

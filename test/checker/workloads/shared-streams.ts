@@ -1,6 +1,7 @@
 /** Makes simulated programs use shared streams, and move between them. */
 import type { Client } from "../../../src/client";
 import type { ClientHost } from "../../../src/simulation/client-network";
+import { shareAllStreams } from "../../support/client-tuning";
 import type { Run } from "../run";
 
 /** More than a client's connections per endpoint, so that the later ones force a merge. */
@@ -25,8 +26,7 @@ export function shareStreams(
   gapMsMean = 60,
 ): Client {
   const random = host.random.fork("shared streams");
-  Object.assign(host.surroundings, { sharesAllStreams: true });
-  const client = connect();
+  const client = shareAllStreams(connect());
   const watchBriefly = async () => {
     const watch = client.watch({ key: "never written" });
     void host.sleep(LIFETIME_MS).then(() => watch.return());

@@ -9,11 +9,10 @@
  */
 import { utf8Length } from "../../base/bytes";
 import { SUBSCRIPTIONS_BYTES_MAX, SUBSCRIPTIONS_MAX } from "../../model/limits";
-import type { Calls } from "../calls/calls";
 import type { Attempt, Reply } from "../http/call";
 import type { Exchange } from "../http/exchange";
 import type { KnownCluster } from "../http/known-cluster";
-import type { ClientRuntime } from "../http/runtime";
+import { type ClientRuntime, defaultRuntime } from "../http/runtime";
 import { Connection } from "./connection";
 import { StartQueue } from "./start-queue";
 import { Subscription, type Topic } from "./subscription";
@@ -34,19 +33,15 @@ const STREAM_STARTS_MAX = 512;
 const GRANTS_MAX = 64;
 const GRANTS_MAX_IN_BROWSER = 8;
 
-/** All forks of a client's `Calls` share one `KnownCluster`. */
-const byClient = new WeakMap<KnownCluster, LongRequests>();
-
-export function longRequestsOf({ cluster, runtime }: Calls): LongRequests {
-  const requests = byClient.get(cluster) ?? new LongRequests(runtime, cluster);
-  byClient.set(cluster, requests);
-  return requests;
-}
+/** All clients of a process draw on the same connections, so they share this count. */
+const lockWatchesOfProcess = { count: 0 };
 
 export class LongRequests {
   /** Paces the starts of event streams, and the lease grants of lock waiters. */
   readonly streamStarts: StartQueue;
   readonly lockGrants: StartQueue;
+  /** The watches of held locks that may have a connection of their own. */
+  readonly lockWatches: { count: number };
   private readonly byEndpoint = new Map<string, SharedStreams>();
   /** The signal of the request that uses its own route. That request is over once it aborts. */
   private dedicated: AbortSignal | null = null;
@@ -55,6 +50,8 @@ export class LongRequests {
     private readonly runtime: ClientRuntime,
     private readonly cluster: KnownCluster,
   ) {
+    // A client with its own timers belongs to a simulated process.
+    this.lockWatches = runtime.after === defaultRuntime.after ? lockWatchesOfProcess : { count: 0 };
     this.streamStarts = new StartQueue(runtime, STREAM_STARTS_MAX);
     this.lockGrants = new StartQueue(
       runtime,
@@ -67,7 +64,7 @@ export class LongRequests {
    * the data of a successful reply is a `Subscription`. The attempt's signal must abort at its end.
    */
   async send(attempt: Attempt, topic: Topic, sendAlone: () => Promise<Reply>): Promise<Reply> {
-    if (this.runtime.sharesAllStreams || this.dedicated?.aborted === false) {
+    if (this.dedicated?.aborted === false) {
       return (await this.subscribe(attempt, topic)) ?? sendAlone();
     }
     const { signal } = attempt.exchange;
