@@ -160,7 +160,7 @@ export const ttlMutants: readonly Mutant[] = [
     id: "TT4",
     bug: "A set that keeps the TTL creates a permanent key although it names a TTL for a new one.",
     source: "Redis: SET with KEEPTTL after the key has expired",
-    caughtBy: ["I14 I15"],
+    caughtBy: [KEYS_EXPIRE],
     patches: (countCall) => [
       replace<TxnApplier["run"]>(
         TxnApplier.prototype,
