@@ -3,7 +3,8 @@
  * of a command covers its form, and a retry may pass through a node of another release.
  *
  * One that works at level 0 is a short command (`commands.ts`). Any other is a transaction that
- * reads the key's metadata and then has one nested transaction for each alternative.
+ * reads the key's metadata and then has one nested transaction for each alternative. A large write
+ * has only one, which negates the alternatives and writes in its `failure` branch.
  */
 
 import { findSingleWrite, toBaseCondition } from "../model/single-key";
@@ -32,11 +33,18 @@ export function fromLongForm(txn: Txn): Txn {
   const attempts = others.filter((operation) => operation.op === "txn");
   const [first] = attempts;
   if (first === undefined || attempts.length < others.length) return txn;
+  if (attempts.length === 1 && isNegatedAttempt(first, read.key)) {
+    return { compares: [], success: attempts, failure: [], isSingleKey: true };
+  }
   if (!attempts.every((attempt) => isAttempt(attempt, read.key))) return txn;
   const { compares, success } = attempts.length === 1 ? first : { compares: [], success: attempts };
   const single: Txn = { compares, success, failure: [], isSingleKey: true };
   return toBaseCondition(single) === undefined ? single : txn;
 }
+
+/** Its comparisons need read access, so `isSingleKey` does not change the rights that it needs. */
+const isNegatedAttempt = ({ compares, failure, success }: Txn, key: Key): boolean =>
+  compares.length > 1 && isAttempt({ compares, success: failure, failure: success }, key);
 
 /** Whether a nested transaction only compares `key` and then sets or deletes it. */
 function isAttempt({ compares, failure, success }: Txn, key: Key): boolean {

@@ -8,10 +8,16 @@ import { type Key, type LeaseId, NO_LEASE, type Revision, type Value } from "./t
 export type Comparison = Pick<Compare, "target" | "relation" | "operand">;
 
 /**
- * Holds if all comparisons of one alternative do. There is at least one alternative, and no two
- * can hold at once, because each performs the write.
+ * Holds if all comparisons of one alternative do. There is at least one alternative. Several come
+ * only from `ifRevision`, so each is one test for equality, and no two can hold at once.
  */
 export type Precondition = readonly (readonly Comparison[])[];
+
+/**
+ * Up to this total size, each alternative repeats the write, as it does in all earlier releases. A
+ * retry through one of their nodes then has the same fingerprint. This value must never change.
+ */
+export const REPEATED_WRITE_BYTES_MAX = 64 * 1024;
 
 const IS_PRESENT: Comparison = { target: "version", relation: "greater", operand: 0 };
 const NONE: readonly never[] = [];
@@ -53,9 +59,16 @@ export const deleteTxn = (key: Key, when = ALWAYS): Txn =>
 function singleKeyTxn(write: PutOperation | DeleteOperation, when: Precondition): Txn {
   const success = [write];
   if (when === ALWAYS) return { compares: NONE, success, failure: NONE, isSingleKey: true };
+  const toCompare = (comparison: Comparison) => ({ key: write.key, end: null, ...comparison });
+  if (when.length > 1 && when.length * writeBytes(write) > REPEATED_WRITE_BYTES_MAX) {
+    // The write runs unless the key differs from every alternative, so it is stored only once.
+    const compares = when.flat().map((equal) => toCompare({ ...equal, relation: "notEqual" }));
+    const negated = { op: "txn", compares, success: NONE, failure: success } as const;
+    return { compares: NONE, success: [negated], failure: NONE, isSingleKey: true };
+  }
   const attempts = when.map((comparisons) => ({
     op: "txn" as const,
-    compares: comparisons.map((comparison) => ({ key: write.key, end: null, ...comparison })),
+    compares: comparisons.map(toCompare),
     success,
     failure: NONE,
   }));
@@ -65,11 +78,23 @@ function singleKeyTxn(write: PutOperation | DeleteOperation, when: Precondition)
     : { compares: only.compares, success, failure: NONE, isSingleKey: true };
 }
 
+/** The size of the key and the value. */
+export function writeBytes(write: PutOperation | DeleteOperation): number {
+  if (write.op === "delete" || write.value === null) return write.key.length;
+  const { key, value } = write;
+  if (value.kind === "bytes") return key.length + value.bytes.length;
+  return key.length + utf8Length(value.kind === "text" ? value.text : value.json);
+}
+
+/** Whether a transaction from `setTxn` or `deleteTxn` writes if its comparisons do not hold. */
+export const isNegated = ({ success: [first] }: Txn): boolean =>
+  first?.op === "txn" && first.success.length === 0;
+
 /** The write of a transaction from `setTxn` or `deleteTxn`; null for any other. */
 export function findSingleWrite(txn: Txn): PutOperation | DeleteOperation | null {
   if (txn.isSingleKey !== true) return null;
   const first = txn.success[0];
-  const write = first?.op === "txn" ? first.success[0] : first;
+  const write = first?.op === "txn" ? (first.success[0] ?? first.failure[0]) : first;
   return write?.op === "put" || write?.op === "delete" ? write : null;
 }
 

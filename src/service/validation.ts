@@ -15,7 +15,7 @@ import {
 } from "../model/limits";
 import { httpValueBytesMax, type RequestLimits } from "../model/request-limits";
 import type { ServiceRequest } from "../model/service-request";
-import { findSingleWrite } from "../model/single-key";
+import { findSingleWrite, writeBytes } from "../model/single-key";
 import { SpanSet } from "../model/span-set";
 import type { KeySpan, Operation, Txn } from "../model/txn";
 import { summarize, valueBytes } from "../model/txn-summary";
@@ -65,7 +65,7 @@ export function validate(
 
 /**
  * A single-key write skips the transaction limits, because its condition may expand beyond them.
- * Only a long key counts toward its size, once for each time that the command repeats it.
+ * Only a long key counts toward its size, once for the write and once for each condition.
  */
 function assertWrite(txn: Txn, limits: RequestLimits, valueBytesMax: number): void {
   const write = findSingleWrite(txn);
@@ -75,7 +75,14 @@ function assertWrite(txn: Txn, limits: RequestLimits, valueBytesMax: number): vo
   }
   assertKeySize(write.key.length);
   if (write.op === "put" && write.value !== null) assertValueSize(write.value, valueBytesMax);
-  if (write.key.length > SHORT_KEY_BYTES_MAX) assertTotalBytes(summarize(txn).bytes, limits);
+  if (write.key.length <= SHORT_KEY_BYTES_MAX) return;
+  assertTotalBytes(writeBytes(write) + countConditions(txn) * write.key.length, limits);
+}
+
+/** Counts what the client sent for a single-key write: its revisions, or one test for existence. */
+function countConditions({ compares, success }: Txn): number {
+  const all = [...compares, ...success.flatMap((one) => (one.op === "txn" ? one.compares : []))];
+  return all.filter(({ target }) => target === "mod").length || all.length;
 }
 
 function assertTxn(txn: Txn, limits: RequestLimits, valueBytesMax: number): void {

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { TXN_BYTES_MAX } from "../../src/model/limits";
 import { invalidRequest, testApi } from "./test-api";
 
 describe("conditional headers", () => {
@@ -87,6 +88,54 @@ describe("conditional headers", () => {
     await send("PUT", "/v1/kv/k", { body: "old" });
     await send("PUT", "/v1/kv/k", { body: "new", headers: { "If-Match": '"1", "7", "1"' } });
     expect(node.items.get("k")).toMatchObject({ modRevision: 2, version: 2 });
+  });
+  const tagsFrom = (first: number, count: number) =>
+    Array.from({ length: count }, (_, at) => `"${first + at}"`).join();
+  test.each([18, 128])("a large value with %d tags is stored once", async (count) => {
+    const { send, node } = testApi({ nodes: 3 });
+    await send("PUT", "/v1/kv/k", { body: "old" });
+    const body = "x".repeat(1_000_000);
+    const put = (first: number) => {
+      const headers = { "If-Match": tagsFrom(first, count), "Idempotency-Key": `from ${first}` };
+      return send("PUT", "/v1/kv/k", { body, headers });
+    };
+    expect((await put(2)).json()).toEqual(preconditionFailed(1));
+    const written = await put(1);
+    expect(written.json()).toMatchObject({ key: "k", revision: 2 });
+    expect((await put(1)).text).toBe(written.text);
+    expect((await put(2)).json()).toEqual(preconditionFailed(1));
+    expect(node.items.get("k")).toMatchObject({ version: 2, modRevision: 2 });
+    expect(
+      (await send("GET", "/v1/kv/k", { headers: { Accept: "application/octet-stream" } })).text ===
+        body,
+    ).toBe(true);
+    expect(Math.max(...node.entries.map(({ record }) => record.length))).toBeLessThan(1_002_000);
+  });
+  test("a delete of a long key with many tags needs one of them to match", async () => {
+    const { send } = testApi();
+    const path = `/v1/kv/${"k".repeat(1000)}`;
+    const remove = async (first: number) =>
+      (await send("DELETE", path, { headers: { "If-Match": tagsFrom(first, 128) } })).json();
+    expect(await remove(1)).toEqual(preconditionFailed(0));
+    await send("PUT", path, { body: "old" });
+    expect(await remove(2)).toEqual(preconditionFailed(1));
+    expect(await remove(1)).toMatchObject({ deleted: true, revision: 2 });
+  });
+  test.each([
+    [1, 300_000],
+    [2, 300_000],
+    [128, 10_000],
+  ])("a long key counts once for each of %d tags", async (count, keyBytes) => {
+    const { send } = testApi();
+    const key = "k".repeat(keyBytes);
+    const set = (valueBytes: number) =>
+      send("POST", "/set", {
+        body: JSON.stringify({ key, value: "v".repeat(valueBytes) }),
+        headers: { "If-Match": tagsFrom(1, count) },
+      });
+    const free = TXN_BYTES_MAX - (count + 1) * key.length;
+    expect((await set(free)).json()).toEqual(preconditionFailed(0));
+    expect((await set(free + 1)).json()).toMatchObject({ code: "too_large", limit: TXN_BYTES_MAX });
   });
   test("for an absent key, If-Match: * fails and tags in If-None-Match succeed", async () => {
     const { send } = testApi();

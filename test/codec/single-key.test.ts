@@ -67,6 +67,21 @@ test.each([
   expect(summarize(txn).level === BASE_LEVEL).toBe(isVersion1);
 });
 
+test("a write is repeated for each revision up to a fixed size, and stored once above it", () => {
+  const commandOf = (valueBytes: number) => {
+    const txn = setTxn(key, { kind: "text", text: "v".repeat(valueBytes) }, ifRevision(7, 8));
+    return { op: "txn", idempotencyKey: "i", ...txn };
+  };
+  const [repeated, negated] = [commandOf(32_767), commandOf(32_768)];
+  expect(encodeCommand(repeated).length).toBeGreaterThan(2 * 32_767);
+  expect(hex(negated).replace("76".repeat(32_768), "…")).toBe(
+    "940201a1699390929700c4016bc00000c3c2940392950301c4016bc007950301c4016bc00890919601c4016b" +
+      "00da8000…00c290",
+  );
+  expect(decodeCommand(encodeCommand(negated))).toEqual(negated);
+  expect(summarize(negated).level).toBe(summarize(repeated).level);
+});
+
 test("raising the level above 4 uses an opcode that 4782e54 rejects", () => {
   const raise = (level) => ({ op: "raiseLevel", idempotencyKey: null, level });
   expect([hex(raise(4)), hex(raise(5))]).toEqual(["93020004", "93020805"]);

@@ -13,7 +13,7 @@ import type {
   TxnBranch,
   TxnResult,
 } from "../../model/command";
-import { findSingleWrite } from "../../model/single-key";
+import { findSingleWrite, isNegated } from "../../model/single-key";
 import { SpanSet } from "../../model/span-set";
 import type {
   DeleteOperation,
@@ -58,7 +58,7 @@ export function resultWithoutState(txn: Txn, stored: CommandResult): TxnResult |
     case "txn":
       if (findSingleWrite(txn) === null)
         return longResult(txn, stored, storedResults(txn, stored), 0);
-      return singleKeyResult(stored, hasWritten(stored), stored.changes);
+      return singleKeyResult(stored, hasWritten(txn, stored), stored.changes);
     default:
       throw new AssertionError(`a transaction has the result ${stored.kind}`);
   }
@@ -67,7 +67,7 @@ export function resultWithoutState(txn: Txn, stored: CommandResult): TxnResult |
 /** Whether the result depends on the state, so that this node should apply the entry first. */
 export const needsState = (txn: Txn, stored: CommandResult): boolean =>
   stored.kind === "txn" &&
-  (txn.isSingleKey === true ? !hasWritten(stored) : storedResults(txn, stored) === null);
+  (txn.isSingleKey === true ? !hasWritten(txn, stored) : storedResults(txn, stored) === null);
 
 /** Returns the results if only increments and touches ran, and otherwise null. */
 function storedResults(txn: Txn, { path, returned }: TxnDecision): TxnResult["results"] {
@@ -104,7 +104,7 @@ export function* findTxnResult(
   if (stored.revision > view.revision || !view.include(before)) return bare();
   const write = findSingleWrite(txn);
   if (write !== null) {
-    if (hasWritten(stored)) return bare();
+    if (hasWritten(txn, stored)) return bare();
     const query = { key: write.key, end: null, revision: stored.revision, keysOnly: true };
     const [item] = findKey(view, query).items();
     return withoutItems(singleKeyResult(stored, false, 0, item?.modRevision ?? revision(0)));
@@ -136,8 +136,9 @@ const withoutItems = (result: TxnResult | Rejection): FoundTxn => ({
   load: () => result,
 });
 
-/** The long form of a single-key write has one nested transaction for each alternative. */
-const hasWritten = ({ path }: TxnDecision): boolean => path.includes("1", 1);
+/** The long form of a single-key write has its comparisons in nested transactions. */
+const hasWritten = (txn: Txn, { path }: TxnDecision): boolean =>
+  path.includes(isNegated(txn) ? "0" : "1", 1);
 
 const NONE: readonly never[] = [];
 
