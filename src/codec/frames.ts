@@ -11,8 +11,9 @@
  * be found after a corrupt length.
  */
 import { crc32 } from "../base/crc32";
+import { LARGE_FRAME_LEVEL, LARGE_REQUEST_LEVEL, LEVEL_MAX } from "../model/levels";
 import { ByteReader, MalformedError } from "./byte-reader";
-import { ByteWriter } from "./byte-writer";
+import { ByteWriter, RECORD_PAYLOAD_BYTES_MAX } from "./byte-writer";
 
 export const frameMagic = 0xba15;
 export const frameVersion = 1;
@@ -40,9 +41,18 @@ export interface FrameLimits {
 }
 /** Extra queue space for handshakes, pings and pongs, so that a busy peer does not appear dead. */
 export const controlBytesReserve = 64 * 1024;
+
+/**
+ * The largest frame that a release accepts, by the highest level that it supports. Only entries
+ * that 1af1e7d appended without checking their size need more than 16 MiB.
+ */
+export function frameBytesAtLevel(level: number): number {
+  if (level >= LARGE_FRAME_LEVEL) return RECORD_PAYLOAD_BYTES_MAX + 64 * 1024;
+  return (level >= LARGE_REQUEST_LEVEL ? 16 : 8) * 1024 * 1024;
+}
+
 export const defaultFrameLimits: FrameLimits = {
-  // Earlier releases accept 8 MiB. Only commands of `LARGE_REQUEST_LEVEL` need more.
-  frameBytesMax: 16 * 1024 * 1024,
+  frameBytesMax: frameBytesAtLevel(LEVEL_MAX),
   queueBytesMax: 32 * 1024 * 1024,
 };
 

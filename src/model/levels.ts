@@ -57,6 +57,8 @@ export const IMPORT_LEVEL = LEVEL_5;
 
 /** A set can keep the TTL of a key and name one for a new key. */
 export const NEW_KEY_TTL_LEVEL = LEVEL_6;
+/** A peer frame holds any entry that the log can hold. */
+export const LARGE_FRAME_LEVEL = LEVEL_6;
 
 /** The highest level that this version can apply. The handshake reports it to other members. */
 export const LEVEL_MAX = LEVEL_6;

@@ -5,6 +5,7 @@
 
 import { defaultLimits, type NodeLimits } from "../../src/actors/limits";
 import { defaultHistory } from "../../src/actors/retention/history-compactor";
+import { ENVELOPE_BYTES } from "../../src/codec/entry-size";
 import { defaultFrameLimits } from "../../src/codec/frames";
 import { SIZE_MARK_SPACING_BYTES } from "../../src/machines/raft/log-shape";
 import { simulatedSnapshotSettings, tinyStore } from "../../src/simulation/cluster";
@@ -74,11 +75,14 @@ export function limitsOf(setup: Setup): Limits {
 function scaleDown({ limits, storeLimits, ...rest }: Limits): Limits {
   const lower = (name: "batchBytesMax" | "keyBytesExpiredMax" | "readPageBytes") =>
     Math.min(limits[name], scaledDown(defaultLimits[name]));
+  // No simulated log has an entry that needs a larger frame.
+  const frameBytesMax = scaledDown(defaultLimits.commandBytesMax + ENVELOPE_BYTES);
   return {
     ...rest,
     limits: {
       ...limits,
       batchBytesMax: lower("batchBytesMax"),
+      commandBytesMax: frameBytesMax - ENVELOPE_BYTES,
       keyBytesExpiredMax: lower("keyBytesExpiredMax"),
       readPageBytes: lower("readPageBytes"),
       window: {
@@ -89,7 +93,7 @@ function scaleDown({ limits, storeLimits, ...rest }: Limits): Limits {
       },
     },
     linkLimits: {
-      frameBytesMax: scaledDown(defaultFrameLimits.frameBytesMax),
+      frameBytesMax,
       queueBytesMax: scaledDown(defaultFrameLimits.queueBytesMax),
     },
     storeLimits: {

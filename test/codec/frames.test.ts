@@ -143,7 +143,7 @@ describe("FrameWriter limits", () => {
 
   test("the defaults are the documented ones", () => {
     expect(defaultFrameLimits).toEqual({
-      frameBytesMax: 16 * 1024 * 1024,
+      frameBytesMax: 24 * 1024 * 1024 + 64 * 1024,
       queueBytesMax: 32 * 1024 * 1024,
     });
   });

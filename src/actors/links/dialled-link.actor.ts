@@ -4,7 +4,7 @@
 
 import { Histogram } from "../../base/histogram";
 import { MalformedError } from "../../codec/byte-reader";
-import type { FrameType } from "../../codec/frames";
+import { type FrameType, frameBytesAtLevel } from "../../codec/frames";
 import { decodeHello, decodeRefusal, encodeHello } from "../../codec/hello";
 import { type ConnectionEffect, connectionMachine } from "../../machines/links/connection.machine";
 import type { Hello, Refusal } from "../../model/messages";
@@ -34,6 +34,8 @@ export class DialledLink implements FrameHandlers {
   private readonly machine: MachineHost<typeof connectionMachine>;
   private stream: FramedStream | null = null;
   private open = false;
+  /** The peer would close the link on a larger message. */
+  private peerFrameBytesMax = 0;
   private aliveMs: number | null = null;
   /** When the last ping was sent. Only one is unanswered at a time. */
   private pingedMs = 0;
@@ -55,9 +57,10 @@ export class DialledLink implements FrameHandlers {
     });
   }
 
-  /** Queues one encoded message. False when the link is not open or its queue is full. */
+  /** Queues one encoded message. False if it is too large, the link not open or its queue full. */
   send(message: Uint8Array): boolean {
-    return this.open && (this.stream?.send("message", message) ?? false);
+    if (!this.open || message.length > this.peerFrameBytesMax) return false;
+    return this.stream?.send("message", message) ?? false;
   }
 
   /** Skips the remaining backoff, because the peer has connected to this node. */
@@ -170,6 +173,7 @@ export class DialledLink implements FrameHandlers {
         break;
       case "reportOpen":
         this.open = true;
+        this.peerFrameBytesMax = frameBytesAtLevel(effect.hello.levelMax);
         this.hasDialFailed = false;
         this.recordActivity();
         this.handlers.onOpen(effect.hello);

@@ -1,5 +1,6 @@
 /** The write queue. It holds each command until it is committed and its result is available. */
 import { decodeCommand, encodeCommand, encodeCommandWithAccount } from "../../codec/commands";
+import { COMMAND_BYTES_MAX, checkCommandSize } from "../../codec/entry-size";
 import { ANONYMOUS } from "../../model/access";
 import type { Command, CommandResult } from "../../model/command";
 import {
@@ -32,6 +33,8 @@ export const defaultProposalLimits = {
   batchCommandsMax: 1024,
   /** The size of one batch. A single command always fits. */
   batchBytesMax: 1024 * 1024,
+  /** The size of one encoded command. Only simulations lower it. */
+  commandBytesMax: COMMAND_BYTES_MAX,
 };
 export type ProposalLimits = Readonly<typeof defaultProposalLimits>;
 
@@ -109,8 +112,17 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     );
   }
 
-  /** Client writes pass admission before their body is read. Other writes pass it here. */
+  /**
+   * Every command passes here before it is forwarded or appended. Client writes pass admission
+   * before their body is read. Other writes pass it here.
+   */
   override submit(proposal: Proposal): void {
+    const { limits, projection } = this.#options;
+    const tooLarge = checkCommandSize(proposal.command, projection.level, limits.commandBytesMax);
+    if (tooLarge !== null) {
+      proposal.settle(tooLarge);
+      return;
+    }
     const isAdmitted = proposal.origin === "client" ? this.free > 0 : this.admission.isOpen;
     if (isAdmitted || proposal.origin === "leader") super.submit(proposal);
     else this.#submitWhenAdmitted(proposal);
