@@ -4,6 +4,7 @@ import type {
   HistoryOptions,
   IdempotentOptions,
   IncrementOptions,
+  InputSchemaOption,
   ListOptions,
   PageOptions,
   RangeOptions,
@@ -13,9 +14,9 @@ import type {
   WithValues,
   WriteOptions,
 } from "./arguments/options";
-import type { StandardSchema } from "./arguments/schema";
+import type { Changed, InputOf, StandardSchema } from "./arguments/schema";
 import { storable } from "./arguments/storable";
-import { formatTtl, ttlFields } from "./arguments/ttl";
+import { formatTtl, type TtlOptions, ttlAfterUpdate, ttlFields } from "./arguments/ttl";
 import type { Calls } from "./calls/calls";
 import { CONFLICT, type ConflictOptions, retryConflicts } from "./calls/conflicts";
 import type { Sessions } from "./calls/sessions";
@@ -31,7 +32,7 @@ import {
 import { Mirror, type MirrorOptions } from "./keys/mirror";
 import { pages, readPage } from "./keys/pages";
 import { COUNT_ONLY, RevisionReader, readKey } from "./keys/revision-reader";
-import type { NewValues, Scope } from "./keys/scope";
+import { type NewValues, Scope } from "./keys/scope";
 import { watchState } from "./keys/state-watch";
 import {
   checkTxn,
@@ -41,6 +42,7 @@ import {
   txnBody,
   validatedResults,
 } from "./keys/txn";
+import { applyUpdate } from "./keys/update";
 import { validatedRevision, type WatchOptions, watch } from "./keys/watch";
 import { aboutKey, type Shape } from "./model/checks";
 import { isClientError } from "./model/errors";
@@ -79,9 +81,10 @@ interface Shared {
 
 /**
  * The keys with one prefix. Calls take and return keys without that prefix. `Stored` is the type of
- * their values, which is checked at runtime only if there is a `schema`.
+ * their values, which is checked at runtime only if there is a `schema`. Writes take the type
+ * `Input`, which differs if the schema converts values.
  */
-export class Namespace<Stored = StoredValue> {
+export class Namespace<Stored = StoredValue, Input = Stored> {
   /** @internal */
   protected readonly calls: Calls;
   /** @internal */
@@ -104,7 +107,10 @@ export class Namespace<Stored = StoredValue> {
    * const users = client.namespace("users/");
    * await users.set("ann", { age: 31 }); // Sets users/ann.
    */
-  namespace<Value = Stored>(prefix: string, options: SchemaOption<Value> = {}): Namespace<Value> {
+  namespace<Value = Stored, Declared = unknown>(
+    prefix: string,
+    options: InputSchemaOption<Value, Declared> = {},
+  ): Namespace<Value, InputOf<Declared, Value, Stored, Input>> {
     this.calls.checkOptions("namespace", options);
     return new Namespace(this.shared, this.scope.nested(prefix, options));
   }
@@ -170,7 +176,7 @@ export class Namespace<Stored = StoredValue> {
    */
   async set<Value>(
     key: string,
-    value: Writable<Stored, Value>,
+    value: Writable<Input, Value>,
     options: SetOptions = {},
   ): Promise<SetAnswer> {
     this.calls.checkOptions("set", options);
@@ -210,38 +216,41 @@ export class Namespace<Stored = StoredValue> {
   }
 
   /**
-   * Replaces a value with the result of `change`, and returns that result. `change` gets undefined
-   * if the key does not exist, and runs again if another write came first. The key keeps its lease,
-   * and its TTL unless `ttlMs` is given. Without a type argument or schema, the value is assumed to
-   * be an object.
+   * Replaces a value with the result of `change`, and returns the new value. `change` gets
+   * undefined if the key does not exist, and runs again if another write came first. The key keeps
+   * its lease, and its TTL unless `ttlMs` is given without `keepTtl`. With a schema, whatever
+   * `change` leaves unchanged stays as it is stored. Without a type argument or schema, the value
+   * is assumed to be an object.
    *
    * @example
    * await client.update("cart/7", (cart) => ({ ...cart, paid: true }));
    * await client.update<number>("scores/best", (best = 0) => Math.max(best, 42));
    */
-  async update<Value extends Updatable<Stored> = Updated<Stored>>(
+  async update<Value extends Updatable<Stored> = Updated<Stored>, Declared = unknown>(
     key: string,
-    change: (value: Value | undefined) => Value | Promise<Value>,
-    options: ConflictOptions & SchemaOption<Value> & { readonly ttlMs?: number | undefined } = {},
+    change: (value: Value | undefined) => Changed<Value, InputOf<Declared, Value, Stored, Input>>,
+    options: ConflictOptions & InputSchemaOption<Value, Declared> & TtlOptions = {},
   ): Promise<Value> {
     const { calls, scope, shared } = this;
     calls.checkOptions("update", options);
     if (typeof change !== "function") {
       throw invalidRequestError("the second argument must be a function: update(key, change)");
     }
-    const { signal, timeoutMs, ttlMs } = options;
-    const checked = new Namespace(shared, scope.nested("", options));
+    const { signal, timeoutMs } = options;
+    const plain = new Namespace(shared, new Scope(scope.prefix));
+    const schema = scope.schemaOf(options);
     return retryConflicts(calls, options, async () => {
-      const item = await checked.get<Value>(key, { signal, timeoutMs });
-      const value = await change(item?.value);
-      if (value === undefined) {
-        throw invalidRequestError("the function of update must return the new value");
-      }
-      const keepTtl = ttlMs === undefined && item?.expires_in_ms !== undefined;
-      const kept = { ifRevision: item?.mod_revision ?? 0, lease: item?.lease, keepTtl };
+      const item = await plain.get(key, { signal, timeoutMs });
+      const { next, output } = await applyUpdate(scope.fullKey(key), item?.value, schema, change);
+      const kept = { ifRevision: item?.mod_revision ?? 0, lease: item?.lease };
       try {
-        await checked.put(key, storable(value), { ...kept, signal, timeoutMs, ttlMs });
-        return value;
+        await plain.put(key, next, {
+          ...kept,
+          ...ttlAfterUpdate(item, options),
+          signal,
+          timeoutMs,
+        });
+        return output as Value;
       } catch (error) {
         if (isClientError(error, "precondition_failed") && error.facts.outcome === "not_applied") {
           return CONFLICT;
@@ -299,7 +308,7 @@ export class Namespace<Stored = StoredValue> {
    * });
    */
   async transact<Result>(
-    work: (tx: Transaction<Stored>) => Result | Promise<Result>,
+    work: (tx: Transaction<Stored, Input>) => Result | Promise<Result>,
     options: ConflictOptions = {},
   ): Promise<Result> {
     const { calls, scope } = this;
@@ -480,7 +489,10 @@ export class Namespace<Stored = StoredValue> {
    * const mail = client.queue<{ to: string }>("mail");
    * await mail.add({ to: "ann" });
    */
-  queue<Value = Stored>(name: string, options: SchemaOption<Value> = {}): Queue<Value> {
+  queue<Value = Stored, Declared = unknown>(
+    name: string,
+    options: InputSchemaOption<Value, Declared> = {},
+  ): Queue<Value, InputOf<Declared, Value, Stored, Input>> {
     this.calls.checkOptions("queue", options);
     const { scope, shared } = this;
     const schema = scope.schemaOf(options) as StandardSchema<Value> | undefined;

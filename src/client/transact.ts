@@ -1,7 +1,7 @@
 /** Transactions as functions: the `tx` that `transact` passes, and the runs of the function. */
 
-import type { IncrementOptions, SchemaOption } from "./arguments/options";
-import type { StandardSchema } from "./arguments/schema";
+import type { IncrementOptions, InputSchemaOption, SchemaOption } from "./arguments/options";
+import type { InputOf } from "./arguments/schema";
 import { storable } from "./arguments/storable";
 import { formatTtl, type TtlOptions, ttlFields } from "./arguments/ttl";
 import type { Calls } from "./calls/calls";
@@ -24,7 +24,7 @@ type NoOptions = Readonly<Record<string, never>>;
  * Reads see one revision and the transaction's own writes. Writes are buffered, and are committed
  * together when the function returns.
  */
-export class Transaction<Stored = StoredValue> {
+export class Transaction<Stored = StoredValue, Input = Stored> {
   /** @internal */
   constructor(
     private readonly calls: Calls,
@@ -77,7 +77,7 @@ export class Transaction<Stored = StoredValue> {
   /** Sets a key when the transaction commits. */
   set<Value>(
     key: string,
-    value: Writable<Stored, Value>,
+    value: Writable<Input, Value>,
     options: TtlOptions & { readonly lease?: string | undefined } = {},
   ): void {
     const { calls, scope, state } = this;
@@ -111,16 +111,22 @@ export class Transaction<Stored = StoredValue> {
   }
 
   /** Returns a queue whose jobs are added when the transaction commits. */
-  queue<Value = Stored>(name: string, options: SchemaOption<Value> = {}): TransactionQueue<Value> {
+  queue<Value = Stored, Declared = unknown>(
+    name: string,
+    options: InputSchemaOption<Value, Declared> = {},
+  ): TransactionQueue<InputOf<Declared, Value, Stored, Input>> {
     const { calls, queueClient, scope, state } = this;
     calls.checkOptions("queue", options);
     const fullName = checkedQueueName(scope.prefix === "" ? name : scope.fullKey(name));
-    const schema = scope.schemaOf(options) as StandardSchema<Value> | undefined;
+    const schema = scope.schemaOf(options);
     return new TransactionQueue(new QueueStore(queueClient, fullName), state, schema);
   }
 
   /** Returns the same transaction for the keys with a prefix, as `client.namespace` does. */
-  namespace<Value = Stored>(prefix: string, options: SchemaOption<Value> = {}): Transaction<Value> {
+  namespace<Value = Stored, Declared = unknown>(
+    prefix: string,
+    options: InputSchemaOption<Value, Declared> = {},
+  ): Transaction<Value, InputOf<Declared, Value, Stored, Input>> {
     this.calls.checkOptions("namespace", options);
     const scope = this.scope.nested(prefix, options);
     return new Transaction(this.calls, this.state, scope, this.queueClient);
@@ -136,9 +142,9 @@ interface TransactionHost {
 }
 
 /** Runs `work` until it commits without a conflict, and returns its result. */
-export function transact<Stored, Result>(
+export function transact<Stored, Input, Result>(
   { calls, commit, queueClient, scope }: TransactionHost,
-  work: (tx: Transaction<Stored>) => Result | Promise<Result>,
+  work: (tx: Transaction<Stored, Input>) => Result | Promise<Result>,
   options: ConflictOptions,
 ): Promise<Result> {
   if (typeof work !== "function") {
@@ -148,7 +154,7 @@ export function transact<Stored, Result>(
     const state = new TransactionState(new RevisionReader(calls, options));
     let result: Result;
     try {
-      result = await work(new Transaction<Stored>(calls, state, scope, queueClient));
+      result = await work(new Transaction(calls, state, scope, queueClient));
       await state.settle();
     } catch (error) {
       if (state.isOutdated) return CONFLICT;

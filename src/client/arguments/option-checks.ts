@@ -52,7 +52,7 @@ const RULES = {
     rejected: [...CONDITIONS, "lease", "value", "limit"],
   },
   update: {
-    own: ["ttlMs", "schema", "maxAttempts"],
+    own: ["ttlMs", "keepTtl", "schema", "maxAttempts"],
     rejected: [...CONDITIONS, "lease", "idempotencyKey"],
   },
   deletePrefix: {

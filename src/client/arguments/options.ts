@@ -3,7 +3,7 @@ import type { CallOptions } from "../http/call";
 import type { Certificates } from "../http/certificates";
 import type { ClientRuntime } from "../http/runtime";
 import type { EventOptions } from "../model/events";
-import type { StandardSchema } from "./schema";
+import type { DeclaresInput, StandardSchema } from "./schema";
 import type { TtlOptions } from "./ttl";
 
 export interface ClientOptions extends Certificates, EventOptions {
@@ -37,6 +37,12 @@ export interface ClientOptions extends Certificates, EventOptions {
 export interface SchemaOption<Value> {
   /** Validates each value and infers its type. A mismatch throws `invalid_value`. */
   readonly schema?: StandardSchema<Value> | undefined;
+}
+
+/** The same for a call that also writes values, whose type is inferred as `Declared`. */
+export interface InputSchemaOption<Value, Declared> {
+  /** Validates each value and infers its type. A mismatch throws `invalid_value`. */
+  readonly schema?: (StandardSchema<Value> & DeclaresInput<Declared>) | undefined;
 }
 
 export interface ReadOptions<Value> extends CallOptions, SchemaOption<Value> {

@@ -18,6 +18,34 @@ type Validated<Output> =
   | { readonly value: Output; readonly issues?: undefined }
   | { readonly issues: readonly SchemaIssue[] };
 
+/** The part of Standard Schema that declares which type a schema accepts. */
+export interface DeclaresInput<Declared> {
+  readonly "~standard": {
+    readonly validate: unknown;
+    readonly types?: { readonly input: Declared } | undefined;
+  };
+}
+
+/**
+ * The type that writes take if reads return `Output`. That is the input of the schema, if it
+ * declares one. A call without a schema or type argument inherits its namespace's `Input`.
+ */
+export type InputOf<Declared, Output, Stored, Input> = unknown extends Declared
+  ? IfSame<Stored, Input, Output, IfSame<Output, Stored, Input, Output>>
+  : Declared;
+type IfSame<One, Other, Then, Else> = [One, Other] extends [Other, One] ? Then : Else;
+
+/** What the function of `update` returns: unchanged parts are output, and changed ones input. */
+export type Changed<Output, Input> = Returned<Output | NotInferred<Mixed<Output, Input>>>;
+/** `NoInfer`, for compilers before TypeScript 5.4. */
+type NotInferred<Type> = [Type][Type extends unknown ? 0 : never];
+type Returned<Value> = Value | Promise<Value>;
+type Mixed<Output, Input> = [Output, Input] extends [Input, Output]
+  ? Output
+  : [Output, Input] extends [object, object]
+    ? { [Name in keyof Input]: Mixed<Output[Name & keyof Output], Input[Name]> }
+    : Output | Input;
+
 /** Returns the output of `schema` for the value. Throws `invalid_value` on a mismatch. */
 export async function validated<Value>(
   key: string,

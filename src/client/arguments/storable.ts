@@ -27,7 +27,8 @@ export function parseValue(value: NewValue): StoredValue {
 }
 
 /** Returns the built-in tag, such as `Map` or `Object`. Works across realms. */
-const typeTag = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
+export const typeTag = (value: unknown): string =>
+  Object.prototype.toString.call(value).slice(8, -1);
 
 const isBytes = (value: unknown): value is Uint8Array =>
   ArrayBuffer.isView(value) && typeTag(value) === "Uint8Array";

@@ -1,5 +1,6 @@
 /** Translates the TTL options of the client into the fields of the HTTP API. */
 import { invalidRequestError } from "../http/error-mapping";
+import type { KeyValue } from "../model/responses";
 
 export interface TtlOptions {
   /** Deletes the key after this time. A write without `ttlMs` or `keepTtl` removes the TTL. */
@@ -18,6 +19,13 @@ export interface TtlFields {
 export function ttlFields({ keepTtl, ttlMs }: TtlOptions): TtlFields {
   const kept = keepTtl ? { keep_ttl: true } : {};
   return ttlMs === undefined || ttlMs === null ? kept : { ttl: formatTtl(ttlMs), ...kept };
+}
+
+/** The TTL options for the compare-and-swap of an `update` that has read `item`. */
+export function ttlAfterUpdate(item: KeyValue | null, { keepTtl, ttlMs }: TtlOptions): TtlOptions {
+  const isNew = item === null || item.expires_in_ms === 0;
+  if (ttlMs !== undefined && (isNew || !keepTtl)) return { ttlMs };
+  return { keepTtl: item?.expires_in_ms !== undefined };
 }
 
 /** Rounds up, so that a key never expires early. Throws `invalid_request`. */

@@ -42,7 +42,7 @@ export interface DeadLetter {
 }
 
 /** A queue, whose keys are under `name/`. It holds no resources, so it needs no closing. */
-export class Queue<Value = StoredValue> {
+export class Queue<Value = StoredValue, Input = Value> {
   /** The jobs that have used up their attempts. */
   readonly deadLetters: DeadLetters;
   /** @internal */
@@ -64,7 +64,7 @@ export class Queue<Value = StoredValue> {
    * @example
    * const { id } = await client.queue("mail").add({ to: "ann" }, { delayMs: 60_000 });
    */
-  async add(value: Value & Storable<Value>, options: AddOptions = {}): Promise<AddResult> {
+  async add(value: Input & Storable<Input>, options: AddOptions = {}): Promise<AddResult> {
     const { calls } = this.store.client;
     calls.checkOptions("queue.add", options);
     const { signal, timeoutMs } = options;

@@ -13,7 +13,7 @@ export class TransactionQueue<Value = StoredValue> {
   constructor(
     private readonly store: QueueStore,
     private readonly state: TransactionState,
-    private readonly schema: StandardSchema<Value> | undefined,
+    private readonly schema: StandardSchema<unknown> | undefined,
   ) {}
 
   /** Adds a job when the transaction commits. It counts as one read and two writes. */
