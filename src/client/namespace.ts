@@ -21,27 +21,14 @@ import type { Calls } from "./calls/calls";
 import { CONFLICT, type ConflictOptions, retryConflicts } from "./calls/conflicts";
 import type { Sessions } from "./calls/sessions";
 import { invalidRequestError } from "./http/error-mapping";
-import { type ApiRequest, jsonRequest, keyPath } from "./http/requests";
-import {
-  batchedWrite,
-  deleteFields,
-  setFields,
-  txnFields,
-  type WriteFields,
-} from "./keys/batch-operations";
+import { jsonRequest } from "./http/requests";
+import { type KeyOperation, toCall, txnOperation } from "./keys/key-operation";
 import { Mirror, type MirrorOptions } from "./keys/mirror";
 import { pages, readPage } from "./keys/pages";
 import { COUNT_ONLY, RevisionReader, readKey } from "./keys/revision-reader";
 import { type NewValues, Scope } from "./keys/scope";
 import { watchState } from "./keys/state-watch";
-import {
-  checkTxn,
-  decodeResults,
-  type Operation,
-  type Txn,
-  txnBody,
-  validatedResults,
-} from "./keys/txn";
+import { checkTxn, decodeResults, type Operation, type Txn, validatedResults } from "./keys/txn";
 import { applyUpdate } from "./keys/update";
 import { validatedRevision, type WatchOptions, watch } from "./keys/watch";
 import { aboutKey, type Shape } from "./model/checks";
@@ -60,7 +47,7 @@ import { isDeleteAnswer, isHistoryPage, isSetAnswer, isTxnAnswer } from "./model
 import type { DeletedPrefix, ListPage, StaleRead, WatchedRevision } from "./model/results";
 import {
   decodeItem,
-  JsonText,
+  type JsonText,
   type NewValue,
   type StoredValue,
   type Updatable,
@@ -269,9 +256,8 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
   async delete(key: string, options: WriteOptions = {}): Promise<DeleteAnswer> {
     this.calls.checkOptions("delete", options);
     const fullKey = this.scope.fullKey(key);
-    const request = { method: "DELETE", path: keyPath(fullKey) } as const;
-    const fields = deleteFields(fullKey, options);
-    const answer = await this.write(aboutKey(fullKey, isDeleteAnswer), request, fields, options);
+    const operation = { delete: fullKey, ifRevision: options.ifRevision };
+    const answer = await this.write(operation, aboutKey(fullKey, isDeleteAnswer), options);
     return this.scope.relative(answer);
   }
 
@@ -513,22 +499,10 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
   private async put(relativeKey: string, value: NewValue, options: SetOptions): Promise<SetAnswer> {
     const { scope } = this;
     const key = scope.fullKey(relativeKey);
-    const { lease } = options;
-    const ttl = ttlFields(options);
+    const { ifRevision, lease } = options;
+    const operation = { set: key, value, lease, ttl: ttlFields(options), ifRevision };
     if (scope.schema !== undefined) await scope.checkValue(key, value);
-    const target = { method: "PUT", path: keyPath(key), query: { lease, ...ttl } } as const;
-    const put = (type: string, body: string | Uint8Array<ArrayBuffer>) =>
-      ({ ...target, headers: { "content-type": type }, body }) as const;
-    const request =
-      value instanceof JsonText
-        ? put("application/json", value.text)
-        : value instanceof Uint8Array
-          ? put("application/octet-stream", value)
-          : lease !== undefined
-            ? put("application/json", JSON.stringify(value))
-            : ({ method: "POST", path: "/set", json: { key, value, ...ttl } } as const);
-    const fields = setFields(key, value, options, ttl);
-    return scope.relative(await this.write(aboutKey(key, isSetAnswer), request, fields, options));
+    return scope.relative(await this.write(operation, aboutKey(key, isSetAnswer), options));
   }
 
   /** Sends an operation whose result the nodes always retain, and returns a field of it. */
@@ -549,32 +523,15 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     options: IdempotentOptions,
     shape = isTxnAnswer,
   ): Promise<TxnAnswer> {
-    const headers = { "content-type": "application/json" };
-    const body = txnBody(txn);
-    const request = { method: "POST", path: "/v1/txn", headers, body } as const;
-    return this.write(shape, request, txnFields(txn, body), options);
+    return this.write(txnOperation(txn), shape, options);
   }
 
-  /** Sends a write with its condition and idempotency key. */
+  /** Sends a write exactly once. */
   private write<Data>(
+    operation: KeyOperation,
     shape: Shape<Data>,
-    request: ApiRequest,
-    fields: WriteFields,
-    options: WriteOptions,
+    options: IdempotentOptions,
   ): Promise<Data> {
-    const { ifRevision } = options;
-    return this.shared.sessions.write((idempotencyKey) => {
-      const headers = {
-        ...request.headers,
-        "idempotency-key": idempotencyKey,
-        ...(ifRevision === 0 && { "if-none-match": "*" }),
-        // An invalid revision such as NaN is sent too. Dropping it would make the write
-        // unconditional.
-        ...(ifRevision !== undefined && ifRevision !== 0 && { "if-match": `"${ifRevision}"` }),
-      };
-      const send = jsonRequest({ ...request, headers });
-      const batched = batchedWrite(fields, idempotencyKey);
-      return { retryPolicy: "repeatable", idempotencyKey, shape, batched, send };
-    }, options);
+    return this.shared.sessions.write((key) => toCall(operation, shape, key), options);
   }
 }

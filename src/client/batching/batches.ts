@@ -8,12 +8,7 @@ import {
   abortedError,
   type PlannedAttempt,
 } from "../http/attempts";
-import {
-  BATCH_LENGTH_MAX,
-  BATCH_OPERATIONS_MAX,
-  BATCH_RECHECK_MS,
-  BATCHED_LENGTH_MAX,
-} from "../model/limits";
+import { BATCH_LENGTH_MAX, BATCH_OPERATIONS_MAX, BATCH_RECHECK_MS } from "../model/limits";
 import {
   type BatchEntry,
   BatchRequest,
@@ -33,7 +28,11 @@ export class Batches {
   /** Endpoints that ran the last batch that they were sent. */
   private readonly supporting = new Set<string>();
 
-  constructor(private readonly attempts: Attempts) {}
+  constructor(
+    private readonly attempts: Attempts,
+    /** If false, each call has a request of its own. */
+    private readonly isGathering: boolean,
+  ) {}
 
   /** Sends the attempt with the others of this turn, or alone if there are none. */
   send<Data>({ attemptMs, call, deadline, tried }: PlannedAttempt<Data>) {
@@ -65,7 +64,8 @@ export class Batches {
       }
       const name = `${call.batched?.lane} ${tried.endpoint}`;
       const group = groups.get(name);
-      if (group === undefined) groups.set(name, [attempt]);
+      if (!this.isGathering) this.sendGroup([attempt]);
+      else if (group === undefined) groups.set(name, [attempt]);
       else group.push(attempt);
     }
     for (const group of groups.values()) this.sendGroup(group);
@@ -73,12 +73,13 @@ export class Batches {
 
   /** Sends attempts of one lane to one endpoint, in as few requests as the limits allow. */
   private sendGroup(group: readonly PendingAttempt[]): void {
-    const isBatched = group.length > 1 && this.acceptsBatches(group[0]?.tried.endpoint ?? "");
+    const isWanted = group.length > 1 || group[0]?.call.batched?.avoidsUrl === true;
+    const isBatched = isWanted && this.acceptsBatches(group[0]?.tried.endpoint ?? "");
     let entries: BatchEntry[] = [];
     let length = 0;
     for (const attempt of group) {
       const fields = isBatched ? (attempt.call.batched?.encode() ?? null) : null;
-      if (fields === null || fields.length > BATCHED_LENGTH_MAX) {
+      if (fields === null) {
         this.sendAlone(attempt);
         continue;
       }
@@ -96,7 +97,7 @@ export class Batches {
 
   private sendBatch([first, ...others]: readonly BatchEntry[]): void {
     if (first === undefined) return;
-    if (others.length === 0) {
+    if (others.length === 0 && !first.attempt.call.batched?.avoidsUrl) {
       this.sendAlone(first.attempt);
       return;
     }

@@ -41,8 +41,7 @@ export interface CallLimits {
 /** What a client's calls share with their forks. */
 interface Senders {
   readonly attempts: Attempts;
-  /** Null if batching is turned off. */
-  readonly batches: Batches | null;
+  readonly batches: Batches;
   readonly longRequests: LongRequests;
 }
 
@@ -64,7 +63,7 @@ export function createCalls(options: ClientOptions): Calls {
     chooseTransport(options, certificates),
     new KnownCluster(),
   );
-  const batches = (options.batching ?? true) ? new Batches(attempts) : null;
+  const batches = new Batches(attempts, options.batching ?? true);
   const endpoints = new Endpoints(options.endpoints, certificates === null ? "http" : "https");
   const limits = { timeoutMs, tryTimeoutMs, unreachableTimeoutMs };
   const longRequests = new LongRequests(runtime, attempts.cluster);
@@ -204,7 +203,7 @@ export class Calls {
     const { attempts, batches } = this.senders;
     const remainingMs = Math.max(1, deadline.endsAtMs - this.runtime.nowMs());
     const attemptMs = call.isLong ? remainingMs : this.attemptTimeoutMs(remainingMs);
-    const sender = call.batched === undefined ? attempts : (batches ?? attempts);
+    const sender = call.batched === undefined ? attempts : batches;
     return sender.send({ attemptMs, call, deadline, tried });
   }
 

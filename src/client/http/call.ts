@@ -35,10 +35,12 @@ export interface Reply {
   readonly response: ResponseHead;
 }
 
-/** A call as an operation of `POST /v1/batch`. See `batch-operations.ts`. */
+/** A call as an operation of `POST /v1/batch`. See `keys/key-operation.ts`. */
 export interface Batched {
   /** Only calls of one lane share a batch, because the lanes differ in how long they take. */
   readonly lane: "write" | "linearizable" | "stale";
+  /** Whether it goes as a batch even if it is alone, because its own URL may not arrive intact. */
+  readonly avoidsUrl: boolean;
   /** Returns the operation's JSON without its braces, or null if the call must go alone. */
   encode(): string | null;
 }

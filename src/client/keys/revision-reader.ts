@@ -4,14 +4,13 @@ import type { PageOptions } from "../arguments/options";
 import type { Calls } from "../calls/calls";
 import type { CallOptions } from "../http/call";
 import { parseStaleness } from "../http/exchange";
-import { jsonRequest, keyPath } from "../http/requests";
 import { aboutKey } from "../model/checks";
-import { isClientError } from "../model/errors";
-import { BATCH_OPERATIONS_MAX, BATCHED_LENGTH_MAX } from "../model/limits";
+import { BalsaError, isClientError } from "../model/errors";
+import { BATCH_OPERATIONS_MAX } from "../model/limits";
 import { isKeyValue, isTxnAnswer, type KeyValue, type TxnAnswer } from "../model/responses";
 import type { ListPage, StaleRead } from "../model/results";
 import { decodeItem } from "../model/values";
-import { batchedGet } from "./batch-operations";
+import { toCall, txnOperation } from "./key-operation";
 import { pages, readPage } from "./pages";
 
 type RevisionOptions = CallOptions & { readonly revision?: number | undefined };
@@ -23,17 +22,25 @@ export async function readKey(
   consistency: "linearizable" | "stale",
   options: RevisionOptions,
 ): Promise<StaleRead> {
-  const { revision } = options;
-  const send = jsonRequest({ path: keyPath(key), query: { consistency, revision } });
-  const batched = batchedGet(key, consistency, revision);
-  const call = { retryPolicy: "read", shape: aboutKey(key, isKeyValue), batched, send } as const;
+  const operation = { get: key, consistency, revision: options.revision };
+  const call = toCall(operation, aboutKey(key, isKeyValue));
   try {
     const { data, response } = await calls.run(call, options);
     return { item: decodeItem(data), staleness_ms: parseStaleness(response) };
   } catch (error) {
     if (!isClientError(error, "key_not_found")) throw error;
+    if (namesOtherKey(error.facts.detail, key)) {
+      const detail = `a proxy has changed the key ${JSON.stringify(key)}: ${error.facts.detail}`;
+      throw new BalsaError("unexpected_answer", { ...error.facts, detail });
+    }
     return { item: null, staleness_ms: error.facts.staleness };
   }
+}
+
+/** Nodes name an absent key, but shorten a long one and write invisible characters as U+XXXX. */
+function namesOtherKey(detail: string, key: string): boolean {
+  const [, named] = /^there is no key (".*")$/.exec(detail) ?? [];
+  return named !== undefined && !named.includes("U+") && named !== JSON.stringify(key);
 }
 
 /** The store is empty at revision 0, which a request cannot name. */
@@ -132,15 +139,11 @@ export class RevisionReader {
 
   /** Reads the keys in a transaction, or only the first if all would exceed a limit of the node. */
   private async getCurrent(keys: readonly string[]): Promise<[(KeyValue | null)[], number]> {
-    const body = JSON.stringify({ then: keys.map((key) => ({ get: key })) });
-    const headers = { "content-type": "application/json" };
-    const send = jsonRequest({ method: "POST", path: "/v1/txn", headers, body });
-    const encode = () => (body.length > BATCHED_LENGTH_MAX ? null : `"txn":${body}`);
+    const operation = txnOperation({ then: keys.map((key) => ({ get: key })) });
     const shape = (part: unknown): part is TxnAnswer =>
       isTxnAnswer(part) && part.results?.length === keys.length;
-    const batched = { lane: "linearizable", encode } as const;
     try {
-      const call = { retryPolicy: "read", shape, batched, send } as const;
+      const call = toCall(operation, shape);
       const { results, revision } = (await this.calls.run(call, this.options)).data;
       return [(results ?? []).map(({ item }) => (item ? decodeItem(item) : null)), revision];
     } catch (error) {

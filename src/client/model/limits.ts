@@ -48,6 +48,8 @@ export { BATCH_OPERATIONS_MAX } from "../../model/limits";
 export const BATCH_LENGTH_MAX = 64 * 1024;
 /** A call with more characters than this is sent alone. */
 export const BATCHED_LENGTH_MAX = 16 * 1024;
+/** A key with more characters than this in a URL is sent in a body. Proxies allow about 8 KiB. */
+export const URL_KEY_LENGTH_MAX = 2_048;
 /** How long calls are sent alone to an endpoint that did not accept a batch. */
 export const BATCH_RECHECK_MS = 30_000;
 

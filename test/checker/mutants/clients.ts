@@ -93,7 +93,7 @@ export const clientMutants: readonly Mutant[] = [
       const withoutKey = <Data>(call: Call<Data>): Call<Data> => {
         countCall();
         const fields = call.batched?.encode()?.replace(/,"idempotency_key":"[^"]*"$/, "") ?? null;
-        return { ...call, batched: { lane: "write", encode: () => fields } };
+        return { ...call, batched: { lane: "write", avoidsUrl: false, encode: () => fields } };
       };
       return [
         replace<Batches["send"]>(

@@ -1,0 +1,187 @@
+/**
+ * Describes a call on keys once, and renders it as a request to its own route or as a line of
+ * `POST /v1/batch`. Both forms must mean the same, because a retry may take either. A call with
+ * invalid arguments has no line, and gets the errors of its own route.
+ */
+
+import { utf8Length } from "../../base/bytes";
+import { BATCH_BYTES_MAX } from "../../model/limits";
+import { parseValue } from "../arguments/storable";
+import type { TtlFields } from "../arguments/ttl";
+import type { Call } from "../http/call";
+import { type ApiRequest, jsonRequest, keyPath } from "../http/requests";
+import type { Shape } from "../model/checks";
+import { BATCHED_LENGTH_MAX, URL_KEY_LENGTH_MAX } from "../model/limits";
+import { encodeBase64, JsonText, type NewValue } from "../model/values";
+import { type Txn, txnBody } from "./txn";
+
+interface GetOperation {
+  readonly get: string;
+  readonly consistency: "linearizable" | "stale";
+  readonly revision: number | undefined;
+}
+interface SetOperation {
+  readonly set: string;
+  readonly value: NewValue;
+  readonly lease: string | undefined;
+  readonly ttl: TtlFields;
+  readonly ifRevision: number | undefined;
+}
+interface DeleteOperation {
+  readonly delete: string;
+  readonly ifRevision: number | undefined;
+}
+interface TxnOperation {
+  /** The transaction as JSON. */
+  readonly txn: string;
+  /** Whether it contains a `JsonText`, which could end a line or add fields to it. */
+  readonly isUnchecked: boolean;
+}
+
+/** A call on full keys. It shares nothing mutable with the caller. */
+export type KeyOperation = GetOperation | SetOperation | DeleteOperation | TxnOperation;
+
+/** Throws `invalid_request` for a value that JSON would change. */
+export const txnOperation = (txn: Txn | JsonText): TxnOperation => ({
+  txn: txnBody(txn),
+  isUnchecked: hasJsonText(txn),
+});
+
+/** Returns the call that runs an operation. Without an idempotency key, it must be a read. */
+export function toCall<Data>(
+  operation: KeyOperation,
+  shape: Shape<Data>,
+  idempotencyKey?: string,
+): Call<Data> {
+  const avoidsUrl = !isSafeInUrl(keyInUrl(operation));
+  const encode = () => toLine(operation, idempotencyKey, avoidsUrl);
+  const send: Call<Data>["send"] = (attempt) =>
+    jsonRequest(toRequest(operation, idempotencyKey))(attempt);
+  if (idempotencyKey === undefined) {
+    const lane = "get" in operation ? operation.consistency : "linearizable";
+    return { retryPolicy: "read", shape, batched: { lane, avoidsUrl, encode }, send };
+  }
+  const batched = { lane: "write", avoidsUrl, encode } as const;
+  return { retryPolicy: "repeatable", idempotencyKey, shape, batched, send };
+}
+
+/** `POST /set` has the key in its body, but takes neither a lease nor a raw value. */
+const needsPut = ({ lease, value }: SetOperation): boolean =>
+  lease !== undefined || value instanceof JsonText || value instanceof Uint8Array;
+
+/** Returns the key that the operation's own route has in its URL, or "". */
+function keyInUrl(operation: KeyOperation): string {
+  if ("get" in operation) return operation.get;
+  if ("delete" in operation) return operation.delete;
+  return "set" in operation && needsPut(operation) ? operation.set : "";
+}
+
+/** Proxies merge slashes, resolve dots, decode twice, and cut a path at a delimiter. */
+const ALTERED_BY_PROXIES = /(^|\/)\.{0,2}\/|\/\.{0,2}$|[\\%;?#\p{Cc}]/u;
+
+/** A character takes up to nine characters in a URL. */
+const isSafeInUrl = (key: string): boolean =>
+  !ALTERED_BY_PROXIES.test(key) &&
+  (9 * key.length <= URL_KEY_LENGTH_MAX || encodeURIComponent(key).length <= URL_KEY_LENGTH_MAX);
+
+function toRequest(operation: KeyOperation, idempotencyKey: string | undefined): ApiRequest {
+  if ("get" in operation) {
+    const { consistency, revision } = operation;
+    return { path: keyPath(operation.get), query: { consistency, revision } };
+  }
+  const ifRevision = "ifRevision" in operation ? operation.ifRevision : undefined;
+  const headers = {
+    ...(idempotencyKey !== undefined && { "idempotency-key": idempotencyKey }),
+    ...(ifRevision === 0 && { "if-none-match": "*" }),
+    // An invalid revision such as NaN is sent too. Dropping it would make the write unconditional.
+    ...(ifRevision !== undefined && ifRevision !== 0 && { "if-match": `"${ifRevision}"` }),
+  };
+  const withBody = (body: string | Uint8Array<ArrayBuffer>) => {
+    const type = typeof body === "string" ? "application/json" : "application/octet-stream";
+    return { headers: { ...headers, "content-type": type }, body };
+  };
+  if ("txn" in operation) return { method: "POST", path: "/v1/txn", ...withBody(operation.txn) };
+  if ("delete" in operation) return { method: "DELETE", path: keyPath(operation.delete), headers };
+  const { lease, set: key, ttl, value } = operation;
+  if (!needsPut(operation)) {
+    return { method: "POST", path: "/set", headers, json: { key, value, ...ttl } };
+  }
+  const text = value instanceof JsonText ? value.text : null;
+  const body = value instanceof Uint8Array ? value : (text ?? JSON.stringify(value));
+  return { method: "PUT", path: keyPath(key), query: { lease, ...ttl }, ...withBody(body) };
+}
+
+/** A header loses the white space around its value, and a line does not. */
+const IDEMPOTENCY_KEY = /^[!-~]([ -~]*[!-~])?$/;
+
+/** The bytes of a batch that remain for one operation, without its braces and its timeout. */
+const LINE_BYTES_MAX = BATCH_BYTES_MAX - 64;
+
+/** Returns the JSON of a line without its braces, or null if the operation must go alone. */
+function toLine(
+  operation: KeyOperation,
+  idempotencyKey: string | undefined,
+  avoidsUrl: boolean,
+): string | null {
+  const isPlain = typeof idempotencyKey === "string" && IDEMPOTENCY_KEY.test(idempotencyKey);
+  const fields = isPlain || idempotencyKey === undefined ? lineFields(operation, avoidsUrl) : null;
+  if (fields === null) return null;
+  const line = fields + field("idempotency_key", idempotencyKey);
+  const fits = avoidsUrl ? utf8Length(line) <= LINE_BYTES_MAX : line.length <= BATCHED_LENGTH_MAX;
+  return fits ? line : null;
+}
+
+function lineFields(operation: KeyOperation, avoidsUrl: boolean): string | null {
+  if ("txn" in operation) return operation.isUnchecked ? null : `"txn":${operation.txn}`;
+  if ("get" in operation) {
+    const { consistency, get, revision } = operation;
+    if (!isRevision(revision, 1)) return null;
+    const stale = consistency === "stale" ? ',"consistency":"stale"' : "";
+    return `"get":${JSON.stringify(get)}${stale}${field("revision", revision)}`;
+  }
+  if (!isRevision(operation.ifRevision, 0)) return null;
+  const condition = field("if_revision", operation.ifRevision);
+  if ("delete" in operation) return `"delete":${JSON.stringify(operation.delete)}${condition}`;
+  const { lease, set, ttl, value } = operation;
+  if (lease !== undefined && typeof lease !== "string") return null;
+  const stored = valueFields(value, avoidsUrl);
+  const options = field("lease", lease) + field("ttl", ttl.ttl) + field("keep_ttl", ttl.keep_ttl);
+  return stored && `"set":${JSON.stringify(set)},${stored}${options}${condition}`;
+}
+
+/** Returns null for a value that is cheaper to send as a body, unless its key rules that out. */
+function valueFields(value: NewValue, avoidsUrl: boolean): string | null {
+  if (value instanceof JsonText) {
+    // In valid JSON, a line break can only be white space.
+    return avoidsUrl && isJson(value) ? `"value":${value.text.replaceAll("\n", " ")}` : null;
+  }
+  const isBytes = value instanceof Uint8Array;
+  const lengthMax = avoidsUrl ? LINE_BYTES_MAX : BATCHED_LENGTH_MAX;
+  if ((isBytes || typeof value === "string") && value.length > lengthMax) return null;
+  return isBytes
+    ? `"value":"${encodeBase64(value)}","encoding":"base64"`
+    : `"value":${JSON.stringify(value)}`;
+}
+
+function isJson(value: JsonText): boolean {
+  try {
+    parseValue(value);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+const hasJsonText = (part: unknown): boolean =>
+  part instanceof JsonText ||
+  (typeof part === "object" &&
+    part !== null &&
+    Object.entries(part).some(([name, member]) =>
+      name === "value" ? member instanceof JsonText : hasJsonText(member),
+    ));
+
+const field = (name: string, value: string | number | boolean | undefined): string =>
+  value === undefined ? "" : `,"${name}":${JSON.stringify(value)}`;
+
+const isRevision = (revision: number | undefined, minimum: number): boolean =>
+  revision === undefined || (Number.isSafeInteger(revision) && revision >= minimum);
