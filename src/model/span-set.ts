@@ -36,6 +36,26 @@ export class SpanSet {
     return span.key;
   }
 
+  /** Divides a range into consecutive parts that lie wholly inside or wholly outside the set. */
+  split(span: KeySpan): { readonly span: KeySpan; readonly isInside: boolean }[] {
+    const parts = [];
+    const last = endOf(span);
+    let at = this.#firstEndingAfter(span.key);
+    for (let key: string = span.key; key < last; ) {
+      const { start = last, end = last } = this.#ranges[at] ?? {};
+      const isInside = start <= key;
+      let next: string = isInside ? end : start;
+      if (next > last) next = last;
+      parts.push({
+        span: { key: key as Key, end: (next === AFTER_ALL ? "" : next) as Key },
+        isInside,
+      });
+      if (isInside) at++;
+      key = next;
+    }
+    return parts;
+  }
+
   #firstEndingAfter(key: Key): number {
     let [low, high] = [0, this.#ranges.length];
     while (low < high) {

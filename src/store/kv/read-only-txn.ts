@@ -5,7 +5,7 @@ import type { Compare, Operation, Txn, TxnRefusal } from "../../model/txn";
 import { revision } from "../../model/types";
 import { NO_SLOT } from "./item-memory";
 import type { ReadView } from "./read-view";
-import { versionAt } from "./reads";
+import { countKeys, versionAt } from "./reads";
 import { permitsCount, permitsKey } from "./txn-applier";
 
 /** Returns the result that the store would record for the transaction. */
@@ -51,6 +51,8 @@ function* decide(view: ReadView, txn: Txn, decision: Decision): Sliced<void> {
 }
 
 function* holds({ revision: at, state }: ReadView, compare: Compare): Sliced<boolean> {
+  if (compare.target === "count")
+    return permitsCount(yield* countKeys(state, compare, at), compare);
   const units = compare.operand instanceof Uint8Array ? 1 + compare.operand.length / 1024 : 1;
   let count = 0;
   for (const [key, id] of state.versions.live(compare, at)) {

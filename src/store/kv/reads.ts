@@ -5,6 +5,7 @@
  */
 import { LazySequence, type Sequence } from "../../base/sequence";
 import type { Sliced } from "../../base/sliced";
+import type { SpanSet } from "../../model/span-set";
 import type { HistoryQuery, KeyChange, KeySpan, RangeQuery, Selection } from "../../model/txn";
 import { type Key, type KeyValue, type Revision, revision } from "../../model/types";
 import { type ItemFields, NO_DEADLINE } from "./item-bytes";
@@ -87,42 +88,63 @@ export function findKey(view: ReadView, query: RangeQuery): KeyRange {
   return range;
 }
 
-/**
- * Reads any span. For a transaction that reads its own writes, `revisionOf` returns the revision of
- * each key, which is never below that of the query.
- */
+/** The keys that a transaction has written so far, and the revision of those writes. */
+export interface OwnWrites {
+  readonly spans: SpanSet;
+  readonly revision: Revision;
+}
+
+/** A part of a range that is read at one revision. */
+interface Part {
+  readonly span: KeySpan;
+  readonly at: Revision;
+}
+
+/** Reads any span. The keys of `written` are read at its revision instead of the query's. */
 export function* findRange(
   view: ReadView,
   query: RangeQuery,
-  revisionOf?: (key: Key) => Revision,
+  written?: OwnWrites,
 ): Sliced<KeyRange> {
   const { countsAll = false, selection } = query;
   const at = query.revision ?? view.revision;
   if (query.end === null) {
     yield 1;
-    return findKey(view, { ...query, revision: revisionOf?.(query.key) ?? at });
+    return findKey(view, {
+      ...query,
+      revision: written?.spans.has(query.key) ? written.revision : at,
+    });
   }
   const { state } = view;
   const range = new KeyRange(view, query.keysOnly === true);
   const needsSort = selection !== undefined && selection.sortBy !== "key";
   const isDescending = !needsSort && selection?.isDescending === true;
+  const parts: Part[] = written?.spans
+    .split(query)
+    .map(({ isInside, span }) => ({ span, at: isInside ? written.revision : at })) ?? [
+    { span: query, at },
+  ];
+  if (isDescending) parts.reverse();
   const unsorted: Slot[] = [];
-  for (const [key, id] of state.versions.live(query, at, isDescending)) {
-    const slot = versionAt(state, key, id, revisionOf?.(key) ?? at);
-    const item = slot === NO_SLOT ? null : state.versions.open(slot);
-    if (item !== null && !item.isTombstone) {
-      range.count++;
-      if (!range.more && isSelected(item, selection)) {
-        if (needsSort) unsorted.push(slot);
-        else range.add(slot, item, query);
+  for (const part of parts) {
+    if (range.more) break;
+    for (const [key, id] of state.versions.live(part.span, part.at, isDescending)) {
+      const slot = versionAt(state, key, id, part.at);
+      const item = slot === NO_SLOT ? null : state.versions.open(slot);
+      if (item !== null && !item.isTombstone) {
+        range.count++;
+        if (isSelected(item, selection)) {
+          if (needsSort) unsorted.push(slot);
+          else if (!range.add(slot, item, query)) break;
+        }
       }
+      yield 1;
     }
-    // The index can count only at a single revision.
-    if (range.more && !(countsAll && revisionOf !== undefined)) {
-      if (countsAll) range.count = yield* countKeys(state, query, at);
-      break;
-    }
-    yield 1;
+    if (written !== undefined) yield 1;
+  }
+  if (range.more && countsAll) {
+    range.count = 0;
+    for (const part of parts) range.count += yield* countKeys(state, part.span, part.at);
   }
   if (!needsSort) return range;
   // One item beyond the limit sets `more`.
@@ -134,7 +156,8 @@ export function* findRange(
   return range;
 }
 
-function* countKeys({ versions }: KvState, span: KeySpan, at: Revision): Sliced<number> {
+/** Counts with the index. It visits only the keys that were created or deleted after `at`. */
+export function* countKeys({ versions }: KvState, span: KeySpan, at: Revision): Sliced<number> {
   let total = 0;
   for (let rest: KeySpan | null = span; rest !== null; ) {
     const part = versions.count(rest, at, COUNT_STEP_KEYS);

@@ -31,6 +31,7 @@ import { deadlineAfter, deadlineAfterPut, isDue } from "./key-expiry";
 import { type KeyId, NO_KEY } from "./key-index";
 import type { KvState } from "./kv-state";
 import { Level4Limits } from "./level-4-limits";
+import { countKeys } from "./reads";
 
 export interface TxnOutcome {
   readonly refusal: TxnRefusal | null;
@@ -110,6 +111,9 @@ export class TxnApplier {
   *#holdsForRange(compare: Compare): Sliced<boolean> {
     const { versions } = this.#state;
     const limits = this.#limits;
+    if (compare.target === "count" && limits === null) {
+      return permitsCount(yield* countKeys(this.#state, compare, this.#before), compare);
+    }
     const { operand } = compare;
     const units = operand instanceof Uint8Array ? 1 + (operand.length >> 10) : 1;
     let count = 0;

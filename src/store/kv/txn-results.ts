@@ -18,6 +18,7 @@ import { SpanSet } from "../../model/span-set";
 import type {
   DeleteOperation,
   IncrementOperation,
+  KeySpan,
   Operation,
   OperationResult,
   PutOperation,
@@ -26,7 +27,7 @@ import type {
   TouchOperation,
   Txn,
 } from "../../model/txn";
-import { type Key, type Revision, revision } from "../../model/types";
+import { type Revision, revision } from "../../model/types";
 import type { ReadView } from "./read-view";
 import { findKey, findRange, type KeyRange, versionAt } from "./reads";
 
@@ -233,6 +234,8 @@ export class StepReader {
   readonly #before: Revision;
   /** The spans of the earlier writes. No key is written twice, so they are final. */
   readonly #written = new SpanSet();
+  /** The writes that are not in `#written` yet. */
+  #writesLeft: number;
   /** The deletes that have not been read yet, and the number of keys that they removed. */
   #deletesLeft: number;
   #deletedLeft: number;
@@ -242,6 +245,7 @@ export class StepReader {
     this.view = view;
     this.stored = stored;
     this.#before = before;
+    this.#writesLeft = steps.filter(({ op }) => op !== "range").length;
     this.#deletesLeft = steps.filter(({ op }) => op === "delete").length;
     const { changes, returned = NONE } = stored;
     const puts = steps.filter(({ op }) => op === "put");
@@ -263,7 +267,7 @@ export class StepReader {
       case "touch":
       case "increment": {
         const result = storedResult(step, take(this.#returned));
-        this.#written.add({ key: step.key, end: null });
+        this.#addWrite({ key: step.key, end: null });
         return () => result;
       }
     }
@@ -280,7 +284,7 @@ export class StepReader {
 
   *#put({ key, wantsPrevious }: PutOperation): Sliced<Loader> {
     const found = wantsPrevious ? yield* this.#find({ key, end: null }) : null;
-    this.#written.add({ key, end: null });
+    this.#addWrite({ key, end: null });
     const { state } = this.view;
     const slot = versionAt(state, key, state.versions.idOf(key), this.stored.revision);
     const { version } = state.versions.open(slot);
@@ -305,21 +309,28 @@ export class StepReader {
       isLast && !wantsPrevious ? null : yield* this.#find({ key, end, limit, countsAll: true });
     const deleted = found?.count ?? this.#deletedLeft;
     this.#deletedLeft -= deleted;
-    this.#written.add({ key, end });
+    this.#addWrite({ key, end });
     return (isLazy) => {
       return { op: "delete", deleted, previous: found === null ? [] : itemsOf(found, isLazy) };
     };
   }
 
+  #addWrite(span: KeySpan): void {
+    this.#written.add(span);
+    this.#writesLeft--;
+  }
+
   /** Reads at revision `at`, or by default the state after the preceding operations. */
   *#find(query: RangeQuery, at = revision(0)): Sliced<KeyRange> {
-    const seesWrites = at === 0 && this.#written.firstIn(query) !== null;
-    const revisionOf = (key: Key) => (this.#written.has(key) ? this.stored.revision : this.#before);
-    const found = yield* findRange(
-      this.view,
-      { ...query, revision: at || this.#before },
-      seesWrites ? revisionOf : undefined,
-    );
+    const { revision: after } = this.stored;
+    const isAtOneRevision = at > 0 || this.#writesLeft === 0;
+    const found = yield* isAtOneRevision
+      ? findRange(this.view, { ...query, revision: at || after })
+      : findRange(
+          this.view,
+          { ...query, revision: this.#before },
+          { spans: this.#written, revision: after },
+        );
     this.bytes += found.byteLength;
     this.items += found.slots.length;
     return found;
