@@ -29,6 +29,7 @@ import { withEnvironment } from "./environment";
 import type { CallOptions } from "./http/call";
 import { invalidRequestError } from "./http/error-mapping";
 import { jsonRequest, keyPath, pathWith } from "./http/requests";
+import { anySignal } from "./http/signals";
 import { Scope } from "./keys/scope";
 import { isClientError } from "./model/errors";
 import type { EventOptions } from "./model/events";
@@ -359,11 +360,11 @@ export class Client extends Namespace {
     options: LockOptions,
   ): Promise<Result> {
     const { key, lease, token } = await this.waitForLock(path, options);
-    const signals = options.signal === undefined ? [] : [options.signal];
+    const signal = anySignal(this.calls.runtime, lease.signal, options.signal);
     void guardLock(this.calls.fork(), { key, lease, token });
     let result: Result;
     try {
-      result = await work(token, AbortSignal.any([lease.signal, ...signals]), key, lease);
+      result = await work(token, signal, key, lease);
       lease.assertKept();
     } catch (error) {
       // Losing the lock aborts the calls inside `work`. Report the loss instead of the abort.

@@ -22,6 +22,7 @@ const MS_PER_SECOND = 1_000;
 export function balsaDriver(options: BalsaDriverOptions = {}): Driver<BalsaDriverOptions, Client> {
   const { onWatchError = console.error, ttl: defaultTtl, ...rest } = options;
   const { client, prefix } = connect(rest, "unstorage/");
+  const { token: _token, key: _key, ...visibleOptions } = options;
   const watches = new Set<AbortController>();
   const read = async (key: string) => (await client.get(prefix + key))?.value ?? null;
   const write = async (
@@ -36,7 +37,8 @@ export function balsaDriver(options: BalsaDriverOptions = {}): Driver<BalsaDrive
   };
   return {
     name: "balsa",
-    options,
+    // Programs log their mounts, so the credentials are left out.
+    options: visibleOptions,
     flags: { ttl: true },
     getInstance: () => client,
     hasItem: async (key) => (await client.get(prefix + key)) !== null,

@@ -25,7 +25,7 @@ export async function openBackup(calls: Calls, options: BackupOptions): Promise<
       type: "application/octet-stream",
       numberHeader: "x-balsa-revision",
     });
-  const call = { retryPolicy: "read", shape: streamShape, send } as const;
+  const call = { retryPolicy: "read", lane: "stream", shape: streamShape, send } as const;
   const { data } = await calls.run(call, options);
   const endsAtMs = startedAtMs + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
   const { stream } = new Download(calls, data, options, endsAtMs);

@@ -2,6 +2,7 @@
  * One `POST /v1/batch`. The attempts in it share a request, but each keeps its own timeout, signal
  * and result, and is settled as soon as its outcome arrives.
  */
+
 import {
   type AttemptResult,
   type Attempts,
@@ -16,6 +17,7 @@ import type { Reply } from "../http/call";
 import { errorFromException, errorFromReply, noResponseError } from "../http/error-mapping";
 import { UnexpectedServerError } from "../http/exchange";
 import { readErrorBody } from "../http/requests";
+import { onAbort } from "../http/signals";
 import type { HttpResponse, ResponseHead } from "../http/transport";
 import { isObject } from "../model/checks";
 
@@ -36,10 +38,11 @@ export interface BatchEntry {
  * What a request showed about its endpoint:
  * - `supported`: it ran the batch.
  * - `unsupported`: it is an older node, or a proxy that does not pass the route on.
- * - `silent`: there was no response. A browser reports a failed preflight like this.
+ * - `broken`: the connection broke. A browser reports a failed preflight like this.
+ * - `timedOut`: there was no response in time.
  * - `unknown`: the endpoint is down, or it refused the batch as it would any request.
  */
-export type BatchSupport = "supported" | "unsupported" | "silent" | "unknown";
+export type BatchSupport = "supported" | "unsupported" | "broken" | "timedOut" | "unknown";
 
 export interface BatchListener {
   /** Called before the attempts are settled, so that their retries can take it into account. */
@@ -118,7 +121,7 @@ export class BatchRequest {
       const deadlines = [...group.values()].map(({ deadline }) => deadline);
       const onTimeout = () => {
         this.giveUp(group, timedOutError);
-        if (this.pending.size === 0) this.reportSupport("silent");
+        if (this.pending.size === 0) this.reportSupport("timedOut");
       };
       this.cleanups.push(afterRunning(this.attempts.runtime, delayMs, deadlines, onTimeout));
     }
@@ -127,12 +130,8 @@ export class BatchRequest {
   private listenToSignals(): void {
     const { runtime } = this.attempts;
     for (const [signal, group] of this.groupBy(({ deadline }) => deadline.signal)) {
-      // Node warns about more than ten listeners on a signal, so listen to a dependent one.
-      const dependent = AbortSignal.any([signal]);
-      const onAbort = () => this.giveUp(group, ({ tried }) => abortedError(tried, true));
-      const options = runtime.discardSignal && { signal: runtime.discardSignal() };
-      dependent.addEventListener("abort", onAbort, options);
-      this.cleanups.push(() => dependent.removeEventListener("abort", onAbort));
+      const abort = () => this.giveUp(group, ({ tried }) => abortedError(tried, true));
+      this.cleanups.push(onAbort(runtime, signal, abort));
     }
   }
 
@@ -209,7 +208,7 @@ export class BatchRequest {
     }
     for (const { settle, tried } of this.takePending()) {
       const error = errorFromException(thrown, tried);
-      this.reportSupport(error.code === "no_answer" ? "silent" : "unknown");
+      this.reportSupport(error.code === "no_answer" ? "broken" : "unknown");
       settle(error);
     }
   }

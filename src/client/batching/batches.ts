@@ -1,14 +1,17 @@
 /**
- * Gathers the attempts of one turn of the event loop into batches. This happens below the retry
- * loop of `Calls`, so a call fails over and is retried exactly as if it had been sent alone.
+ * Turns queued attempts into requests, and gathers those that can share one into batches. This
+ * happens below the retry loop of `Calls`, so a call fails over and is retried exactly as if it had
+ * been sent alone.
  */
+import type { AttemptResult, Attempts } from "../http/attempts";
+import type { EndpointSupport, FeatureSupport } from "../http/endpoint-support";
+import { BATCH_LENGTH_MAX, BATCH_OPERATIONS_MAX } from "../model/limits";
 import {
-  type AttemptResult,
-  type Attempts,
-  abortedError,
-  type PlannedAttempt,
-} from "../http/attempts";
-import { BATCH_LENGTH_MAX, BATCH_OPERATIONS_MAX, BATCH_RECHECK_MS } from "../model/limits";
+  AttemptQueue,
+  type Lane,
+  type QueuedAttempt,
+  type UnplannedAttempt,
+} from "./attempt-queue";
 import {
   type BatchEntry,
   BatchRequest,
@@ -19,127 +22,115 @@ import {
 /** The room in a line for its braces and its timeout. */
 const LINE_OVERHEAD = 24;
 
+interface QueuedEntry extends BatchEntry {
+  readonly queued: QueuedAttempt;
+}
+
 export class Batches {
-  private queue: PendingAttempt[] = [];
-  /** Requests of batchable calls that are under way. */
-  private inFlight = 0;
-  /** For endpoints that accept no batches, the time at which to try again. */
-  private readonly recheckAtMs = new Map<string, number>();
-  /** Endpoints that ran the last batch that they were sent. */
-  private readonly supporting = new Set<string>();
+  private readonly queue: AttemptQueue;
 
   constructor(
     private readonly attempts: Attempts,
+    private readonly support: EndpointSupport,
     /** If false, each call has a request of its own. */
-    private readonly isGathering: boolean,
-  ) {}
-
-  /** Sends the attempt with the others of this turn, or alone if there are none. */
-  send<Data>({ attemptMs, call, deadline, tried }: PlannedAttempt<Data>) {
-    return new Promise<AttemptResult<Data>>((resolve) => {
-      // A result has passed the check of `call.shape`.
-      const settle = resolve as PendingAttempt["settle"];
-      if (this.queue.push({ attemptMs, call, deadline, tried, settle }) === 1) this.scheduleFlush();
-    });
+    private readonly isBatching: boolean,
+  ) {
+    this.queue = new AttemptQueue(attempts.runtime, (lane) => this.sendNext(lane));
   }
 
   /**
-   * An idle client sends in a microtask, so a lone call is not delayed. A busy one waits for the
-   * end of the turn, to include the calls that other events cause, such as a server's requests.
+   * Sends the attempt when it is its turn. Resolves to null if the call was aborted or ran out of
+   * time before that.
    */
-  private scheduleFlush(): void {
-    const { defer } = this.attempts.runtime;
-    const flush = () => this.flush();
-    if (this.inFlight > 0 && defer !== undefined) defer(flush);
-    else void Promise.resolve().then(flush);
+  send<Data>(attempt: UnplannedAttempt<Data>): Promise<AttemptResult<Data> | null> {
+    const mayShare = this.isBatching && attempt.call.batched !== undefined;
+    // A result has passed the check of `call.shape`.
+    return new Promise((resolve) =>
+      this.queue.add(attempt, mayShare, resolve as QueuedAttempt["settle"]),
+    );
   }
 
-  private flush(): void {
-    const groups = new Map<string, PendingAttempt[]>();
-    for (const attempt of this.queue.splice(0)) {
-      const { call, deadline, tried } = attempt;
-      if (deadline.signal?.aborted) {
-        attempt.settle(abortedError(tried, false));
-        continue;
-      }
-      const name = `${call.batched?.lane} ${tried.endpoint}`;
-      const group = groups.get(name);
-      if (!this.isGathering) this.sendGroup([attempt]);
-      else if (group === undefined) groups.set(name, [attempt]);
-      else group.push(attempt);
-    }
-    for (const group of groups.values()) this.sendGroup(group);
-  }
-
-  /** Sends attempts of one lane to one endpoint, in as few requests as the limits allow. */
-  private sendGroup(group: readonly PendingAttempt[]): void {
-    const isWanted = group.length > 1 || group[0]?.call.batched?.avoidsUrl === true;
-    const isBatched = isWanted && this.acceptsBatches(group[0]?.tried.endpoint ?? "");
-    let entries: BatchEntry[] = [];
+  /** Sends the first attempt of a lane, with as many of the next ones as the limits allow. */
+  private sendNext(lane: Lane): void {
+    const { queue } = this;
+    const entries: QueuedEntry[] = [];
     let length = 0;
-    for (const attempt of group) {
-      const fields = isBatched ? (attempt.call.batched?.encode() ?? null) : null;
+    for (let queued = queue.peek(lane); queued !== undefined; queued = queue.peek(lane)) {
+      const { call, deadline } = queued.attempt;
+      const { attemptMs, tried } = queued.attempt.plan(queued.stopWaiting !== null);
+      const attempt = { attemptMs, call, deadline, tried, settle: queued.settle };
+      const first = entries[0]?.attempt;
+      if (first !== undefined && first.tried.endpoint !== tried.endpoint) break;
+      if (first !== undefined && !queued.mayShare) break;
+      const isWanted = (queued.mayShare && lane.size > 1) || call.batched?.avoidsUrl === true;
+      const isBatched =
+        first !== undefined || (isWanted && !this.support.of(tried.endpoint, "batches").isMissing);
+      const fields = isBatched ? (call.batched?.encode() ?? null) : null;
       if (fields === null) {
-        this.sendAlone(attempt);
+        if (first !== undefined && !queue.hasSpareRequest) break;
+        queue.take(lane, queued);
+        this.sendAlone(lane, attempt);
+        if (first === undefined) return;
         continue;
       }
-      const lineLength = fields.length + LINE_OVERHEAD;
-      if (entries.length === BATCH_OPERATIONS_MAX || length + lineLength > BATCH_LENGTH_MAX) {
-        this.sendBatch(entries);
-        entries = [];
-        length = 0;
-      }
-      entries.push({ attempt, fields });
-      length += lineLength;
+      length += fields.length + LINE_OVERHEAD;
+      if (first !== undefined && length > BATCH_LENGTH_MAX) break;
+      queue.take(lane, queued);
+      if (entries.push({ attempt, fields, queued }) === BATCH_OPERATIONS_MAX) break;
     }
-    this.sendBatch(entries);
+    this.sendBatch(lane, entries);
   }
 
-  private sendBatch([first, ...others]: readonly BatchEntry[]): void {
+  private sendBatch(lane: Lane, entries: readonly QueuedEntry[]): void {
+    const [first, ...others] = entries;
     if (first === undefined) return;
     if (others.length === 0 && !first.attempt.call.batched?.avoidsUrl) {
-      this.sendAlone(first.attempt);
+      this.sendAlone(lane, first.attempt);
       return;
     }
+    const { endpoint } = first.attempt.tried;
+    const support = this.support.of(endpoint, "batches");
+    let servesOtherRoutes = false;
+    // If this batch times out too, a check beside it tells a stalled node from a blocked route.
+    if (support.isInDoubt) {
+      support.isInDoubt = false;
+      void this.attempts.probe(endpoint, "/livez").then((response) => {
+        servesOtherRoutes = response !== null;
+      });
+    }
     const request = new BatchRequest(this.attempts, [first, ...others], {
-      onSupport: (support) => this.recordSupport(first.attempt.tried.endpoint, support),
-      sendAlone: (attempt) => this.resendAlone(attempt),
+      onSupport: (shown) => this.recordSupport(support, shown, servesOtherRoutes),
+      sendAlone: (attempt) => {
+        const queued = entries.find((entry) => entry.attempt === attempt)?.queued;
+        const { batched: _, ...call } = attempt.call;
+        if (queued)
+          this.queue.add({ ...queued.attempt, call, isRetry: true }, false, queued.settle);
+      },
     });
-    this.inFlight += 1;
-    void request.send().then(() => {
-      this.inFlight -= 1;
-    });
+    const release = this.queue.track(lane, entries.length);
+    void request.send().then(release);
   }
 
-  private sendAlone(attempt: PendingAttempt): void {
-    this.inFlight += 1;
+  private sendAlone(lane: Lane, attempt: PendingAttempt): void {
+    const release = this.queue.track(lane, 1);
     void this.attempts.send(attempt).then((result) => {
-      this.inFlight -= 1;
+      release();
       attempt.settle(result);
     });
   }
 
-  /** The refused batch has used some of the call's time. */
-  private resendAlone(attempt: PendingAttempt): void {
-    const remainingMs = Math.max(1, attempt.deadline.endsAtMs - this.attempts.runtime.nowMs());
-    this.sendAlone({ ...attempt, attemptMs: Math.min(attempt.attemptMs, remainingMs) });
-  }
-
-  private acceptsBatches(endpoint: string): boolean {
-    const recheckAtMs = this.recheckAtMs.get(endpoint);
-    return recheckAtMs === undefined || this.attempts.runtime.nowMs() >= recheckAtMs;
-  }
-
-  /** Silence counts against an endpoint unless it ran the batch before. */
-  private recordSupport(endpoint: string, support: BatchSupport): void {
-    if (support === "unknown") return;
-    if (support === "supported") {
-      this.supporting.add(endpoint);
-      this.recheckAtMs.delete(endpoint);
-      return;
-    }
-    const wasSupporting = this.supporting.delete(endpoint);
-    if (support === "silent" && wasSupporting) return;
-    this.recheckAtMs.set(endpoint, this.attempts.runtime.nowMs() + BATCH_RECHECK_MS);
+  /** A node that has run a batch keeps getting them when it stalls or restarts. */
+  private recordSupport(
+    support: FeatureSupport,
+    shown: BatchSupport,
+    servesOtherRoutes: boolean,
+  ): void {
+    if (shown === "unknown") return;
+    if (shown === "supported" || shown === "unsupported") support.record(shown === "supported");
+    else if (support.isConfirmed) {
+      // Browsers report the refused preflight of a downgraded node as a broken connection.
+      if (shown === "broken" && this.attempts.runtime.pageOrigin) support.isConfirmed = false;
+    } else if (shown === "broken" || servesOtherRoutes) support.record(false);
+    else support.isInDoubt = true;
   }
 }

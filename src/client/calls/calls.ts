@@ -6,9 +6,10 @@
 import { describeInvalidOptions } from "../arguments/option-checks";
 import type { ClientOptions } from "../arguments/options";
 import { Batches } from "../batching/batches";
-import { type AttemptResult, Attempts, afterRunning, type Deadline } from "../http/attempts";
+import { Attempts, abortedError, afterRunning, type Deadline } from "../http/attempts";
 import type { Call, CallOptions, CallResult } from "../http/call";
 import { parseTlsOptions } from "../http/certificates";
+import { EndpointSupport } from "../http/endpoint-support";
 import { Endpoints } from "../http/endpoints";
 import { type AttemptContext, clientError, invalidRequestError } from "../http/error-mapping";
 import { KnownCluster } from "../http/known-cluster";
@@ -27,6 +28,7 @@ import {
 } from "../model/limits";
 import { LongRequests } from "../subscriptions/shared-streams";
 import { chooseTransport } from "./choose-transport";
+import { LeaderSearch } from "./leader-search";
 import { isNodeFailure, isUnanswered, RetryState } from "./retry-state";
 
 export interface CallLimits {
@@ -43,6 +45,7 @@ interface Senders {
   readonly attempts: Attempts;
   readonly batches: Batches;
   readonly longRequests: LongRequests;
+  readonly leaderSearch: LeaderSearch;
 }
 
 const NOT_SENT = { outcome: "not_applied", retryable: false } as const;
@@ -63,11 +66,14 @@ export function createCalls(options: ClientOptions): Calls {
     chooseTransport(options, certificates),
     new KnownCluster(),
   );
-  const batches = new Batches(attempts, options.batching ?? true);
+  const support = new EndpointSupport(runtime);
+  const batches = new Batches(attempts, support, Boolean(options.batching ?? true));
   const endpoints = new Endpoints(options.endpoints, certificates === null ? "http" : "https");
   const limits = { timeoutMs, tryTimeoutMs, unreachableTimeoutMs };
-  const longRequests = new LongRequests(runtime, attempts.cluster);
-  return new Calls(endpoints, { attempts, batches, longRequests }, limits, options);
+  const longRequests = new LongRequests(runtime, attempts.cluster, support);
+  const leaderSearch = new LeaderSearch(attempts, endpoints);
+  const senders = { attempts, batches, longRequests, leaderSearch };
+  return new Calls(endpoints, senders, limits, () => options);
 }
 
 export class Calls {
@@ -80,7 +86,8 @@ export class Calls {
     readonly endpoints: Endpoints,
     private readonly senders: Senders,
     readonly limits: CallLimits,
-    private readonly clientOptions: ClientOptions,
+    /** A function, so that logging a client does not show its token or its private key. */
+    private readonly clientOptions: () => ClientOptions,
   ) {
     for (const limitMs of Object.values(limits)) assertTimeout(limitMs);
     this.runtime = senders.attempts.runtime;
@@ -95,13 +102,13 @@ export class Calls {
    * name as listed in `option-checks.ts`.
    */
   checkOptions(call: string, options: unknown): void {
-    const problem = describeInvalidOptions(call, options, this.clientOptions);
+    const problem = describeInvalidOptions(call, options, this.clientOptions());
     if (problem !== null) throw invalidRequestError(problem);
   }
 
   /** Returns a function that sends events to the `onEvent` of a call and of the client. */
   emitter(options: EventOptions): Emit {
-    return emitter(options, this.clientOptions);
+    return emitter(options, this.clientOptions());
   }
 
   /** Parses JSON from a node. Throws a `SyntaxError` if it is malformed. */
@@ -132,13 +139,28 @@ export class Calls {
       signal: options.signal,
     };
     const retries = new RetryState(call, this.endpoints.all.length);
+    const { attempts, batches, leaderSearch } = this.senders;
+    let tried = retries.describeAttempt(this.endpoints.current);
+    let sentAtMs = startedAtMs;
+    const plan = (hasWaited: boolean) => {
+      const { current } = this.endpoints;
+      tried = retries.describeAttempt(current, this.proxyOf(current));
+      sentAtMs = this.runtime.nowMs();
+      const remainingMs = deadline.endsAtMs - sentAtMs;
+      return { attemptMs: this.attemptTimeoutMs(call, remainingMs, hasWaited), tried };
+    };
     for (;;) {
       if (call.probe !== undefined) await this.moveToHealthyNode(call.probe, retries, deadline);
-      const { current } = this.endpoints;
-      const tried = retries.describeAttempt(current, this.proxyOf(current));
-      const sentAtMs = this.runtime.nowMs();
-      const result = await this.attempt(call, tried, deadline);
-      if (!isClientError(result)) return result;
+      // These would occupy a place in the queue for too long.
+      const result = await (call.isLong || call.lane === "stream"
+        ? attempts.send({ call, deadline, ...plan(false) })
+        : batches.send({ call, deadline, isRetry: retries.failures > 0, plan }));
+      if (result === null) throw errorWhileQueued(retries, tried, deadline);
+      const { endpoint: current } = tried;
+      if (!isClientError(result)) {
+        if (!isRead) leaderSearch.onWritten(current);
+        return result;
+      }
       if (isUnanswered(result)) this.cluster.markUnreachable(current);
       // Even if this call cannot be repeated, the next one starts at another endpoint.
       const isUnusable = isNodeFailure(result) || result.code === "wrong_cluster";
@@ -168,9 +190,11 @@ export class Calls {
     let responsive: string | null = null;
     for (const endpoint of endpoints.inOrder) {
       // The call itself must keep enough time for one try.
-      if (deadline.endsAtMs - runtime.nowMs() < 2 * TRY_MS_MIN) break;
+      const remainingMs = deadline.endsAtMs - runtime.nowMs();
+      if (remainingMs < 2 * TRY_MS_MIN) break;
       const tried = retries.describeAttempt(endpoint, this.proxyOf(endpoint));
-      const result = await this.attempt(probe, tried, deadline);
+      const attemptMs = this.attemptTimeoutMs(probe, remainingMs, false);
+      const result = await this.senders.attempts.send({ attemptMs, call: probe, deadline, tried });
       if (!isClientError(result)) return endpoints.moveTo(endpoint);
       if (result.code === "aborted") return;
       if (result.code === "wrong_cluster") {
@@ -195,25 +219,21 @@ export class Calls {
     return isSlow || signal?.reason?.name === "TimeoutError";
   }
 
-  private attempt<Data>(
-    call: Call<Data>,
-    tried: AttemptContext,
-    deadline: Deadline,
-  ): Promise<AttemptResult<Data>> {
-    const { attempts, batches } = this.senders;
-    const remainingMs = Math.max(1, deadline.endsAtMs - this.runtime.nowMs());
-    const attemptMs = call.isLong ? remainingMs : this.attemptTimeoutMs(remainingMs);
-    const sender = call.batched === undefined ? attempts : batches;
-    return sender.send({ attemptMs, call, deadline, tried });
-  }
-
-  /** Returns the timeout of one attempt, leaving time for another endpoint if there is one. */
-  private attemptTimeoutMs(remainingMs: number): number {
-    const isOnlyEndpoint = this.endpoints.all.length === 1;
-    const shareMs = isOnlyEndpoint
-      ? remainingMs
-      : Math.max(Math.min(remainingMs, TRY_MS_MIN), remainingMs / 2);
-    return Math.min(shareMs, this.limits.tryTimeoutMs);
+  /**
+   * Returns the timeout of one attempt, leaving time for another endpoint if there is one. For a
+   * call that has waited, the calls before it have already found one that responds.
+   */
+  private attemptTimeoutMs(
+    { isLong }: Call<unknown>,
+    remainingMs: number,
+    hasWaited: boolean,
+  ): number {
+    if (isLong) return Math.max(1, remainingMs);
+    const shareMs =
+      hasWaited || this.endpoints.all.length === 1
+        ? remainingMs
+        : Math.max(Math.min(remainingMs, TRY_MS_MIN), remainingMs / 2);
+    return Math.max(1, Math.min(shareMs, this.limits.tryTimeoutMs));
   }
 
   /**
@@ -240,6 +260,23 @@ export class Calls {
     if (delayMs > 0) await pause({ ...runtime, after }, delayMs, deadline.signal);
     return true;
   }
+}
+
+/** Builds the error of a call that was aborted or ran out of time while it waited for its turn. */
+function errorWhileQueued(
+  retries: RetryState,
+  tried: AttemptContext,
+  { signal }: Deadline,
+): ClientError {
+  const detail =
+    "the call timed out while it waited for this client's other calls: " +
+    "make fewer calls at once, or raise timeoutMs";
+  const error = signal?.aborted
+    ? abortedError(tried, false)
+    : clientError("timeout", tried, { detail, outcome: "not_applied", retryable: true });
+  // The failure of an earlier attempt explains more than the wait.
+  if (signal?.aborted || retries.failures === 0) retries.recordFailure(error);
+  return retries.finalError(error);
 }
 
 function assertTimeout(timeoutMs: number): number {

@@ -2,10 +2,11 @@
 
 import type { Calls } from "../calls/calls";
 import type { Sessions } from "../calls/sessions";
-import type { CallOptions, RetryPolicy } from "../http/call";
+import type { CallOptions } from "../http/call";
 import { clientError, contextWithoutAttempt, invalidRequestError } from "../http/error-mapping";
 import { type ApiRequest, jsonRequest } from "../http/requests";
 import { pause } from "../http/runtime";
+import { anySignal } from "../http/signals";
 import type { Shape } from "../model/checks";
 import { isClientError } from "../model/errors";
 import { LEASES_RENEWED_MAX, RENEWAL_BATCH_DELAY_MS, TIMEOUT_MS_DEFAULT } from "../model/limits";
@@ -73,7 +74,7 @@ export class Leases {
     return this.sessions.write((idempotencyKey) => {
       const headers = { "idempotency-key": idempotencyKey };
       const send = jsonRequest({ method: "POST", path: PATH, headers, json });
-      return { retryPolicy: "repeatable", shape: isLeaseAnswer, send };
+      return { retryPolicy: "repeatable", lane: "lease", shape: isLeaseAnswer, send };
     }, options);
   }
 
@@ -162,7 +163,7 @@ export class Leases {
     result: Promise<Result>,
   ): Promise<Result> {
     const settled = new AbortController();
-    const stop = AbortSignal.any([signal, settled.signal]);
+    const stop = anySignal(this.calls.runtime, signal, settled.signal);
     const timeout = pause(this.calls.runtime, timeoutMs, stop).then(() => {
       const detail = "no node has renewed the lease in time";
       throw clientError("outcome_unknown", contextWithoutAttempt(""), {
@@ -207,6 +208,7 @@ export class Leases {
   ): Promise<Data> {
     const call = {
       retryPolicy: "read",
+      lane: "renewal",
       confirmsDenial: true,
       shape,
       send: jsonRequest(request),
@@ -219,10 +221,13 @@ export class Leases {
     request: ApiRequest,
     options: CallOptions,
   ): Promise<Data> {
-    const retryPolicy: RetryPolicy = request.method === undefined ? "read" : "repeatable";
-    return (
-      await this.calls.run({ retryPolicy: retryPolicy, shape, send: jsonRequest(request) }, options)
-    ).data;
+    const { method } = request;
+    const lane = method === "PUT" ? "renewal" : "lease";
+    const kind =
+      method === undefined
+        ? ({ retryPolicy: "read" } as const)
+        : ({ retryPolicy: "repeatable", lane } as const);
+    return (await this.calls.run({ ...kind, shape, send: jsonRequest(request) }, options)).data;
   }
 }
 

@@ -6,6 +6,7 @@ import type { Attempt, Call, CallOptions, Reply } from "../http/call";
 import { clientError, errorFromReply, isDenial, noResponseError } from "../http/error-mapping";
 import { jsonRequest } from "../http/requests";
 import { pause } from "../http/runtime";
+import { anySignal } from "../http/signals";
 import { type InputValue, txnBody } from "../keys/txn";
 import { isClientError } from "../model/errors";
 import type { EventOptions } from "../model/events";
@@ -75,8 +76,10 @@ export async function acquire(
   }: LockOptions & { readonly waitMs: number },
 ): Promise<Acquired> {
   const ended = new AbortController();
-  const signals = [lease.signal, ended.signal, ...(signal === undefined ? [] : [signal])];
-  const options = { timeoutMs, signal: AbortSignal.any(signals) };
+  const options = {
+    timeoutMs,
+    signal: anySignal(calls.runtime, lease.signal, ended.signal, signal),
+  };
   const request = new LockRequest(calls, {
     path,
     body: txnBody({ lease: lease.id, value }),
@@ -103,6 +106,7 @@ class LockRequest {
   readonly call: Call<Acquired | Subscription> = {
     retryPolicy: "repeatable",
     isLong: true,
+    lane: "stream",
     shape: (data): data is Acquired | Subscription =>
       data instanceof Subscription || isLockAnswer(data),
     send: (attempt) => this.send(attempt),

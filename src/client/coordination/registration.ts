@@ -11,6 +11,7 @@ import {
   isDenial,
 } from "../http/error-mapping";
 import { jsonRequest } from "../http/requests";
+import { anySignal } from "../http/signals";
 import { txnBody } from "../keys/txn";
 import { type ClientError, isClientError } from "../model/errors";
 import { type Emit, failure } from "../model/events";
@@ -109,8 +110,9 @@ export class Registration {
 
   /** Sets the key after earlier writes have finished. Without `operation`, uses the last value. */
   private put(options: CallOptions, operation?: string): Promise<void> {
-    const signals = options.signal === undefined ? [] : [options.signal];
-    const signal = AbortSignal.any([this.ended.signal, ...signals]);
+    const done = new AbortController();
+    const { runtime } = this.parts.calls;
+    const signal = anySignal(runtime, this.ended.signal, options.signal, done.signal);
     const isSet = this.lastWrite.then(async () => {
       const before = this.operation;
       this.operation = operation ?? before;
@@ -123,6 +125,8 @@ export class Registration {
           this.operation = before;
         }
         throw error;
+      } finally {
+        done.abort();
       }
     });
     this.lastWrite = isSet.catch(() => {});

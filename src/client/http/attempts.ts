@@ -3,6 +3,7 @@
 import type { ClientError } from "../model/errors";
 import {
   MARGIN_MS_MIN,
+  PROBE_TIMEOUT_MS,
   RESUME_GRACE_MS,
   SERVER_TIMEOUT_MS_MAX,
   SUSPENDED_MS_MIN,
@@ -19,7 +20,8 @@ import {
 import { Exchange } from "./exchange";
 import type { KnownCluster } from "./known-cluster";
 import type { ClientRuntime, Timers } from "./runtime";
-import type { Transport } from "./transport";
+import { onAbort } from "./signals";
+import type { ResponseHead, Transport } from "./transport";
 
 /** The deadline and abort signal of a call. */
 export interface Deadline {
@@ -55,13 +57,17 @@ export class Attempts {
     this.readJson = runtime.readJson ?? JSON.parse;
   }
 
-  createExchange({ retryPolicy }: Call<unknown>, signal: AbortSignal): Exchange {
+  createExchange(
+    { lane, retryPolicy }: Pick<Call<unknown>, "lane" | "retryPolicy">,
+    signal: AbortSignal,
+  ): Exchange {
     const { cluster, readJson, runtime, transport } = this;
     return new Exchange({
       cluster,
       fetch: runtime.fetch,
       isOnce: retryPolicy === "once",
       isRead: retryPolicy === "read",
+      isUrgent: lane === "renewal" || lane === "lease",
       pageOrigin: runtime.pageOrigin ?? null,
       readJson,
       signal,
@@ -77,9 +83,13 @@ export class Attempts {
     if (signal?.aborted) return abortedError(tried, false);
     const timeout = new AbortController();
     const cancelTimer = afterRunning(this.runtime, attemptMs, [deadline], () => timeout.abort());
+    // The signal of a stream still applies after this attempt, and ends with that stream.
+    const isStream = call.lane === "stream" && signal !== undefined;
+    const abort = () => timeout.abort(signal?.reason);
+    const stopListening = onAbort(this.runtime, isStream ? undefined : signal, abort);
     const exchange = this.createExchange(
       call,
-      signal === undefined ? timeout.signal : AbortSignal.any([signal, timeout.signal]),
+      isStream ? AbortSignal.any([signal, timeout.signal]) : timeout.signal,
     );
     try {
       const reply = await call.send({ endpoint, exchange, timeout: serverTimeout(attemptMs) });
@@ -97,6 +107,26 @@ export class Attempts {
       );
     } finally {
       cancelTimer();
+      stopListening();
+    }
+  }
+
+  /**
+   * Requests a health check, and returns null unless a node responds. The response does not affect
+   * what the client knows about the cluster.
+   */
+  async probe(endpoint: string, path: "/livez" | "/readyz"): Promise<ResponseHead | null> {
+    const timeout = new AbortController();
+    const cancelTimer = this.runtime.after(PROBE_TIMEOUT_MS, () => timeout.abort());
+    try {
+      const exchange = this.createExchange({ retryPolicy: "read" }, timeout.signal);
+      const response = await exchange.send(endpoint + path, {});
+      await response.text();
+      return response;
+    } catch {
+      return null;
+    } finally {
+      cancelTimer();
     }
   }
 }
@@ -109,7 +139,7 @@ export class Attempts {
 export function afterRunning(
   timers: Timers,
   delayMs: number,
-  deadlines: readonly Deadline[],
+  deadlines: Iterable<Deadline>,
   callback: () => void,
 ): () => void {
   const dueAtMs = timers.nowMs() + delayMs;

@@ -52,6 +52,11 @@ export interface Call<Data> {
   readonly idempotencyKey?: string;
   /** Marks a slow operation, for which one attempt may use the whole timeout. */
   readonly isLong?: boolean;
+  /**
+   * How a call that is not batched waits for its turn; see `AttemptQueue`. A `stream` never waits,
+   * and its request can outlive the call. `lease` is for grants and revocations.
+   */
+  readonly lane?: "stream" | "lease" | "renewal";
   /** A health check that runs first, so that a long attempt is not wasted on an unhealthy node. */
   readonly probe?: "/livez" | "/readyz";
   /** Whether a 401 or 403 is final only after every endpoint was tried. */

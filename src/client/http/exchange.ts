@@ -50,6 +50,8 @@ export interface ExchangeOptions {
   readonly isOnce: boolean;
   /** Whether the call is a read, for which the outcome of a failed attempt does not matter. */
   readonly isRead: boolean;
+  /** Whether a lease depends on the request. */
+  readonly isUrgent: boolean;
 }
 
 export class Exchange {
@@ -79,14 +81,14 @@ export class Exchange {
    * `TypeError` and leaves `isSent` false.
    */
   async send(url: string, request: ExchangeRequest, type?: string): Promise<HttpResponse> {
-    const { cluster, isOnce, isRead, signal, transport } = this.options;
+    const { cluster, isOnce, isRead, isUrgent, signal, transport } = this.options;
     const { body, method = "GET", isSafe = method === "GET" } = request;
     const headers = { ...request.headers };
     // A node of another cluster then refuses a write before it is applied there.
     if (!isSafe && cluster.id !== null) headers["x-balsa-cluster"] = cluster.id;
     // Nodes reject an uppercase %EF%BF%BD (U+FFFD), because it can also stand for invalid UTF-8.
     const target = url.replaceAll("%EF%BF%BD", "%ef%bf%bd");
-    const sent = transport(target, { body, headers, isOnce, isRead, method, signal });
+    const sent = transport(target, { body, headers, isOnce, isRead, isUrgent, method, signal });
     this.isSent = true;
     const response = await sent.catch((thrown) => this.explain(thrown, new URL(url).origin));
     if (isNodeResponse(response, type)) return response;

@@ -1,6 +1,17 @@
 /** Tracks the cluster ID, to detect endpoints that belong to different clusters. */
 import type { ResponseHead } from "./transport";
 
+/** Returns the role and the term of the responding node. The role is null if it has no leader. */
+export function leadershipOf({ headers }: ResponseHead): {
+  readonly role: "leader" | "follower" | null;
+  readonly term: number;
+} {
+  const leader = headers.get("x-balsa-leader");
+  if (leader === null) return { role: null, term: 0 };
+  const role = leader === headers.get("x-balsa-node") ? "leader" : "follower";
+  return { role, term: Number(headers.get("x-balsa-term")) || 0 };
+}
+
 export class KnownCluster {
   /** The cluster ID from the first response that includes one. Older nodes send none. */
   id: string | null = null;
@@ -13,6 +24,9 @@ export class KnownCluster {
   private readonly absent = new Set<string>();
   /** Endpoints that have reported the current cluster ID. */
   private readonly members = new Set<string>();
+
+  /** The term of each endpoint whose last response named another node as the leader. */
+  readonly followerTerms = new Map<string, number>();
 
   /** Whether the client has moved on from the cluster `id`, as after a restore. */
   isReplaced(id: string | null): boolean {
@@ -29,12 +43,14 @@ export class KnownCluster {
    * A cluster restored from a backup has a new ID at the same addresses. If no endpoint is known to
    * belong to another cluster, the client reports the new ID once and then adopts it. It never
    * switches back, because a load balancer in front of two clusters would make it alternate. The
-   * new
-   * cluster may have fewer nodes, so unreachable endpoints are ignored once the responding endpoint
-   * has itself changed from the old cluster to the new one.
+   * new cluster may have fewer nodes, so unreachable endpoints are ignored once the responding
+   * endpoint has itself changed from the old cluster to the new one.
    */
-  checkResponse({ headers }: ResponseHead, endpoint: string): string | null {
-    const reported = headers.get("x-balsa-cluster");
+  checkResponse(response: ResponseHead, endpoint: string): string | null {
+    const { role, term } = leadershipOf(response);
+    if (role === "follower") this.followerTerms.set(endpoint, term);
+    else this.followerTerms.delete(endpoint);
+    const reported = response.headers.get("x-balsa-cluster");
     if (reported === null) return null;
     this.reportedIds.set(endpoint, reported);
     this.absent.delete(endpoint);

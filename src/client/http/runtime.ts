@@ -2,6 +2,7 @@
 
 import { bun } from "../../base/bun";
 import { findProxy, isLoopback } from "./proxy";
+import { onAbort } from "./signals";
 
 /** The subset of `fetch` that the client uses. It must not retry requests. */
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
@@ -84,14 +85,10 @@ export function pause(timers: Timers, delayMs: number, signal?: AbortSignal): Pr
     }
     const end = () => {
       cancelTimer();
-      signal?.removeEventListener("abort", end);
+      stopListening();
       resolve();
     };
     const cancelTimer = timers.after(delayMs, end);
-    signal?.addEventListener(
-      "abort",
-      end,
-      timers.discardSignal && { signal: timers.discardSignal() },
-    );
+    const stopListening = onAbort(timers, signal, end);
   });
 }

@@ -11,6 +11,8 @@ export interface HttpRequest {
   readonly isOnce: boolean;
   /** Whether the outcome of a failed request does not matter. */
   readonly isRead: boolean;
+  /** Whether the request must not wait behind the program's own requests. */
+  readonly isUrgent: boolean;
 }
 
 /** The status and headers of a response, or of one outcome in a batch. */

@@ -1,4 +1,5 @@
 /** A local copy of the keys with one prefix, which a watch keeps up to date. */
+
 import { deferred } from "../../base/deferred";
 import type { SchemaOption } from "../arguments/options";
 import { type StandardSchema, validated } from "../arguments/schema";
@@ -6,6 +7,7 @@ import type { Calls } from "../calls/calls";
 import type { CallOptions } from "../http/call";
 import { clientError, contextWithoutAttempt, invalidRequestError } from "../http/error-mapping";
 import { pause } from "../http/runtime";
+import { anySignal, onAbort } from "../http/signals";
 import type { ClientError } from "../model/errors";
 import { type Emit, type EventOptions, failure } from "../model/events";
 import { TIMEOUT_MS_DEFAULT, TIMER_MS_MAX } from "../model/limits";
@@ -152,13 +154,15 @@ export class Mirror<Value = StoredValue> {
     if (this.appliedRevision >= revision) return;
     const reached = new AbortController();
     const check = () => this.appliedRevision >= revision && reached.abort();
-    const stop = AbortSignal.any([reached.signal, this.closed.signal, ...(signal ? [signal] : [])]);
+    const stop = anySignal(this.calls.runtime, reached.signal, this.closed.signal, signal);
     this.waiters.add(check);
     await pause(this.calls.runtime, Math.min(timeoutMs, TIMER_MS_MAX), stop);
     this.waiters.delete(check);
     if (reached.signal.aborted) return;
+    const isAborted = stop.aborted;
+    reached.abort();
     const state = `at revision ${this.appliedRevision}, before ${revision}`;
-    throw stop.aborted
+    throw isAborted
       ? this.error("aborted", `was closed or the wait was aborted ${state}`)
       : this.error("no_answer", `is still ${state}`);
   }
@@ -191,7 +195,7 @@ export class Mirror<Value = StoredValue> {
     const loaded = deferred();
     const abort = () => this.close();
     if (signal?.aborted) abort();
-    signal?.addEventListener("abort", abort);
+    const stopListening = onAbort(this.calls.runtime, signal, abort);
     this.waiters.add(loaded.resolve);
     this.follow(timeoutMs).then(
       () => loaded.reject(this.error("aborted", "was aborted while it was loading")),
@@ -202,7 +206,7 @@ export class Mirror<Value = StoredValue> {
       return this;
     } finally {
       this.waiters.delete(loaded.resolve);
-      signal?.removeEventListener("abort", abort);
+      stopListening();
     }
   }
 

@@ -52,6 +52,16 @@ export const BATCHED_LENGTH_MAX = 16 * 1024;
 export const URL_KEY_LENGTH_MAX = 2_048;
 /** How long calls are sent alone to an endpoint that did not accept a batch. */
 export const BATCH_RECHECK_MS = 30_000;
+/** How long watches and lock waits go alone to an endpoint that did not accept a shared stream. */
+export const STREAMS_RECHECK_MS = 5_000;
+
+/** The requests in flight, beyond which calls wait. Browsers open six connections to a host. */
+export const REQUESTS_MAX = 64;
+export const REQUESTS_MAX_IN_BROWSER = 3;
+/** The calls in flight, beyond which calls wait. A node completes these within one attempt. */
+export const CALLS_IN_FLIGHT_MAX = 2_048;
+/** The timeout of a health check in the background. It is short, because it delays an exit. */
+export const PROBE_TIMEOUT_MS = 1_000;
 
 /** The default TTL of a lease. */
 export const LEASE_TTL_MS_DEFAULT = 10_000;

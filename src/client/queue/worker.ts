@@ -3,6 +3,7 @@
 import type { Calls } from "../calls/calls";
 import type { CallOptions } from "../http/call";
 import { pause } from "../http/runtime";
+import { anySignal } from "../http/signals";
 import { type Emit, failure, type JobEventType, messageOf } from "../model/events";
 import { TIMER_MS_MAX } from "../model/limits";
 import type { StoredValue } from "../model/values";
@@ -77,7 +78,7 @@ export class QueueWorker {
     this.session?.wake();
     const drained = new AbortController();
     void this.stopped.then(() => Promise.all(this.running)).then(() => drained.abort());
-    const stop = AbortSignal.any([drained.signal, ...(signal ? [signal] : [])]);
+    const stop = anySignal(this.calls.runtime, drained.signal, signal);
     for (let leftMs = timeoutMs; leftMs > 0 && !stop.aborted; leftMs -= TIMER_MS_MAX) {
       await pause(this.calls.runtime, Math.min(leftMs, TIMER_MS_MAX), stop);
     }

@@ -2,6 +2,7 @@
 
 import type { StandardSchema } from "../arguments/schema";
 import type { Calls } from "../calls/calls";
+import { anySignal } from "../http/signals";
 import { failure } from "../model/events";
 import type { ReconnectOptions } from "./event-stream";
 
@@ -51,7 +52,6 @@ export function cancellable<Options extends ReconnectOptions, Item>(
     return disposable(failing(error));
   }
   const cancelled = new AbortController();
-  const signals = options.signal === undefined ? [] : [options.signal];
   const emit = calls.emitter(options);
   const events = begin(calls.fork(), {
     ...options,
@@ -59,8 +59,15 @@ export function cancellable<Options extends ReconnectOptions, Item>(
       options.onLost?.(reason);
       emit({ source: "watch", type: "retrying", name: call, ...failure(new Error(reason)) });
     },
-    signal: AbortSignal.any([cancelled.signal, ...signals]),
+    signal: anySignal(calls.runtime, cancelled.signal, options.signal),
   });
+  // An iterator that fails must also release the caller's signal.
+  const next = events.next.bind(events);
+  events.next = () =>
+    next().catch((error: unknown) => {
+      cancelled.abort();
+      throw error;
+    });
   const finish = events.return.bind(events);
   events.return = (value) => {
     cancelled.abort();

@@ -1,4 +1,5 @@
 /** Opens, reads and reconnects streams of server-sent events. */
+
 import { createParser, type EventSourceMessage } from "eventsource-parser";
 import type { Calls } from "../calls/calls";
 import { reopenDelayMs } from "../calls/retry-loop";
@@ -7,6 +8,7 @@ import type { Attempt, CallOptions } from "../http/call";
 import { describeDisconnect, invalidRequestError } from "../http/error-mapping";
 import { openStream, streamShape } from "../http/requests";
 import { pause } from "../http/runtime";
+import { anySignal } from "../http/signals";
 import { type ClientError, isClientError } from "../model/errors";
 import type { EventOptions } from "../model/events";
 import { STREAM_IDLE_MS_MAX } from "../model/limits";
@@ -83,7 +85,6 @@ async function openEvents(
 ): Promise<EventStream | ClientError> {
   const { longRequests, runtime } = calls;
   const idleTimer = new IdleTimer((onIdle) => runtime.after(STREAM_IDLE_MS_MAX, onIdle));
-  const signals = options.signal === undefined ? [] : [options.signal];
   const send = async (attempt: Attempt) => {
     const { headers, mustShare, path, topic } = buildRequest(attempt);
     const sendAlone = () =>
@@ -103,8 +104,8 @@ async function openEvents(
   try {
     const start = () =>
       calls.run(
-        { retryPolicy: "read", shape: streamShape, send },
-        { ...options, signal: AbortSignal.any([...signals, idleTimer.signal]) },
+        { retryPolicy: "read", lane: "stream", shape: streamShape, send },
+        { ...options, signal: anySignal(runtime, options.signal, idleTimer.signal) },
       );
     const { data } = await longRequests.streamStarts.run(start, options.signal);
     if (data instanceof Subscription) return data;

@@ -7,12 +7,15 @@
  * connection, and take those of the smallest connections along. Nodes keep no state between
  * requests, so this works through any load balancer.
  */
+
 import { utf8Length } from "../../base/bytes";
 import { SUBSCRIPTIONS_BYTES_MAX, SUBSCRIPTIONS_MAX } from "../../model/limits";
 import type { Attempt, Reply } from "../http/call";
+import type { EndpointSupport, FeatureSupport } from "../http/endpoint-support";
 import type { Exchange } from "../http/exchange";
 import type { KnownCluster } from "../http/known-cluster";
 import { type ClientRuntime, defaultRuntime } from "../http/runtime";
+import { onAbort } from "../http/signals";
 import { Connection } from "./connection";
 import { StartQueue } from "./start-queue";
 import { Subscription, type Topic } from "./subscription";
@@ -26,8 +29,6 @@ const REQUEST_BYTES_MAX = SUBSCRIPTIONS_BYTES_MAX - 1_024;
 const FULL_BYTES = REQUEST_BYTES_MAX / 2;
 /** Covers `from`, `timeout` and `token`, and keeps a request below `SUBSCRIPTIONS_MAX`. */
 const EXTRA_BYTES = SUBSCRIPTIONS_BYTES_MAX / SUBSCRIPTIONS_MAX;
-/** How long an endpoint is assumed to lack the route before it is tried again. */
-const UNSUPPORTED_MS = 5_000;
 const STREAM_STARTS_MAX = 512;
 /** Each grant takes a connection for a moment. */
 const GRANTS_MAX = 64;
@@ -49,6 +50,7 @@ export class LongRequests {
   constructor(
     private readonly runtime: ClientRuntime,
     private readonly cluster: KnownCluster,
+    private readonly support: EndpointSupport,
   ) {
     // A client with its own timers belongs to a simulated process.
     this.lockWatches = runtime.after === defaultRuntime.after ? lockWatchesOfProcess : { count: 0 };
@@ -82,8 +84,10 @@ export class LongRequests {
   /** Returns null if the endpoint does not support shared streams, or the topic is too large. */
   subscribe(attempt: Attempt, topic: Topic): Promise<Reply | null> {
     const { endpoint } = attempt;
+    const { cluster, runtime, support } = this;
     const streams =
-      this.byEndpoint.get(endpoint) ?? new SharedStreams(endpoint, this.runtime, this.cluster);
+      this.byEndpoint.get(endpoint) ??
+      new SharedStreams(endpoint, runtime, cluster, support.of(endpoint, "sharedStreams"));
     this.byEndpoint.set(endpoint, streams);
     return streams.subscribe(attempt, topic);
   }
@@ -96,13 +100,13 @@ class SharedStreams {
   private readonly waiting = new Set<Subscription>();
   private exchange: Exchange | null = null;
   private isPlanScheduled = false;
-  private unsupportedUntilMs = Number.NEGATIVE_INFINITY;
   private readonly connectionsMax: number;
 
   constructor(
     private readonly endpoint: string,
     private readonly runtime: ClientRuntime,
     private readonly cluster: KnownCluster,
+    private readonly support: FeatureSupport,
   ) {
     this.connectionsMax = runtime.pageOrigin ? CONNECTIONS_MAX_IN_BROWSER : CONNECTIONS_MAX;
   }
@@ -110,22 +114,20 @@ class SharedStreams {
   async subscribe({ exchange, timeout }: Attempt, topic: Topic): Promise<Reply | null> {
     const { endpoint, runtime } = this;
     const bytes = utf8Length(topic.members()) + EXTRA_BYTES;
-    if (bytes > FULL_BYTES || runtime.nowMs() < this.unsupportedUntilMs) return null;
+    if (bytes > FULL_BYTES || this.support.isMissing) return null;
     const { signal } = exchange;
     this.exchange = exchange;
     exchange.isSent = true;
     return new Promise((resolve, reject) => {
-      const close = () => subscription.close();
       const subscription = new Subscription({
         ...{ bytes, endpoint, reject, resolve, timeout, topic },
         enqueue: (one) => this.enqueue(one),
         onEnded: (one) => {
           this.waiting.delete(one);
-          signal.removeEventListener("abort", close);
+          stopListening();
         },
       });
-      const options = runtime.discardSignal && { signal: runtime.discardSignal() };
-      signal.addEventListener("abort", close, options);
+      const stopListening = onAbort(runtime, signal, () => subscription.close());
       this.enqueue(subscription);
     });
   }
@@ -168,9 +170,7 @@ class SharedStreams {
       for (const subscription of moved) subscription.leaveSlots();
     }
     const onChanged = () => this.onChanged();
-    const onUnsupported = () => {
-      this.unsupportedUntilMs = runtime.nowMs() + UNSUPPORTED_MS;
-    };
+    const onUnsupported = () => this.support.record(false);
     const connection = new Connection(
       { clusterId: cluster.id, endpoint, exchange, onChanged, onUnsupported, runtime },
       [...moved, ...added],

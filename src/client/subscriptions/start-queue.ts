@@ -2,7 +2,9 @@
  * Limits how many watches or lock waits start at a time. Thousands that started together would
  * delay each other beyond their timeouts, and renewals would queue behind them.
  */
+
 import type { Timers } from "../http/runtime";
+import { onAbort } from "../http/signals";
 
 /** A start that fails after this long indicates an outage, not a bad request. */
 const OUTAGE_MS_MIN = 1_000;
@@ -42,13 +44,12 @@ export class StartQueue {
     return new Promise((resolve) => {
       const begin = () => {
         this.waiting.delete(begin);
-        signal?.removeEventListener("abort", begin);
+        stopListening();
         this.running++;
         resolve();
       };
       this.waiting.add(begin);
-      const options = timers.discardSignal && { signal: timers.discardSignal() };
-      signal?.addEventListener("abort", begin, options);
+      const stopListening = onAbort(timers, signal, begin);
     });
   }
 }

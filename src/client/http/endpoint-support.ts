@@ -1,0 +1,45 @@
+/** Remembers which routes an endpoint lacks, because it is an older node or behind a proxy. */
+import { BATCH_RECHECK_MS, STREAMS_RECHECK_MS } from "../model/limits";
+import type { Timers } from "./runtime";
+
+/** The features that have a fallback, and how long it is used before the next try. */
+const RECHECK_MS = { batches: BATCH_RECHECK_MS, sharedStreams: STREAMS_RECHECK_MS } as const;
+
+export type Feature = keyof typeof RECHECK_MS;
+
+/** What is known about one feature of one endpoint. */
+export class FeatureSupport {
+  /** Whether the endpoint has served the feature since it last lacked it. */
+  isConfirmed = false;
+  /** Whether a request has timed out before the feature was confirmed. */
+  isInDoubt = false;
+  private recheckAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(
+    private readonly timers: Timers,
+    private readonly recheckMs: number,
+  ) {}
+
+  get isMissing(): boolean {
+    return !this.isConfirmed && this.timers.nowMs() < this.recheckAtMs;
+  }
+
+  record(isSupported: boolean): void {
+    this.isConfirmed = isSupported;
+    this.isInDoubt = false;
+    this.recheckAtMs = this.timers.nowMs() + (isSupported ? 0 : this.recheckMs);
+  }
+}
+
+export class EndpointSupport {
+  private readonly features = new Map<string, FeatureSupport>();
+
+  constructor(private readonly timers: Timers) {}
+
+  of(endpoint: string, feature: Feature): FeatureSupport {
+    const name = `${feature} ${endpoint}`;
+    const support = this.features.get(name) ?? new FeatureSupport(this.timers, RECHECK_MS[feature]);
+    this.features.set(name, support);
+    return support;
+  }
+}
