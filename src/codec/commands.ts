@@ -13,7 +13,8 @@
  * always has the same bytes. Text must be well-formed: a lone surrogate would become U+FFFD.
  *
  * Version 2 is in `commands-v2.ts`. A command that an account issued is wrapped in an array with
- * the account ID: `[3, account, command]`.
+ * the account ID: `[3, account, command]`. Inside that, a write that must follow another one is
+ * wrapped with that one's idempotency key: `[4, after, command]`.
  */
 
 import { readUtf8 } from "../base/bytes";
@@ -46,6 +47,8 @@ import { fromLongForm, toLongForm } from "./single-key";
 const VERSION = 1;
 const WITH_ACCOUNT_VERSION = 3;
 const WITH_ACCOUNT_FIELDS = 3;
+const WITH_AFTER_VERSION = 4;
+const WITH_AFTER_FIELDS = 3;
 
 const SET = 0;
 const DELETE = 1;
@@ -73,6 +76,7 @@ interface ShortFields {
   readonly key: Key;
   readonly condition: BaseCondition;
   readonly idempotencyKey: string | null;
+  readonly after?: string | undefined;
 }
 export type ShortSet = ShortFields & { readonly op: "set"; readonly value: ValueSlice };
 export type ShortCommand = ShortSet | (ShortFields & { readonly op: "delete" });
@@ -86,27 +90,29 @@ const reader = new ByteReader("command");
 /** Encodes a command together with the account that issued it. Returns a new array. */
 export function encodeCommandWithAccount(account: AccountId, command: Command): Uint8Array {
   writer.clear();
-  if (command.op !== "txn") return encodeLong(account, command);
+  if (account !== NO_ACCOUNT) writeAccount(account);
+  if (command.op !== "txn") return encodeLong(command);
+  if (command.after !== undefined) {
+    writer.list(WITH_AFTER_FIELDS).integer(WITH_AFTER_VERSION).text(command.after);
+  }
   const write = findSingleWrite(command);
-  if (write === null) return encodeLong(account, command);
+  if (write === null) return encodeLong(command);
   const { idempotencyKey } = command;
   const condition = toBaseCondition(command);
-  if (condition !== undefined) return encodeShort(account, write, condition, idempotencyKey);
-  return encodeLong(account, { op: "txn", idempotencyKey, ...toLongForm(command) });
+  if (condition !== undefined) return encodeShort(write, condition, idempotencyKey);
+  return encodeLong({ op: "txn", idempotencyKey, ...toLongForm(command) });
 }
 
-function encodeLong(account: AccountId, command: Command): Uint8Array {
+function encodeLong(command: Command): Uint8Array {
   const bytes = encodeCommandV2(command);
-  return account === NO_ACCOUNT ? bytes : writeAccount(account).append(bytes).take();
+  return writer.length === 0 ? bytes : writer.append(bytes).take();
 }
 
 function encodeShort(
-  account: AccountId,
   { key, value = null }: { readonly key: Key; readonly value?: Value | null },
   condition: BaseCondition,
   idempotencyKey: string | null,
 ): Uint8Array {
-  if (account !== NO_ACCOUNT) writeAccount(account);
   writer
     .list(value === null ? DELETE_FIELDS : SET_FIELDS)
     .integer(VERSION)
@@ -138,6 +144,16 @@ export function decodeAccountId(bytes: Uint8Array, start = 0): AccountId {
  */
 export function decodeCommand(bytes: Uint8Array, start = 0): Command {
   const stored = decodeStored(bytes, start);
+  const command = fromStored(stored);
+  const after = afterOf(stored);
+  return after === undefined || command.op !== "txn" ? command : { ...command, after };
+}
+
+/** Returns the idempotency key of the write that a command must follow, if there is one. */
+export const afterOf = (command: StoredCommand): string | undefined =>
+  "after" in command ? command.after : undefined;
+
+function fromStored(stored: StoredCommand): Command {
   if (stored.op === "txn") {
     return { op: "txn", idempotencyKey: stored.idempotencyKey, ...fromLongForm(stored) };
   }
@@ -164,6 +180,17 @@ export function decodeStored(bytes: Uint8Array, start = 0): StoredCommand {
     fields = reader.list();
     version = reader.integer();
   }
+  if (version !== WITH_AFTER_VERSION || fields !== WITH_AFTER_FIELDS) {
+    return readUnwrapped(version, fields);
+  }
+  const after = reader.text();
+  fields = reader.list();
+  const write = readUnwrapped(reader.integer(), fields);
+  if (write.op === "set" || write.op === "delete" || write.op === "txn") return { ...write, after };
+  return reader.fail(`${write.op} cannot follow a write`);
+}
+
+function readUnwrapped(version: number, fields: number): StoredCommand {
   if (version === VERSION_2) return decodeCommandV2(reader, fields);
   if (version !== VERSION) reader.fail(`version ${version} is not ${VERSION}`);
   const op = reader.integer();

@@ -19,6 +19,8 @@ export interface TxnCommand extends Txn {
   readonly op: "txn";
   /** 1 to 128 bytes. A retry with the same key gets the first result. */
   readonly idempotencyKey: string | null;
+  /** The idempotency key of a write that must have been executed before this one. */
+  readonly after?: string | undefined;
 }
 /** Deletes history older than `revision`. */
 export interface CompactCommand {

@@ -28,6 +28,7 @@ export const REQUEST_ERROR_CODES = [
   "unsupported_encoding",
   "idempotency_mismatch",
   "session_expired",
+  "out_of_order",
   "membership_conflict",
   "access_conflict",
   "overloaded",

@@ -59,6 +59,8 @@ export const IMPORT_LEVEL = LEVEL_5;
 export const NEW_KEY_TTL_LEVEL = LEVEL_6;
 /** A peer frame holds any entry that the log can hold. */
 export const LARGE_FRAME_LEVEL = LEVEL_6;
+/** A write can name another one that must have been executed before it. */
+export const WRITE_ORDER_LEVEL = LEVEL_6;
 
 /** The highest level that this version can apply. The handshake reports it to other members. */
 export const LEVEL_MAX = LEVEL_6;

@@ -4,7 +4,14 @@ import { needsRoleLevel } from "./account";
 import type { Command, TxnCommand, TxnResult } from "./command";
 import type { Outcome } from "./errors";
 import { textOfKey } from "./key";
-import { ALARM_LEVEL, BASE_LEVEL, HISTORY_LEVEL, ROLE_LEVEL, SESSION_LEVEL } from "./levels";
+import {
+  ALARM_LEVEL,
+  BASE_LEVEL,
+  HISTORY_LEVEL,
+  ROLE_LEVEL,
+  SESSION_LEVEL,
+  WRITE_ORDER_LEVEL,
+} from "./levels";
 import type { CommandRequest } from "./request";
 import type { EffectiveRights } from "./rights";
 import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "./service-request";
@@ -114,10 +121,13 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
   txn: {
     ...COMMAND,
     right: (rights, { command }) => mayTransact(rights, summarize(command)),
-    isRead: ({ command }) => !command.isSingleKey && summarize(command).isReadOnly,
+    // Only the log can place a read between two writes.
+    isRead: ({ command }) =>
+      !command.isSingleKey && command.after === undefined && summarize(command).isReadOnly,
     audit: ({ command }, response) => auditTxn(command, response),
     accessesKeys: true,
     level: ({ command, needsHistory }) => {
+      if (command.after !== undefined) return WRITE_ORDER_LEVEL;
       if (toBaseCondition(command) === undefined) return summarize(command).level;
       return needsHistory ? HISTORY_LEVEL : BASE_LEVEL;
     },

@@ -194,6 +194,8 @@ export const TXN_REFUSALS = [
   "noSpaceAlarm",
   "corruptAlarm",
   "tooManyAlarms",
+  /** The write that `after` names has not been executed. This refusal is not cached. */
+  "outOfOrder",
 ] as const;
 export type TxnRefusal = (typeof TXN_REFUSALS)[number];
 

@@ -87,6 +87,10 @@ function errorForReason(reason: TxnRefusal): RequestError {
           "write; an earlier request with the key may have been applied",
         { outcome: "unknown" },
       );
+    case "outOfOrder":
+      return refused("out_of_order", "the write that must precede this one has not been executed", {
+        retryable: true,
+      });
     case "noSpaceAlarm":
       return outOfSpace(`an operator has raised the NOSPACE alarm; ${DISARM}`);
     case "corruptAlarm":

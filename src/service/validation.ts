@@ -30,6 +30,7 @@ export function validate(
   if ("command" in request) assertIdempotencyKey(request.command.idempotencyKey);
   switch (request.kind) {
     case "txn":
+      assertIdempotencyKey(request.command.after ?? null);
       assertWrite(request.command, limits, valueBytesMax);
       break;
     case "history":

@@ -250,3 +250,50 @@ describe("POST /v1/batch", () => {
     });
   });
 });
+
+describe("after", () => {
+  const statuses = (outcomes) => outcomes.map(({ body, status }) => body.code ?? status);
+
+  test("refuses a write until the named one is executed, and caches no refusal", async () => {
+    const { send } = testApi();
+    const second = { set: "a", value: 2, idempotency_key: "2", after: "1" };
+    const early = await batch(send, [second, { delete: "a", after: "2" }]);
+    expect(early).toMatchObject(
+      Array(2).fill({ body: { code: "out_of_order", outcome: "not_applied", retryable: true } }),
+    );
+    const first = { set: "a", value: 1, if_revision: 9, idempotency_key: "1" };
+    const read = { txn: { then: [{ get: "a" }] }, idempotency_key: "3", after: "2" };
+    const outcomes = await batch(send, [first, second, read, { delete: "a", after: "3" }]);
+    expect(statuses(outcomes)).toEqual(["precondition_failed", 200, 200, 200]);
+    expect(outcomes[2].body.results).toMatchObject([{ item: { value: 2 } }]);
+  });
+
+  test("may be dropped or changed in a retry", async () => {
+    const { send } = testApi();
+    const writes = [{ set: "a", value: 1 }, { txn: { then: [{ increment: "n" }] } }].map(
+      (write, at) => ({ ...write, idempotency_key: `${at + 1}` }),
+    );
+    const sendAfter = (after) =>
+      batch(
+        send,
+        writes.map((write) => ({ ...write, after })),
+      );
+    await batch(send, [{ delete: "a", idempotency_key: "0" }]);
+    const outcomes = await sendAfter("0");
+    expect(statuses(outcomes)).toEqual([200, 200]);
+    for (const after of [undefined, "never"]) expect(await sendAfter(after)).toEqual(outcomes);
+  });
+
+  test("needs the very write of a slot, not a later one", async () => {
+    const { send } = testApi();
+    const { session } = JSON.parse((await send("POST", "/v1/sessions")).text);
+    await batch(send, [{ set: "a", value: 1, idempotency_key: `${session}.0.2` }]);
+    const keys = [`${session}.0.1`, `${session}.0.2`, `${session}.0.3`, `${session}.1.2`, "é"];
+    const outcomes = await batch(
+      send,
+      keys.map((after) => ({ delete: "b", after })),
+    );
+    const early = "out_of_order";
+    expect(statuses(outcomes)).toEqual([early, 200, early, early, "invalid_request"]);
+  });
+});

@@ -13,6 +13,7 @@ test.each([
   ["precondition_failed", ["leaseExists"]],
   ["overloaded", ["tooManyLeases", "tooManySessions"]],
   ["session_expired", ["sessionExpired"]],
+  ["out_of_order", ["outOfOrder"]],
   ["out_of_space", ["noSpaceAlarm"]],
   ["corrupt_alarm", ["corruptAlarm"]],
   ["forbidden", ["forbidden"]],

@@ -59,6 +59,7 @@ export interface ProposalsOptions extends QueueParts {
 const LATE_REFUSALS: Partial<Record<TxnRefusal, RequestError>> = {
   forbidden: outcomeUnknown("the permission was revoked during the request"),
   sessionExpired: outcomeUnknown("the session expired during the request"),
+  outOfOrder: outcomeUnknown("an earlier attempt of the write is still in doubt"),
 };
 const findLateRefusal = (result: CommandResult | RequestError): RequestError | undefined =>
   "kind" in result && result.kind === "refused" ? LATE_REFUSALS[result.reason] : undefined;

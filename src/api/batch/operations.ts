@@ -138,6 +138,7 @@ function failure(error: RequestError, method: "GET" | "POST"): Outcome {
 interface CommonFields {
   readonly timeout?: string;
   readonly idempotency_key?: string;
+  readonly after?: string;
   readonly if_revision?: number;
 }
 
@@ -150,7 +151,9 @@ function conditionOf({ if_revision: at }: CommonFields) {
 }
 
 function write(batch: Batch, body: CommonFields, txn: Txn) {
-  const command = { op: "txn", idempotencyKey: body.idempotency_key ?? null, ...txn } as const;
+  const { after, idempotency_key: idempotencyKey = null } = body;
+  const unordered = { op: "txn", idempotencyKey, ...txn } as const;
+  const command = after === undefined ? unordered : { ...unordered, after };
   const request: TxnRequest = { kind: "txn", command };
   return batch.service.call(batch.credentials, request, optionsOf(batch, body));
 }

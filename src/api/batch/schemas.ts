@@ -34,6 +34,9 @@ const writeFields = {
   idempotency_key: Type.Optional(
     Type.String({ description: "Makes a retry safe, like the `Idempotency-Key` header." }),
   ),
+  after: Type.Optional(
+    Type.String({ description: "The `idempotency_key` of a write that must precede this one." }),
+  ),
   timeout,
 };
 const keyWriteFields = {

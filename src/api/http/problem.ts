@@ -31,6 +31,7 @@ const KINDS: Readonly<Record<RequestErrorCode, ProblemKind>> = {
   access_conflict: { status: 409, title: "Conflict with other accounts" },
   idempotency_mismatch: { status: 422, title: "Idempotency key used for another request" },
   session_expired: { status: 422, title: "Session expired" },
+  out_of_order: { status: 409, title: "Out of order" },
   overloaded: { status: 429, title: "Overloaded" },
   internal: { status: 500, title: "Internal error" },
   no_leader: { status: 503, title: "No leader" },

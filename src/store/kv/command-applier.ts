@@ -1,12 +1,12 @@
 /**
  * Applies committed entries to a state deterministically, without reading a clock, randomness or
  * settings. Every command passes the same steps: authorization, the lookup of its idempotency key,
- * the alarms, and then its handler.
+ * its order, the alarms, and then its handler.
  */
 
 import { assert } from "../../base/assert";
 import { andThen, isSliced, runSlice, type Sliced } from "../../base/sliced";
-import type { StoredCommand } from "../../codec/commands";
+import { afterOf, type StoredCommand } from "../../codec/commands";
 import { decodeEntryAccount, decodeStoredEntryCommand } from "../../codec/entries";
 import type { Principal } from "../../model/access";
 import type { Owner } from "../../model/account";
@@ -15,6 +15,7 @@ import { OWNER_LEVEL, SESSION_LEVEL } from "../../model/levels";
 import { parseSessionKey } from "../../model/session";
 import type { LogEntry } from "../../model/types";
 import { alarmRefusal } from "./alarms";
+import type { CachedResult } from "./cached-result";
 import { isAllowed } from "./command-authorization";
 import { type Execution, handleCommand, refuse } from "./command-handlers";
 import { computeFingerprint, findEarlierUse } from "./idempotency";
@@ -99,8 +100,25 @@ export class CommandApplier {
 
   #executeAs(command: StoredCommand, account?: Principal): Execution {
     const key = command.idempotencyKey;
-    if (key === null) return this.#execute(command, account?.name ?? null);
-    return this.#executeOnce(command, key, account);
+    if (key !== null) return this.#executeOnce(command, key, account);
+    if (this.#isEarly(command, account)) return refuse(this.#state, "outOfOrder");
+    return this.#execute(command, account?.name ?? null);
+  }
+
+  /**
+   * Whether the write that a command must follow has no result. A slot's later write proves
+   * nothing, because a client also reuses the slot of a write that was never executed.
+   */
+  #isEarly(command: StoredCommand, account?: Principal): boolean {
+    const after = afterOf(command);
+    if (after === undefined) return false;
+    const { cachedResults, sessions } = this.#state;
+    const isOwn = ({ owner }: CachedResult) =>
+      account === undefined || owner === null || owner === account.name;
+    const key = parseSessionKey(after);
+    if (key === null) return !cachedResults.get(after).some(isOwn);
+    const last = sessions.get(key.session)?.slots.get(key.slot);
+    return last?.sequence !== key.sequence || !isOwn(last);
   }
 
   /** Executes a command at most once. A retry gets the first result, even a failed condition. */
@@ -117,6 +135,7 @@ export class CommandApplier {
     if (earlier === "expired") return refuse(state, "sessionExpired");
     if (earlier === "mismatch") return { kind: "idempotencyMismatch", ...state.commitInfo };
     if (earlier !== null) return earlier.result;
+    if (this.#isEarly(command, account)) return refuse(state, "outOfOrder");
     const owner = account?.name ?? null;
     const remember = (result: CommandResult) => {
       const cached = { key, owner, fingerprint, timeMs, result };

@@ -140,11 +140,12 @@ export class IdempotencyTable {
   }
 }
 
-/** Hashes everything in a command but its idempotency key. */
+/** Hashes everything in a command but its idempotency key and `after`, which a retry may drop. */
 export function computeFingerprint(command: StoredCommand): Fingerprint {
   const hash = new Hash128().text(command.op);
   if (command.op === "set" || command.op === "delete") hashWrite(hash, command);
-  else hash.bytes(encodeCommand({ ...command, idempotencyKey: null }));
+  else if (command.op !== "txn") hash.bytes(encodeCommand({ ...command, idempotencyKey: null }));
+  else hash.bytes(encodeCommand({ ...command, idempotencyKey: null, after: undefined }));
   const { a, b, c, d } = hash.finish();
   return { a, b, c, d };
 }

@@ -11,7 +11,7 @@ import type {
   ExpireKeysCommand,
   RevokeCommand,
 } from "../../../src/model/command";
-import { OWNER_LEVEL } from "../../../src/model/levels";
+import { OWNER_LEVEL, WRITE_ORDER_LEVEL } from "../../../src/model/levels";
 import type { Txn } from "../../../src/model/txn";
 import { summarize } from "../../../src/model/txn-summary";
 import {
@@ -205,7 +205,10 @@ export class KvModel {
       return this.#refuse("forbidden", entry);
     }
     const owner = leases.hasOwners ? this.rights.nameOf(account) : null;
-    if (idempotencyKey === null) return this.#decide(command, entry, owner);
+    const isEarly = this.#isEarly(entry, owner);
+    if (idempotencyKey === null) {
+      return isEarly ? this.#refuse("outOfOrder", entry) : this.#decide(command, entry, owner);
+    }
     const fingerprint = requestFingerprint(command);
     const write = this.#level >= OWNER_LEVEL ? slotWriteOf(idempotencyKey) : null;
     if (write !== null) {
@@ -219,8 +222,9 @@ export class KvModel {
         if (last.asked === fingerprint) return last.answer;
         return this.#answer({ kind: "idempotencyMismatch" }, entry);
       }
+      if (isEarly) return this.#refuse("outOfOrder", entry);
       const answer = this.#decide(command, entry, owner);
-      this.#sessions.record(session, { ...write, asked: fingerprint, answer }, entry.timeMs);
+      this.#sessions.record(session, { ...write, asked: fingerprint, answer, owner }, entry.timeMs);
       return answer;
     }
     const earlier = this.#answers.get(idempotencyKey);
@@ -237,9 +241,25 @@ export class KvModel {
     ) {
       return this.#answer({ kind: "idempotencyMismatch" }, entry);
     }
+    if (isEarly) return this.#refuse("outOfOrder", entry);
     const answer = this.#decide(command, entry, owner);
     this.#answers.add({ idempotencyKey, owner, asked: fingerprint, answer, timeMs: entry.timeMs });
     return answer;
+  }
+
+  /** Whether the entry names a write to follow whose result this account does not have. */
+  #isEarly(entry: LogEntry, owner: string | null): boolean {
+    const command = decodeEntryCommand(entry);
+    if (command.op !== "txn" || command.after === undefined) return false;
+    if (this.#level < WRITE_ORDER_LEVEL) {
+      throw new Error(`entry ${entry.index} follows a write, which some members do not support`);
+    }
+    const isOwn = (kept: { readonly owner: string | null }) =>
+      owner === null || kept.owner === null || kept.owner === owner;
+    const write = slotWriteOf(command.after);
+    if (write === null) return !this.#answers.get(command.after).some(isOwn);
+    const last = this.#sessions.get(write.id)?.writes.findLast(({ slot }) => slot === write.slot);
+    return last?.sequence !== write.sequence || !isOwn(last);
   }
 
   #decide(command: Command | WriteCall, entry: LogEntry, owner: string | null): string {

@@ -7,7 +7,11 @@ interface ModelSession {
   usedAtMs: number;
   useNumber: number;
   /** Every write that the session has executed, in order. */
-  readonly writes: (SlotWrite & { readonly asked: string; readonly answer: string })[];
+  readonly writes: (SlotWrite & {
+    readonly asked: string;
+    readonly answer: string;
+    readonly owner: string | null;
+  })[];
 }
 
 interface SlotWrite {
