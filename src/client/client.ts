@@ -362,6 +362,7 @@ export class Client extends Namespace {
     const { key, lease, token } = await this.waitForLock(path, options);
     const signal = anySignal(this.calls.runtime, lease.signal, options.signal);
     void guardLock(this.calls.fork(), { key, lease, token });
+    this.scope.heldLocks.set(key, token);
     let result: Result;
     try {
       result = await work(token, signal, key, lease);
@@ -371,6 +372,8 @@ export class Client extends Namespace {
       const isLost = isClientError(error, "aborted") && lease.signal.aborted;
       await lease.abandon();
       throw isLost ? lease.signal.reason : error;
+    } finally {
+      this.scope.heldLocks.delete(key);
     }
     await lease.release(key, options);
     return result;

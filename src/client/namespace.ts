@@ -24,13 +24,13 @@ import { invalidRequestError } from "./http/error-mapping";
 import { jsonRequest } from "./http/requests";
 import { type KeyOperation, toCall, txnOperation } from "./keys/key-operation";
 import { Mirror, type MirrorOptions } from "./keys/mirror";
-import { pages, readPage } from "./keys/pages";
+import { pages } from "./keys/pages";
 import { COUNT_ONLY, RevisionReader, readKey } from "./keys/revision-reader";
 import { type NewValues, Scope } from "./keys/scope";
 import { watchState } from "./keys/state-watch";
 import { checkTxn, decodeResults, type Operation, type Txn, validatedResults } from "./keys/txn";
 import { applyUpdate } from "./keys/update";
-import { validatedRevision, type WatchOptions, watch } from "./keys/watch";
+import { type WatchOptions, watch } from "./keys/watch";
 import { aboutKey, type Shape } from "./model/checks";
 import { isClientError } from "./model/errors";
 import type {
@@ -56,7 +56,7 @@ import {
 } from "./model/values";
 import { Queue } from "./queue/queue";
 import type { QueueClient } from "./queue/store";
-import { cancellable, mapItems } from "./streams/cancellable";
+import { cancellable } from "./streams/cancellable";
 import { type Transaction, transact } from "./transact";
 
 /** What a client shares with its namespaces. */
@@ -77,7 +77,7 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
   /** @internal */
   protected readonly shared: Shared;
   /** @internal */
-  private readonly scope: Scope;
+  protected readonly scope: Scope;
 
   /** @internal */
   constructor(shared: Shared, scope: Scope) {
@@ -368,7 +368,7 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     const { consistency, end, revision, signal, start, timeoutMs } = options;
     const range = { ...scope.fullRange({ start, end }), prefix: scope.fullPrefix(prefix) };
     const request = { ...range, ...COUNT_ONLY, consistency, revision, signal, timeoutMs };
-    return (await readPage(calls, request)).count ?? 0;
+    return (await scope.queues.readPage(calls, request)).count ?? 0;
   }
 
   /**
@@ -387,7 +387,7 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
   async page(options: PageOptions & SchemaOption<unknown> = {}): Promise<ListPage> {
     const { calls, scope } = this;
     calls.checkOptions("page", options);
-    const page = await readPage(calls, scope.fullRange(options));
+    const page = await scope.queues.readPage(calls, scope.fullRange(options));
     return { ...page, items: await scope.presentAll(page.items, options) };
   }
 
@@ -411,7 +411,7 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     calls.checkOptions("list", options);
     const range = scope.fullRange(options);
     for await (const items of pages((cursor) =>
-      readPage(calls, cursor ? { ...range, cursor } : range),
+      scope.queues.readPage(calls, cursor ? { ...range, cursor } : range),
     )) {
       for (const item of items) yield await scope.present(item, options);
     }
@@ -437,11 +437,8 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     const revisions = cancellable(this.calls, "watch", options, (calls, bounded) => {
       const full = { ...bounded, ...scope.fullTargets(bounded) };
       const all = full.initial ? watchState(calls, full) : watch(calls, full);
-      const schema = scope.schemaOf(bounded);
-      if (schema === undefined && scope.prefix === "") return all;
-      return mapItems(all, async (one) =>
-        scope.relativeRevision(await validatedRevision(one, schema)),
-      );
+      if (scope.schemaOf(bounded) === undefined && scope.prefix === "") return all;
+      return scope.presentRevisions(all, full);
     });
     return revisions as AsyncGenerator<WatchedRevision<Value>, void, undefined>;
   }
@@ -464,12 +461,17 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     this.calls.checkOptions("mirror", options);
     const schema = this.scope.schemaOf(options) as StandardSchema<Value> | undefined;
     const fullPrefix = this.scope.fullPrefix(prefix);
-    return new Mirror(this.calls.fork(), fullPrefix, { ...options, schema }).open(options);
+    return new Mirror(
+      this.calls.fork(),
+      fullPrefix,
+      { ...options, schema },
+      this.scope.queues,
+    ).open(options);
   }
 
   /**
    * Returns the job queue whose keys are under `name/`. It sends no request. A `schema` validates
-   * each job when it is added and before it runs.
+   * each job when it is added and before it runs. A namespace then omits these keys from listings.
    *
    * @example
    * const mail = client.queue<{ to: string }>("mail");
@@ -482,7 +484,7 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     this.calls.checkOptions("queue", options);
     const { scope, shared } = this;
     const schema = scope.schemaOf(options) as StandardSchema<Value> | undefined;
-    return new Queue(shared.queueClient, scope.prefix === "" ? name : scope.fullKey(name), schema);
+    return new Queue(shared.queueClient, scope.openQueue(name), schema);
   }
 
   private async read<Value>(

@@ -47,20 +47,25 @@ export class Transaction<Stored = StoredValue, Input = Stored> {
     options: SchemaOption<Value> = {},
   ): Promise<(KeyValue<Value> | null)[]> {
     this.calls.checkOptions("tx.get", options);
-    const items = await this.state.getMany(this.scope.fullKeys(keys));
-    return (await this.scope.presentAll(items, options)) as (KeyValue<Value> | null)[];
+    return this.state.track(async () => {
+      const items = await this.state.getMany(this.scope.fullKeys(keys));
+      return (await this.scope.presentAll(items, options)) as (KeyValue<Value> | null)[];
+    });
   }
 
   /** Reads all keys with a prefix in byte order. Await the array, or iterate with `for await`. */
   list<Value = Stored>(
     options: { readonly prefix?: string | undefined } & SchemaOption<Value> = {},
   ): Promise<KeyValue<Value>[]> & AsyncIterable<KeyValue<Value>> {
-    const read = async () => {
-      this.calls.checkOptions("tx.list", options);
-      const items = await this.state.list(this.scope.fullPrefix(options.prefix ?? ""));
-      return (await this.scope.presentAll(items, options)) as KeyValue<Value>[];
-    };
-    const items = read();
+    const { calls, scope, state } = this;
+    const items = state.track(async () => {
+      calls.checkOptions("tx.list", options);
+      const prefix = scope.fullPrefix(options.prefix ?? "");
+      const own = (await state.list(prefix)).filter(
+        ({ key }) => !scope.queues.folderOf(key, prefix),
+      );
+      return (await scope.presentAll(own, options)) as KeyValue<Value>[];
+    });
     return Object.assign(items, {
       async *[Symbol.asyncIterator]() {
         yield* await items;
@@ -71,7 +76,13 @@ export class Transaction<Stored = StoredValue, Input = Stored> {
   /** Returns the number of keys with a prefix. */
   async count(prefix = "", options: NoOptions = {}): Promise<number> {
     this.calls.checkOptions("tx.count", options);
-    return this.state.count(this.scope.fullPrefix(prefix));
+    const { scope, state } = this;
+    const fullPrefix = scope.fullPrefix(prefix);
+    return state.track(async () => {
+      const prefixes = [fullPrefix, ...scope.queues.foldersUnder(fullPrefix)];
+      const counts = await Promise.all(prefixes.map((one) => state.count(one)));
+      return counts.reduce((rest, count) => rest - count);
+    });
   }
 
   /** Sets a key when the transaction commits. */
@@ -117,7 +128,7 @@ export class Transaction<Stored = StoredValue, Input = Stored> {
   ): TransactionQueue<InputOf<Declared, Value, Stored, Input>> {
     const { calls, queueClient, scope, state } = this;
     calls.checkOptions("queue", options);
-    const fullName = checkedQueueName(scope.prefix === "" ? name : scope.fullKey(name));
+    const fullName = checkedQueueName(scope.openQueue(name));
     const schema = scope.schemaOf(options);
     return new TransactionQueue(new QueueStore(queueClient, fullName), state, schema);
   }
@@ -153,16 +164,16 @@ export function transact<Stored, Input, Result>(
   return retryConflicts(calls, options, async () => {
     const state = new TransactionState(new RevisionReader(calls, options));
     let result: Result;
+    let txn: Txn | null;
     try {
       result = await work(new Transaction(calls, state, scope, queueClient));
-      await state.settle();
+      txn = await state.finish();
     } catch (error) {
       if (state.isOutdated) return CONFLICT;
       throw error;
     } finally {
       state.close();
     }
-    const txn = await state.prepareCommit();
     if (state.isOutdated) return CONFLICT;
     return txn === null || (await commit(txn)) ? result : CONFLICT;
   });

@@ -68,6 +68,12 @@ class CallTracker {
       return CLEANUP.has(name) ? Promise.resolve() : Promise.reject(refusal);
     }
     call.begin();
+    // A transaction detects whether code waits for its changes, which this must not look like.
+    if (result.constructor !== Promise) {
+      const end = () => call.end();
+      Promise.prototype.then.call(result, end, end);
+      return result;
+    }
     const tracked = result.finally(() => call.end()).then(track);
     // The result of `tx.list` is a promise that can also be iterated.
     if (!(Symbol.asyncIterator in result)) return tracked;

@@ -13,6 +13,7 @@ import { type Emit, type EventOptions, failure } from "../model/events";
 import { TIMEOUT_MS_DEFAULT, TIMER_MS_MAX } from "../model/limits";
 import type { WatchedRevision } from "../model/results";
 import type { StoredValue } from "../model/values";
+import type { QueueKeys } from "./queue-keys";
 import { watchState } from "./state-watch";
 
 /** Options of a mirror. `timeoutMs` and `signal` limit only the first load. */
@@ -51,6 +52,8 @@ export class Mirror<Value = StoredValue> {
   private readonly closed = new AbortController();
   private readonly emit: Emit;
   private readonly schema: StandardSchema<Value> | undefined;
+  /** @internal */
+  private readonly queues: QueueKeys;
   private appliedRevision = 0;
   private confirmedAtMs = 0;
   private isSynced = false;
@@ -60,9 +63,11 @@ export class Mirror<Value = StoredValue> {
     private readonly calls: Calls,
     readonly prefix: string,
     options: MirrorOptions<Value>,
+    queues: QueueKeys,
   ) {
     this.emit = calls.emitter(options);
     this.schema = options.schema;
+    this.queues = queues;
   }
 
   /** The revision that the copy reflects. It can decrease after a restore. */
@@ -240,6 +245,7 @@ export class Mirror<Value = StoredValue> {
     for (const change of events) {
       // A binary key has no name that `get` could take.
       if (change.key_encoding !== undefined) continue;
+      if (change.type === "set" && this.queues.folderOf(change.key, this.prefix)) continue;
       const key = change.key.slice(this.prefix.length);
       try {
         checked.push(

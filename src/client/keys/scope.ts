@@ -8,8 +8,9 @@ import { checkKey, checkPathSegment } from "../http/requests";
 import type { OperationAnswer, WatchedChange } from "../model/responses";
 import type { WatchedRevision } from "../model/results";
 import { JsonText, type NewValue } from "../model/values";
-import { KEY_FIELDS, PREFIX_FIELDS, TXN_FIELDS, type Txn } from "./txn";
-import type { WatchOptions } from "./watch";
+import { QueueKeys } from "./queue-keys";
+import { type Condition, KEY_FIELDS, PREFIX_FIELDS, TXN_FIELDS, type Txn } from "./txn";
+import { validatedRevision, type WatchOptions } from "./watch";
 
 interface ScopedItem {
   readonly key: string;
@@ -20,16 +21,46 @@ interface ScopedItem {
 /** The values that a transaction sets, with their full keys. */
 export type NewValues = (readonly [key: string, value: NewValue])[];
 
+/** Marks a condition with a full key. It survives a spread, and is not sent. */
+const HAS_FULL_KEY = Symbol.for("balsa.hasFullKey");
+
+/** Returns a condition that means the same key in every namespace. */
+export const withFullKey = (condition: Condition): Condition =>
+  Object.assign({ [HAS_FULL_KEY]: true }, condition);
+
+/** Stays empty, because the client's own calls see all keys. */
+const NO_QUEUES = new QueueKeys();
+
 /** The scope of the client itself has no prefix and no schema, and changes nothing. */
 export class Scope {
   constructor(
     readonly prefix = "",
     readonly schema?: StandardSchema<unknown> | undefined,
+    /** The fencing tokens of the locks whose work the client is running, by full key. */
+    readonly heldLocks = new Map<string, number>(),
+    private readonly openedQueues = new QueueKeys(),
   ) {}
+
+  /** The queues whose keys listings and watches omit. */
+  get queues(): QueueKeys {
+    return this.isPlain ? NO_QUEUES : this.openedQueues;
+  }
+
+  private get isPlain(): boolean {
+    return this.prefix === "" && this.schema === undefined;
+  }
+
+  /** Returns the full name of a queue, whose keys are omitted from now on. */
+  openQueue(name: string): string {
+    const fullName = this.prefix === "" ? name : this.fullKey(name);
+    if (!this.isPlain && typeof name === "string") this.openedQueues.add(fullName);
+    return fullName;
+  }
 
   /** Returns the scope of a nested namespace, which inherits the schema unless it has its own. */
   nested(prefix: string, options: SchemaOption<unknown>): Scope {
-    return new Scope(this.fullPrefix(prefix), this.schemaOf(options));
+    const { heldLocks, openedQueues } = this;
+    return new Scope(this.fullPrefix(prefix), this.schemaOf(options), heldLocks, openedQueues);
   }
 
   schemaOf({ schema }: SchemaOption<unknown>): StandardSchema<unknown> | undefined {
@@ -80,8 +111,7 @@ export class Scope {
 
   /** Translates the keys of a transaction. Adds the values that it sets to `values`. */
   fullTxn(txn: Txn | JsonText, values: NewValues): Txn | JsonText {
-    const isPlain = this.prefix === "" && this.schema === undefined;
-    return isPlain ? txn : this.fullPart(txn, values);
+    return this.isPlain ? txn : this.fullPart(txn, values);
   }
 
   /**
@@ -126,12 +156,45 @@ export class Scope {
     }));
   }
 
-  relativeRevision({ events, revision }: WatchedRevision<unknown>): WatchedRevision<unknown> {
+  /** Yields the revisions of the watch with the full `options` as the call returns them. */
+  async *presentRevisions(
+    revisions: AsyncGenerator<WatchedRevision, void, undefined>,
+    options: WatchOptions & SchemaOption<unknown>,
+  ): AsyncGenerator<WatchedRevision<unknown>, void, undefined> {
+    const { queues } = this;
+    const isShown = ({ key }: WatchedChange) =>
+      queues.folderOf(key, "") === null ||
+      [options.key].flat().includes(key) ||
+      [options.prefix ?? []]
+        .flat()
+        .some((one) => key.startsWith(one) && !queues.folderOf(key, one));
     const relative = (change: WatchedChange<unknown>): WatchedChange<unknown> => ({
       ...this.relative(change),
       ...(change.previous && { previous: this.relative(change.previous) }),
     });
-    return { revision, events: events.map(relative) };
+    let isInitial = options.initial === true;
+    for await (const { events: all, revision } of revisions) {
+      const shown = { revision, events: all.filter(isShown) };
+      if (shown.events.length === 0 && all.length > 0 && !isInitial) continue;
+      isInitial = false;
+      const { events } = await validatedRevision(shown, this.schemaOf(options));
+      yield { revision, events: events.map(relative) };
+    }
+  }
+
+  /**
+   * Whether a condition is a job's claim or fences a held lock. The token tells a lock's key from a
+   * relative key of the same name, because only the lock's key was created at that revision.
+   */
+  private hasFullKey(part: Condition): boolean {
+    if (HAS_FULL_KEY in part) return true;
+    const token = part.key === undefined ? undefined : this.heldLocks.get(part.key);
+    if (token === undefined || this.prefix === "") return false;
+    if (part.create_revision === token) return true;
+    throw invalidRequestError(
+      `${part.key} is the key of a held lock; ` +
+        "in a namespace, check it with { key, create_revision: token }",
+    );
   }
 
   /** Translates a transaction, a condition or an operation. */
@@ -139,6 +202,7 @@ export class Scope {
     if (part instanceof JsonText || ("key_encoding" in part && part.key_encoding)) {
       throw invalidRequestError("a namespace takes neither JsonText transactions nor binary keys");
     }
+    if (this.hasFullKey(part)) return part;
     const full: Record<string, unknown> = {};
     for (const [name, field] of Object.entries(part)) {
       if (field === undefined) continue;

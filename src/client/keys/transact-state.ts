@@ -6,6 +6,10 @@
  * key may be newer than that revision, which excludes created and changed keys, and the number of
  * keys must be the same, which then excludes deleted ones. A run without writes takes effect at its
  * revision and needs no commit.
+ *
+ * Code that outlives the function may have more to write, so it prevents the commit. It shows as a
+ * pending read, as a pending change that something waits for, or as a late call. A change that
+ * nothing waits for has no such code after it, and is part of the commit.
  */
 import { readLatin1, utf8Bytes } from "../../base/bytes";
 import { parseValue } from "../arguments/storable";
@@ -17,6 +21,10 @@ import type { NewValue, StoredValue } from "../model/values";
 import type { RevisionReader } from "./revision-reader";
 import type { Scope } from "./scope";
 import type { Condition, Operation, Txn } from "./txn";
+import { WatchedPromise } from "./watched-promise";
+
+/** How many microtasks the code after a finished call gets to reach its next call. */
+const LATE_CALL_TICKS = 32;
 
 interface BufferedSet extends TtlOptions {
   readonly kind: "set";
@@ -33,7 +41,9 @@ type BufferedWrite =
 export class TransactionState {
   /** Set if the revision was compacted during the run, even if the function caught the error. */
   isCompacted = false;
-  private isClosed = false;
+  /** An `incomplete` run never commits. Its late calls do not throw, as nothing would catch it. */
+  private phase: "running" | "returned" | "incomplete" | "closed" = "running";
+  private pendingReads = 0;
   /** The stored items by key, with null for an absent key. */
   private readonly items = new Map<string, KeyValue | null>();
   private readonly listings = new Map<string, readonly KeyValue[]>();
@@ -48,6 +58,16 @@ export class TransactionState {
   /** Whether the reads can no longer be continued or checked, so that the run must be repeated. */
   get isOutdated(): boolean {
     return this.isCompacted || this.reader.isClusterReplaced;
+  }
+
+  /** Runs a read of `tx`, which counts as pending until its values are validated. */
+  async track<Result>(read: () => Promise<Result>): Promise<Result> {
+    this.pendingReads++;
+    try {
+      return await read();
+    } finally {
+      this.pendingReads--;
+    }
   }
 
   async getMany(keys: readonly string[]): Promise<(KeyValue | null)[]> {
@@ -118,17 +138,31 @@ export class TransactionState {
     });
   }
 
-  /** Waits for the changes that are in progress. Throws if one has failed. */
-  async settle(): Promise<void> {
-    await Promise.all(this.pending.values());
+  /**
+   * Ends a run whose function has returned. Returns the transaction that commits it, or null if it
+   * has no writes. Throws if a change has failed, or if the function has left work behind.
+   */
+  async finish(): Promise<Txn | null> {
+    this.phase = this.pendingReads > 0 ? "incomplete" : "returned";
+    await this.settle();
+    for (let tick = 0; tick < LATE_CALL_TICKS; tick++) await undefined;
+    this.assertComplete();
+    const txn = await this.prepareCommit();
+    this.assertComplete();
+    this.close();
+    return txn;
   }
 
   close(): void {
-    this.isClosed = true;
+    if (this.phase !== "incomplete") this.phase = "closed";
   }
 
-  /** Returns the transaction that commits the run, or null if it has no writes. */
-  async prepareCommit(): Promise<Txn | null> {
+  /** Waits for the changes that are in progress. Throws if one has failed. */
+  private async settle(): Promise<void> {
+    await Promise.all(this.pending.values());
+  }
+
+  private async prepareCommit(): Promise<Txn | null> {
     if (this.writes.size === 0) return null;
     const conditions = this.conditions();
     const then: Operation[] = [];
@@ -170,16 +204,20 @@ export class TransactionState {
   /** Reads a key and passes it to `apply`, after the earlier changes of that key. */
   change<Result>(key: string, apply: (item: KeyValue | null) => Result): Promise<Result> {
     this.assertOpen();
+    let isAwaited = false;
     const result = Promise.resolve(this.pending.get(key)).then(async () => {
       const [item = null] = await this.readMany([key]);
       const applied = apply(item);
       if (this.pending.get(key) === result) this.pending.delete(key);
+      if (isAwaited) this.noteActivity();
       return applied;
     });
     // If the function does not await it, `settle` reports the failure.
     result.catch(() => {});
     this.pending.set(key, result);
-    return result;
+    return WatchedPromise.of(result, () => {
+      isAwaited = true;
+    });
   }
 
   /** Buffers a write from within `change`. `keepTtl` keeps what an earlier write has left. */
@@ -205,8 +243,21 @@ export class TransactionState {
     }
   }
 
+  private noteActivity(): void {
+    if (this.phase === "returned") this.phase = "incomplete";
+  }
+
+  private assertComplete(): void {
+    if (this.phase !== "incomplete") return;
+    throw invalidRequestError(
+      "the function of transact returned while a call of tx was pending, so nothing was written; " +
+        "await every call, for example with Promise.all instead of forEach",
+    );
+  }
+
   private assertOpen(): void {
-    if (!this.isClosed) return;
+    this.noteActivity();
+    if (this.phase !== "closed") return;
     throw invalidRequestError("the transaction has ended; await all its calls inside the function");
   }
 }

@@ -48,7 +48,7 @@ export interface Job<Value> {
   readonly attempt: number;
   /** A fencing token, greater than that of every earlier attempt. */
   readonly token: number;
-  /** Conditions for the `if` of a transaction, which hold as long as this claim is valid. */
+  /** Conditions for the `if` of a transaction, in any namespace. They hold while the claim does. */
   readonly claim: readonly Condition[];
 }
 

@@ -19,6 +19,7 @@ import type { Calls } from "../calls/calls";
 import type { Lease } from "../coordination/renewed-lease";
 import type { CallOptions } from "../http/call";
 import { pages, readPage } from "../keys/pages";
+import type { QUEUE_FOLDERS } from "../keys/queue-keys";
 import type { Condition, InputValue, Operation, Txn } from "../keys/txn";
 import { isClientError } from "../model/errors";
 import type { EventOptions } from "../model/events";
@@ -35,7 +36,7 @@ export interface QueueClient {
 }
 type LeaseOptions = CallOptions & EventOptions & { readonly ttlMs?: number | undefined };
 
-export type Folder = "jobs" | "ready" | "delayed" | "active" | "dead" | "workers";
+export type Folder = (typeof QUEUE_FOLDERS)[number];
 
 /** A job's state key as it was read. */
 export interface Entry {

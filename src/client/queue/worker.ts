@@ -4,6 +4,7 @@ import type { Calls } from "../calls/calls";
 import type { CallOptions } from "../http/call";
 import { pause } from "../http/runtime";
 import { anySignal } from "../http/signals";
+import { withFullKey } from "../keys/scope";
 import { type Emit, failure, type JobEventType, messageOf } from "../model/events";
 import { TIMER_MS_MAX } from "../model/limits";
 import type { StoredValue } from "../model/values";
@@ -226,7 +227,8 @@ export class QueueWorker {
     const lost = new AbortController();
     const forget = session.onLost((reason) => lost.abort(reason));
     try {
-      const job = { id, value, attempt, token, claim: this.store.conditionsOf(claim) };
+      const conditions = this.store.conditionsOf(claim).map(withFullKey);
+      const job = { id, value, attempt, token, claim: conditions };
       await this.handler(job, lost.signal);
       return null;
     } catch (error) {

@@ -20,7 +20,7 @@ export function withSchema<Item, Value>(
   return schema ? mapItems(items, (item) => convert(item, schema)) : items;
 }
 
-export async function* mapItems<Item, Converted>(
+async function* mapItems<Item, Converted>(
   items: AsyncGenerator<Item, void, undefined>,
   convert: (item: Item) => Promise<Converted>,
 ): AsyncGenerator<Converted, void, undefined> {
