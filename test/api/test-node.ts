@@ -31,6 +31,8 @@ const nextTurn = setImmediate;
 export interface TestNodeOptions {
   /** With more than one node, the node under test is a follower and node 2 leads. */
   readonly nodes?: number;
+  /** Whether the nodes talk through the production links, with their limits on frames. */
+  readonly streams?: boolean;
   readonly clusterId?: string;
   readonly limits?: Partial<NodeLimits>;
   /** Whether the leader behaves like the first release, which keeps the cluster at level 0. */
@@ -44,6 +46,7 @@ export function testNode(options: TestNodeOptions = {}): TestNode {
     const cluster = new SimulatedCluster({
       seed,
       nodes: options.nodes ?? 1,
+      streams: options.streams,
       clusterId: clusterId(options.clusterId ?? "c0ffee"),
       timing: TIMING,
       limits: { ...defaultLimits, renewalsEveryMs: 1, ...options.limits },
