@@ -78,7 +78,19 @@ export class SessionTable {
   }
 
   /** Stores the result of a new write in place of the slot's previous one. */
-  record({ sequence, session, slot }: SessionKey, cached: CachedResult): void {
+  record(key: SessionKey, cached: CachedResult): void {
+    const node = this.#byId.get(key.session);
+    if (node === undefined) return;
+    this.fillSlot(key, cached);
+    const useNumber = this.#lastUse + 1;
+    this.#unlink(node);
+    node.usedAtMs = cached.timeMs;
+    node.useNumber = useNumber;
+    this.#append(node);
+  }
+
+  /** Like `record`, but it does not count as a use of the session. */
+  fillSlot({ sequence, session, slot }: SessionKey, cached: CachedResult): void {
     const node = this.#byId.get(session);
     if (node === undefined) return;
     const { fingerprint, key, owner, result, timeMs } = cached;
@@ -87,11 +99,6 @@ export class SessionTable {
     else this.#hash.removeCachedResult(acknowledged);
     node.slots.set(slot, { key, owner, fingerprint, timeMs, result, sequence });
     this.#hash.addCachedResult(cached);
-    const useNumber = this.#lastUse + 1;
-    this.#unlink(node);
-    node.usedAtMs = timeMs;
-    node.useNumber = useNumber;
-    this.#append(node);
   }
 
   /** Removes the least recently used session if it has expired. Every entry calls this once. */

@@ -8,6 +8,7 @@
  *     record: HISTORY  · u32 length · compressed changes  repeated; from format 5 on
  *     record: LEASES   · u32 length · compressed leases   repeated; from format 5 on
  *     record: SESSIONS · u32 length · compressed sessions repeated; from format 6 on
+ *     record: SLOTS    · u32 length · compressed results  of sessions; repeated; from format 7 on
  *     record: ALARMS   · u32 length · compressed alarms   if any is active; from format 6 on
  *     record: END      · u32 records before it · u32 CRC-32 of all bytes before it
  *
@@ -34,6 +35,7 @@ import { AccessTable, NO_ACCESS } from "../../model/access";
 import { clusterId, logIndex, revision, type SnapshotInfo, term } from "../../model/types";
 import { encodePreamble, type FileFormat } from "../directory/data-files";
 import type { PastView } from "../kv/past-view";
+import type { SessionRecord } from "../kv/sessions";
 import { memoryCorrupted } from "../kv/state-scrub";
 import type { StateView } from "../kv/state-view";
 import { defaultStoreLimits, type StoreLimits } from "../limits";
@@ -43,11 +45,12 @@ import { compress, decompress, store } from "./zstd";
 /**
  * The format depends on the state's level, so that every member can read it. Format 1 has keys and
  * cached results, and format 5 adds history, leases and accounts. Format 6 adds the owners of
- * leases and cached results, and client sessions. Its cluster ID is part of the state.
+ * leases and cached results, and client sessions. Its cluster ID is part of the state. Format 7
+ * stores the results of sessions separately, because those of one session can exceed a block.
  */
-export const SNAPSHOT_FORMAT = { magic: "BALSASNP", version: 6 } as const;
+export const SNAPSHOT_FORMAT = { magic: "BALSASNP", version: 7 } as const;
 /** The formats that earlier releases wrote. */
-export const EARLIER_SNAPSHOT_VERSIONS = [1, 5] as const;
+export const EARLIER_SNAPSHOT_VERSIONS = [1, 5, 6] as const;
 export const formatForLevel = (level: number): FileFormat => ({
   ...SNAPSHOT_FORMAT,
   version: Math.min(level + 1, SNAPSHOT_FORMAT.version),
@@ -62,6 +65,10 @@ export const HISTORY = 5;
 export const LEASES = 6;
 export const SESSIONS = 7;
 export const ALARMS = 12;
+export const SLOTS = 13;
+
+/** The first format with `SLOTS` records. */
+const SLOTS_VERSION = 7;
 
 /** Maximum uncompressed size of a block. */
 export const BLOCK_BYTES_MAX = defaultStoreLimits.snapshotBlockBytesMax;
@@ -209,8 +216,32 @@ export function encodeSnapshot(
   about: SnapshotOrigin,
   limits: Partial<BlockLimits> = {},
 ): Generator<Uint8Array, SnapshotInfo> {
-  return encodeFile(view.head, encodeRecords(view, about, { ...defaultStoreLimits, ...limits }));
+  const blockLimits = { ...defaultStoreLimits, ...limits };
+  const format = chooseFormat(view, blockLimits);
+  return encodeFile(view.head, format, encodeRecords(view, about, format, blockLimits));
 }
+
+/**
+ * A session that exceeds a block needs format 7 at any level. A release that cannot read that
+ * format cannot take a snapshot of such a state either.
+ */
+function chooseFormat({ head, sessions }: StateView, limits: BlockLimits): FileFormat {
+  const format = formatForLevel(head.level);
+  if (format.version >= SLOTS_VERSION) return format;
+  const freeBytes = limits.snapshotBlockBytesMax - limits.snapshotBlockBytes;
+  const fits = sessions.every((session) => sessionBytesMax(session) <= freeBytes);
+  return fits ? format : { ...format, version: SLOTS_VERSION };
+}
+
+/** Covers the encoding of a session or a result, apart from a transaction's path and numbers. */
+const FIXED_FIELDS_BYTES_MAX = 384;
+
+const sessionBytesMax = ({ results }: SessionRecord): number =>
+  results.reduce((bytes, { result }) => {
+    const variable =
+      result.kind === "txn" ? result.path.length + 8 * (result.returned?.length ?? 0) : 0;
+    return bytes + FIXED_FIELDS_BYTES_MAX + variable;
+  }, FIXED_FIELDS_BYTES_MAX);
 
 /** Like `encodeSnapshot`, for an earlier revision. `head` comes from `view.computeHead`. */
 export function encodePastSnapshot(
@@ -223,11 +254,12 @@ export function encodePastSnapshot(
     yield* encodeBlocks(ITEMS, view.keys(), view.writeItem, defaultStoreLimits);
     yield* encodeBlocks(LEASES, [view.leases], view.writeLease, defaultStoreLimits);
   }
-  return encodeFile(head, records());
+  return encodeFile(head, formatForLevel(head.level), records());
 }
 
 function* encodeFile(
-  { lastIndex, lastTerm, level }: StateHead,
+  { lastIndex, lastTerm }: StateHead,
+  format: FileFormat,
   contents: Iterable<Uint8Array>,
 ): Generator<Uint8Array, SnapshotInfo> {
   let checksum = 0;
@@ -238,7 +270,7 @@ function* encodeFile(
     byteLength += chunk.length;
     return chunk;
   };
-  yield count(encodePreamble(formatForLevel(level)));
+  yield count(encodePreamble(format));
   try {
     for (const record of contents) {
       records++;
@@ -255,6 +287,7 @@ function* encodeFile(
 function* encodeRecords(
   view: StateView,
   { clusterId, configuration }: SnapshotOrigin,
+  format: FileFormat,
   limits: BlockLimits,
 ): Generator<Uint8Array, void> {
   yield encodeHead({ clusterId: view.clusterId ?? clusterId, configuration, ...view.head });
@@ -262,7 +295,15 @@ function* encodeRecords(
   yield* encodeBlocks(CACHED_RESULTS, [view.cachedResults()], view.writeCachedResult, limits);
   yield* encodeBlocks(HISTORY, [view.events()], view.writeEvent, limits);
   yield* encodeBlocks(LEASES, [view.leases], view.writeLease, limits);
-  yield* encodeBlocks(SESSIONS, [view.sessions], view.writeSession, limits);
+  if (format.version < SLOTS_VERSION) {
+    yield* encodeBlocks(SESSIONS, [view.sessions], view.writeSession, limits);
+  } else {
+    const writeEmpty = (writer: ByteWriter, session: SessionRecord) =>
+      view.writeSession(writer, { ...session, results: [] });
+    yield* encodeBlocks(SESSIONS, [view.sessions], writeEmpty, limits);
+    const slots = view.sessions.map(({ results }) => results);
+    yield* encodeBlocks(SLOTS, slots, view.writeCachedResult, limits);
+  }
   yield* encodeBlocks(ALARMS, [view.alarms], view.writeAlarm, limits);
   if (!view.matchesStateHash) throw memoryCorrupted();
 }

@@ -10,6 +10,7 @@ import { RECORD_HEADER_BYTES } from "../../codec/byte-writer";
 import type { Alarm } from "../../model/alarm";
 import { isSameCluster } from "../../model/cluster-id";
 import { CLUSTER_ID_LEVEL } from "../../model/levels";
+import { parseSessionKey } from "../../model/session";
 import type { ClusterId, Key, LogIndex, SnapshotInfo, Term } from "../../model/types";
 import { hasPreamble, PREAMBLE_BYTES } from "../directory/data-files";
 import { readAlarm } from "../kv/alarms";
@@ -36,6 +37,7 @@ import {
   ITEMS,
   LEASES,
   SESSIONS,
+  SLOTS,
   SNAPSHOT_FORMAT,
 } from "./snapshot-format";
 
@@ -165,6 +167,8 @@ export class SnapshotLoader {
       readBlock(payload, (reader) => builder.addLease(readLease(reader, head.level)));
     } else if (kind === SESSIONS && head !== null) {
       readBlock(payload, (reader) => builder.addSession(readSession(reader)));
+    } else if (kind === SLOTS && head !== null) {
+      readBlock(payload, (reader) => builder.addSlot(readCachedResult(reader, head.level)));
     } else if (kind === ALARMS && head !== null) {
       readBlock(payload, (reader) => builder.addAlarm(readAlarm(reader)));
     } else {
@@ -307,6 +311,15 @@ export class StateBuilder {
   addSession(session: Session): void {
     if (this.#state.sessions.get(session.id) !== undefined) fail("duplicate session");
     this.#state.sessions.add(session);
+  }
+
+  /** Adds a result of a session. Throws `MalformedError` unless its slot exists and is empty. */
+  addSlot(cached: CachedResult): void {
+    const { sessions } = this.#state;
+    const key = parseSessionKey(cached.key) ?? fail("a result does not belong to a session");
+    const session = sessions.get(key.session) ?? fail("a result refers to a missing session");
+    if (session.slots.has(key.slot)) fail("duplicate result of a session");
+    sessions.fillSlot(key, cached);
   }
 
   addAlarm(alarm: Alarm): void {
