@@ -10,6 +10,7 @@ import * as coordination from "../src/api/coordination/schemas";
 import * as history from "../src/api/keys/history-schemas";
 import * as txn from "../src/api/keys/txn-schemas";
 import * as monitoring from "../src/api/monitoring/schemas";
+import * as usage from "../src/api/monitoring/usage-schemas";
 import * as common from "../src/api/schemas";
 
 const root = join(import.meta.dir, "..");
@@ -158,7 +159,7 @@ function comment(text: string | undefined): string {
 /** The content of `src/client/model/responses.ts`. */
 export function generateResponses(): string {
   const declarations = new Declarations();
-  for (const module of [common, history, txn, coordination, accounts, monitoring]) {
+  for (const module of [common, history, txn, coordination, accounts, monitoring, usage]) {
     for (const schema of Object.values<unknown>(module)) {
       if (KindGuard.IsSchema(schema) && schemaTypeName(schema) !== undefined)
         declarations.generateCode(schema);

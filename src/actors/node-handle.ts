@@ -132,6 +132,7 @@ export class NodeHandle {
     history: (request, { timeoutMs }, done) => this.parts.reader.history(request, timeoutMs, done),
     lease: (request, { timeoutMs }, done) => this.parts.reader.lease(request, timeoutMs, done),
     leases: (request, { timeoutMs }, done) => this.parts.reader.leases(request, timeoutMs, done),
+    usage: (request, { timeoutMs }, done) => this.parts.reader.usage(request, timeoutMs, done),
     catchUp: (_, { timeoutMs }, done) => this.parts.reader.catchUp(timeoutMs, done),
     accounts: (_, { timeoutMs }, done) =>
       this.parts.reader.catchUp(timeoutMs, (error) =>

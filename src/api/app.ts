@@ -33,6 +33,7 @@ import { txnRoutes } from "./keys/txn-routes";
 import { healthRoutes } from "./monitoring/health-routes";
 import { HttpMetrics } from "./monitoring/http-metrics";
 import { inspectionRoutes } from "./monitoring/inspection-routes";
+import { usageRoutes } from "./monitoring/usage-routes";
 import { openApiRoutes } from "./openapi";
 import { watchRoutes } from "./watches/routes";
 import { WatchStreams } from "./watches/streams";
@@ -164,6 +165,7 @@ export function createApi(service: Service, options: ApiOptions) {
     .use(accessRoutes(service, replies))
     .use(storageRoutes(service, replies))
     .use(inspectionRoutes(monitor, service, replies))
+    .use(usageRoutes(service, replies))
     .use(dashboardRoutes(addresses, replies, options.staticFiles))
     .use(healthRoutes(service, replies));
   const api = app.use(openApiRoutes(app, replies, options.staticFiles));

@@ -27,6 +27,7 @@ import { addPlayground } from "./commands/playground";
 import { addRollback } from "./commands/rollback";
 import { addStatus, addWhy } from "./commands/status";
 import { addIncrement, addTouch } from "./commands/touch-increment";
+import { addUsage } from "./commands/usage";
 import { addWatch } from "./commands/watch";
 import { completeFrom } from "./completion";
 import type { CommandBody, Context, Run } from "./context";
@@ -140,6 +141,7 @@ function addClientCommands(program: CommandUnknownOpts, run: Run): void {
   addLockCommands(program, run);
   addStatus(program, run);
   addWhy(program, run);
+  addUsage(program, run);
   addInspect(program, run);
   addLog(program, run);
   addMembers(program, run);

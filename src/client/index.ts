@@ -1,7 +1,7 @@
 /** The typed client of a Balsa cluster. */
 export type { Accounts, NewAccount, RoleRights } from "./admin/accounts";
 export type { Followed, FollowOptions } from "./admin/follow";
-export type { TransitionsOptions } from "./admin/inspection";
+export type { BudgetsOptions, TransitionsOptions, UsageOptions } from "./admin/inspection";
 export type { AddMemberOptions } from "./admin/members";
 export type {
   ClientOptions,
@@ -41,6 +41,8 @@ export {
 export type { ClientEvent, EventOptions } from "./model/events";
 export type {
   Account,
+  BudgetsAnswer,
+  BudgetUsage,
   ChartAnswer,
   CompactAnswer,
   DeleteAnswer,
@@ -63,7 +65,9 @@ export type {
   NodeStatus,
   OperationAnswer,
   OwnAccess,
+  OwnerUsage,
   Permission,
+  PrefixUsage,
   RemovedAnswer,
   Role,
   SetAnswer,
@@ -74,6 +78,7 @@ export type {
   TransitionsAnswer,
   TxnAnswer,
   UpgradeAnswer,
+  UsageAnswer,
   WatchedChange,
   WhyAnswer,
 } from "./model/responses";

@@ -108,14 +108,14 @@ export const mayWrite = ({ writable }: EffectiveRights, span: KeySpan): boolean 
 export const mayChange = ({ readable, writable }: EffectiveRights, span: KeySpan): boolean =>
   covers(writable, span) && covers(readable, span);
 
-/**
- * Whether a response may name an account to `viewer`. Administrators can list all accounts, and an
- * operator that may read every key finds them in a backup.
- */
-export const maySeeAccount = (viewer: Principal, name: string): boolean =>
-  viewer.name === name ||
+/** Administrators can list all accounts, and a backup contains them too. */
+export const maySeeAllAccounts = (viewer: Principal): boolean =>
   hasClusterRight(viewer, "administer") ||
   (hasClusterRight(viewer, "operate") && mayRead(viewer, ALL_KEYS));
+
+/** Whether a response may name an account to `viewer`. */
+export const maySeeAccount = (viewer: Principal, name: string): boolean =>
+  viewer.name === name || maySeeAllAccounts(viewer);
 
 /** Whether two accounts have the same name, or some key is writable by both. */
 export const areRelated = (one: Principal, other: Principal): boolean =>

@@ -5,7 +5,7 @@ import type { AccountId, Key, LeaseId } from "./types";
 
 export interface LeaseStatus {
   readonly id: LeaseId;
-  /** For checking rights. Responses do not include it. */
+  /** The service replaces it with null if the caller may not see that account. */
   readonly owner: Owner;
   readonly ttlMs: number;
   /** The remaining time on this node's clock. It may be too high by one heartbeat interval. */

@@ -73,6 +73,14 @@ export const LOCK_WAIT_MS_MAX = 600_000;
 export const LOCK_TTL_MS_DEFAULT = 10_000;
 /** Maximum and default number of leases on a page. */
 export const LEASES_ITEMS_MAX = 100;
+/** Maximum and default number of prefixes, and of holders, in a usage report. */
+export const USAGE_ITEMS_MAX = 100;
+export const USAGE_ITEMS_DEFAULT = 20;
+/** A reported prefix extends the requested one by at most this many separators and bytes. */
+export const USAGE_DEPTH_MAX = 8;
+export const USAGE_PREFIX_BYTES_MAX = 256;
+/** Maximum number of accounts that are listed with a prefix. */
+export const USAGE_WRITERS_SHOWN = 5;
 /** Maximum number of leases that one request renews. */
 export const LEASES_RENEWED_MAX = 1_000;
 /** Maximum number of attached keys that are listed with a lease. */

@@ -253,6 +253,9 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
   hash: { ...READ, right: canReadEverything },
   defragment: { ...READ, right: canOperate },
   inspect: { ...READ, right: canReadTotals },
+  // Their responses contain only the keys and accounts that the caller may see.
+  usage: { ...READ, right: canReadTotals },
+  budgets: { ...READ, right: canReadTotals },
 
   // Accounts
   signIn: { ...READ, right: null },

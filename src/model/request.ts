@@ -21,6 +21,7 @@ import type {
 } from "./command";
 import type { RequestError } from "./errors";
 import type { LeaseKeyFilter, LeaseRange, LeaseStatus } from "./lease";
+import type { KeyRange } from "./rights";
 import type { PinnedImage } from "./store-image";
 import type { HistoryQuery, KeyChange, RangeQuery } from "./txn";
 import type {
@@ -35,6 +36,7 @@ import type {
   Revision,
   SnapshotInfo,
 } from "./types";
+import type { StateUsage, UsageQuery } from "./usage";
 
 /** The account and timeout of a request. */
 export interface RequestContext {
@@ -133,6 +135,17 @@ export interface Backup {
   release(): void;
 }
 
+/** Measures this node's copy of the state. */
+export interface UsageRequest extends UsageQuery {
+  readonly kind: "usage";
+  /** The keys that the caller may read. The service sets it; without it, no key is measured. */
+  readonly ranges?: readonly KeyRange[];
+  /** Reports only the totals and the owners, which needs no scan. */
+  readonly skipsKeys?: boolean;
+  /** Whether the service first tries to catch up with the leader. */
+  readonly catchesUp?: boolean;
+}
+
 export interface UpgradeResult {
   readonly level: number;
   /** false if the cluster already had this level. */
@@ -158,6 +171,7 @@ export type NodeRequest =
   | CommandRequest
   | RangeRequest
   | HistoryRequest
+  | UsageRequest
   /** One lease, with at most `keysMax` of its keys. */
   | {
       readonly kind: "lease";
@@ -205,6 +219,7 @@ export interface Responses {
   access: CommandResult;
   range: RangeResponse;
   history: HistoryResponse;
+  usage: StateUsage;
   lease: ReadContext & { readonly lease: LeaseStatus | null };
   leases: ReadContext & { readonly leases: readonly LeaseStatus[]; readonly more: boolean };
   accounts: ReadAccess;

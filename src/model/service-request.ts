@@ -10,6 +10,7 @@ import type { PasswordScheme } from "./password-hash";
 import type { NodeRequest, ReadContext, Responses } from "./request";
 import type { KeySpan } from "./txn";
 import type { Key, KeyValue, LeaseId, LogIndex, NodeId, Revision, Value } from "./types";
+import type { BudgetReport, UsageReport } from "./usage";
 import type { Watch, WatchMessage, WatchRequest, WatchSink } from "./watch";
 
 /** A lease that was just granted or renewed. */
@@ -137,6 +138,8 @@ export type ServiceRequest =
     }
   /** Checks the right to see metrics and diagnostics, which the front end then reads itself. */
   | { readonly kind: "inspect" }
+  /** The budgets of this node, each with its `limit` largest holders. */
+  | { readonly kind: "budgets"; readonly limit: number }
   /** Only checks the right, because there is nothing to defragment. */
   | { readonly kind: "defragment" }
   | { readonly kind: "authStatus" }
@@ -195,6 +198,8 @@ interface OwnResponses {
   addMember: { readonly member: MemberStatus; readonly isSettled: boolean };
   updateMember: MemberStatus;
   inspect: null;
+  usage: UsageReport;
+  budgets: BudgetReport;
   defragment: null;
   /** `index` is that of the last change of accounts or roles. */
   authStatus: { readonly isEnabled: boolean; readonly index: LogIndex };

@@ -60,6 +60,8 @@ const TABLE: Readonly<Record<string, Sample>> = {
   "GET /v1/inspect/live": { needs: "totals" },
   "GET /v1/inspect/chart": { needs: "totals" },
   "GET /v1/why": { needs: "totals" },
+  "GET /v1/usage": { needs: "totals" },
+  "GET /v1/usage/budgets": { needs: "totals" },
   "GET /v1/auth": { needs: "account" },
   "GET /get/:key": { needs: "read", path: "/get/a%2F1" },
   "GET /v1/kv/:key": { needs: "read", path: "/v1/kv/a%2F1" },

@@ -97,6 +97,8 @@ describe("the OpenAPI document", () => {
       "get /v1/leases/{lease}",
       "get /v1/locks/{name}",
       "get /v1/log",
+      "get /v1/usage",
+      "get /v1/usage/budgets",
       "get /v1/watch",
       "get /v1/why",
       "post /set",

@@ -55,6 +55,8 @@ const CALLS = {
   "inspection.followLive": (client, options) => client.inspection.followLive(options).next(),
   "inspection.chart": (client, options) => client.inspection.chart("raft", options),
   "inspection.live": (client, options) => client.inspection.live(options),
+  "inspection.usage": (client, options) => client.inspection.usage(options),
+  "inspection.budgets": (client, options) => client.inspection.budgets(options),
   "inspection.why": (client, options) => client.inspection.why(options),
 };
 

@@ -20,6 +20,8 @@ const reads: Readonly<Record<string, ClientCall>> = {
   transitions: (client) => client.inspection.transitions(),
   chart: (client) => client.inspection.chart(),
   live: (client) => client.inspection.live(),
+  usage: (client) => client.inspection.usage(),
+  budgets: (client) => client.inspection.budgets(),
   why: (client) => client.inspection.why(),
   backup: (client) => client.backup(),
 };
@@ -116,8 +118,9 @@ describe("a response from a server other than Balsa", () => {
       const { contactedNodes, client, network } = createClientFor(A, B);
       network.script(A, () => fakeResponse(200, page, html));
       await network.settle(call(client));
-      // A snapshot probes the node first.
-      expect(contactedNodes()).toEqual(method === "snapshot" ? [A, B, B] : [A, B]);
+      // A long call probes the node first.
+      const isLong = method === "snapshot" || method === "usage";
+      expect(contactedNodes()).toEqual(isLong ? [A, B, B] : [A, B]);
     }
   });
 

@@ -1,6 +1,6 @@
 /** Serves reads from this node's copy of the state, at the current revision or a retained one. */
 
-import type { Sliced } from "../../base/sliced";
+import { andThen, type Sliced } from "../../base/sliced";
 import { mayRead, mayUseKey } from "../../model/access";
 import type { CommandResult } from "../../model/command";
 import {
@@ -34,6 +34,7 @@ import type { Lease } from "../../store/kv/leases";
 import { decideReadOnly } from "../../store/kv/read-only-txn";
 import type { ReadView } from "../../store/kv/read-view";
 import { findKey, findRange, type KeyRange } from "../../store/kv/reads";
+import { measureUsage } from "../../store/kv/state-usage";
 import { findTxnResult, needsState, resultWithoutState } from "../../store/kv/txn-results";
 import type { ClusterTime } from "../raft/cluster-time";
 import type { Module } from "../raft/module";
@@ -172,6 +173,16 @@ export class StateReader implements Module {
         load: (_, release) => ({ leases, more, ...describe(release) }),
       };
     });
+  }
+
+  usage(request: RequestOf<"usage">, timeoutMs: number, done: Done<ResponseOf<"usage">>): void {
+    this.#read({ consistency: "stale" }, timeoutMs, done, (view) =>
+      andThen(measureUsage(view, { ranges: [], ...request }), (usage) => ({
+        byteLength: 0,
+        itemCount: 0,
+        load: () => usage,
+      })),
+    );
   }
 
   /** Returns an error if `revision` is compacted or in the future. */

@@ -166,6 +166,7 @@ export const grantedLeaseFields = ({ id, ttlMs }: GrantedLease) => ({ lease: `${
 const leaseStatusFields = (lease: LeaseStatus) => ({
   ...grantedLeaseFields(lease),
   expiresInMs: Math.ceil(lease.expiresInMs),
+  ...(lease.owner !== null && { owner: lease.owner }),
   keyCount: lease.keyCount,
   keys: Array.from(lease.keys, toKeyFields),
 });

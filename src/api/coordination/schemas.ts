@@ -69,6 +69,9 @@ export const LeaseStatusResponse = named(
   {
     ...granted,
     expires_in_ms: Count,
+    owner: Type.Optional(
+      Type.String({ description: "The account that granted it, if the caller may see it." }),
+    ),
     key_count: Count,
     keys: Type.Array(responseObject(keyFields), {
       description: "The first 100 keys attached to the lease.",

@@ -4,6 +4,7 @@ import { invalidRequest } from "../../model/errors";
 import { TRANSITIONS_ITEMS_DEFAULT } from "../../model/limits";
 import { chartNames, type NodeMonitor } from "../../observe/node-monitor";
 import type { Subscription } from "../../observe/watchers";
+import { withMemoryHolders } from "../../observe/why/memory-holders";
 import type { Credentials, Service } from "../../service/service";
 import type { Replies } from "../http/replies";
 import { callOptions, requestState, wantsType } from "../http/requests";
@@ -11,6 +12,7 @@ import { EVENT_STREAM, EVENTS } from "../http/server-events";
 import { eventStream } from "../http/streams";
 import { NoQuery } from "../request-schemas";
 import { anyProblems, Problem, responseJson } from "../schemas";
+import { MemoryHolders } from "./memory-holders";
 import {
   ChartAnswer,
   ChartQuery,
@@ -31,6 +33,10 @@ interface StreamContext {
 }
 
 export const inspectionRoutes = (monitor: NodeMonitor, service: Service, replies: Replies) => {
+  const memoryHolders = new MemoryHolders(service);
+  const why = async (credentials: Credentials) =>
+    replies.json(whyJson(monitor, await memoryHolders.describe(credentials)));
+
   // A HEAD response gets no body, because Elysia would read the endless stream to its end.
   const stream = (
     { credentials, request: { method } }: StreamContext,
@@ -102,7 +108,7 @@ export const inspectionRoutes = (monitor: NodeMonitor, service: Service, replies
         tags: ["Inspection"],
       },
     })
-    .get("/v1/why", () => replies.json(whyJson(monitor)), {
+    .get("/v1/why", ({ credentials }) => why(credentials), {
       query: NoQuery,
       response: { 200: WhyAnswer, ...anyProblems },
       detail: { summary: "Explain this node's state", tags: ["Inspection"] },
@@ -122,11 +128,11 @@ function readLastEventId(request: Request): number | null {
   throw invalidRequest("Last-Event-ID must be the sequence number of a transition");
 }
 
-function whyJson(monitor: NodeMonitor): string {
+function whyJson(monitor: NodeMonitor, memoryHolders: string | null): string {
   const { id, nowMs, wallMs, why } = monitor.why();
   const leader = { ...why.leader, ...why.leader.quorum };
   return responseJson(WhyAnswer, {
-    ...why,
+    ...withMemoryHolders(why, memoryHolders),
     leader,
     node: id,
     monotonicMs: Math.round(nowMs),

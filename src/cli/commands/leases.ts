@@ -44,7 +44,7 @@ export function addLease(program: CommandUnknownOpts, run: Run): void {
     .action((id) =>
       run(async (context) => {
         const status = await context.client.leases.get(id, { signal: context.signal });
-        return printResult(context, status, () => renderTable([status], COLUMNS, context));
+        return printResult(context, status, () => renderLeases([status], context));
       }),
     );
   lease
@@ -87,12 +87,21 @@ async function keep({ client, pause, signal }: Context, id: string): Promise<und
   return undefined;
 }
 
-const COLUMNS: readonly Column<LeaseStatus>[] = [
+const TIME_COLUMNS: readonly Column<LeaseStatus>[] = [
   { heading: "LEASE", cell: ({ lease }) => lease, isNumber: true },
   { heading: "TTL", cell: ({ ttl_ms }) => formatAge(ttl_ms), isNumber: true },
   { heading: "LEFT", cell: ({ expires_in_ms }) => formatAge(expires_in_ms), isNumber: true },
-  { heading: "KEYS", cell: ({ keys }) => keys.map(formatKey).map(escapeControls).join(" ") },
 ];
+const OWNER_COLUMN: Column<LeaseStatus> = { heading: "OWNER", cell: ({ owner }) => owner ?? "-" };
+const KEYS_COLUMN: Column<LeaseStatus> = {
+  heading: "KEYS",
+  cell: ({ keys }) => keys.map(formatKey).map(escapeControls).join(" "),
+};
+
+function renderLeases(leases: readonly LeaseStatus[], context: Context): string {
+  const owner = leases.some(({ owner }) => owner !== undefined) ? [OWNER_COLUMN] : [];
+  return renderTable(leases, [...TIME_COLUMNS, ...owner, KEYS_COLUMN], context);
+}
 
 async function list(context: Context): Promise<undefined> {
   const { client, signal } = context;
@@ -104,6 +113,6 @@ async function list(context: Context): Promise<undefined> {
     after = page.next_after;
   } while (after !== null);
   return printResult(context, { items }, () =>
-    items.length === 0 ? "there are no leases\n" : renderTable(items, COLUMNS, context),
+    items.length === 0 ? "there are no leases\n" : renderLeases(items, context),
   );
 }

@@ -5,17 +5,21 @@ import type { CallOptions } from "../http/call";
 import { type ApiRequest, jsonRequest } from "../http/requests";
 import type { Shape } from "../model/checks";
 import type {
+  BudgetsAnswer,
   ChartAnswer,
   InspectAnswer,
   LiveAnswer,
   TransitionsAnswer,
+  UsageAnswer,
   WhyAnswer,
 } from "../model/responses";
 import {
+  isBudgetsAnswer,
   isChartAnswer,
   isInspectAnswer,
   isLiveAnswer,
   isTransitionsAnswer,
+  isUsageAnswer,
   isWhyAnswer,
 } from "../model/responses";
 import { cancellable } from "../streams/cancellable";
@@ -35,6 +39,16 @@ export interface TransitionsOptions extends CallOptions {
   readonly from?: number | undefined;
   /** The page size, up to 1,000. Default: 100. */
   readonly limit?: number | undefined;
+}
+
+export interface BudgetsOptions extends CallOptions {
+  /** How many prefixes and holders to return, up to 100. Default: 20. */
+  readonly limit?: number | undefined;
+}
+
+export interface UsageOptions extends BudgetsOptions {
+  /** Measures only the keys with this prefix. Default: all keys that the account may read. */
+  readonly prefix?: string | undefined;
 }
 
 /** Inspects the node that responds. Every method can throw a `ClientError`. */
@@ -123,6 +137,32 @@ export class Inspection {
    */
   why(options: CallOptions = {}): Promise<WhyAnswer> {
     return this.read("why", isWhyAnswer, { path: "/v1/why" }, options);
+  }
+
+  /**
+   * Returns the key prefixes and accounts that hold the most memory, and the node's budgets. The
+   * node scans the keys, so do not call it often.
+   *
+   * @example
+   * const { prefixes, owners } = await client.inspection.usage({ prefix: "jobs/" });
+   */
+  async usage(options: UsageOptions = {}): Promise<UsageAnswer> {
+    this.calls.checkOptions("inspection.usage", options);
+    const { limit, prefix } = options;
+    const request = { path: "/v1/usage", query: { limit, prefix } };
+    const call = { shape: isUsageAnswer, send: jsonRequest(request), isLong: true } as const;
+    return (await this.calls.run({ ...call, retryPolicy: "read", probe: "/livez" }, options)).data;
+  }
+
+  /**
+   * Returns the node's budgets, such as watches and large responses, and who holds them.
+   *
+   * @example
+   * const { budgets } = await client.inspection.budgets();
+   */
+  budgets(options: BudgetsOptions = {}): Promise<BudgetsAnswer> {
+    const request = { path: "/v1/usage/budgets", query: { limit: { ...options }.limit } };
+    return this.read("budgets", isBudgetsAnswer, request, options);
   }
 
   private async read<Data>(

@@ -108,6 +108,8 @@ const RULES = {
   "members.add": { own: ["learner", "wait"], rejected: ["waitMs"] },
   "members.remove": { own: ["force"] },
   "inspection.transitions": { own: ["machine", "from", "limit"], rejected: POSITIONS },
+  "inspection.usage": { own: ["prefix", "limit"], rejected: ["key", ...POSITIONS] },
+  "inspection.budgets": { own: ["limit"] },
   "inspection.followLive": { own: ["onLost"], rejected: POSITIONS },
   "inspection.follow": { own: ["machine", "from"], rejected: POSITIONS },
 } satisfies Record<string, Rule>;

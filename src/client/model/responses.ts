@@ -647,6 +647,8 @@ export interface LeaseStatus {
   /** The TTL, counted from when the request was sent. */
   ttl_ms: number;
   expires_in_ms: number;
+  /** The account that granted it, if the caller may see it. */
+  owner?: string;
   key_count: number;
   /** The first 100 keys attached to the lease. */
   keys: {
@@ -661,6 +663,7 @@ export const isLeaseStatus: is.Shape<LeaseStatus> = is.shape(
     lease: is.string,
     ttl_ms: is.number,
     expires_in_ms: is.number,
+    owner: is.optional(is.string),
     key_count: is.number,
     keys: is.listOf(is.object({ key: is.string, key_encoding: is.optional(is.string) })),
   }),
@@ -1310,5 +1313,165 @@ export const isWhyAnswer: is.Shape<WhyAnswer> = is.shape(
         behind: is.number,
       }),
     ),
+  }),
+);
+
+/** A budget of one node, and who holds it. */
+export interface BudgetUsage {
+  /** Such as `watches` or `large_responses`. */
+  name: string;
+  unit: "count" | "bytes";
+  capacity: number;
+  used: number;
+  /** Largest first. */
+  holders: {
+    /**
+     * `others` combines the holders that the caller may not see and those beyond the limit.
+     * `none` is what belongs to no account or connection.
+     */
+    kind: "account" | "connection" | "others" | "none";
+    /** The name of the account or the address of the connection. */
+    name: string | null;
+    amount: number;
+  }[];
+}
+export const isBudgetUsage: is.Shape<BudgetUsage> = is.shape(
+  is.object({
+    name: is.string,
+    unit: is.string,
+    capacity: is.number,
+    used: is.number,
+    holders: is.listOf(
+      is.object({ kind: is.string, name: is.anyOf(is.string, is.equal(null)), amount: is.number }),
+    ),
+  }),
+);
+
+/** The budgets of one node. */
+export interface BudgetsAnswer {
+  node: number;
+  budgets: BudgetUsage[];
+}
+export const isBudgetsAnswer: is.Shape<BudgetsAnswer> = is.shape(
+  is.object({ node: is.number, budgets: is.listOf(isBudgetUsage) }),
+);
+
+/** The memory of the readable keys with one prefix. */
+export interface PrefixUsage {
+  prefix: string;
+  /** Present if `prefix` is base64-encoded bytes. */
+  prefix_encoding?: "base64";
+  /** Whether `prefix` is a single key, or the beginning of a long one. */
+  is_key: boolean;
+  keys: number;
+  /** The memory of the keys and their current values. */
+  key_bytes: number;
+  /** The memory of old versions, including those of deleted keys. */
+  history_bytes: number;
+  /** Up to 5 accounts that may write here, but not to all keys. */
+  writers: string[];
+}
+export const isPrefixUsage: is.Shape<PrefixUsage> = is.shape(
+  is.object({
+    prefix: is.string,
+    prefix_encoding: is.optional(is.string),
+    is_key: is.boolean,
+    keys: is.number,
+    key_bytes: is.number,
+    history_bytes: is.number,
+    writers: is.listOf(is.string),
+  }),
+);
+
+/** The leases, sessions and cached results of an account. */
+export interface OwnerUsage {
+  /**
+   * `others` combines the holders that the caller may not see and those beyond the limit.
+   * `none` is what belongs to no account or connection.
+   */
+  kind: "account" | "connection" | "others" | "none";
+  /** The name of the account or the address of the connection. */
+  name: string | null;
+  leases: number;
+  lease_bytes: number;
+  sessions: number;
+  /** Cached results of writes, including those in sessions. */
+  results: number;
+  /** The memory of the sessions and the cached results. */
+  result_bytes: number;
+}
+export const isOwnerUsage: is.Shape<OwnerUsage> = is.shape(
+  is.object({
+    kind: is.string,
+    name: is.anyOf(is.string, is.equal(null)),
+    leases: is.number,
+    lease_bytes: is.number,
+    sessions: is.number,
+    results: is.number,
+    result_bytes: is.number,
+  }),
+);
+
+/** What holds the memory of the store, and the budgets of the responding node. */
+export interface UsageAnswer {
+  revision: number;
+  /** The smallest memory quota of a voter, or null if there is none. */
+  quota: {
+    state: "ok" | "warning" | "full";
+    bytes: number;
+    node_id: number;
+  } | null;
+  /** The whole store. */
+  total: {
+    keys: number;
+    /** The memory of the keys and their current values. */
+    key_bytes: number;
+    /** The memory of old versions, including those of deleted keys. */
+    history_bytes: number;
+    leases: number;
+    lease_bytes: number;
+    sessions: number;
+    /** Cached results of writes, including those in sessions. */
+    results: number;
+    /** The memory of the sessions and the cached results. */
+    result_bytes: number;
+  };
+  /** The keys with the prefix that the caller may read. */
+  selected: {
+    keys: number;
+    /** The memory of the keys and their current values. */
+    key_bytes: number;
+    /** The memory of old versions, including those of deleted keys. */
+    history_bytes: number;
+  };
+  /** The largest first. A prefix includes the longer ones within it. */
+  prefixes: PrefixUsage[];
+  /** Largest first. */
+  owners: OwnerUsage[];
+  node: number;
+  budgets: BudgetUsage[];
+}
+export const isUsageAnswer: is.Shape<UsageAnswer> = is.shape(
+  is.object({
+    revision: is.number,
+    quota: is.anyOf(
+      is.object({ state: is.string, bytes: is.number, node_id: is.number }),
+      is.equal(null),
+    ),
+    total: is.object({
+      keys: is.number,
+      key_bytes: is.number,
+      history_bytes: is.number,
+      leases: is.number,
+      lease_bytes: is.number,
+      sessions: is.number,
+      results: is.number,
+      result_bytes: is.number,
+    }),
+    selected: is.object({ keys: is.number, key_bytes: is.number, history_bytes: is.number }),
+    prefixes: is.listOf(isPrefixUsage),
+    owners: is.listOf(isOwnerUsage),
+    node: is.number,
+    budgets: is.listOf(isBudgetUsage),
   }),
 );

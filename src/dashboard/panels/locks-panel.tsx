@@ -161,7 +161,8 @@ function LeasesPanel({ leases }: { leases: ReadState<Listing<LeaseStatus>> }) {
   const outcome = useSignal<string | ClientError | null>(null);
   const text = search.value;
   const matches = (leases.body?.items ?? []).filter(
-    ({ keys, lease }) => lease.includes(text) || keys.some(({ key }) => key.includes(text)),
+    ({ keys, lease, owner }) =>
+      lease.includes(text) || owner?.includes(text) || keys.some(({ key }) => key.includes(text)),
   );
   return (
     <Panel
@@ -200,6 +201,8 @@ interface LeasesProps {
   readonly onRevoke: (status: LeaseStatus) => void;
 }
 
+const hasOwner = ({ owner }: LeaseStatus): boolean => owner !== undefined;
+
 const Leases = ({ leases, onRevoke }: LeasesProps) => (
   // biome-ignore lint/a11y/noNoninteractiveTabindex: Justification: it scrolls.
   <section class="scroll leases-scroll" tabIndex={0} aria-label="List of leases">
@@ -213,6 +216,7 @@ const Leases = ({ leases, onRevoke }: LeasesProps) => (
           <th scope="col" class="number">
             TTL
           </th>
+          {leases.some(hasOwner) && <th scope="col">Owner</th>}
           <th scope="col">Keys</th>
           <th scope="col">
             <span class="unseen">Actions</span>
@@ -225,6 +229,7 @@ const Leases = ({ leases, onRevoke }: LeasesProps) => (
             <td class="mono">{status.lease}</td>
             <td class="number">{formatDuration(status.expires_in_ms)}</td>
             <td class="number">{formatDuration(status.ttl_ms)}</td>
+            {leases.some(hasOwner) && <td>{status.owner}</td>}
             <td class="mono entry-value">
               {formatNameList(
                 status.keys.map((key) => truncate(keyTitle(key), PREVIEW_LENGTH)),

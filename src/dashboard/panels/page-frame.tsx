@@ -17,6 +17,7 @@ import { Logo, ThemeSelector } from "./masthead-parts";
 import { usePage } from "./page-context";
 import { SignIn } from "./sign-in";
 import { TimelinePanel } from "./timeline-panel";
+import { UsagePanels } from "./usage-panel";
 
 export function Page() {
   const { cluster, route } = usePage();
@@ -59,6 +60,7 @@ export function Page() {
           </>
         )}
         {view === "accounts" && <AccountsPanel />}
+        {view === "usage" && (mayInspect ? <UsagePanels /> : <NoInspection />)}
         {view === "statecharts" && !mayInspect && <NoInspection />}
         {view === "statecharts" && mayInspect && (
           <>
@@ -73,8 +75,8 @@ export function Page() {
 
 const NoInspection = () => (
   <p class="notice">
-    This account is not allowed to see the diagnosis, load, timeline and statecharts, because it may
-    write keys that it may not read.
+    This account is not allowed to see the diagnosis, load, usage, timeline and statecharts, because
+    it may write keys that it may not read.
   </p>
 );
 

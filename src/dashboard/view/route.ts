@@ -5,6 +5,7 @@ export const VIEWS = [
   { id: "keys", title: "Keys" },
   { id: "coordination", title: "Coordination" },
   { id: "accounts", title: "Accounts" },
+  { id: "usage", title: "Usage" },
   { id: "statecharts", title: "Statecharts" },
 ] as const;
 

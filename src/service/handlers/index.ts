@@ -10,6 +10,7 @@ import { lockHandlers } from "./locks";
 import { memberHandlers } from "./members";
 import { roleHandlers } from "./roles";
 import { sessionHandlers } from "./sessions";
+import { usageHandlers } from "./usage";
 
 const passToNode = <Kind extends RequestKind>(
   caller: Caller,
@@ -26,6 +27,7 @@ export const HANDLERS: Handlers = {
   ...accountHandlers,
   ...alarmHandlers,
   ...roleHandlers,
+  ...usageHandlers,
   range: passToNode<"range">,
   history: passToNode<"history">,
   catchUp: passToNode<"catchUp">,

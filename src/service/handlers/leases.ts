@@ -8,6 +8,7 @@ import { spanOfPrefix } from "../../model/txn";
 import type { Key, LeaseId } from "../../model/types";
 import type { Caller, Handlers } from "../caller";
 import { unwrapResult } from "../rejections";
+import { mayName } from "./usage";
 
 export const leaseHandlers: Handlers<"grant" | "revoke" | "renew" | "lease" | "leases"> = {
   /** A retry with the same idempotency key gets the same lease, which may have expired since. */
@@ -32,14 +33,16 @@ export const leaseHandlers: Handlers<"grant" | "revoke" | "renew" | "lease" | "l
     const keysFor = { account: caller.accountId, right: "read" } as const;
     const { lease, release } = await caller.execute({ ...request, keysFor }, timeoutMs);
     const refusal = caller.refusal(request);
-    if (refusal === null && lease !== null) return { ...lease, release };
+    if (refusal === null && lease !== null) return { ...withVisibleOwner(caller, lease), release };
     release?.();
     throw refusal ?? leaseNotFound(request.lease);
   },
 
   async leases(caller, request, timeoutMs) {
     const page = await caller.execute(request, timeoutMs);
-    const leases = page.leases.map((lease) => withVisibleKeys(caller, lease));
+    const leases = page.leases.map((lease) =>
+      withVisibleKeys(caller, withVisibleOwner(caller, lease)),
+    );
     return { ...page, leases };
   },
 };
@@ -85,6 +88,9 @@ async function renew(
 
 const readsAll = (caller: Caller): boolean =>
   caller.checkPermission((account) => mayRead(account, spanOfPrefix("" as Key))) === null;
+
+const withVisibleOwner = (caller: Caller, lease: LeaseStatus): LeaseStatus =>
+  lease.owner === null || mayName(caller, lease.owner) ? lease : { ...lease, owner: null };
 
 /** Lists and counts only the keys that the account may read. */
 function withVisibleKeys(caller: Caller, lease: LeaseStatus): LeaseStatus {

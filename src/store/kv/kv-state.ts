@@ -30,7 +30,7 @@ import { SessionTable } from "./sessions";
 import { computeDigest, type StateCounters, StateHash } from "./state-hash";
 
 /** Memory overhead of a version beyond its key and value. It counts toward the history limit. */
-const VERSION_BYTES = 40;
+export const VERSION_BYTES = 40;
 /** Bounds for the number of compacted events that one entry frees. */
 const EVENTS_FREED_MIN = 64;
 const EVENTS_FREED_MAX = 10_000;
