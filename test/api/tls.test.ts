@@ -31,6 +31,8 @@ describe("a node with a certificate", () => {
   test("serves clients that trust its CA", async () => {
     const { server } = serve(HOST, securityOf({ cert, key }));
     expect(await outcomeOf(server.address, { ca })).toBe("revision 1");
+    // On Bun, the requests of leases have a transport of their own.
+    await createClient({ endpoints: [server.address], ca }).lock("job", () => {});
   });
 
   const wrong: readonly (readonly [what: string, credentials: Credentials, reason: string])[] = [
@@ -46,6 +48,8 @@ describe("a node with a certificate", () => {
     const { node, server } = serve(HOST, securityOf({ cert: shown.cert, key: shown.key }));
     const startedMs = performance.now();
     expect(await outcomeOf(server.address, { ca })).toContain(reason);
+    const { leases } = createClient({ endpoints: [server.address], ca });
+    await expect(leases.grant(5_000)).rejects.toThrow(reason);
     expect(performance.now() - startedMs).toBeLessThan(5_000);
     expect(node.entries).toEqual([]);
   });
@@ -95,6 +99,7 @@ describe("a node that requests client certificates", () => {
     const set = async (key: string) =>
       (await fetch(`${url}/v1/kv/${key}`, { method: "PUT", body: "1", tls })).status;
     expect([await set("app%2Fa"), await set("app/a"), await set("b/a")]).toEqual([200, 200, 403]);
+    await createClient({ endpoints: [url], ...tls }).leases.grant(5_000);
   });
 
   test("immediately explains why it rejects other clients", async () => {

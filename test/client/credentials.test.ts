@@ -1,8 +1,12 @@
 /** Tests of tokens and certificates that are read from files. */
 import { expect, test } from "bun:test";
+import { inspect } from "node:util";
 import { createClient } from "../../src/client";
 import { authorizationHeader } from "../../src/client/http/authorization";
+import { KeyvBalsa } from "../../src/drivers/keyv";
+import { balsaDriver } from "../../src/drivers/unstorage";
 import { credentialsOf } from "../support/certificates";
+import { FakeNetwork } from "./fake-network";
 
 test("strips a trailing newline from a token or password", () => {
   for (const end of ["", "\n", "\r\n"]) {
@@ -27,4 +31,52 @@ test("rejects a malformed certificate or key before connecting", () => {
   const locked = key.replaceAll("PRIVATE KEY", "ENCRYPTED PRIVATE KEY");
   expect(open({ cert, key: locked })).toThrow("key is encrypted");
   expect(open({ ca, cert, key })().endpoints).toEqual(["https://a:1"]);
+});
+
+const PASSWORD = "made-up-password";
+const TOKEN = `ann:${PASSWORD}`;
+
+function expectNoSecret(value: unknown, ...others: readonly string[]): void {
+  const depth = Number.POSITIVE_INFINITY;
+  const shown = inspect(value, { depth, showHidden: true }) + Bun.inspect(value, { depth });
+  for (const secret of [PASSWORD, btoa(TOKEN), ...others]) expect(shown).not.toContain(secret);
+}
+
+test("no object shows the token or the private key", async () => {
+  const network = new FakeNetwork();
+  const { ca, cert, key } = credentialsOf({ name: "app" });
+  const fetch = (url: string, init: RequestInit) =>
+    network.surroundings.fetch(url, { ...init, headers: withoutToken(init.headers) });
+  const options = { endpoints: ["a:1"], token: TOKEN, ca, cert, key };
+  const client = createClient({ ...options, surroundings: { ...network.surroundings, fetch } });
+  const lease = await client.lease();
+  const registration = await client.register("a", 1);
+  const handles = [client, client.namespace("a/"), client.queue("q"), lease, registration];
+  const drivers = [new KeyvBalsa(options), balsaDriver(options)];
+  expectNoSecret([createClient(options), ...handles, ...drivers], key.split("\n")[1]);
+  expect(JSON.stringify(createClient(options))).not.toContain(PASSWORD);
+  await Promise.all([lease.end(), registration.end()]);
+});
+
+function withoutToken(init: RequestInit["headers"]): Headers {
+  const headers = new Headers(init);
+  headers.delete("authorization");
+  return headers;
+}
+
+test("no error shows a token that a server or a custom fetch repeats", async () => {
+  const echoes = [
+    (header: string) => Response.json({ header }),
+    (header: string) => new Response(`rejected ${header}`, { status: 400 }),
+    (header: string) => Promise.reject(new Error(`cannot send ${header}`)),
+  ];
+  for (const echo of echoes) {
+    const network = new FakeNetwork();
+    network.script("http://a:1", ({ headers }) => echo(headers.get("authorization") ?? ""));
+    const { surroundings } = network;
+    const client = createClient({ endpoints: ["a:1"], token: TOKEN, timeoutMs: 300, surroundings });
+    const error = await network.settle(client.get("a").catch((thrown) => thrown));
+    expect(error.message).toContain("Basic …");
+    expectNoSecret(error);
+  }
 });

@@ -1,5 +1,7 @@
 /** Runs on Node. Prints what the bundled client does with a node and with misbehaving servers. */
+import { getEventListeners } from "node:events";
 import { createServer } from "node:net";
+import { brotliCompressSync, deflateSync, gzipSync } from "node:zlib";
 
 const [bundle, endpoint] = process.argv.slice(2);
 const { createClient } = await import(bundle);
@@ -39,6 +41,54 @@ const checks = {
     const { connections, requests } = seen;
     const names = requests[0].match(/^[\w-]+(?=:)/gm).map((name) => name.toLowerCase());
     return { connections, headers: names.sort(), value: (await client.get("a")).value };
+  },
+  async compressed() {
+    const serving = async (coding, bytes, { type = "application/json", missing = 0 } = {}) => {
+      const lines = [`content-encoding: ${coding}`, `content-length: ${bytes.length + missing}`];
+      const start = head(200, "connection: close", ...lines).replace("application/json", type);
+      const response = Buffer.concat([Buffer.from(start), bytes]);
+      return (await scripted((socket) => socket.end(response), { timeoutMs: 2_000 })).client;
+    };
+    const values = [];
+    const codings = { gzip: gzipSync, deflate: deflateSync, br: brotliCompressSync };
+    for (const [coding, compress] of Object.entries(codings)) {
+      values.push((await (await serving(coding, compress(ITEM))).get("a")).value);
+    }
+    const lines = [0, 1].map((at) => `{"position":${at},"status":200,"body":${ITEM}}\n`).join("");
+    const batching = await serving("gzip", gzipSync(lines), { type: "application/x-ndjson" });
+    const batch = await Promise.all([batching.get("a"), batching.get("a")]);
+    const cutOff = await serving("gzip", gzipSync(ITEM).subarray(0, 20), { missing: 10 });
+    return {
+      values,
+      batch: batch.map(({ value }) => value),
+      corrupt: await failureOf((await serving("gzip", Buffer.from(ITEM))).set("a", 1)),
+      cutOff: await failureOf(cutOff.members.remove(4)),
+    };
+  },
+  /** Node would warn about many listeners, and Node 20 retains what `AbortSignal.any` chains. */
+  async sharedSignal() {
+    const aborter = new AbortController();
+    const { signal } = aborter;
+    const any = AbortSignal.any;
+    let chained = 0;
+    AbortSignal.any = (sources) => {
+      chained += Number(sources.includes(signal));
+      return any.call(AbortSignal, sources);
+    };
+    const many = (call) => Promise.all(Array.from({ length: 12 }, (_, at) => call(`many/${at}`)));
+    const client = createClient({ endpoints: [endpoint] });
+    await many((key) => client.set(key, 1, { signal }));
+    await many((prefix) => client.page({ prefix, signal }));
+    await many(async (key) => (await client.mirror(key, { signal })).close());
+    await many((key) => client.lock(key, () => {}, { signal }));
+    await many(async (key) => (await client.register(key, 1, { signal })).end());
+    await many((key) => failureOf(client.watch({ key, from: -1, signal }).next()));
+    const listeners = getEventListeners(signal, "abort").length;
+    const { client: failing } = await scripted((socket) => socket.destroy());
+    setTimeout(() => aborter.abort(), 100);
+    const errors = await many((key) => failing.get(key, { signal }).catch((error) => error));
+    AbortSignal.any = any;
+    return { listeners, chained, codes: [...new Set(errors.map(({ code }) => code))] };
   },
   async onceOnOwnConnection() {
     const { client, seen } = await scripted((socket) => socket.write(FOUND));
@@ -110,8 +160,21 @@ const checks = {
     const byDefault = await viaFetch();
     globalThis[name] = new standard.constructor({ connect: { servername: "balsa" } });
     const withConnect = await viaFetch();
+    const dispatch = (...args) => standard.dispatch(...args);
+    globalThis[name] = new Proxy(standard, {
+      get: (target, key) => (key === "dispatch" ? dispatch : target[key]),
+    });
+    const composed = await viaFetch();
+    globalThis[name] = new (class RetryAgent {
+      dispatch(...args) {
+        return dispatch(...args);
+      }
+    })();
+    const wrapped = await viaFetch();
+    globalThis[name] = new standard.constructor({ factory: () => new standard.constructor() });
+    const withFactory = await viaFetch();
     globalThis[name] = standard;
-    return { byDefault, withConnect };
+    return { byDefault, withConnect, composed, wrapped, withFactory };
   },
   async replacedFetch() {
     const { client } = await scripted((socket) => socket.write(FOUND));

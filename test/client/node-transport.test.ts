@@ -19,14 +19,25 @@ test("on Node, reuses connections, classifies failures and lets the process exit
   const child = Bun.spawn(["node", program, bundle, serve().url], { stderr: "pipe" });
   expect(await child.stderr.text()).toBe("");
   expect(await child.stdout.json()).toEqual({
-    keepAlive: { connections: 1, headers: ["authorization", "connection", "host"], value: "é" },
+    keepAlive: {
+      connections: 1,
+      headers: ["accept", "accept-encoding", "authorization", "connection", "host", "user-agent"],
+      value: "é",
+    },
+    compressed: {
+      values: Array(3).fill("é"),
+      batch: ["é", "é"],
+      corrupt: "unexpected_answer unknown",
+      cutOff: "no_answer unknown",
+    },
+    sharedSignal: { listeners: 0, chained: 0, codes: ["aborted"] },
     onceOnOwnConnection: 2,
     refused: "unreachable not_applied",
     broken: Array(4).fill("no_answer unknown"),
     otherServers: Array(2).fill("unexpected_answer unknown"),
     aborted: "aborted unknown",
     node: { values: [true, 1, [7]], watched: 1, invalidHeader: "invalid_request not_applied" },
-    configuredAgent: { byDefault: 0, withConnect: 1 },
+    configuredAgent: { byDefault: 0, withConnect: 1, composed: 2, wrapped: 3, withFactory: 4 },
     replacedFetch: "mocked",
   });
   expect(await child.exited).toBe(0);

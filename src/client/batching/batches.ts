@@ -114,8 +114,9 @@ export class Batches {
   private sendAlone(lane: Lane, attempt: PendingAttempt): void {
     const release = this.queue.track(lane, 1);
     void this.attempts.send(attempt).then((result) => {
-      release();
+      // A failure moves the client to the next endpoint before another attempt takes this place.
       attempt.settle(result);
+      release();
     });
   }
 

@@ -6,7 +6,7 @@
 import { describeInvalidOptions } from "../arguments/option-checks";
 import type { ClientOptions } from "../arguments/options";
 import { Batches } from "../batching/batches";
-import { Attempts, abortedError, afterRunning, type Deadline } from "../http/attempts";
+import { Attempts, abortedError, type Deadline } from "../http/attempts";
 import type { Call, CallOptions, CallResult } from "../http/call";
 import { parseTlsOptions } from "../http/certificates";
 import { EndpointSupport } from "../http/endpoint-support";
@@ -14,7 +14,7 @@ import { Endpoints } from "../http/endpoints";
 import { type AttemptContext, clientError, invalidRequestError } from "../http/error-mapping";
 import { KnownCluster } from "../http/known-cluster";
 import { jsonRequest } from "../http/requests";
-import { type ClientRuntime, defaultRuntime, pause } from "../http/runtime";
+import { type ClientRuntime, defaultRuntime } from "../http/runtime";
 import { isObject } from "../model/checks";
 import { type ClientError, isClientError } from "../model/errors";
 import { type Emit, type EventOptions, emitter } from "../model/events";
@@ -27,6 +27,7 @@ import {
   TRY_TIMEOUT_MS_DEFAULT,
 } from "../model/limits";
 import { LongRequests } from "../subscriptions/shared-streams";
+import { Backoffs } from "./backoffs";
 import { chooseTransport } from "./choose-transport";
 import { LeaderSearch } from "./leader-search";
 import { isNodeFailure, isUnanswered, RetryState } from "./retry-state";
@@ -43,6 +44,7 @@ export interface CallLimits {
 /** What a client's calls share with their forks. */
 interface Senders {
   readonly attempts: Attempts;
+  readonly backoffs: Backoffs;
   readonly batches: Batches;
   readonly longRequests: LongRequests;
   readonly leaderSearch: LeaderSearch;
@@ -72,7 +74,13 @@ export function createCalls(options: ClientOptions): Calls {
   const limits = { timeoutMs, tryTimeoutMs, unreachableTimeoutMs };
   const longRequests = new LongRequests(runtime, attempts.cluster, support);
   const leaderSearch = new LeaderSearch(attempts, endpoints);
-  const senders = { attempts, batches, longRequests, leaderSearch };
+  const senders = {
+    attempts,
+    backoffs: new Backoffs(runtime),
+    batches,
+    longRequests,
+    leaderSearch,
+  };
   return new Calls(endpoints, senders, limits, () => options);
 }
 
@@ -169,7 +177,7 @@ export class Calls {
       }
       if (!retries.recordFailure(result)) throw retries.finalError(result);
       this.endpoints.failOver(tried.endpoint);
-      const hasTime = await this.backOff(retries, result, deadline);
+      const hasTime = await this.backOff(call, retries, result, deadline);
       if (!hasTime) throw retries.finalError(result);
     }
   }
@@ -241,6 +249,7 @@ export class Calls {
    * time is left for another attempt.
    */
   private async backOff(
+    { batched }: Call<unknown>,
     retries: RetryState,
     failure: ClientError,
     deadline: Deadline,
@@ -250,14 +259,13 @@ export class Calls {
     const retryAfterMs = failure.code === "overloaded" ? failure.facts.retryAfterMs : 0;
     const capMs = Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** Math.floor(rounds - 1));
     const isDue = Number.isInteger(rounds) || retryAfterMs > 0;
-    const delayMs = isDue ? retryAfterMs + capMs * runtime.random() : 0;
+    const { backoffs } = this.senders;
+    const pause = isDue ? backoffs.choose(retryAfterMs, capMs, batched !== undefined) : null;
     const endsAtMs = retries.isClusterUnreachable
       ? Math.min(deadline.endsAtMs, deadline.startedAtMs + limits.unreachableTimeoutMs)
       : deadline.endsAtMs;
-    if (runtime.nowMs() + delayMs + TRY_MS_MIN > endsAtMs) return false;
-    const after = (waitMs: number, end: () => void) =>
-      afterRunning(runtime, waitMs, [deadline], end);
-    if (delayMs > 0) await pause({ ...runtime, after }, delayMs, deadline.signal);
+    if ((pause?.endsAtMs ?? runtime.nowMs()) + TRY_MS_MIN > endsAtMs) return false;
+    if (pause !== null) await backoffs.wait(pause, deadline);
     return true;
   }
 }

@@ -3,14 +3,24 @@ import { bun } from "../../base/bun";
 import type { ClientOptions } from "../arguments/options";
 import { withToken } from "../http/authorization";
 import { type Certificates, tlsSettings } from "../http/certificates";
-import { hasNodeModules, isFetchCustomized, isNode, nodeTransport } from "../http/node-transport";
-import { isLoopback } from "../http/proxy";
+import {
+  canBypassBunFetch,
+  hasNodeModules,
+  isFetchCustomized,
+  isNode,
+  nodeTransport,
+} from "../http/node-transport";
+import { type Environment, findProxy } from "../http/proxy";
 import { defaultRuntime } from "../http/runtime";
 import { fetchTransport, type Transport } from "../http/transport";
 
 const viaFetch = fetchTransport(defaultRuntime.fetch);
 /** Shared by all clients without certificates, so that short-lived clients reuse connections. */
 const viaNode = nodeTransport();
+
+/** A client on Bun avoids `fetch` for a while once it has waited this long for it and given up. */
+const STUCK_MS_MIN = 250;
+const FETCH_AVOIDED_MS = 30_000;
 
 /** Throws a `TypeError` for an invalid token, or if the runtime cannot use certificates. */
 export function chooseTransport(
@@ -23,19 +33,46 @@ export function chooseTransport(
 }
 
 function builtInTransport(certificates: Certificates | null): Transport {
-  if (certificates === null) {
+  const tls = certificates && tlsSettings(certificates);
+  if (bun !== undefined) return bunTransport(bun.env, tls);
+  if (tls === null) {
     if (!isNode()) return viaFetch;
     return (url, request) => (isFetchCustomized() ? viaFetch : viaNode)(url, request);
-  }
-  const tls = tlsSettings(certificates);
-  if (bun !== undefined) {
-    return fetchTransport((url, init) => {
-      const options = { ...init, tls, ...(isLoopback(url) && { proxy: false as const }) };
-      return fetch(url, options);
-    });
   }
   if (hasNodeModules()) return nodeTransport(tls);
   throw new TypeError(
     "ca, cert and key need Bun, or Node 20.16 or later; browsers have certificates of their own",
   );
+}
+
+/**
+ * Bun's `fetch` is cheaper than `node:http`, but the whole process shares 256 requests at a time,
+ * which the program's own can use up. So leases always use `node:http`, and other calls do once a
+ * request has been given up without a response.
+ */
+function bunTransport(environment: Environment, tls: object | null): Transport {
+  const { fetch, nowMs } = defaultRuntime;
+  const shared = fetchTransport((url, init) => fetch(url, { ...init, ...(tls && { tls }) }));
+  if (!canBypassBunFetch()) return shared;
+  const byProxy = new Map<string | null, Transport>(tls === null ? [[null, viaNode]] : []);
+  const bypass: Transport = (url, request) => {
+    const proxy = findProxy(environment, url);
+    // An agent supports fewer forms of proxy than `fetch` does.
+    if (isFetchCustomized() || !/^https?:\/\//.test(proxy ?? url)) return shared(url, request);
+    const proxyEnv = proxy === null ? undefined : { http_proxy: proxy, https_proxy: proxy };
+    const transport = byProxy.get(proxy) ?? nodeTransport({ ...tls, proxyEnv });
+    byProxy.set(proxy, transport);
+    return transport(url, request);
+  };
+  let avoidedUntilMs = Number.NEGATIVE_INFINITY;
+  return (url, request) => {
+    const sentAtMs = nowMs();
+    if (request.isUrgent || sentAtMs < avoidedUntilMs) return bypass(url, request);
+    const sent = shared(url, request);
+    sent.catch(() => {
+      const isStuck = request.signal.aborted && nowMs() - sentAtMs >= STUCK_MS_MIN;
+      if (isStuck) avoidedUntilMs = nowMs() + FETCH_AVOIDED_MS;
+    });
+    return sent;
+  };
 }

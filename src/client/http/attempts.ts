@@ -12,6 +12,7 @@ import type { Call, CallResult } from "./call";
 import {
   type AttemptContext,
   clientError,
+  describeDisconnect,
   errorFromException,
   errorFromReply,
   invalidRequestError,
@@ -102,9 +103,7 @@ export class Attempts {
       if (signal?.aborted) return abortedError(tried, exchange.isSent);
       if (timeout.signal.aborted) return timedOutError(attempt);
       if (exchange.isSent) return errorFromException(thrown, tried);
-      return invalidRequestError(
-        `the request cannot be sent: ${thrown instanceof Error ? thrown.message : thrown}`,
-      );
+      return invalidRequestError(`the request cannot be sent: ${describeDisconnect(thrown)}`);
     } finally {
       cancelTimer();
       stopListening();

@@ -1,13 +1,14 @@
 /** Converts failed attempts into `ClientError`s. */
 import { type Outcome, REQUEST_ERROR_CODES, type RequestErrorCode } from "../../model/errors";
-import type { Shape } from "../model/checks";
+import { isObject, type Shape } from "../model/checks";
 import type { SchemaIssue } from "../model/errors";
 import { BalsaError, type ClientError, type ClientErrorCode, isClientError } from "../model/errors";
+import { messageOf } from "../model/events";
 import type { Staleness } from "../model/results";
 import type { Reply } from "./call";
 import { CorsError, parseStaleness, UnexpectedServerError } from "./exchange";
 import type { ResponseHead } from "./transport";
-import { quotable } from "./unexpected-server";
+import { quotable, withoutCredentials } from "./unexpected-server";
 
 /** The details of an attempt that its error reports. */
 export interface AttemptContext {
@@ -138,6 +139,8 @@ const NOT_SENT: Readonly<Record<string, string>> = {
   EAI_AGAIN: "temporary DNS failure",
   EHOSTUNREACH: "host unreachable",
   ENETUNREACH: "network unreachable",
+  ConnectionRefused: "connection refused",
+  UND_ERR_CONNECT_TIMEOUT: "no connection in time",
 };
 
 /** Descriptions of the error codes for a broken connection. */
@@ -183,29 +186,48 @@ export function errorFromException(thrown: unknown, attempt: AttemptContext): Cl
   }
   const [, garbled] = NOT_UNDERSTOOD.find(([pattern]) => pattern.test(code)) ?? [];
   if (garbled !== undefined) return unexpectedResponseError(attempt, `${garbled} (${code})`);
-  const reason = NOT_SENT[code];
-  // An established connection can fail with the same codes, so check Node's system call name.
-  const isConnecting = syscall === null || syscall === "connect" || syscall === "getaddrinfo";
-  if (reason === undefined || !isConnecting)
+  // An established connection can fail with the same codes, so Node's system call name decides.
+  const isConnecting = syscall === "connect" || syscall === "getaddrinfo";
+  if (!isConnecting && (syscall !== null || !(code in NOT_SENT)))
     return noResponseError(attempt, describeDisconnect(thrown));
+  const reason = NOT_SENT[code] ?? `cannot connect: ${code || describeDisconnect(thrown)}`;
   const detail = `${describeEndpoint(attempt)} (${reason})`;
   return clientError("unreachable", attempt, { detail, outcome: "not_applied", retryable: true });
 }
 
 /** Describes why a connection closed. */
 export const describeDisconnect = (thrown: unknown): string =>
-  BROKEN[findSystemError(thrown).code] ??
-  (thrown instanceof Error ? thrown.message : String(thrown));
+  BROKEN[findSystemError(thrown).code] ?? withoutCredentials(messageOf(thrown));
 
-/** Finds the system error code, which Bun puts on the error and Node on its `cause`. */
+/** Deno's errors have no code. Their message names the step that has failed, and the cause. */
+const DENO_CONNECT = /(?:client error \(Connect\)|error trying to connect): (.*)/;
+const DENO_CAUSES: readonly (readonly [cause: RegExp, code: string])[] = [
+  [/refused/, "ECONNREFUSED"],
+  [/dns error/, "ENOTFOUND"],
+  [/certificate.*Expired|certificate expired/, "CERT_HAS_EXPIRED"],
+  [/certificate.*(NotValidForName|not valid for name)/, "ALTNAME_INVALID"],
+  [/certificate/, "CERT_UNTRUSTED"],
+];
+
+/**
+ * Finds the system error code, which Bun puts on the error and Node on its `cause`. It avoids
+ * `instanceof`, because under jest the errors of Node's modules come from another realm.
+ */
 function findSystemError(thrown: unknown): {
   readonly code: string;
   readonly syscall: string | null;
 } {
-  if (!(thrown instanceof Error)) return { code: "", syscall: null };
-  if (!("code" in thrown && typeof thrown.code === "string")) return findSystemError(thrown.cause);
-  const hasSyscall = "syscall" in thrown && typeof thrown.syscall === "string";
-  return { code: thrown.code, syscall: hasSyscall ? String(thrown.syscall) : null };
+  if (!isObject(thrown)) return { code: "", syscall: null };
+  const { cause, code, errors, message, syscall } = thrown;
+  // Node tries each address of a host, and then reports all failures together.
+  const failures = Array.isArray(errors) ? errors.map(findSystemError) : [];
+  if (failures[0] && failures.every((one) => one.syscall === "connect")) return failures[0];
+  if (typeof code === "string")
+    return { code, syscall: typeof syscall === "string" ? syscall : null };
+  const [, failure] = DENO_CONNECT.exec(String(message)) ?? [];
+  if (failure === undefined) return findSystemError(cause);
+  const [, known = ""] = DENO_CAUSES.find(([pattern]) => pattern.test(failure)) ?? [];
+  return { code: known, syscall: "connect" };
 }
 
 /** Returns the error for a response, or null if it succeeded and has the expected shape. */

@@ -10,6 +10,11 @@ interface NodeProcess {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly execArgv?: readonly string[];
   getBuiltinModule?(name: "http" | "https"): HttpModule;
+  getBuiltinModule?(name: "zlib"): ZlibModule;
+}
+interface ZlibModule {
+  createUnzip(): Readable;
+  createBrotliDecompress(): Readable;
 }
 interface HttpModule {
   Agent: new (options: object) => object;
@@ -22,13 +27,16 @@ interface OutgoingMessage {
   end(body: unknown): void;
   destroy(error: unknown): void;
 }
-interface IncomingMessage {
+interface IncomingMessage extends Readable {
   readonly statusCode: number;
   readonly headers: Readonly<Record<string, string | undefined>>;
+  pipe(decoder: Readable): void;
+}
+interface Readable {
   readonly errored: unknown;
   /** The parts are strings after `setEncoding`, and bytes otherwise. */
   on<Part>(event: "data", listener: (part: Part) => void): void;
-  on(event: "end" | "error", listener: (error: unknown) => void): void;
+  on(event: "end" | "error" | "close", listener: (error: unknown) => void): void;
   setEncoding(encoding: "utf8"): void;
   pause(): void;
   resume(): void;
@@ -47,6 +55,13 @@ const IDLE_CONNECTION_MS = 4_000;
 /** How much of a streamed body is buffered for a slow reader. */
 const STREAM_BUFFER_BYTES = 64 * 1024;
 
+/** What `fetch` sends by default. Some firewalls reject requests without a `User-Agent`. */
+const DEFAULT_HEADERS = {
+  accept: "*/*",
+  "accept-encoding": "gzip, deflate, br",
+  "user-agent": bun === undefined ? "node" : (globals.navigator?.userAgent ?? "Bun"),
+};
+
 /** Whether the runtime has the modules, as Node does from version 20.16. */
 export const hasNodeModules = (): boolean => globals.process?.getBuiltinModule !== undefined;
 
@@ -58,7 +73,8 @@ export function isNode(): boolean {
 }
 
 const originalFetch = globals.fetch;
-const GLOBAL_DISPATCHER = Symbol.for("undici.globalDispatcher.1");
+/** Where undici keeps the agent of `fetch`, before and since its version 8. */
+const DISPATCHERS = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`));
 const usesProxyVariables =
   isNode() &&
   (globals.process?.env.NODE_USE_ENV_PROXY === "1" ||
@@ -66,28 +82,43 @@ const usesProxyVariables =
       "--use-env-proxy",
     ));
 
+/**
+ * Before Bun 1.4, `node:http` may be built on `fetch`, and then resends requests as that does. A
+ * `fetch` that was replaced before this file was loaded, as by a test's mock, must not be bypassed.
+ */
+export const canBypassBunFetch = (): boolean =>
+  bun?.semver.satisfies(bun.version, ">=1.4.0") === true &&
+  /^function fetch\(\) \{\s*\[native code\]/.test(String(originalFetch));
+
 /** Whether the program has replaced or configured `fetch`, which `node:http` would bypass. */
 export function isFetchCustomized(): boolean {
   if (usesProxyVariables || globals.fetch !== originalFetch) return true;
-  const dispatcher: object | undefined = Reflect.get(globalThis, GLOBAL_DISPATCHER);
-  if (dispatcher === undefined) return false;
-  if (dispatcher !== lastSeen?.dispatcher)
-    lastSeen = { dispatcher, isCustom: isCustom(dispatcher) };
-  return lastSeen.isCustom;
+  return DISPATCHERS.some((name) => {
+    const dispatcher: object | undefined = Reflect.get(globalThis, name);
+    if (dispatcher === undefined) return false;
+    if (!checked.has(dispatcher)) checked.set(dispatcher, isCustom(dispatcher));
+    return checked.get(dispatcher);
+  });
 }
 
-/** Caches the check of the global dispatcher, which would otherwise run for every request. */
-let lastSeen: { readonly dispatcher: object; readonly isCustom: boolean } | undefined;
+/** Caches the check of each dispatcher, which would otherwise run for every request. */
+const checked = new WeakMap<object, boolean>();
 
 /**
- * Detects undici's proxy and mock agents, and an `Agent` with `connect` options such as a CA or a
- * DNS lookup. An agent has no public accessor for its options.
+ * Only undici's plain `Agent` is known to connect directly: one without interceptors, a factory or
+ * `connect` options such as a CA. An agent has no public accessor for its options.
  */
 function isCustom(dispatcher: object): boolean {
-  if (/Proxy|Mock/.test(dispatcher.constructor.name)) return true;
-  return Object.getOwnPropertySymbols(dispatcher).some(
-    (symbol) => symbol.description === "options" && Reflect.get(dispatcher, symbol)?.connect,
-  );
+  const { name, prototype } = dispatcher.constructor;
+  // It only adapts the dispatcher of version 2, which is checked by itself.
+  if (name === "Dispatcher1Wrapper") return false;
+  const isComposed = Reflect.get(dispatcher, "dispatch") !== prototype?.dispatch;
+  if (!/^_?Agent\d*$/.test(name) || isComposed) return true;
+  return Object.getOwnPropertySymbols(dispatcher).some((symbol) => {
+    const value = Reflect.get(dispatcher, symbol);
+    if (symbol.description === "factory") return !/^defaultFactory/.test(value?.name);
+    return symbol.description === "options" && (value?.connect || value?.interceptors);
+  });
 }
 
 /** Where and how to connect for one origin. */
@@ -101,24 +132,24 @@ interface Target {
 }
 
 /**
- * Creates a transport with its own pools of connections. The number of connections is not limited,
- * so short requests never wait behind long ones. Idle connections do not keep the process alive.
+ * Creates a transport with its own pools of connections. `AttemptQueue` limits their number, so
+ * short requests never wait behind long ones. Idle connections do not keep the process alive.
  */
-export function nodeTransport(tls: object = {}): Transport {
+export function nodeTransport(agentOptions: object = {}): Transport {
   const targets = new Map<string, Target>();
   return (url, request) => {
     const pathStart = url.indexOf("/", "https://".length);
     const origin = url.slice(0, pathStart);
     let target = targets.get(origin);
     if (target === undefined) {
-      target = createTarget(origin, tls);
+      target = createTarget(origin, agentOptions);
       targets.set(origin, target);
     }
     return send(target, url.slice(pathStart), request);
   };
 }
 
-function createTarget(origin: string, tls: object): Target {
+function createTarget(origin: string, agentOptions: object): Target {
   const { hostname, port, protocol } = new URL(origin);
   const module = globals.process?.getBuiltinModule?.(protocol === "https:" ? "https" : "http");
   if (module === undefined) throw new TypeError("this runtime has no node:http");
@@ -126,20 +157,21 @@ function createTarget(origin: string, tls: object): Target {
     module,
     host: hostname.replace(/^\[|\]$/g, ""),
     port,
-    pool: new module.Agent({ keepAlive: true, timeout: IDLE_CONNECTION_MS, ...tls }),
-    unpooled: new module.Agent(tls),
+    pool: new module.Agent({ keepAlive: true, timeout: IDLE_CONNECTION_MS, ...agentOptions }),
+    unpooled: new module.Agent(agentOptions),
   };
 }
 
 function send(target: Target, path: string, request: HttpRequest): Promise<HttpResponse> {
-  const { body, headers, isOnce, method, signal } = request;
+  const { body, isOnce, method, signal } = request;
+  const headers = { ...DEFAULT_HEADERS, ...request.headers };
   const { host, module, port } = target;
   signal.throwIfAborted();
   // A pooled connection may have been closed just now, which would leave the outcome unknown.
   const agent = isOnce ? target.unpooled : target.pool;
   const outgoing = module.request({ agent, headers, host, method, path, port });
   return new Promise((resolve, reject) => {
-    let incoming: IncomingMessage | null = null;
+    let incoming: Readable | null = null;
     const abort = () => {
       reject(signal.reason);
       (incoming ?? outgoing).destroy(signal.reason);
@@ -151,13 +183,27 @@ function send(target: Target, path: string, request: HttpRequest): Promise<HttpR
     });
     outgoing.on("error", reject);
     outgoing.on("response", (message) => {
-      incoming = message;
       // The reader of the body gets the error. Without a listener it would end the process.
       message.on("error", () => {});
-      resolve(new NodeResponse(message));
+      incoming = decompressed(message);
+      resolve(new NodeResponse(message, incoming));
     });
     outgoing.end(body);
   });
+}
+
+/** Returns the body of `message`. Nodes do not compress responses, but a proxy may. */
+function decompressed(message: IncomingMessage): Readable {
+  const coding = message.headers["content-encoding"]?.toLowerCase();
+  if (coding === undefined || !/^((x-)?gzip|deflate|br)$/.test(coding)) return message;
+  const zlib = globals.process?.getBuiltinModule?.("zlib");
+  if (zlib === undefined) return message;
+  const decoder = coding === "br" ? zlib.createBrotliDecompress() : zlib.createUnzip();
+  message.on("error", (error) => decoder.destroy(error));
+  decoder.on("error", () => {});
+  decoder.on("close", () => message.destroy());
+  message.pipe(decoder);
+  return decoder;
 }
 
 /** Avoids `Response`, whose headers and stream cost more than the rest of a request. */
@@ -167,10 +213,13 @@ class NodeResponse implements HttpResponse {
   readonly headers: HttpResponse["headers"];
   private stream: HttpResponse["body"] = null;
 
-  constructor(private readonly message: IncomingMessage) {
-    this.status = message.statusCode;
+  constructor(
+    { headers, statusCode }: IncomingMessage,
+    private readonly message: Readable,
+  ) {
+    this.status = statusCode;
     this.ok = this.status >= 200 && this.status < 300;
-    this.headers = { get: (name) => message.headers[name] ?? null };
+    this.headers = { get: (name) => headers[name] ?? null };
   }
 
   get body(): HttpResponse["body"] {
@@ -194,7 +243,7 @@ class NodeResponse implements HttpResponse {
 }
 
 /** Unlike `Readable.toWeb` of Node 20, this ignores data that arrives after a cancellation. */
-function toWebStream(message: IncomingMessage): ReadableStream<Uint8Array<ArrayBuffer>> {
+function toWebStream(message: Readable): ReadableStream<Uint8Array<ArrayBuffer>> {
   let isCancelled = false;
   return new ReadableStream<Uint8Array<ArrayBuffer>>(
     {

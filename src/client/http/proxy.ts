@@ -5,10 +5,11 @@ const LOOPBACK = /^https?:\/\/(?:localhost|[^/:]+\.localhost|127(?:\.\d+){3}|\[:
 
 export const isLoopback = (url: string): boolean => LOOPBACK.test(url);
 
-type Environment = Readonly<Record<string, string | undefined>>;
+export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Returns the proxy that `environment` sets for `endpoint`, without credentials, or null. */
+/** Returns the proxy that `environment` sets for `endpoint`, or null. It may hold a password. */
 export function findProxy(environment: Environment, endpoint: string): string | null {
+  if (isLoopback(endpoint)) return null;
   const { host, hostname, protocol } = new URL(endpoint);
   const variable = (name: string) => environment[name] || environment[name.toUpperCase()] || "";
   const proxy = variable(`${protocol.slice(0, -1)}_proxy`) || variable("all_proxy");
@@ -16,5 +17,5 @@ export function findProxy(environment: Environment, endpoint: string): string | 
     .split(/[\s,]+/)
     .map((entry) => entry.replace(/^\*?\./, ""))
     .some((entry) => entry === "*" || entry === host || `.${hostname}`.endsWith(`.${entry}`));
-  return proxy === "" || isExcluded ? null : proxy.replace(/\/\/[^/@]*@/, "//");
+  return proxy === "" || isExcluded ? null : proxy;
 }

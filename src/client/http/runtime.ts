@@ -58,7 +58,7 @@ export const defaultRuntime: ClientRuntime = {
   fetch: (url, init) => fetch(url, isLoopback(url) ? { ...init, ...NO_PROXY } : init),
   // Bun's `fetch` uses the proxy environment variables. By default, Node's does not.
   proxyOf: (endpoint) =>
-    bun === undefined || isLoopback(endpoint) ? null : findProxy(bun.env, endpoint),
+    (bun && findProxy(bun.env, endpoint)?.replace(/^(\w+:\/\/)?.*@/, "$1")) ?? null,
   pageOrigin: location?.origin ?? null,
   nowMs: () => performance.now(),
   wallMs: () => Date.now(),

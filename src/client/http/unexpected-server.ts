@@ -32,9 +32,15 @@ function describeBody(start: string, headers: HttpResponse["headers"]): string {
   return type === "" || /text|xml/i.test(type) ? `"${quotable(start)}"` : quotable(type);
 }
 
+/** Hides an `Authorization` header, which a server or a custom `fetch` may repeat. */
+export const withoutCredentials = (text: string): string =>
+  text.replaceAll(/\b(Bearer|Basic) [^\s"'<]{8,}/g, "$1 …");
+
 /** Shortens text to one line and removes control characters. */
 export function quotable(text: string): string {
-  const line = text.replaceAll(/[\s\p{C}]+/gu, " ").trim();
+  const line = withoutCredentials(text)
+    .replaceAll(/[\s\p{C}]+/gu, " ")
+    .trim();
   if (line.length <= QUOTE_LENGTH_MAX) return line;
   return `${line.slice(0, QUOTE_LENGTH_MAX).toWellFormed()}…`;
 }

@@ -50,10 +50,14 @@ export function emitter(...options: readonly EventOptions[]): Emit {
   };
 }
 
+/** True also for an error of another realm, as under jest. */
+const isError = (value: unknown): value is Error =>
+  value instanceof Error || Object.prototype.toString.call(value) === "[object Error]";
+
 /** Returns the message of any thrown value. */
 export function messageOf(error: unknown): string {
   try {
-    return String(error instanceof Error ? error.message : error);
+    return String(isError(error) ? error.message : error);
   } catch {
     return "an error that cannot be converted to text";
   }
