@@ -11,6 +11,13 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.job }} has no leader, so writes and linearizable reads fail."
+      - alert: BalsaWritesStalled
+        # The window bridges the elections that a stall causes.
+        expr: max by (namespace, job) (max_over_time(balsa_writes_stalled_seconds[20s])) > 5
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "Writes to {{ $labels.job }} have made no progress for {{ $value | humanizeDuration }}."
       - alert: BalsaRequestsFailing
         expr: |
           sum by (namespace, job) (rate(balsa_key_request_failures_total[5m]))

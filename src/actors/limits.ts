@@ -2,10 +2,12 @@
  * Collects the tuning values of a node, so that tests and the simulator can replace any of them.
  * Each is defined beside its module. Limits that are promises to users are in `model/limits.ts`.
  */
+import { STUCK_CHECKS_MAX } from "../machines/raft/leadership";
 import { defaultWindow } from "../machines/raft/progress";
 import { defaultOutboxLimits } from "./dispatch/effect-runner";
 import { defaultDiskLimits } from "./health/disk-monitor";
 import { defaultScrubLimits } from "./health/memory-check";
+import { defaultProgressLimits } from "./health/progress-monitor";
 import { defaultLagLimits } from "./health/replication-lag";
 import { defaultSyncLimits } from "./health/slow-disk-detector";
 import { defaultComparisonLimits } from "./health/state-comparison";
@@ -17,6 +19,7 @@ import { defaultReadLimits } from "./requests/reads";
 import { defaultQueueLimits } from "./requests/request-queue";
 import { defaultExpiryLimits } from "./retention/expiry";
 import { defaultCompactorLimits } from "./retention/history-compactor";
+import { defaultTimeRecorderLimits } from "./retention/time-recorder";
 import { defaultInstallerLimits } from "./snapshots/snapshot-installer";
 import { defaultSnapshotLimits } from "./snapshots/snapshotter";
 import { defaultApplierLimits } from "./state/applier";
@@ -39,6 +42,7 @@ export const defaultLimits = {
   ...defaultOutboxLimits,
   ...defaultApplierLimits,
   ...defaultLagLimits,
+  ...defaultProgressLimits,
   ...defaultComparisonLimits,
   ...defaultScrubLimits,
   ...defaultDiskLimits,
@@ -48,6 +52,7 @@ export const defaultLimits = {
   ...defaultCompactorLimits,
   ...defaultRenewalLimits,
   ...defaultExpiryLimits,
+  ...defaultTimeRecorderLimits,
   ...defaultWatchLimits,
   ...defaultInstallerLimits,
   ...defaultSnapshotLimits,
@@ -72,6 +77,8 @@ export function scaleLimits(limits: NodeLimits, electionTimeoutMs: number): Node
     lateAnswerMs: atLeast(limits.lateAnswerMs, 0.2),
     lagMsMax: atLeast(limits.lagMsMax, 2),
     caughtUpLagMsMax: atLeast(limits.caughtUpLagMsMax, 1),
+    // A write can wait for two syncs, each as slow as the quorum check allows.
+    leaderStallMsMax: atLeast(limits.leaderStallMsMax, 2 * STUCK_CHECKS_MAX),
     // One round trip to the leader, the leader's round in progress, and the round for this read.
     readIndexTimeoutMs: atLeast(limits.readIndexTimeoutMs, 3),
     renewalTimeoutMs: atLeast(limits.renewalTimeoutMs, 3),

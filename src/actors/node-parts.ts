@@ -15,6 +15,7 @@ import { Departures } from "./enrollment/departures";
 import { announce, Roster } from "./enrollment/roster";
 import { DiskMonitor } from "./health/disk-monitor";
 import { MemoryCheck } from "./health/memory-check";
+import { ProgressMonitor } from "./health/progress-monitor";
 import { ReplicationLag } from "./health/replication-lag";
 import { StateComparison } from "./health/state-comparison";
 import { Handshake } from "./links/handshake";
@@ -37,6 +38,7 @@ import { RequestTimings } from "./requests/request-timings";
 import { Expiry } from "./retention/expiry";
 import { HistoryCompactor } from "./retention/history-compactor";
 import { ResultEvictor } from "./retention/result-evictor";
+import { TimeRecorder } from "./retention/time-recorder";
 import { Deadlines } from "./runtime/deadlines";
 import { SnapshotInstaller } from "./snapshots/snapshot-installer";
 import { Snapshotter } from "./snapshots/snapshotter";
@@ -74,11 +76,13 @@ interface ClusterParts {
   readonly diskMonitor: DiskMonitor;
   readonly membership: Membership;
   readonly revisionTimes: RevisionTimes;
+  readonly timeRecorder: TimeRecorder;
 }
 
 /** The request queues. */
 interface RequestParts {
   readonly proposals: Proposals;
+  readonly progress: ProgressMonitor;
   readonly reads: Reads;
   readonly quota: MemoryQuota;
   readonly changes: MemberChanges;
@@ -206,6 +210,8 @@ function listModules(options: NodeSettings, parts: CoreParts, events: NodeEvents
     new HistoryCompactor({ ...retention, history, quota, revisionTimes }),
     new ResultEvictor({ ...retention, quota }),
     new Expiry(retention),
+    parts.timeRecorder,
+    parts.progress,
     ...(parts.backupScheduler === null ? [] : [parts.backupScheduler]),
     parts.watches,
     parts.commitNotifier,
@@ -277,6 +283,7 @@ function clusterParts(options: NodeSettings, host: RaftHost, events: NodeEvents)
     timings: new RequestTimings(clock, logger),
     time,
     revisionTimes: new RevisionTimes({ clock, file, host, logger, projection, time }),
+    timeRecorder: new TimeRecorder({ clock, host, limits, projection, time }),
     lag: new ReplicationLag({ clock, electionTimeoutMs, host, limits, projection }),
     diskMonitor: new DiskMonitor({ clock, host, limits, log, logger }),
   };
@@ -316,6 +323,7 @@ function requestParts(options: NodeSettings, cluster: ClusterParts): RequestPart
     reads,
     quota,
     reader,
+    progress: new ProgressMonitor({ clock, host, limits, projection, proposals }),
     changes: new MemberChanges({ ...queue, host, limits, operators, view }),
     transfers: new Transfers({ ...queue, host, id: identity.nodeId, limits, operators }),
     commitNotifier: new CommitNotifier({
@@ -437,6 +445,7 @@ function effectRunner(options: NodeSettings, parts: CoreParts): EffectRunner {
     host: parts.host,
     installer: parts.installer,
     lag: parts.lag,
+    progress: parts.progress,
     proposals: parts.proposals,
     reads: parts.reads,
     rounds: parts.rounds,
@@ -459,6 +468,7 @@ function inbox(options: NodeSettings, parts: CoreParts, handshake: Handshake): I
     departures: parts.departures,
     host: parts.host,
     lag: parts.lag,
+    progress: parts.progress,
     proposals: parts.proposals,
     reads: parts.reads,
     requests: parts.requests,

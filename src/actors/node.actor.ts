@@ -117,6 +117,8 @@ export class NodeActor {
     this.parts.watches.stop();
     const { clock, limits } = this.#options;
     if (this.parts.host.role !== "Leader") return Promise.resolve();
+    // The other nodes may be stopping too, and then this node stops without being the leader.
+    this.parts.timeRecorder.record();
     this.parts.host.step({ type: "transfer.requested", to: null });
     // There is no node to transfer it to.
     if (this.parts.host.isServing) return Promise.resolve();

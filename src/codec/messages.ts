@@ -98,7 +98,9 @@ const appendEntries: MessageTable<RaftMessage>["AppendEntries"][1] = {
     fields.push(message.term, prevLogIndex, prevLogTerm, leaderCommit, message.round);
     // The age is an upper bound, so it is rounded up.
     fields.push(confirmedAgeMs === null ? null : Math.ceil(confirmedAgeMs), joinRecords(entries));
-    if (timeMs !== undefined) fields.push(timeMs);
+    if (timeMs === undefined) return;
+    fields.push(timeMs);
+    if (message.stalledMs !== undefined) fields.push(message.stalledMs);
   },
   read(reader) {
     const message = {
@@ -115,7 +117,9 @@ const appendEntries: MessageTable<RaftMessage>["AppendEntries"][1] = {
     if (first && first !== message.prevLogIndex + 1)
       reader.fail(`entry ${first} does not follow prevLogIndex`);
     // Messages of earlier versions end before the time.
-    return reader.isAtEnd ? message : { ...message, timeMs: reader.integer() };
+    if (reader.isAtEnd) return message;
+    const timed = { ...message, timeMs: reader.integer() };
+    return reader.isAtEnd ? timed : { ...timed, stalledMs: reader.integer() };
   },
 };
 

@@ -62,6 +62,11 @@ export const LARGE_FRAME_LEVEL = LEVEL_6;
 /** A write can name another one that must have been executed before it. */
 export const WRITE_ORDER_LEVEL = LEVEL_6;
 
+/** The leader reports to its followers that writes have stalled. */
+export const STALL_REPORT_LEVEL = LEVEL_6;
+/** A generated lease ID is a hash of its entry, so it differs between clusters and recoveries. */
+export const HASHED_LEASE_ID_LEVEL = LEVEL_6;
+
 /** The highest level that this version can apply. The handshake reports it to other members. */
 export const LEVEL_MAX = LEVEL_6;
 /** The levels that a cluster can be raised to, in ascending order. */

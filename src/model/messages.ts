@@ -77,6 +77,8 @@ export interface AppendEntries extends AppendEntriesHeader {
    * supports leases.
    */
   readonly timeMs?: number;
+  /** How long the leader's writes have stalled, if they have. Sent from `STALL_REPORT_LEVEL` on. */
+  readonly stalledMs?: number;
 }
 /** AppendEntries as the state machine emits it. The node actor loads the entries of `range`. */
 export interface AppendEntriesRange extends AppendEntriesHeader {

@@ -29,9 +29,8 @@ export type Incarnation = Branded<number, "Incarnation">;
 export type StartId = Branded<number, "StartId">;
 
 /**
- * A 64-bit lease ID, or 0 for no lease. Unless the client chose it, it is the index of the granting
- * entry (plus the revision, from level 5 on). It is a `bigint` only if it is not a safe integer, so
- * `===` compares IDs correctly.
+ * A 64-bit lease ID, or 0 for no lease. Unless the client chose it, it is derived from the granting
+ * entry. It is a `bigint` only if it is not a safe integer, so `===` compares IDs correctly.
  */
 export type LeaseId = Branded<number | bigint, "LeaseId">;
 

@@ -102,6 +102,7 @@ function listening() {
     },
     requests: { onResponse: (...answer: unknown[]) => reached.push(answer) },
     lag: { onLeaderCommit() {} },
+    progress: { onLeaderStall() {} },
     rounds,
     time,
     transport: {

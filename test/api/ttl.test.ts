@@ -44,7 +44,8 @@ describe.each(Object.keys(WAYS))("a set by %s", (name) => {
     expect(await remainingAfter({ keep_ttl: true })).toBeWithin(49_900, 50_001);
     expect(await remainingAfter({ keep_ttl: false })).toBeUndefined();
     api.node.run(60_000);
-    expect([api.node.items.size, api.node.entries.length]).toEqual([1, 4]);
+    const commands = api.node.entries.filter(({ kind }) => kind === "command");
+    expect([api.node.items.size, commands.length]).toEqual([1, 4]);
   });
 
   test("with keep_ttl gives the TTL only to a new key", async () => {

@@ -70,6 +70,7 @@ export const healthyDiagnostics = (change: Partial<Diagnostics> = {}): Diagnosti
   isLeaving: false,
   isStopping: false,
   writes: { inFlight: 0, max: 8192 },
+  stalledMs: 0,
   readsInFlight: 0,
   disk: {
     hasFreeSpace: true,

@@ -1,7 +1,7 @@
 /**
  * A node that injects a fault on SIGUSR2. The first argument selects what fails: every data sync of
  * the log, an invariant of the applied state, a key's value in memory, or the next value written.
- * With `slow-sync`, syncs of the log are slow until the next signal.
+ * With `slow-sync`, syncs of the log are slow until the next signal. With `hung-sync`, they hang.
  */
 
 import { assert } from "../../src/base/assert";
@@ -20,8 +20,10 @@ const SLOW_SYNC_MS = 700;
 const [fault, ...args] = process.argv.slice(2);
 let isFailing = false;
 let present: KvProjection | null = null;
+const hungSyncs: (() => void)[] = [];
 process.on("SIGUSR2", () => {
-  isFailing = fault !== "slow-sync" || !isFailing;
+  isFailing = (fault !== "slow-sync" && fault !== "hung-sync") || !isFailing;
+  for (const complete of hungSyncs.splice(0)) complete();
   if (fault !== "memory" || present === null) return;
   const memory = memoryOf(present, textToKey(SPOILED_KEY));
   assert(memory !== null, "the key was set");
@@ -38,6 +40,7 @@ DataDirectory.prototype.open = function failing(name, options) {
     startDataSync((error) => {
       if (!isFailing) done(error);
       else if (fault === "slow-sync") setTimeout(done, SLOW_SYNC_MS, error);
+      else if (fault === "hung-sync") hungSyncs.push(() => done(error));
       else done(new Error("EIO: i/o error"));
     });
   return file;

@@ -3,7 +3,7 @@
 import { encodeEntry } from "../../codec/entries";
 import { encodePeerMessageView } from "../../codec/messages";
 import type { RaftEffect } from "../../machines/raft/types";
-import { CLUSTER_TIME_LEVEL, WATCH_REPORT_LEVEL } from "../../model/levels";
+import { CLUSTER_TIME_LEVEL, STALL_REPORT_LEVEL, WATCH_REPORT_LEVEL } from "../../model/levels";
 import type { OutgoingRaftMessage, RaftMessage } from "../../model/messages";
 import {
   type HardState,
@@ -15,6 +15,7 @@ import {
 import type { KvReader } from "../../store/kv/kv-reader";
 import type { LogStore } from "../../store/ports";
 import type { SnapshotStore } from "../../store/snapshots/snapshot-files";
+import type { ProgressMonitor } from "../health/progress-monitor";
 import type { ReplicationLag } from "../health/replication-lag";
 import type { Transport } from "../links/transport";
 import type { MemberChanges } from "../members/member-changes";
@@ -51,6 +52,7 @@ export interface EffectRunnerOptions {
   readonly lag: ReplicationLag;
   readonly log: LogStore;
   readonly outbox: Outbox;
+  readonly progress: Pick<ProgressMonitor, "stalledMs">;
   readonly projection: Pick<KvReader, "lastTimeMs" | "level">;
   readonly proposals: Proposals;
   readonly reads: Reads;
@@ -149,7 +151,7 @@ export class EffectRunner {
   }
 
   #attachPayload(outgoing: OutgoingRaftMessage): RaftMessage {
-    const { log, projection, rounds, snapshots, time, watches } = this.#options;
+    const { log, progress, projection, rounds, snapshots, time, watches } = this.#options;
     if (outgoing.type === "AppendEntriesReply" && outgoing.accepted) {
       const reportsWatches = watches.count > 0 && projection.level >= WATCH_REPORT_LEVEL;
       return reportsWatches ? { ...outgoing, hasWatches: true } : outgoing;
@@ -165,7 +167,11 @@ export class EffectRunner {
     // Followers read this only from the first message of a round, which is a heartbeat.
     const confirmedAgeMs = range ? null : rounds.confirmedAgeMs();
     const message = { ...outgoing, entries, confirmedAgeMs };
-    return this.#sendsTime ? { ...message, timeMs: time.timeMs } : message;
+    if (!this.#sendsTime) return message;
+    const { stalledMs } = progress;
+    return stalledMs > 0 && projection.level >= STALL_REPORT_LEVEL
+      ? { ...message, timeMs: time.timeMs, stalledMs }
+      : { ...message, timeMs: time.timeMs };
   }
 
   #appendDrafts({ drafts, firstIndex, generation, term }: Effect<"appendDrafts">): void {

@@ -17,6 +17,7 @@ import type {
 import type { LogIndex, NodeId } from "../../model/types";
 import type { LogStore } from "../../store/ports";
 import type { Departures } from "../enrollment/departures";
+import type { ProgressMonitor } from "../health/progress-monitor";
 import type { ReplicationLag } from "../health/replication-lag";
 import type { StateComparison } from "../health/state-comparison";
 import type { Handshake } from "../links/handshake";
@@ -47,6 +48,7 @@ export interface InboxOptions {
   readonly host: RaftHost;
   readonly lag: ReplicationLag;
   readonly log: LogStore;
+  readonly progress: Pick<ProgressMonitor, "onLeaderStall">;
   readonly proposals: Proposals;
   readonly reads: Reads;
   readonly requests: PeerRequests;
@@ -91,7 +93,7 @@ export class Inbox {
   }
 
   #onRaftMessage(sender: Sender, { hasFreeSpace, message: arrived }: RaftPeerMessage): void {
-    const { applier, commitNotifier, host, lag, log, rounds, time } = this.#options;
+    const { applier, commitNotifier, host, lag, log, progress, rounds, time } = this.#options;
     if (hasFreeSpace === host.context.fullDisks.has(sender.from))
       this.#onPeerDiskChanged(sender, hasFreeSpace);
     const message = log.isFull ? withoutEntries(arrived) : arrived;
@@ -107,6 +109,7 @@ export class Inbox {
     if (message.term === host.context.currentTerm) {
       time.onLeaderTime(message.timeMs ?? 0);
       lag.onLeaderCommit(message.leaderCommit);
+      progress.onLeaderStall(message.stalledMs ?? 0);
     }
     if (message.confirmedAgeMs === null || !isFirstOfRound(before, message)) return;
     // The machine may have ignored the message, such as one from before the leader's restart.

@@ -112,6 +112,11 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
   get inFlight(): number {
     return this.#pending.size;
   }
+  /** How long the oldest pending request has waited, or 0 if there is none. */
+  get longestWaitMs(): number {
+    const [oldest] = this.#pending;
+    return oldest === undefined ? 0 : this.parts.clock.nowMs() - oldest.startMs;
+  }
   /** Number of additional requests that the queue can accept. */
   protected get free(): number {
     return this.#isStopped ? 0 : this.#pendingMax - this.#pending.size;

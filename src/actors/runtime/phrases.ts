@@ -70,3 +70,6 @@ export const formatNodes = (ids: Iterable<number>): string => {
 /** Formats a count with its noun, such as "1 entry" or "2 entries". */
 export const formatCount = (count: number, one: string, more: string): string =>
   `${count} ${count === 1 ? one : more}`;
+
+export const stallMessage = (stalledMs: number): string =>
+  `writes have made no progress for ${duration(stalledMs)}`;

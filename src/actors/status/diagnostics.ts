@@ -27,6 +27,8 @@ export interface Diagnostics {
   readonly isStopping: boolean;
   /** The number of pending writes and its limit. */
   readonly writes: { readonly inFlight: number; readonly max: number };
+  /** How long writes through this node have been unable to complete, or 0. */
+  readonly stalledMs: number;
   readonly readsInFlight: number;
   readonly disk: {
     readonly hasFreeSpace: boolean;
@@ -79,6 +81,7 @@ export function collectDiagnostics(
     peers,
     appliedIndex: applier.appliedIndex,
     writes: { inFlight: proposals.inFlight, max: limits.proposalsMax },
+    stalledMs: parts.progress.stalledMs,
     readsInFlight: reads.inFlight,
     disk: {
       hasFreeSpace: log.hasFreeSpace,

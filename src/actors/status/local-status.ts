@@ -10,7 +10,7 @@ import { describeNoLeader } from "../members/no-leader";
 import { getReachability, quorumAmong } from "../members/peer-reachability";
 import type { NodeSettings } from "../node-options";
 import type { NodeParts } from "../node-parts";
-import { noLeaderMessage } from "../runtime/phrases";
+import { noLeaderMessage, stallMessage } from "../runtime/phrases";
 import { nodeMetrics } from "./node-facts";
 
 type Options = Pick<NodeSettings, "identity" | "log" | "projection" | "timing">;
@@ -20,6 +20,7 @@ type Parts = Pick<
   | "comparison"
   | "host"
   | "lag"
+  | "progress"
   | "proposals"
   | "quota"
   | "roster"
@@ -115,14 +116,14 @@ export class LocalStatus {
 
   /** Returns why the node is not ready, or null if it is. A short election does not count. */
   notReadyReason(): string | null {
-    const { host, lag, view } = this.#parts;
+    const { host, lag, progress, view } = this.#parts;
     const { appliedIndex, isRestoring } = this.#options.projection;
     if (this.stopping) return "this node is shutting down";
     if (host.roleStatus.leaderId === null && !(lag.isCaughtUp && lag.hasRecentLeader)) {
       return noLeaderMessage(describeNoLeader(host, view));
     }
     if (isRestoring) return "this node has not finished its restore yet";
-    if (lag.isCaughtUp) return null;
+    if (lag.isCaughtUp) return progress.isStalled ? stallMessage(progress.stalledMs) : null;
     return appliedIndex < lag.leaderCommit
       ? `this node has applied ${appliedIndex} of the ${lag.leaderCommit} committed entries`
       : "this node has not applied an entry of the current leader yet";
@@ -130,7 +131,8 @@ export class LocalStatus {
 
   metrics(): readonly Metric[] {
     const { log, projection } = this.#options;
-    const { comparison, host, proposals, view } = this.#parts;
+    const { comparison, host, lag, progress, proposals, view } = this.#parts;
+    const hasLeader = host.roleStatus.leaderId !== null;
     const own = nodeMetrics({
       report: view.ownReport(),
       revision: projection.revision,
@@ -144,7 +146,9 @@ export class LocalStatus {
       writesWaiting: proposals.admission.waiting,
       quorum: quorumAmong(getReachability(host, view), host.context),
       leaderChanges: view.leaderChanges,
-      hasLeader: host.roleStatus.leaderId !== null,
+      hasLeader,
+      // A node that is cut off knows nothing about the cluster's writes.
+      stalledMs: hasLeader || lag.hasRecentLeader ? progress.stalledMs : 0,
       isReady: this.notReadyReason() === null,
       matchIndex: host.context.leadership?.matchIndex ?? null,
       proposalFailures: proposals.failures,

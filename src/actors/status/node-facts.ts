@@ -57,6 +57,7 @@ export interface MetricSources {
   readonly leaderChanges: number;
   readonly hasLeader: boolean;
   readonly isReady: boolean;
+  readonly stalledMs: number;
   /** Null unless this node leads. */
   readonly matchIndex: ReadonlyMap<NodeId, LogIndex> | null;
   readonly proposalFailures: number;
@@ -117,6 +118,11 @@ export function nodeMetrics(sources: MetricSources): readonly Metric[] {
 const requestMetrics = ({ timings, ...sources }: MetricSources): readonly Metric[] => [
   gauge("balsa_has_leader", "1 while a leader is known", sources.hasLeader ? 1 : 0),
   gauge("balsa_ready", "1 while /readyz succeeds", sources.isReady ? 1 : 0),
+  gauge(
+    "balsa_writes_stalled_seconds",
+    "How long writes have waited without progress",
+    sources.stalledMs / 1000,
+  ),
   gauge("balsa_watches", "Open watches on this node", sources.watches),
   gauge("balsa_leases", "Leases in the store", sources.leases),
   counter(

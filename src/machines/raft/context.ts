@@ -29,6 +29,7 @@ export function initialContext({ input }: { input: RaftInput }): RaftContext {
     random: seedRandom(input.seed),
     electionDelayMs: input.timing.electionTimeoutMs,
     timeoutDivisor: 1,
+    electionPenaltyMs: 0,
     currentTerm: input.hardState.term,
     votedFor: input.hardState.votedFor,
     configurations: input.configurations,

@@ -31,9 +31,21 @@ export function drawElectionTimeout(context: RaftContext): RaftUpdate {
   const [draw, random] = drawRandom(context.random);
   const minimumMs = context.leaderId === null ? electionTimeoutMs : 0;
   const fullDiskPenaltyMs = context.fullDisks.has(context.id) ? electionTimeoutMs : 0;
-  const electionDelayMs = minimumMs + fullDiskPenaltyMs + Math.floor(draw * electionTimeoutMs);
-  return { context: { random, electionDelayMs, timeoutDivisor } };
+  const penaltyMs = fullDiskPenaltyMs + context.electionPenaltyMs;
+  const electionDelayMs = minimumMs + penaltyMs + Math.floor(draw * electionTimeoutMs);
+  return { context: { random, electionDelayMs, timeoutDivisor, electionPenaltyMs: 0 } };
 }
+
+/** Two timeouts for the others to start an election, and two more to repeat a split vote. */
+const STALLED_PENALTY_TIMEOUTS = 4;
+
+/**
+ * Deviation: a leader that stepped down because nothing committed lets the others campaign first.
+ * It has the longest log, so it would often win again. Tested in `test/simulation/stalls.test.ts`.
+ */
+export const postponeCampaign = ({ timing }: RaftContext): RaftUpdate => ({
+  context: { electionPenaltyMs: STALLED_PENALTY_TIMEOUTS * timing.electionTimeoutMs },
+});
 
 /** A failover proceeds in steps of this fraction of the election timeout: 31 ms by default. */
 const FAILOVER_DIVISOR = 16;

@@ -22,6 +22,9 @@ export function appendProposals(context: RaftContext, event: On<"client.proposed
   return appendDrafts(context, drafts);
 }
 
+export const appendNoop = (context: RaftContext): RaftUpdate =>
+  appendDrafts(context, [{ kind: "noop" }]);
+
 /** "The leader appends the command to its log as a new entry, then issues AppendEntries" (§5.3). */
 export function appendDrafts(context: RaftContext, drafts: readonly EntryDraft[]): RaftUpdate {
   const { currentTerm: term, generation, leadership } = context;

@@ -14,7 +14,7 @@ import {
   peersOf,
   votersOf,
 } from "./context";
-import { appendDrafts } from "./leader";
+import { appendNoop } from "./leader";
 import { appendConfiguration, bindFounders } from "./membership";
 import { beginProgress } from "./progress";
 import { abandonReceiving } from "./snapshots";
@@ -63,9 +63,7 @@ export function becomeLeader(context: RaftContext): RaftUpdate {
 export function appendFirstEntry(context: RaftContext): RaftUpdate {
   const isUnbound = !hasBindings(configurationOf(context)) && !isConfigurationPending(context);
   const bound = isUnbound ? bindFounders(context) : null;
-  return bound === null
-    ? appendDrafts(context, [{ kind: "noop" }])
-    : appendConfiguration(context, bound);
+  return bound === null ? appendNoop(context) : appendConfiguration(context, bound);
 }
 
 /** Clears leader state and declines pending reads, so that they retry on the next leader. */

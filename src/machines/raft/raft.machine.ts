@@ -42,6 +42,8 @@ const ignoreLeaderEvents = ignoring(
   "commitNotification.due",
   "readRound.overdue",
   "quorumCheck.due",
+  "progress.stalled",
+  "noop.requested",
   "transfer.requested",
   "barrier.committed",
 );
@@ -177,6 +179,7 @@ const leader = raftSetup.createStateConfig({
       always: { guard: "isLeaving", target: "leaving" },
       on: {
         "client.proposed": { actions: "appendProposals", ...fastIn("leader.serving") },
+        "noop.requested": { actions: "appendNoop" },
         "member.changeRequested": { actions: "changeMembers" },
         "transfer.requested": {
           guard: "hasTransferTarget",
@@ -211,7 +214,7 @@ const leader = raftSetup.createStateConfig({
         "log.durable": { actions: ["countOwnDisk", "sendTimeoutNow"] },
         "client.proposed": { actions: "declineProposals" },
         "member.changeRequested": { actions: "declineChange" },
-        ...ignoring("transfer.requested"),
+        ...ignoring("transfer.requested", "noop.requested"),
       },
     },
     // Deviation: the thesis (§4.2.2) lets a leader keep accepting writes during its removal. Those
@@ -221,7 +224,7 @@ const leader = raftSetup.createStateConfig({
       on: {
         "client.proposed": { actions: "declineProposals" },
         "member.changeRequested": { actions: "declineChange" },
-        ...ignoring("transfer.requested"),
+        ...ignoring("transfer.requested", "noop.requested"),
       },
     },
   },
@@ -239,6 +242,8 @@ const leader = raftSetup.createStateConfig({
       },
       { target: "follower" },
     ],
+    // Heartbeats can succeed while nothing commits, so the quorum check alone would miss this.
+    "progress.stalled": { target: "follower", actions: "postponeCampaign" },
     "client.readRequested": { actions: "requestRead", ...fastIn("leader.serving") },
     "readRound.overdue": { actions: "widenReadRound" },
     "term.superseded": "follower",

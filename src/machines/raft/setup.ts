@@ -129,6 +129,7 @@ export const raftSetup = base.extend({
     forgetLeader: action(election.forgetLeader),
     awaitFailoverTurn: action(election.awaitFailoverTurn),
     shortenTimeouts: action(election.shortenTimeouts),
+    postponeCampaign: action(election.postponeCampaign),
     beginPreCampaign: action(election.beginPreCampaign),
     answerPreVote: actionOn(["PreVote"], election.answerPreVote),
     recordPreVote: actionOn(["PreVoteReply"], election.recordPreVote),
@@ -167,6 +168,7 @@ export const raftSetup = base.extend({
     transferOnRemoval: action(leadership.transferOnRemoval),
 
     appendProposals: actionOn(["client.proposed"], leader.appendProposals),
+    appendNoop: action(leader.appendNoop),
     declineProposals: actionOn(["client.proposed"], leader.declineProposals),
     receiveReply: actionOn(["AppendEntriesReply"], leader.receiveReply),
     receiveChunkReply: actionOn(["InstallSnapshotReply"], leader.receiveChunkReply),

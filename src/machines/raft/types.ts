@@ -37,6 +37,8 @@ export interface RaftContext {
   readonly electionDelayMs: number;
   /** Divides the next election timeout. It is above 1 only in the first rounds of a failover. */
   readonly timeoutDivisor: number;
+  /** Lengthens the next election timeout, so that another node replaces a stalled leader. */
+  readonly electionPenaltyMs: number;
 
   readonly currentTerm: Term;
   readonly votedFor: NodeId | null;
@@ -216,6 +218,10 @@ export type RaftEvent =
   | { readonly type: "log.durable"; readonly lastIndex: LogIndex; readonly generation: number }
   /** A batch of encoded commands. A serving leader runs `appendProposals` in `leader.ts`. */
   | { readonly type: "client.proposed"; readonly commands: readonly Uint8Array[] }
+  /** Requests an empty entry, which records the cluster time. */
+  | { readonly type: "noop.requested" }
+  /** Writes have waited for `idleMs`, and nothing that they wait for has advanced. */
+  | { readonly type: "progress.stalled"; readonly idleMs: number }
   /** All reads from one event loop turn share one `read` id. */
   | { readonly type: "client.readRequested"; readonly read: number }
   /** The fastest peers have not confirmed a read within a few milliseconds. */

@@ -151,6 +151,9 @@ function whyAwaiting(change: RaftChange, before: RaftContext): string {
     if (from === "follower.disconnected") return "this node cannot start an election";
     return from === "follower.leased" ? whyLeaseEnded(before) : whySteppedDown(before);
   }
+  if (cause.type === "progress.stalled") {
+    return `writes made no progress for ${duration(cause.idleMs)}`;
+  }
   const isSuperseded = change.after.currentTerm > before.currentTerm;
   if (before.leadership !== null && !isSuperseded) return "the removal of this node is committed";
   if (cause.type === "received") return describeMessage(cause, change.after, before);

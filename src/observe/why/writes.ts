@@ -7,6 +7,7 @@ import {
   formatCount,
   QUORUM_LOW_ON_SPACE,
   QUOTA_FULL,
+  stallMessage,
   transferMessage,
 } from "../../actors/runtime/phrases";
 import type { HealthCheck, HealthInputs } from "./evidence";
@@ -23,6 +24,7 @@ export type WritesCode =
   | "leaving"
   | "not_durable"
   | "not_committed"
+  | "apply_stalled"
   | "shutting_down";
 
 export interface WritesFact extends HealthCheck {
@@ -59,6 +61,7 @@ function describe(evidence: HealthInputs): readonly [WritesCode, string] {
     describeRejection(evidence) ??
     describeUnavailableLeader(evidence) ??
     describeAlarms(evidence) ??
+    describeUncommitted(evidence) ??
     describeStall(evidence) ?? ["flowing", describeHealthy(evidence)]
   );
 }
@@ -125,7 +128,7 @@ function describeUnavailableLeader({ inStateMs, diagnostics, state }: HealthInpu
 }
 
 /** Conditions under which the leader has appended writes that are not being committed. */
-function describeStall({ diagnostics, stalledForMs }: HealthInputs): Diagnosis {
+function describeUncommitted({ diagnostics, stalledForMs }: HealthInputs): Diagnosis {
   const { context, disk, id, leaderId } = diagnostics;
   if (leaderId !== id) return null;
   const uncommitted = disk.lastIndex - context.commitIndex;
@@ -136,6 +139,18 @@ function describeStall({ diagnostics, stalledForMs }: HealthInputs): Diagnosis {
   return stalledForMs("durable") >= INDEX_STALL_MS_MIN
     ? ["not_durable", `${waiting}: the disk of this node is stalled`]
     : ["not_committed", `${waiting}, not yet acknowledged by a majority`];
+}
+
+/** Any other stall, which this node has observed itself or the leader has reported. */
+function describeStall({ diagnostics }: HealthInputs): Diagnosis {
+  const { appliedIndex, context, id, leaderId, stalledMs } = diagnostics;
+  if (stalledMs < INDEX_STALL_MS_MIN) return null;
+  const says = stallMessage(stalledMs);
+  if (appliedIndex < context.commitIndex) {
+    return ["apply_stalled", `${says}: this node is still applying entry ${appliedIndex + 1}`];
+  }
+  const advice = leaderId === id ? "" : `; the leader, node ${leaderId}, may report the cause`;
+  return ["not_committed", `${says}: nothing has committed after entry ${appliedIndex}${advice}`];
 }
 
 function describeHealthy({ diagnostics }: HealthInputs): string {

@@ -33,6 +33,8 @@ export interface KvReader {
   readonly lastTimeMs: number;
   /** Whether the entry after `appliedIndex` is partly applied. No hash or view exists meanwhile. */
   readonly hasUnfinishedEntry: boolean;
+  /** The total work of applying entries so far. It also grows within an unfinished entry. */
+  readonly workUnits: number;
   /** The current revision. */
   readonly revision: Revision;
   /** The oldest revision that can be read. */

@@ -1,9 +1,11 @@
 /** Applies lease commands to the state. */
 
+import { utf8Bytes } from "../../base/bytes";
+import { createSha256 } from "../../base/sha256";
 import { type Sliced, sortInSlices } from "../../base/sliced";
 import type { Owner } from "../../model/account";
 import type { GrantCommand, RenewCommand, RevokeCommand } from "../../model/command";
-import { UNIQUE_LEASE_ID_LEVEL } from "../../model/levels";
+import { HASHED_LEASE_ID_LEVEL, UNIQUE_LEASE_ID_LEVEL } from "../../model/levels";
 import { LEASES_MAX } from "../../model/limits";
 import { type KeySpan, overlaps } from "../../model/txn";
 import {
@@ -21,19 +23,43 @@ import type { ChangedKeys, KvState } from "./kv-state";
 /** Returns the ID of the new lease, or the reason for rejecting it. */
 export function grant(
   state: KvState,
-  { lease: requested, ttlMs }: GrantCommand,
+  { idempotencyKey, lease: requested, ttlMs }: GrantCommand,
   owner: Owner,
 ): LeaseId | "leaseExists" | "tooManyLeases" {
-  const { lastIndex, lastTimeMs, leases } = state;
+  const { lastTimeMs, leases } = state;
   if (leases.size >= LEASES_MAX) return "tooManyLeases";
   if (leases.get(requested) !== undefined) return "leaseExists";
-  // Two restores of one backup have the same log indexes, but different revisions.
-  let free = lastIndex + (state.level >= UNIQUE_LEASE_ID_LEVEL ? state.currentRevision : 0);
-  // A client may already have chosen this ID.
-  while (leases.get(leaseId(free)) !== undefined) free++;
-  const id = requested === NO_LEASE ? leaseId(free) : requested;
+  const id = requested === NO_LEASE ? generateId(state, idempotencyKey) : requested;
   state.setLease({ id, ttlMs, deadlineMs: lastTimeMs + ttlMs, owner });
   return id;
+}
+
+/** Returns the first candidate that is free. A client may already have chosen one of them. */
+function generateId(state: KvState, idempotencyKey: string | null): LeaseId {
+  const { currentRevision, lastIndex, lastTerm, lastTimeMs, leases, level } = state;
+  // Two restores of one backup have the same log indexes, but different revisions.
+  const first = lastIndex + (level >= UNIQUE_LEASE_ID_LEVEL ? currentRevision : 0);
+  const entry = [lastIndex, lastTerm, lastTimeMs, currentRevision, idempotencyKey];
+  for (let attempt = 0; ; attempt++) {
+    const id = level >= HASHED_LEASE_ID_LEVEL ? hashedId([...entry, attempt]) : first + attempt;
+    if (leases.get(leaseId(id)) === undefined) return leaseId(id);
+  }
+}
+
+/** Hashed IDs are the upper half of the safe integers, above all IDs of lower levels. */
+const HASHED_ID_MIN = 2 ** 52;
+
+/**
+ * A former holder that renews a repeated ID believes that it still holds its locks. Indexes and
+ * revisions repeat after a wipe or a recovery, and the cluster time repeats after a restore, so no
+ * counter is safe. Entries that differ in any of them get the same hash with a chance of 2^-52.
+ */
+function hashedId(fields: readonly (number | string | null)[]): number {
+  const hash = createSha256();
+  hash.update(utf8Bytes(JSON.stringify(fields)));
+  const digest = hash.digest();
+  const bits = new DataView(digest.buffer, digest.byteOffset).getBigUint64(0);
+  return HASHED_ID_MIN + Number(bits % BigInt(HASHED_ID_MIN));
 }
 
 /** Renews leases. Returns the TTL of each, or 0 if it does not exist. */

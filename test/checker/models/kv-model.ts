@@ -11,7 +11,7 @@ import type {
   ExpireKeysCommand,
   RevokeCommand,
 } from "../../../src/model/command";
-import { OWNER_LEVEL, WRITE_ORDER_LEVEL } from "../../../src/model/levels";
+import { HASHED_LEASE_ID_LEVEL, OWNER_LEVEL, WRITE_ORDER_LEVEL } from "../../../src/model/levels";
 import type { Txn } from "../../../src/model/txn";
 import { summarize } from "../../../src/model/txn-summary";
 import {
@@ -295,7 +295,8 @@ export class KvModel {
           : this.#refuse("tooManySessions", entry);
       case "grant": {
         const offset = this.#level >= OWNER_LEVEL ? this.#revision : 0;
-        const lease = this.leases.grant(command, entry, { offset, owner });
+        const isHashed = this.#level >= HASHED_LEASE_ID_LEVEL;
+        const lease = this.leases.grant(command, entry, { isHashed, offset, owner });
         if (lease === null) return this.#refuse("leaseExists", entry);
         return this.#answer({ kind: "granted", lease }, entry);
       }

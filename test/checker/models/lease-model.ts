@@ -1,7 +1,15 @@
 /** An independent model of leases. */
 
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 import type { GrantCommand, RenewCommand, RevokeCommand } from "../../../src/model/command";
 import { type LeaseId, type LogEntry, leaseId } from "../../../src/model/types";
+
+/** 2^52 plus the low 52 bits of the first eight bytes of the SHA-256. */
+function hashedId(fields: readonly unknown[]): number {
+  const hex = bytesToHex(sha256(utf8ToBytes(JSON.stringify(fields))));
+  return Number.parseInt(`1${hex.slice(3, 16)}`, 16);
+}
 
 export class LeaseModel {
   /** The TTL and expiry time of each lease. */
@@ -28,14 +36,15 @@ export class LeaseModel {
 
   /** Returns the lease's ID, or null if the client chose one that is in use. */
   grant(
-    { lease: wanted, ttlMs }: GrantCommand,
-    { index, timeMs }: LogEntry,
-    { offset = 0, owner = null as string | null } = {},
+    { idempotencyKey, lease: wanted, ttlMs }: GrantCommand,
+    { index, term, timeMs }: LogEntry,
+    { isHashed = false, offset = 0, owner = null as string | null } = {},
   ): LeaseId | null {
     if (this.has(wanted)) return null;
     let free = index + offset;
     while (this.has(leaseId(free))) free++;
-    const id = wanted || leaseId(free);
+    const fields = [index, term, timeMs, offset, idempotencyKey, 0];
+    const id = wanted || leaseId(isHashed ? hashedId(fields) : free);
     this.#leases.set(id, { ttlMs, endsAtMs: timeMs + ttlMs });
     this.#owners.set(id, owner);
     return id;

@@ -86,6 +86,7 @@ import { ownerMutants } from "./owners";
 import { queueMutants } from "./queues";
 import { quotaMutants } from "./quota";
 import { sessionMutants } from "./sessions";
+import { stallMutants } from "./stalls";
 import { readsBeforeTheTransaction } from "./t1-reads-before-the-transaction";
 import { revisionWithoutAChange } from "./t2-revision-without-a-change";
 import { refusedAfterAWrite } from "./t3-refused-after-a-write";
@@ -163,6 +164,7 @@ export const mutants: readonly Mutant[] = [
   transferAfterGivingUp,
   entriesByWallClock,
   ...leaseMutants,
+  ...stallMutants,
   ...nameMutants,
   ...watchMutants,
   ...unfinishedEntryMutants,

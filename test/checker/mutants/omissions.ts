@@ -13,10 +13,12 @@ import { checkLiveness } from "../liveness/liveness";
 import { ENROLLMENT } from "../liveness/named-nodes";
 import { FAILOVER, flappingLink, killedLeader, lateFollower } from "./failover";
 import { addLearner } from "./growing";
+import { LIVED_TIME, repeatedPowerLoss } from "./idle-restarts";
 import { compact, leaveBehind } from "./lagging";
 import { type Mutant, rule } from "./mutant";
 import { PROMPT_READS, stalledFastestPeer } from "./read-rounds";
 import { onRequest, type Stage } from "./script";
+import { STALLS, undeliverableEntry } from "./stalls";
 
 /** Name prefixes of the checks that detect the omission. */
 type Detection = Pick<Mutant, "caughtBy" | "firstSeed" | "script">;
@@ -133,6 +135,7 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
   campaignAtOnce: withoutFaults("L transfer"),
   endCampaign: detectedBy("I1 known leader"),
 
+  postponeCampaign: { caughtBy: [STALLS], script: undeliverableEntry },
   beginPreCampaign: stalled,
   answerPreVote: stalled,
   recordPreVote: stalled,
@@ -143,6 +146,7 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
   appendFirstEntry: detectedBy("L progress", ENROLLMENT),
   // Neither appended nor declined, a write waits for ever.
   appendProposals: withoutFaults("L progress", "L response within the timeout"),
+  appendNoop: { caughtBy: [LIVED_TIME], script: repeatedPowerLoss },
   notifyCommit:
     "the next heartbeat carries the commit index; a test of the actors counts the delay",
   declineProposals: "commands are proposed only to a leader that accepts them",

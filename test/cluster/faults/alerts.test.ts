@@ -29,6 +29,7 @@ import { bash, faulty } from "../harness/wrappers";
 const RAISED_BY = {
   lostNode: ["BalsaNodeDown", "BalsaVoterUnreachable", "BalsaFollowerBehind"],
   lostQuorum: ["BalsaNoLeader", "BalsaNodeNotReady", "BalsaRequestsFailing"],
+  hungDisk: ["BalsaWritesStalled"],
   transfers: ["BalsaFrequentLeaderChanges"],
   slowDisk: ["BalsaSlowDisk", "BalsaSlowRequests"],
   starvedNode: ["BalsaSlowPeer", "BalsaEventLoopDelayed"],
@@ -251,6 +252,31 @@ describe.skipIf(!hasPrometheus)("Prometheus", () => {
       }).finally(() => starving?.[Symbol.asyncDispose]());
     });
   });
+
+  test("alerts on a hung disk that stalls all writes, which every node reports", () =>
+    withCluster(
+      { size: 2, flags: LONG_ELECTIONS, wrapper: () => faulty("hung-sync") },
+      async (cluster) => {
+        await using _load = lightLoad(cluster);
+        await using prometheus = await scrape(cluster);
+        const leader = await cluster.leader();
+        const [follower = leader] = cluster.others(leader);
+        await expectAlerts(prometheus, RAISED_BY.hungDisk, {
+          cause: () => follower.signal("SIGUSR2"),
+          async cure() {
+            for (const { apiPort } of cluster.nodes) {
+              const get = (path: string) => fetch(`http://127.0.0.1:${apiPort}${path}`);
+              await eventually("an unready node", EVENT_MS_MAX, async () =>
+                (await get("/readyz")).status === 503 ? true : null,
+              );
+              const why = await (await get("/v1/why")).json();
+              expect(why).toMatchObject({ ok: false, writes: { code: "not_committed" } });
+            }
+            follower.signal("SIGUSR2");
+          },
+        });
+      },
+    ));
 
   test("alerts on different states without a majority", () =>
     withCluster({ size: 2, wrapper: () => faulty("state") }, async (cluster) => {

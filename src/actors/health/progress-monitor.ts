@@ -1,0 +1,151 @@
+/**
+ * Detects that writes wait while no entry is applied. It observes only this symptom, so it covers
+ * every cause: a hung disk, an entry that cannot be sent, a broken link or a stuck apply.
+ *
+ * A stall first shows in `why` and the metrics, then makes the node unready, and finally makes a
+ * leader step down. Stepping down affects only liveness, because Raft allows it at any time.
+ */
+import { otherVoters, quorumHasFreeSpace } from "../../machines/raft/context";
+import type { KvReader } from "../../store/kv/kv-reader";
+import { every, type Interval, type Module } from "../raft/module";
+import type { RaftHost } from "../raft/raft-host";
+import type { Clock } from "../runtime/clock";
+import type { LagLimits } from "./replication-lag";
+
+export const defaultProgressLimits = {
+  /** The interval between checks. Stalls are counted in checks, so a process pause is not one. */
+  progressCheckMs: 500,
+  /** A leader steps down after this long without progress. A faster disk is merely slow. */
+  leaderStallMsMax: 6000,
+};
+export type ProgressLimits = Readonly<typeof defaultProgressLimits>;
+
+export interface ProgressMonitorOptions {
+  readonly clock: Clock;
+  readonly limits: ProgressLimits & Pick<LagLimits, "lagMsMax">;
+  readonly host: Pick<RaftHost, "context" | "step">;
+  readonly projection: Pick<KvReader, "appliedIndex" | "workUnits">;
+  readonly proposals: { readonly longestWaitMs: number };
+}
+
+/** The work that precedes the application of a leader's next entry. Each number only grows. */
+interface Work {
+  readonly term: number;
+  readonly appliedIndex: number;
+  readonly applyUnits: number;
+  /** The sum over the voters of the entries that they have stored, up to that entry. */
+  readonly storedEntries: number;
+  /** The most that voters have received of snapshots. A transfer that restarts is no progress. */
+  readonly snapshotBytes: number;
+}
+
+export class ProgressMonitor implements Module {
+  readonly #options: ProgressMonitorOptions;
+  readonly #interval: Interval;
+  /** Null if no write was waiting at the last check. It outlasts elections. */
+  #stall: { readonly appliedIndex: number; readonly ms: number } | null = null;
+  /** How long this node has followed a leader to which it cannot send. */
+  #unlinkedMs = 0;
+  /** The stall that the leader reported in its last message. */
+  #reportedMs = 0;
+  /** Null unless this node leads and is stalled. */
+  #lastWork: { readonly work: Work; readonly idleMs: number } | null = null;
+
+  constructor(options: ProgressMonitorOptions) {
+    this.#options = options;
+    this.#interval = every(options.clock, options.limits.progressCheckMs, () => this.#check());
+  }
+
+  start(): void {
+    this.#interval.start();
+  }
+
+  stop(): void {
+    this.#interval.stop();
+  }
+
+  /** How long writes through this node have been unable to complete, or 0 if they can. */
+  get stalledMs(): number {
+    const { host, projection } = this.#options;
+    const ownMs = this.#stall?.appliedIndex === projection.appliedIndex ? this.#stall.ms : 0;
+    if (host.context.leadership !== null) return ownMs;
+    return Math.max(ownMs, this.#reportedMs, this.#isUnlinked ? this.#unlinkedMs : 0);
+  }
+
+  /** Whether the stall is long enough to send clients elsewhere. */
+  get isStalled(): boolean {
+    return this.stalledMs >= this.#options.limits.lagMsMax && !this.#lacksDiskSpace;
+  }
+
+  /** Called for each `AppendEntries` of the current leader. */
+  onLeaderStall(stalledMs: number): void {
+    this.#reportedMs = stalledMs;
+  }
+
+  /** No leader can commit without space, and only the current one can still serve reads. */
+  get #lacksDiskSpace(): boolean {
+    return !quorumHasFreeSpace(this.#options.host.context);
+  }
+
+  get #isUnlinked(): boolean {
+    const { id, leaderId, peers } = this.#options.host.context;
+    return leaderId !== null && leaderId !== id && !peers.has(leaderId);
+  }
+
+  get #hasWaitingWrites(): boolean {
+    const { host, limits, projection, proposals } = this.#options;
+    const { log, receiving } = host.context;
+    // The log of a node that receives a snapshot is obsolete.
+    if (projection.appliedIndex < log.lastIndex && receiving === null) return true;
+    // Writes that are rejected at once leave the log unchanged too, but they do not wait.
+    return proposals.longestWaitMs >= limits.progressCheckMs;
+  }
+
+  #check(): void {
+    const { host, limits, projection } = this.#options;
+    const { appliedIndex } = projection;
+    const before = this.#stall;
+    const ms = before?.appliedIndex === appliedIndex ? before.ms + limits.progressCheckMs : 0;
+    this.#stall = this.#hasWaitingWrites ? { appliedIndex, ms } : null;
+    this.#unlinkedMs = this.#isUnlinked ? this.#unlinkedMs + limits.progressCheckMs : 0;
+    if (host.context.leadership !== null) this.#reportedMs = 0;
+    this.#checkLeader();
+  }
+
+  /** A leader keeps its role while it applies a large entry, or a needed voter catches up. */
+  #checkLeader(): void {
+    const { host, limits } = this.#options;
+    const last = this.#lastWork;
+    const work = this.#stall === null || this.#lacksDiskSpace ? null : this.#measureWork();
+    if (work === null) this.#lastWork = null;
+    else if (last === null || hasAdvanced(work, last.work)) this.#lastWork = { work, idleMs: 0 };
+    else {
+      const idleMs = last.idleMs + limits.progressCheckMs;
+      this.#lastWork = { work: last.work, idleMs };
+      if (idleMs >= limits.leaderStallMsMax) host.step({ type: "progress.stalled", idleMs });
+    }
+  }
+
+  /** Returns null unless this node leads. */
+  #measureWork(): Work | null {
+    const { context } = this.#options.host;
+    const { appliedIndex, workUnits: applyUnits } = this.#options.projection;
+    const { currentTerm: term, leadership } = context;
+    if (leadership === null) return null;
+    // Entries of earlier terms commit only together with the first entry of this term.
+    const nextIndex = Math.max(appliedIndex + 1, leadership.firstIndex);
+    let [storedEntries, snapshotBytes] = [0, 0];
+    for (const voter of otherVoters(context)) {
+      storedEntries += Math.min(leadership.matchIndex.get(voter) ?? 0, nextIndex);
+      snapshotBytes += leadership.progress.get(voter)?.transfer?.acknowledgedBytes ?? 0;
+    }
+    return { term, appliedIndex, applyUnits, storedEntries, snapshotBytes };
+  }
+}
+
+const hasAdvanced = (work: Work, before: Work): boolean =>
+  work.term > before.term ||
+  work.appliedIndex > before.appliedIndex ||
+  work.applyUnits > before.applyUnits ||
+  work.storedEntries > before.storedEntries ||
+  work.snapshotBytes > before.snapshotBytes;
