@@ -82,6 +82,13 @@ describe("GET /v1/usage", () => {
     expect((await get("/v1/usage", admin)).prefixes[0].writers).toHaveLength(USAGE_WRITERS_SHOWN);
   });
 
+  test("counts the TTL of a key", async () => {
+    const { node, send } = testApi();
+    expect((await send("PUT", "/v1/kv/a?ttl=1h", { body: "1" })).status).toBe(200);
+    const { selected } = (await send("GET", "/v1/usage")).json();
+    expect(selected.key_bytes).toBe(node.projection.memoryUsage.dataBytes);
+  });
+
   test("encodes a binary prefix", async () => {
     const { node, send } = testApi();
     await node.put([["\xff/1", "v"]]);

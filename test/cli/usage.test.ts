@@ -1,5 +1,6 @@
 /** `balsa usage`, and the owners in `balsa lease`. */
 import { expect, test } from "bun:test";
+import { fakeResponse } from "../client/fake-network";
 import { TestCli } from "./command-line";
 
 test("prints the memory by kind, prefix and account, and the budgets in use", async () => {
@@ -31,6 +32,28 @@ test("takes a prefix and a limit, and prints JSON", async () => {
   expect(out).toMatchObject({ quota: null, selected: { keys: 2 }, total: { keys: 3 } });
   expect((await cli.run(["usage", "a/"])).out).toContain("The prefixes cover 2 of 3 keys.");
   expect((await cli.run(["usage", "--limit", "101"])).err).toContain("from 1 to 100");
+});
+
+test("adds the budgets of the other nodes, and reports endpoints that it skips", async () => {
+  const cli = new TestCli();
+  const holders = [{ kind: "account", name: "shop", amount: 7 }];
+  const budgets = [{ name: "watches", unit: "count", capacity: 9, used: 7, holders }];
+  const nodeOf = (cluster: string, node: number) => () =>
+    fakeResponse(
+      200,
+      { node, budgets },
+      { "content-type": "application/json", "x-balsa-node": `${node}`, "x-balsa-cluster": cluster },
+    );
+  cli.network.script("http://b:2", nodeOf("c0ffee", 2));
+  cli.network.script("http://c:3", nodeOf("other", 3));
+  cli.network.script("http://d:4", "refused");
+  const { code, err, out } = await cli.run(["usage", "--endpoints", "a:1,b:2,c:3,d:4"]);
+  expect(code).toBe(0);
+  expect(out).toMatch(/HELD BY\n +2 +watches +7 +9 +shop 7\n$/);
+  expect(err).toContain("http://c:3 belongs to another cluster");
+  expect(err).toContain("no budgets from http://d:4");
+  const json = await cli.json(["usage", "--endpoints", "a:1,b:2"]);
+  expect(json.out.other_nodes).toEqual([{ node: 2, budgets }]);
 });
 
 test("`balsa lease` shows owners once leases have them", async () => {
