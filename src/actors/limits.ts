@@ -4,6 +4,7 @@
  */
 import { STUCK_CHECKS_MAX } from "../machines/raft/leadership";
 import { defaultWindow } from "../machines/raft/progress";
+import { defaultDownloadLimits } from "./backups/downloads";
 import { defaultOutboxLimits } from "./dispatch/effect-runner";
 import { defaultDiskLimits } from "./health/disk-monitor";
 import { defaultScrubLimits } from "./health/memory-check";
@@ -25,6 +26,7 @@ import { defaultSnapshotLimits } from "./snapshots/snapshotter";
 import { defaultApplierLimits } from "./state/applier";
 import { defaultLevelLimits } from "./state/levels";
 import { defaultReadRunnerLimits } from "./state/read-runner";
+import { defaultStreamLimits } from "./watches/stream-budgets";
 import { defaultWatchLimits } from "./watches/watches";
 import { defaultQuotaLimits } from "./writes/memory-quota";
 import { defaultProposalLimits } from "./writes/proposals";
@@ -54,6 +56,8 @@ export const defaultLimits = {
   ...defaultExpiryLimits,
   ...defaultTimeRecorderLimits,
   ...defaultWatchLimits,
+  ...defaultStreamLimits,
+  ...defaultDownloadLimits,
   ...defaultInstallerLimits,
   ...defaultSnapshotLimits,
   /** How much may be in flight to one peer. */

@@ -27,14 +27,15 @@ import type {
   UpgradeResult,
 } from "../model/request";
 import { getRequestRules, REQUEST_KINDS } from "../model/request-kinds";
+import type { Holder, Release } from "../model/shares";
 import { type LogIndex, NO_ACCOUNT, revision, type SnapshotInfo } from "../model/types";
 import type { Watch, WatchRequest, WatchSink } from "../model/watch";
 import type { NodeSettings } from "./node-options";
 import type { NodeParts } from "./node-parts";
-import type { Release } from "./requests/admission";
 import { formatNodes } from "./runtime/phrases";
 import { LocalStatus } from "./status/local-status";
 import { logPage } from "./status/node-facts";
+import type { StreamBudgets } from "./watches/stream-budgets";
 
 type Options = Pick<
   NodeSettings,
@@ -78,8 +79,14 @@ export class NodeHandle {
   }
 
   /** Waits until there is capacity for a write, before its body is read. See `Admission`. */
-  admit(bodyBytes: number, timeoutMs: number, done: Done<Release>): void {
-    this.parts.proposals.admission.acquire(bodyBytes, this.options.clock.nowMs() + timeoutMs, done);
+  admit(bodyBytes: number, timeoutMs: number, holder: Holder, done: Done<Release>): void {
+    const byMs = this.options.clock.nowMs() + timeoutMs;
+    this.parts.proposals.admission.acquire(bodyBytes, byMs, done, holder);
+  }
+
+  /** The budgets of the streams that front ends keep open. */
+  get streams(): StreamBudgets {
+    return this.parts.streams;
   }
 
   /** Executes a request, once the cluster has the level that it needs. Errors go to `done`. */
@@ -96,7 +103,7 @@ export class NodeHandle {
     }
     this.parts.levelWaiters.wait(level, context.timeoutMs, (result) => {
       if (result instanceof RequestError) done(result);
-      else handle(request, { account: context.account, timeoutMs: result }, done);
+      else handle(request, { ...context, timeoutMs: result }, done);
     });
   }
 
@@ -128,19 +135,20 @@ export class NodeHandle {
       const isAnonymous = account === ANONYMOUS;
       this.parts.renewals.renew(command.leases, { isAnonymous, isUrgent, timeoutMs }, done);
     },
-    range: (request, { timeoutMs }, done) => this.parts.reader.range(request, timeoutMs, done),
-    history: (request, { timeoutMs }, done) => this.parts.reader.history(request, timeoutMs, done),
-    lease: (request, { timeoutMs }, done) => this.parts.reader.lease(request, timeoutMs, done),
-    leases: (request, { timeoutMs }, done) => this.parts.reader.leases(request, timeoutMs, done),
-    usage: (request, { timeoutMs }, done) => this.parts.reader.usage(request, timeoutMs, done),
-    catchUp: (_, { timeoutMs }, done) => this.parts.reader.catchUp(timeoutMs, done),
+    range: (request, context, done) => this.parts.reader.range(request, context, done),
+    history: (request, context, done) => this.parts.reader.history(request, context, done),
+    lease: (request, context, done) => this.parts.reader.lease(request, context, done),
+    leases: (request, context, done) => this.parts.reader.leases(request, context, done),
+    usage: (request, context, done) => this.parts.reader.usage(request, context, done),
+    catchUp: (_, { requester, timeoutMs }, done) =>
+      this.parts.reader.catchUp(timeoutMs, done, requester),
     accounts: (_, { timeoutMs }, done) =>
       this.parts.reader.catchUp(timeoutMs, (error) =>
         done(error ?? { ...this.access.access, expectedIndex: this.access.index }),
       ),
-    backup: ({ revision = null }, { timeoutMs }, done) =>
-      this.parts.backupSource.open(revision, timeoutMs, done),
-    image: (_, { timeoutMs }, done) => this.parts.backupSource.openImage(timeoutMs, done),
+    backup: ({ revision = null }, context, done) =>
+      this.parts.downloads.openBackup(revision, context, done),
+    image: (_, context, done) => this.parts.downloads.openImage(context, done),
     hash: (_, { timeoutMs }, done) =>
       this.parts.reader.betweenEntries(this.options.clock.nowMs() + timeoutMs, (error) =>
         done(error ?? this.options.projection.contentHash),
@@ -167,15 +175,16 @@ export class NodeHandle {
     const { projection } = this.options;
     const { command } = request;
     if (REQUEST_KINDS.txn.isRead(request)) {
-      this.parts.reader.txn(request, context.timeoutMs, done);
+      this.parts.reader.txn(request, context, done);
       return;
     }
     this.#commit(request, context, (result) => {
       if (result instanceof RequestError) done(result);
       else if (projection.mustApplyFirst(command, result)) {
-        const respond = () => this.parts.reader.txnResults(request, result, done);
+        const respond = () =>
+          this.parts.reader.txnResults(request, result, done, context.requester);
         this.#whenApplied(result, context, respond);
-      } else this.parts.reader.txnResults(request, result, done);
+      } else this.parts.reader.txnResults(request, result, done, context.requester);
     });
   }
 

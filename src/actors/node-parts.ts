@@ -2,6 +2,7 @@
  * Builds the modules of a node and lists them. Each module is built after those that it calls, and
  * references them directly. Only the events of the Raft host and the applier go the other way.
  */
+
 import { decodeStored } from "../codec/commands";
 import { configurationAt } from "../machines/raft/context";
 import { raftMachine } from "../machines/raft/raft.machine";
@@ -9,6 +10,7 @@ import type { FatalError } from "../model/errors";
 import { isSameSnapshot } from "../model/types";
 import { BackupScheduler } from "./backups/backup-scheduler";
 import { BackupSource } from "./backups/backup-source";
+import { Downloads } from "./backups/downloads";
 import { EffectRunner, Outbox } from "./dispatch/effect-runner";
 import { Inbox } from "./dispatch/inbox";
 import { Departures } from "./enrollment/departures";
@@ -47,6 +49,7 @@ import { LevelWaiters } from "./state/level-waiters";
 import { Levels } from "./state/levels";
 import { RevisionTimes } from "./state/revision-times";
 import { StateReader } from "./state/state-reader";
+import { StreamBudgets } from "./watches/stream-budgets";
 import { Watches } from "./watches/watches";
 import { MemoryQuota } from "./writes/memory-quota";
 import { Proposals } from "./writes/proposals";
@@ -97,6 +100,7 @@ interface RequestParts {
 interface StateParts {
   readonly applier: Applier;
   readonly watches: Watches;
+  readonly streams: StreamBudgets;
   readonly comparison: StateComparison;
   readonly snapshotter: Snapshotter;
   readonly installer: SnapshotInstaller;
@@ -104,6 +108,7 @@ interface StateParts {
 
 interface BackupParts {
   readonly backupSource: BackupSource;
+  readonly downloads: Downloads;
   /** null if this node has no backup schedule. */
   readonly backupScheduler: BackupScheduler | null;
 }
@@ -213,6 +218,7 @@ function listModules(options: NodeSettings, parts: CoreParts, events: NodeEvents
     parts.timeRecorder,
     parts.progress,
     ...(parts.backupScheduler === null ? [] : [parts.backupScheduler]),
+    parts.downloads,
     parts.watches,
     parts.commitNotifier,
     parts.renewals,
@@ -390,11 +396,12 @@ function stateParts(
     snapshotter,
     onInstalled,
   });
-  return { applier, watches, comparison, snapshotter, installer };
+  const streams = new StreamBudgets(clock, limits);
+  return { applier, watches, streams, comparison, snapshotter, installer };
 }
 
 function backupParts(
-  { backups: schedule, clock, identity, limits, logger, projection }: NodeSettings,
+  { backups: schedule, clock, identity, limits, log, logger, projection }: NodeSettings,
   { host, time, view }: ClusterParts,
   { reader }: RequestParts,
 ): BackupParts {
@@ -402,7 +409,8 @@ function backupParts(
   const backupScheduler = schedule
     ? new BackupScheduler({ clock, host, logger, projection, schedule, source, view })
     : null;
-  return { backupSource: source, backupScheduler };
+  const downloads = new Downloads({ clock, limits, log, projection, source });
+  return { backupSource: source, downloads, backupScheduler };
 }
 
 function createSnapshotter(options: NodeSettings, host: RaftHost): Snapshotter {

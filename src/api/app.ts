@@ -1,9 +1,10 @@
 /** The REST API. It translates HTTP requests into calls of the service, and the results back. */
+
 import { Elysia } from "elysia";
 import { type RequestError, shuttingDown } from "../model/errors";
 import type { Address } from "../model/types";
 import type { NodeMonitor } from "../observe/node-monitor";
-import type { Service } from "../service/service";
+import type { Credentials, Service } from "../service/service";
 import { accessRoutes } from "./accounts/routes";
 import { batchRoutes } from "./batch/routes";
 import { clusterRoutes } from "./cluster/routes";
@@ -12,8 +13,14 @@ import { leaseRoutes } from "./coordination/lease-routes";
 import { lockRoutes } from "./coordination/lock-routes";
 import type { StaticFiles } from "./dashboard/assets";
 import { dashboardRoutes } from "./dashboard/routes";
-import { type CertificateName, isPublicRequest, RequestCredentials } from "./http/credentials";
+import {
+  type CertificateName,
+  isPublicRequest,
+  type RemoteAddress,
+  RequestCredentials,
+} from "./http/credentials";
 import { FallbackHandler } from "./http/fallback";
+import { handleCounted, isUncountedBody } from "./http/large-bodies";
 import { type AllowedOrigins, allowOrigin, OriginPolicy, urlPath } from "./http/origins";
 import { schemaError, unwrapRequestError } from "./http/problem";
 import { Replies } from "./http/replies";
@@ -44,6 +51,8 @@ export interface ApiOptions {
   readonly apiAddresses: readonly Address[];
   /** Absent if the server does not request client certificates. */
   readonly certificateName?: CertificateName;
+  /** Without it, all callers that have no account count as one. */
+  readonly remoteAddress?: RemoteAddress;
   /** Additional hosts and origins that the operator allows. The default is none. */
   readonly allowed?: AllowedOrigins;
   /** Called with every expected error that is sent to a client. */
@@ -75,7 +84,7 @@ export function createApi(service: Service, options: ApiOptions) {
   const metrics = new HttpMetrics(monitor.certificates);
   service.addMetrics(() => metrics.metrics());
   const keys = new KeyController(service, replies);
-  const streams = new WatchStreams();
+  const streams = new WatchStreams(service);
   const addresses = () => [...options.apiAddresses, ...node.status.announcedApiAddresses()];
   const origins = new OriginPolicy(addresses, options.allowed);
 
@@ -85,6 +94,12 @@ export function createApi(service: Service, options: ApiOptions) {
     elysia.server?.timeout(originals.get(request) ?? request, 0);
   const certificateName = (request: Request) =>
     options.certificateName?.(originals.get(request) ?? request) ?? null;
+  const remoteAddress = (request: Request) =>
+    options.remoteAddress?.(originals.get(request) ?? request) ?? null;
+  const handleCopy = (request: Request, copy: Request): Promise<Response> => {
+    originals.set(copy, originals.get(request) ?? request);
+    return elysia.handle(copy);
+  };
 
   const finish = (context: RequestContext, response: Response): Response => {
     const { method, origin, route = "none", startedAtMs } = context;
@@ -108,6 +123,11 @@ export function createApi(service: Service, options: ApiOptions) {
       (error) => refuse(context, request, error),
     );
 
+  const receive = (context: RequestContext, request: Request, credentials: Credentials) =>
+    handleCounted(service, { credentials, request }, (copy) => handleCopy(request, copy)).catch(
+      (error) => refuse(context, request, error),
+    );
+
   const elysia = new Elysia({ normalize: false, strictPath: true });
   const app = elysia
     .decorate(requestState)
@@ -120,7 +140,7 @@ export function createApi(service: Service, options: ApiOptions) {
       // Bun's server replaces invalid UTF-8 in a URL, so check only requests that came through it.
       if (elysia.server !== null) assertUtf8Url(request.url);
       assertUnambiguousQuery(request.url);
-      const sent = new RequestCredentials(request, certificateName);
+      const sent = new RequestCredentials(request, certificateName, remoteAddress);
       const wasAccessConfigured = node.access.index > 0;
       const needsAuthentication = wasAccessConfigured && !isPublicRequest(request);
       const credentials = needsAuthentication ? service.authenticate(sent) : sent;
@@ -129,6 +149,9 @@ export function createApi(service: Service, options: ApiOptions) {
       if (credentials instanceof Promise) {
         const { origin, startedAtMs } = context;
         response = resume({ method: request.method, origin, startedAtMs }, request, credentials);
+      } else if (isUncountedBody(request) && !isPublicRequest(request)) {
+        const { origin, startedAtMs } = context;
+        response = receive({ method: request.method, origin, startedAtMs }, request, credentials);
       } else context.credentials = credentials;
       return response;
     })
@@ -144,8 +167,7 @@ export function createApi(service: Service, options: ApiOptions) {
       if (code === "NOT_FOUND") {
         const rewritten = withFullUrl(request) ?? unrouted.withKeyEscaped(request);
         if (rewritten === null) return finish(failed, unrouted.respond(request));
-        originals.set(rewritten, originals.get(request) ?? request);
-        return elysia.handle(rewritten);
+        return handleCopy(request, rewritten);
       }
       const expected =
         unwrapRequestError(error) ?? (code === "VALIDATION" ? schemaError(error) : null);
@@ -160,7 +182,7 @@ export function createApi(service: Service, options: ApiOptions) {
     .use(leaseRoutes(service, replies))
     .use(lockRoutes({ service, keepOpen, replies, streams }))
     .use(watchRoutes(service, streams, replies))
-    .use(subscriptionRoutes(service, streams, replies))
+    .use(subscriptionRoutes(service, replies))
     .use(clusterRoutes(service, replies))
     .use(accessRoutes(service, replies))
     .use(storageRoutes(service, replies))

@@ -53,6 +53,15 @@ export class BodyWriter {
     controller?.close();
   }
 
+  /** The bytes that wait for the reader. */
+  get queuedBytes(): number {
+    const desiredSize = this.#controller?.desiredSize ?? this.producer.bufferBytes;
+    return this.producer.bufferBytes - desiredSize;
+  }
+
+  /** Fails the body and drops what is buffered. It gives no reason, which Bun would print. */
+  readonly abort = (): void => this.#detach()?.error();
+
   async #pull(): Promise<void> {
     if (this.isClosed) return;
     try {

@@ -13,7 +13,7 @@ import { CHUNK_LENGTH, SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../model
 import { challengeFor } from "../service/auth/challenge";
 import type { Service } from "../service/service";
 import { CallMetrics } from "./call-metrics";
-import type { Calls } from "./calls";
+import { type Calls, timeLeftMs } from "./calls";
 import { etcdError } from "./errors";
 import { gatewayLimits } from "./message-limits";
 import { metricsResponse } from "./metrics";
@@ -47,6 +47,22 @@ for (const [path, method] of Object.entries(METHODS)) {
   for (const route of method.routes) routes.set(route, path as MethodPath);
 }
 
+/** Implements `CallContext.onProgress` for a response body, which may not exist yet. */
+class Progress {
+  #listener: ((reset: () => void) => void) | null = null;
+  #writer: BodyWriter | null = null;
+
+  listen(listener: (reset: () => void) => void): void {
+    this.#listener = listener;
+    if (this.#writer !== null) listener(this.#writer.abort);
+  }
+
+  report(writer: BodyWriter): void {
+    this.#writer = writer;
+    this.#listener?.(writer.abort);
+  }
+}
+
 export class Gateway {
   readonly #turns = new Turns((callback) => this.service.clock.defer(callback));
 
@@ -57,15 +73,16 @@ export class Gateway {
     private readonly metrics = new CallMetrics(),
   ) {}
 
-  async handle(request: Request): Promise<Response> {
-    const response = await this.#route(request);
+  /** `address` is the remote address of the request's connection. */
+  async handle(request: Request, address?: string): Promise<Response> {
+    const response = await this.#route(request, address);
     if (response.status === 401) {
       response.headers.set("WWW-Authenticate", challengeFor(request.headers));
     }
     return response;
   }
 
-  async #route(request: Request): Promise<Response> {
+  async #route(request: Request, address: string | undefined): Promise<Response> {
     const url = parseUrl(request);
     const { pathname } = url;
     const path = PREFIX.test(pathname) ? routes.get(pathname.replace(PREFIX, "")) : undefined;
@@ -82,7 +99,7 @@ export class Gateway {
     // Only browsers send `Origin`, and web pages must not be able to use the gateway.
     if (request.headers.has("origin")) return new Response("Forbidden", { status: 403 });
     try {
-      return await this.#call(path, request);
+      return await this.#call(path, request, address);
     } catch (error) {
       return errorResponse(this.#toGrpcError(error));
     }
@@ -96,47 +113,61 @@ export class Gateway {
     return metricsResponse(this.service, this.metrics);
   }
 
-  async #call(path: MethodPath, request: Request): Promise<Response> {
+  async #call(path: MethodPath, request: Request, address: string | undefined): Promise<Response> {
     const call = this.calls[path];
     if (call === undefined) throw unimplementedError(path);
     const method = METHODS[path];
     const client = new AbortController();
     const onSent: (() => void)[] = [];
-    const context: CallContext = {
+    const progress = new Progress();
+    const headers: CallContext = {
       metadata: new Map(request.headers),
       signal: AbortSignal.any([request.signal, client.signal]),
       deadlineMs: null,
       certificateName: null,
+      address,
       abort: ({ code, message }) => client.abort(new GrpcError(code, message)),
       whenSent: (callback) => void onSent.push(callback),
+      onProgress: (listener) => progress.listen(listener),
     };
     const limits = gatewayLimits(this.service.limits);
     const bytesMax = isPublicMethod(path) ? SMALL_BODY_BYTES_MAX : limits.bytesMax;
     if (Number(request.headers.get("content-length")) > bytesMax) throw etcdError("tooLarge");
-    await this.metrics.countRefusal(path, admit(this.service, path, context));
-    const message = fromJson(method.request, await readBody(request, bytesMax, limits.itemsMax));
-    if (method.kind === "unary") {
-      const release = () => {
-        for (const callback of onSent) callback();
-      };
-      try {
-        const response = await (call as AnyUnary)(message, context);
-        if (onSent.length === 0) return json(200, toJson(method.response, response));
-        return largeJson(toJsonPieces(method.response, response), release, this.#turns);
-      } catch (error) {
-        release();
-        throw error;
+    await this.metrics.countRefusal(path, admit(this.service, path, headers));
+    const { bytes, release: memory } = await this.#receive(request, headers, bytesMax);
+    const context = { ...headers, memory };
+    const release = () => {
+      for (const callback of onSent) callback();
+    };
+    try {
+      const message = fromJson(method.request, decodeBody(bytes, bytesMax, limits.itemsMax));
+      if (method.kind === "streaming") {
+        const responses = (call as AnyStreaming)(singleItem(message), context);
+        const body = this.#streamLines(responses, { name: method.response, client, progress });
+        return new Response(body, { headers: JSON_TYPE });
       }
+      const response = await (call as AnyUnary)(message, context);
+      if (onSent.length === 0) return json(200, toJson(method.response, response));
+      const pieces = toJsonPieces(method.response, response);
+      return largeJson(pieces, { progress, release, turns: this.#turns });
+    } catch (error) {
+      release();
+      throw error;
+    } finally {
+      memory?.();
     }
-    const responses = (call as AnyStreaming)(singleItem(message), context);
-    const body = this.#streamLines(responses, { name: method.response, client });
-    return new Response(body, { headers: JSON_TYPE });
+  }
+
+  /** Stops reading at `bytesMax`, because a chunked body declares no length. */
+  #receive(request: Request, context: CallContext, bytesMax: number) {
+    const options = { timeoutMs: timeLeftMs(this.service, context), connection: context };
+    return this.service.receive(readCallCredentials(context), request, options, bytesMax);
   }
 
   /** Writes each response in its own turn of the event loop, so that it becomes its own chunk. */
   #streamLines(
     responses: AsyncIterable<object>,
-    { client, name }: { name: MessageName; client: AbortController },
+    { client, name, progress }: { name: MessageName; client: AbortController; progress: Progress },
   ): ReadableStream<Uint8Array> {
     const iterator = responses[Symbol.asyncIterator]();
     const next = async (): Promise<JsonObject | Uint8Array | null> => {
@@ -167,6 +198,7 @@ export class Gateway {
         void iterator.return?.();
       },
     });
+    progress.report(writer);
     return writer.body;
   }
 
@@ -197,21 +229,9 @@ export class Gateway {
 const parseUrl = ({ url }: Request): URL =>
   new URL(`http://localhost/${url.replace(/^(?:https?:\/\/[^/]*)?\/?/, "")}`);
 
-/** Stops reading at `bytesMax`, because a chunked body declares no length. */
-async function readBody({ body }: Request, bytesMax: number, itemsMax: number): Promise<string> {
-  const parts: Uint8Array[] = [];
-  let bytes = 0;
-  try {
-    for await (const part of body ?? []) {
-      bytes += part.length;
-      if (bytes > bytesMax) break;
-      parts.push(part);
-    }
-  } catch {
-    throw new MalformedMessage("the body ended before it was complete");
-  }
-  if (bytes > bytesMax) throw etcdError("tooLarge");
-  const text = new TextDecoder().decode(concatBytes(parts));
+function decodeBody(bytes: Uint8Array, bytesMax: number, itemsMax: number): string {
+  if (bytes.length > bytesMax) throw etcdError("tooLarge");
+  const text = new TextDecoder().decode(bytes);
   const item = /[{[,]/g;
   for (let count = 1; item.test(text); count++) {
     if (count > itemsMax) throw etcdError("tooLarge");
@@ -238,10 +258,14 @@ const json = (status: number, body: JsonObject): Response =>
  * Streams the body, one chunk per turn of the event loop. Calls `release` after the last chunk or
  * when the client disconnects.
  */
-function largeJson(pieces: Iterator<string>, release: () => void, turns: Turns): Response {
+function largeJson(
+  pieces: Iterator<string>,
+  { progress, release, turns }: { progress: Progress; release: () => void; turns: Turns },
+): Response {
   const writer: BodyWriter = new BodyWriter({
     bufferBytes: 1,
     async pull() {
+      progress.report(writer);
       await turns.next();
       if (writer.isClosed) return;
       const { chunk, isLast } = takeChunk(pieces);

@@ -1,6 +1,6 @@
 /** etcd's API as a gRPC service. */
 
-import type { Admit } from "../grpc/calls";
+import type { Admit, MessageMemory } from "../grpc/calls";
 import { STATUS } from "../grpc/calls";
 import {
   type AcceptCall,
@@ -22,12 +22,14 @@ export const etcdGrpc = (
   admit: Admit = () => null,
   metrics = new CallMetrics(),
   limits = DEFAULT_REQUEST_LIMITS,
+  memory?: MessageMemory,
 ): AcceptCall =>
   serveGrpc({
     protobuf,
     methods: METHODS,
     calls,
     admit: (path, headers) => metrics.countRefusal(path as MethodPath, admit(path, headers)),
+    memory,
     traffic: metrics.traffic,
     stopped: { code: STATUS.UNAVAILABLE, message: "etcdserver: server stopped" },
     limits: grpcLimits(limits),

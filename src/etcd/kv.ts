@@ -2,6 +2,7 @@
 
 import type { TxnResult } from "../model/command";
 import { bytesToKey } from "../model/key";
+import type { ReadContext } from "../model/request";
 import { deleteTxn, setTxn } from "../model/single-key";
 import type { Txn } from "../model/txn";
 import { summarize } from "../model/txn-summary";
@@ -108,7 +109,7 @@ function commit(
   txn: Txn,
   bodyBytes: number,
   call: Call,
-): Promise<TxnResult & { readonly release?: (() => void) | undefined }> {
+): Promise<TxnResult & Pick<ReadContext, "release">> {
   const command = { op: "txn", idempotencyKey: null, ...txn } as const;
   return call.send(
     { kind: "txn", command, resultsBytesMax: RESULTS_BYTES_MAX, needsHistory: true },

@@ -1,12 +1,13 @@
 /** Connects each etcd method to its handler, and adds authentication and error translation. */
 
-import type { Admit } from "../grpc/calls";
+import type { Admit, MessageMemory } from "../grpc/calls";
 import { type CallContext, GrpcError, STATUS, type Streaming, type Unary } from "../grpc/calls";
 import { RequestError } from "../model/errors";
+import { SMALL_BODY_BYTES_MAX } from "../model/limits";
 import type { Credentials, Service } from "../service/service";
 import { authHandlers } from "./auth";
 import { CallMetrics, type MethodCounts } from "./call-metrics";
-import { Call, type Calls, type Handlers } from "./calls";
+import { Call, type Calls, type Handlers, timeLeftMs } from "./calls";
 import { clusterHandlers } from "./cluster";
 import { etcdError, toEtcdError } from "./errors";
 import { keyHandlers } from "./kv";
@@ -31,7 +32,7 @@ const HANDLERS: Handlers = {
 
 type UnaryHandler = (request: unknown, call: Call) => Promise<object>;
 type StreamHandler = (requests: AsyncIterable<unknown>, call: Call) => AsyncIterable<object>;
-type CallHeaders = Pick<CallContext, "certificateName" | "metadata">;
+type CallHeaders = Pick<CallContext, "address" | "certificateName" | "metadata">;
 
 /** A stream that requires a leader fails after this many checks in a row have found none. */
 const LEADERLESS_CHECKS_MAX = 3;
@@ -111,10 +112,25 @@ export function admit(service: Service, path: string, headers: CallHeaders): Ret
   return Promise.reject(etcdError("noLeader"));
 }
 
+/** Counts large gRPC messages against their caller's share while they are received. */
+export const messageMemory = (service: Service): MessageMemory => ({
+  smallBytesMax: SMALL_BODY_BYTES_MAX,
+  async reserve(bodyBytes, context) {
+    const options = { timeoutMs: timeLeftMs(service, context), bodyBytes, connection: context };
+    return (await service.admitBody(readCallCredentials(context), options)) ?? (() => {});
+  },
+  toStatus: (error) => toGrpcStatus(service, error),
+});
+
 /** etcd's clients send a bare token. Others put the name of a scheme before it. */
-export function readCallCredentials({ certificateName, metadata }: CallHeaders): Credentials {
+export function readCallCredentials(headers: CallHeaders): Credentials {
+  const { address, certificateName, metadata } = headers;
   const sent = metadata.get("token") ?? metadata.get("authorization");
-  return { token: sent?.replace(/^(?:bearer|basic) +/i, ""), certificate: certificateName };
+  return {
+    token: sent?.replace(/^(?:bearer|basic) +/i, ""),
+    certificate: certificateName,
+    address,
+  };
 }
 
 /** The status that the client gets for an error. An unexpected error is logged, not revealed. */

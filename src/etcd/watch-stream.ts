@@ -31,6 +31,10 @@ export const UNREAD_RESPONSES_MAX = 10_000;
 /** How long a watch on a future revision waits for a leader before it retries. */
 const START_TIMEOUT_MS = 5_000;
 const RETRY_MS = 1_000;
+/** Every large event passes through the queue, so it counts as unread only after this time. */
+const UNREAD_MS = 250;
+/** An unread event is held both as a message and encoded. */
+const BUFFER_COPIES = 2;
 /** The watch ID of a response that concerns no watch, or all watches. */
 const NO_ID = -1;
 
@@ -59,6 +63,8 @@ export class WatchStream {
   #isHalfClosed = false;
   #isClosed = false;
   #failure: { readonly error: unknown } | null = null;
+  #meterTimer: unknown = null;
+  #setQueued: ((bytes: number) => void) | null = null;
   #wake = () => {};
   #emptied: Deferred<void> | null = null;
 
@@ -80,21 +86,45 @@ export class WatchStream {
       while (!signal.aborted) {
         const response = this.#queue.shift();
         if (this.#queue.length === 0) this.#batch = null;
-        if (response !== undefined) yield response;
-        else if (this.#failure !== null) throw this.#failure.error;
+        if (response !== undefined) {
+          this.#meterIfUnread();
+          yield response;
+        } else if (this.#failure !== null) throw this.#failure.error;
         else if (this.#isHalfClosed && this.#watches.size === 0) return;
         else await this.#waitForResponse();
       }
     } finally {
       this.#isClosed = true;
+      this.#stopMetering();
       for (const { watch } of this.#watches.values()) watch?.cancel();
       this.#watches.clear();
     }
   }
 
+  /** Counts a full queue against the caller's share, unless the client empties it soon. */
+  #meterIfUnread(): void {
+    if (this.#queuedBytes < QUEUE_BYTES_MAX || this.#meterTimer !== null) return;
+    const { context, credentials, service } = this.#call;
+    this.#meterTimer = service.clock.setTimeout(() => {
+      this.#setQueued ??= service.meterBuffer(credentials, (error) => {
+        context.abort(toEtcdError(error));
+        context.onProgress?.((reset) => reset());
+      });
+      this.#setQueued(BUFFER_COPIES * this.#queuedBytes);
+    }, UNREAD_MS);
+  }
+
+  #stopMetering(): void {
+    if (this.#meterTimer === null) return;
+    this.#call.service.clock.clearTimeout(this.#meterTimer);
+    this.#meterTimer = null;
+    this.#setQueued?.(0);
+  }
+
   /** Called when the queue is empty. Resumes the paused watches and waits for a response. */
   #waitForResponse(): Promise<void> {
     this.#queuedBytes = 0;
+    this.#stopMetering();
     this.#emptied?.resolve();
     for (const watched of this.#paused) {
       watched.backlogEnd = this.#headers.revision;
@@ -281,6 +311,7 @@ export class WatchStream {
     else if (message.reason === "shutting_down") this.#fail(etcdError("stopped"));
     else if (message.reason === "lagging") this.#fail(etcdError("lagging"));
     else if (message.reason === "forbidden") this.#onWatchError(watched, forbidden());
+    else if (message.reason === "overloaded") this.#onWatchError(watched, message.error);
     else {
       // The node closed the watch as too slow. It restarts when the client reads again.
       watched.needsRestart = true;

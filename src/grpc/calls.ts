@@ -9,6 +9,10 @@ export interface CallContext {
   readonly deadlineMs: number | null;
   /** The common name of the client's certificate; null without one. */
   readonly certificateName: string | null;
+  /** The remote address of the connection. */
+  readonly address?: string | undefined;
+  /** Set if memory was reserved for a large unary request. The handler may release it early. */
+  readonly memory?: Reservation | undefined;
   /** Ends the call at once with this status. */
   abort(status: Status): void;
   /**
@@ -16,6 +20,27 @@ export interface CallContext {
    * `callback` once it has been sent, or never will be.
    */
   whenSent(callback: () => void): void;
+  /**
+   * Calls `listener` now and whenever the client has read a part of the response. Its argument
+   * resets the call and drops what is queued for the client.
+   */
+  onProgress?(listener: (reset: () => void) => void): void;
+}
+
+/** Memory for a large request message. Calling it releases the memory, once. */
+export interface Reservation {
+  (): void;
+  /** Called whenever a part of the message arrives, and with null once it is complete. */
+  readonly awaitClient?: ((abort: ((error: unknown) => void) | null) => void) | undefined;
+}
+
+/** Reserves memory for request messages, before the client is allowed to send them. */
+export interface MessageMemory {
+  /** Messages up to this size need no reservation. */
+  readonly smallBytesMax: number;
+  reserve(bytes: number, context: CallContext): Promise<Reservation>;
+  /** The status for the error with which a reservation failed or was aborted. */
+  toStatus(error: unknown): Status;
 }
 
 /** Returns null if the call can start at once, else a promise that rejects if it is refused. */

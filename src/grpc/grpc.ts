@@ -7,7 +7,7 @@ import { crashIfAssertionFailed } from "../base/assert";
 import { hasLazyField } from "../base/sequence";
 import { runSlice } from "../base/sliced";
 import { Turns } from "../base/turns";
-import type { Admit, Traffic } from "./calls";
+import type { Admit, MessageMemory, Reservation, Traffic } from "./calls";
 import {
   type CallContext,
   GrpcError,
@@ -24,7 +24,7 @@ import {
   statusOnly,
   trailers,
 } from "./grpc-fields";
-import { DEFAULT_WINDOW } from "./h2/frames";
+import { DEFAULT_WINDOW, ERROR } from "./h2/frames";
 import type { RequestFields } from "./h2/request-fields";
 import type { Http2Stream, StreamHandler } from "./h2/stream";
 import { MessageQueue } from "./message-queue";
@@ -80,6 +80,7 @@ export interface GrpcService {
   readonly calls: Readonly<Record<string, Unary<never, object> | Streaming<never, object>>>;
   /** Runs before the messages of a call are decoded. */
   readonly admit: Admit;
+  readonly memory?: MessageMemory | undefined;
   /** Counts the bytes of messages, if it is given. */
   readonly traffic?: Traffic;
   /** The status of streaming calls that are aborted because the server stops. */
@@ -126,12 +127,15 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
   private hasResponded = false;
   private isFinished = false;
   private onSent: (() => void) | null = null;
+  memory: Reservation | undefined;
+  private isReserving = false;
 
   constructor(
     protected readonly method: M,
     protected readonly stream: Http2Stream,
     readonly metadata: RequestFields,
     readonly certificateName: string | null,
+    readonly address: string | undefined,
   ) {
     this.reader = new MessageReader(readEncoding(metadata), method.service.limits.messageBytesMax);
     const timeoutMs = parseGrpcTimeout(metadata.get("grpc-timeout") ?? "");
@@ -157,6 +161,8 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
     try {
       for (const message of this.reader.read(bytes)) {
         if (service.traffic) service.traffic.receivedBytes += message.length;
+        this.memory?.awaitClient?.(null);
+        if (this.method.kind === "streaming") this.releaseMemory();
         this.onMessage(
           service.protobuf.decode(request, message, service.limits.nestedMessagesMax),
           message.length,
@@ -166,10 +172,42 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
         throw new GrpcError(STATUS.INTERNAL, "the request ends within a message");
       }
       if (isLast) this.onLast();
-      else this.stream.allow(this.reader.missingBytes + this.receiveCapacity());
+      else this.allowMore();
     } catch (error) {
       this.fail(error);
     }
+  }
+
+  /** Opens the receive window. The rest of a large message must first get its memory. */
+  private allowMore(): void {
+    const { memory } = this.method.service;
+    const { messageBytes, missingBytes } = this.reader;
+    if (memory !== undefined && messageBytes > memory.smallBytesMax) {
+      const abort = (error: unknown) => this.abort(memory.toStatus(error));
+      if (this.memory === undefined) {
+        if (!this.isReserving)
+          memory.reserve(messageBytes, this).then((reserved) => this.onReserved(reserved), abort);
+        this.isReserving = true;
+        return;
+      }
+      this.memory.awaitClient?.(abort);
+    }
+    this.stream.allow(missingBytes + this.receiveCapacity());
+  }
+
+  private onReserved(memory: Reservation): void {
+    this.isReserving = false;
+    // The window may have been large enough for the whole message.
+    if (this.isFinished || this.isAborted || !this.reader.isWithinMessage) memory();
+    else {
+      this.memory = memory;
+      this.allowMore();
+    }
+  }
+
+  private releaseMemory(): void {
+    this.memory?.();
+    this.memory = undefined;
   }
 
   onClose(): void {
@@ -186,6 +224,13 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
 
   whenSent(callback: () => void): void {
     this.onSent = callback;
+  }
+
+  onProgress(listener: (reset: () => void) => void): void {
+    // The call may have had an effect, so the code must not suggest that it was refused.
+    const reset = () => this.stream.abort(ERROR.INTERNAL_ERROR);
+    this.stream.onProgress = () => listener(reset);
+    listener(reset);
   }
 
   /** Called after the handler has returned. Runs `onSent` once the stream is writable again. */
@@ -266,6 +311,8 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
   protected finish(status: Status): void {
     if (this.isFinished) return;
     this.isFinished = true;
+    this.reader.discard();
+    this.releaseMemory();
     if (this.timer !== null) clearTimeout(this.timer);
     this.stream.end(this.hasResponded ? trailers(status) : statusOnly(status));
   }
@@ -439,6 +486,7 @@ export type AcceptCall = (
   stream: Http2Stream,
   fields: RequestFields | null,
   certificateName: string | null,
+  address?: string,
 ) => StreamHandler;
 
 /** Serves the calls of `service` on any connection. */
@@ -449,15 +497,15 @@ export function serveGrpc(service: GrpcService): AcceptCall {
       return call === undefined ? [] : [[path, { ...method, call, service } as Method]];
     }),
   );
-  return (stream, fields, certificateName) => {
+  return (stream, fields, certificateName, address) => {
     const refusal = rejectInvalidCall(fields);
     const path = fields?.get(":path") ?? "";
     const method = methods.get(path);
     if (fields !== null && refusal === null && method !== undefined) {
       const start = () =>
         method.kind === "unary"
-          ? new UnaryCall(method, stream, fields, certificateName)
-          : new StreamingCall(method, stream, fields, certificateName);
+          ? new UnaryCall(method, stream, fields, certificateName, address)
+          : new StreamingCall(method, stream, fields, certificateName, address);
       const admission = service.admit(path, { metadata: fields, certificateName });
       return admission === null ? start() : afterAdmission(stream, admission, service, start);
     }

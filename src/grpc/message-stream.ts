@@ -28,6 +28,11 @@ export class MessageReader {
     return this.needed - this.bytes;
   }
 
+  /** The size of the current message, or 0 until its prefix is complete. */
+  get messageBytes(): number {
+    return this.needed - PREFIX_BYTES;
+  }
+
   get isWithinMessage(): boolean {
     return this.bytes > 0;
   }
@@ -55,6 +60,11 @@ export class MessageReader {
     this.bytes = all.length - at;
     this.parts = this.bytes === 0 ? [] : [all.subarray(at)];
     return messages;
+  }
+
+  /** Drops the incomplete message. */
+  discard(): void {
+    this.parts = [];
   }
 
   private decompressed(message: Uint8Array): Uint8Array {

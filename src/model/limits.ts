@@ -37,6 +37,8 @@ export const TXN_BYTES_MAX = 1.5 * 1024 * 1024;
 /** The most operations in one `POST /v1/batch`, and the maximum size of its body. */
 export const BATCH_OPERATIONS_MAX = 128;
 export const BATCH_BYTES_MAX = 2 * 1024 * 1024;
+/** The small results of a batch beyond this size use the budget for large responses. */
+export const BATCH_SMALL_RESULTS_BYTES_MAX = 512 * 1024;
 
 /** Maximum number of keys and prefixes in one watch. */
 export const WATCH_SPANS_MAX = 128;
@@ -46,6 +48,8 @@ export const WATCH_PROGRESS_MS = 5_000;
 export const WATCH_STALL_MS = 30_000;
 /** Maximum number of concurrent watch streams on a node. */
 export const WATCH_STREAMS_MAX = 1_024;
+/** Maximum number of concurrent streams of `/v1/inspect` on a node. */
+export const INSPECTION_STREAMS_MAX = 64;
 /** A watch stream applies backpressure when its queue exceeds this size. */
 export const WATCH_STREAM_BYTES_MAX = 64 * 1024;
 /** Maximum number of subscriptions in a shared stream, and maximum size of its request body. */

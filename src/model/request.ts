@@ -22,6 +22,7 @@ import type {
 import type { RequestError } from "./errors";
 import type { LeaseKeyFilter, LeaseRange, LeaseStatus } from "./lease";
 import type { KeyRange } from "./rights";
+import type { Release, Requester } from "./shares";
 import type { PinnedImage } from "./store-image";
 import type { HistoryQuery, KeyChange, RangeQuery } from "./txn";
 import type {
@@ -43,6 +44,8 @@ export interface RequestContext {
   /** Writes are authorized against this account when applied. `NO_ACCOUNT` skips that check. */
   readonly account: AccountId;
   readonly timeoutMs: number;
+  /** Whose share of the budgets the request uses. The default is the node's own. */
+  readonly requester?: Requester | undefined;
 }
 
 /** Called exactly once, possibly before `execute` returns. */
@@ -60,7 +63,7 @@ export interface ReadContext {
    * Present on a large response. Call it once the response is sent or discarded, and not before its
    * items are read: the largest responses copy them from the store on demand.
    */
-  readonly release?: (() => void) | undefined;
+  readonly release?: Release | undefined;
 }
 
 /** All key writes use this request. A read-only transaction is served without a log entry. */
@@ -132,7 +135,7 @@ export interface Backup {
   /** The bytes of a snapshot file. Each chunk is encoded on demand. */
   readonly chunks: Iterator<Uint8Array>;
   /** Must be called at the end, whether or not all chunks were read. */
-  release(): void;
+  readonly release: Release;
 }
 
 /** Measures this node's copy of the state. */

@@ -2,13 +2,51 @@
  * Fair shares of a budget. A caller may use whatever is idle, but cannot keep others from their
  * share. The rules are pure, so the replicated state can apply them too.
  */
-import type { AccountId } from "./types";
+import { type Outcome, overloaded, type RequestError } from "./errors";
+import { type AccountId, NO_ACCOUNT } from "./types";
 
 /**
  * Who holds a part of a budget: an account, or without authentication the address of a connection.
  * `NO_ACCOUNT` stands for the node itself, its peers, and callers that cannot be told apart.
  */
 export type Holder = AccountId | string;
+
+/** The source of a request. Finding a connection's address is slow, so read `holder` late. */
+export interface Requester {
+  readonly holder: Holder;
+  readonly allowance?: Allowance | undefined;
+}
+
+/** What the small results of one batch may still add up to. Further ones count as large. */
+export interface Allowance {
+  bytes: number;
+}
+
+export const THIS_NODE: Requester = { holder: NO_ACCOUNT };
+
+/** Ends a request whose part of a budget or whose right was taken away. */
+export type Abort = (error: RequestError) => void;
+
+/** Returns a request's part of a budget. A second call does nothing. */
+export interface Release {
+  (): void;
+  /**
+   * Reports that the transfer now waits for its client. Call it again whenever the client makes
+   * progress. If it makes none, another caller may get its part, and `abort` must free the memory.
+   * null means that the transfer no longer waits for its client.
+   */
+  readonly awaitClient?: ((abort: Abort | null) => void) | undefined;
+}
+
+/** Extends a release with a cleanup that runs first. */
+export const withCleanup = (release: Release, cleanup: () => void): Release =>
+  Object.assign(
+    () => {
+      cleanup();
+      release();
+    },
+    { awaitClient: release.awaitClient },
+  );
 
 /**
  * The rule for a full budget whose holdings can be taken back (max-min fairness). A caller that
@@ -45,10 +83,32 @@ export const BUDGETS = {
   large_responses: { noun: "large responses", unit: "bytes" },
   watch_streams: { noun: "watch streams", unit: "count" },
   watches: { noun: "watches and lock waiters", unit: "count" },
-  watch_buffers: { noun: "watch buffers", unit: "bytes" },
-  downloads: { noun: "backup downloads", unit: "count" },
+  watch_memory: { noun: "the memory of watches", unit: "bytes" },
+  watch_buffers: { noun: "unread watch events", unit: "bytes" },
+  downloads: { noun: "backup downloads", unit: "bytes" },
+  etcd_snapshots: { noun: "etcd snapshots", unit: "count" },
+  inspection_streams: { noun: "inspection streams", unit: "count" },
 } as const;
 export type BudgetName = keyof typeof BUDGETS;
+
+export function budgetExhausted(
+  name: BudgetName,
+  capacity: number,
+  outcome: Outcome,
+): RequestError {
+  const { noun, unit } = BUDGETS[name];
+  const size = unit === "bytes" ? `${capacity} bytes` : capacity;
+  const detail = `this node's budget for ${noun} (${size}) is exhausted; retry or use another node`;
+  return overloaded(detail, outcome);
+}
+
+export function shareExceeded(name: BudgetName, outcome: Outcome): RequestError {
+  const budget = `this node's budget for ${BUDGETS[name].noun}`;
+  return overloaded(
+    `the caller exceeds its share of ${budget}; retry or use another node`,
+    outcome,
+  );
+}
 
 export interface Holding {
   readonly holder: Holder;
@@ -59,8 +119,10 @@ export interface Holding {
 export interface BudgetUsage {
   readonly name: BudgetName;
   readonly capacity: number;
-  /** It can exceed `capacity` by the last request. */
+  /** It can exceed `capacity` by the last request, and by the reserve for other callers. */
   readonly used: number;
   /** Largest first. */
   readonly holders: readonly Holding[];
+  /** Whether a request was recently refused or displaced, or stalled transfers fill the budget. */
+  readonly isShort: boolean;
 }

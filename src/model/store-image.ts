@@ -1,5 +1,7 @@
 /** The contents of a store in the terms that Balsa and etcd share, for moving between them. */
+
 import type { Access } from "./account";
+import type { Release } from "./shares";
 import type { Key, LeaseId, Revision } from "./types";
 
 export interface ImageVersion {
@@ -34,7 +36,7 @@ export interface StoreImage {
 export interface PinnedImage extends StoreImage {
   readonly revision: Revision;
   /** Must be called at the end, whether or not the versions were read. */
-  release(): void;
+  readonly release: Release;
 }
 
 /** A file that holds an image. Reading it throws `StartupError` `data_unreadable`. */

@@ -1,4 +1,6 @@
 /** Types for watches, which stream the changes of keys from a given revision on. */
+import type { RequestError } from "./errors";
+import type { Holder } from "./shares";
 import { type KeySpan, spanOfPrefix } from "./txn";
 import type { Key, KeyValue, Revision } from "./types";
 
@@ -8,6 +10,8 @@ export interface WatchRequest {
   /** The first revision to send. null starts after all writes that were already acknowledged. */
   readonly from: Revision | null;
   readonly wantsPrevious: boolean;
+  /** Whose share of the budgets the watch uses. The service sets it. */
+  readonly holder?: Holder;
 }
 
 /** A change of one key. */
@@ -42,6 +46,8 @@ export type WatchMessage =
       readonly reason: "compacted";
       readonly compactedRevision: Revision;
     }
+  /** Another caller needed its share of a budget, which `error` names. */
+  | { readonly kind: "end"; readonly reason: "overloaded"; readonly error: RequestError }
   | {
       readonly kind: "end";
       readonly reason: "too_slow" | "lagging" | "shutting_down" | "forbidden";

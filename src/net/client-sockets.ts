@@ -3,7 +3,7 @@
  * and the first bytes of its content select HTTP/2 or HTTP/1.
  */
 import type { Socket, SocketHandler, TCPSocketListener } from "bun";
-import type { HostAndPort } from "../base/addresses";
+import { formatAddress, type HostAndPort } from "../base/addresses";
 import { compareBytes, concatBytes, utf8Bytes } from "../base/bytes";
 import { Http2Connection } from "../grpc/h2/connection";
 import { NO_BYTES, PREFACE } from "../grpc/h2/frames";
@@ -19,6 +19,8 @@ export interface ClientIdentity {
   readonly name: string | null;
   /** Why the certificate was rejected, or null if it was accepted. */
   readonly certError: string | null;
+  /** The remote address of the connection. */
+  readonly address?: string;
 }
 
 /** `fields` is null if the header fields were too large. */
@@ -26,6 +28,7 @@ export type AcceptStream = (
   stream: Http2Stream,
   fields: RequestFields | null,
   certificateName: string | null,
+  address?: string,
 ) => StreamHandler;
 
 interface ClientSocketsOptions {
@@ -180,7 +183,11 @@ export class ClientSockets {
   }
 
   /** Waits for the HTTP/2 preface, or for the first byte that differs from it. */
-  #http(socket: ClientSocket, identity: ClientIdentity): Protocol {
+  #http(socket: ClientSocket, verified: ClientIdentity): Protocol {
+    const identity = {
+      ...verified,
+      address: formatAddress(socket.remoteAddress ?? "", socket.remotePort),
+    };
     const { http2 } = this.options;
     if (http2 === null || identity.certError !== null) return this.#http1(socket, identity);
     let bytes: Uint8Array = NO_BYTES;
@@ -190,7 +197,7 @@ export class ClientSockets {
       if (compareBytes(bytes.subarray(0, length), PREFACE.subarray(0, length)) !== 0) {
         switchTo(socket, this.#http1(socket, identity), bytes);
       } else if (length === PREFACE.length) {
-        switchTo(socket, startHttp2(socket, http2, identity.name), bytes.subarray(length));
+        switchTo(socket, startHttp2(socket, http2, identity), bytes.subarray(length));
       }
     });
   }
@@ -207,14 +214,18 @@ function switchTo(socket: ClientSocket, protocol: Protocol, firstBytes: Uint8Arr
   if (firstBytes.length > 0) protocol.onData(firstBytes);
 }
 
-function startHttp2(socket: ClientSocket, accept: AcceptStream, name: string | null): Protocol {
+function startHttp2(
+  socket: ClientSocket,
+  accept: AcceptStream,
+  { address, name }: ClientIdentity,
+): Protocol {
   const connection = new Http2Connection(
     {
       // Bun returns -1 once the client is gone.
       write: (bytes) => Math.max(0, socket.write(bytes)),
       end: () => endAfterDelivery(socket),
     },
-    (stream, fields) => accept(stream, fields, name),
+    (stream, fields) => accept(stream, fields, name, address),
   );
   return {
     onData: (bytes) => connection.receive(bytes),

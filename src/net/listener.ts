@@ -59,6 +59,8 @@ export interface Listener {
   readonly server: Server;
   /** The common name of the client's accepted certificate; null if there is none. */
   certificateName(request: Request): string | null;
+  /** The address of an HTTP/1 client; null once it has disconnected. The lookup is slow. */
+  remoteAddress(request: Request): string | null;
   /**
    * Ends gRPC streams, lets other requests finish within `graceMs`, then closes all connections.
    * It waits twice as long if a relayed or HTTP/2 client is still transferring data.
@@ -134,6 +136,10 @@ function listenDirectly(options: ListenOptions): Listener {
       return server;
     },
     certificateName: () => null,
+    remoteAddress(request) {
+      const remote = server.requestIP(request);
+      return remote && formatAddress(remote.address, remote.port);
+    },
     async stop(graceMs) {
       isStopped = true;
       await waitAtMost(server.stop(), graceMs);
@@ -180,6 +186,7 @@ function listenWithRelay(options: ListenOptions): Listener {
     address: formatAddress(at.host, sockets.port),
     server,
     certificateName: (request) => names.get(request) ?? null,
+    remoteAddress: (request) => relay.identityOf(server.requestIP(request))?.address ?? null,
     async stop(graceMs) {
       void server.stop();
       server.closeIdleConnections();

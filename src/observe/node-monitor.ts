@@ -15,6 +15,7 @@ import { charts } from "../machines/chart/charts";
 import { type ChartDefinition, defineChart } from "../machines/chart/definition";
 import { drawChart } from "../machines/chart/markdown";
 import { notFound } from "../model/errors";
+import type { ShownBudget } from "../model/usage";
 import type { FileSystem, Identity, Recovered } from "../store/ports";
 import { summarizeRecovery } from "./describers/recovery";
 import { Journal } from "./journal";
@@ -147,7 +148,7 @@ export class NodeMonitor {
     return { ...this.#recent.read(filter, limit), firstSeq, lastSeq };
   }
 
-  /** Resumes after `lastSeenSeq` if it is given. **Errors**: `compacted`, `overloaded`. */
+  /** Resumes after `lastSeenSeq` if it is given. **Errors**: `compacted`. */
   followTransitions(
     filter: TransitionFilter,
     lastSeenSeq: number | null,
@@ -172,7 +173,6 @@ export class NodeMonitor {
     return this.#live.now();
   }
 
-  /** **Errors**: `overloaded`. */
   followLive(onAvailable: () => void): Subscription {
     return this.#watchers.add(() => this.#live.follow(), onAvailable);
   }
@@ -188,8 +188,10 @@ export class NodeMonitor {
     return { chart, ...defineChart(machine), mermaid: drawChart(machine) };
   }
 
-  why(): { readonly why: HealthReport } & Pick<Diagnostics, "id" | "nowMs" | "wallMs"> {
-    const evidence = this.#evidence();
+  why(
+    shownBudgets: readonly ShownBudget[] = [],
+  ): { readonly why: HealthReport } & Pick<Diagnostics, "id" | "nowMs" | "wallMs"> {
+    const evidence = { ...this.#evidence(), shownBudgets };
     const { id, nowMs, wallMs } = evidence.diagnostics;
     return { id, nowMs, wallMs, why: explain(evidence) };
   }

@@ -4,10 +4,7 @@
  * history.
  */
 import type { Clock } from "../actors/runtime/clock";
-import { overloaded } from "../model/errors";
 
-/** Maximum number of concurrent watchers of all kinds on one node. */
-export const WATCHERS_MAX = 64;
 /** Interval between heartbeats on an idle stream. */
 export const WATCHER_HEARTBEAT_MS = 5_000;
 
@@ -52,11 +49,8 @@ export class Watchers {
     this.#clock = clock;
   }
 
-  /** `onAvailable` is called when `take` may have new messages. **Errors**: `overloaded`. */
+  /** `onAvailable` is called when `take` may have new messages. */
   add(createCursor: () => WatcherCursor, onAvailable: () => void): Subscription {
-    if (this.#watchers.size >= WATCHERS_MAX) {
-      throw overloaded(`${WATCHERS_MAX} streams are already open on this node`, null);
-    }
     const cursor = createCursor();
     const watcher: Watcher = { onAvailable, isHeartbeatDue: false, isEnding: false };
     this.#watchers.add(watcher);

@@ -8,9 +8,9 @@ import type { CallMetrics } from "../etcd/call-metrics";
 import type { Calls } from "../etcd/calls";
 import { etcdGrpc } from "../etcd/grpc";
 import { gatewayLimits } from "../etcd/message-limits";
-import type { Admit } from "../grpc/calls";
+import type { Admit, MessageMemory } from "../grpc/calls";
 import { isGrpc } from "../grpc/grpc";
-import { type HttpHandler, serveHttp } from "../grpc/h2/http-exchange";
+import { serveHttp } from "../grpc/h2/http-exchange";
 import { unauthenticated } from "../model/errors";
 import { BODY_BYTES_MAX, IDLE_TIMEOUT_SECONDS } from "../model/limits";
 import {
@@ -56,10 +56,11 @@ export interface EtcdPortOptions {
   readonly calls: Calls;
   /** Authenticates a gRPC call before its messages are decoded. */
   readonly admit?: Admit;
+  readonly memory?: MessageMemory;
   readonly metrics?: CallMetrics;
   readonly limits?: RequestLimits;
   /** Handles every request that is not gRPC, over HTTP/1 or HTTP/2. */
-  readonly gateway: HttpHandler;
+  readonly gateway: (request: Request, address?: string) => Response | Promise<Response>;
   readonly certificate?: ListenerTls["certificate"] | null;
 }
 
@@ -74,19 +75,20 @@ export function listenEtcd(options: EtcdPortOptions): Listener {
     limits = DEFAULT_REQUEST_LIMITS,
     metrics,
   } = options;
-  const acceptCall = etcdGrpc(calls, admit, metrics, limits);
-  return listen({
+  const acceptCall = etcdGrpc(calls, admit, metrics, limits, options.memory);
+  const listener: Listener = listen({
     at,
     name: "the etcd address",
     flag: "--etcd",
     tls: certificate ? { certificate, acceptsPlain: false } : null,
-    fetch: gateway,
+    fetch: (request) => gateway(request, listener.remoteAddress(request) ?? undefined),
     bodyBytesMax: Math.max(BODY_BYTES_MAX, gatewayLimits(limits).bytesMax),
-    http2: (stream, fields, certificateName) =>
+    http2: (stream, fields, certificateName, address) =>
       fields === null || isGrpc(fields)
-        ? acceptCall(stream, fields, certificateName)
-        : serveHttp(stream, fields, gateway),
+        ? acceptCall(stream, fields, certificateName, address)
+        : serveHttp(stream, fields, (request) => gateway(request, address)),
     // Watches may be quiet for hours, and clients keep idle connections.
     idleTimeoutSeconds: 0,
   });
+  return listener;
 }

@@ -14,7 +14,7 @@ import {
 import { escapeControls } from "../base/control-characters";
 import { CallMetrics } from "../etcd/call-metrics";
 import { Gateway } from "../etcd/gateway";
-import { admit, etcdCalls } from "../etcd/service";
+import { admit, etcdCalls, messageMemory } from "../etcd/service";
 import { OPERATOR } from "../model/access";
 import { type Outcome, RequestError } from "../model/errors";
 import type { Address, NodeId } from "../model/types";
@@ -86,6 +86,7 @@ export function serveClients(
     monitor,
     staticFiles,
     certificateName: (request) => server.certificateName(request),
+    remoteAddress: (request) => server.remoteAddress(request),
   });
   const tls = certificate && { certificate, acceptsPlain: config.acceptsPlain };
   const server = listenApi(api, config.api, tls, service.limits);
@@ -173,9 +174,10 @@ function serveEtcd(
     at,
     calls,
     admit: (path, headers) => admit(service, path, headers),
+    memory: messageMemory(service),
     metrics,
     limits: service.limits,
-    gateway: (request) => gateway.handle(request),
+    gateway: (request, address) => gateway.handle(request, address),
     certificate,
   });
 }

@@ -40,6 +40,9 @@ export function planMemory(limitBytes: number, quotaBytes: number | null): Memor
       proposalsMax: scale(proposalsMax, MiB / 2),
       // Versions that are replaced during a snapshot stay in memory until it is written.
       snapshotLogBytesMax: scale(snapshotLogBytesMax, 8),
+      downloadBytesMax: scale(defaultLimits.downloadBytesMax, 16),
+      watchBytesMax: scale(defaultLimits.watchBytesMax, 12),
+      watchBufferBytesMax: scale(defaultLimits.watchBufferBytesMax, 16),
       watchCacheBytes: scale(watchCacheBytes, 64),
       window: { ...window, bytesMax: scale(window.bytesMax, 128) },
     },

@@ -14,6 +14,7 @@ import type { Cryptography } from "../base/cryptography";
 import type { Principal } from "../model/access";
 import { ANONYMOUS, isExpired } from "../model/access";
 import {
+  asNotApplied,
   forbidden,
   type Outcome,
   RequestError,
@@ -23,8 +24,9 @@ import {
 import type { RequestKind, RequestOf, ResponseOf } from "../model/request";
 import { type AuditLine, getRequestRules } from "../model/request-kinds";
 import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "../model/service-request";
-import type { AccountId } from "../model/types";
-import type { Authenticator } from "./auth/authenticator";
+import type { Allowance, Holder, Requester } from "../model/shares";
+import { type AccountId, NO_ACCOUNT } from "../model/types";
+import type { Authenticator, Credentials } from "./auth/authenticator";
 import { catchUp, catchUpTimeoutMs } from "./auth/catch-up";
 
 export interface AuditRecord extends AuditLine {
@@ -43,6 +45,8 @@ export interface CallOptions {
   readonly bodyBytes?: number;
   /** Its signal aborts when the client disconnects. Only read by requests that wait. */
   readonly connection?: { readonly signal: AbortSignal };
+  /** Shared by the operations of a batch. */
+  readonly allowance?: Allowance;
   /** The default is `httpValueBytesMax`. */
   readonly valueBytesMax?: number;
 }
@@ -75,12 +79,24 @@ const EXPIRY_POLL_MS = 500;
 export const uniqueId = (cryptography: Cryptography): string =>
   toBase64Url(cryptography.randomBytes(16));
 
-export class Caller {
+export class Caller implements Requester {
   constructor(
     readonly environment: Environment,
     readonly accountId: AccountId,
     readonly options: CallOptions,
+    private readonly credentials: Credentials = {},
   ) {}
+
+  /** Whose share of the node's budgets this caller uses. */
+  get holder(): Holder {
+    return this.accountId === NO_ACCOUNT
+      ? (this.credentials.address ?? NO_ACCOUNT)
+      : this.accountId;
+  }
+
+  get allowance(): Allowance | undefined {
+    return this.options.allowance;
+  }
 
   get account(): Principal | undefined {
     return this.environment.node.access.get(this.accountId);
@@ -149,8 +165,10 @@ export class Caller {
     account = this.accountId,
   ): Promise<ResponseOf<Kind>> {
     return new Promise((resolve, reject) =>
-      this.environment.node.execute<Kind>(request, { account, timeoutMs }, (result) =>
-        result instanceof Error ? reject(result) : resolve(result),
+      this.environment.node.execute<Kind>(
+        request,
+        { account, timeoutMs, requester: this },
+        (result) => (result instanceof Error ? reject(result) : resolve(result)),
       ),
     );
   }
@@ -186,6 +204,23 @@ export class Caller {
       this.refusal(request) === null ? timeoutMs : Math.min(timeoutMs, catchUpTimeoutMs(node));
     const error = (await catchUp(node, waitMs)) ?? this.refusal(request);
     if (error !== null) throw error;
+  }
+
+  /** Refuses a large body before it is read, if no request in it could be allowed. */
+  async confirmUpload(isWrite: boolean): Promise<void> {
+    const { audit, node } = this.environment;
+    const check = () =>
+      this.checkPermission(
+        ({ readable, writable }) => writable.length > 0 || (!isWrite && readable.length > 0),
+      );
+    if (this.accountId === NO_ACCOUNT || check() === null) return;
+    const waitMs = Math.min(this.options.timeoutMs, catchUpTimeoutMs(node));
+    const failure = (await catchUp(node, waitMs)) ?? check();
+    if (failure === null) return;
+    const error = asNotApplied(failure);
+    const account = this.account?.name ?? null;
+    audit?.({ account, action: "upload", of: [], ...auditFailure(error) });
+    throw error;
   }
 
   /** Calls `onRevoked` once, when the request is no longer allowed. Returns a cleanup function. */

@@ -7,12 +7,18 @@ import type { Metric } from "../base/metric";
 import { invalidRequest, RequestError, type RequestErrorCode, timedOut } from "../model/errors";
 import { SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../model/limits";
 import { getRequestRules } from "../model/request-kinds";
-import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from "../model/request-limits";
+import {
+  DEFAULT_REQUEST_LIMITS,
+  httpBodyBytesMax,
+  type RequestLimits,
+} from "../model/request-limits";
 import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "../model/service-request";
+import type { Abort, Release } from "../model/shares";
 import { type AccountId, NO_ACCOUNT } from "../model/types";
 import { Authenticator, type AuthenticatorOptions, type Credentials } from "./auth/authenticator";
 import { type Audit, Caller, type CallOptions, type Environment, uniqueId } from "./caller";
 import { HANDLERS } from "./handlers/index";
+import { readUpload } from "./uploads";
 import { validate } from "./validation";
 
 export type { Audit, AuditRecord, CallOptions } from "./caller";
@@ -21,7 +27,10 @@ export type { Credentials };
 /** A write whose body is read only after authentication and admission. */
 export interface UnreadRequest<Kind extends ServiceKind> {
   readonly kind: Kind;
-  readonly read: () => Promise<ServiceRequestOf<Kind>>;
+  /** Whether the request is known to write. If not, it may also be a read-only transaction. */
+  readonly isWrite?: boolean;
+  /** `memory` is set for a large body, which must then be read with `readUpload`. */
+  readonly read: (memory?: Release) => Promise<ServiceRequestOf<Kind>>;
 }
 
 /** Receives every completed call. `rate` is null unless it read or wrote keys. */
@@ -84,24 +93,28 @@ export class Service {
     const isTxn = kind === "txn";
     let isRead = !isTxn;
     let code: RequestErrorCode | "ok" = "ok";
-    let release: (() => void) | undefined;
+    let release: Release | undefined;
     try {
       const account = isOpen
         ? NO_ACCOUNT
         : (authenticator.identify(credentials) ?? (await authenticator.authenticate(credentials)));
-      if (isTxn && this.#mustWait(options)) release = await this.#admit(options, startMs);
-      const request = isUnread(pending) ? await pending.read() : pending;
+      const caller = this.#createCaller(account, options, credentials);
+      if (isUnread(pending) && isLarge(options))
+        await caller.confirmUpload(pending.isWrite ?? false);
+      if (isTxn && this.#mustWait(options)) release = await this.#admit(caller, startMs);
+      const memory = isLarge(options) ? release : undefined;
+      const request = isUnread(pending) ? await pending.read(memory) : pending;
       validate(request, this.limits, options.valueBytesMax);
       isRead = rules.isRead(request);
       const timeoutMs = isTxn ? this.#timeLeftMs(options, startMs) : options.timeoutMs;
       try {
-        return await this.#createCaller(account, options).run<Kind>(request, timeoutMs);
+        return await caller.run<Kind>(request, timeoutMs);
       } catch (error) {
         if (isOpen || account !== NO_ACCOUNT || !isDenial(error)) throw error;
         // Authentication is on, but this node had not applied that yet, as can happen at startup.
         const known = await authenticator.authenticateAfterCatchUp(credentials);
         const leftMs = isTxn ? this.#timeLeftMs(options, startMs) : timeoutMs;
-        return await this.#createCaller(known, options).run<Kind>(request, leftMs);
+        return await this.#createCaller(known, options, credentials).run<Kind>(request, leftMs);
       }
     } catch (error) {
       const failure = this.toClientError(error);
@@ -135,12 +148,45 @@ export class Service {
   }
 
   /**
-   * Reserves memory for a large body that holds several requests, before it is read. Returns a
-   * function that releases it. Each request is still admitted separately by `call`.
+   * Reserves memory for a body before it is read, unless it is small. `call` still admits each
+   * request in it. With `accessesKeys`, an account without rights to any key is refused.
    */
-  async admitBody(options: CallOptions): Promise<() => void> {
-    const isLarge = (options.bodyBytes ?? 0) > SMALL_BODY_BYTES_MAX;
-    return isLarge ? this.#admit(options, this.clock.nowMs()) : () => {};
+  async admitBody(
+    credentials: Credentials,
+    options: CallOptions,
+    { accessesKeys = false } = {},
+  ): Promise<Release | undefined> {
+    if (!isLarge(options)) return undefined;
+    const startMs = this.clock.nowMs();
+    const caller = this.#callerOf(credentials, options);
+    if (accessesKeys) await caller.confirmUpload(false);
+    return this.#admit(caller, startMs);
+  }
+
+  /**
+   * Reads a body, and reserves memory for it if it turns out to be large. One without a declared
+   * length counts as `bytesMax`, and reading stops soon after that. See `readUpload`.
+   */
+  async receive(
+    credentials: Credentials,
+    request: Request,
+    options: CallOptions,
+    bytesMax = httpBodyBytesMax(this.limits),
+  ): Promise<{ readonly bytes: Uint8Array<ArrayBuffer>; readonly release: Release | undefined }> {
+    const declared = Number(request.headers.get("content-length"));
+    const large = { ...options, bodyBytes: Math.min(declared || bytesMax, bytesMax) };
+    let release: Release | undefined;
+    const memory = async () => {
+      release = await this.#admit(this.#callerOf(credentials, large), this.clock.nowMs());
+      return release;
+    };
+    try {
+      const bytes = await readUpload(request, { bytesMax, memory });
+      return { bytes, release };
+    } catch (error) {
+      release?.();
+      throw error;
+    }
   }
 
   /** Checks the right to make a request without running it. */
@@ -160,11 +206,17 @@ export class Service {
     request: ServiceRequestOf<Kind>,
     onRevoked: () => void,
   ): () => void {
-    const account = this.#environment.authenticator.identify(credentials) ?? NO_ACCOUNT;
-    return this.#createCaller(account, { timeoutMs: TIMEOUT_MS_DEFAULT }).whileAllowed(
-      request,
-      onRevoked,
-    );
+    return this.#callerOf(credentials).whileAllowed(request, onRevoked);
+  }
+
+  /** Counts a stream against the caller's share, or throws `overloaded`. See `StreamBudgets`. */
+  openStream(credentials: Credentials, kind: "watch" | "inspection", abort: Abort): Release {
+    return this.#environment.node.streams.open(kind, this.#callerOf(credentials).holder, abort);
+  }
+
+  /** Returns a function that counts the events that a stream has queued. See `StreamBudgets`. */
+  meterBuffer(credentials: Credentials, abort: Abort): (bytes: number) => void {
+    return this.#environment.node.streams.meterBuffer(this.#callerOf(credentials).holder, abort);
   }
 
   /** Returns the error for the client. An unexpected one may contain secrets, so it is logged. */
@@ -195,22 +247,31 @@ export class Service {
     return uniqueId(this.#environment.cryptography);
   }
 
-  #createCaller(account: AccountId, options: CallOptions): Caller {
-    return new Caller(this.#environment, account, options);
+  #createCaller(account: AccountId, options: CallOptions, credentials?: Credentials): Caller {
+    return new Caller(this.#environment, account, options, credentials);
   }
 
-  #mustWait({ bodyBytes = 0 }: CallOptions): boolean {
-    return bodyBytes > SMALL_BODY_BYTES_MAX || !this.#environment.node.admitsWrites;
+  /** For credentials that `authenticate` has accepted. */
+  #callerOf(
+    credentials: Credentials,
+    options: CallOptions = { timeoutMs: TIMEOUT_MS_DEFAULT },
+  ): Caller {
+    const account = this.#environment.authenticator.identify(credentials) ?? NO_ACCOUNT;
+    return this.#createCaller(account, options, credentials);
+  }
+
+  #mustWait(options: CallOptions): boolean {
+    return isLarge(options) || !this.#environment.node.admitsWrites;
   }
 
   /** Waits until the node has capacity for the write. Returns a function that releases it. */
-  #admit(options: CallOptions, startMs: number): Promise<() => void> {
+  #admit({ holder, options }: Caller, startMs: number): Promise<Release> {
     const { bodyBytes = 0, connection } = options;
     const leftMs = this.#timeLeftMs(options, startMs);
     // A large write that starts after half of its timeout could hardly be committed in time.
-    const waitMs = bodyBytes > SMALL_BODY_BYTES_MAX ? leftMs / 2 : leftMs;
+    const waitMs = isLarge(options) ? leftMs / 2 : leftMs;
     return new Promise((resolve, reject) =>
-      this.#environment.node.admit(bodyBytes, waitMs, (result) => {
+      this.#environment.node.admit(bodyBytes, waitMs, holder, (result) => {
         if (result instanceof RequestError) reject(result);
         else if (connection?.signal.aborted) {
           result();
@@ -227,6 +288,8 @@ export class Service {
     throw timedOut("the write was not received within the timeout", "not_applied");
   }
 }
+
+const isLarge = ({ bodyBytes = 0 }: CallOptions): boolean => bodyBytes > SMALL_BODY_BYTES_MAX;
 
 const isUnread = <Kind extends ServiceKind>(
   request: ServiceRequestOf<Kind> | UnreadRequest<Kind>,

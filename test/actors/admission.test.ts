@@ -16,7 +16,7 @@ function admitting(free, limits = {}) {
     limits: { ...defaultAdmissionLimits, largeBytesMax: 2 * MIB, ...limits },
     freeSlots: () => slots.free,
     noSlot: overloaded("no slot"),
-    noMemoryDetail: "no memory",
+    budget: "large_requests",
   });
   const admitted = [];
   const rejected = [];
@@ -24,7 +24,8 @@ function admitting(free, limits = {}) {
   const acquire = (name, bytes = 0, byMs = 5000) =>
     admission.acquire(bytes, byMs, (end) => {
       if (end instanceof RequestError) {
-        const reason = end.code === "overloaded" ? end.facts.detail : end.code;
+        const detail = end.message.includes("large requests") ? "no memory" : end.message;
+        const reason = end.code === "overloaded" ? detail : end.code;
         rejected.push(`${name}: ${reason} at ${clock.nowMs()}`);
         return;
       }

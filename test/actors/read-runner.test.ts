@@ -12,6 +12,7 @@ function running() {
   const held = { bytes: 0, pins: 0, searches: 0 };
   const results = [];
   const responses = {
+    tryAcquire: () => () => {},
     acquire: (byteLength: () => number, _: number, admit) =>
       clock.defer(() => {
         let bytes = byteLength();
@@ -43,7 +44,7 @@ function running() {
     return { view, work: units === 0 ? found : work() };
   };
   const done = (result) => results.push(result instanceof RequestError ? result.code : result);
-  const read = (size: object) => runner.read(() => searchOf(size), 1000, done);
+  const read = (size: object) => runner.read(() => searchOf(size), { dueMs: 1000 }, done);
   const readResults = (size: object) => runner.readWriteResults(searchOf(size), done);
   const expectIdle = () => {
     expect({ ...held, timers: clock.pending }).toEqual({

@@ -1,7 +1,7 @@
 /** Resuming, limiting and closing streams of server-sent events. */
 import { describe, expect, test } from "bun:test";
+import { INSPECTION_STREAMS_MAX } from "../../src/model/limits";
 import { FRAME_MS, FRAMES_MISSED_MAX } from "../../src/observe/live";
-import { WATCHERS_MAX } from "../../src/observe/watchers";
 import { testApi } from "./test-api";
 
 const EVENT_STREAM = "text/event-stream";
@@ -90,7 +90,7 @@ describe("a stream of transitions", () => {
   test("counts toward the stream limit, and frees its slot when closed", async () => {
     const { send, open } = streaming();
     const streams = await Promise.all(
-      Array.from({ length: WATCHERS_MAX }, (_, at) =>
+      Array.from({ length: INSPECTION_STREAMS_MAX }, (_, at) =>
         open(at % 2 === 0 ? TRANSITIONS : "/v1/inspect/live"),
       ),
     );

@@ -165,7 +165,8 @@ export class TestNode {
         if (name === "execute" || name === "watch" || name === "admit") {
           return (request, context, ...rest) => {
             const done = rest.pop();
-            const seen = name === "execute" ? { ...request, ...context } : undefined;
+            const { account, timeoutMs } = Object(context);
+            const seen = name === "execute" ? { ...request, account, timeoutMs } : undefined;
             const execute = () =>
               new Promise((resolve, reject) => {
                 const settle = (end) => (end instanceof Error ? reject(end) : resolve(end));

@@ -43,13 +43,18 @@ test("watches all given keys and prefixes, resuming after Last-Event-ID", async 
   const many = await open("key=a,b&key=[c]&prefix=d%2F&prefix=&from=3&previous=true");
   const keys = ["a,b", "[c]"].map((key) => ({ key: textToKey(key), end: null }));
   const spans = [...keys, ...["d/", ""].map((prefix) => spanOfPrefix(textToKey(prefix)))];
-  expect(many.watch.request).toEqual({ spans, from: 3, wantsPrevious: true });
+  expect(many.watch.request).toEqual({ spans, from: 3, wantsPrevious: true, holder: 0 });
   expect(many.response.headers.get("content-type")).toBe("text/event-stream");
   expect(many.response.headers.get("x-accel-buffering")).toBe("no");
 
   const resumed = await open("key=%2Fw%3D%3D&key_encoding=base64&from=3", { "last-event-id": "7" });
   const bytes = { key: bytesToKey(Uint8Array.of(255)), end: null };
-  expect(resumed.watch.request).toEqual({ spans: [bytes], from: 8, wantsPrevious: false });
+  expect(resumed.watch.request).toEqual({
+    spans: [bytes],
+    from: 8,
+    wantsPrevious: false,
+    holder: 0,
+  });
 
   for (const [query, headers] of [
     ["", {}],

@@ -166,7 +166,7 @@ test("a long read leaves turns to other events, and fails if the node stops", as
   const { actor } = node.simulated.running;
   const results = [];
   const read = (span) =>
-    inspect(actor).reader.range({ ...span, consistency: "stale" }, 1000, (end) =>
+    inspect(actor).reader.range({ ...span, consistency: "stale" }, { timeoutMs: 1000 }, (end) =>
       results.push(end),
     );
   read({ key: "k", end: "l" });
@@ -182,7 +182,9 @@ test("a burst of reads takes several turns, but trivial ones complete at once", 
   const { reader } = inspect(node.simulated);
   const counts = [];
   const read = (end) =>
-    reader.range({ key: "k", end, consistency: "stale" }, 1000, ({ count }) => counts.push(count));
+    reader.range({ key: "k", end, consistency: "stale" }, { timeoutMs: 1000 }, ({ count }) =>
+      counts.push(count),
+    );
   for (const end of ["l", "l", "l", "l", "k1"]) read(end);
   expect(counts).toEqual([KEYS, KEYS, 1]);
   node.cluster.run(10);

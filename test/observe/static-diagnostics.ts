@@ -72,6 +72,7 @@ export const healthyDiagnostics = (change: Partial<Diagnostics> = {}): Diagnosti
   writes: { inFlight: 0, max: 8192 },
   stalledMs: 0,
   readsInFlight: 0,
+  shortBudgets: () => [],
   disk: {
     hasFreeSpace: true,
     isFull: false,

@@ -1,7 +1,5 @@
 /** Opens backups of this node's state, for downloads and for the schedule. */
 import { configurationAt } from "../../machines/raft/context";
-import { overloaded } from "../../model/errors";
-import { ETCD_SNAPSHOTS_MAX } from "../../model/limits";
 import type { Backup, Done } from "../../model/request";
 import type { PinnedImage } from "../../model/store-image";
 import type { Revision } from "../../model/types";
@@ -30,8 +28,6 @@ export interface BackupSourceOptions {
 
 export class BackupSource {
   readonly #options: BackupSourceOptions;
-  /** The work of each image that is being prepared or has not been released. */
-  readonly #images = new Set<object>();
 
   constructor(options: BackupSourceOptions) {
     this.#options = options;
@@ -53,22 +49,10 @@ export class BackupSource {
 
   /** Like `open` at the current revision, but leaves the encoding to the caller. */
   openImage(timeoutMs: number, done: Done<PinnedImage>): void {
+    const { clock, limits, projection, time } = this.#options;
     this.#whenCurrent(timeoutMs, (error) => {
       if (error !== null) done(error);
-      else if (this.#images.size < ETCD_SNAPSHOTS_MAX) this.#prepareImage(done);
-      else done(overloaded("too many snapshots are being downloaded", null));
-    });
-  }
-
-  #prepareImage(done: Done<PinnedImage>): void {
-    const { clock, limits, projection, time } = this.#options;
-    const work = projection.openImage(time.timeMs);
-    this.#images.add(work);
-    runInSlices(clock, limits.applySliceUnits, work, (image) => {
-      const release = () => {
-        if (this.#images.delete(work)) image.release();
-      };
-      done({ ...image, release });
+      else runInSlices(clock, limits.applySliceUnits, projection.openImage(time.timeMs), done);
     });
   }
 

@@ -1,17 +1,23 @@
 /**
  * Admission control by count and bytes. A request needs a free slot, and a large one also needs a
- * share of a memory budget. Requests wait for these in arrival order, because clients that are
- * rejected at once retry at once, and thousands of them keep a node busy with rejections alone.
+ * share of a memory budget. Requests wait for these, because clients that are rejected at once
+ * retry at once, and thousands of them keep a node busy with rejections alone. Callers take turns,
+ * and the requests of one caller keep their order.
  */
-import { overloaded, type RequestError, shuttingDown } from "../../model/errors";
+
+import { type RequestError, shuttingDown } from "../../model/errors";
 import {
   ADMISSION_WAIT_MS_MAX,
   ADMISSION_WAITERS_MAX,
   LARGE_BYTES_MAX,
   SMALL_BODY_BYTES_MAX,
 } from "../../model/limits";
+import type { Holder, Release } from "../../model/shares";
+import { NO_ACCOUNT } from "../../model/types";
 import type { Clock } from "../runtime/clock";
 import type { Deadline, Deadlines } from "../runtime/deadlines";
+import { Budget } from "./budget";
+import { FairQueue } from "./fair-queue";
 
 export interface AdmissionLimits {
   /** Requests that may wait for admission. Further ones are rejected at once. */
@@ -31,9 +37,6 @@ export const defaultAdmissionLimits: AdmissionLimits = {
   largeBytesMax: LARGE_BYTES_MAX,
 };
 
-/** Returns a request's bytes to the budget. A second call does nothing. */
-export type Release = () => void;
-
 /** Called once, when the request is admitted or rejected. */
 type Admit = (result: Release | RequestError) => void;
 
@@ -41,6 +44,9 @@ type Admit = (result: Release | RequestError) => void;
 type ByteLength = number | (() => number);
 
 interface Waiter {
+  readonly holder: Holder;
+  /** The position in the order of arrival. */
+  readonly order: number;
   readonly byteLength: ByteLength;
   readonly admit: Admit;
   readonly deadline: Deadline;
@@ -57,25 +63,29 @@ export interface AdmissionOptions {
   freeSlots(): number;
   /** The error returned when no slot is free. */
   readonly noSlot: RequestError;
-  /** Explains the rejection when memory is short. */
-  readonly noMemoryDetail: string;
+  readonly budget: "large_requests" | "large_responses";
 }
 
 const releaseNothing: Release = () => {};
 
+/** How often a request that lacks memory checks whether a transfer has stalled. */
+const STALL_CHECK_MS = 250;
+
 export class Admission {
+  readonly memory: Budget;
   readonly #options: AdmissionOptions;
   /** Small requests wait apart from large ones, so that a lack of memory never delays them. */
-  readonly #small = new Set<Waiter>();
-  readonly #large = new Set<Waiter>();
-  readonly #noMemory: RequestError;
-  #bytesInUse = 0;
+  readonly #small = new FairQueue<Waiter>();
+  readonly #large = new FairQueue<Waiter>();
+  #arrivals = 0;
   #isScheduled = false;
+  #stallCheck: Deadline | null = null;
   #stopReason: RequestError | null = null;
 
   constructor(options: AdmissionOptions) {
+    const { budget, clock, limits, noSlot } = options;
     this.#options = options;
-    this.#noMemory = overloaded(options.noMemoryDetail, options.noSlot.facts.outcome);
+    this.memory = new Budget(budget, limits.largeBytesMax, clock, noSlot.facts.outcome);
   }
 
   /** The number of requests that wait for admission. */
@@ -89,19 +99,27 @@ export class Admission {
   }
 
   /** Admits the request in a later turn of the event loop, or rejects it by `byMs`. */
-  acquire(byteLength: ByteLength, byMs: number, admit: Admit): void {
+  acquire(byteLength: ByteLength, byMs: number, admit: Admit, holder: Holder = NO_ACCOUNT): void {
     const { clock, deadlines, limits } = this.#options;
     const isSmall = typeof byteLength === "number" && byteLength <= limits.smallBytesMax;
     const queue = isSmall ? this.#small : this.#large;
-    if (this.#stopReason !== null || queue.size >= limits.admissionWaitersMax) {
+    const isFull = queue.size >= limits.admissionWaitersMax;
+    const displaced = isFull ? queue.findDisplaced(holder) : undefined;
+    if (this.#stopReason !== null || (isFull && displaced === undefined)) {
       admit(this.#rejectionFor(queue));
       return;
     }
     const dueMs = isSmall ? Math.min(clock.nowMs() + limits.admissionWaitMsMax, byMs) : byMs;
     const deadline = deadlines.add(dueMs, () => this.#reject(queue, waiter));
-    const waiter: Waiter = { byteLength, admit, deadline };
+    const waiter: Waiter = { holder, order: this.#arrivals++, byteLength, admit, deadline };
     queue.add(waiter);
+    if (displaced !== undefined) this.#reject(queue, displaced);
     this.admitSoon();
+  }
+
+  /** Reserves memory for a request that cannot wait. Returns null if there is none. */
+  tryAcquire(byteLength: number, holder: Holder): Release | null {
+    return this.memory.admits(holder) ? this.#reserve(byteLength, holder) : null;
   }
 
   /**
@@ -119,55 +137,80 @@ export class Admission {
 
   /** Rejects all waiting and future requests. */
   stop(): void {
-    this.#stopReason = shuttingDown(this.#noMemory.facts.outcome);
+    this.#stopReason = shuttingDown(this.#options.noSlot.facts.outcome);
     for (const queue of [this.#small, this.#large]) {
-      for (const waiter of queue) this.#reject(queue, waiter);
+      for (const waiter of queue.toArray()) this.#reject(queue, waiter);
     }
   }
 
   /** Admits one large request per turn, so that heartbeats can go out between large ones. */
   #admitWaiters(): void {
     const free = this.#options.freeSlots();
-    let admitted = 0;
-    const [large] = this.#large;
-    if (large && free > 0 && this.#hasMemory) {
-      admitted += 1;
-      this.#settle(this.#large, large, this.#reserve(large.byteLength));
-    }
-    for (const waiter of this.#small) {
-      if (admitted >= free) break;
-      admitted += 1;
+    let admitted = free > 0 && this.#admitLarge() ? 1 : 0;
+    for (; admitted < free; admitted++) {
+      const waiter = this.#nextSmall();
+      if (waiter === undefined) break;
       this.#settle(this.#small, waiter, releaseNothing);
     }
     // An admitted request may never take its slot, for example if its client has disconnected.
     if (admitted > 0) this.admitSoon();
   }
 
-  /** The last request may overdraw the budget, so a request of any size is admitted eventually. */
-  get #hasMemory(): boolean {
-    return this.#bytesInUse < this.#options.limits.largeBytesMax;
+  /**
+   * Writes that are forwarded without an account come from any number of callers. One turn for all
+   * of them would be too little, so each is also admitted before any write that arrived later.
+   */
+  #nextSmall(): Waiter | undefined {
+    const [inTurn] = this.#small.heads();
+    if (inTurn === undefined) return undefined;
+    const forwarded = this.#small.headOf(NO_ACCOUNT);
+    if (forwarded !== undefined && forwarded.order < inTurn.order) return forwarded;
+    this.#small.endTurn(inTurn.holder);
+    return inTurn;
   }
 
-  #reserve(byteLength: ByteLength): Release {
-    let bytes = typeof byteLength === "number" ? byteLength : byteLength();
-    this.#bytesInUse += bytes;
-    return () => {
-      this.#bytesInUse -= bytes;
-      bytes = 0;
+  /** Admits the next request of the caller that holds the least memory, if there is enough. */
+  #admitLarge(): boolean {
+    let next: Waiter | undefined;
+    let least = Number.POSITIVE_INFINITY;
+    for (const waiter of this.#large.heads()) {
+      const held = this.memory.heldBy(waiter.holder);
+      if (held < least) [next, least] = [waiter, held];
+      if (held === 0) break;
+    }
+    if (next === undefined) return false;
+    if (!this.memory.makeSpaceFor(next.holder)) {
+      if (least < this.memory.used) this.#checkStallsLater();
+      return false;
+    }
+    this.#large.endTurn(next.holder);
+    this.#settle(this.#large, next, this.#reserve(next.byteLength, next.holder));
+    return true;
+  }
+
+  #checkStallsLater(): void {
+    const { clock, deadlines } = this.#options;
+    this.#stallCheck ??= deadlines.add(clock.nowMs() + STALL_CHECK_MS, () => {
+      this.#stallCheck = null;
       this.admitSoon();
-    };
+    });
   }
 
-  #rejectionFor(queue: ReadonlySet<Waiter>): RequestError {
+  #reserve(byteLength: ByteLength, holder: Holder): Release {
+    const bytes = typeof byteLength === "number" ? byteLength : byteLength();
+    return this.memory.toRelease(this.memory.take(holder, bytes), () => this.admitSoon());
+  }
+
+  #rejectionFor(queue: FairQueue<Waiter>): RequestError {
     const lacksMemory = queue === this.#large && this.#options.freeSlots() > 0;
-    return this.#stopReason ?? (lacksMemory ? this.#noMemory : this.#options.noSlot);
+    return this.#stopReason ?? (lacksMemory ? this.memory.refuse() : this.#options.noSlot);
   }
 
-  #reject(queue: Set<Waiter>, waiter: Waiter): void {
+  #reject(queue: FairQueue<Waiter>, waiter: Waiter): void {
     this.#settle(queue, waiter, this.#rejectionFor(queue));
   }
 
-  #settle(queue: Set<Waiter>, waiter: Waiter, result: Release | RequestError): void {
+  #settle(queue: FairQueue<Waiter>, waiter: Waiter, result: Release | RequestError): void {
     queue.delete(waiter);
     this.#options.deadlines.cancel(waiter.deadline);
     waiter.admit(result);

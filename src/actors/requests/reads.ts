@@ -3,8 +3,10 @@
  * leader confirms its leadership or a follower requests the read index from the leader. The reads
  * are served locally once this node has applied that index.
  */
+
 import { RequestError, timedOut } from "../../model/errors";
 import type { PeerResponse } from "../../model/messages";
+import { type Holder, mayDisplace } from "../../model/shares";
 import type { KeySpan } from "../../model/txn";
 import type { LogIndex, NodeId } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
@@ -51,6 +53,13 @@ interface Round {
   readonly stages: Stages;
 }
 
+/** Who has the reads in flight. It is taken only while the queue is full, once per turn. */
+interface Census {
+  readonly counts: Map<Holder, number>;
+  /** The reads of the largest holder, oldest first. */
+  readonly largest: Pending<ReadRequest>[];
+}
+
 export interface ReadsOptions extends QueueParts {
   readonly limits: QueueParts["limits"] & ReadLimits;
   readonly host: Pick<RaftHost, "step">;
@@ -69,6 +78,7 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
   /** Reads that wait for this node to apply a committed index. They are served in this order. */
   readonly #confirmed = new Map<Pending<ReadRequest>, LogIndex>();
   #lastRead = 0;
+  #census: Census | null = null;
   /** Runs while a round of this leader is in flight. */
   #widenTimer: unknown = null;
   /** How long the last request for a read index took. */
@@ -84,9 +94,40 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
       // A read has given up its slot by the time its response is built.
       freeSlots: () => Number.POSITIVE_INFINITY,
       noSlot: this.overloaded,
-      noMemoryDetail:
-        "this node is sending other large responses: retry, use another node or read fewer keys",
+      budget: "large_responses",
     });
+  }
+
+  protected override enqueue(request: ReadRequest): Pending<ReadRequest> | null {
+    if (this.inFlight >= this.#options.limits.readsMax) this.#displaceFor(this.holderOf(request));
+    return super.enqueue(request);
+  }
+
+  /** Rejects the newest read of the largest holder, if `holder` has fewer. */
+  #displaceFor(holder: Holder): void {
+    const { counts, largest } = this.#census ?? this.#takeCensus();
+    const held = counts.get(holder) ?? 0;
+    while (mayDisplace(held, 1, largest.length)) {
+      const newest = largest.pop();
+      if (newest === undefined || !this.isPending(newest)) continue;
+      counts.set(holder, held + 1);
+      this.settle(newest, this.overloaded);
+      return;
+    }
+  }
+
+  #takeCensus(): Census {
+    const counts = new Map<Holder, number>();
+    let largest: Pending<ReadRequest>[] = [];
+    for (const [holder, group] of this.groupByHolder()) {
+      counts.set(holder, group.length);
+      if (group.length > largest.length) largest = group;
+    }
+    this.#census = { counts, largest };
+    this.parts.clock.defer(() => {
+      this.#census = null;
+    });
+    return this.#census;
   }
 
   /**

@@ -3,6 +3,7 @@
  * runs locally or is forwarded. It completes exactly once, with a result or with an error that
  * reports its outcome accurately.
  */
+
 import {
   noLeader,
   outcomeUnknown,
@@ -11,7 +12,8 @@ import {
   shuttingDown,
   timedOut,
 } from "../../model/errors";
-import type { NodeId } from "../../model/types";
+import type { BudgetUsage, Holder, Requester } from "../../model/shares";
+import { NO_ACCOUNT, type NodeId } from "../../model/types";
 import type { Module } from "../raft/module";
 import type { RoleStatus } from "../raft/raft-host";
 import type { Clock } from "../runtime/clock";
@@ -39,6 +41,7 @@ export interface QueuedRequest<Result> {
    */
   readonly origin: "client" | "peer" | "leader";
   readonly timeoutMs: number;
+  readonly requester?: Requester | undefined;
   readonly settle: Settle<Result>;
 }
 
@@ -120,6 +123,33 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
   /** Number of additional requests that the queue can accept. */
   protected get free(): number {
     return this.#isStopped ? 0 : this.#pendingMax - this.#pending.size;
+  }
+
+  /** Counted on demand, so that a request pays nothing for it. */
+  usage(name: "writes" | "reads"): BudgetUsage {
+    const holders = Array.from(this.groupByHolder(), ([holder, { length }]) => ({
+      holder,
+      amount: length,
+    }));
+    holders.sort((a, b) => b.amount - a.amount);
+    const [capacity, used] = [this.#pendingMax, this.inFlight];
+    return { name, capacity, used, holders, isShort: used >= capacity };
+  }
+
+  /** The pending requests of each holder, oldest first. */
+  protected groupByHolder(): Map<Holder, Pending<Request>[]> {
+    const groups = new Map<Holder, Pending<Request>[]>();
+    for (const pending of this.#pending) {
+      const holder = this.holderOf(pending.request);
+      const group = groups.get(holder);
+      if (group === undefined) groups.set(holder, [pending]);
+      else group.push(pending);
+    }
+    return groups;
+  }
+
+  protected holderOf({ requester }: Request): Holder {
+    return requester?.holder ?? NO_ACCOUNT;
   }
 
   submit(request: Request): void {

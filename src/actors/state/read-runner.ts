@@ -2,13 +2,15 @@
  * Runs the searches of reads. A short one completes at once. A longer one pins its revision and
  * continues in slices, between heartbeats, entries and other requests.
  */
+
 import { runSlice, type Sliced } from "../../base/sliced";
 import { Turns } from "../../base/turns";
 import { RequestError, shuttingDown } from "../../model/errors";
 import { LIST_BYTES_MAX, LIST_ITEMS_MAX } from "../../model/limits";
 import type { Done } from "../../model/request";
+import { type Release, type Requester, THIS_NODE, withCleanup } from "../../model/shares";
 import type { ReadView } from "../../store/kv/read-view";
-import type { Admission, AdmissionLimits, Release } from "../requests/admission";
+import type { Admission, AdmissionLimits } from "../requests/admission";
 import type { Clock } from "../runtime/clock";
 import { runInSlices } from "../runtime/slices";
 
@@ -36,6 +38,12 @@ export interface Search<Response> {
   readonly work: Found<Response> | Sliced<Found<Response>>;
 }
 
+/** Who reads, and until when the read may wait for memory. */
+export interface ReadTerms {
+  readonly dueMs: number;
+  readonly requester?: Requester | undefined;
+}
+
 export interface ReadRunnerOptions {
   readonly clock: Clock;
   readonly limits: ReadRunnerLimits & Pick<AdmissionLimits, "smallBytesMax">;
@@ -45,6 +53,12 @@ export interface ReadRunnerOptions {
 
 /** A search with less work than this never waits for another turn. */
 const TRIVIAL_UNITS = 32;
+
+interface Memory {
+  readonly requester: Requester;
+  /** What a read has reserved. The results of a write reserve theirs once they are found. */
+  readonly release?: Release;
+}
 
 const releaseNothing: Release = () => {};
 
@@ -76,15 +90,15 @@ export class ReadRunner {
    */
   read<Response>(
     start: () => Search<Response> | RequestError,
-    dueMs: number,
+    terms: ReadTerms,
     done: Done<Response>,
   ): void {
-    this.#attempt(start, dueMs, done, this.#firstSliceUnits);
+    this.#attempt(start, terms, done, this.#firstSliceUnits);
   }
 
   #attempt<Response>(
     start: () => Search<Response> | RequestError,
-    dueMs: number,
+    terms: ReadTerms,
     done: Done<Response>,
     unitsMax: number,
   ): void {
@@ -93,17 +107,19 @@ export class ReadRunner {
     if (first instanceof RequestError) done(first);
     else if (!("load" in first.work)) {
       cancel(first.work);
-      if (unitsMax >= readSliceUnits) this.#readLarge(start, dueMs, done);
-      else this.#defer(() => this.#attempt(start, dueMs, done, readSliceUnits));
-    } else if (this.#isLarge(first.work)) this.#readLarge(start, dueMs, done);
+      if (unitsMax >= readSliceUnits) this.#readLarge(start, terms, done);
+      else this.#defer(() => this.#attempt(start, terms, done, readSliceUnits));
+    } else if (this.#isLarge(first.work) || !spend(terms.requester, first.work))
+      this.#readLarge(start, terms, done);
     else done(first.work.load(false, undefined));
   }
 
   #readLarge<Response>(
     start: () => Search<Response> | RequestError,
-    dueMs: number,
+    terms: ReadTerms,
     done: Done<Response>,
   ): void {
+    const { dueMs, requester = THIS_NODE } = terms;
     let search: Search<Response> | RequestError = shuttingDown(null);
     const byteLength = () => {
       search = this.#begin(start(), this.#options.limits.readSliceUnits);
@@ -112,27 +128,35 @@ export class ReadRunner {
       // A longer response holds only its slots and the chunk that is being sent.
       return "load" in work && !this.#isLazy(work) ? work.byteLength : LIST_BYTES_MAX;
     };
-    this.#options.responses.acquire(byteLength, dueMs, (release) => {
+    const admit = (release: Release | RequestError) => {
       if (release instanceof RequestError) done(release);
-      else if (search instanceof RequestError) done(search);
-      else this.#finish(search, release, done);
-    });
+      else if (search instanceof RequestError) {
+        release();
+        done(search);
+      } else this.#finish(search, { release, requester }, done);
+    };
+    this.#options.responses.acquire(byteLength, dueMs, admit, requester.holder);
   }
 
   /**
    * Reads the results of an applied write, which must not be rejected for lack of memory. Long
-   * searches take turns instead. It fails only if the node stops.
+   * searches take turns instead, and results that find no memory are copied as they are sent. It
+   * fails only if the node stops.
    */
-  readWriteResults<Response>(unstarted: Search<Response>, done: Done<Response>): void {
+  readWriteResults<Response>(
+    unstarted: Search<Response>,
+    done: Done<Response>,
+    requester = THIS_NODE,
+  ): void {
     const search = this.#advance(unstarted, this.#firstSliceUnits);
     if ("load" in search.work) {
-      this.#finish(search, releaseNothing, done);
+      this.#finish(search, { requester }, done);
       return;
     }
     search.view.pin();
     const queue = this.#writeResults;
     const run = () =>
-      this.#finish(search, releaseNothing, (result) => {
+      this.#finish(search, { requester }, (result) => {
         queue.shift();
         const [next] = queue;
         if (next !== undefined) this.#defer(next);
@@ -177,9 +201,9 @@ export class ReadRunner {
     this.#unitsThisTurn = 0;
   };
 
-  #finish<Response>({ view, work }: Search<Response>, free: Release, done: Done<Response>): void {
+  #finish<Response>({ view, work }: Search<Response>, memory: Memory, done: Done<Response>): void {
     if ("load" in work) {
-      done(this.#load(view, work, free, false));
+      done(this.#load(view, work, memory, false));
       return;
     }
     const { readSliceUnits } = this.#options.limits;
@@ -189,7 +213,7 @@ export class ReadRunner {
       cancelSlices();
       cancel(work);
       view.release();
-      free();
+      memory.release?.();
       done(shuttingDown(null));
     };
     if (this.#isStopped) {
@@ -200,23 +224,28 @@ export class ReadRunner {
     this.#onStop.add(stop);
     cancelSlices = runInSlices(this.#turns, readSliceUnits, work, (found) => {
       this.#onStop.delete(stop);
-      done(this.#load(view, found, free, true));
+      done(this.#load(view, found, memory, true));
     });
   }
 
-  #load<Response>(view: ReadView, found: Found<Response>, free: Release, isPinned: boolean) {
-    if (this.#isLazy(found)) {
-      const unpin = this.#pinResponse(view);
-      return found.load(true, () => {
-        unpin();
-        free();
-      });
+  #load<Response>(view: ReadView, found: Found<Response>, memory: Memory, isPinned: boolean) {
+    const isLarge = this.#isLarge(found) || !spend(memory.requester, found);
+    const free =
+      memory.release ?? (isLarge ? this.#reserveResults(found, memory.requester) : releaseNothing);
+    if (free === null || this.#isLazy(found)) {
+      return found.load(true, withCleanup(free ?? releaseNothing, this.#pinResponse(view)));
     }
-    const isLarge = this.#isLarge(found);
     const response = found.load(false, isLarge ? free : undefined);
     if (isPinned) view.release();
     if (!isLarge) free();
     return response;
+  }
+
+  /** Returns null if the budget is exhausted. */
+  #reserveResults(found: Found<unknown>, requester: Requester): Release | null {
+    if (this.#isStopped) return releaseNothing;
+    const byteLength = Math.min(found.byteLength, LIST_BYTES_MAX);
+    return this.#options.responses.tryAcquire(byteLength, requester.holder);
   }
 
   /** The time limit keeps a slow client from retaining compacted history. */
@@ -242,6 +271,15 @@ export class ReadRunner {
   #isLazy({ byteLength, itemCount }: Found<unknown>): boolean {
     return byteLength > LIST_BYTES_MAX || itemCount > this.#options.limits.readCopyItemsMax;
   }
+}
+
+/** Counts a small response against its batch. Returns false if it must be treated as large. */
+function spend(requester: Requester | undefined, { byteLength }: Found<unknown>): boolean {
+  const allowance = requester?.allowance;
+  if (allowance === undefined) return true;
+  if (byteLength > allowance.bytes) return false;
+  allowance.bytes -= byteLength;
+  return true;
 }
 
 /** Runs the `finally` blocks of unfinished work. */

@@ -20,12 +20,14 @@ import type {
   RangeRequest,
   RangeResponse,
   ReadContext,
+  RequestContext,
   RequestOf,
   ResponseOf,
   TxnRequest,
   TxnResponse,
 } from "../../model/request";
 import { ALL_KEYS } from "../../model/rights";
+import type { Release, Requester } from "../../model/shares";
 import type { KeySpan } from "../../model/txn";
 import { indexPlus, type Key, type LogIndex, type Revision } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
@@ -39,7 +41,6 @@ import { findTxnResult, needsState, resultWithoutState } from "../../store/kv/tx
 import type { ClusterTime } from "../raft/cluster-time";
 import type { Module } from "../raft/module";
 import type { RoundClock } from "../raft/round-clock";
-import type { Release } from "../requests/admission";
 import type { Reads } from "../requests/reads";
 import type { Clock } from "../runtime/clock";
 import { type Found, ReadRunner, type ReadRunnerOptions, type Search } from "./read-runner";
@@ -59,6 +60,8 @@ interface ReadOptions {
   readonly consistency: Consistency;
   readonly revision?: Revision | null | undefined;
 }
+
+type Context = Pick<RequestContext, "requester" | "timeoutMs">;
 
 /** Completes the description of the state that a read was served from. */
 type Describe = (release: Release | undefined) => ReadContext;
@@ -86,8 +89,9 @@ export class StateReader implements Module {
   }
 
   /** Calls back once this node has applied everything that was acknowledged before the call. */
-  catchUp(timeoutMs: number, done: Done<null>): void {
+  catchUp(timeoutMs: number, done: Done<null>, requester?: Requester): void {
     this.#options.reads.submit({
+      requester,
       timeoutMs,
       origin: "client",
       settle: (result) => done(result instanceof RequestError ? result : null),
@@ -107,7 +111,7 @@ export class StateReader implements Module {
     );
   }
 
-  range(request: RangeRequest, timeoutMs: number, done: Done<RangeResponse>): void {
+  range(request: RangeRequest, context: Context, done: Done<RangeResponse>): void {
     const find: Find<RangeResponse> = (view, describe) =>
       request.end === null
         ? foundRange(findKey(view, request), describe)
@@ -115,11 +119,11 @@ export class StateReader implements Module {
     // A read at an explicit revision cannot overtake an entry: it may name the entry's revision,
     // and etcd's header reports the current one, which must include all acknowledged writes.
     const span = (request.revision ?? null) === null ? request : undefined;
-    this.#read(request, timeoutMs, done, find, span);
+    this.#read(request, context, done, find, span);
   }
 
-  history(request: HistoryRequest, timeoutMs: number, done: Done<HistoryResponse>): void {
-    this.#read(request, timeoutMs, done, (_, describe) => {
+  history(request: HistoryRequest, context: Context, done: Done<HistoryResponse>): void {
+    this.#read(request, context, done, (_, describe) => {
       const { projection, revisionTimes } = this.#options;
       const { byteLength, changes, more } = projection.history(request.key, request);
       const withTimes = () =>
@@ -133,31 +137,40 @@ export class StateReader implements Module {
   }
 
   /** Runs a transaction that only reads. */
-  txn(request: TxnRequest, timeoutMs: number, done: Done<TxnResponse>): void {
-    this.#read(LINEARIZABLE, timeoutMs, done, (view) => searchTxn(view, request, null));
+  txn(request: TxnRequest, context: Context, done: Done<TxnResponse>): void {
+    this.#read(LINEARIZABLE, context, done, (view) => searchTxn(view, request, null));
   }
 
   /** Reads the results of a committed transaction. Those that are unavailable are null. */
-  txnResults(request: TxnRequest, stored: CommandResult, done: Done<TxnResponse>): void {
+  txnResults(
+    request: TxnRequest,
+    stored: CommandResult,
+    done: Done<TxnResponse>,
+    requester?: Requester,
+  ): void {
     if (!needsState(request.command, stored)) {
       done(resultWithoutState(request.command, stored));
       return;
     }
     const view = this.#options.projection.openRead(this.#options.time.timeMs);
-    this.#runner.readWriteResults({ view, work: searchTxn(view, request, stored) }, (result) =>
-      done(result instanceof RequestError ? resultWithoutState(request.command, stored) : result),
+    const finish: Done<TxnResponse> = (result) =>
+      done(result instanceof RequestError ? resultWithoutState(request.command, stored) : result);
+    this.#runner.readWriteResults(
+      { view, work: searchTxn(view, request, stored) },
+      finish,
+      requester,
     );
   }
 
-  lease(request: RequestOf<"lease">, timeoutMs: number, done: Done<ResponseOf<"lease">>): void {
-    this.#readLeases(request, timeoutMs, done, (view, describe) =>
+  lease(request: RequestOf<"lease">, context: Context, done: Done<ResponseOf<"lease">>): void {
+    this.#readLeases(request, context, done, (view, describe) =>
       this.#searchLease(view, request, describe),
     );
   }
 
-  leases(request: RequestOf<"leases">, timeoutMs: number, done: Done<ResponseOf<"leases">>): void {
+  leases(request: RequestOf<"leases">, context: Context, done: Done<ResponseOf<"leases">>): void {
     const { projection } = this.#options;
-    this.#readLeases(request, timeoutMs, done, (_, describe) => {
+    this.#readLeases(request, context, done, (_, describe) => {
       const { ids, more } = projection.leases.list(request);
       let byteLength = 0;
       const leases = ids.flatMap((id) => {
@@ -175,8 +188,8 @@ export class StateReader implements Module {
     });
   }
 
-  usage(request: RequestOf<"usage">, timeoutMs: number, done: Done<ResponseOf<"usage">>): void {
-    this.#read({ consistency: "stale" }, timeoutMs, done, (view) =>
+  usage(request: RequestOf<"usage">, context: Context, done: Done<ResponseOf<"usage">>): void {
+    this.#read({ consistency: "stale" }, context, done, (view) =>
       andThen(measureUsage(view, { ranges: [], ...request }), (usage) => ({
         byteLength: 0,
         itemCount: 0,
@@ -201,7 +214,7 @@ export class StateReader implements Module {
    */
   #read<Response>(
     options: ReadOptions,
-    timeoutMs: number,
+    { requester, timeoutMs }: Context,
     done: Done<Response>,
     find: Find<Response>,
     span?: KeySpan,
@@ -211,17 +224,21 @@ export class StateReader implements Module {
     const settle: Done<LogIndex> = (readIndex) => {
       if (readIndex instanceof RequestError) return done(readIndex);
       const revisionMin = readIndex > projection.appliedIndex ? projection.revision + 1 : 0;
-      this.#runner.read(() => this.#startSearch(options, find, revisionMin), dueMs, done);
+      this.#runner.read(
+        () => this.#startSearch(options, find, revisionMin),
+        { dueMs, requester },
+        done,
+      );
     };
     if (options.consistency === "linearizable") {
-      reads.submit({ timeoutMs, origin: "client", span, settle });
+      reads.submit({ timeoutMs, origin: "client", requester, span, settle });
     } else settle(this.#isStopped ? shuttingDown(null) : projection.appliedIndex);
   }
 
   /** The keys of leases have no versions, so this read cannot start within an entry. */
   #readLeases<Response>(
     options: ReadOptions,
-    timeoutMs: number,
+    { requester, timeoutMs }: Context,
     done: Done<Response>,
     find: Find<Response>,
   ): void {
@@ -232,8 +249,8 @@ export class StateReader implements Module {
     const finish: Done<Response> = (result) =>
       result === ENTRY_UNFINISHED ? this.betweenEntries(dueMs, begin) : done(result);
     const begin: Done<null> = (error) =>
-      error === null ? this.#runner.read(start, dueMs, finish) : done(error);
-    if (options.consistency === "linearizable") this.catchUp(timeoutMs, begin);
+      error === null ? this.#runner.read(start, { dueMs, requester }, finish) : done(error);
+    if (options.consistency === "linearizable") this.catchUp(timeoutMs, begin, requester);
     else begin(this.#isStopped ? shuttingDown(null) : null);
   }
 

@@ -1,13 +1,16 @@
 /** Collects a snapshot of a node's status for diagnostics and the dashboard. */
+
 import { quorumHasFreeSpace } from "../../machines/raft/context";
 import type { RaftContext, RaftTiming } from "../../machines/raft/types";
 import type { Alarm } from "../../model/alarm";
 import type { ClusterStatus, QuotaStatus } from "../../model/cluster-status";
+import type { BudgetUsage } from "../../model/shares";
 import type { LogIndex, NodeId, Revision, Role } from "../../model/types";
 import type { Comparison } from "../health/state-comparison";
 import { getReachability, type PeerReachability, quorumAmong } from "../members/peer-reachability";
 import type { NodeSettings } from "../node-options";
 import type { NodeParts } from "../node-parts";
+import { listBudgets } from "./budgets";
 
 export interface Diagnostics {
   readonly id: NodeId;
@@ -30,6 +33,8 @@ export interface Diagnostics {
   /** How long writes through this node have been unable to complete, or 0. */
   readonly stalledMs: number;
   readonly readsInFlight: number;
+  /** A function, because it counts the holders of all budgets. */
+  shortBudgets(): readonly BudgetUsage[];
   readonly disk: {
     readonly hasFreeSpace: boolean;
     readonly isFull: boolean;
@@ -83,6 +88,7 @@ export function collectDiagnostics(
     writes: { inFlight: proposals.inFlight, max: limits.proposalsMax },
     stalledMs: parts.progress.stalledMs,
     readsInFlight: reads.inFlight,
+    shortBudgets: () => listBudgets(parts).filter(({ isShort }) => isShort),
     disk: {
       hasFreeSpace: log.hasFreeSpace,
       isFull: log.isFull,

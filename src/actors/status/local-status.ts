@@ -11,6 +11,7 @@ import { getReachability, quorumAmong } from "../members/peer-reachability";
 import type { NodeSettings } from "../node-options";
 import type { NodeParts } from "../node-parts";
 import { noLeaderMessage, stallMessage } from "../runtime/phrases";
+import { listBudgets } from "./budgets";
 import { nodeMetrics } from "./node-facts";
 
 type Options = Pick<NodeSettings, "identity" | "log" | "projection" | "timing">;
@@ -18,12 +19,15 @@ type Parts = Pick<
   NodeParts,
   | "backupScheduler"
   | "comparison"
+  | "downloads"
   | "host"
   | "lag"
   | "progress"
   | "proposals"
   | "quota"
+  | "reads"
   | "roster"
+  | "streams"
   | "timings"
   | "view"
   | "watches"
@@ -111,7 +115,7 @@ export class LocalStatus {
 
   /** The budgets of this node, each with its holders. */
   budgets(): readonly BudgetUsage[] {
-    return [this.#parts.watches.budget.usage()];
+    return listBudgets(this.#parts);
   }
 
   /** Returns why the node is not ready, or null if it is. A short election does not count. */

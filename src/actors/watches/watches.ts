@@ -3,7 +3,7 @@
  * its own. An up-to-date watch is found by the key of each change. A slow one reads from the
  * history when its client is writable again, and so does every watch of a large revision.
  */
-import { overloaded, type RequestError } from "../../model/errors";
+import { RequestError } from "../../model/errors";
 import { WATCH_PROGRESS_MS, WATCH_STALL_MS } from "../../model/limits";
 import { NO_ACCOUNT, type Revision, revision } from "../../model/types";
 import type { Watch, WatchMessage, WatchRequest, WatchSink } from "../../model/watch";
@@ -11,7 +11,7 @@ import type { KvReader } from "../../store/kv/kv-reader";
 import type { ReplicationLag } from "../health/replication-lag";
 import { every, type Interval, type Module } from "../raft/module";
 import type { RaftHost } from "../raft/raft-host";
-import { Budget } from "../requests/budget";
+import { Budget, type Hold } from "../requests/budget";
 import type { Clock } from "../runtime/clock";
 import { findMatches, LargeRevisions } from "./large-revisions";
 import { WatchIndex } from "./watch-index";
@@ -20,6 +20,8 @@ import { WatchMessages } from "./watch-messages";
 export const defaultWatchLimits = {
   /** Watches on this node. Further ones are rejected with `overloaded`. */
   watchesMax: 100_000,
+  /** The memory of all watches, as `memoryOf` estimates it. */
+  watchBytesMax: 320 * 1024 * 1024,
   /** Changes in one message, and changes that a lagging watch reads in a row. */
   watchMessageChanges: 1000,
   /** Keys and values in one message. A single change always fits. */
@@ -36,6 +38,16 @@ export type WatchLimits = Readonly<typeof defaultWatchLimits>;
 /** An index lookup costs about a quarter of a change that is sent. */
 const LOOKUPS_PER_UNIT = 4;
 
+/** The memory of a watch with its state in the service and a front end, and of each span. */
+const WATCH_BYTES = 2048;
+const SPAN_BYTES = 256;
+
+const memoryOf = (spans: WatchRequest["spans"]): number =>
+  spans.reduce(
+    (sum, { end, key }) => sum + SPAN_BYTES + key.length + (end?.length ?? 0),
+    WATCH_BYTES,
+  );
+
 export interface WatchesOptions {
   readonly clock: Clock;
   readonly limits: WatchLimits;
@@ -48,6 +60,8 @@ export interface WatchesOptions {
 
 interface Watcher extends Pick<WatchRequest, "spans" | "wantsPrevious"> {
   readonly sink: WatchSink;
+  readonly slot: Hold;
+  readonly memory: Hold;
   /**
    * A `current` watch receives changes as they are applied. A `behind` watch is reading the
    * history. A `full` watch is paused by backpressure, and an `over` watch is closed.
@@ -75,7 +89,8 @@ interface Cursor {
 export class Watches implements Module {
   /** The number of open watches. */
   count = 0;
-  readonly budget: Budget;
+  readonly slots: Budget;
+  readonly memory: Budget;
   readonly #options: WatchesOptions;
   readonly #watchers = new Set<Watcher>();
   readonly #index = new WatchIndex<Watcher>();
@@ -94,7 +109,8 @@ export class Watches implements Module {
 
   constructor(options: WatchesOptions) {
     this.#options = options;
-    this.budget = new Budget("watches", options.limits.watchesMax);
+    this.slots = new Budget("watches", options.limits.watchesMax, options.clock);
+    this.memory = new Budget("watch_memory", options.limits.watchBytesMax, options.clock);
     this.#large = new LargeRevisions(options.projection.changes, options.limits.watchCacheBytes);
     this.#interval = every(options.clock, options.limits.watchProgressMs, () => {
       this.#large.clear();
@@ -104,18 +120,25 @@ export class Watches implements Module {
 
   /** Adds a watch that starts at revision `next`. */
   add(
-    { spans, wantsPrevious }: WatchRequest,
+    { holder = NO_ACCOUNT, spans, wantsPrevious }: WatchRequest,
     next: Revision,
     sink: WatchSink,
   ): Watch | RequestError {
-    const { watchesMax } = this.#options.limits;
-    if (this.count >= watchesMax) {
-      return overloaded(`this node has ${watchesMax} watches, which is the maximum`, null);
+    const abort = (error: RequestError) =>
+      this.#close(watcher, { kind: "end", reason: "overloaded", error });
+    const slot = this.slots.claim(holder, 1, abort);
+    if (slot instanceof RequestError) return slot;
+    const memory = this.memory.claim(holder, memoryOf(spans), abort);
+    if (memory instanceof RequestError) {
+      this.slots.release(slot);
+      return memory;
     }
     const watcher: Watcher = {
       spans,
       wantsPrevious,
       sink,
+      slot,
+      memory,
       state: "behind",
       next,
       scanned: 0,
@@ -129,7 +152,6 @@ export class Watches implements Module {
       this.#interval.start();
     }
     this.#watchers.add(watcher);
-    this.budget.add(NO_ACCOUNT, 1);
     this.#fallBehind(watcher, next);
     return {
       resume: () => {
@@ -360,7 +382,8 @@ export class Watches implements Module {
   #remove(watcher: Watcher): void {
     if (!this.#watchers.delete(watcher)) return;
     watcher.state = "over";
-    this.budget.add(NO_ACCOUNT, -1);
+    this.slots.release(watcher.slot);
+    this.memory.release(watcher.memory);
     this.#behind.delete(watcher);
     this.#unindex(watcher);
     if (--this.count > 0) return;

@@ -1,5 +1,12 @@
 /** The write queue. It holds each command until it is committed and its result is available. */
-import { decodeCommand, encodeCommand, encodeCommandWithAccount } from "../../codec/commands";
+
+import { MalformedError } from "../../codec/byte-reader";
+import {
+  decodeAccountId,
+  decodeCommand,
+  encodeCommand,
+  encodeCommandWithAccount,
+} from "../../codec/commands";
 import { COMMAND_BYTES_MAX, checkCommandSize } from "../../codec/entry-size";
 import { ANONYMOUS } from "../../model/access";
 import type { Command, CommandResult } from "../../model/command";
@@ -15,6 +22,7 @@ import { WRITES_IN_FLIGHT_MAX } from "../../model/limits";
 import type { PeerRequest, PeerResponse } from "../../model/messages";
 import type { RequestContext } from "../../model/request";
 import { getCommandRules } from "../../model/request-kinds";
+import type { Holder, Release } from "../../model/shares";
 import type { TxnRefusal } from "../../model/txn";
 import type { LogEntry, LogIndex, SnapshotInfo, Term } from "../../model/types";
 import { indexPlus, NO_ACCOUNT } from "../../model/types";
@@ -97,7 +105,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
       limits: options.limits,
       freeSlots: () => this.free,
       noSlot: this.overloaded,
-      noMemoryDetail: "too many large writes are in flight on this node",
+      budget: "large_requests",
     });
   }
 
@@ -131,13 +139,13 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
 
   /** Proposes a command on whichever node leads, and calls back when it is applied there. */
   propose(command: Command, context: RequestContext, settle: Settle<CommandResult>): void {
-    const { account, timeoutMs } = context;
+    const { account, requester, timeoutMs } = context;
     const isRepeatable = getCommandRules(command).isRetryable(command);
     // At level 0 there are no accounts, and members may not read an account's number.
     const isUnsigned =
       account === ANONYMOUS && this.#options.projection.level < ANONYMOUS_ACCOUNT_LEVEL;
     const bytes = encodeCommandWithAccount(isUnsigned ? NO_ACCOUNT : account, command);
-    this.submit({ command: bytes, isRepeatable, origin: "client", timeoutMs, settle });
+    this.submit({ command: bytes, isRepeatable, origin: "client", requester, timeoutMs, settle });
   }
 
   /**
@@ -207,6 +215,19 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     super.settle(write, (write.isInDoubt && findLateRefusal(result)) || result);
   }
 
+  /** A forwarded write has no connection here, but its command names its account. */
+  protected override holderOf({ command, requester }: Proposal): Holder {
+    if (requester !== undefined) return requester.holder;
+    try {
+      const account = decodeAccountId(command);
+      return account === ANONYMOUS ? NO_ACCOUNT : account;
+    } catch (error) {
+      // Admission does not validate commands.
+      if (error instanceof MalformedError) return NO_ACCOUNT;
+      throw error;
+    }
+  }
+
   protected toPeer({ command }: Proposal): PeerRequest {
     return { type: "propose", command };
   }
@@ -251,11 +272,12 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     const dueMs = clock.nowMs() + proposal.timeoutMs;
     const byMs = proposal.origin === "client" ? dueMs : dueMs - proposal.timeoutMs / 2;
     // The command is in memory already, so it only needs a slot.
-    this.admission.acquire(0, byMs, (result) => {
+    const admit = (result: Release | RequestError) => {
       const timeoutMs = Math.max(1, dueMs - clock.nowMs());
       if (result instanceof RequestError) proposal.settle(result);
       else super.submit({ ...proposal, timeoutMs });
-    });
+    };
+    this.admission.acquire(0, byMs, admit, this.holderOf(proposal));
   }
 
   #isLargeWritePending(): boolean {

@@ -4,10 +4,12 @@
  *
  * To add an operation or an option, extend `BATCH_OPERATIONS` and `RUNNERS`.
  */
+
 import type { Static } from "@sinclair/typebox";
 import { TypeCompiler } from "@sinclair/typebox/compiler";
 import { invalidRequest, type RequestError } from "../../model/errors";
 import type { TxnRequest } from "../../model/request";
+import type { Release } from "../../model/shares";
 import { ALWAYS, deleteTxn, IF_ABSENT, ifRevision, setTxn } from "../../model/single-key";
 import { fieldSource, parseStrictJson, type StrictJson } from "../../model/strict-json";
 import type { Txn } from "../../model/txn";
@@ -33,7 +35,7 @@ export interface Outcome {
   /** Like `body`, but incremental. It is used for a large result. */
   readonly pieces?: () => Iterable<string>;
   /** Set if the result is large. Call it when the outcome has been sent or dropped. */
-  readonly release?: (() => void) | undefined;
+  readonly release?: Release | undefined;
 }
 
 /** What all operations of one batch share. */

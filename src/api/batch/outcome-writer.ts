@@ -1,8 +1,10 @@
 /** Sends the outcomes of a batch as they complete, so that no operation waits for another. */
+
 import type { Clock } from "../../actors/runtime/clock";
 import { utf8Bytes } from "../../base/bytes";
 import { BodyWriter } from "../../base/streams";
 import { CHUNK_LENGTH } from "../../model/limits";
+import type { Release } from "../../model/shares";
 import { nextTurn } from "../http/streams";
 import type { Outcome } from "./operations";
 
@@ -18,9 +20,10 @@ export class OutcomeWriter {
   readonly #large: Completed[] = [];
   #running: number;
   /** Frees the memory of the large outcome that was written last. */
-  #releaseWritten: (() => void) | undefined;
+  #releaseWritten: Release | undefined;
   /** The rest of the first large outcome, once a part of it has been written. */
   #unfinishedLine: Iterator<string, string> | null = null;
+  #writer: BodyWriter | null = null;
   #isClosed = false;
   #onCompleted: (() => void) | null = null;
 
@@ -33,6 +36,7 @@ export class OutcomeWriter {
     this.#running -= 1;
     if (this.#isClosed) outcome.release?.();
     else (outcome.release === undefined ? this.#small : this.#large).push({ position, outcome });
+    if (this.#writer !== null) outcome.release?.awaitClient?.(this.#writer.abort);
     this.#onCompleted?.();
   }
 
@@ -49,6 +53,8 @@ export class OutcomeWriter {
       pull: () => this.#writeNext(writer),
       release: () => this.#close(),
     });
+    this.#writer = writer;
+    this.#awaitClient(writer);
     if (first !== "") writer.write(utf8Bytes(first));
     return writer.body;
   }
@@ -79,12 +85,18 @@ export class OutcomeWriter {
   async #writeNext(writer: BodyWriter): Promise<void> {
     this.#releaseWritten?.();
     this.#releaseWritten = undefined;
+    this.#awaitClient(writer);
     await (this.#hasUnsent ? nextTurn(this.#clock) : this.#whenReady());
     if (writer.isClosed) return;
     const small = this.#unfinishedLine === null ? this.#takeSmall() : "";
     const bytes = utf8Bytes(small || this.#takeLarge());
     if (this.#isDone) writer.end(bytes);
     else writer.write(bytes);
+  }
+
+  /** The large outcomes wait for the same client, so its progress counts for all of them. */
+  #awaitClient({ abort }: BodyWriter): void {
+    for (const { outcome } of this.#large) outcome.release?.awaitClient?.(abort);
   }
 
   #takeSmall(): string {

@@ -1,7 +1,11 @@
 /** The route for batches of independent operations. Request and response have a line for each. */
 import { Elysia } from "elysia";
 import { invalidRequest, type RequestError, refused, timedOut } from "../../model/errors";
-import { BATCH_BYTES_MAX, BATCH_OPERATIONS_MAX } from "../../model/limits";
+import {
+  BATCH_BYTES_MAX,
+  BATCH_OPERATIONS_MAX,
+  BATCH_SMALL_RESULTS_BYTES_MAX,
+} from "../../model/limits";
 import type { Service } from "../../service/service";
 import { readJsonText } from "../http/bodies";
 import type { Replies } from "../http/replies";
@@ -27,23 +31,27 @@ export function batchRoutes(service: Service, replies: Replies, refuse: Refuse) 
     const options = writeOptions(write);
     assertBodySize(options.bodyBytes ?? 0);
     const dueMs = clock.nowMs() + options.timeoutMs;
-    const release = await service.admitBody(options);
+    const release = await service.admitBody(credentials, options, { accessesKeys: true });
     let lines: readonly string[];
     let timeoutMs: number;
     try {
-      lines = splitOperations(await readJsonText(request, clock, assertBodySize));
+      lines = splitOperations(await readJsonText(request, clock, assertBodySize, release));
       timeoutMs = dueMs - clock.nowMs();
       if (timeoutMs <= 0) {
         throw timedOut("the batch was not received within the timeout", "not_applied");
       }
     } catch (error) {
-      release();
+      release?.();
       throw error;
     }
     const batch = {
       service,
       credentials,
-      options: { timeoutMs, connection: request },
+      options: {
+        timeoutMs,
+        connection: request,
+        allowance: { bytes: BATCH_SMALL_RESULTS_BYTES_MAX },
+      },
       refuse: (error: unknown) => refuse(error, request),
     };
     const outcomes = new OutcomeWriter(lines.length, clock);

@@ -152,6 +152,7 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
     const options = callOptions({ timeout });
     if (request.method === "HEAD") return replies.body(null, EVENTS);
     const body = await streams.open<LeaderMessage>({
+      credentials,
       begin: (sink) => service.call(credentials, { kind: "observe", name: key, sink }, options),
       encode: (message) =>
         message.kind === "leader"

@@ -7,9 +7,11 @@ import { parseDurationMs } from "../../base/durations";
 import { invalidRequest, refused } from "../../model/errors";
 import { LOCK_TTL_MS_DEFAULT, SMALL_BODY_BYTES_MAX } from "../../model/limits";
 import type { LockRequest } from "../../model/service-request";
+import type { Release } from "../../model/shares";
 import { fieldSource, parseStrictJson, type StrictJson } from "../../model/strict-json";
 import type { PutTtl, Txn } from "../../model/txn";
 import type { Key, LeaseId, Value } from "../../model/types";
+import { readUpload } from "../../service/uploads";
 import { keyFromText } from "../../service/validation";
 import { LockBody, ProclaimBody } from "../coordination/schemas";
 import { parseBase64 } from "../keys/json";
@@ -36,8 +38,9 @@ export async function readJsonText(
   request: Request,
   clock: Clock,
   assertSize: (bytes: number) => void,
+  memory?: Release,
 ): Promise<string> {
-  const bytes = await readBytes(request, clock);
+  const bytes = await readBytes(request, clock, memory);
   assertSize(bytes.length);
   return decodeJson(bytes);
 }
@@ -47,8 +50,9 @@ export const readTxnBody = async (
   request: Request,
   clock: Clock,
   operationsMax: number,
+  memory?: Release,
 ): Promise<Txn> =>
-  readTxn(parseStrictJson(decodeJson(await readBytes(request, clock))), operationsMax);
+  readTxn(parseStrictJson(decodeJson(await readBytes(request, clock, memory))), operationsMax);
 
 const setBody = TypeCompiler.Compile(SetBody);
 const lockBody = TypeCompiler.Compile(LockBody);
@@ -62,8 +66,12 @@ export interface KeyAndValue {
 }
 
 /** Reads the body of `POST /set`. */
-export async function readSetBody(request: Request, clock: Clock): Promise<KeyAndValue> {
-  const { body, value } = parseWithValue(await readBytes(request, clock), setBody);
+export async function readSetBody(
+  request: Request,
+  clock: Clock,
+  memory?: Release,
+): Promise<KeyAndValue> {
+  const { body, value } = parseWithValue(await readBytes(request, clock, memory), setBody);
   return { key: keyFromText(body.key), value, ttl: readPutTtl(body) };
 }
 
@@ -124,14 +132,18 @@ export function valueField(json: StrictJson): Value {
  * Reads a value according to its content type. A JSON string is stored as text, and any other JSON
  * is stored verbatim.
  */
-export async function readValueBody(request: Request, clock: Clock): Promise<Value> {
+export async function readValueBody(
+  request: Request,
+  clock: Clock,
+  memory?: Release,
+): Promise<Value> {
   if (request.headers.has("content-range")) {
     throw invalidRequest(
       "partial writes are not supported; send the whole value without Content-Range",
     );
   }
   const contentType = request.headers.get("content-type") ?? "";
-  const bytes = await readBytes(request, clock);
+  const bytes = await readBytes(request, clock, memory);
   const mediaType = contentType.split(";", 1)[0]?.trim().toLowerCase() ?? "";
   if (mediaType === "application/json") {
     const { parsed, text } = parseStrictJson(decodeJson(bytes));
@@ -147,17 +159,22 @@ export async function readValueBody(request: Request, clock: Clock): Promise<Val
 const isText = (mediaType: string): boolean =>
   mediaType.startsWith("text/") || mediaType === "application/x-www-form-urlencoded";
 
-/** Throws `unsupported_encoding` for a compressed body, because values are stored as sent. */
-function readBytes(request: Request, clock: Clock): Promise<Uint8Array> {
+/**
+ * Throws `unsupported_encoding` for a compressed body, because values are stored as sent. `memory`
+ * is what the service has reserved for a large body.
+ */
+function readBytes(request: Request, clock: Clock, memory?: Release): Promise<Uint8Array> {
   const encoding = request.headers.get("content-encoding")?.trim() || "identity";
   if (encoding.toLowerCase() !== "identity") {
     const hint = "send it uncompressed, or store compressed bytes without this header";
     throw refused("unsupported_encoding", `the body has Content-Encoding ${encoding}; ${hint}`);
   }
   // After a large body, yield so that other requests can run first.
-  return request.bytes().then((bytes) => {
-    return bytes.length > SMALL_BODY_BYTES_MAX ? nextTurn(clock).then(() => bytes) : bytes;
-  }, throwTruncated);
+  const yieldIfLarge = (bytes: Uint8Array) =>
+    bytes.length > SMALL_BODY_BYTES_MAX ? nextTurn(clock).then(() => bytes) : bytes;
+  return memory === undefined
+    ? request.bytes().then(yieldIfLarge, throwTruncated)
+    : readUpload(request, { memory: { release: memory } }).then(yieldIfLarge);
 }
 
 /** Called when the connection has closed, so the client never sees this error. */

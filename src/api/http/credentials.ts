@@ -18,15 +18,26 @@ export const isPublicRequest = ({ method, url }: Request): boolean =>
 /** Returns the common name of the connection's client certificate, or null if it has none. */
 export type CertificateName = (request: Request) => string | null;
 
+/** Returns the remote address of a request's connection, or null once it has closed. */
+export type RemoteAddress = (request: Request) => string | null;
+
 /** Bearer tokens (RFC 6750) and Basic authentication (RFC 7617). */
 const AUTHORIZATION = /^(?:bearer|basic) +(\S+)$/i;
 
 /** Reads the credentials lazily, because they are not needed while authentication is off. */
 export class RequestCredentials implements Credentials {
+  #address: string | undefined;
+
   constructor(
     private readonly request: Request,
     private readonly certificateName: CertificateName | undefined,
+    private readonly remoteAddress?: RemoteAddress,
   ) {}
+
+  get address(): string | undefined {
+    this.#address ??= this.remoteAddress?.(this.request) ?? undefined;
+    return this.#address;
+  }
 
   get token(): string | undefined {
     const header = this.request.headers.get("authorization");

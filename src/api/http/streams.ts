@@ -1,9 +1,11 @@
 /** Streaming response bodies: large responses in chunks, and server-sent events. */
+
 import type { Clock } from "../../actors/runtime/clock";
 import { utf8Bytes } from "../../base/bytes";
 import { BodyWriter } from "../../base/streams";
 import { nextTurn } from "../../base/turns";
 import { CHUNK_LENGTH } from "../../model/limits";
+import type { Abort, Release } from "../../model/shares";
 import type { Subscription, WatcherMessage } from "../../observe/watchers";
 import { endEventText, eventText, HEARTBEAT } from "./server-events";
 
@@ -12,7 +14,7 @@ export { nextTurn };
 export interface ChunkSource {
   readonly chunks: Iterator<Uint8Array>;
   /** Called once, after the last chunk or when the client disconnects. */
-  readonly release: () => void;
+  readonly release: Release;
 }
 
 /** Streams chunks with backpressure, and produces each in its own turn of the event loop. */
@@ -23,6 +25,7 @@ export function chunkStream(
   const writer: BodyWriter = new BodyWriter({
     bufferBytes: 1,
     async pull() {
+      release.awaitClient?.(writer.abort);
       await nextTurn(clock);
       if (writer.isClosed) return;
       const next = chunks.next();
@@ -56,6 +59,7 @@ const REVOKED = endEventText({ code: "forbidden", says: "the account was removed
 export function eventStream(
   subscribe: (onEvents: () => void) => Subscription,
   whileAllowed: (onRevoked: () => void) => () => void,
+  reserve: (abort: Abort) => Release,
 ): ReadableStream<Uint8Array> {
   /** Returns whether anything was sent. */
   const send = (): boolean => {
@@ -71,12 +75,22 @@ export function eventStream(
   let stopChecking = () => {};
   let isStarted = false;
   const subscription = subscribe(() => isStarted && send());
+  let releaseSlot: Release;
+  try {
+    releaseSlot = reserve(({ code, message: says }) =>
+      writer.end(utf8Bytes(endEventText({ code, says }))),
+    );
+  } catch (error) {
+    subscription.cancel();
+    throw error;
+  }
   const writer = new BodyWriter({
     bufferBytes: 1,
     pull: () => void send(),
     release() {
       subscription.cancel();
       stopChecking();
+      releaseSlot();
     },
   });
   isStarted = true;

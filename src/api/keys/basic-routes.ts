@@ -45,7 +45,9 @@ export const basicRoutes = (service: Service, keys: KeyController, replies: Repl
     .post(
       "/set",
       ({ credentials, request, query }) =>
-        keys.set({ credentials, request, query }, () => readSetBody(request, keys.clock)),
+        keys.set({ credentials, request, query }, (memory) =>
+          readSetBody(request, keys.clock, memory),
+        ),
       {
         // The handler reads the body itself, because `curl -d` does not send a JSON content type,
         // and because Elysia's parsers access `request.body`, which makes Bun create a stream.

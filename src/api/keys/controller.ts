@@ -6,6 +6,7 @@ import { invalidRequest, RequestError } from "../../model/errors";
 import { HISTORY_ITEMS_DEFAULT, LIST_BYTES_MAX, LIST_ITEMS_MAX } from "../../model/limits";
 import type { Consistency, RangeResponse, ReadContext, TxnRequest } from "../../model/request";
 import type { RequestLimits } from "../../model/request-limits";
+import type { Release } from "../../model/shares";
 import { ALWAYS, deleteTxn, setTxn } from "../../model/single-key";
 import type { RangeQuery, Txn } from "../../model/txn";
 import { type Key, type Revision, revision } from "../../model/types";
@@ -159,17 +160,20 @@ export class KeyController {
   }
 
   /** `readBody` is called only after the write has been admitted. */
-  async set(write: WriteRequest, readBody: () => Promise<KeyAndValue>): Promise<Response> {
+  async set(
+    write: WriteRequest,
+    readBody: (memory?: Release) => Promise<KeyAndValue>,
+  ): Promise<Response> {
     const condition = readCondition(write.request.headers);
     let written = "" as Key;
-    const read = async () => {
-      const { key, lease, ttl, value } = await readBody();
+    const read = async (memory?: Release) => {
+      const { key, lease, ttl, value } = await readBody(memory);
       written = key;
       return txnRequest(write, setTxn(key, value, condition, lease, ttl));
     };
     const result = await this.service.call(
       write.credentials,
-      { kind: "txn", read },
+      { kind: "txn", isWrite: true, read },
       writeOptions(write),
     );
     assertSucceeded(result);
@@ -184,13 +188,16 @@ export class KeyController {
     return this.replies.json(deleteJson(key, result), result);
   }
 
-  async transact(write: WriteRequest, readBody: () => Promise<Txn>): Promise<Response> {
+  async transact(
+    write: WriteRequest,
+    readBody: (memory?: Release) => Promise<Txn>,
+  ): Promise<Response> {
     if (readCondition(write.request.headers) !== ALWAYS) {
       throw invalidRequest("put the conditions of a transaction in the body, not in a header");
     }
     let txn: Txn = { compares: [], success: [], failure: [] };
-    const read = async () => {
-      txn = await readBody();
+    const read = async (memory?: Release) => {
+      txn = await readBody(memory);
       return txnRequest(write, txn);
     };
     const result = await this.service.call(

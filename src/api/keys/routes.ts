@@ -38,9 +38,9 @@ export const kvRoutes = (keys: KeyController) =>
     .put(
       "/v1/kv/:key",
       ({ credentials, request, query, params }) =>
-        keys.set({ credentials, request, query }, async () => ({
+        keys.set({ credentials, request, query }, async (memory) => ({
           key: keyFromText(params.key),
-          value: await readValueBody(request, keys.clock),
+          value: await readValueBody(request, keys.clock, memory),
           lease: query.lease === undefined ? undefined : readLease(query.lease),
           ttl: readPutTtl(query),
         })),

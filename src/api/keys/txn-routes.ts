@@ -15,8 +15,8 @@ export const txnRoutes = (keys: KeyController) =>
     .post(
       "/v1/txn",
       ({ credentials, request, query }) =>
-        keys.transact({ credentials, request, query }, () =>
-          readTxnBody(request, keys.clock, keys.limits.txnOperationsMax),
+        keys.transact({ credentials, request, query }, (memory) =>
+          readTxnBody(request, keys.clock, keys.limits.txnOperationsMax, memory),
         ),
       {
         // The handler reads the body itself, for the same reasons as in `POST /set`.

@@ -1,7 +1,10 @@
 /** Routes that expose a node's state machines, load and diagnostics. */
+
 import { Elysia } from "elysia";
 import { invalidRequest } from "../../model/errors";
 import { TRANSITIONS_ITEMS_DEFAULT } from "../../model/limits";
+import type { Abort } from "../../model/shares";
+import type { ShownBudget } from "../../model/usage";
 import { chartNames, type NodeMonitor } from "../../observe/node-monitor";
 import type { Subscription } from "../../observe/watchers";
 import { withMemoryHolders } from "../../observe/why/memory-holders";
@@ -26,6 +29,7 @@ import {
 const STREAMED = `With \`Accept: ${EVENT_STREAM}\`, streams server-sent events`;
 
 const INSPECT = { kind: "inspect" } as const;
+const LARGEST_HOLDERS = { kind: "budgets", limit: 3 } as const;
 
 interface StreamContext {
   readonly credentials: Credentials;
@@ -34,8 +38,11 @@ interface StreamContext {
 
 export const inspectionRoutes = (monitor: NodeMonitor, service: Service, replies: Replies) => {
   const memoryHolders = new MemoryHolders(service);
-  const why = async (credentials: Credentials) =>
-    replies.json(whyJson(monitor, await memoryHolders.describe(credentials)));
+  const why = async (credentials: Credentials) => {
+    const ofMemory = await memoryHolders.describe(credentials);
+    const { budgets } = await service.call(credentials, LARGEST_HOLDERS, callOptions({}));
+    return replies.json(whyJson(monitor, ofMemory, budgets));
+  };
 
   // A HEAD response gets no body, because Elysia would read the endless stream to its end.
   const stream = (
@@ -44,7 +51,8 @@ export const inspectionRoutes = (monitor: NodeMonitor, service: Service, replies
   ) => {
     const whileAllowed = (onRevoked: () => void) =>
       service.whileAllowed(credentials, INSPECT, onRevoked);
-    const body = method === "HEAD" ? null : eventStream(subscribe, whileAllowed);
+    const reserve = (abort: Abort) => service.openStream(credentials, "inspection", abort);
+    const body = method === "HEAD" ? null : eventStream(subscribe, whileAllowed, reserve);
     return replies.body(body, EVENTS);
   };
 
@@ -128,8 +136,12 @@ function readLastEventId(request: Request): number | null {
   throw invalidRequest("Last-Event-ID must be the sequence number of a transition");
 }
 
-function whyJson(monitor: NodeMonitor, memoryHolders: string | null): string {
-  const { id, nowMs, wallMs, why } = monitor.why();
+function whyJson(
+  monitor: NodeMonitor,
+  memoryHolders: string | null,
+  budgets: readonly ShownBudget[],
+): string {
+  const { id, nowMs, wallMs, why } = monitor.why(budgets);
   const leader = { ...why.leader, ...why.leader.quorum };
   return responseJson(WhyAnswer, {
     ...withMemoryHolders(why, memoryHolders),

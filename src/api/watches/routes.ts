@@ -29,6 +29,7 @@ export const watchRoutes = (service: Service, streams: WatchStreams, replies: Re
       // A HEAD response gets no body, because Elysia would read the endless stream to its end.
       if (request.method === "HEAD") return replies.body(null, EVENTS);
       const body = await streams.open<WatchMessage>({
+        credentials,
         encode: (message) => encodedMessage(message, wantsPrevious),
         begin: (sink) =>
           service.call(credentials, { kind: "watch", ...watchRequest, sink }, options),

@@ -2,12 +2,16 @@
  * One response that carries the events of many subscriptions. A `to` event lists the subscriptions
  * that the next event is for, so an event that several of them receive is sent only once.
  */
+
 import type { Clock } from "../../actors/runtime/clock";
 import { concatBytes, utf8Bytes } from "../../base/bytes";
 import { BodyWriter } from "../../base/streams";
+import type { RequestError } from "../../model/errors";
 import { SHARED_STREAM_BYTES_MAX, WATCH_STREAM_BYTES_MAX } from "../../model/limits";
+import type { Abort, Release } from "../../model/shares";
 import type { Watch } from "../../model/watch";
 import { eventText, HEARTBEAT } from "../http/server-events";
+import { BUFFER_COPIES, encodedMessage } from "./streams";
 
 /** Watches are paused while this much is queued, and resumed in groups of about this size. */
 const PAUSE_BYTES = 256 * 1024;
@@ -22,8 +26,9 @@ export interface SharedStreamOptions {
   readonly count: number;
   /** Heartbeats are sent only while this is true, so that clients leave a partitioned node. */
   readonly hasLeader: () => boolean;
-  /** Called once, when the response ends or the client disconnects. */
-  readonly release: () => void;
+  /** Count the stream and its queued events against the caller's share: see `Service`. */
+  readonly reserve: (abort: Abort) => Release;
+  readonly meterBuffer: (abort: Abort) => (bytes: number) => void;
 }
 
 interface QueuedEvent {
@@ -44,6 +49,8 @@ interface Recipient {
 export class SharedStream {
   readonly #options: SharedStreamOptions;
   readonly #writer: BodyWriter;
+  readonly #releaseSlot: Release;
+  readonly #setQueued: (bytes: number) => void;
   readonly #closed = new AbortController();
   /** The subscriptions that have not ended, by their index in the request. */
   readonly #recipients = new Map<number, Recipient>();
@@ -55,8 +62,11 @@ export class SharedStream {
   #isFlushScheduled = false;
   #heartbeatTimer: unknown;
 
+  /** Throws `overloaded`. */
   constructor(options: SharedStreamOptions) {
     this.#options = options;
+    this.#releaseSlot = options.reserve((error) => this.#giveWay(error));
+    this.#setQueued = options.meterBuffer(() => this.#writer.abort());
     for (let index = 0; index < options.count; index++) {
       const recipient = { watch: null, lastOrder: 0, lastBytes: 0, isWithinRevision: false };
       this.#recipients.set(index, recipient);
@@ -156,7 +166,17 @@ export class SharedStream {
       this.#isFlushScheduled = false;
       // The last events are written even if the client has stopped reading, which frees its slot.
       if (this.#writer.isWritable || this.#recipients.size === 0) this.#flush();
+      const unreadBytes = this.#queuedBytes + BUFFER_COPIES * this.#writer.queuedBytes;
+      this.#setQueued(this.#writer.isWritable ? 0 : unreadBytes);
     });
+  }
+
+  /** Ends the stream for another caller. A lock wait ends as it does if the connection breaks. */
+  #giveWay(error: RequestError): void {
+    const last = encodedMessage({ kind: "end", reason: "overloaded", error });
+    for (const [index, { watch }] of this.#recipients) if (watch !== null) this.end(index, last);
+    this.#recipients.clear();
+    this.#flush();
   }
 
   #flush(): void {
@@ -203,6 +223,7 @@ export class SharedStream {
     this.#paused.clear();
     this.#clearQueue();
     this.#closed.abort();
-    this.#options.release();
+    this.#setQueued(0);
+    this.#releaseSlot();
   }
 }

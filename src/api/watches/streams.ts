@@ -1,30 +1,25 @@
 /** Sends watches as server-sent events, one per revision. Any node can resume from an `id`. */
 import { utf8Bytes } from "../../base/bytes";
 import { BodyWriter } from "../../base/streams";
-import { overloaded } from "../../model/errors";
-import { WATCH_STREAM_BYTES_MAX, WATCH_STREAMS_MAX } from "../../model/limits";
+import { WATCH_STREAM_BYTES_MAX } from "../../model/limits";
 import type { Watch, WatchMessage } from "../../model/watch";
+import type { Credentials, Service } from "../../service/service";
 import { endEventText, eventText } from "../http/server-events";
 import { changeJson, keyValueJson } from "../keys/json";
 
+/** The HTTP server holds about as much again as is queued for a client that does not read. */
+export const BUFFER_COPIES = 2;
+
 interface WatchStreamOptions<Message> {
+  readonly credentials: Credentials;
   /** Starts the watch. If it fails, the request fails. */
   begin(sink: (message: Message) => boolean): Promise<Watch>;
   encode(message: Message): Uint8Array;
 }
 
-/** Opens and limits the watch streams of one node. */
+/** Opens the watch streams of one node. */
 export class WatchStreams {
-  #open = 0;
-
-  /** Counts a new stream, or throws `overloaded`. Call the result once, when the stream ends. */
-  reserve(): () => void {
-    if (this.#open >= WATCH_STREAMS_MAX) {
-      throw overloaded(`${WATCH_STREAMS_MAX} watch streams are already open on this node`, null);
-    }
-    this.#open++;
-    return () => void this.#open--;
-  }
+  constructor(private readonly service: Service) {}
 
   /**
    * Streams the messages of a watch with backpressure. At most `WATCH_STREAM_BYTES_MAX` plus one
@@ -32,15 +27,23 @@ export class WatchStreams {
    */
   async open<Message extends { readonly kind: string }>({
     begin,
+    credentials,
     encode,
   }: WatchStreamOptions<Message>): Promise<ReadableStream<Uint8Array>> {
-    const release = this.reserve();
+    const release = this.service.openStream(credentials, "watch", (error) =>
+      writer.end(encodedMessage({ kind: "end", reason: "overloaded", error })),
+    );
+    const setQueued = this.service.meterBuffer(credentials, () => writer.abort());
     let watch: Watch | null = null;
-    const writer = new BodyWriter({
+    const writer: BodyWriter = new BodyWriter({
       bufferBytes: WATCH_STREAM_BYTES_MAX,
-      pull: () => watch?.resume(),
+      pull: () => {
+        setQueued(0);
+        watch?.resume();
+      },
       release: () => {
         release();
+        setQueued(0);
         watch?.cancel();
       },
     });
@@ -49,8 +52,11 @@ export class WatchStreams {
         if (writer.isClosed) return false;
         if (message.kind === "end") writer.end(encode(message));
         else writer.write(encode(message));
+        if (!writer.isWritable) setQueued(BUFFER_COPIES * writer.queuedBytes);
         return writer.isWritable;
       });
+      // Another caller may have displaced the stream while its watch was starting.
+      if (writer.isClosed) watch.cancel();
     } catch (error) {
       writer.end();
       throw error;
@@ -101,6 +107,8 @@ function endReason(message: Extract<WatchMessage, { kind: "end" }>) {
     }
     case "too_slow":
       return { code, says: "the client read too slowly; restart the watch" };
+    case "overloaded":
+      return { code, says: message.error.message };
     case "lagging":
       return { code, says: "this node lags behind the leader; use another node" };
     case "forbidden":

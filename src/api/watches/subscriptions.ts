@@ -16,7 +16,7 @@ import { nextTurn } from "../http/streams";
 import { keyMember } from "../keys/json";
 import { NoQuery } from "../request-schemas";
 import { SharedStream } from "./shared-stream";
-import { encodedMessage, type WatchStreams } from "./streams";
+import { encodedMessage } from "./streams";
 import {
   type Listed,
   parseElection,
@@ -29,7 +29,7 @@ import { StreamBody } from "./subscription-schemas";
 /** How many subscriptions of one stream are starting at a time. */
 const STARTS_MAX = 256;
 
-export const subscriptionRoutes = (service: Service, streams: WatchStreams, replies: Replies) =>
+export const subscriptionRoutes = (service: Service, replies: Replies) =>
   new Elysia({ normalize: false }).decorate(requestState).post(
     "/v1/streams",
     async ({ credentials, request }) => {
@@ -39,7 +39,8 @@ export const subscriptionRoutes = (service: Service, streams: WatchStreams, repl
         clock,
         count: listed.length,
         hasLeader: () => node.status.vitals().leaderId !== null,
-        release: streams.reserve(),
+        reserve: (abort) => service.openStream(credentials, "watch", abort),
+        meterBuffer: (abort) => service.meterBuffer(credentials, abort),
       });
       void new Subscriptions(service, credentials, stream).startAll(listed);
       return replies.body(stream.body, EVENTS);

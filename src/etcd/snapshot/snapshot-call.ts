@@ -1,9 +1,10 @@
 /** The handler of `etcdctl snapshot save`. It does one slice of work per turn of the event loop. */
 import { runSlice } from "../../base/sliced";
 import { nextTurn } from "../../base/turns";
+import type { RequestError } from "../../model/errors";
 import { ETCD_SNAPSHOT_STALL_MS } from "../../model/limits";
 import type { Call } from "../calls";
-import { etcdError } from "../errors";
+import { etcdError, toEtcdError } from "../errors";
 import type { Draft } from "../protocol/messages";
 import { planSnapshot } from "./snapshot-writer";
 
@@ -21,6 +22,7 @@ export async function* streamSnapshot(call: Call): AsyncGenerator<Draft<"Snapsho
   };
   // An aborted call stays suspended at its `yield` for as long as the client does not read.
   signal.addEventListener("abort", release);
+  const end = (error: RequestError) => context.abort(toEtcdError(error));
   try {
     if (signal.aborted) return;
     const planning = planSnapshot(image);
@@ -34,6 +36,8 @@ export async function* streamSnapshot(call: Call): AsyncGenerator<Draft<"Snapsho
     let remainingBytes = step.value.byteLength;
     for (const blob of step.value.chunks) {
       remainingBytes -= blob.length;
+      image.release.awaitClient?.(end);
+      if (signal.aborted) return;
       stallTimer = clock.setTimeout(abort, ETCD_SNAPSHOT_STALL_MS);
       yield { header, remaining_bytes: remainingBytes, blob };
       clock.clearTimeout(stallTimer);

@@ -21,6 +21,8 @@ export class Http2Stream {
   hasResponded = false;
   isClosed = false;
   handler: StreamHandler | null = null;
+  /** Called after each frame of the response body. */
+  onProgress: (() => void) | null = null;
   /** How many bytes the client may still send. */
   receiveWindow = DEFAULT_WINDOW;
 
@@ -132,6 +134,7 @@ export class Http2Stream {
     );
     this.sendWindow -= count;
     this.count(-count);
+    this.onProgress?.();
     this.firstChunkOffset += count;
     if (count === rest) {
       this.queue.shift();

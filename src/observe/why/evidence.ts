@@ -1,6 +1,8 @@
 /** The input and output types of `why`. */
+
 import type { Diagnostics } from "../../actors/status/diagnostics";
 import type { CertificateStatus } from "../../base/certificates";
+import type { ShownBudget } from "../../model/usage";
 import type { Election } from "../elections";
 import type { ClockAnomaly, TrackedIndex } from "../stall-detector";
 
@@ -15,6 +17,8 @@ export interface HealthInputs {
   readonly certificates: readonly CertificateStatus[];
   /** A warning about unprotected client ports, or null if there are none. */
   readonly exposure: string | null;
+  /** The holders of the budgets, as far as the caller may see them. */
+  readonly shownBudgets?: readonly ShownBudget[];
   /** Returns how long the index has not advanced although entries are pending. */
   stalledForMs(what: TrackedIndex): number;
 }

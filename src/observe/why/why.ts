@@ -24,6 +24,7 @@ import type { NodeId } from "../../model/types";
 import type { Election } from "../elections";
 import { outermost } from "../machine-tracker";
 import type { ClockAnomaly } from "../stall-detector";
+import { explainBudgets } from "./budgets";
 import type { HealthCheck, HealthInputs } from "./evidence";
 import { explainFollowers, type FollowerFact } from "./followers";
 import { explainWrites, INDEX_STALL_MS_MIN, type WritesFact } from "./writes";
@@ -58,6 +59,7 @@ export function explain(evidence: HealthInputs): HealthReport {
     ...explainMemory(evidence),
     ...followers,
     ...explainPeers(evidence),
+    ...explainBudgets(evidence),
     ...explainMembership(evidence),
     ...explainCertificates(evidence),
     ...explainAccess(evidence),

@@ -32,6 +32,8 @@ export interface Credentials {
   readonly certificate?: string | null | undefined;
   /** Whether the request has credentials in an unsupported form. */
   readonly isUnreadable?: boolean;
+  /** The remote address. It tells callers without an account apart, and grants nothing. */
+  readonly address?: string | undefined;
 }
 
 export interface AuthenticatorOptions {

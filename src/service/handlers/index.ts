@@ -4,6 +4,7 @@ import type { RequestKind, RequestOf } from "../../model/request";
 import type { Caller, Handlers } from "../caller";
 import { accountHandlers } from "./accounts";
 import { alarmHandlers } from "./alarms";
+import { downloadHandlers } from "./downloads";
 import { keyHandlers } from "./keys";
 import { leaseHandlers } from "./leases";
 import { lockHandlers } from "./locks";
@@ -28,6 +29,7 @@ export const HANDLERS: Handlers = {
   ...alarmHandlers,
   ...roleHandlers,
   ...usageHandlers,
+  ...downloadHandlers,
   range: passToNode<"range">,
   history: passToNode<"history">,
   catchUp: passToNode<"catchUp">,
@@ -36,8 +38,6 @@ export const HANDLERS: Handlers = {
   awaitMember: passToNode<"awaitMember">,
   finishUpgrade: passToNode<"finishUpgrade">,
   snapshot: passToNode<"snapshot">,
-  backup: passToNode<"backup">,
-  image: passToNode<"image">,
   log: passToNode<"log">,
   hash: passToNode<"hash">,
   inspect: async () => null,

@@ -32,8 +32,11 @@ export const keyHandlers: Handlers<"txn" | "compact" | "watch"> = {
       return sink(message);
     };
     const watch = await new Promise<Watch>((resolve, reject) =>
-      node.watch({ spans, from, wantsPrevious }, timeoutMs, checkedSink, (result) =>
-        result instanceof RequestError ? reject(result) : resolve(result),
+      node.watch(
+        { spans, from, wantsPrevious, holder: caller.holder },
+        timeoutMs,
+        checkedSink,
+        (result) => (result instanceof RequestError ? reject(result) : resolve(result)),
       ),
     );
     const { revision } = node.status.vitals();

@@ -113,7 +113,7 @@ describe("a watch", () => {
   test("is rejected above watchesMax", () => {
     const { watch } = watching({ watchesMax: 1 });
     const first = watch([one("a")]);
-    expect(() => watch([one("a")])).toThrow("this node has 1 watches");
+    expect(() => watch([one("a")])).toThrow("budget for watches and lock waiters (1)");
     first.cancel();
     watch([one("a")]);
   });

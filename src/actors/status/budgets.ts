@@ -1,0 +1,22 @@
+/** Lists all budgets of a node. */
+import type { BudgetUsage } from "../../model/shares";
+import type { NodeParts } from "../node-parts";
+
+type Parts = Pick<NodeParts, "downloads" | "proposals" | "reads" | "streams" | "watches">;
+
+export const listBudgets = ({
+  downloads,
+  proposals,
+  reads,
+  streams,
+  watches,
+}: Parts): readonly BudgetUsage[] => [
+  proposals.usage("writes"),
+  reads.usage("reads"),
+  proposals.admission.memory.usage(),
+  reads.responses.memory.usage(),
+  watches.slots.usage(),
+  watches.memory.usage(),
+  ...streams.usage(),
+  ...downloads.usage(),
+];

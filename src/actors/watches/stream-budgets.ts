@@ -1,0 +1,52 @@
+/** The budgets of the streams that front ends keep open: their number, and their unread events. */
+import { RequestError } from "../../model/errors";
+import { INSPECTION_STREAMS_MAX, WATCH_STREAMS_MAX } from "../../model/limits";
+import type { Abort, BudgetUsage, Holder, Release } from "../../model/shares";
+import { Budget, type Hold } from "../requests/budget";
+import type { Clock } from "../runtime/clock";
+
+export const defaultStreamLimits = {
+  watchStreamsMax: WATCH_STREAMS_MAX,
+  /** The events that all watch streams have queued for clients that do not keep up. */
+  watchBufferBytesMax: 256 * 1024 * 1024,
+};
+export type StreamLimits = Readonly<typeof defaultStreamLimits>;
+
+export class StreamBudgets {
+  readonly #slots: Readonly<Record<"watch" | "inspection", Budget>>;
+  readonly #buffers: Budget;
+
+  constructor(clock: Clock, limits: StreamLimits) {
+    this.#slots = {
+      watch: new Budget("watch_streams", limits.watchStreamsMax, clock),
+      inspection: new Budget("inspection_streams", INSPECTION_STREAMS_MAX, clock),
+    };
+    this.#buffers = new Budget("watch_buffers", limits.watchBufferBytesMax, clock);
+  }
+
+  /** Counts a stream, or throws `overloaded`. `abort` must end it if another caller needs it. */
+  open(kind: "watch" | "inspection", holder: Holder, abort: Abort): Release {
+    const budget = this.#slots[kind];
+    const hold = budget.claim(holder, 1, abort);
+    if (hold instanceof RequestError) throw hold;
+    return () => budget.release(hold);
+  }
+
+  /**
+   * Returns a function that sets how many bytes a stream has queued. `abort` must drop them. It is
+   * called if the stream's holder has the most when the budget is exhausted.
+   */
+  meterBuffer(holder: Holder, abort: Abort): (bytes: number) => void {
+    const budget = this.#buffers;
+    let hold: Hold | null = null;
+    return (bytes) => {
+      if (hold !== null && bytes > 0 && bytes <= hold.amount) return budget.resize(hold, bytes);
+      if (hold !== null) budget.release(hold);
+      hold = bytes === 0 ? null : budget.force(holder, bytes, abort);
+    };
+  }
+
+  usage(): readonly BudgetUsage[] {
+    return [this.#slots.watch, this.#buffers, this.#slots.inspection].map((one) => one.usage());
+  }
+}
