@@ -2,6 +2,7 @@
 import type { ClusterObserver } from "../../src/simulation/node";
 import { bytesOf } from "./models/txn-model";
 import type { Run } from "./run";
+import { AMPLIFIED_OUTCOMES } from "./workloads/amplified-writes";
 import { LIMIT_OUTCOMES } from "./workloads/key-clients";
 import { LARGEST_VALUE_KEY } from "./workloads/limit-requests";
 
@@ -23,6 +24,7 @@ export const limitMarks: Readonly<Record<string, Mark>> = {
   ...Object.fromEntries(
     Object.values(LIMIT_OUTCOMES)
       .flatMap(({ at, beyond }) => [at, beyond])
+      .concat(Object.values(AMPLIFIED_OUTCOMES))
       .map((outcome) => [`a request was ${outcome}`, sometimesCounted("requestLimits", outcome)]),
   ),
   "the quota refused a write": sometimesCounted("quotaBytes", "out_of_space"),

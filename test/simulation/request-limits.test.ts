@@ -6,8 +6,10 @@ import { fitsFrame } from "../checker/invariants/fits-frame";
 import { limitsOf } from "../checker/limits-of";
 import { demandDecisions, LIMITS_SERVED } from "../checker/liveness/limit-liveness";
 import { playScript } from "../checker/mutants/script";
+import { AMPLIFIED_OUTCOMES, startAmplifiedWrite } from "../checker/workloads/amplified-writes";
 import { LIMIT_OUTCOMES, REQUEST_LIMITS } from "../checker/workloads/key-clients";
 import { SHAPES } from "../checker/workloads/limit-requests";
+import { inspect } from "../support/inspect";
 
 const everyRequest = SHAPES.flatMap((shape) =>
   ["rest", "etcd"].flatMap((via) =>
@@ -81,6 +83,43 @@ test("detects a snapshot block that has space for the value only", () => {
   const storeLimits = { ...limitsOf({ segmentBytesMax: 4096 }).storeLimits, snapshotBlockBytesMax };
   expect(() => send(largestValues, setup, { storeLimits })).toThrow("a block is within the size");
 });
+
+test("detects a limit on encoded commands that has space for the value only", () => {
+  const limits = { ...limitsOf(setup).limits, commandBytesMax: SCALED_CEILINGS.requestBytesMax };
+  expect(() => send(largestValues, setup, { limits })).toThrow(
+    new RegExp(`${REQUEST_LIMITS}.* is refused`),
+  );
+});
+
+test.each(["tags", "session"])(
+  "a write that amplifies its %s reaches a node in a snapshot",
+  (amplifies) => {
+    const play = ({ kit, run }) => {
+      kit.until(() =>
+        run.cluster.nodes.every(({ running }) => running.projection.level === LEVEL_MAX),
+      );
+      const leader = kit.leader();
+      const [follower, lagging] = kit.others(leader);
+      kit.kill(lagging);
+      for (let id = 1; id <= 10 && !run.clients.ends.has(AMPLIFIED_OUTCOMES[amplifies]); id++) {
+        startAmplifiedWrite(run, follower, { amplifies }, id);
+        kit.run(2000);
+      }
+      expect(run.clients.ends.get(AMPLIFIED_OUTCOMES[amplifies])).toBe(1);
+      // The log is cut at the previous snapshot.
+      for (let count = 0; count < 2; count++) {
+        kit.set("filler", `${count}`).wait();
+        kit.takeSnapshot(leader).wait();
+      }
+      kit.boot(lagging);
+      kit.until(
+        () => lagging.running?.projection.stateHash === leader.running.projection.stateHash,
+      );
+      expect(inspect(lagging).context.snapshot).not.toBeNull();
+    };
+    playScript({ setup: { ...setup, streams: true }, seedsMax: 1, play }, "1", {});
+  },
+);
 
 /** Returns the result of a program on a cluster with the lowest limits. */
 function withLowestLimits(main) {

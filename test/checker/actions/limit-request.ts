@@ -1,12 +1,14 @@
 import type { Seeded } from "../../../src/simulation/seeded";
+import { SCALED_CEILINGS } from "../draw-limits";
 import { type Action, type ActionKind, drawTarget, type Plan, type Target } from "../scenario";
+import { type AmplifiedWrite, startAmplifiedWrite } from "../workloads/amplified-writes";
 import { clearingTxn, type LimitRequest, limitTxn, SHAPES } from "../workloads/limit-requests";
 import type { Via } from "../workloads/programs";
 
 interface Params {
   readonly via: Via;
   readonly node: Target;
-  readonly request: LimitRequest | "clear";
+  readonly request: LimitRequest | AmplifiedWrite | "clear";
   readonly timeoutMs: number;
 }
 
@@ -30,6 +32,10 @@ export const limitRequest: ActionKind<Params> = {
   }),
   perform(run, { node, request, ...rest }, id) {
     const { keyClients } = run;
+    if (request !== "clear" && "amplifies" in request) {
+      startAmplifiedWrite(run, run.target(node), request, id);
+      return;
+    }
     const txn = request === "clear" ? clearingTxn(id) : limitTxn(request, keyClients.limits, id);
     keyClients.send(id, { ...rest, node: run.target(node), txn, isUnique: true });
   },
@@ -49,8 +55,18 @@ export function drawLimitRequests(
   const timesMs = startsMs.flatMap((startMs) =>
     Array.from({ length: BURST_REQUESTS }, () => Math.round(startMs + random.pick([0, 0, 5, 50]))),
   );
-  return timesMs.map((atMs, position) => {
+  const actions = timesMs.map((atMs, position) => {
     const params = limitRequest.draw(random, { setup, id: id + position });
     return { id: id + position, atMs, kind: limitRequest.name, params };
   });
+  // With fewer operations, a session needs too many writes to exceed a block.
+  const hasLargeResults = setup.requestLimits.txnOperationsMax === SCALED_CEILINGS.txnOperationsMax;
+  const fillsSession = hasLargeResults && random.fork("session").chance(0.5);
+  for (const amplifies of fillsSession ? ["tags", "tags", "session"] : ["tags", "tags"]) {
+    const plan = { setup, id: id + actions.length };
+    const params = { ...limitRequest.draw(random, plan), request: { amplifies } };
+    const atMs = Math.round(random.between(0, durationMs - 100));
+    actions.push({ id: plan.id, atMs, kind: limitRequest.name, params });
+  }
+  return actions;
 }

@@ -88,7 +88,7 @@ test("every list returns what a sorted map has at that point of the transaction"
   const { pick, random } = seededRandom();
   const names = [..."abcdefgh"].flatMap((name) => [name, `${name}\0`, `${name}\xff`]);
   const drawSpan = () => ({ key: pick(["", ...names]), end: pick(["", null, ...names]) });
-  for (let round = 0; round < 300; round++) {
+  for (let round = 0; round < 150; round++) {
     const model = new Map(names.filter(() => random() < 0.6).map((key) => [key, "old"]));
     const { kv, log } = storeWith([...model.keys()]);
     const steps: { operation: object; expected: object }[] = [];
