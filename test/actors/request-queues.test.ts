@@ -19,7 +19,11 @@ describe.each(Object.keys(QUEUES))("the queue of %s", (name) => {
   function waiting(obstacle: object, origin = "client") {
     const { parts, world } = waitingWorld();
     const [Queue, request] = QUEUES[name];
-    const queue = new Queue({ ...parts, operators: { accountFor: () => undefined } });
+    const queue = new Queue({
+      ...parts,
+      projection: { level: 0 },
+      operators: { accountFor: () => undefined },
+    });
     const ends = [];
     Object.assign(world, obstacle);
     const settle = (end) => ends.push(describeResult(end));
