@@ -9,7 +9,7 @@ import type { TtlOptions } from "./ttl";
 export interface ClientOptions extends Certificates, EventOptions {
   /**
    * The nodes of one cluster, as `host:port` or `http(s)://host:port`. The client tries them in
-   * order and stays with one until it fails. The default scheme is `https` if `ca` or `cert` is
+   * order, and moves to the leader if it writes. The default scheme is `https` if `ca` or `cert` is
    * set. Default: `BALSA_ENDPOINTS`, or else the local cluster.
    */
   readonly endpoints?: readonly string[];

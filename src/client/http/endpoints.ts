@@ -18,7 +18,7 @@ export function parseEndpoint(input: string, scheme: Scheme = "http"): string | 
 
 /**
  * A rotation of endpoints. The client stays with an endpoint until it fails, so calls do not keep
- * retrying a dead node. Any node can serve a request, but `LeaderSearch` moves writers on.
+ * retrying a dead node. Any node can serve a request, but see `LeaderSearch` for writes.
  */
 export class Endpoints {
   readonly all: readonly string[];
