@@ -45,10 +45,12 @@ export class RetryState {
   private mayBeApplied = false;
   /** The most recent failure that explains why the call fails. */
   private lastFailure: ClientError | null = null;
-  /** The last failure of each endpoint where no node was reached. */
-  private readonly noNodeFailures = new Map<string, ClientError>();
+  /**
+   * The last failure of each endpoint that has failed. Most calls have none, and a burst holds many
+   * calls in memory, so it is created on demand.
+   */
+  private byEndpoint: Map<string | null, ClientError> | null = null;
   private hasReachedNode = false;
-  private readonly failedEndpoints = new Set<string | null>();
 
   constructor(
     private readonly call: Pick<Call<unknown>, "confirmsDenial" | "idempotencyKey" | "retryPolicy">,
@@ -57,7 +59,7 @@ export class RetryState {
 
   /** Whether every endpoint was tried without reaching a node. */
   get isClusterUnreachable(): boolean {
-    return !this.hasReachedNode && this.noNodeFailures.size === this.endpointCount;
+    return !this.hasReachedNode && this.byEndpoint?.size === this.endpointCount;
   }
 
   /** Describes an attempt of this call at `endpoint`. */
@@ -70,14 +72,11 @@ export class RetryState {
   recordFailure(failure: ClientError): boolean {
     const { endpoint, outcome, retryable } = failure.facts;
     this.failures++;
-    this.failedEndpoints.add(endpoint);
+    this.byEndpoint ??= new Map();
+    this.byEndpoint.set(endpoint, failure);
     if (this.explainsMore(failure)) this.lastFailure = failure;
     if (FINAL_CODES.has(failure.code)) return false;
-    if (NO_NODE_CODES.has(failure.code)) {
-      this.noNodeFailures.set(endpoint ?? "", failure);
-    } else {
-      this.hasReachedNode = true;
-    }
+    if (!NO_NODE_CODES.has(failure.code)) this.hasReachedNode = true;
     const isSafeToRepeat = outcome === "unknown" && this.call.retryPolicy === "repeatable";
     const canSucceedOnRetry = retryable || isSafeToRepeat || this.maySucceedElsewhere(failure);
     const shouldRetry = canSucceedOnRetry && !this.hasOnlyOtherServers;
@@ -119,7 +118,7 @@ export class RetryState {
 
   /** Whether a non-retryable failure should still be tried once on each other endpoint. */
   private maySucceedElsewhere(failure: ClientError): boolean {
-    if (this.failedEndpoints.size === this.endpointCount) return false;
+    if (this.byEndpoint?.size === this.endpointCount) return false;
     if (isDenial(failure)) return this.call.confirmsDenial === true;
     return this.call.retryPolicy === "read" && isNodeFailure(failure);
   }
@@ -130,11 +129,11 @@ export class RetryState {
   private get hasOnlyOtherServers(): boolean {
     const isPermanent = ({ code, facts }: ClientError) =>
       code !== "unreachable" && (facts.status ?? 0) < 500;
-    return this.isClusterUnreachable && [...this.noNodeFailures.values()].every(isPermanent);
+    return this.isClusterUnreachable && [...(this.byEndpoint?.values() ?? [])].every(isPermanent);
   }
 
   private unreachableError({ facts }: ClientError): ClientError {
-    const reasons = [...this.noNodeFailures.values()].map(({ facts: { detail } }) => detail);
+    const reasons = [...(this.byEndpoint?.values() ?? [])].map(({ facts: { detail } }) => detail);
     return clientError("unreachable", this.describeAttempt(facts.endpoint ?? ""), {
       detail: `no node can be reached: ${reasons.join(", ")}`,
       outcome: "not_applied",

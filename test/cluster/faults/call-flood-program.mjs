@@ -21,12 +21,19 @@ let socketsMax = 0;
 const sampler = setInterval(() => {
   socketsMax = Math.max(socketsMax, descriptors() - before);
 }, 20);
-// `lock` throws if the lock is lost.
-const results = await client.lock(
-  `${prefix}lock`,
-  (_, signal) => Promise.allSettled(Array.from({ length: count }, (_, at) => call(at, signal))),
-  { ttlMs: 20_000 },
-);
+let settled = 0;
+let settledBeforeRenewal = 0;
+
+async function flood(_token, signal, _key, lease) {
+  const calls = Array.from({ length: count }, (_, at) => call(at, signal).then(() => settled++));
+  const results = Promise.allSettled(calls);
+  await client.leases.renew(lease.id);
+  settledBeforeRenewal = settled;
+  return results;
+}
+
+// `lock` throws if the lock is lost. Making the calls blocks a slow machine for many seconds.
+const results = await client.lock(`${prefix}lock`, flood, { ttlMs: 60_000 });
 clearInterval(sampler);
 
 const failures = results.flatMap(({ reason }) => (reason ? [reason.message] : []));
@@ -35,6 +42,7 @@ console.log(
     failures: [...new Set(failures)].slice(0, 5),
     counter: (await client.get(`${prefix}counter`))?.value,
     keys: await client.count(`${prefix}keys/`),
+    settledBeforeRenewal,
     socketsMax,
   }),
 );

@@ -35,9 +35,10 @@ test.each([
         stderr: "pipe",
       });
       expect(await child.stderr.text()).toBe("");
-      const { socketsMax, ...outcome } = await child.stdout.json();
+      const { settledBeforeRenewal, socketsMax, ...outcome } = await child.stdout.json();
       console.log(`${name} had at most ${socketsMax} sockets`);
       expect(outcome).toEqual({ failures: [], counter: 0.1 * CALLS, keys: 0.49 * CALLS });
+      expect(settledBeforeRenewal).toBeLessThan(CALLS / 4);
       // Connections to an endpoint stay open for a while after the client has moved on.
       expect(socketsMax).toBeLessThanOrEqual(endpoints.length * (REQUESTS_MAX + 16));
     }),
