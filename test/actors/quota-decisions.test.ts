@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { MemoryQuota } from "../../src/actors/writes/memory-quota";
 import { encodeCommand } from "../../src/codec/commands";
 import { noLeader, RequestError } from "../../src/model/errors";
-import { RESULT_BYTES } from "../../src/store/kv/memory-usage";
+import { RESULT_BYTES } from "../../src/store/kv/holdings";
 import { setCommand } from "../store/kv/applied-log";
 import { FakeClock } from "../support/fake-clock";
 import { recordingLogger } from "../support/recording-logger";

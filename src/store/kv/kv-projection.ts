@@ -27,6 +27,7 @@ import {
 import { ChangeReader } from "./change-reader";
 import { CommandApplier, UNFINISHED } from "./command-applier";
 import { estimateDeletedKeys } from "./deleted-keys";
+import type { HoldingsReader } from "./holdings";
 import { IDEMPOTENCY_LIMITS, type IdempotencyLimits } from "./idempotency";
 import { exportImage } from "./image-export";
 import { type DueKeysQuery, findDueKeys } from "./key-expiry";
@@ -173,6 +174,9 @@ export class KvProjection implements KvReader {
   }
   get memoryUsage(): MemoryUsage {
     return measureState(this.state);
+  }
+  get holdings(): HoldingsReader {
+    return this.state.holdings;
   }
   get hasHistoryToFree(): boolean {
     return this.state.hasHistoryToFree;

@@ -17,6 +17,7 @@ import type {
   Term,
 } from "../../model/types";
 import type { ChangeReader } from "./change-reader";
+import type { HoldingsReader } from "./holdings";
 import type { DueKeysQuery } from "./key-expiry";
 import type { LeaseTable } from "./leases";
 import type { KeyUse, MemoryUsage } from "./memory-usage";
@@ -65,6 +66,8 @@ export interface KvReader {
   /** The size of the retained old versions. */
   readonly historyBytes: number;
   readonly memoryUsage: MemoryUsage;
+  /** The leases, sessions and cached results of each account. */
+  readonly holdings: HoldingsReader;
 
   /** Hash of the whole state. Equal on all nodes at the same index. */
   readonly stateHash: string;

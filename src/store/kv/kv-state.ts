@@ -19,6 +19,7 @@ import {
 } from "../../model/types";
 import type { CachedResult } from "./cached-result";
 import { EventQueue } from "./event-queue";
+import { Holdings } from "./holdings";
 import { type IdempotencyLimits, IdempotencyTable } from "./idempotency";
 import { type ItemFields, type NewItem, NO_DEADLINE } from "./item-bytes";
 import { NO_SLOT, type Slot } from "./item-memory";
@@ -58,6 +59,7 @@ export class KvState {
   cachedResults: IdempotencyTable;
   readonly sessions: SessionTable;
   readonly leases = new LeaseTable();
+  readonly holdings = new Holdings();
   readonly deadlines = new KeyDeadlines();
   /** The accounts and their rights. */
   access: AccessTable = NO_ACCESS;
@@ -93,7 +95,7 @@ export class KvState {
 
   constructor(limits: IdempotencyLimits) {
     this.cachedResults = new IdempotencyTable(limits);
-    this.sessions = new SessionTable(this.hash, limits.sessions);
+    this.sessions = new SessionTable(this.hash, this.holdings, limits.sessions);
   }
 
   /** Hash of the whole state. Equal on all nodes at the same index. */
@@ -268,7 +270,8 @@ export class KvState {
   /** Adds a lease, or replaces the one with the same ID. */
   setLease(lease: Lease): void {
     const before = this.leases.get(lease.id);
-    if (before !== undefined) this.hash.removeLease(before);
+    if (before === undefined) this.holdings.count(lease.owner, "leases", 1);
+    else this.hash.removeLease(before);
     this.leases.set(lease);
     this.hash.addLease(lease);
   }
@@ -276,6 +279,7 @@ export class KvState {
   /** Removes a lease. Its keys must already be deleted. */
   removeLease(lease: Lease): void {
     this.leases.delete(lease.id);
+    this.holdings.count(lease.owner, "leases", -1);
     this.hash.removeLease(lease);
   }
 
@@ -292,18 +296,20 @@ export class KvState {
   /** Caches the result for a new idempotency key. */
   remember(cached: CachedResult): void {
     this.cachedResults.add(cached);
+    this.holdings.countResult(cached, 1);
     this.hash.addCachedResult(cached);
   }
 
   /** The callback for evictions from `cachedResults`. */
   readonly onResultEvicted = (cached: CachedResult): void => {
+    this.holdings.countResult(cached, -1);
     this.hash.removeCachedResult(cached);
   };
 
   /** Discards all cached results and sessions. */
   clearCachedResults(): void {
     this.sessions.clear();
-    for (const cached of this.cachedResults.view()) this.hash.removeCachedResult(cached);
+    for (const cached of this.cachedResults.view()) this.onResultEvicted(cached);
     this.cachedResults = new IdempotencyTable(this.cachedResults.limits);
   }
 

@@ -9,6 +9,7 @@ import { parseSessionKey } from "../../model/session";
 import { isKeyWrite, KEEP_TTL, type KeyWrite, type Operation } from "../../model/txn";
 import { valueBytes } from "../../model/txn-summary";
 import type { Key } from "../../model/types";
+import { LEASE_BYTES, RESULT_BYTES, SESSION_BYTES } from "./holdings";
 import { NO_DEADLINE } from "./item-bytes";
 import type { KvState } from "./kv-state";
 
@@ -18,14 +19,11 @@ export const KEY_BYTES = 100;
 export const TTL_BYTES = 24;
 /** The longest value of a counter. */
 const COUNTER_BYTES = String(Number.MIN_SAFE_INTEGER).length;
-export const LEASE_BYTES = 400;
-/** The memory of a cached result with its idempotency key, and likewise of a session. */
-export const RESULT_BYTES = 400;
 
 export interface MemoryUsage {
   /** Keys, current values, leases and cached results. Compaction cannot free them. */
   readonly dataBytes: number;
-  /** The part of `dataBytes` that cached results occupy. */
+  /** The part of `dataBytes` that cached results and sessions occupy. */
   readonly resultBytes: number;
   readonly historyBytes: number;
 }
@@ -34,8 +32,8 @@ export function measureState(state: KvState): MemoryUsage {
   const { byteLength, cachedResults, historyBytes, keyCount, leases, level, sessions } = state;
   // Earlier levels cannot evict these results. Counting them could block writes permanently.
   const exempt = level < RESULT_EVICTION_LEVEL ? cachedResults.limits.newerKeysMin : 0;
-  const results = Math.max(0, cachedResults.size - exempt) + sessions.size + sessions.resultCount;
-  const resultBytes = results * RESULT_BYTES;
+  const countedBytes = Math.max(0, state.holdings.total.resultBytes - exempt * RESULT_BYTES);
+  const resultBytes = countedBytes + sessions.size * SESSION_BYTES;
   const keyBytes = byteLength + keyCount * KEY_BYTES + state.deadlines.size * TTL_BYTES;
   const dataBytes = keyBytes + leases.size * LEASE_BYTES + resultBytes;
   return { dataBytes, resultBytes, historyBytes };

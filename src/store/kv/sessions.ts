@@ -9,6 +9,7 @@ import { SESSION_LEVEL } from "../../model/levels";
 import { SESSION_IDLE_MS_MIN, SESSIONS_MAX } from "../../model/limits";
 import { parseSessionKey, type SessionKey } from "../../model/session";
 import type { CachedResult, Session, SlotResult } from "./cached-result";
+import type { Holdings } from "./holdings";
 import {
   EXPIRED_EVICTIONS_MAX,
   IDEMPOTENCY_LIMITS,
@@ -41,15 +42,18 @@ export class SessionTable {
   resultCount = 0;
   readonly #byId = new Map<string, ListNode>();
   readonly #hash: StateHash;
+  readonly #holdings: Holdings;
   #oldest: ListNode | null = null;
   #newest: ListNode | null = null;
 
-  /** The table keeps `hash` up to date. */
+  /** The table keeps `hash` and `holdings` up to date. */
   constructor(
     hash: StateHash,
+    holdings: Holdings,
     readonly limits: SessionLimits = SESSION_LIMITS,
   ) {
     this.#hash = hash;
+    this.#holdings = holdings;
   }
 
   get size(): number {
@@ -73,8 +77,8 @@ export class SessionTable {
     const node: ListNode = { id, owner, usedAtMs, useNumber, slots: new Map(slots), ...links };
     this.#byId.set(id, node);
     this.#append(node);
-    for (const cached of slots.values()) this.#hash.addCachedResult(cached);
-    this.resultCount += slots.size;
+    this.#holdings.count(owner, "sessions", 1);
+    for (const cached of slots.values()) this.#addResult(cached);
   }
 
   /** Stores the result of a new write in place of the slot's previous one. */
@@ -95,10 +99,9 @@ export class SessionTable {
     if (node === undefined) return;
     const { fingerprint, key, owner, result, timeMs } = cached;
     const acknowledged = node.slots.get(slot);
-    if (acknowledged === undefined) this.resultCount++;
-    else this.#hash.removeCachedResult(acknowledged);
+    if (acknowledged !== undefined) this.#removeResult(acknowledged);
     node.slots.set(slot, { key, owner, fingerprint, timeMs, result, sequence });
-    this.#hash.addCachedResult(cached);
+    this.#addResult(cached);
   }
 
   /** Removes the least recently used session if it has expired. Every entry calls this once. */
@@ -145,8 +148,20 @@ export class SessionTable {
   #remove(node: ListNode): void {
     this.#byId.delete(node.id);
     this.#unlink(node);
-    for (const cached of node.slots.values()) this.#hash.removeCachedResult(cached);
-    this.resultCount -= node.slots.size;
+    for (const cached of node.slots.values()) this.#removeResult(cached);
+    this.#holdings.count(node.owner, "sessions", -1);
+  }
+
+  #addResult(cached: CachedResult): void {
+    this.#hash.addCachedResult(cached);
+    this.#holdings.countResult(cached, 1);
+    this.resultCount++;
+  }
+
+  #removeResult(cached: CachedResult): void {
+    this.#hash.removeCachedResult(cached);
+    this.#holdings.countResult(cached, -1);
+    this.resultCount--;
   }
 
   #append(node: ListNode): void {

@@ -3,8 +3,9 @@ import type { Sliced } from "../../base/sliced";
 import type { Owner } from "../../model/account";
 import { NO_LEASE } from "../../model/types";
 import type { OwnedUsage, PrefixQuery, StateUsage } from "../../model/usage";
+import { LEASE_BYTES, RESULT_BYTES } from "./holdings";
 import type { KvState } from "./kv-state";
-import { LEASE_BYTES, measureState, RESULT_BYTES } from "./memory-usage";
+import { measureState } from "./memory-usage";
 import { measurePrefixes } from "./prefix-usage";
 import type { ReadView } from "./read-view";
 

@@ -2,14 +2,10 @@
 import { expect, test } from "bun:test";
 import { decodeStored, encodeCommand } from "../../../src/codec/commands";
 import { HISTORY_LEVEL, LEVEL_MAX } from "../../../src/model/levels";
+import { LEASE_BYTES, RESULT_BYTES } from "../../../src/store/kv/holdings";
 import { IDEMPOTENCY_LIMITS } from "../../../src/store/kv/idempotency";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import {
-  KEY_BYTES,
-  LEASE_BYTES,
-  RESULT_BYTES,
-  TTL_BYTES,
-} from "../../../src/store/kv/memory-usage";
+import { KEY_BYTES, TTL_BYTES } from "../../../src/store/kv/memory-usage";
 import { AppliedLog, deleteCommand, setCommand, text } from "./applied-log";
 
 const command = (op: string, fields: object) => ({ op, idempotencyKey: null, ...fields });
