@@ -2,8 +2,7 @@
  * Builds the modules of a node and lists them. Each module is built after those that it calls, and
  * references them directly. Only the events of the Raft host and the applier go the other way.
  */
-
-import { decodeStored } from "../codec/commands";
+import type { StoredCommand } from "../codec/commands";
 import { configurationAt } from "../machines/raft/context";
 import { raftMachine } from "../machines/raft/raft.machine";
 import type { FatalError } from "../model/errors";
@@ -54,6 +53,7 @@ import { Watches } from "./watches/watches";
 import { MemoryQuota } from "./writes/memory-quota";
 import { Proposals } from "./writes/proposals";
 import { Renewals } from "./writes/renewals";
+import { SpaceCheck } from "./writes/space-check";
 
 /** Events that the modules report to the node. */
 export interface NodeEvents extends Pick<RaftHostOptions, "onRoleChanged"> {
@@ -309,18 +309,17 @@ function requestParts(options: NodeSettings, cluster: ClusterParts): RequestPart
     describeNoLeader: () => describeNoLeader(host, view),
   };
   const reads = new Reads({ ...queue, host, limits, projection });
-  const quota = new MemoryQuota({ clock, host, limits, logger, projection, reads });
-  const isLarge = (command: Uint8Array) =>
-    projection.estimateDeletedKeys(decodeStored(command)) > limits.applySliceUnits;
+  const quota = new MemoryQuota({ clock, host, limits, logger, projection });
+  const isLarge = (command: StoredCommand) =>
+    projection.estimateDeletedKeys(command) > limits.applySliceUnits;
   const proposals = new Proposals({
     isLarge,
     ...queue,
-    diskMonitor,
     host,
     levels,
     limits,
     projection,
-    quota,
+    space: new SpaceCheck({ diskMonitor, host, projection, quota, reads }),
   });
   const operators = new OperatorRights(projection, { host, proposals, view });
   const reader = new StateReader({ clock, limits, projection, reads, revisionTimes, rounds, time });

@@ -16,6 +16,7 @@ import type { CommandRequest } from "./request";
 import type { EffectiveRights } from "./rights";
 import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "./service-request";
 import { findSingleWrite, toBaseCondition } from "./single-key";
+import { SPACE_RULES, type SpaceEffect, type SpaceRules } from "./space";
 import { type KeySpan, spanOfPrefix } from "./txn";
 import { summarize } from "./txn-summary";
 import type { Key, Revision } from "./types";
@@ -57,8 +58,8 @@ export interface RequestRules<Kind extends ServiceKind> {
 export interface CommandRules<Op extends Command["op"]> {
   /** Whether the node may resend it without knowing if the previous leader applied it. */
   readonly isRetryable: (command: CommandOf<Op>) => boolean;
-  /** True for commands that free space or keep leases alive. */
-  readonly isAllowedOnFullDisk: (command: CommandOf<Op>) => boolean;
+  /** Decides what happens to it on a full disk, at the memory quota and under an alarm. */
+  readonly space: (command: CommandOf<Op>) => SpaceEffect;
 }
 type CommandOf<Op extends Command["op"]> = { [One in Command as One["op"]]: One }[Op] & {
   readonly op: Op;
@@ -67,6 +68,7 @@ type CommandKind = CommandRequest["kind"];
 
 const always = () => true;
 const never = () => false;
+const maintains = (): SpaceEffect => "maintains";
 
 const anyAccount = always;
 const canOperate = (rights: EffectiveRights) => hasClusterRight(rights, "operate");
@@ -131,7 +133,7 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
       if (toBaseCondition(command) === undefined) return summarize(command).level;
       return needsHistory ? HISTORY_LEVEL : BASE_LEVEL;
     },
-    isAllowedOnFullDisk: (command) => summarize(command).onlyDeletes,
+    space: (command) => (summarize(command).onlyDeletes ? "deletes" : "stores"),
   },
   range: { ...READ, right: (rights, request) => mayRead(rights, request), accessesKeys: true },
   history: {
@@ -155,15 +157,14 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
       of: [command.revision],
       revision: response?.revision,
     }),
-    isAllowedOnFullDisk: always,
+    space: maintains,
   },
   openSession: {
     ...COMMAND,
     level: () => SESSION_LEVEL,
     right: anyAccount,
     audit: unaudited,
-    // Deletes in a session retain less than deletes with ordinary idempotency keys.
-    isAllowedOnFullDisk: always,
+    space: () => "opensSession",
   },
 
   // Leases. The right to use one depends on the state, so it is checked where that is read.
@@ -176,7 +177,7 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
       of: lease ? [String(lease.id)] : [],
       revision: lease?.revision,
     }),
-    isAllowedOnFullDisk: never,
+    space: () => "stores",
   },
   revoke: {
     ...COMMAND,
@@ -187,7 +188,7 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
       of: command.leases.map(String),
       revision: response?.revision,
     }),
-    isAllowedOnFullDisk: always,
+    space: ({ isExpiry }) => (isExpiry ? "maintains" : "deletes"),
   },
   renew: {
     ...COMMAND,
@@ -195,7 +196,7 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
     right: anyAccount,
     audit: unaudited,
     isRetryable: always,
-    isAllowedOnFullDisk: always,
+    space: maintains,
   },
   lease: { ...READ, right: anyAccount },
   leases: { ...READ, right: canOperate },
@@ -244,7 +245,7 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
       action: isActive ? "raise alarm" : "clear alarm",
       of: [alarm.kind, alarm.member],
     }),
-    isAllowedOnFullDisk: always,
+    space: maintains,
   },
   snapshot: { ...WRITE, right: canOperate, audit: unaudited },
   backup: { ...READ, right: canReadEverything },
@@ -266,7 +267,7 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
     ...accountChange("replace accounts"),
     ...COMMAND,
     level: ({ command }) => (needsRoleLevel(command.access) ? ROLE_LEVEL : HISTORY_LEVEL),
-    isAllowedOnFullDisk: never,
+    space: () => "changesAccess",
   },
   enableAuth: {
     ...WRITE,
@@ -292,7 +293,7 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
 };
 
 /** No client can request these commands. They enable the commands that free space. */
-const LEADER_COMMAND = { isRetryable: never, isAllowedOnFullDisk: always };
+const LEADER_COMMAND = { isRetryable: never, space: maintains };
 
 const COMMANDS: { readonly [Op in Command["op"]]: CommandRules<Op> } = {
   ...REQUEST_KINDS,
@@ -309,6 +310,18 @@ export const getRequestRules = <Kind extends ServiceKind>(kind: Kind): RequestRu
 export const getCommandRules = <Op extends Command["op"]>(
   command: CommandOf<Op>,
 ): CommandRules<Op> => COMMANDS[command.op];
+
+/** Also takes a set or delete in its stored short form. */
+export function getSpaceRules(command: Command | { readonly op: "set" | "delete" }): SpaceRules {
+  switch (command.op) {
+    case "set":
+      return SPACE_RULES.stores;
+    case "delete":
+      return SPACE_RULES.deletes;
+    default:
+      return SPACE_RULES[getCommandRules(command).space(command)];
+  }
+}
 
 function auditTxn(command: TxnCommand, result?: TxnResult): AuditLine | null {
   const { isReadOnly, writes } = summarize(command);

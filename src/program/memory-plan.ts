@@ -12,6 +12,8 @@ const RUNTIME_BYTES = 128 * MiB;
  * that is being written or installed holds up to one more copy.
  */
 const STATE_COPIES = 3;
+/** The cached results of deletes may grow to this multiple of the safe quota. */
+const DELETE_RESULTS_SHARE = 1.5;
 /** The quota of a node whose limit barely covers the runtime. */
 const QUOTA_BYTES_MIN = 4 * MiB;
 
@@ -30,11 +32,14 @@ export function planMemory(limitBytes: number, quotaBytes: number | null): Memor
     Math.min(usual, Math.ceil(limitBytes / divisor));
   const { largeBytesMax, proposalsMax, snapshotLogBytesMax, watchCacheBytes, window } =
     defaultLimits;
+  const safeBytes = deriveQuota(limitBytes);
   return {
     limits: {
       ...defaultLimits,
-      quotaBytes: quotaBytes ?? deriveQuota(limitBytes),
-      installBytesMax: (STATE_COPIES - 1) * deriveQuota(limitBytes),
+      quotaBytes: quotaBytes ?? safeBytes,
+      installBytesMax: (STATE_COPIES - 1) * safeBytes,
+      deleteResultsShareMax:
+        DELETE_RESULTS_SHARE * Math.max(1, safeBytes / (quotaBytes ?? safeBytes)),
       // A body is copied several times on its way to the log.
       largeBytesMax: scale(largeBytesMax, 128),
       proposalsMax: scale(proposalsMax, MiB / 2),

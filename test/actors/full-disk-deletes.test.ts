@@ -85,11 +85,16 @@ test("a completely full leader buffers a limited number of bytes", () => {
   });
   const operand = new Uint8Array(BUFFERED_DELETE_BYTES_MAX / 32);
   const compares = [{ ...one("a"), target: "value", relation: "equal", operand }];
-  const large = encodeCommand(txn([remove(one("a"))], { compares }));
-  const refusals = Array.from({ length: 32 }, () => keeper.refuse(large)?.code);
+  const large = txn([remove(one("a"))], { compares });
+  const { length } = encodeCommand(large);
+  const refusals = Array.from({ length: 32 }, () => {
+    const refusal = keeper.refuse(large, length);
+    if (refusal === null) keeper.onAccepted(length);
+    return refusal?.code;
+  });
   expect(refusals.indexOf("out_of_space")).toBe(31);
   log.isFull = false;
   keeper.checkSpace();
   log.isFull = true;
-  expect(keeper.refuse(large)).toBeNull();
+  expect(keeper.refuse(large, length)).toBeNull();
 });

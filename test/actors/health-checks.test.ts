@@ -3,7 +3,6 @@ import { describe, expect, test } from "bun:test";
 import { BUFFERED_DELETE_BYTES_MAX, DiskMonitor } from "../../src/actors/health/disk-monitor";
 import { MemoryCheck } from "../../src/actors/health/memory-check";
 import { defaultLimits } from "../../src/actors/limits";
-import { encodeCommand } from "../../src/codec/commands";
 import { deleteCommand, setCommand } from "../store/kv/applied-log";
 import { FakeClock } from "../support/fake-clock";
 
@@ -24,8 +23,8 @@ test("the memory check starts a pass at each interval, pauses within it, and fai
 });
 
 describe("the disk monitor", () => {
-  const SET = encodeCommand(setCommand("key", "value"));
-  const DELETE = encodeCommand(deleteCommand("key"));
+  const SET = setCommand("key", "value");
+  const DELETE = deleteCommand("key");
 
   /** Node 1 leads three voters. */
   function monitoring(fullDisks: number[], disk = {}) {
@@ -41,7 +40,7 @@ describe("the disk monitor", () => {
     context.fullDisks = new Set(fullDisks);
     const host = { context, step: ({ type }) => calls.push(type) };
     const monitor = new DiskMonitor({ clock, host, limits: defaultLimits, log, logger: () => {} });
-    const accepted = () => [SET, DELETE].map((command) => monitor.refuse(command) === null);
+    const accepted = () => [SET, DELETE].map((command) => monitor.refuse(command, 1) === null);
     return { accepted, calls, clock, context, log, monitor };
   }
 
@@ -65,11 +64,11 @@ describe("the disk monitor", () => {
   test("limits the size of the buffered deletes until the disk has space again", () => {
     const { log, monitor } = monitoring([1], { isFull: true });
     const bytes = 1024;
-    const command = encodeCommand(deleteCommand("k".repeat(bytes - 8)));
-    expect(command).toHaveLength(bytes);
     const fill = () => {
       let count = 0;
-      while (count < 40_000 && monitor.refuse(command) === null) count++;
+      for (; count < 40_000 && monitor.refuse(DELETE, bytes) === null; count++) {
+        monitor.onAccepted(bytes);
+      }
       return count;
     };
     expect(fill()).toBe(BUFFERED_DELETE_BYTES_MAX / bytes);

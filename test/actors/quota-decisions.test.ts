@@ -1,47 +1,61 @@
 /** Every threshold of the memory quota, at its exact value. The quota is 100,000 bytes. */
 import { describe, expect, test } from "bun:test";
 import { MemoryQuota } from "../../src/actors/writes/memory-quota";
-import { encodeCommand } from "../../src/codec/commands";
-import { noLeader, RequestError } from "../../src/model/errors";
-import { RESULT_BYTES } from "../../src/store/kv/holdings";
-import { setCommand } from "../store/kv/applied-log";
+import { RequestError } from "../../src/model/errors";
+import { LEASE_BYTES, RESULT_BYTES, SESSION_BYTES } from "../../src/store/kv/holdings";
 import { FakeClock } from "../support/fake-clock";
 import { recordingLogger } from "../support/recording-logger";
 
 const QUOTA = 100_000;
 
-/** What a write adds in total and to the data, and how its idempotency key was used before. */
-type Write = readonly [totalBytes: number, dataBytes: number, keyUse?: string];
+/**
+ * What a write adds in total and to the data, and whether its result is new or replaces one. A
+ * write that adds nothing is a delete.
+ */
+type Write = readonly [totalBytes: number, dataBytes: number, result?: "new" | "replaces"];
 
-function leading(memory = {}, history = {}) {
+const NOTHING = { leases: 0, sessions: 0, results: 0, resultBytes: 0 };
+const GRANT = { op: "grant", idempotencyKey: null };
+const OPEN = { op: "openSession", idempotencyKey: null };
+const DELETE = { op: "delete", idempotencyKey: "new", isPresent: true };
+
+const toCommand = ([total, data, result]: Write) => ({
+  ...{ op: total === 0 ? "delete" : "set", total, data },
+  idempotencyKey: result ?? null,
+});
+
+function leading(memory = {}, history = {}, held = {}) {
   const clock = new FakeClock();
   const { logger, take } = recordingLogger();
   const memoryUsage = { dataBytes: 0, historyBytes: 0, resultBytes: 0, ...memory };
+  const holding = { ...NOTHING, resultBytes: memoryUsage.resultBytes, ...held };
   const projection = {
     ...{ memoryUsage, historyBytes: memoryUsage.historyBytes, appliedIndex: 0 },
     ...{ compactedRevision: 1, revision: 2, ...history },
-    estimateGrowth: ({ key }, scope: string) => Number(key.split(",")[scope === "total" ? 0 : 1]),
-    classifyKey: (keyUse: string) => keyUse,
+    estimateGrowth: (command, scope: string) => command[scope] ?? 0,
+    estimateHoldingGrowth: ({ idempotencyKey, op }) =>
+      ({ grant: LEASE_BYTES, openSession: SESSION_BYTES })[op] ??
+      (idempotencyKey === "new" ? RESULT_BYTES : 0),
+    mayFreeData: ({ isPresent = false }) => isPresent,
+    holdings: { total: holding, of: (name) => (name === "large" ? holding : NOTHING) },
   };
   const log = { lastIndex: 0, bytesThrough: 0, sizeMarks: [] };
   const configuration = { voters: [{ id: 1 }, { id: 2 }] };
   const host = { configuration, context: { id: 1, currentTerm: 1, log } };
-  const reads = [];
-  const limits = { quotaBytes: QUOTA, quotaCheckMs: 1000, retryDelayMs: 20 };
+  const limits = { quotaBytes: QUOTA, quotaCheckMs: 1000, deleteResultsShareMax: 1.5 };
   const parts = { clock, host, limits, logger, projection };
-  const quota = new MemoryQuota({ ...parts, reads: { submit: (read) => reads.push(read) } });
+  const quota = new MemoryQuota(parts);
   /** Checks one batch, appends what it accepts, and returns the decisions. */
-  const decide = (writes: readonly Write[], isConfirmed = false) => {
+  const decide = (writes: readonly (Write | object)[], account: string | null = null) => {
     const check = quota.beginBatch();
-    const decisions = writes.map(([total, data, idempotencyKey]) => {
-      const bytes = encodeCommand(setCommand(`${total},${data}`, "", { idempotencyKey }));
-      const decision = check(bytes, isConfirmed);
+    const decisions = writes.map((write) => {
+      const decision = check(Array.isArray(write) ? toCommand(write) : write, account);
       return decision instanceof RequestError ? "reject" : decision;
     });
     log.lastIndex += decisions.filter((decision) => decision === "accept").length;
     return decisions.join(" ");
   };
-  return { ...parts, decide, log, memoryUsage, quota, reads, take };
+  return { ...parts, decide, log, memoryUsage, quota, take };
 }
 
 test.each([
@@ -78,12 +92,11 @@ describe("a write", () => {
     ["that adds data and a result", 94_000, {}, [600, 600, "new"]],
     ["that replaces a result", 94_000, {}, [1000, 1000, "replaces"]],
     ["that overwrites", QUOTA - RESULT_BYTES, {}, [1000, 0, "new"]],
-    ["that deletes", 125_000 - RESULT_BYTES, { resultBytes: QUOTA }, [0, 0, "new"]],
+    ["that deletes nothing", 125_000 - RESULT_BYTES, { resultBytes: QUOTA }, [0, 0, "new"]],
   ])("%s fits exactly", (_, dataBytes, memory, write) => {
     expect(leading({ ...memory, dataBytes }).decide([write])).toBe("accept");
     const { decide } = leading({ ...memory, dataBytes: dataBytes + 1 });
-    expect(decide([write])).toBe(write.length === 2 ? "reject" : "confirm");
-    expect(decide([write], true)).toBe("reject");
+    expect(decide([write])).toBe("reject");
   });
 
   test("far above the quota fits only if it adds nothing, or is one of a few deletes", () => {
@@ -91,12 +104,12 @@ describe("a write", () => {
     expect(
       above(QUOTA)([
         [0, 0],
-        [9, 9, "known"],
+        [0, 0, "replaces"],
         [1000, 0],
       ]),
     ).toBe("accept accept accept");
     expect(above(25_000 - RESULT_BYTES)([[0, 0, "new"]])).toBe("accept");
-    expect(above(25_001 - RESULT_BYTES)([[0, 0, "new"]])).toBe("confirm");
+    expect(above(25_001 - RESULT_BYTES)([[0, 0, "new"]])).toBe("reject");
   });
 
   test("waits for the writes in flight until they are applied or were declined", () => {
@@ -161,20 +174,56 @@ describe("a write", () => {
   });
 });
 
+test("a delete of an existing key fits at any fill level, up to a limit of its sender", () => {
+  const decide = (resultBytes: number, account: string | null) =>
+    leading({ dataBytes: 50 * QUOTA, resultBytes }).decide([DELETE], account);
+  expect(decide(150_000 - RESULT_BYTES, null)).toBe("accept");
+  expect([null, "large", "small"].map((name) => decide(150_001 - RESULT_BYTES, name))).toEqual([
+    "reject",
+    "reject",
+    "accept",
+  ]);
+});
+
+test("a change of accounts always fits", () => {
+  const { decide } = leading({ dataBytes: 50 * QUOTA, resultBytes: 50 * QUOTA });
+  expect(decide([{ op: "access", idempotencyKey: "new" }], "large")).toBe("accept");
+});
+
 test.each([
-  ["the log is applied", true, ({ projection }) => projection.appliedIndex++],
-  ["the term changes", false, ({ host }) => host.context.currentTerm++],
-  ["the time is up", false, ({ clock }) => clock.advance(80)],
-  ["a read fails", false, () => noLeader("lost")],
-])("catching up repeats its read until %s", (_, isCaughtUp, change) => {
-  const world = leading();
-  const { clock, log, quota, reads } = world;
-  const ends: boolean[] = [];
-  log.lastIndex = 1;
-  quota.catchUp(100, (end) => ends.push(end));
-  reads.pop().settle(0);
-  clock.advance(20);
-  expect([ends, reads.map(({ timeoutMs }) => timeoutMs)]).toEqual([[], [80]]);
-  reads.pop().settle(change(world));
-  expect([ends, clock.pending]).toEqual([[isCaughtUp], 0]);
+  [95_000 - SESSION_BYTES, 100, "accept"],
+  [95_001 - SESSION_BYTES, 100, "reject"],
+  [2 * QUOTA, 5, "accept"],
+  [2 * QUOTA, 6, "reject"],
+])("with %d bytes of data and %d sessions, another one gets %s", (dataBytes, sessions, end) => {
+  expect(leading({ dataBytes }, {}, { sessions }).decide([OPEN])).toBe(end);
+});
+
+describe("an account that holds many leases", () => {
+  const holding = (dataBytes: number, leases: number) =>
+    leading({ dataBytes }, {}, { leases }).decide;
+
+  test.each([[GRANT], [OPEN], [[1, 1, "new"]], [[1, 0, "new"]], [[0, 0, "new"]]])(
+    "cannot add %j beyond 80 percent, but others can",
+    (write) => {
+      expect(holding(79_600, 100)([write], "large")).toBe("accept");
+      expect(holding(79_601, 100)([write], "large")).toBe("reject");
+      expect(holding(79_601, 100)([write], "small")).toBe("accept");
+      expect(holding(79_601, 100)([write], null)).toBe("accept");
+    },
+  );
+
+  test("still deletes, and writes without a new result", () => {
+    const writes = [DELETE, [1, 1], [1, 1, "replaces"]];
+    expect(holding(90_000, 200)(writes, "large")).toBe("accept accept accept");
+  });
+
+  test("must leave as much free as it holds", () => {
+    expect(holding(90_200, 10)([GRANT], "large")).toBe("accept");
+    expect(holding(90_201, 10)([GRANT], "large")).toBe("reject");
+  });
+
+  test("cannot pass its share with concurrent requests", () => {
+    expect(holding(79_200, 100)([GRANT, GRANT, GRANT], "large")).toBe("accept accept wait");
+  });
 });

@@ -1,5 +1,4 @@
 import type { NodeLimits } from "../../src/actors/limits";
-import type { QuotaDecision } from "../../src/actors/writes/memory-quota";
 import { type Proposal, Proposals } from "../../src/actors/writes/proposals";
 import type { CommandResult } from "../../src/model/command";
 import type { RequestError } from "../../src/model/errors";
@@ -24,7 +23,7 @@ export function writing(limits: Partial<NodeLimits> = {}) {
   const disk = { refusal: null as RequestError | null };
   const projection = { level: 0 };
   /** What the leader checks before it appends a write. */
-  const checks = { isLevelReady: true, quota: "accept" as QuotaDecision };
+  const checks = { isLevelReady: true, quota: "accept" };
   /** How the fake machine handles a proposed batch. */
   let decide: (count: number) => void = () => {};
   const proposals = new Proposals({
@@ -41,8 +40,10 @@ export function writing(limits: Partial<NodeLimits> = {}) {
     projection,
     isLarge: () => false,
     levels: { prepareForWrites: () => checks.isLevelReady },
-    diskMonitor: { refuse: () => disk.refusal },
-    quota: { beginBatch: () => () => checks.quota },
+    space: {
+      decode: (bytes: Uint8Array) => ({ bytes, command: { op: "set", idempotencyKey: null } }),
+      beginBatch: () => () => disk.refusal ?? checks.quota,
+    },
   });
   let lastNumber = 0;
   let lastIndex = 0;

@@ -51,6 +51,7 @@ test("buffers shrink only under a small memory limit", () => {
     ...defaultLimits,
     quotaBytes: 5,
     installBytesMax: expect.any(Number),
+    deleteResultsShareMax: 1.5 * (deriveQuota(4096 * MiB) / 5),
   });
   const { limits, storeLimits } = planMemory(256 * MiB, null);
   expect(limits).toMatchObject({ quotaBytes: 42 * MiB, largeBytesMax: 2 * MiB, proposalsMax: 512 });

@@ -1,7 +1,7 @@
-import { decodeCommand } from "../../codec/commands";
+import type { StoredCommand } from "../../codec/commands";
 import { quorumHasFreeSpace } from "../../machines/raft/context";
 import { outOfSpace, type RequestError } from "../../model/errors";
-import { getCommandRules } from "../../model/request-kinds";
+import { getSpaceRules } from "../../model/request-kinds";
 import type { LogStore } from "../../store/ports";
 import { every, type Interval, type Module } from "../raft/module";
 import type { RaftHost } from "../raft/raft-host";
@@ -65,27 +65,29 @@ export class DiskMonitor implements Module {
     this.#interval.stop();
   }
 
-  /** Returns an error if there is not enough disk space for the command, and null otherwise. */
-  refuse(command: Uint8Array): RequestError | null {
+  /** Returns an error if the disks have no space for a command of this size, or else null. */
+  refuse(command: StoredCommand, bytes: number): RequestError | null {
     const { host, log } = this.#options;
     if (host.context.fullDisks.size === 0) return null;
     if (!log.isFull && quorumHasFreeSpace(host.context)) return null;
-    const decoded = decodeCommand(command);
-    const isGrowing = !getCommandRules(decoded).isAllowedOnFullDisk(decoded);
-    if (!log.isFull)
-      return isGrowing ? outOfSpace(`${QUORUM_LOW_ON_SPACE}; deletes still work`) : null;
-    if (isGrowing || !this.#mayBufferDelete(command)) return outOfSpace(DISK_FULL);
-    this.#bufferedBytes += command.length;
-    return null;
+    const { onFullDisk } = getSpaceRules(command);
+    if (log.isFull)
+      return onFullDisk && this.#mayBufferDelete(bytes) ? null : outOfSpace(DISK_FULL);
+    return onFullDisk ? null : outOfSpace(`${QUORUM_LOW_ON_SPACE}; deletes still work`);
+  }
+
+  /** Counts a command that the leader is about to append. */
+  onAccepted(bytes: number): void {
+    if (this.#options.log.isFull) this.#bufferedBytes += bytes;
   }
 
   /**
    * Whether a leader with a completely full disk may buffer one more delete in memory. This
    * requires that the followers are committing entries that the leader cannot store.
    */
-  #mayBufferDelete(command: Uint8Array): boolean {
+  #mayBufferDelete(bytes: number): boolean {
     const { host, limits, log } = this.#options;
-    if (this.#bufferedBytes + command.length > BUFFERED_DELETE_BYTES_MAX) return false;
+    if (this.#bufferedBytes + bytes > BUFFERED_DELETE_BYTES_MAX) return false;
     const waiting = log.lastIndex - log.durableIndex;
     return host.context.commitIndex > log.durableIndex && waiting < limits.keptDeletesMax;
   }

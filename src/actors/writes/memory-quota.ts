@@ -3,20 +3,21 @@
  * smallest quota of a voter applies. The leader enforces it before it appends a write. Applying an
  * entry never depends on it, so a state above the quota still loads and replicates.
  */
-import { decodeStored, type StoredCommand } from "../../codec/commands";
+import type { StoredCommand } from "../../codec/commands";
 import { bytesBetween } from "../../machines/raft/log-shape";
+import type { Owner } from "../../model/account";
 import type { QuotaStatus } from "../../model/cluster-status";
 import { outOfSpace, RequestError } from "../../model/errors";
 import { TXN_BYTES_MAX } from "../../model/limits";
 import type { Hello } from "../../model/messages";
+import { getSpaceRules } from "../../model/request-kinds";
+import { fitsShare } from "../../model/shares";
 import { indexPlus, type LogIndex, type NodeId, type Term } from "../../model/types";
-import { RESULT_BYTES } from "../../store/kv/holdings";
+import { LEASE_BYTES, measureHolding, RESULT_BYTES, SESSION_BYTES } from "../../store/kv/holdings";
 import type { KvReader } from "../../store/kv/kv-reader";
-import { KEY_BYTES, type MemoryUsage } from "../../store/kv/memory-usage";
+import { estimateResultBytes, KEY_BYTES, type MemoryUsage } from "../../store/kv/memory-usage";
 import { every, type Interval, type Module } from "../raft/module";
 import type { RaftHost } from "../raft/raft-host";
-import type { Reads } from "../requests/reads";
-import type { QueueLimits } from "../requests/request-queue";
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";
 import { formatBytes, quotaMessage } from "../runtime/phrases";
@@ -26,33 +27,45 @@ export const defaultQuotaLimits = {
   quotaBytes: Number.POSITIVE_INFINITY,
   /** How often a node checks whether to log a change in its use of the quota. */
   quotaCheckMs: 1000,
+  /**
+   * How much one account's cached results may occupy, as a multiple of the quota, before even its
+   * deletes of existing keys need a session. The program derives it from the memory limit.
+   */
+  deleteResultsShareMax: Number.POSITIVE_INFINITY,
 };
 export type QuotaLimits = Readonly<typeof defaultQuotaLimits>;
+
+/** From this share of the quota or of a cap on, the rest is kept for accounts that hold little. */
+export const SHARED_FROM = 0.8;
 
 /** Thresholds, as shares of the quota. */
 const SHARES = {
   /** From here on, cached results are kept only for their minimum age. */
   evictResults: 0.75,
-  warn: 0.8,
+  warn: SHARED_FROM,
   /** The history is compacted to keep the total below this, so that writes rarely wait for it. */
   compact: 0.9,
   /** Data may grow up to here. The rest lets overwrites and watches continue. */
   data: 0.95,
   /** The history is never compacted below this. */
   historyMin: 0.025,
-  /** Deletes may add cached results up to here, and beyond it while those are a small part. */
+  /** Deletes of nothing may add results up to here, and beyond it while those are a small part. */
   deletes: 1.25,
   resultsOfDeletes: 0.25,
+  /** Sessions may always occupy this much, because they make deleting many keys cheap. */
+  sessionsMin: 0.025,
+  /** An account whose leases, sessions and results stay below this is always within its share. */
+  heldMin: 0.01,
 } as const;
 
-/**
- * `wait`: the write may fit once earlier writes are applied or the history is compacted. `confirm`:
- * it does not fit, but it may be a retry, so check it again after `catchUp`.
- */
-export type QuotaDecision = "accept" | "wait" | "confirm" | RequestError;
+/** `wait`: the write may fit once earlier writes are applied or the history is compacted. */
+export type QuotaDecision = "accept" | "wait" | RequestError;
 
-/** Checks the writes of one batch in order. Each accepted write must be offered to the log. */
-export type QuotaCheck = (command: Uint8Array, isConfirmed: boolean) => QuotaDecision;
+/**
+ * Checks the writes of one batch in order. Each accepted write must be offered to the log.
+ * `account` is null unless the sender must leave a share to other accounts.
+ */
+export type QuotaCheck = (command: StoredCommand, account: Owner) => QuotaDecision;
 
 /** The most that some writes can add to the data, and to the data and history together. */
 interface Growth {
@@ -77,11 +90,10 @@ interface Batch {
 
 export interface MemoryQuotaOptions {
   readonly clock: Clock;
-  readonly limits: QuotaLimits & Pick<QueueLimits, "retryDelayMs">;
+  readonly limits: QuotaLimits;
   readonly logger: Logger;
   readonly projection: KvReader;
   readonly host: Pick<RaftHost, "configuration" | "context">;
-  readonly reads: Pick<Reads, "submit">;
 }
 
 const acceptAll: QuotaCheck = () => "accept";
@@ -93,8 +105,8 @@ export class MemoryQuota implements Module {
   readonly #peerQuotas = new Map<NodeId, number>();
   #reservations: Reservation[] = [];
   #reservationTerm: Term | null = null;
-  /** Commands that had to wait. They are not decoded again while an earlier one still waits. */
-  readonly #delayed = new WeakSet<Uint8Array>();
+  /** Commands that had to wait. They are not checked again while an earlier one still waits. */
+  readonly #delayed = new WeakSet<StoredCommand>();
   #loggedState: QuotaStatus["state"] = "ok";
 
   constructor(options: MemoryQuotaOptions) {
@@ -147,12 +159,12 @@ export class MemoryQuota implements Module {
     const inFlight = this.#sumReservations();
     const batch = { quotaBytes, usage: projection.memoryUsage, inFlight, isBlocked: false };
     const reservation = { lastIndex: host.context.log.lastIndex, dataBytes: 0, totalBytes: 0 };
-    return (bytes, isConfirmed) => {
-      if (batch.isBlocked && this.#delayed.has(bytes)) return "wait";
-      const decision = this.#decide(batch, decodeStored(bytes), isConfirmed);
+    return (command, account) => {
+      if (batch.isBlocked && this.#delayed.has(command)) return "wait";
+      const decision = this.#decide(batch, command, account);
       if (decision === "wait") {
         batch.isBlocked = true;
-        this.#delayed.add(bytes);
+        this.#delayed.add(command);
       }
       if (typeof decision === "string" || decision instanceof RequestError) return decision;
       if (this.#reservations.at(-1) !== reservation) this.#reservations.push(reservation);
@@ -163,60 +175,96 @@ export class MemoryQuota implements Module {
     };
   }
 
-  /**
-   * Calls back once the state includes every earlier attempt of a write: those in this node's log,
-   * and those that a later leader has committed without this node's knowledge.
-   */
-  catchUp(timeoutMs: number, done: (isCaughtUp: boolean) => void): void {
-    const { clock, host, limits, projection, reads } = this.#options;
-    const { currentTerm, log } = host.context;
-    const { lastIndex } = log;
-    const dueMs = clock.nowMs() + timeoutMs;
-    const read = () =>
-      reads.submit({ origin: "client", timeoutMs: Math.max(1, dueMs - clock.nowMs()), settle });
-    const settle = (result: LogIndex | RequestError): void => {
-      const isOver = host.context.currentTerm !== currentTerm || clock.nowMs() >= dueMs;
-      if (result instanceof RequestError || isOver) done(false);
-      else if (projection.appliedIndex >= lastIndex) done(true);
-      // A read covers only committed entries, and slow disks delay a commit but not the read.
-      else clock.setTimeout(read, limits.retryDelayMs);
-    };
-    read();
-  }
-
   /** Returns the memory to reserve if the command is accepted. */
-  #decide(
-    batch: Batch,
-    command: StoredCommand,
-    isConfirmed: boolean,
-  ): Growth | Exclude<QuotaDecision, "accept"> {
+  #decide(batch: Batch, command: StoredCommand, account: Owner): Growth | "wait" | RequestError {
     const { projection } = this.#options;
     const { inFlight, quotaBytes, usage } = batch;
-    const key = command.idempotencyKey;
-    const resultBytes = key === null ? 0 : RESULT_BYTES;
     const writtenBytes = projection.estimateGrowth(command, "total");
-    const totalBytes = writtenBytes + resultBytes;
+    const totalBytes = writtenBytes + holdingBytesMax(command);
     const expectedBytes = usage.dataBytes + usage.historyBytes + inFlight.totalBytes + totalBytes;
-    const isFarBelow = !batch.isBlocked && expectedBytes <= SHARES.data * quotaBytes;
+    const isShared =
+      account !== null &&
+      usage.dataBytes + inFlight.dataBytes + totalBytes > SHARED_FROM * quotaBytes;
+    const isFarBelow = !batch.isBlocked && !isShared && expectedBytes <= SHARES.data * quotaBytes;
     if (isFarBelow || totalBytes === 0) return { dataBytes: totalBytes, totalBytes };
-    const keyUse = key === null ? null : projection.classifyKey(key);
-    // A retry only returns its cached result. The reservation covers an eviction in the meantime.
-    if (keyUse === "known") return { dataBytes: totalBytes, totalBytes };
 
     const addedBytes = projection.estimateGrowth(command, "data");
-    const growth = { dataBytes: addedBytes + (keyUse === "new" ? resultBytes : 0), totalBytes };
-    const kind = addedBytes > 0 ? "add" : writtenBytes > 0 ? "overwrite" : "delete";
-    const freeBytes = growth.dataBytes === 0 ? Number.POSITIVE_INFINITY : freeFor(kind, batch);
-    if (growth.dataBytes > freeBytes) {
-      return key === null || isConfirmed ? rejection(kind, batch) : "confirm";
+    const heldBytes = projection.estimateHoldingGrowth(command);
+    const growth = { dataBytes: addedBytes + heldBytes, totalBytes };
+    const kind = this.#classify(command, addedBytes);
+    if (growth.dataBytes > 0) {
+      const freeBytes = this.#freeFor(kind, batch, account);
+      if (growth.dataBytes > freeBytes) return rejection(kind, batch);
+      const fits = (pendingBytes: number) =>
+        !isShared ||
+        heldBytes === 0 ||
+        this.#fitsShare(kind, batch, account, heldBytes, pendingBytes);
+      if (!fits(0)) return shareRejection(batch);
+      if (inFlight.dataBytes + growth.dataBytes > freeBytes) return "wait";
+      if (!fits(inFlight.dataBytes)) return "wait";
     }
-    if (inFlight.dataBytes + growth.dataBytes > freeBytes) return "wait";
-    if (kind === "delete") return growth;
+    if (kind !== "add" && kind !== "overwrite") return growth;
     if (batch.isBlocked) return "wait";
     const ceiling = Math.max(quotaBytes, usage.dataBytes + (1 - SHARES.data) * quotaBytes);
     // If waiting would free nothing, a single write may exceed the ceiling.
     const canShrink = inFlight.totalBytes > 0 || this.#canShrinkHistory;
     return expectedBytes > ceiling && canShrink ? "wait" : growth;
+  }
+
+  #classify(command: StoredCommand, addedBytes: number): WriteKind {
+    const { quota } = getSpaceRules(command);
+    if (quota === "data") return addedBytes > 0 || command.op === "grant" ? "add" : "overwrite";
+    if (quota !== "delete") return quota;
+    return this.#options.projection.mayFreeData(command) ? "delete" : "emptyDelete";
+  }
+
+  /** Returns how much a write may add. Overwrites and deletes add only their cached result. */
+  #freeFor(kind: WriteKind, { quotaBytes, usage }: Batch, account: Owner): number {
+    const { holdings } = this.#options.projection;
+    const upTo = (share: number, usedBytes = usage.dataBytes) => share * quotaBytes - usedBytes;
+    switch (kind) {
+      case "add":
+        return upTo(SHARES.data);
+      case "overwrite":
+        return upTo(1);
+      case "session":
+        return Math.max(
+          upTo(SHARES.data),
+          upTo(SHARES.sessionsMin, holdings.total.sessions * SESSION_BYTES),
+        );
+      case "emptyDelete":
+        return Math.max(upTo(SHARES.deletes), upTo(SHARES.resultsOfDeletes, usage.resultBytes));
+      case "delete": {
+        // The number of keys bounds these results, but tiny keys are smaller than their results.
+        const { resultBytes } = account === null ? holdings.total : holdings.of(account);
+        const countedBytes = Math.min(resultBytes, usage.resultBytes);
+        return upTo(this.#options.limits.deleteResultsShareMax, countedBytes);
+      }
+      case "exempt":
+        return Number.POSITIVE_INFINITY;
+    }
+  }
+
+  /**
+   * Whether an account may add `wanted` to its leases, sessions and results. They cannot be taken
+   * back early, so an account that holds much must leave space. It may own all of `pendingBytes`.
+   */
+  #fitsShare(
+    kind: WriteKind,
+    { quotaBytes, usage }: Batch,
+    account: Owner,
+    wanted: number,
+    pendingBytes: number,
+  ): boolean {
+    if (kind === "delete" || kind === "exempt") return true;
+    const held = measureHolding(this.#options.projection.holdings.of(account)) + pendingBytes;
+    // Other limits apply to an account that holds little, and to deletes once no data is accepted.
+    if (held + wanted <= SHARES.heldMin * quotaBytes) return true;
+    if (kind === "emptyDelete" && usage.dataBytes >= SHARES.data * quotaBytes) return true;
+    const capacity = SHARED_FROM * quotaBytes;
+    const reserve =
+      (kind === "add" || kind === "session" ? SHARES.data : 1) * quotaBytes - capacity;
+    return fitsShare({ capacity, reserve, used: usage.dataBytes + pendingBytes, held, wanted });
   }
 
   get #canShrinkHistory(): boolean {
@@ -269,25 +317,28 @@ export class MemoryQuota implements Module {
   }
 }
 
-type WriteKind = "add" | "overwrite" | "delete";
+/** `delete` frees data, and `emptyDelete` finds nothing to free. */
+type WriteKind = "add" | "overwrite" | "session" | "delete" | "emptyDelete" | "exempt";
 
-/** Returns how much a write may add. Overwrites and deletes add only their cached result. */
-function freeFor(kind: WriteKind, { quotaBytes, usage }: Batch): number {
-  if (kind === "add") return SHARES.data * quotaBytes - usage.dataBytes;
-  if (kind === "overwrite") return quotaBytes - usage.dataBytes;
-  return Math.max(
-    SHARES.deletes * quotaBytes - usage.dataBytes,
-    SHARES.resultsOfDeletes * quotaBytes - usage.resultBytes,
-  );
+/** An upper bound of `estimateHoldingGrowth` that needs no lookup. */
+function holdingBytesMax(command: StoredCommand): number {
+  if (command.op === "openSession") return SESSION_BYTES;
+  return estimateResultBytes(command) + (command.op === "grant" ? LEASE_BYTES : 0);
 }
 
 function rejection(kind: WriteKind, { quotaBytes }: Batch): RequestError {
   const nextStep =
-    kind === "delete"
+    kind === "delete" || kind === "emptyDelete"
       ? "idempotency keys fill it, so send this request without one or wait until they expire"
       : "delete keys, or raise the memory limit or --quota-bytes of every node";
   return outOfSpace(`the memory quota of ${formatBytes(quotaBytes)} is exhausted: ${nextStep}`);
 }
+
+const shareRejection = ({ quotaBytes }: Batch): RequestError =>
+  outOfSpace(
+    "the leases, sessions and idempotency keys of this account exceed its share of the memory " +
+      `quota of ${formatBytes(quotaBytes)}: revoke leases, or wait until the others expire`,
+  );
 
 function add(sum: Growth, growth: Growth): void {
   sum.dataBytes += growth.dataBytes;

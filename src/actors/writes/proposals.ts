@@ -1,11 +1,10 @@
 /** The write queue. It holds each command until it is committed and its result is available. */
-
 import { MalformedError } from "../../codec/byte-reader";
 import {
   decodeAccountId,
-  decodeCommand,
   encodeCommand,
   encodeCommandWithAccount,
+  type StoredCommand,
 } from "../../codec/commands";
 import { COMMAND_BYTES_MAX, checkCommandSize } from "../../codec/entry-size";
 import { ANONYMOUS } from "../../model/access";
@@ -27,13 +26,12 @@ import type { TxnRefusal } from "../../model/txn";
 import type { LogEntry, LogIndex, SnapshotInfo, Term } from "../../model/types";
 import { indexPlus, NO_ACCOUNT } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
-import type { DiskMonitor } from "../health/disk-monitor";
 import type { RaftHost } from "../raft/raft-host";
 import { Admission } from "../requests/admission";
 import { LeaderRequests } from "../requests/leader-requests";
 import type { Pending, QueuedRequest, QueueParts, Settle } from "../requests/request-queue";
 import type { Levels } from "../state/levels";
-import type { MemoryQuota } from "./memory-quota";
+import type { CheckedWrite, SpaceCheck } from "./space-check";
 
 export const defaultProposalLimits = {
   proposalsMax: WRITES_IN_FLIGHT_MAX,
@@ -57,10 +55,9 @@ export interface ProposalsOptions extends QueueParts {
   readonly host: Pick<RaftHost, "context" | "step">;
   readonly projection: Pick<KvReader, "level">;
   /** Whether applying the command will probably take several turns. */
-  isLarge(command: Uint8Array): boolean;
+  isLarge(command: StoredCommand): boolean;
   readonly levels: Pick<Levels, "prepareForWrites">;
-  readonly diskMonitor: Pick<DiskMonitor, "refuse">;
-  readonly quota: Pick<MemoryQuota, "beginBatch" | "catchUp">;
+  readonly space: Pick<SpaceCheck, "beginBatch" | "confirm" | "decode">;
 }
 
 /** These refusals precede the check for a retry, so an earlier attempt may have been applied. */
@@ -75,25 +72,29 @@ const findLateRefusal = (result: CommandResult | RequestError): RequestError | u
 /** The errors of a write that consensus failed to commit, as opposed to one that was rejected. */
 const CONSENSUS_FAILURES: readonly RequestErrorCode[] = ["no_leader", "outcome_unknown", "timeout"];
 
+/** A write that is offered to the log. */
+interface Offer {
+  readonly write: Pending<Proposal>;
+  readonly op: StoredCommand["op"];
+  readonly idempotencyKey: string | null;
+}
+
 export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   /** Front ends must acquire admission before reading a large body, or when `isOpen` is false. */
   readonly admission: Admission;
   /** The number of writes of this node's clients that failed for lack of a leader or a quorum. */
   failures = 0;
   readonly #options: ProposalsOptions;
-  /** Writes that exceed the quota, and whose earlier attempts this node would have applied. */
-  readonly #confirmed = new WeakSet<Pending<Proposal>>();
+  /** Writes that did not fit at once. Their commands are not decoded again. */
+  readonly #delayed = new WeakMap<Pending<Proposal>, CheckedWrite>();
   /**
    * The last large write. Nothing is appended after it until it is applied: later writes must wait
    * for it anyway, and reads can overtake it only while it is the last committed entry.
    */
   #large: { readonly write: Pending<Proposal>; index: LogIndex | null } | null = null;
-  #offered: readonly Pending<Proposal>[] = [];
+  #offered: readonly Offer[] = [];
   /** Writes that are appended but not applied. The term detects an entry that was overwritten. */
-  readonly #appended = new Map<
-    LogIndex,
-    { readonly write: Pending<Proposal>; readonly term: Term }
-  >();
+  readonly #appended = new Map<LogIndex, Offer & { readonly term: Term }>();
 
   constructor(options: ProposalsOptions) {
     const pendingMax = options.limits.proposalsMax;
@@ -116,9 +117,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
 
   /** Whether a change of accounts is among the commands that were appended and not applied yet. */
   get isChangingAccess(): boolean {
-    return [...this.#appended.values()].some(
-      ({ write }) => decodeCommand(write.request.command).op === "access",
-    );
+    return [...this.#appended.values()].some(({ op }) => op === "access");
   }
 
   /**
@@ -165,10 +164,10 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   /** Records the log positions of the batch that this leader has just appended. */
   onAppended(firstIndex: LogIndex, term: Term): void {
     const stages = this.parts.timings.onAppended(indexPlus(firstIndex, this.#offered.length - 1));
-    for (const [offset, write] of this.#offered.entries()) {
+    for (const [offset, { idempotencyKey, op, write }] of this.#offered.entries()) {
       write.stages = stages;
       const index = indexPlus(firstIndex, offset);
-      this.#appended.set(index, { write, term });
+      this.#appended.set(index, { write, op, idempotencyKey, term });
       if (write === this.#large?.write) this.#large.index = index;
     }
     this.#offered = [];
@@ -176,7 +175,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
 
   /** The machine declined the batch. Client writes wait for a leader, and all others fail. */
   onDeclined(): void {
-    for (const write of this.#offered) this.putBack(write);
+    for (const { write } of this.#offered) this.putBack(write);
     this.#offered = [];
     this.rejectLeaderOnly("this node is not the leader");
   }
@@ -295,8 +294,9 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
       return;
     }
     const { batchBytesMax, batchCommandsMax } = this.#options.limits;
-    const batch: Pending<Proposal>[] = [];
-    const checkQuota = this.#options.quota.beginBatch();
+    const batch: Offer[] = [];
+    const { space } = this.#options;
+    const checkSpace = space.beginBatch(this.#keysInFlight(batch));
     let bytes = 0;
     let delayed = 0;
     const unconfirmed: Pending<Proposal>[] = [];
@@ -304,24 +304,24 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
       const { command } = write.request;
       const isFull = batch.length >= batchCommandsMax || bytes + command.length > batchBytesMax;
       if (isFull && batch.length > 0) break;
-      const decision =
-        this.#options.diskMonitor.refuse(command) ??
-        checkQuota(command, this.#confirmed.has(write));
+      const checked = this.#delayed.get(write) ?? space.decode(command);
+      const decision = checkSpace(checked);
       if (decision !== "accept") {
+        this.#delayed.set(write, checked);
         if (decision === "wait") delayed++;
         else if (decision === "confirm") unconfirmed.push(write);
         else this.settle(write, decision);
         continue;
       }
       this.waiting.delete(write);
-      batch.push(write);
+      batch.push({ write, op: checked.command.op, idempotencyKey: checked.command.idempotencyKey });
       bytes += command.length;
-      if (!this.#options.isLarge(command)) continue;
+      if (!this.#options.isLarge(checked.command)) continue;
       this.#large = { write, index: null };
       break;
     }
     this.#offered = batch;
-    const commands = batch.map(({ request }) => request.command);
+    const commands = batch.map(({ write }) => write.request.command);
     // The chart runs `appendProposals` or `declineProposals` in `machines/raft/leader.ts`.
     // The effects of this step call `onAppended` or `onDeclined`: see `EffectRunner`.
     if (batch.length > 0) this.#options.host.step({ type: "client.proposed", commands });
@@ -331,14 +331,27 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     for (const write of unconfirmed) this.#confirm(write);
   }
 
+  /** Returns a test for the keys of unapplied entries and of `batch`, which may still grow. */
+  #keysInFlight(batch: readonly Offer[]): (idempotencyKey: string) => boolean {
+    let keys: Set<string | null> | null = null;
+    let added = 0;
+    return (key) => {
+      keys ??= new Set([...this.#appended.values()].map(({ idempotencyKey }) => idempotencyKey));
+      for (const { idempotencyKey } of batch.slice(added)) keys.add(idempotencyKey);
+      added = batch.length;
+      return keys.has(key);
+    };
+  }
+
   /** A retry of an applied write must get its result, so catch up before rejecting it. */
   #confirm(write: Pending<Proposal>): void {
-    const { clock, quota } = this.#options;
+    const { clock, space } = this.#options;
     this.waiting.delete(write);
-    quota.catchUp(Math.max(1, write.dueMs - clock.nowMs()), (isCaughtUp) => {
+    space.confirm(Math.max(1, write.dueMs - clock.nowMs()), (confirmedIn) => {
       this.tryAgain(write);
-      if (!isCaughtUp) return;
-      this.#confirmed.add(write);
+      const checked = this.#delayed.get(write);
+      if (confirmedIn === null || checked === undefined) return;
+      this.#delayed.set(write, { ...checked, confirmedIn });
       this.flushSoon();
     });
   }

@@ -3,35 +3,15 @@ import type { ByteReader } from "../../codec/byte-reader";
 import type { ByteWriter } from "../../codec/byte-writer";
 import type { StoredCommand } from "../../codec/commands";
 import { ALARM_KINDS, type Alarm } from "../../model/alarm";
+import { getSpaceRules } from "../../model/request-kinds";
 import type { TxnRefusal } from "../../model/txn";
-import { summarize } from "../../model/txn-summary";
 
-/**
- * Returns why the alarms forbid a command, or null. Expiry and compaction continue, because locks
- * and the memory quota depend on them.
- */
+/** Returns why the alarms forbid a command, or null. */
 export function alarmRefusal(alarms: readonly Alarm[], command: StoredCommand): TxnRefusal | null {
   if (alarms.length === 0) return null;
-  const effect = effectOf(command);
-  if (effect === null) return null;
-  if (alarms.some(({ kind }) => kind === "corrupt")) return "corruptAlarm";
-  return effect === "adds" ? "noSpaceAlarm" : null;
-}
-
-function effectOf(command: StoredCommand): "adds" | "deletes" | null {
-  switch (command.op) {
-    case "set":
-    case "grant":
-      return "adds";
-    case "delete":
-      return "deletes";
-    case "txn":
-      return summarize(command).onlyDeletes ? "deletes" : "adds";
-    case "revoke":
-      return command.isExpiry ? null : "deletes";
-    default:
-      return null;
-  }
+  const { underCorruptAlarm, underNoSpaceAlarm } = getSpaceRules(command);
+  if (!underCorruptAlarm && alarms.some(({ kind }) => kind === "corrupt")) return "corruptAlarm";
+  return underNoSpaceAlarm ? null : "noSpaceAlarm";
 }
 
 export function writeAlarm(writer: ByteWriter, { kind, member }: Alarm): void {

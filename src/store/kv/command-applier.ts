@@ -5,26 +5,32 @@
  */
 
 import { assert } from "../../base/assert";
-import { andThen, isSliced, runSlice, type Sliced } from "../../base/sliced";
+import { andThen, isSliced, runSlice, runToEnd, type Sliced } from "../../base/sliced";
 import { afterOf, type StoredCommand } from "../../codec/commands";
 import { decodeEntryAccount, decodeStoredEntryCommand } from "../../codec/entries";
 import type { Principal } from "../../model/access";
 import type { Owner } from "../../model/account";
 import type { CommandResult } from "../../model/command";
-import { OWNER_LEVEL, SESSION_LEVEL } from "../../model/levels";
-import { parseSessionKey } from "../../model/session";
-import type { LogEntry } from "../../model/types";
+import { OWNER_LEVEL } from "../../model/levels";
+import { parseSessionKey, type SessionKey } from "../../model/session";
+import type { AccountId, LogEntry } from "../../model/types";
 import { alarmRefusal } from "./alarms";
-import type { CachedResult } from "./cached-result";
+import type { CachedResult, Fingerprint } from "./cached-result";
 import { isAllowed } from "./command-authorization";
 import { type Execution, handleCommand, refuse } from "./command-handlers";
 import { computeFingerprint, findEarlierUse } from "./idempotency";
 import type { KvState } from "./kv-state";
-import { findSessionUse } from "./session-commands";
+import { findSessionKey, findSessionUse } from "./session-commands";
 import { applyShortCommand } from "./short-commands";
 
 /** What `apply` returns for an entry that needs another slice. */
 export const UNFINISHED = Symbol("unfinished");
+
+interface KeyUse {
+  readonly key: string;
+  readonly sessionKey: SessionKey | null;
+  readonly fingerprint: Fingerprint;
+}
 
 export class CommandApplier {
   readonly #state: KvState;
@@ -65,6 +71,22 @@ export class CommandApplier {
       this.#meter.units += events.first - first;
     }
     return result;
+  }
+
+  /** See `KvReader.findEarlierResult`. */
+  findEarlierResult(command: StoredCommand, id: AccountId): CommandResult | null {
+    const state = this.#state;
+    const { access, level } = state;
+    const key = command.idempotencyKey;
+    if (key === null) return null;
+    const account = access.isEnabled && level >= OWNER_LEVEL ? access.get(id) : undefined;
+    const sessionKey = findSessionKey(state, key);
+    const use = { key, sessionKey, fingerprint: computeFingerprint(command) };
+    const earlier = this.#findEarlier(command, use, account);
+    if (earlier === null || !access.isEnabled) return earlier;
+    const permission = isAllowed(state, id, command);
+    const isPermitted = typeof permission === "boolean" ? permission : runToEnd(permission);
+    return isPermitted ? earlier : refuse(state, "forbidden");
   }
 
   /** Does everything for an entry that precedes its sliced work. */
@@ -124,17 +146,11 @@ export class CommandApplier {
   /** Executes a command at most once. A retry gets the first result, even a failed condition. */
   #executeOnce(command: StoredCommand, key: string, account?: Principal): Execution {
     const state = this.#state;
-    const { access, cachedResults, lastTimeMs: timeMs } = state;
+    const { lastTimeMs: timeMs } = state;
     const fingerprint = computeFingerprint(command);
-    const request = { fingerprint, isGrant: command.op === "grant" };
-    const sessionKey = state.level >= SESSION_LEVEL ? parseSessionKey(key) : null;
-    const earlier =
-      sessionKey === null
-        ? findEarlierUse(cachedResults.get(key), request, access, account)
-        : findSessionUse(state, sessionKey, fingerprint, account);
-    if (earlier === "expired") return refuse(state, "sessionExpired");
-    if (earlier === "mismatch") return { kind: "idempotencyMismatch", ...state.commitInfo };
-    if (earlier !== null) return earlier.result;
+    const sessionKey = findSessionKey(state, key);
+    const earlier = this.#findEarlier(command, { key, sessionKey, fingerprint }, account);
+    if (earlier !== null) return earlier;
     if (this.#isEarly(command, account)) return refuse(state, "outOfOrder");
     const owner = account?.name ?? null;
     const remember = (result: CommandResult) => {
@@ -145,6 +161,23 @@ export class CommandApplier {
     };
     const execution = this.#execute(command, owner);
     return isSliced(execution) ? andThen(execution, remember) : remember(execution);
+  }
+
+  /** Returns the result that earlier uses of the key dictate, or null if the command is new. */
+  #findEarlier(
+    command: StoredCommand,
+    { fingerprint, key, sessionKey }: KeyUse,
+    account?: Principal,
+  ): CommandResult | null {
+    const state = this.#state;
+    const request = { fingerprint, isGrant: command.op === "grant" };
+    const earlier =
+      sessionKey === null
+        ? findEarlierUse(state.cachedResults.get(key), request, state.access, account)
+        : findSessionUse(state, sessionKey, fingerprint, account);
+    if (earlier === "expired") return refuse(state, "sessionExpired");
+    if (earlier === "mismatch") return { kind: "idempotencyMismatch", ...state.commitInfo };
+    return earlier?.result ?? null;
   }
 
   #execute(command: StoredCommand, owner: Owner): Execution {

@@ -19,3 +19,20 @@ function countInRanges(state: KvState, { failure, success }: Txn): number {
   }
   return count;
 }
+
+/** Whether a command can free keys or history. The conditions of a transaction are not checked. */
+export function mayFreeData(state: KvState, command: StoredCommand): boolean {
+  if (command.op === "compact") return command.revision > state.compactedRevision;
+  if (command.op === "txn") return hasKeyToDelete(state, command);
+  if (command.op !== "delete") return false;
+  const current = state.currentVersion(state.versions.idOf(command.key));
+  return current !== null && (command.condition ?? current.modRevision) === current.modRevision;
+}
+
+const hasKeyToDelete = (state: KvState, { failure, success }: Txn): boolean =>
+  [...success, ...failure].some((operation) => {
+    if (operation.op === "txn") return hasKeyToDelete(state, operation);
+    if (operation.op !== "delete") return false;
+    if (operation.end !== null) return state.versions.count(operation, null).count > 0;
+    return state.currentVersion(state.versions.idOf(operation.key)) !== null;
+  });

@@ -13,6 +13,7 @@ import { CLUSTER_ID_LEVEL, HISTORY_LEVEL } from "../../model/levels";
 import type { PinnedImage } from "../../model/store-image";
 import type { HistoryQuery, KeySpan, Txn } from "../../model/txn";
 import {
+  type AccountId,
   type ClusterId,
   type Key,
   type KeyValue,
@@ -26,7 +27,7 @@ import {
 } from "../../model/types";
 import { ChangeReader } from "./change-reader";
 import { CommandApplier, UNFINISHED } from "./command-applier";
-import { estimateDeletedKeys } from "./deleted-keys";
+import { estimateDeletedKeys, mayFreeData } from "./deleted-keys";
 import type { HoldingsReader } from "./holdings";
 import { IDEMPOTENCY_LIMITS, type IdempotencyLimits } from "./idempotency";
 import { exportImage } from "./image-export";
@@ -34,9 +35,8 @@ import { type DueKeysQuery, findDueKeys } from "./key-expiry";
 import type { KvReader } from "./kv-reader";
 import { KvState } from "./kv-state";
 import {
-  classifyKey,
   estimateGrowth,
-  type KeyUse,
+  estimateHoldingGrowth,
   type MemoryUsage,
   measureState,
 } from "./memory-usage";
@@ -240,8 +240,16 @@ export class KvProjection implements KvReader {
     return estimateGrowth(this.state, command, scope);
   }
 
-  classifyKey(idempotencyKey: string): KeyUse {
-    return classifyKey(this.state, idempotencyKey);
+  estimateHoldingGrowth(command: StoredCommand): number {
+    return estimateHoldingGrowth(this.state, command);
+  }
+
+  mayFreeData(command: StoredCommand): boolean {
+    return mayFreeData(this.state, command);
+  }
+
+  findEarlierResult(command: StoredCommand, account: AccountId): CommandResult | null {
+    return this.#applier.findEarlierResult(command, account);
   }
 
   hasExpiredResults(timeMs: number): boolean {

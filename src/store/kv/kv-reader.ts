@@ -8,6 +8,7 @@ import type { CommandResult } from "../../model/command";
 import type { PinnedImage } from "../../model/store-image";
 import type { HistoryQuery, KeySpan, Txn } from "../../model/txn";
 import type {
+  AccountId,
   ClusterId,
   Key,
   KeyValue,
@@ -20,7 +21,7 @@ import type { ChangeReader } from "./change-reader";
 import type { HoldingsReader } from "./holdings";
 import type { DueKeysQuery } from "./key-expiry";
 import type { LeaseTable } from "./leases";
-import type { KeyUse, MemoryUsage } from "./memory-usage";
+import type { MemoryUsage } from "./memory-usage";
 import type { PastView } from "./past-view";
 import type { ReadView } from "./read-view";
 import type { KeyHistory } from "./reads";
@@ -99,8 +100,15 @@ export interface KvReader {
   estimateGrowth(command: StoredCommand, scope: "data" | "total"): number;
   /** Estimates how many keys a command would delete through ranges and leases. */
   estimateDeletedKeys(command: StoredCommand): number;
-  /** See `KeyUse` in `memory-usage.ts`. */
-  classifyKey(idempotencyKey: string): KeyUse;
+  /** See `estimateHoldingGrowth` in `memory-usage.ts`. */
+  estimateHoldingGrowth(command: StoredCommand): number;
+  /** See `mayFreeData` in `deleted-keys.ts`. */
+  mayFreeData(command: StoredCommand): boolean;
+  /**
+   * Returns the result that a command of an account would get without being executed, because its
+   * idempotency key was used before or its session is gone. Returns null for a new command.
+   */
+  findEarlierResult(command: StoredCommand, account: AccountId): CommandResult | null;
 
   /** Whether compacted history is still waiting to be freed by later entries. */
   readonly hasHistoryToFree: boolean;

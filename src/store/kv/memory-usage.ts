@@ -4,14 +4,20 @@
  * applied, so a release may change them.
  */
 import type { StoredCommand } from "../../codec/commands";
-import { RESULT_EVICTION_LEVEL, SESSION_LEVEL } from "../../model/levels";
-import { parseSessionKey } from "../../model/session";
-import { isKeyWrite, KEEP_TTL, type KeyWrite, type Operation } from "../../model/txn";
+import { RESULT_EVICTION_LEVEL } from "../../model/levels";
+import { isKeyWrite, KEEP_TTL, type KeyWrite, type Operation, type Txn } from "../../model/txn";
 import { valueBytes } from "../../model/txn-summary";
 import type { Key } from "../../model/types";
-import { LEASE_BYTES, RESULT_BYTES, SESSION_BYTES } from "./holdings";
+import {
+  estimateResult,
+  LEASE_BYTES,
+  measureResult,
+  RESULT_BYTES,
+  SESSION_BYTES,
+} from "./holdings";
 import { NO_DEADLINE } from "./item-bytes";
 import type { KvState } from "./kv-state";
+import { findSessionKey } from "./session-commands";
 
 /** The memory of a key beyond its name and value. */
 export const KEY_BYTES = 100;
@@ -39,24 +45,36 @@ export function measureState(state: KvState): MemoryUsage {
   return { dataBytes, resultBytes, historyBytes };
 }
 
-/**
- * `known`: a command with this key will not be executed, because it is a retry or its session has
- * expired. `replaces`: its result replaces an earlier one of its session. `new`: it adds a result.
- */
-export type KeyUse = "known" | "replaces" | "new";
+/** Returns the most that a command's cached result can occupy, or 0 if it has no key. */
+export function estimateResultBytes(command: StoredCommand): number {
+  const key = command.idempotencyKey;
+  if (key === null) return 0;
+  return estimateResult(key, command.op === "txn" ? countResultItems(command) : 0);
+}
 
-export function classifyKey(state: KvState, idempotencyKey: string): KeyUse {
-  const key = state.level >= SESSION_LEVEL ? parseSessionKey(idempotencyKey) : null;
-  if (key === null) return state.cachedResults.get(idempotencyKey).length > 0 ? "known" : "new";
-  const session = state.sessions.get(key.session);
-  if (session === undefined) return "known";
-  const last = session.slots.get(key.slot);
-  if (last === undefined) return "new";
-  return last.sequence >= key.sequence ? "known" : "replaces";
+function countResultItems({ failure, success }: Txn): number {
+  const count = (branch: readonly Operation[]) =>
+    branch.reduce((sum, operation) => {
+      if (operation.op === "txn") return sum + 1 + countResultItems(operation);
+      return operation.op === "increment" || operation.op === "touch" ? sum + 1 : sum;
+    }, 0);
+  return Math.max(count(success), count(failure));
+}
+
+/** Returns the most that a command adds to the cached results, leases and sessions. */
+export function estimateHoldingGrowth(state: KvState, command: StoredCommand): number {
+  if (command.op === "openSession") return SESSION_BYTES;
+  const key = command.idempotencyKey;
+  const slot = key === null ? null : findSessionKey(state, key);
+  const replaced =
+    slot === null ? undefined : state.sessions.get(slot.session)?.slots.get(slot.slot);
+  const freedBytes = replaced === undefined ? 0 : measureResult(replaced);
+  const leaseBytes = command.op === "grant" ? LEASE_BYTES : 0;
+  return leaseBytes + Math.max(0, estimateResultBytes(command) - freedBytes);
 }
 
 /**
- * Returns the most that a command can add, apart from its cached result. `total` includes the
+ * Returns the most that a command can add to the keys and their values. `total` includes the
  * history, which keeps replaced values. `data` does not, so it is 0 unless a value grows.
  */
 export function estimateGrowth(
@@ -93,6 +111,5 @@ export function estimateGrowth(
     Math.max(...branches.map((branch) => branch.reduce((sum, one) => sum + ofOperation(one), 0)));
 
   if (command.op === "set") return ofPut(command.key, command.value.end - command.value.start);
-  if (command.op === "txn") return ofBranches(command.success, command.failure);
-  return command.op === "grant" ? LEASE_BYTES : 0;
+  return command.op === "txn" ? ofBranches(command.success, command.failure) : 0;
 }

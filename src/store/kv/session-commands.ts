@@ -2,10 +2,15 @@
 
 import type { Principal } from "../../model/access";
 import { mayShareLease } from "../../model/access";
-import type { SessionKey } from "../../model/session";
+import { SESSION_LEVEL } from "../../model/levels";
+import { parseSessionKey, type SessionKey } from "../../model/session";
 import type { CachedResult, Fingerprint } from "./cached-result";
 import { sameFingerprint } from "./idempotency";
 import type { KvState } from "./kv-state";
+
+/** Returns null for an ordinary idempotency key. */
+export const findSessionKey = ({ level }: KvState, key: string): SessionKey | null =>
+  level >= SESSION_LEVEL ? parseSessionKey(key) : null;
 
 /**
  * Returns the cached result for a retry, "mismatch" for a conflicting use of the key, or null for a

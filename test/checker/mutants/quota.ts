@@ -1,5 +1,7 @@
 import { MemoryQuota } from "../../../src/actors/writes/memory-quota";
+import { SpaceCheck } from "../../../src/actors/writes/space-check";
 import { textToKey } from "../../../src/model/key";
+import { term } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { trusted } from "../../../src/simulation/pending-request";
 import { toCommand } from "../../../src/simulation/write-call";
@@ -48,7 +50,7 @@ const writesInFlightIgnored: Mutant = {
         function (this: MemoryQuota) {
           countCall();
           // Each check gets a batch of its own, whose reservation lies beyond the log.
-          return (command, isConfirmed) => original.call(this)(command, isConfirmed);
+          return (command, account) => original.call(this)(command, account);
         },
     ),
   script: {
@@ -69,9 +71,9 @@ const retryRejected: Mutant = {
   caughtBy: [RETRY],
   ports: (countCall) => ({
     changeActor(_, projection) {
-      projection.classifyKey = () => {
+      projection.findEarlierResult = () => {
         countCall();
-        return "new";
+        return null;
       };
     },
   }),
@@ -104,11 +106,25 @@ const deposedLeaderRejects: Mutant = {
   bug: "A deposed leader rejects a retry by its outdated state, although its successor applied it.",
   source: "ours: outcomes are accurate",
   caughtBy: [RETRY],
-  patches: (countCall) =>
-    patch<MemoryQuota["catchUp"]>("catchUp", () => (_, done) => {
-      countCall();
-      done(true);
-    }),
+  patches: (countCall) => [
+    replace<SpaceCheck["beginBatch"]>(
+      SpaceCheck.prototype,
+      "beginBatch",
+      (original) =>
+        function (this: SpaceCheck, isInFlight) {
+          const check = original.call(this, isInFlight);
+          return (write) => {
+            countCall();
+            // One of the first terms is the current one.
+            let decision = check(write);
+            for (let at = 1; decision === "confirm" && at < 100; at++) {
+              decision = check({ ...write, confirmedIn: term(at) });
+            }
+            return decision;
+          };
+        },
+    ),
+  ],
   script: {
     setup,
     seedsMax: 3,

@@ -6,7 +6,7 @@ import { LEASE_BYTES, RESULT_BYTES } from "../../../src/store/kv/holdings";
 import { IDEMPOTENCY_LIMITS } from "../../../src/store/kv/idempotency";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { KEY_BYTES, TTL_BYTES } from "../../../src/store/kv/memory-usage";
-import { AppliedLog, deleteCommand, setCommand, text } from "./applied-log";
+import { AppliedLog, deleteCommand, revisionIs, setCommand, text } from "./applied-log";
 
 const command = (op: string, fields: object) => ({ op, idempotencyKey: null, ...fields });
 const txn = (success: object[], failure: object[] = []) =>
@@ -67,7 +67,10 @@ test.each([
   ],
 ])("the growth of %s is estimated, and never too low", (_, written, totalBytes, dataBytes) => {
   const { kv, log } = filled();
-  const estimates = ["total", "data"].map((scope) => kv.estimateGrowth(stored(written), scope));
+  const estimates = ["total", "data"].map(
+    (scope) =>
+      kv.estimateGrowth(stored(written), scope) + kv.estimateHoldingGrowth(stored(written)),
+  );
   expect(estimates).toEqual([totalBytes, dataBytes]);
   const before = kv.memoryUsage.dataBytes;
   log.command(written);
@@ -92,12 +95,42 @@ test("the memory of a state counts results, except those that its level cannot e
   ]) {
     const { kv, log } = filled(level, { ...IDEMPOTENCY_LIMITS, newerKeysMin: 2 });
     for (const idempotencyKey of ["1", "2", "3"]) log.delete("absent", { idempotencyKey });
-    expect([kv.classifyKey("1"), kv.classifyKey("4")]).toEqual(["known", "new"]);
     const resultBytes = counted * RESULT_BYTES;
     const keyBytes = kv.size * keyWith(5) + kv.expiringKeyCount * TTL_BYTES;
     const dataBytes = keyBytes + LEASE_BYTES + resultBytes;
     expect(kv.memoryUsage).toEqual({ dataBytes, resultBytes, historyBytes: 0 });
   }
+});
+
+test.each([
+  ["an existing key", deleteCommand("c"), true],
+  ["an absent key", deleteCommand("x"), false],
+  ["another revision", deleteCommand("c", { condition: revisionIs(99) }), false],
+  ["a nested range", txn([txn([], [remove("a", "b")])]), true],
+  ["an empty range", txn([remove("x", "z"), remove("y", null)]), false],
+  ["history", command("compact", { revision: 2 }), true],
+  ["compacted history", command("compact", { revision: 0 }), false],
+])("a delete of %s frees data or not", (_, written, frees) => {
+  expect(filled().kv.mayFreeData(stored(written))).toBe(frees);
+});
+
+test("a cached result is counted by its size, and a session's slot only by its growth", () => {
+  const { kv, log } = filled();
+  const counters = Array.from({ length: 128 }, (_, at) => increment(`n${at}`));
+  const growthOf = (written: object) => {
+    const estimate = kv.estimateHoldingGrowth(stored(written));
+    const before = kv.memoryUsage.resultBytes;
+    log.command(written);
+    expect(kv.memoryUsage.resultBytes - before).toBe(estimate);
+    return estimate;
+  };
+  expect(growthOf({ ...txn(counters), idempotencyKey: "many" })).toBe(2448);
+  expect(growthOf({ ...txn([txn([put("n", "")])]), idempotencyKey: "k".repeat(128) })).toBe(480);
+  expect(growthOf(command("openSession", { nonce: "a".repeat(11) }))).toBe(400);
+  const slot = `bs1-${kv.appliedIndex}-${"a".repeat(11)}.0`;
+  expect(growthOf(setCommand("c", "", { idempotencyKey: `${slot}.1` }))).toBe(RESULT_BYTES);
+  expect(growthOf(setCommand("c", "", { idempotencyKey: `${slot}.2` }))).toBe(0);
+  expect(growthOf({ ...txn(counters), idempotencyKey: `${slot}.3` })).toBe(2048);
 });
 
 test("the revision that frees some bytes is the first whose compaction does", () => {

@@ -1,0 +1,29 @@
+/**
+ * What a command may do while space is short. Each command has one effect, from the `space` column
+ * in `request-kinds.ts`. Full disks, the memory quota and the alarms all decide by that effect.
+ */
+export type SpaceEffect = "stores" | "deletes" | "opensSession" | "maintains" | "changesAccess";
+
+export interface SpaceRules {
+  /** Whether it may use a disk's reserve. */
+  readonly onFullDisk: boolean;
+  /** Which share of the memory quota applies to it; see `actors/writes/memory-quota.ts`. */
+  readonly quota: "data" | "session" | "delete" | "exempt";
+  /** Alarms are checked when an entry is applied, so these two change only with a new level. */
+  readonly underNoSpaceAlarm: boolean;
+  readonly underCorruptAlarm: boolean;
+}
+
+const UNSTOPPED = { onFullDisk: true, underNoSpaceAlarm: true, underCorruptAlarm: true } as const;
+
+export const SPACE_RULES: { readonly [Effect in SpaceEffect]: SpaceRules } = {
+  /** Adds or overwrites. An overwrite needs disk space, but its memory is freed by compaction. */
+  stores: { onFullDisk: false, quota: "data", underNoSpaceAlarm: false, underCorruptAlarm: false },
+  deletes: { ...UNSTOPPED, quota: "delete", underCorruptAlarm: false },
+  /** Deletes in a session retain less than deletes with ordinary idempotency keys. */
+  opensSession: { ...UNSTOPPED, quota: "session" },
+  /** Renewals, expiry and compaction continue, because locks and the quota depend on them. */
+  maintains: { ...UNSTOPPED, quota: "delete" },
+  /** Revoking a leaked secret can require adding an account first, so every change is allowed. */
+  changesAccess: { ...UNSTOPPED, quota: "exempt" },
+};
