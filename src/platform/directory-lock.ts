@@ -10,6 +10,7 @@ import { constants } from "node:os";
 import { StartupError } from "../model/errors";
 import { adviceForCode } from "../store/directory/data-files";
 import { cLibrary } from "./libc";
+import { describeAddressSpaceLimit } from "./memory";
 
 const LOCK_EX = 2;
 const LOCK_NB = 4;
@@ -25,6 +26,9 @@ export interface DirectoryLock {
 export function lockDirectory(path: string): DirectoryLock {
   const library = cLibrary();
   if (library === null) {
+    // Calls into C need the compiler, which the runtime turns off if it lacks address space.
+    const limit = describeAddressSpaceLimit();
+    if (limit !== null) throw new StartupError("bad_flag", limit);
     throw new StartupError("data_unreadable", "cannot load a C library that provides flock");
   }
   const descriptor = openSync(path, "a+");

@@ -17,14 +17,36 @@ function readText(path: string): string | null {
 
 /** Returns the lowest limit of the machine, the process and its control groups, in bytes. */
 export function detectMemoryLimit(read: ReadText = readText, machineBytes = totalmem()): number {
-  const processLimits = [
-    ...(read("/proc/self/limits") ?? "").matchAll(/^Max (?:data size|address space) +(\d+)/gm),
-  ].map(([, bytes]) => bytes);
-  const groupLimits = controlGroupFiles(read("/proc/self/cgroup") ?? "").map(read);
+  const processLimits = readProcessLimits(read).map(({ bytes }) => bytes);
+  const groupLimits = controlGroupFiles(read("/proc/self/cgroup") ?? "").map((path) => {
+    const text = read(path) ?? "";
+    return path.endsWith(STATISTICS) ? /^hierarchical_memory_limit (\d+)/m.exec(text)?.[1] : text;
+  });
   // "max" and missing files are not positive numbers.
   const limits = [...processLimits, ...groupLimits].map(Number).filter((bytes) => bytes > 0);
   return Math.min(machineBytes, ...limits);
 }
+
+const readProcessLimits = (read: ReadText): readonly { flag: string; bytes: number }[] =>
+  [...(read("/proc/self/limits") ?? "").matchAll(/^Max (data size|address space) +(\d+)/gm)].map(
+    ([, name, bytes]) => ({ flag: name === "data size" ? "-d" : "-v", bytes: Number(bytes) }),
+  );
+
+/**
+ * Describes the process's `ulimit -d` and `-v`, or returns null if it has neither. They count
+ * address space that the runtime reserves and never uses, so no quota can keep a node within them.
+ */
+export function describeAddressSpaceLimit(read: ReadText = readText): string | null {
+  const limits = readProcessLimits(read).map(({ bytes, flag }) => `ulimit ${flag} ${bytes / 1024}`);
+  if (limits.length === 0) return null;
+  return (
+    `the address space of this process is limited (${limits.join(", ")}), and the runtime ` +
+    "reserves several GiB of it: remove that limit, and limit memory with a control group"
+  );
+}
+
+/** In version 1, only this file shows the limit of an ancestor that a container cannot see. */
+const STATISTICS = "memory.stat";
 
 /**
  * Lists the limit files of the process's groups and their ancestors. In a container, the root of
@@ -36,7 +58,9 @@ function controlGroupFiles(membership: string): readonly string[] {
     const isVersion1 = controllers.split(",").includes("memory");
     if (!isVersion1 && controllers !== "") continue;
     const root = isVersion1 ? "/sys/fs/cgroup/memory" : "/sys/fs/cgroup";
-    const names = isVersion1 ? ["memory.limit_in_bytes"] : ["memory.max", "memory.high"];
+    const names = isVersion1
+      ? ["memory.limit_in_bytes", STATISTICS]
+      : ["memory.max", "memory.high"];
     for (let group = path; ; group = dirname(group)) {
       files.push(...names.map((name) => join(root, group, name)));
       if (group === "/") break;

@@ -19,7 +19,11 @@ import { NodeMonitor } from "../observe/node-monitor";
 import { bunClock } from "../platform/clock";
 import { createCryptography } from "../platform/cryptography";
 import { DataDirectory } from "../platform/files";
-import { collectGarbageNear, detectMemoryLimit } from "../platform/memory";
+import {
+  collectGarbageNear,
+  describeAddressSpaceLimit,
+  detectMemoryLimit,
+} from "../platform/memory";
 import { IDENTITY_FILE } from "../store/directory/identity";
 import { checkS3Access, openRestore, openSchedule } from "./backups";
 import { type Config, type NamedConfig, readInvocation, VARIABLES, wantsJsonLog } from "./config";
@@ -137,6 +141,8 @@ export async function launchNode(
   const directory = new DataDirectory(config.dataDirectory);
   const memoryLimitBytes = detectMemoryLimit();
   warnOfLargeQuota(logger, memoryLimitBytes, config.quotaBytes);
+  const limit = describeAddressSpaceLimit();
+  if (limit !== null) logger("warn", `this node can crash below its quota, because ${limit}`);
   const certificate = certificates.api;
   const probes = named?.probes ?? new StartupProbes({ at: config.api, certificate });
   const joinInfo = named

@@ -92,6 +92,18 @@ test.skipIf(!isLinux)(
   },
 );
 
+test.skipIf(!isLinux)("a node that lacks address space names the limit", async () => {
+  const data = mkdtempSync(join(tmpdir(), "balsa-"));
+  const flags = ["--id", "1", "--cluster", `1=127.0.0.1:${freePort()}`, "--data", data];
+  const node = [process.execPath, "src/main.ts", ...flags, "--api", `127.0.0.1:${freePort()}`];
+  const command = ["bash", "-c", 'ulimit -v 2097152; exec "$@"', "bash", ...node];
+  const { exitCode, stderr } = await runProgram(command, { cwd: projectRoot, timeout: 20_000 });
+  rmSync(data, { recursive: true });
+  expect(stderr).toMatch(/warn.*can crash below its quota/i);
+  expect(stderr).toMatch(/bad_flag: the address space .* \(ulimit -v 2097152\)/);
+  expect(exitCode).toBe(2);
+});
+
 test("a compiled node starts and serves", async () => {
   const cluster = new Cluster({ size: 1 });
   try {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
-import { detectMemoryLimit } from "../../src/platform/memory";
+import { describeAddressSpaceLimit, detectMemoryLimit } from "../../src/platform/memory";
 import { deriveQuota, planMemory, warnOfLargeQuota } from "../../src/program/memory-plan";
 import { readTuning } from "../../src/program/tuning-config";
 
@@ -29,6 +29,16 @@ test.each([
     3000,
   ],
   [
+    "a version 1 parent group that the container cannot see",
+    {
+      [GROUPS]: "4:memory:/ecs/task/1f\n",
+      "/sys/fs/cgroup/memory/memory.limit_in_bytes": `${2 ** 63}\n`,
+      "/sys/fs/cgroup/memory/memory.stat":
+        "rss 7\nhierarchical_memory_limit 3500\nhierarchical_memsw_limit 9\n",
+    },
+    3500,
+  ],
+  [
     "the machine, if a version 1 group is unlimited",
     { [GROUPS]: "4:memory:/\n", "/sys/fs/cgroup/memory/memory.limit_in_bytes": `${2 ** 63}\n` },
     MACHINE,
@@ -40,6 +50,13 @@ test.each([
   ],
 ])("the memory limit comes from %s", (_, files, expected) => {
   expect(detectMemoryLimit((path) => files[path] ?? null, MACHINE)).toBe(expected);
+});
+
+test("a limit of the address space is named", () => {
+  const describe = (data: string, all: string) =>
+    describeAddressSpaceLimit(() => `Max data size  ${data}  9\nMax address space  ${all}  9\n`);
+  expect(describe("unlimited", "unlimited")).toBeNull();
+  expect(describe("2048", "4096")).toContain("(ulimit -d 2, ulimit -v 4)");
 });
 
 test("the quota is a third of the memory beyond the runtime's", () => {
