@@ -200,8 +200,8 @@ test.each([
 });
 
 describe("an account that holds many leases", () => {
-  const holding = (dataBytes: number, leases: number) =>
-    leading({ dataBytes }, {}, { leases }).decide;
+  const holding = (dataBytes: number, leases: number, sessions = 10) =>
+    leading({ dataBytes }, {}, { leases, sessions }).decide;
 
   test.each([[GRANT], [OPEN], [[1, 1, "new"]], [[1, 0, "new"]], [[0, 0, "new"]]])(
     "cannot add %j beyond 80 percent, but others can",
@@ -218,9 +218,13 @@ describe("an account that holds many leases", () => {
     expect(holding(90_000, 200)(writes, "large")).toBe("accept accept accept");
   });
 
+  test("gets one of the first sessions", () => {
+    expect(holding(99_000, 200, 5)([OPEN], "large")).toBe("accept");
+  });
+
   test("must leave as much free as it holds", () => {
-    expect(holding(90_200, 10)([GRANT], "large")).toBe("accept");
-    expect(holding(90_201, 10)([GRANT], "large")).toBe("reject");
+    expect(holding(90_200, 10, 0)([GRANT], "large")).toBe("accept");
+    expect(holding(90_201, 10, 0)([GRANT], "large")).toBe("reject");
   });
 
   test("cannot pass its share with concurrent requests", () => {

@@ -1,6 +1,7 @@
 /** Every way to write or delete follows the same rules, whichever front end it comes through. */
 import { describe, expect, test } from "bun:test";
 import { deleteTxn, IF_ABSENT, IF_PRESENT, ifRevision, setTxn } from "../../src/model/single-key";
+import { KEY_BYTES } from "../../src/store/kv/memory-usage";
 import { testApi } from "../api/test-api";
 import { bytes } from "../etcd/test-calls";
 import { frontEndsOf } from "./front-ends";
@@ -11,6 +12,7 @@ const [LEASE, LOCK_LEASE, NEW_LEASE] = [0x71, 0x72, 0x73];
 const [A_REVISION, TOKEN] = [1, 3];
 const HOLDER = "app/lock/72";
 const NEW = text("new");
+const QUOTA = 100_000;
 
 const txn = (members) => command("txn", { compares: [], failure: [], ...members });
 const put = (key, more = {}) => ({
@@ -34,18 +36,21 @@ const restTxn = (body) => ["POST", "/v1/txn", body];
 
 /**
  * `changes`: the keys that it sets (+) or deletes (-). `audit`: the action and what it names.
- * `kind`: its label in the metrics. `freesSpace`: it works on a full disk. `rest`, `etcd` and
- * `call` are its forms, where that front end has it.
+ * `kind`: its label in the metrics. `freesSpace`: it works however the cluster is full.
+ * `overwrites`: it works at the memory quota. `rest`, `etcd` and `call` are its forms, where that
+ * front end has it.
  */
 const WAYS = {
   "POST /set": {
     changes: ["+app/a"],
     audit: ["set", "app/a"],
+    overwrites: true,
     rest: ["POST", "/set", { key: "app/a", value: "new" }],
   },
   put: {
     changes: ["+app/a"],
     audit: ["set", "app/a"],
+    overwrites: true,
     rest: ["PUT", "/v1/kv/app%2Fa", "new"],
     etcd: kv("Put", aNew),
     call: txn(setTxn("app/a", NEW)),
@@ -59,18 +64,21 @@ const WAYS = {
   "put at a revision": {
     changes: ["+app/a"],
     audit: ["set", "app/a"],
+    overwrites: true,
     rest: ["PUT", "/v1/kv/app%2Fa", "new", { "if-match": `"${A_REVISION}"` }],
     call: txn(setTxn("app/a", NEW, ifRevision(A_REVISION))),
   },
   "put at one of several revisions": {
     changes: ["+app/a"],
     audit: ["set", "app/a"],
+    overwrites: true,
     rest: ["PUT", "/v1/kv/app%2Fa", "new", { "if-match": `"99", "${A_REVISION}"` }],
     call: txn(setTxn("app/a", NEW, ifRevision(99, A_REVISION))),
   },
   "put with a lease": {
     changes: ["+app/a"],
     audit: ["set", "app/a"],
+    overwrites: true,
     rest: ["PUT", `/v1/kv/app%2Fa?lease=${LEASE}`, "new"],
     etcd: kv("Put", { ...aNew, lease: BigInt(LEASE) }),
     call: txn(setTxn("app/a", NEW, undefined, LEASE)),
@@ -93,6 +101,7 @@ const WAYS = {
   "put that returns the previous value": {
     changes: ["+app/a"],
     audit: ["txn", "app/a"],
+    overwrites: true,
     etcd: kv("Put", { ...aNew, prev_kv: true }),
     call: txn({ success: [put("app/a", { wantsPrevious: true })] }),
   },
@@ -175,6 +184,7 @@ const WAYS = {
   proclaim: {
     changes: [`+${HOLDER}`],
     audit: ["txn", HOLDER],
+    overwrites: true,
     kind: "proclaim",
     auditWithoutRight: ["proclaim", "app/lock"],
     rest: ["PUT", "/v1/elections/app%2Flock", { token: TOKEN, value: "new" }],
@@ -205,7 +215,11 @@ const FORMS = { REST: "rest", gRPC: "etcd", gateway: "etcd", "service.call": "ca
 /** ann may write below "app/" and eve below "other/". Keys, leases and the lock are ann's. */
 async function start(nodes = 1) {
   const records = [];
-  const api = testApi({ nodes, audit: (record) => records.push(record) });
+  const api = testApi({
+    nodes,
+    limits: { quotaBytes: QUOTA },
+    audit: (record) => records.push(record),
+  });
   const call = (token, request) => api.service.call({ token }, request, { timeoutMs: 5000 });
   const add = async (name, prefix) => {
     const rights = { read: [prefix], write: [prefix], cluster: "none" };
@@ -213,7 +227,8 @@ async function start(nodes = 1) {
     return (await call(null, { kind: "addAccount", name, rights, authMethod })).token;
   };
   const [ann, eve] = [await add("ann", "app/"), await add("eve", "other/")];
-  await call(null, { kind: "enableAuth", administrator: "admin" });
+  const { administrator } = await call(null, { kind: "enableAuth", administrator: "admin" });
+  const asAdmin = (request) => call(administrator.token, request);
   for (const lease of [LEASE, LOCK_LEASE, NEW_LEASE]) {
     await call(ann, command("grant", { lease, ttlMs: 3_600_000 }));
   }
@@ -240,13 +255,46 @@ async function start(nodes = 1) {
       .filter((key) => before.get(key)?.modRevision !== after.get(key)?.modRevision)
       .map((key) => `${after.has(key) ? "+" : "-"}${key}`);
   };
-  return { ...api, ann, changes, counts, eve, frontEnds, records };
+  return { ...api, ann, asAdmin, changes, counts, eve, frontEnds, records };
 }
 
 async function fillDisk(node) {
   node.simulated.disk.capacityBytes = node.simulated.disk.usedBytes;
   const fill = () => node.put([["filler", "x".repeat(100)]]).catch(({ code }) => code);
   while ((await fill()) !== "out_of_space");
+}
+
+const alarm = (isActive) => command("alarm", { alarm: { kind: "noSpace", member: 1 }, isActive });
+
+/** The ways of being full. Each returns a function that frees the space again. */
+const FILLS = {
+  async "a full disk"({ node }) {
+    const { disk } = node.simulated;
+    const { capacityBytes } = disk;
+    await fillDisk(node);
+    return () => {
+      disk.capacityBytes = capacityBytes;
+      node.run(3000);
+    };
+  },
+  async "a full quota"({ asAdmin, node }) {
+    const freeBytes = 0.95 * QUOTA - node.projection.memoryUsage.dataBytes;
+    await asAdmin(txn(setTxn("z", text("x".repeat(freeBytes - KEY_BYTES - 1)))));
+    return () => asAdmin(txn(deleteTxn("z")));
+  },
+  async "the NOSPACE alarm"({ asAdmin }) {
+    await asAdmin(alarm(true));
+    return () => asAdmin(alarm(false));
+  },
+};
+
+/** Runs `work` while the cluster is full. */
+async function whileFull(world, fill, work) {
+  const free = await FILLS[fill](world);
+  world.records.length = 0;
+  await work();
+  await free();
+  world.records.length = 0;
 }
 
 /** Makes the leader commit the next write and crash before this node gets the result. */
@@ -264,15 +312,19 @@ function loseLeaderAfterCommit(node) {
 
 describe.each(Object.keys(WAYS))("%s", (name) => {
   const way = WAYS[name];
-  const { freesSpace = false, kind = "txn" } = way;
+  const { freesSpace = false, kind = "txn", overwrites = false } = way;
+  const worksWith = (fill) => freesSpace || (overwrites && fill === "a full quota");
 
   describe.each(Object.keys(FORMS).filter((one) => FORMS[one] in way))("through %s", (frontEnd) => {
     const send = (world, sender) => world.frontEnds[frontEnd](way[FORMS[frontEnd]], sender);
 
+    const takesKey = FORMS[frontEnd] !== "etcd" && kind !== "revoke";
+    const canRetry = takesKey && ["txn", "lock"].includes(kind);
+
     /** Expects one result from the response, the metrics and the audit log. */
-    async function expectResult(world, account, result) {
+    async function expectResult(world, account, result, idempotencyKey?: string) {
       const before = await world.counts(kind, result);
-      expect(await send(world, { token: world[account] })).toBe(result);
+      expect(await send(world, { token: world[account], idempotencyKey })).toBe(result);
       expect(await world.counts(kind, result)).toEqual(before.map((count) => count + 1));
       const [action, ...of] = (result === "forbidden" && way.auditWithoutRight) || way.audit;
       const end =
@@ -290,17 +342,42 @@ describe.each(Object.keys(WAYS))("%s", (name) => {
       await expectResult(world, "ann", "ok");
     });
 
-    test(`${freesSpace ? "works" : "is refused"} on a full disk`, async () => {
+    const key = canRetry ? "once" : undefined;
+    const retry = (world) => send(world, { token: world.ann, idempotencyKey: key });
+
+    test.each(Object.keys(FILLS).filter(worksWith))("works with %s", async (fill) => {
       const world = await start();
-      await fillDisk(world.node);
-      await expectResult(world, "ann", freesSpace ? "ok" : "out_of_space");
+      await whileFull(world, fill, async () => {
+        await expectResult(world, "ann", "ok", key);
+        const { revision } = world.node.projection;
+        if (canRetry) expect(await retry(world)).toBe("ok");
+        expect(world.node.projection.revision).toBe(revision);
+      });
     });
+
+    const refusing = Object.keys(FILLS).filter((fill) => !worksWith(fill));
+    if (refusing.length > 0) {
+      test(`is refused with ${refusing.join(", ")}, unless it is a retry`, async () => {
+        const world = await start();
+        for (const fill of refusing) {
+          const refused = () =>
+            expectResult(world, "ann", "out_of_space", key && fill.replaceAll(" ", "-"));
+          await whileFull(world, fill, refused);
+        }
+        await expectResult(world, "ann", "ok", key);
+        for (const fill of canRetry ? refusing : []) {
+          await whileFull(world, fill, async () => {
+            const { revision } = world.node.projection;
+            expect([await retry(world), world.node.projection.revision]).toEqual(["ok", revision]);
+          });
+        }
+      });
+    }
 
     test("is applied once if the leader dies, and retried only where that is safe", async () => {
       const world = await start(3);
       const { node } = world;
       const { revision } = node.projection;
-      const takesKey = FORMS[frontEnd] !== "etcd" && kind !== "revoke";
       const sender = { token: world.ann, ...(takesKey && { idempotencyKey: "once" }) };
       // The service gives the writes of a lock their own idempotency key.
       const isRetried = takesKey || !["txn", "revoke"].includes(kind);
@@ -308,10 +385,30 @@ describe.each(Object.keys(WAYS))("%s", (name) => {
       expect(await send(world, sender)).toBe(isRetried ? "ok" : "unknown");
       node.run(5000);
       expect(node.cluster.node(2).running).toBeNull();
-      if (takesKey && ["txn", "lock"].includes(kind)) {
+      if (canRetry) {
         expect(await send(world, sender)).toBe("ok");
       }
       expect([world.changes(), node.projection.revision]).toEqual([way.changes, revision + 1]);
     });
+  });
+});
+
+describe.each(Object.keys(FILLS))("with %s", (fill) => {
+  test("every change of accounts works, and so does a session for deletes", async () => {
+    const world = await start();
+    const { asAdmin } = world;
+    const rights = { read: [], write: [], cluster: "none" };
+    const authMethod = { kind: "token", expiresMs: null };
+    await whileFull(world, fill, async () => {
+      await asAdmin({ kind: "addAccount", name: "successor", rights, authMethod });
+      await asAdmin({ kind: "setRights", name: "eve", rights });
+      await asAdmin({ kind: "removeAccount", name: "ann" });
+      const session = await asAdmin(command("openSession", { nonce: "a".repeat(11) }));
+      await asAdmin(txn({ ...deleteTxn("app/a"), idempotencyKey: `${session}.0.1` }));
+    });
+    expect(world.changes()).toEqual(["-app/a"]);
+    expect(await world.frontEnds.REST(WAYS.delete.rest, { token: world.ann })).toBe(
+      "unauthenticated",
+    );
   });
 });

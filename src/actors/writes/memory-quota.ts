@@ -191,7 +191,7 @@ export class MemoryQuota implements Module {
     const addedBytes = projection.estimateGrowth(command, "data");
     const heldBytes = projection.estimateHoldingGrowth(command);
     const growth = { dataBytes: addedBytes + heldBytes, totalBytes };
-    const kind = this.#classify(command, addedBytes);
+    const kind = this.#classify(command, addedBytes, quotaBytes);
     if (growth.dataBytes > 0) {
       const freeBytes = this.#freeFor(kind, batch, account);
       if (growth.dataBytes > freeBytes) return rejection(kind, batch);
@@ -211,11 +211,14 @@ export class MemoryQuota implements Module {
     return expectedBytes > ceiling && canShrink ? "wait" : growth;
   }
 
-  #classify(command: StoredCommand, addedBytes: number): WriteKind {
+  #classify(command: StoredCommand, addedBytes: number, quotaBytes: number): WriteKind {
+    const { projection } = this.#options;
     const { quota } = getSpaceRules(command);
     if (quota === "data") return addedBytes > 0 || command.op === "grant" ? "add" : "overwrite";
-    if (quota !== "delete") return quota;
-    return this.#options.projection.mayFreeData(command) ? "delete" : "emptyDelete";
+    if (quota === "delete") return projection.mayFreeData(command) ? "delete" : "emptyDelete";
+    if (quota === "exempt") return "exempt";
+    const sessionBytes = (projection.holdings.total.sessions + 1) * SESSION_BYTES;
+    return sessionBytes <= SHARES.sessionsMin * quotaBytes ? "firstSessions" : "add";
   }
 
   /** Returns how much a write may add. Overwrites and deletes add only their cached result. */
@@ -227,11 +230,8 @@ export class MemoryQuota implements Module {
         return upTo(SHARES.data);
       case "overwrite":
         return upTo(1);
-      case "session":
-        return Math.max(
-          upTo(SHARES.data),
-          upTo(SHARES.sessionsMin, holdings.total.sessions * SESSION_BYTES),
-        );
+      case "firstSessions":
+        return upTo(SHARES.sessionsMin, holdings.total.sessions * SESSION_BYTES);
       case "emptyDelete":
         return Math.max(upTo(SHARES.deletes), upTo(SHARES.resultsOfDeletes, usage.resultBytes));
       case "delete": {
@@ -256,14 +256,13 @@ export class MemoryQuota implements Module {
     wanted: number,
     pendingBytes: number,
   ): boolean {
-    if (kind === "delete" || kind === "exempt") return true;
+    if (kind === "delete" || kind === "exempt" || kind === "firstSessions") return true;
     const held = measureHolding(this.#options.projection.holdings.of(account)) + pendingBytes;
     // Other limits apply to an account that holds little, and to deletes once no data is accepted.
     if (held + wanted <= SHARES.heldMin * quotaBytes) return true;
     if (kind === "emptyDelete" && usage.dataBytes >= SHARES.data * quotaBytes) return true;
     const capacity = SHARED_FROM * quotaBytes;
-    const reserve =
-      (kind === "add" || kind === "session" ? SHARES.data : 1) * quotaBytes - capacity;
+    const reserve = (kind === "add" ? SHARES.data : 1) * quotaBytes - capacity;
     return fitsShare({ capacity, reserve, used: usage.dataBytes + pendingBytes, held, wanted });
   }
 
@@ -317,8 +316,11 @@ export class MemoryQuota implements Module {
   }
 }
 
-/** `delete` frees data, and `emptyDelete` finds nothing to free. */
-type WriteKind = "add" | "overwrite" | "session" | "delete" | "emptyDelete" | "exempt";
+/**
+ * `delete` frees data, and `emptyDelete` finds nothing to free. `firstSessions` opens one of the
+ * sessions that always fit.
+ */
+type WriteKind = "add" | "overwrite" | "firstSessions" | "delete" | "emptyDelete" | "exempt";
 
 /** An upper bound of `estimateHoldingGrowth` that needs no lookup. */
 function holdingBytesMax(command: StoredCommand): number {

@@ -70,7 +70,7 @@ export class LockAttempt {
     // With a shared key, a retry detects that the first attempt created the entry. With a new
     // lease, the grant uses the key instead.
     const sharedKey = waitMs > 0 && "id" in this.#request.lease ? idempotencyKey : null;
-    const entered = queuedToken === undefined ? await this.#enqueue(key, lease, sharedKey) : null;
+    const entered = queuedToken === undefined ? await this.#enter(key, lease, sharedKey) : null;
     // A cached result may be outdated, because another attempt may have left the queue since.
     let token = sharedKey === null ? entered : null;
     while (token === null && !signal.aborted) {
@@ -107,6 +107,19 @@ export class LockAttempt {
     }
     if (token !== null && !signal.aborted) return token;
     throw invalidRequest("the connection closed before the lock was acquired");
+  }
+
+  /** Like `#enqueue`, but a retry whose entry exists needs no space. */
+  async #enter(key: Key, lease: GrantedLease, sharedKey: string | null): Promise<Revision | null> {
+    try {
+      return await this.#enqueue(key, lease, sharedKey);
+    } catch (error) {
+      if (!(error instanceof RequestError) || error.code !== "out_of_space") throw error;
+      const queue = await currentLockQueue(this.#caller, this.#request.name);
+      if (queue.get(key) === undefined) throw error;
+      this.#entry = "found";
+      return null;
+    }
   }
 
   /**
