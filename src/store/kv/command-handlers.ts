@@ -12,6 +12,7 @@ import { revision } from "../../model/types";
 import { expireKeys } from "./key-expiry";
 import type { KvState } from "./kv-state";
 import { grant, renew, renewAll, revoke } from "./lease-commands";
+import { releaseRemovedOwners } from "./removed-owners";
 import { TxnApplier } from "./txn-applier";
 
 /** A command's result, or the remaining work that leads to it. */
@@ -99,9 +100,11 @@ const HANDLERS: Handlers = {
     return compacted(state);
   },
 
-  access(state, { access, expectedIndex }) {
+  *access(state, { access, expectedIndex }) {
     if (expectedIndex !== state.access.index) return refuse(state, "accessChanged");
-    state.setAccess(new AccessTable(state.lastIndex, access));
+    const next = new AccessTable(state.lastIndex, access);
+    yield* releaseRemovedOwners(state, next);
+    state.setAccess(next);
     return { kind: "accessChanged", ...state.commitInfo };
   },
 

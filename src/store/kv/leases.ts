@@ -36,6 +36,8 @@ export const readLease = (reader: ByteReader, level: number): Lease => ({
 const TICK_MS = 250;
 /** An expired lease is reported again after this time if the leader has not revoked it. */
 const RETRY_MS = 1000;
+/** Up to this many checks of revoked leases are never cleaned up. */
+const STALE_CHECKS_MIN = 1024;
 
 export class LeaseTable {
   readonly #leases = new Map<LeaseId, Lease>();
@@ -48,6 +50,12 @@ export class LeaseTable {
    * is not replicated state.
    */
   readonly #byTick = new Map<number, LeaseId[]>();
+  #scheduledCount = 0;
+
+  /** The number of scheduled expiry checks, including those of leases that are gone. */
+  get scheduledCount(): number {
+    return this.#scheduledCount;
+  }
 
   get size(): number {
     return this.#leases.size;
@@ -84,7 +92,13 @@ export class LeaseTable {
 
   /** Its keys must have been detached. */
   delete(id: LeaseId): void {
-    if (this.#leases.delete(id)) this.#sortedIds.delete(id);
+    if (!this.#leases.delete(id)) return;
+    this.#sortedIds.delete(id);
+    // The check of a revoked lease stays scheduled, possibly for years, and no quota counts it.
+    if (this.#scheduledCount <= STALE_CHECKS_MIN + 4 * this.size) return;
+    this.#byTick.clear();
+    this.#scheduledCount = 0;
+    for (const lease of this.#leases.values()) this.#schedule(lease.id, lease.deadlineMs);
   }
 
   attach(id: LeaseId, key: KeyId): void {
@@ -123,6 +137,7 @@ export class LeaseTable {
     for (const [tick, ids] of this.#byTick) {
       if (tick * TICK_MS > nowMs) continue;
       this.#byTick.delete(tick);
+      this.#scheduledCount -= ids.length;
       for (const id of ids) {
         const lease = this.#leases.get(id);
         if (lease === undefined) continue;
@@ -137,6 +152,7 @@ export class LeaseTable {
   #schedule(id: LeaseId, atMs: number): void {
     const tick = Math.ceil(atMs / TICK_MS);
     const ids = this.#byTick.get(tick);
+    this.#scheduledCount++;
     if (ids === undefined) this.#byTick.set(tick, [id]);
     else ids.push(id);
   }

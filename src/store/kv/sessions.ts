@@ -2,6 +2,7 @@
  * The client sessions and the last result of each of their slots; see `model/session.ts`. The table
  * is replicated state, so its contents depend only on the log.
  */
+import type { Sliced } from "../../base/sliced";
 import type { ByteReader } from "../../codec/byte-reader";
 import type { ByteWriter } from "../../codec/byte-writer";
 import type { Owner } from "../../model/account";
@@ -123,6 +124,13 @@ export class SessionTable {
       if (oldest === null || !this.hasIdle(nowMs)) return;
       left -= 1 + oldest.slots.size;
       this.#remove(oldest);
+    }
+  }
+
+  *removeWhere(matches: (session: Session) => boolean): Sliced<void> {
+    for (const node of this.#byId.values()) {
+      if (matches(node)) this.#remove(node);
+      yield 1;
     }
   }
 

@@ -6,12 +6,18 @@
 import { decodeEntryAccount, decodeEntryCommand } from "../../../src/codec/entries";
 import { toLongForm } from "../../../src/codec/single-key";
 import type {
+  AccessCommand,
   Command,
   CommandResult,
   ExpireKeysCommand,
   RevokeCommand,
 } from "../../../src/model/command";
-import { HASHED_LEASE_ID_LEVEL, OWNER_LEVEL, WRITE_ORDER_LEVEL } from "../../../src/model/levels";
+import {
+  HASHED_LEASE_ID_LEVEL,
+  OWNER_LEVEL,
+  REMOVED_OWNER_LEVEL,
+  WRITE_ORDER_LEVEL,
+} from "../../../src/model/levels";
 import type { Txn } from "../../../src/model/txn";
 import { summarize } from "../../../src/model/txn-summary";
 import {
@@ -287,8 +293,7 @@ export class KvModel {
       case "compact":
         return this.#compact(command.revision, entry);
       case "access":
-        if (!this.rights.change(command, entry.index)) return this.#refuse("accessChanged", entry);
-        return this.#answer({ kind: "accessChanged" }, entry);
+        return this.#changeAccess(command, entry);
       case "openSession":
         return this.#sessions.open(`bs1-${entry.index}-${command.nonce}`, owner, entry.timeMs)
           ? this.#answer({ kind: "sessionOpened" }, entry)
@@ -331,6 +336,21 @@ export class KvModel {
       adds || op === "delete" || op === "txn" || (op === "revoke" && !command.isExpiry);
     if (changes && isActive("corrupt")) return "corruptAlarm";
     return adds && isActive("noSpace") ? "noSpaceAlarm" : null;
+  }
+
+  #changeAccess(command: AccessCommand, entry: LogEntry): string {
+    const before = this.rights.accounts;
+    if (!this.rights.change(command, entry.index)) return this.#refuse("accessChanged", entry);
+    for (const { couldWrite, name } of this.#level >= REMOVED_OWNER_LEVEL ? before : []) {
+      if (this.rights.has(name)) continue;
+      const ending = this.leases
+        .ownedBy(name, couldWrite ? entry.timeMs + 60_000 : Number.NEGATIVE_INFINITY)
+        .filter((lease) => this.#keysOf([lease], entry).length === 0);
+      const revoke = { op: "revoke", idempotencyKey: null, isExpiry: false } as const;
+      this.leases.revoke({ ...revoke, leases: ending }, entry);
+      this.#sessions.removeUnused(name);
+    }
+    return this.#answer({ kind: "accessChanged" }, entry);
   }
 
   /** Deletes all keys of the leases at one revision. */

@@ -22,6 +22,13 @@ export class LeaseModel {
     return this.has(id) ? (this.#owners.get(id) ?? null) : null;
   }
 
+  /** The leases of an account that expire after `afterMs`. */
+  ownedBy(name: string, afterMs: number): readonly LeaseId[] {
+    return [...this.#leases]
+      .filter(([id, { endsAtMs }]) => endsAtMs > afterMs && this.ownerOf(id) === name)
+      .map(([id]) => id);
+  }
+
   get size(): number {
     return this.#leases.size;
   }

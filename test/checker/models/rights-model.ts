@@ -73,6 +73,11 @@ export class RightsModel {
     const table = this.#tables.at(-1);
     return table?.isEnabled ? (table.accounts.get(account)?.name ?? null) : null;
   }
+  /** The current accounts, and whether each may write any key. */
+  get accounts(): readonly { readonly name: string; readonly couldWrite: boolean }[] {
+    const all = [...(this.#tables.at(-1)?.accounts.values() ?? [])];
+    return all.map(({ name }) => ({ name, couldWrite: this.sharePrefix(name, name) }));
+  }
   has(name: string | null): boolean {
     return this.#named(name) !== undefined;
   }

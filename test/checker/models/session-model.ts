@@ -57,6 +57,12 @@ export class SessionModel {
     this.#sessions = [...this.#sessions.filter((other) => other !== session), session];
   }
 
+  /** Removes the sessions of an account that have executed no write. */
+  removeUnused(name: string): void {
+    this.#sessions = this.#sessions.filter(({ owner, writes }) => owner !== name || writes.length);
+    this.#uses = this.#sessions.at(-1)?.useNumber ?? 0;
+  }
+
   /** A simulation never has more sessions than one command evicts. */
   evictIdle(timeMs: number): void {
     const { idleMsMin } = this.#limits;

@@ -1,11 +1,15 @@
 /** Bugs in the ownership of leases and idempotency keys. */
 
 import { decodeEntryAccount, decodeStoredEntryCommand } from "../../../src/codec/entries";
-import { OWNER_LEVEL } from "../../../src/model/levels";
+import { OWNER_LEVEL, REMOVED_OWNER_LEVEL } from "../../../src/model/levels";
 import type { LogEntry } from "../../../src/model/types";
 import type { CachedResult } from "../../../src/store/kv/cached-result";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { type AccountOperationKind, RIGHTS } from "../workloads/account-holders";
+import {
+  type AccountOperationKind,
+  RIGHTS,
+  type RightsChangeOptions,
+} from "../workloads/account-holders";
 import type { Mutant } from "./mutant";
 import type { Script } from "./script";
 
@@ -138,5 +142,38 @@ export const ownerMutants: readonly Mutant[] = [
       answers.filter(({ owner }) => owner === null || owner === name),
     ),
     script: inTurn(["first", "retry"], ["related", "retry"]),
+  },
+  {
+    id: "O6",
+    bug: "The leases of an account without rights outlive it.",
+    source: "ours: removing an account frees what it holds",
+    caughtBy: [ORDER],
+    ports: (countCall) => ({
+      makeProjection: (limits) =>
+        new (class extends KvProjection {
+          override apply(entry: LogEntry) {
+            const all = () => {
+              countCall();
+              return [];
+            };
+            return replacing(this.state.leases, { all }, () => super.apply(entry));
+          }
+        })(limits),
+    }),
+    script: {
+      seedsMax: 1,
+      play({ kit, run }) {
+        const change = (rights: RightsChangeOptions["rights"]) => {
+          run.cluster.act(() => run.accountHolders.change(kit.leader(), { holder: 0, rights }));
+          kit.run(400);
+        };
+        kit.until(() => (kit.leader().running?.projection.level ?? 0) >= REMOVED_OWNER_LEVEL);
+        change({ read: [], write: [] });
+        run.accountHolders.act(kit.leader(), { holder: 0, kind: "grant", key: "", other: "" });
+        kit.run(400);
+        change(null);
+        kit.run(4000);
+      },
+    },
   },
 ];

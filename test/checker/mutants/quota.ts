@@ -11,6 +11,7 @@ import type { Stage } from "./script";
 
 const setup = { quotaBytes: 10_000 };
 const RETRY = "Q2 a retry gets its result";
+const SHARE = "Q4 fair shares";
 
 /** Sends a set. The returned list receives its result. */
 function set({ run }: Stage, node: SimulatedNode, key: string, bytes: number): unknown[] {
@@ -27,9 +28,12 @@ function set({ run }: Stage, node: SimulatedNode, key: string, bytes: number): u
   return ends;
 }
 
+const isRejected = (ends: readonly unknown[]): boolean =>
+  ends.some((end) => (end as { code?: string }).code === "out_of_space");
+
 function expectNoRejection({ kit, run }: Stage, ends: readonly unknown[]): void {
   kit.run(2500);
-  if (ends.some((end) => (end as { code?: string }).code === "out_of_space")) {
+  if (isRejected(ends)) {
     run.cluster.violate(RETRY, "an applied write was reported as not applied");
   }
 }
@@ -149,4 +153,68 @@ const deposedLeaderRejects: Mutant = {
   },
 };
 
-export const quotaMutants = [writesInFlightIgnored, retryRejected, deposedLeaderRejects];
+const sharesIgnored: Mutant = {
+  id: "Q4",
+  bug: "An account without rights fills the quota with leases, so that no other one can write.",
+  source: "ours: fair shares",
+  caughtBy: [SHARE],
+  patches: (countCall) =>
+    patch<MemoryQuota["beginBatch"]>(
+      "beginBatch",
+      (original) =>
+        function (this: MemoryQuota) {
+          countCall();
+          const check = original.call(this);
+          return (command) => check(command, null);
+        },
+    ),
+  script: {
+    setup: { quotaBytes: 25_000 },
+    seedsMax: 1,
+    play(stage) {
+      const { kit, run } = stage;
+      kit.run(2000);
+      const rights = { read: [], write: [] };
+      run.cluster.act(() => run.accountHolders.change(kit.leader(), { holder: 0, rights }));
+      kit.run(400);
+      for (let count = 0; count < 40; count++) {
+        run.accountHolders.act(kit.leader(), { holder: 0, kind: "grant", key: "", other: "" });
+        kit.run(20);
+      }
+      kit.run(400);
+      const ends = set(stage, kit.leader(), "other", 2000);
+      kit.run(400);
+      if (isRejected(ends)) run.cluster.violate(SHARE, "one account's leases fill the quota");
+    },
+  },
+};
+
+const retryRejectedOnFullDisk: Mutant = {
+  ...retryRejected,
+  id: "Q5",
+  bug: "Full disks reject the retry of a write that was applied.",
+  script: {
+    seedsMax: 1,
+    play(stage) {
+      const { kit, run } = stage;
+      set(stage, kit.leader(), "retried", 10);
+      kit.run(500);
+      for (const { disk } of run.cluster.nodes) disk.capacityBytes = disk.usedBytes;
+      let ends: unknown[] = [];
+      for (let count = 0; count < 200 && !isRejected(ends); count++) {
+        ends = set(stage, kit.leader(), `filler-${count}`, 100);
+        kit.run(100);
+      }
+      expectNoRejection(stage, set(stage, kit.leader(), "retried", 10));
+      for (const { disk } of run.cluster.nodes) disk.capacityBytes = Number.POSITIVE_INFINITY;
+    },
+  },
+};
+
+export const quotaMutants = [
+  writesInFlightIgnored,
+  retryRejected,
+  deposedLeaderRejects,
+  sharesIgnored,
+  retryRejectedOnFullDisk,
+];

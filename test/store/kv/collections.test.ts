@@ -67,3 +67,14 @@ test("a lease is reported on the first tick at its deadline, and again until it 
   expect(leases.list({ after: -1, limit: 3 })).toEqual({ ids: [1, 2, 3], more: false });
   expect(leases.list({ after: -1, limit: 2 })).toEqual({ ids: [1, 2], more: true });
 });
+
+test("revoked leases leave a bounded number of expiry checks, and the others still expire", () => {
+  const leases = new LeaseTable();
+  leases.set({ id: 1, deadlineMs: 500 });
+  for (let id = 2; id < 10_000; id++) {
+    leases.set({ id, deadlineMs: 1e12 + id * 1000 });
+    leases.delete(id);
+  }
+  expect(leases.scheduledCount).toBeLessThan(1100);
+  expect(leases.takeDue(500, { isEnding: true })).toEqual([1]);
+});

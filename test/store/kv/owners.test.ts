@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import type { Account, Rights } from "../../../src/model/account";
 import type { Command } from "../../../src/model/command";
 import { textToKey } from "../../../src/model/key";
-import { HISTORY_LEVEL, OWNER_LEVEL } from "../../../src/model/levels";
+import { HISTORY_LEVEL, OWNER_LEVEL, REMOVED_OWNER_LEVEL } from "../../../src/model/levels";
 import { ALWAYS, IF_ABSENT, setTxn } from "../../../src/model/single-key";
 import { accountId, leaseId, NO_LEASE } from "../../../src/model/types";
 import { IDEMPOTENCY_LIMITS } from "../../../src/store/kv/idempotency";
@@ -211,4 +211,61 @@ test("owners are part of snapshots and of the state hash", () => {
     return other.kv.stateHash;
   });
   expect(hashes[0]).not.toBe(hashes[1]);
+});
+
+describe("removing an account", () => {
+  const open = { op: "openSession", idempotencyKey: null, nonce: "a".repeat(11) } as const;
+
+  /** Each account has an empty session, and empty leases of 60 s and of one hour. */
+  function holding(level: number) {
+    const world = cluster(level);
+    for (const one of [owner, unrelated, keylessAdmin]) {
+      world.as(one, open);
+      for (const ttlMs of [60_000, 3_600_000]) world.as(one, { ...grant(null, NO_LEASE), ttlMs });
+    }
+    const held = ({ name }: Account) => {
+      const { leases, results, sessions } = world.kv.holdings.of(name);
+      return { leases, sessions, results };
+    };
+    return { ...world, held };
+  }
+
+  test("frees its empty leases and sessions, except short leases that a successor can use", () => {
+    const { held, kv, setAccounts } = holding(REMOVED_OWNER_LEVEL);
+    setAccounts([admin, unrelated]);
+    expect([owner, unrelated, keylessAdmin].map(held)).toEqual([
+      { leases: 1, sessions: 0, results: 0 },
+      { leases: 2, sessions: 1, results: 0 },
+      { leases: 0, sessions: 0, results: 0 },
+    ]);
+    expect([kv.leases.size, kv.sessionCount, kv.holdings.byOwner.size]).toEqual([3, 1, 2]);
+    const file = sourceOf(snapshotOf(kv).bytes);
+    const { state } = loadSnapshot({
+      file,
+      expected: {},
+      makeProjection: () => new KvProjection(),
+    });
+    expect([state.stateHash, state.holdings.byOwner]).toEqual([kv.stateHash, kv.holdings.byOwner]);
+  });
+
+  test("keeps a lease with keys, and the results that a retry needs", () => {
+    const { as, held, kv, setAccounts } = holding(REMOVED_OWNER_LEVEL);
+    as(owner, { ...grant(), ttlMs: 3_600_000 });
+    as(owner, attach("a/lock"));
+    const write = set("a/jobs/1", `bs1-${as(owner, open).index}-${open.nonce}.0.1`);
+    const first = as(owner, write);
+    setAccounts([admin, colleague]);
+    expect(held(owner)).toEqual({ leases: 2, sessions: 1, results: 1 });
+    expect(kv.get(textToKey("a/lock"))?.lease).toBe(LEASE);
+    expect(as(colleague, write)).toEqual(first);
+  });
+
+  test("frees nothing at an earlier level, or if only its secret changes", () => {
+    const [earlier, current] = [holding(OWNER_LEVEL), holding(REMOVED_OWNER_LEVEL)];
+    earlier.setAccounts([admin]);
+    current.setAccounts([admin, { ...owner, id: accountId(50) }]);
+    for (const { held } of [earlier, current]) {
+      expect(held(owner)).toEqual({ leases: 2, sessions: 1, results: 0 });
+    }
+  });
 });
