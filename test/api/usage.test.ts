@@ -32,7 +32,10 @@ async function tenants(options = {}) {
 
 describe("GET /v1/usage", () => {
   test("shows an administrator all prefixes and accounts, as the quota counts them", async () => {
-    const { admin, get, node } = await tenants({ limits: { quotaBytes: 1_000_000 } });
+    const { admin, get, node, send, shop } = await tenants({ limits: { quotaBytes: 1_000_000 } });
+    // This cached result is larger than most.
+    const headers = { ...shop.headers, "Idempotency-Key": "k".repeat(120) };
+    expect((await send("PUT", "/v1/kv/orders%2F1", { headers, body: text(30) })).status).toBe(200);
     const usage = await get("/v1/usage", admin);
     expect([...Value.Errors(UsageAnswer, usage)]).toEqual([]);
     expect(usage.quota).toEqual({ state: "ok", bytes: 1_000_000, node_id: 1 });
@@ -129,6 +132,15 @@ test("the budgets name only the holders that the caller may see", async () => {
     { kind: "account", name: "mail", amount: 2 },
     { kind: "none", name: null, amount: 1 },
   ]);
+});
+
+test("an open watch is listed under its account", async () => {
+  const { admin, api, get, shop } = await tenants();
+  const watch = await api.handle(new Request("http://localhost/v1/watch?prefix=orders/", shop));
+  const { budgets } = await get("/v1/usage/budgets", admin);
+  await watch.body.cancel();
+  const { holders } = budgets.find(({ name }) => name === "watches");
+  expect(holders).toEqual([{ kind: "account", name: "shop", amount: 1 }]);
 });
 
 test("a lease shows its owner to those who may see that account", async () => {

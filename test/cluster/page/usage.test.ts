@@ -31,7 +31,7 @@ test.skipIf(!hasBrowser)(
         await page.getByRole("button", { name: "Sign in" }).click();
         await waitForElement(page, '.panel-prefixes tr:has-text("o/open/") >> text=shop');
         await waitForElement(page, ".panel-owners >> text=shop");
-        await waitForElement(page, `.panel-budgets-${other.id} .holders >> text=1`);
+        await waitForElement(page, `.panel-budgets-${other.id} .holders >> text=shop 1`);
         expect(await page.locator(".panel-prefixes").textContent()).toContain("<img src=x>\\n/");
         expect(await accessibilityViolations(page)).toEqual([]);
         await page.setViewportSize({ width: 390, height: 800 });
