@@ -58,7 +58,9 @@ export function drawScenario(seed: string): Scenario {
   const churn = drawChurn(random.fork("churn"), drawnPace);
   const isEarlier = random.fork("version").chance(EARLIER_CHANCE);
   const limits = drawLimits(random, isEarlier);
-  const numbered = { ...drawn, network, isEarlier, ...limits, ...(churn && { churn }) };
+  const isThirdRelease = isEarlier && drawn.nodes > 1 && random.fork("release").chance(0.5);
+  const version = { isEarlier, ...(isThirdRelease && ({ earlierLevel: 5 } as const)) };
+  const numbered = { ...drawn, network, ...version, ...limits, ...(churn && { churn }) };
   const setup = { ...numbered, ...drawNaming(random.fork("naming"), numbered) };
   const pace = setup.naming ? namedPace(drawnPace) : drawnPace;
   const actions = drawActions(random.fork("actions"), setup, pace);

@@ -81,7 +81,7 @@ export class Run implements World {
   constructor(scenario: Scenario, recipe: Partial<NodeRecipe> = {}) {
     const { seed, setup } = scenario;
     this.scenario = scenario;
-    this.earlier = new EarlierVersion(setup.isEarlier ? setup.nodes : 0);
+    this.earlier = new EarlierVersion(setup.isEarlier ? setup.nodes : 0, setup.earlierLevel);
     this.cluster = new SimulatedCluster({
       seed,
       nodes: setup.nodes,

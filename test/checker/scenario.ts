@@ -33,6 +33,8 @@ export interface Setup extends DrawnLimits {
   readonly naming?: { readonly hosts: number };
   /** Whether its founders are of an earlier version until they are upgraded. */
   readonly isEarlier?: boolean;
+  /** The highest level of that version, if it is not 0. It needs more than one node. */
+  readonly earlierLevel?: 5;
   /** Names of the kinds of action that this scenario may use. */
   readonly kinds: readonly string[];
 }

@@ -1,10 +1,11 @@
 /**
- * Emulates nodes of 30e57bf, the last release without command levels. They send no level in the
- * handshake, timestamp entries by their wall clocks and propose nothing themselves.
+ * Emulates nodes of earlier releases. Those of 30e57bf send no level in the handshake, timestamp
+ * entries by their wall clocks and propose nothing themselves. Those of 1af1e7d stop at level 5.
  * `invariants/earlier-version.ts` checks what they can understand.
  */
 import type { Transport } from "../../../src/actors/links/transport";
 import { COMMAND_OVERHEAD_BYTES, encodeEntry } from "../../../src/codec/entries";
+import type { Hello } from "../../../src/model/messages";
 import { type EntryDraft, type LogEntry, type NodeId, nodeId } from "../../../src/model/types";
 import type { NodeRecipe, SimulatedNode } from "../../../src/simulation/node";
 import { overriding } from "../../../src/simulation/overriding";
@@ -14,11 +15,22 @@ import { inspect } from "../../support/inspect";
 /** Longer than any simulation. */
 const NEVER_MS = 1e9;
 
+/** The highest level of 1af1e7d. */
+export const THIRD_RELEASE_LEVEL = 5;
+export type EarlierLevel = 0 | typeof THIRD_RELEASE_LEVEL;
+
+const LEVEL_0_HELLO = { levelMax: 0, startId: null, checksForwardedAdminRequests: false };
+const LEVEL_5_HELLO = { levelMax: THIRD_RELEASE_LEVEL, upgradesManually: false };
+const HOLDS_LEVEL = { upgradesManually: true };
+
 export class EarlierVersion {
   readonly #nodes = new Set<NodeId>();
 
   /** The first `founders` nodes are of this version. */
-  constructor(founders: number) {
+  constructor(
+    founders: number,
+    readonly level: EarlierLevel = 0,
+  ) {
     for (let id = 1; id <= founders; id++) this.#nodes.add(nodeId(id));
   }
 
@@ -33,6 +45,15 @@ export class EarlierVersion {
   recipe(recipe: Partial<NodeRecipe>): Partial<NodeRecipe> {
     const { wrapLog = (log) => log, wrapTransport = (transport) => transport } = recipe;
     const { limitsOf = () => ({}) } = recipe;
+    if (this.level === THIRD_RELEASE_LEVEL) {
+      return {
+        ...recipe,
+        // Otherwise such a leader would raise the level once all its peers are upgraded.
+        limitsOf: (node) => ({ ...limitsOf(node), ...(this.runsOn(node) && HOLDS_LEVEL) }),
+        wrapTransport: (transport, node) =>
+          wrapTransport(this.runsOn(node) ? announcing(transport, LEVEL_5_HELLO) : transport, node),
+      };
+    }
     return {
       ...recipe,
       limitsOf: (node) =>
@@ -41,23 +62,15 @@ export class EarlierVersion {
           : limitsOf(node),
       wrapLog: (log, node) => wrapLog(this.runsOn(node) ? withWallClockTime(log, node) : log, node),
       wrapTransport: (transport, node) =>
-        wrapTransport(this.runsOn(node) ? withoutLevel(transport) : transport, node),
+        wrapTransport(this.runsOn(node) ? announcing(transport, LEVEL_0_HELLO) : transport, node),
     };
   }
 }
 
-const withoutLevel = (transport: Transport): Transport => ({
+const announcing = (transport: Transport, fields: Partial<Hello>): Transport => ({
   ...transport,
   start: (handlers) =>
-    transport.start({
-      ...handlers,
-      hello: () => ({
-        ...handlers.hello(),
-        levelMax: 0,
-        startId: null,
-        checksForwardedAdminRequests: false,
-      }),
-    }),
+    transport.start({ ...handlers, hello: () => ({ ...handlers.hello(), ...fields }) }),
 });
 
 /** Wraps a leader's log so that entries carry its wall-clock time, made monotonic. */

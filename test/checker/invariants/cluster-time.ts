@@ -58,8 +58,8 @@ export const clusterTime: Invariant = {
         led.note(node, true);
         const ledMs = led.ms;
         for (const { index, term, timeMs } of entries) {
-          // Earlier versions went by the wall clock.
-          if (earlier.runsOn(node)) {
+          // The first release went by the wall clock.
+          if (earlier.level === 0 && earlier.runsOn(node)) {
             delete origin[index];
             continue;
           }

@@ -1,7 +1,12 @@
-import { decodeStoredEntryCommand } from "../../../src/codec/entries";
+import { decodeCommand } from "../../../src/codec/commands";
+import { decodeEntryCommand, decodeStoredEntryCommand } from "../../../src/codec/entries";
+import type { Command } from "../../../src/model/command";
+import { RAISED_LEVELS } from "../../../src/model/levels";
 import type { InstallSnapshot, PeerMessage, RaftMessage } from "../../../src/model/messages";
+import { summarize } from "../../../src/model/txn-summary";
 import { encodePreamble } from "../../../src/store/directory/data-files";
 import { formatForLevel } from "../../../src/store/snapshots/snapshot-format";
+import { THIRD_RELEASE_LEVEL } from "../environment/earlier-version";
 import type { Invariant } from "./invariant";
 
 /** The message types that 30e57bf supports. */
@@ -10,7 +15,11 @@ const RESULTS: readonly string[] = ["set", "deleted", "preconditionFailed", "ide
 const COMMANDS: readonly string[] = ["set", "delete"];
 const LATER_ERRORS: readonly string[] = ["not_enabled"];
 
-const SNAPSHOT_PREAMBLE = encodePreamble(formatForLevel(0));
+/** The commands that 1af1e7d supports. */
+const LEVEL_5_COMMANDS: readonly string[] = [
+  ...["txn", "compact", "grant", "renew", "revoke", "expireKeys", "openSession", "evictResults"],
+  ...["access", "alarm", "raiseLevel", "finishRestore"],
+];
 
 /** Returns the part of a message that would make that version disconnect or stop. */
 function foreignPartOf(sent: PeerMessage): string | null {
@@ -26,7 +35,7 @@ function foreignPartOf(sent: PeerMessage): string | null {
 }
 
 function foreignPartOfRaft(message: RaftMessage): string | null {
-  if (message.type === "InstallSnapshot") return isLater(message) ? "a later snapshot" : null;
+  if (message.type === "InstallSnapshot") return isLater(message, 0) ? "a later snapshot" : null;
   if (message.type !== "AppendEntries") return null;
   if (message.timeMs !== undefined) return "the time";
   const commands = message.entries
@@ -35,9 +44,38 @@ function foreignPartOfRaft(message: RaftMessage): string | null {
   return commands.find(({ op }) => !COMMANDS.includes(op))?.op ?? null;
 }
 
-const isLater = ({ bytes, offset }: InstallSnapshot): boolean =>
-  offset === 0 &&
-  SNAPSHOT_PREAMBLE.some((byte, position) => position < bytes.length && bytes[position] !== byte);
+/** Whether the chunk starts a snapshot in a format that only a higher level has. */
+function isLater({ bytes, offset }: InstallSnapshot, level: number): boolean {
+  const differs = (known: number) =>
+    encodePreamble(formatForLevel(known)).some(
+      (byte, position) => position < bytes.length && bytes[position] !== byte,
+    );
+  return offset === 0 && [0, ...RAISED_LEVELS].filter((known) => known <= level).every(differs);
+}
+
+/** Like `foreignPartOf`, for 1af1e7d. */
+function level6PartOf(sent: PeerMessage): string | null {
+  if (sent.kind === "request" && sent.request.type === "propose") {
+    return level6PartOfCommand(decodeCommand(sent.request.command));
+  }
+  if (sent.kind !== "raft") return null;
+  const { message } = sent;
+  if (message.type === "InstallSnapshot") {
+    return isLater(message, THIRD_RELEASE_LEVEL) ? "a later snapshot" : null;
+  }
+  if (message.type !== "AppendEntries") return null;
+  if (message.stalledMs !== undefined) return "a stall";
+  const commands = message.entries.filter(({ kind }) => kind === "command").map(decodeEntryCommand);
+  return commands.map(level6PartOfCommand).find((part) => part !== null) ?? null;
+}
+
+function level6PartOfCommand(command: Command): string | null {
+  if (!LEVEL_5_COMMANDS.includes(command.op)) return command.op;
+  if (command.op === "raiseLevel") return command.level > THIRD_RELEASE_LEVEL ? command.op : null;
+  if (command.op !== "txn") return null;
+  const isNew = command.after !== undefined || summarize(command).level > THIRD_RELEASE_LEVEL;
+  return isNew ? "a later transaction" : null;
+}
 
 /** U1: an earlier version is sent nothing that it does not understand. */
 export const earlierVersion: Invariant = {
@@ -45,7 +83,7 @@ export const earlierVersion: Invariant = {
   watch: ({ earlier }, violate) => ({
     onSent(sender, sent) {
       if (!earlier.runsOn({ id: sent.to })) return;
-      const foreign = foreignPartOf(sent.decoded);
+      const foreign = (earlier.level === 0 ? foreignPartOf : level6PartOf)(sent.decoded);
       if (foreign === null) return;
       violate(`node ${sender.id} sends ${foreign} to node ${sent.to}, which is not upgraded yet`);
     },

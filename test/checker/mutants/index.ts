@@ -93,7 +93,7 @@ import { refusedAfterAWrite } from "./t3-refused-after-a-write";
 import { replayReadsThePresent } from "./t4-replay-reads-the-present";
 import { transactMutants } from "./transact-function";
 import { ttlMutants } from "./ttls";
-import { raisedTooEarly } from "./u1-raised-too-early";
+import { raisedAboveLevel5, raisedTooEarly } from "./u1-raised-too-early";
 import { manualUpgradeIgnored } from "./u2-manual-upgrade-ignored";
 import { unfinishedEntryMutants } from "./unfinished-entries";
 import { watchMutants } from "./watches";
@@ -187,6 +187,7 @@ export const mutants: readonly Mutant[] = [
   freedAsSnapshotsAllow,
   releasedUnderAPin,
   raisedTooEarly,
+  raisedAboveLevel5,
   manualUpgradeIgnored,
   statesNeverCompared,
   memoryNeverRead,

@@ -1,5 +1,22 @@
 import { LEVEL_MAX } from "../../../src/model/levels";
 import type { Mutant } from "./mutant";
+import type { Script } from "./script";
+
+/** The first node that is upgraded becomes the leader. */
+const leadingFirst: Script = {
+  setup: { isEarlier: true },
+  seedsMax: 1,
+  play({ kit, run }) {
+    const [upgraded] = kit.others(kit.leader());
+    if (upgraded === undefined) throw new Error("three nodes");
+    run.earlier.upgrade(upgraded);
+    kit.kill(upgraded);
+    kit.boot(upgraded);
+    kit.run(1000);
+    kit.transfer(upgraded).wait();
+    kit.run(2000);
+  },
+};
 
 export const raisedTooEarly: Mutant = {
   id: "U1",
@@ -13,24 +30,19 @@ export const raisedTooEarly: Mutant = {
         transport.start({
           ...handlers,
           onHandshake(hello) {
-            if (hello.levelMax === 0) countCall();
+            if (hello.levelMax < LEVEL_MAX) countCall();
             handlers.onHandshake({ ...hello, levelMax: LEVEL_MAX });
           },
         }),
     }),
   }),
-  script: {
-    setup: { isEarlier: true },
-    seedsMax: 1,
-    play({ kit, run }) {
-      const [upgraded] = kit.others(kit.leader());
-      if (upgraded === undefined) throw new Error("three nodes");
-      run.earlier.upgrade(upgraded);
-      kit.kill(upgraded);
-      kit.boot(upgraded);
-      kit.run(1000);
-      kit.transfer(upgraded).wait();
-      kit.run(2000);
-    },
-  },
+  script: leadingFirst,
+};
+
+export const raisedAboveLevel5: Mutant = {
+  ...raisedTooEarly,
+  id: "U1b",
+  bug: "A leader raises the level although a member supports only level 5.",
+  source: "ours: release 1af1e7d stops on a higher level",
+  script: { ...leadingFirst, setup: { isEarlier: true, earlierLevel: 5 } },
 };

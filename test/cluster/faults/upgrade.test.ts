@@ -23,6 +23,8 @@ import type { NodeOptions, NodeProcess } from "../harness/node-process";
 const RELEASED = "30e57bf";
 /** The first release with transactions, watches, leases and locks. */
 const WITH_LEASES = "4782e54";
+/** The first release with TTLs and sessions. */
+const WITH_TTLS = "1af1e7d";
 const canRun = hasVersion(RELEASED);
 
 const WORKERS = 12;
@@ -34,13 +36,15 @@ const LOAD_BETWEEN_MS = 1_500;
 
 let version = "";
 let versionWithLeases = "";
+let versionWithTtls = "";
 beforeAll(() => {
   if (!canRun) return;
   version = checkOutVersion(RELEASED);
   versionWithLeases = checkOutVersion(WITH_LEASES);
+  versionWithTtls = checkOutVersion(WITH_TTLS);
 });
 afterAll(() => {
-  for (const folder of [version, versionWithLeases]) {
+  for (const folder of [version, versionWithLeases, versionWithTtls]) {
     rmSync(folder, { recursive: true, force: true });
   }
 });
@@ -408,6 +412,53 @@ test.skipIf(!canRun)(`a cluster of ${WITH_LEASES} is upgraded without a failed c
 
 test.skipIf(!canRun)(`nodes of ${WITH_LEASES} and of this version exchange snapshots`, () =>
   withCluster({ flags, version: versionWithLeases }, exchangeSnapshots),
+);
+
+/** Returns the ID of a new lease, which it revokes. */
+async function grantedId(cluster: Cluster): Promise<number> {
+  const lease = await createClientFor(cluster).lease({ ttlMs: LEASE_TTL_MS });
+  await lease.end();
+  return Number(lease.id);
+}
+
+test.skipIf(!canRun)(`a cluster of ${WITH_TTLS} is upgraded without a failed call`, () =>
+  withCluster({ flags, version: versionWithTtls }, async (cluster) => {
+    const client = createClientFor(cluster);
+    const upgrade = async () => {
+      await client.set("old number", 40);
+      await client.set("old TTL", true, { ttlMs: 600_000 });
+      await leadFor(cluster, 1);
+      await restartAs(cluster, 2);
+      await leadFor(cluster, 2);
+      // The old nodes must derive the same lease ID as the new leader, and the reverse.
+      expect(await grantedId(cluster)).toBeLessThan(2 ** 52);
+      await expectEqualHashes(cluster);
+      await restartAs(cluster, 2, versionWithTtls);
+      await restartAs(cluster, 2);
+      await restartAs(cluster, 1);
+      await leadFor(cluster, 3);
+      expect(await grantedId(cluster)).toBeLessThan(2 ** 52);
+      await expectStatus(cluster, [1, 2], "once these nodes are upgraded: 3.");
+      expect((await client.status()).level).toBe(5);
+      await restartAs(cluster, 3);
+      await eventually("level 6", EVENT_MS_MAX, async () =>
+        (await client.status()).level === 6 ? true : null,
+      );
+      await leadFor(cluster, 3);
+      expect(await grantedId(cluster)).toBeGreaterThanOrEqual(2 ** 52);
+      await client.set("old TTL", false, { keepTtl: true, ttlMs: 1000 });
+      expect((await client.get("old TTL"))?.expires_in_ms).toBeWithin(100_000, 600_000);
+      await expectTtls(cluster);
+    };
+    await whileServing(cluster, () => whileCoordinating(cluster, upgrade));
+    await cluster.caughtUp();
+    await sameContents(cluster);
+    await expectEqualHashes(cluster);
+  }),
+);
+
+test.skipIf(!canRun)(`nodes of ${WITH_TTLS} and of this version exchange snapshots`, () =>
+  withCluster({ flags, version: versionWithTtls }, exchangeSnapshots),
 );
 
 test.skipIf(!canRun)("a lock request that is retried on the other version keeps its place", () =>
