@@ -47,7 +47,6 @@ export class WorkerSession {
   readonly deadWorkers = new Set<string | null>();
   /** Aborted when the claims of this session may have become invalid. */
   readonly signal: AbortSignal;
-  private readonly lossListeners = new Set<(reason: unknown) => void>();
   /** The latest revision at which a job may have been enqueued, and at which the head was read. */
   private enqueuedRevision = 0;
   private readRevision = 0;
@@ -64,10 +63,7 @@ export class WorkerSession {
   ) {
     this.signal = lease.signal;
     this.clusterId = store.client.calls.cluster.id;
-    this.signal.addEventListener("abort", () => {
-      for (const listener of this.lossListeners) listener(this.signal.reason);
-      this.wake();
-    });
+    this.signal.addEventListener("abort", () => this.wake());
   }
 
   /** Joins the queue. Throws if the cluster is unavailable or refuses the worker. */
@@ -116,13 +112,6 @@ export class WorkerSession {
   assertKept(): void {
     if (this.isClusterReplaced) this.lease.onClusterReplaced();
     this.lease.assertKept();
-  }
-
-  /** Calls `listener` when the session is lost. Returns a function that removes it. */
-  onLost(listener: (reason: unknown) => void): () => void {
-    if (this.signal.aborted) listener(this.signal.reason);
-    this.lossListeners.add(listener);
-    return () => void this.lossListeners.delete(listener);
   }
 
   onKeyDeleted(): void {

@@ -3,7 +3,7 @@
 import type { Calls } from "../calls/calls";
 import type { CallOptions } from "../http/call";
 import { pause } from "../http/runtime";
-import { anySignal } from "../http/signals";
+import { anySignal, onAbort } from "../http/signals";
 import { withFullKey } from "../keys/scope";
 import { type Emit, failure, type JobEventType, messageOf } from "../model/events";
 import { TIMER_MS_MAX } from "../model/limits";
@@ -225,7 +225,9 @@ export class QueueWorker {
     this.report("started", claim, null);
     // Each job has its own signal, so that its listeners do not pile up on that of the session.
     const lost = new AbortController();
-    const forget = session.onLost((reason) => lost.abort(reason));
+    const abort = () => lost.abort(session.signal.reason);
+    if (session.signal.aborted) abort();
+    const forget = onAbort(this.calls.runtime, session.signal, abort);
     try {
       const conditions = this.store.conditionsOf(claim).map(withFullKey);
       const job = { id, value, attempt, token, claim: conditions };
