@@ -127,6 +127,9 @@ function batchLine(write: Write, references: References): string {
   return JSON.stringify({ ...fields, idempotency_key: write.idempotencyKey });
 }
 
+const fitsBatch = (write: Write, references: References): boolean =>
+  Buffer.byteLength(batchLine(write, references)) <= 2 * 1024 * 1024;
+
 function callGrpc(
   address: string,
   [path, message]: ReturnType<typeof etcdRequest>,
@@ -205,8 +208,7 @@ export function openSenders(node: TestNode, requestLimits: RequestLimits) {
     batch: {
       kinds: BOTH,
       tagsMax: 1,
-      fits: (write, references) =>
-        Buffer.byteLength(batchLine(write, references)) <= 2 * 1024 * 1024,
+      fits: fitsBatch,
       async send(write, references) {
         const [status, text] = await request("POST", "/v1/batch", batchLine(write, references));
         return httpOutcome(status === 200 ? JSON.parse(text).status : status, text);
@@ -215,6 +217,9 @@ export function openSenders(node: TestNode, requestLimits: RequestLimits) {
     client: {
       kinds: BOTH,
       tagsMax: 1,
+      // A set with a lease has its key either in a URL or in a batch.
+      fits: (write, references) =>
+        !write.hasLease || write.key.length < 16 * 1024 || fitsBatch(write, references),
       async send(write, { lease, revision }) {
         const { idempotencyKey } = write;
         try {
