@@ -23,7 +23,7 @@ const sometimesCounted =
 export const limitMarks: Readonly<Record<string, Mark>> = {
   ...Object.fromEntries(
     Object.values(LIMIT_OUTCOMES)
-      .flatMap(({ at, beyond }) => [at, beyond])
+      .flatMap<string>(({ at, beyond }) => [at, beyond])
       .concat(Object.values(AMPLIFIED_OUTCOMES))
       .map((outcome) => [`a request was ${outcome}`, sometimesCounted("requestLimits", outcome)]),
   ),

@@ -62,7 +62,9 @@ export function drawLimitRequests(
   // With fewer operations, a session needs too many writes to exceed a block.
   const hasLargeResults = setup.requestLimits.txnOperationsMax === SCALED_CEILINGS.txnOperationsMax;
   const fillsSession = hasLargeResults && random.fork("session").chance(0.5);
-  for (const amplifies of fillsSession ? ["tags", "tags", "session"] : ["tags", "tags"]) {
+  const kinds: AmplifiedWrite["amplifies"][] = ["tags", "tags"];
+  if (fillsSession) kinds.push("session");
+  for (const amplifies of kinds) {
     const plan = { setup, id: id + actions.length };
     const params = { ...limitRequest.draw(random, plan), request: { amplifies } };
     const atMs = Math.round(random.between(0, durationMs - 100));

@@ -1,6 +1,7 @@
 /** Requests within the limits whose stored form could be many times their size. */
 import { type ClientHost, endpointOf } from "../../../src/simulation/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node";
+import { defaultStoreLimits } from "../../../src/store/limits";
 import type { Run } from "../run";
 import { REQUEST_LIMITS } from "./key-clients";
 import { ADMIN_TOKEN, RESPONSES } from "./programs";
@@ -80,10 +81,9 @@ async function fillSession(run: Run, host: ClientHost, node: SimulatedNode): Pro
     touch: `absent/${at}`,
     ttl: "1s",
   }));
+  const { snapshotBlockBytesMax } = { ...defaultStoreLimits, ...cluster.recipe.storeLimits };
   // A result takes eight bytes for each operation, and more than 50 for the rest.
-  const slots = Math.ceil(
-    cluster.recipe.storeLimits.snapshotBlockBytesMax / (8 * txnOperationsMax + 50),
-  );
+  const slots = Math.ceil(snapshotBlockBytesMax / (8 * txnOperationsMax + 50));
   const client = programs.client(host, node);
   const write = (slot: number) =>
     client.txn({ then }, { idempotencyKey: `${body.session}.${slot}.1` });
