@@ -30,7 +30,11 @@ import type { CallOptions } from "./http/call";
 import { invalidRequestError } from "./http/error-mapping";
 import { jsonRequest, keyPath, pathWith } from "./http/requests";
 import { anySignal } from "./http/signals";
+import { KeyCalls } from "./keys/key-calls";
+import { txnOperation } from "./keys/key-operation";
+import { readKey } from "./keys/revision-reader";
 import { Scope } from "./keys/scope";
+import { decodeResults } from "./keys/txn";
 import { isClientError } from "./model/errors";
 import type { EventOptions } from "./model/events";
 import { LEASE_TTL_MS_DEFAULT, TIMEOUT_MS_DEFAULT } from "./model/limits";
@@ -51,11 +55,13 @@ import {
   isSnapshotAnswer,
   isStatusAnswer,
   isTransferAnswer,
+  isTxnAnswer,
   isUpgradeAnswer,
 } from "./model/responses";
 import type { Acquired, Backup } from "./model/results";
 import { decodeItem, type NewValue, type Storable, type StoredValue } from "./model/values";
 import { Namespace } from "./namespace";
+import { Order } from "./order/order";
 import type { QueueClient } from "./queue/store";
 import { cancellable, withSchema } from "./streams/cancellable";
 import type { ReconnectOptions } from "./streams/event-stream";
@@ -91,14 +97,19 @@ export class Client extends Namespace {
   constructor(options: ClientOptions) {
     const calls = createCalls(options);
     const sessions = new Sessions(calls, options.timeoutMs ?? TIMEOUT_MS_DEFAULT);
+    const keyCalls = new KeyCalls(new Order(calls), sessions);
     const queueClient: QueueClient = {
       calls,
-      get: (key, bounds) => this.get(key, bounds),
-      txn: (txn, bounds) => this.txn(txn, bounds),
+      keyCalls,
+      get: async (key, bounds) => (await readKey(calls, key, "linearizable", bounds)).item,
+      txn: async (txn, bounds) => {
+        const response = await keyCalls.send(txnOperation(txn), isTxnAnswer, bounds);
+        return { ...response, results: response.results && decodeResults(response.results) };
+      },
       lease: (bounds) => this.grant(bounds, { outlastsOutages: false }),
       sequence: 0,
     };
-    super({ calls, queueClient, sessions }, new Scope());
+    super({ calls, keyCalls, queueClient, sessions }, new Scope());
     this.leases = new Leases(calls, sessions);
     this.members = new Members(this.calls);
     this.accounts = new Accounts(this.calls);

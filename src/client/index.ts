@@ -17,7 +17,6 @@ export type {
 } from "./arguments/options";
 export type { StandardSchema } from "./arguments/schema";
 export type { TtlOptions } from "./arguments/ttl";
-export type { ConflictOptions } from "./calls/conflicts";
 export { type Client, createClient } from "./client";
 export type { ElectOptions } from "./coordination/election";
 export type { Leases } from "./coordination/leases";
@@ -99,6 +98,7 @@ export {
   type StoredValue,
 } from "./model/values";
 export type { Namespace } from "./namespace";
+export type { ConflictOptions } from "./order/conflicts";
 export type {
   AddOptions,
   AddResult,

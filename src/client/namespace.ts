@@ -18,20 +18,27 @@ import type { Changed, InputOf, StandardSchema } from "./arguments/schema";
 import { storable } from "./arguments/storable";
 import { formatTtl, type TtlOptions, ttlAfterUpdate, ttlFields } from "./arguments/ttl";
 import type { Calls } from "./calls/calls";
-import { CONFLICT, type ConflictOptions, retryConflicts } from "./calls/conflicts";
 import type { Sessions } from "./calls/sessions";
 import { invalidRequestError } from "./http/error-mapping";
 import { jsonRequest } from "./http/requests";
-import { type KeyOperation, toCall, txnOperation } from "./keys/key-operation";
+import type { KeyCalls } from "./keys/key-calls";
+import { type KeyOperation, txnOperation } from "./keys/key-operation";
 import { Mirror, type MirrorOptions } from "./keys/mirror";
 import { pages } from "./keys/pages";
 import { COUNT_ONLY, RevisionReader, readKey } from "./keys/revision-reader";
-import { type NewValues, Scope } from "./keys/scope";
+import type { NewValues, Scope } from "./keys/scope";
 import { watchState } from "./keys/state-watch";
-import { checkTxn, decodeResults, type Operation, type Txn, validatedResults } from "./keys/txn";
+import {
+  checkTxn,
+  decodeResults,
+  type Operation,
+  type Txn,
+  txnAccesses,
+  validatedResults,
+} from "./keys/txn";
 import { applyUpdate } from "./keys/update";
 import { type WatchOptions, watch } from "./keys/watch";
-import { aboutKey, type Shape } from "./model/checks";
+import { aboutKey } from "./model/checks";
 import { isClientError } from "./model/errors";
 import type {
   DeleteAnswer,
@@ -54,6 +61,8 @@ import {
   type Updated,
   type Writable,
 } from "./model/values";
+import { CONFLICT, type ConflictOptions, retryConflicts } from "./order/conflicts";
+import { keyAccess, prefixAccess } from "./order/lines";
 import { Queue } from "./queue/queue";
 import type { QueueClient } from "./queue/store";
 import { cancellable } from "./streams/cancellable";
@@ -62,6 +71,7 @@ import { type Transaction, transact } from "./transact";
 /** What a client shares with its namespaces. */
 interface Shared {
   readonly calls: Calls;
+  readonly keyCalls: KeyCalls;
   readonly sessions: Sessions;
   readonly queueClient: QueueClient;
 }
@@ -115,7 +125,8 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     options: ReadOptions<Value> = {},
   ): Promise<KeyValue<Value> | null> {
     this.calls.checkOptions("get", options);
-    return (await this.read(key, "linearizable", options)).item;
+    const { item } = await this.shared.keyCalls.get(this.scope.fullKey(key), options);
+    return (item && (await this.scope.present(item, options))) as KeyValue<Value> | null;
   }
 
   /**
@@ -132,7 +143,10 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     if ("consistency" in options && options.consistency === "linearizable") {
       throw invalidRequestError("getStale cannot be linearizable; use get");
     }
-    return this.read(key, "stale", options);
+    const { calls, scope } = this;
+    const { item, staleness_ms } = await readKey(calls, scope.fullKey(key), "stale", options);
+    const presented = item && (await scope.present(item, options));
+    return { item: presented as KeyValue<Value> | null, staleness_ms };
   }
 
   /**
@@ -148,7 +162,13 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
   ): Promise<(KeyValue<Value> | null)[]> {
     const { calls, scope } = this;
     calls.checkOptions("getMany", options);
-    const items = await new RevisionReader(calls, options).getMany(scope.fullKeys(keys));
+    const fullKeys = scope.fullKeys(keys);
+    const { revision, signal, timeoutMs } = options;
+    const items = await this.shared.keyCalls.read(
+      fullKeys.map((key) => keyAccess(key)),
+      { revision, signal, timeoutMs },
+      (bounds) => new RevisionReader(calls, bounds).getMany(fullKeys),
+    );
     return (await scope.presentAll(items, options)) as (KeyValue<Value> | null)[];
   }
 
@@ -166,8 +186,17 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     value: Writable<Input, Value>,
     options: SetOptions = {},
   ): Promise<SetAnswer> {
-    this.calls.checkOptions("set", options);
-    return this.put(key, storable(value), options);
+    const { calls, scope, shared } = this;
+    calls.checkOptions("set", options);
+    const stored = storable(value);
+    const fullKey = scope.fullKey(key);
+    const operation = setOperation(fullKey, stored, options);
+    const validate = scope.schema && (() => scope.checkValue(fullKey, stored));
+    const accesses = [keyAccess(fullKey, true)];
+    const shape = aboutKey(fullKey, isSetAnswer);
+    return scope.relative(
+      await shared.keyCalls.write(operation, accesses, shape, options, validate),
+    );
   }
 
   /**
@@ -224,19 +253,18 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
       throw invalidRequestError("the second argument must be a function: update(key, change)");
     }
     const { signal, timeoutMs } = options;
-    const plain = new Namespace(shared, new Scope(scope.prefix));
+    const fullKey = scope.fullKey(key);
     const schema = scope.schemaOf(options);
-    return retryConflicts(calls, options, async () => {
-      const item = await plain.get(key, { signal, timeoutMs });
-      const { next, output } = await applyUpdate(scope.fullKey(key), item?.value, schema, change);
+    const { keyCalls } = shared;
+    return retryConflicts(keyCalls.order, [keyAccess(fullKey, true)], options, async (turn) => {
+      const { item } = await readKey(calls, fullKey, "linearizable", { signal, timeoutMs });
+      const run = (value: Value | undefined) => turn.run(() => change(value));
+      const { next, output } = await applyUpdate(fullKey, item?.value, schema, run);
       const kept = { ifRevision: item?.mod_revision ?? 0, lease: item?.lease };
+      const operation = setOperation(fullKey, next, { ...kept, ...ttlAfterUpdate(item, options) });
       try {
-        await plain.put(key, next, {
-          ...kept,
-          ...ttlAfterUpdate(item, options),
-          signal,
-          timeoutMs,
-        });
+        await keyCalls.send(operation, aboutKey(fullKey, isSetAnswer), { signal, timeoutMs });
+        turn.onCommitted();
         return output as Value;
       } catch (error) {
         if (isClientError(error, "precondition_failed") && error.facts.outcome === "not_applied") {
@@ -257,8 +285,11 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     this.calls.checkOptions("delete", options);
     const fullKey = this.scope.fullKey(key);
     const operation = { delete: fullKey, ifRevision: options.ifRevision };
-    const answer = await this.write(operation, aboutKey(fullKey, isDeleteAnswer), options);
-    return this.scope.relative(answer);
+    const accesses = [keyAccess(fullKey, true)];
+    const shape = aboutKey(fullKey, isDeleteAnswer);
+    return this.scope.relative(
+      await this.shared.keyCalls.write(operation, accesses, shape, options),
+    );
   }
 
   /**
@@ -277,7 +308,7 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     if (prefix === "" && options.all !== true) {
       throw invalidRequestError("an empty prefix matches every key; confirm it with { all: true }");
     }
-    const { results, revision } = await this.sendTxn({ then }, options);
+    const { results, revision } = await this.shared.keyCalls.txn({ then }, options);
     return { deleted: results?.[0]?.deleted ?? null, revision };
   }
 
@@ -297,11 +328,8 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     work: (tx: Transaction<Stored, Input>) => Result | Promise<Result>,
     options: ConflictOptions = {},
   ): Promise<Result> {
-    const { calls, scope } = this;
-    calls.checkOptions("transact", options);
-    const { signal, timeoutMs } = options;
-    const commit = async (txn: Txn) => (await this.sendTxn(txn, { signal, timeoutMs })).succeeded;
-    return transact({ calls, commit, queueClient: this.shared.queueClient, scope }, work, options);
+    this.calls.checkOptions("transact", options);
+    return transact(this.shared.queueClient, this.scope, work, options);
   }
 
   /**
@@ -324,8 +352,10 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     checkTxn(txn);
     const values: NewValues = [];
     const fullTxn = scope.fullTxn(txn, values);
-    for (const [key, value] of values) await scope.checkValue(key, value);
-    const response = await this.sendTxn(fullTxn, options);
+    const validate = async () => {
+      for (const [key, value] of values) await scope.checkValue(key, value);
+    };
+    const response = await this.shared.keyCalls.txn(fullTxn, options, scope.schema && validate);
     if (response.results === null) return { ...response, results: null };
     const results = await validatedResults(
       decodeResults(response.results),
@@ -351,7 +381,11 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     const { before, limit } = options;
     const query = { key: scope.prefix === "" ? key : scope.fullKey(key), before, limit };
     const send = jsonRequest({ path: "/v1/history", query });
-    const { data } = await calls.run({ retryPolicy: "read", shape: isHistoryPage, send }, options);
+    const { data } = await this.shared.keyCalls.read(
+      [keyAccess(`${query.key}`)],
+      { signal: options.signal, timeoutMs: options.timeoutMs },
+      (bounds) => calls.run({ retryPolicy: "read", shape: isHistoryPage, send }, bounds),
+    );
     const items = data.items.map((item) => decodeItem(item) as KeyChange<Value>);
     return { ...data, items: await scope.presentAll(items, options) };
   }
@@ -368,7 +402,7 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     const { consistency, end, revision, signal, start, timeoutMs } = options;
     const range = { ...scope.fullRange({ start, end }), prefix: scope.fullPrefix(prefix) };
     const request = { ...range, ...COUNT_ONLY, consistency, revision, signal, timeoutMs };
-    return (await scope.queues.readPage(calls, request)).count ?? 0;
+    return (await this.readPage(request)).count ?? 0;
   }
 
   /**
@@ -387,7 +421,7 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
   async page(options: PageOptions & SchemaOption<unknown> = {}): Promise<ListPage> {
     const { calls, scope } = this;
     calls.checkOptions("page", options);
-    const page = await scope.queues.readPage(calls, scope.fullRange(options));
+    const page = await this.readPage(scope.fullRange(options));
     return { ...page, items: await scope.presentAll(page.items, options) };
   }
 
@@ -411,7 +445,7 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     calls.checkOptions("list", options);
     const range = scope.fullRange(options);
     for await (const items of pages((cursor) =>
-      scope.queues.readPage(calls, cursor ? { ...range, cursor } : range),
+      this.readPage(cursor ? { ...range, cursor } : range),
     )) {
       for (const item of items) yield await scope.present(item, options);
     }
@@ -487,24 +521,11 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     return new Queue(shared.queueClient, scope.openQueue(name), schema);
   }
 
-  private async read<Value>(
-    key: string,
-    consistency: "linearizable" | "stale",
-    options: ReadOptions<Value>,
-  ): Promise<StaleRead<Value>> {
-    const { calls, scope } = this;
-    const { item, staleness_ms } = await readKey(calls, scope.fullKey(key), consistency, options);
-    const presented = item && (await scope.present(item, options));
-    return { item: presented as KeyValue<Value> | null, staleness_ms };
-  }
-
-  private async put(relativeKey: string, value: NewValue, options: SetOptions): Promise<SetAnswer> {
-    const { scope } = this;
-    const key = scope.fullKey(relativeKey);
-    const { ifRevision, lease } = options;
-    const operation = { set: key, value, lease, ttl: ttlFields(options), ifRevision };
-    if (scope.schema !== undefined) await scope.checkValue(key, value);
-    return scope.relative(await this.write(operation, aboutKey(key, isSetAnswer), options));
+  /** Reads a page in its turn. */
+  private readPage(range: PageOptions): Promise<ListPage> {
+    return this.shared.keyCalls.read([prefixAccess(`${range.prefix ?? ""}`)], range, (bounded) =>
+      this.scope.queues.readPage(this.calls, bounded),
+    );
   }
 
   /** Sends an operation whose result the nodes always retain, and returns a field of it. */
@@ -516,24 +537,13 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     const read = ({ results }: TxnAnswer) => fieldOf(results?.[0] ?? {});
     const shape = (part: unknown): part is TxnAnswer =>
       isTxnAnswer(part) && read(part) !== undefined;
-    return read(await this.sendTxn({ then: [operation] }, options, shape)) as Field;
-  }
-
-  /** Sends a transaction with full keys. */
-  private sendTxn(
-    txn: Txn | JsonText,
-    options: IdempotentOptions,
-    shape = isTxnAnswer,
-  ): Promise<TxnAnswer> {
-    return this.write(txnOperation(txn), shape, options);
-  }
-
-  /** Sends a write exactly once. */
-  private write<Data>(
-    operation: KeyOperation,
-    shape: Shape<Data>,
-    options: IdempotentOptions,
-  ): Promise<Data> {
-    return this.shared.sessions.write((key) => toCall(operation, shape, key), options);
+    const txn = { then: [operation] };
+    const { keyCalls } = this.shared;
+    return read(await keyCalls.write(txnOperation(txn), txnAccesses(txn), shape, options)) as Field;
   }
 }
+
+const setOperation = (key: string, value: NewValue, options: SetOptions): KeyOperation => {
+  const { ifRevision, lease } = options;
+  return { set: key, value, lease, ttl: ttlFields(options), ifRevision };
+};

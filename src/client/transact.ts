@@ -5,14 +5,15 @@ import type { InputOf } from "./arguments/schema";
 import { storable } from "./arguments/storable";
 import { formatTtl, type TtlOptions, ttlFields } from "./arguments/ttl";
 import type { Calls } from "./calls/calls";
-import { CONFLICT, type ConflictOptions, retryConflicts } from "./calls/conflicts";
 import { invalidRequestError } from "./http/error-mapping";
+import { txnOperation } from "./keys/key-operation";
 import { RevisionReader } from "./keys/revision-reader";
 import type { Scope } from "./keys/scope";
 import { TransactionState } from "./keys/transact-state";
 import type { Txn } from "./keys/txn";
-import type { KeyValue } from "./model/responses";
+import { isTxnAnswer, type KeyValue } from "./model/responses";
 import type { StoredValue, Writable } from "./model/values";
+import { CONFLICT, type ConflictOptions, retryConflicts } from "./order/conflicts";
 import { checkedQueueName } from "./queue/options";
 import { type QueueClient, QueueStore } from "./queue/store";
 import { TransactionQueue } from "./queue/transaction-queue";
@@ -144,37 +145,43 @@ export class Transaction<Stored = StoredValue, Input = Stored> {
   }
 }
 
-interface TransactionHost {
-  readonly calls: Calls;
-  readonly scope: Scope;
-  readonly queueClient: QueueClient;
-  /** Sends the transaction exactly once, and returns whether its conditions held. */
-  commit(txn: Txn): Promise<boolean>;
-}
-
 /** Runs `work` until it commits without a conflict, and returns its result. */
 export function transact<Stored, Input, Result>(
-  { calls, commit, queueClient, scope }: TransactionHost,
+  queueClient: QueueClient,
+  scope: Scope,
   work: (tx: Transaction<Stored, Input>) => Result | Promise<Result>,
   options: ConflictOptions,
 ): Promise<Result> {
   if (typeof work !== "function") {
     throw invalidRequestError("transact takes a function; for conditions as data, use txn");
   }
-  return retryConflicts(calls, options, async () => {
-    const state = new TransactionState(new RevisionReader(calls, options));
+  const { calls, keyCalls } = queueClient;
+  const { signal, timeoutMs } = options;
+  return retryConflicts(keyCalls.order, [], options, async (turn, isLast) => {
+    const state = new TransactionState(new RevisionReader(calls, options), turn);
+    /** Whether an earlier call of this client has changed what the run has read. */
+    const isOvertaken = async () => {
+      await turn.finishRun();
+      return turn.isStale && !isLast;
+    };
     let result: Result;
     let txn: Txn | null;
     try {
-      result = await work(new Transaction(calls, state, scope, queueClient));
+      result = await turn.run(() => work(new Transaction(calls, state, scope, queueClient)));
       txn = await state.finish();
     } catch (error) {
-      if (state.isOutdated) return CONFLICT;
-      throw error;
-    } finally {
       state.close();
+      // The function may have thrown because of what it read.
+      if (state.isOutdated || (await isOvertaken().catch(() => false))) return CONFLICT;
+      throw error;
     }
-    if (state.isOutdated) return CONFLICT;
-    return txn === null || (await commit(txn)) ? result : CONFLICT;
+    if ((await isOvertaken()) || state.isOutdated) return CONFLICT;
+    if (txn === null) return result;
+    const { succeeded } = await keyCalls.send(txnOperation(txn), isTxnAnswer, {
+      signal,
+      timeoutMs,
+    });
+    if (succeeded) turn.onCommitted();
+    return succeeded ? result : CONFLICT;
   });
 }

@@ -27,6 +27,7 @@ import { KeyClients } from "./workloads/key-clients";
 import { LeaseHolders } from "./workloads/lease-holders";
 import { LockClients } from "./workloads/lock-clients";
 import { Operators } from "./workloads/operators";
+import { OrderedCallers } from "./workloads/ordered-callers";
 import { Past } from "./workloads/past";
 import { ADMIN_TOKEN, Programs } from "./workloads/programs";
 import { QueuePrograms } from "./workloads/queue-programs";
@@ -50,6 +51,7 @@ export class Run implements World {
   readonly wrongCopies: WrongCopies;
   readonly programs: Programs;
   readonly keyClients = new KeyClients(this);
+  readonly orderedCallers = new OrderedCallers(this);
   readonly sessionWriters = new SessionWriters(this);
   readonly transactors = new Transactors(this);
   readonly queues = new QueuePrograms(this);

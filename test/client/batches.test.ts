@@ -104,7 +104,7 @@ describe("gathering", () => {
     const results = await all([
       client.set("large", "x".repeat(20_000)),
       client.set("text", new JsonText('1}\n{"delete":"a"')),
-      client.txn({ then: [{ set: "text", value: new JsonText("1\n") }] }),
+      client.txn({ then: [{ set: "inner", value: new JsonText("1\n") }] }),
       client.set("nan", 1, { ifRevision: Number.NaN }),
       client.set("space", 1, { idempotencyKey: " k " }),
       client.set("a", 1),

@@ -3,13 +3,8 @@
  * for each kind of call, so that a flood of one kind does not hold up the others. An attempt gets
  * its endpoint and its timeout when it leaves, so waiting never looks like a failure of a node.
  */
-import {
-  type AttemptResult,
-  afterRunning,
-  type Deadline,
-  type PlannedAttempt,
-} from "../http/attempts";
-import type { Call } from "../http/call";
+import { type AttemptResult, afterRunning, type PlannedAttempt } from "../http/attempts";
+import type { Call, Deadline } from "../http/call";
 import type { ClientRuntime } from "../http/runtime";
 import { onAbort } from "../http/signals";
 import { CALLS_IN_FLIGHT_MAX, REQUESTS_MAX, REQUESTS_MAX_IN_BROWSER } from "../model/limits";

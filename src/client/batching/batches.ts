@@ -4,7 +4,7 @@
  * been sent alone.
  */
 import type { AttemptResult, Attempts } from "../http/attempts";
-import type { EndpointSupport, FeatureSupport } from "../http/endpoint-support";
+import type { EndpointSupport, Feature, FeatureSupport } from "../http/endpoint-support";
 import { BATCH_LENGTH_MAX, BATCH_OPERATIONS_MAX } from "../model/limits";
 import {
   AttemptQueue,
@@ -31,11 +31,16 @@ export class Batches {
 
   constructor(
     private readonly attempts: Attempts,
-    private readonly support: EndpointSupport,
+    readonly support: EndpointSupport,
     /** If false, each call has a request of its own. */
     private readonly isBatching: boolean,
   ) {
     this.queue = new AttemptQueue(attempts.runtime, (lane) => this.sendNext(lane));
+  }
+
+  ordersWrites(endpoint: string): boolean {
+    const has = (feature: Feature) => !this.support.of(endpoint, feature).isMissing;
+    return this.isBatching && has("batches") && has("orderedWrites");
   }
 
   /**

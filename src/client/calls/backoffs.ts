@@ -2,7 +2,8 @@
  * The pauses between the rounds of retries. Calls that can share a batch also share a pause,
  * because a jitter of their own would turn one failed batch into a request for each call.
  */
-import { afterRunning, type Deadline } from "../http/attempts";
+import { afterRunning } from "../http/attempts";
+import type { Deadline } from "../http/call";
 import type { ClientRuntime } from "../http/runtime";
 import { onAbort } from "../http/signals";
 

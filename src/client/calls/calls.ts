@@ -6,8 +6,8 @@
 import { describeInvalidOptions } from "../arguments/option-checks";
 import type { ClientOptions } from "../arguments/options";
 import { Batches } from "../batching/batches";
-import { Attempts, abortedError, type Deadline } from "../http/attempts";
-import type { Call, CallOptions, CallResult } from "../http/call";
+import { Attempts, abortedError } from "../http/attempts";
+import type { Call, CallOptions, CallResult, Deadline } from "../http/call";
 import { parseTlsOptions } from "../http/certificates";
 import { EndpointSupport } from "../http/endpoint-support";
 import { Endpoints } from "../http/endpoints";
@@ -129,6 +129,16 @@ export class Calls {
     return this.proxies.get(endpoint) ?? null;
   }
 
+  /** Whether writes can be sent in batches whose lines have `after`, as far as is known. */
+  get ordersWrites(): boolean {
+    return this.senders.batches.ordersWrites(this.endpoints.current);
+  }
+
+  /** Records that an endpoint has refused `after`. */
+  recordUnordered(endpoint: string): void {
+    this.senders.batches.support.of(endpoint, "orderedWrites").record(false);
+  }
+
   /** Returns a copy with its own endpoint rotation, whose failovers do not affect other calls. */
   fork(): Calls {
     const { endpoints, limits, senders } = this;
@@ -168,6 +178,11 @@ export class Calls {
       if (!isClientError(result)) {
         if (!isRead) leaderSearch.onWritten(current);
         return result;
+      }
+      const waited = call.waitIfEarly?.(result, deadline) ?? null;
+      if (waited !== null) {
+        if (waited === true || (await waited)) continue;
+        throw errorWhileQueued(retries, tried, deadline);
       }
       if (isUnanswered(result)) this.cluster.markUnreachable(current);
       // Even if this call cannot be repeated, the next one starts at another endpoint.
@@ -287,7 +302,8 @@ function errorWhileQueued(
   return retries.finalError(error);
 }
 
-function assertTimeout(timeoutMs: number): number {
+/** Returns `timeoutMs`, or throws a `RangeError` if it is invalid. */
+export function assertTimeout(timeoutMs: number): number {
   if (timeoutMs >= 1 && timeoutMs <= TIMEOUT_MS_MAX) return timeoutMs;
   throw new RangeError(`a timeout must be from 1 to ${TIMEOUT_MS_MAX} ms, not ${timeoutMs}`);
 }

@@ -8,7 +8,7 @@ import {
   SERVER_TIMEOUT_MS_MAX,
   SUSPENDED_MS_MIN,
 } from "../model/limits";
-import type { Call, CallResult } from "./call";
+import type { Call, CallResult, Deadline } from "./call";
 import {
   type AttemptContext,
   clientError,
@@ -23,18 +23,6 @@ import type { KnownCluster } from "./known-cluster";
 import type { ClientRuntime, Timers } from "./runtime";
 import { onAbort } from "./signals";
 import type { ResponseHead, Transport } from "./transport";
-
-/** The deadline and abort signal of a call. */
-export interface Deadline {
-  readonly startedAtMs: number;
-  /** The deadline. It is extended by any time that the process was suspended. */
-  endsAtMs: number;
-  /**
-   * The limit of that extension. A retried write must arrive before its idempotency key expires.
-   */
-  readonly endsAtMsMax: number;
-  readonly signal: AbortSignal | undefined;
-}
 
 /** An attempt that has not been sent yet. */
 export interface PlannedAttempt<Data = unknown> {

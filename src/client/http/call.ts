@@ -1,6 +1,7 @@
 /** Types that describe an API call, its retry policy and its result. */
 
 import type { Shape } from "../model/checks";
+import type { ClientError } from "../model/errors";
 import type { Exchange } from "./exchange";
 import type { ResponseHead } from "./transport";
 
@@ -17,6 +18,18 @@ export interface CallOptions {
  * retried even if the outcome is unknown. A `once` call is retried only if it was not applied.
  */
 export type RetryPolicy = "read" | "repeatable" | "once";
+
+/** The deadline and abort signal of a call. */
+export interface Deadline {
+  readonly startedAtMs: number;
+  /** The deadline. It is extended by any time that the process was suspended. */
+  endsAtMs: number;
+  /**
+   * The limit of that extension. A retried write must arrive before its idempotency key expires.
+   */
+  readonly endsAtMsMax: number;
+  readonly signal: AbortSignal | undefined;
+}
 
 /** One attempt of a call, sent to one endpoint. */
 export interface Attempt {
@@ -66,6 +79,14 @@ export interface Call<Data> {
   /** Lets the call share a request with concurrent ones. `send` is used if it is alone. */
   readonly batched?: Batched;
   readonly send: (attempt: Attempt) => Promise<Reply>;
+  /**
+   * Returns null unless the attempt failed because it came before its turn. Otherwise waits for
+   * that turn, and resolves to false if the call is aborted or runs out of time first.
+   */
+  readonly waitIfEarly?: (
+    failure: ClientError,
+    deadline: Deadline,
+  ) => true | Promise<boolean> | null;
 }
 
 /** The result of a successful call. */

@@ -3,7 +3,11 @@ import { BATCH_RECHECK_MS, STREAMS_RECHECK_MS } from "../model/limits";
 import type { Timers } from "./runtime";
 
 /** The features that have a fallback, and how long it is used before the next try. */
-const RECHECK_MS = { batches: BATCH_RECHECK_MS, sharedStreams: STREAMS_RECHECK_MS } as const;
+const RECHECK_MS = {
+  batches: BATCH_RECHECK_MS,
+  orderedWrites: BATCH_RECHECK_MS,
+  sharedStreams: STREAMS_RECHECK_MS,
+} as const;
 
 export type Feature = keyof typeof RECHECK_MS;
 

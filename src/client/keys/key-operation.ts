@@ -6,14 +6,13 @@
 
 import { utf8Length } from "../../base/bytes";
 import { BATCH_BYTES_MAX } from "../../model/limits";
-import { parseValue } from "../arguments/storable";
 import type { TtlFields } from "../arguments/ttl";
 import type { Call } from "../http/call";
 import { type ApiRequest, jsonRequest, keyPath } from "../http/requests";
 import type { Shape } from "../model/checks";
 import { BATCHED_LENGTH_MAX, URL_KEY_LENGTH_MAX } from "../model/limits";
 import { encodeBase64, JsonText, type NewValue } from "../model/values";
-import { type Txn, txnBody } from "./txn";
+import { isJson, type Txn, txnBody } from "./txn";
 
 interface GetOperation {
   readonly get: string;
@@ -64,6 +63,10 @@ export function toCall<Data>(
   const batched = { lane: "write", avoidsUrl, encode } as const;
   return { retryPolicy: "repeatable", idempotencyKey, shape, batched, send };
 }
+
+/** Returns the length of an operation in a batch, or null if it must go alone. */
+export const lineLength = (operation: KeyOperation): number | null =>
+  toLine(operation, undefined, !isSafeInUrl(keyInUrl(operation)))?.length ?? null;
 
 /** `POST /set` has the key in its body, but takes neither a lease nor a raw value. */
 const needsPut = ({ lease, value }: SetOperation): boolean =>
@@ -161,15 +164,6 @@ function valueFields(value: NewValue, avoidsUrl: boolean): string | null {
   return isBytes
     ? `"value":"${encodeBase64(value)}","encoding":"base64"`
     : `"value":${JSON.stringify(value)}`;
-}
-
-function isJson(value: JsonText): boolean {
-  try {
-    parseValue(value);
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 const hasJsonText = (part: unknown): boolean =>

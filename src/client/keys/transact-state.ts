@@ -18,6 +18,8 @@ import { invalidRequestError, unsentError } from "../http/error-mapping";
 import { isClientError } from "../model/errors";
 import type { KeyValue } from "../model/responses";
 import type { NewValue, StoredValue } from "../model/values";
+import type { FunctionTurn } from "../order/function-turn";
+import { type Access, keyAccess, prefixAccess } from "../order/lines";
 import type { RevisionReader } from "./revision-reader";
 import type { Scope } from "./scope";
 import type { Condition, Operation, Txn } from "./txn";
@@ -53,7 +55,10 @@ export class TransactionState {
   /** The last unfinished `change` of each key. A failed one stays here. */
   private readonly pending = new Map<string, Promise<unknown>>();
 
-  constructor(private readonly reader: RevisionReader) {}
+  constructor(
+    private readonly reader: RevisionReader,
+    private readonly turn: FunctionTurn,
+  ) {}
 
   /** Whether the reads can no longer be continued or checked, so that the run must be repeated. */
   get isOutdated(): boolean {
@@ -80,7 +85,9 @@ export class TransactionState {
     this.assertOpen();
     if (this.pending.size > 0) await this.settle();
     const writes = new Map(this.writesUnder(prefix));
-    const stored = this.listings.get(prefix) ?? (await this.guard(this.reader.list(prefix)));
+    const stored =
+      this.listings.get(prefix) ??
+      (await this.read([prefixAccess(prefix)], (reader) => reader.list(prefix)));
     this.listings.set(prefix, stored);
     const items = stored.flatMap((item) => {
       if (item.key_encoding) return item;
@@ -98,7 +105,9 @@ export class TransactionState {
     this.assertOpen();
     if (this.pending.size > 0) await this.settle();
     const writes = this.writesUnder(prefix);
-    let count = this.counts.get(prefix) ?? (await this.guard(this.reader.count(prefix)));
+    let count =
+      this.counts.get(prefix) ??
+      (await this.read([prefixAccess(prefix)], (reader) => reader.count(prefix)));
     this.counts.set(prefix, count);
     await this.load(writes.map(([key]) => key));
     for (const [key, { kind }] of writes) {
@@ -197,13 +206,16 @@ export class TransactionState {
 
   private async load(keys: readonly string[]): Promise<void> {
     const missing = [...new Set(keys)].filter((key) => !this.items.has(key));
-    const items = await this.guard(this.reader.getMany(missing));
+    if (missing.length === 0) return;
+    const accesses = missing.map((key) => keyAccess(key));
+    const items = await this.read(accesses, (reader) => reader.getMany(missing));
     for (const [at, key] of missing.entries()) this.items.set(key, items[at] ?? null);
   }
 
   /** Reads a key and passes it to `apply`, after the earlier changes of that key. */
   change<Result>(key: string, apply: (item: KeyValue | null) => Result): Promise<Result> {
     this.assertOpen();
+    this.turn.use(keyAccess(key, true));
     let isAwaited = false;
     const result = Promise.resolve(this.pending.get(key)).then(async () => {
       const [item = null] = await this.readMany([key]);
@@ -222,6 +234,7 @@ export class TransactionState {
 
   /** Buffers a write from within `change`. `keepTtl` keeps what an earlier write has left. */
   buffer(key: string, write: BufferedWrite): void {
+    this.turn.use(keyAccess(key, true));
     const earlier = this.writes.get(key);
     if (write.kind === "set" && write.keepTtl && earlier !== undefined) {
       const { keepTtl, ttlMs }: TtlOptions =
@@ -234,9 +247,12 @@ export class TransactionState {
     return [...this.writes].filter(([key]) => key.startsWith(prefix));
   }
 
-  private async guard<Result>(read: Promise<Result>): Promise<Result> {
+  private async read<Result>(
+    accesses: readonly Access[],
+    send: (reader: RevisionReader) => Promise<Result>,
+  ): Promise<Result> {
     try {
-      return await read;
+      return await this.turn.read(accesses, () => send(this.reader));
     } catch (error) {
       this.isCompacted ||= isClientError(error, "compacted");
       throw error;

@@ -7,6 +7,7 @@ import { type TtlFields, type TtlOptions, ttlFields } from "../arguments/ttl";
 import { invalidRequestError } from "../http/error-mapping";
 import type { OperationAnswer } from "../model/responses";
 import { decodeItem, encodeBase64, JsonText, type NewValue } from "../model/values";
+import { type Access, prefixAccess } from "../order/lines";
 
 /** A value to store. Objects that JSON would change are rejected at runtime. */
 export type InputValue = NewValue | object;
@@ -69,6 +70,7 @@ export const TXN_FIELDS = ["if", "then", "else"];
 /** The fields of conditions and operations that name a key, and those that name a prefix. */
 export const KEY_FIELDS = ["key", "set", "touch", "increment", "delete", "get"];
 export const PREFIX_FIELDS = ["prefix", "delete_prefix", "list"];
+const READ_FIELDS = ["key", "get", "prefix", "list"];
 const COMPARED_FIELDS = [
   "value",
   "encoding",
@@ -130,6 +132,30 @@ function checkOperation(operation: unknown, path: string): void {
     checkTxn(operation, path);
   } else {
     checkFields(path, operation, [kind, ...(OPERATION_FIELDS[kind] ?? []), "key_encoding"]);
+  }
+}
+
+/** Returns what a valid transaction can read and write, in any of its branches. */
+export function txnAccesses(part: unknown): Access[] {
+  if (part instanceof JsonText) return isJson(part) ? txnAccesses(JSON.parse(part.text)) : [];
+  if (Array.isArray(part)) return part.flatMap(txnAccesses);
+  const fields: Readonly<Record<string, unknown>> = Object(part);
+  return Object.entries(fields).flatMap(([name, field]) => {
+    if (TXN_FIELDS.includes(name)) return txnAccesses(field);
+    const isPrefix = PREFIX_FIELDS.includes(name);
+    if (typeof field !== "string" || !(isPrefix || KEY_FIELDS.includes(name))) return [];
+    const isWrite = !READ_FIELDS.includes(name);
+    // A binary key is not compared with text, so it counts as every key.
+    return fields.key_encoding ? prefixAccess("", isWrite) : { key: field, isPrefix, isWrite };
+  });
+}
+
+export function isJson({ text }: JsonText): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
   }
 }
 

@@ -5,7 +5,9 @@ import { parseValue, storable } from "../arguments/storable";
 import type { CallOptions } from "../http/call";
 import { invalidRequestError } from "../http/error-mapping";
 import { readPage } from "../keys/pages";
+import { COUNT_ONLY } from "../keys/revision-reader";
 import type { Storable, StoredValue } from "../model/values";
+import { prefixAccess } from "../order/lines";
 import {
   type AddOptions,
   type AddResult,
@@ -70,11 +72,10 @@ export class Queue<Value = StoredValue, Input = Value> {
     const { signal, timeoutMs } = options;
     const { delayMs, id } = jobSettings(options, calls.runtime);
     const stored = storable(value);
-    if (this.schema) {
-      const key = this.store.key("jobs", id);
-      await validated(key, parseValue(stored), this.schema, "not_applied");
-    }
-    return { id, added: await this.store.add(id, stored, delayMs, { signal, timeoutMs }) };
+    const { schema, store } = this;
+    const validate =
+      schema && (() => validated(store.key("jobs", id), parseValue(stored), schema, "not_applied"));
+    return { id, added: await store.add(id, stored, delayMs, { signal, timeoutMs }, validate) };
   }
 
   /**
@@ -107,20 +108,14 @@ export class Queue<Value = StoredValue, Input = Value> {
    * const { ready, delayed, active, dead } = await client.queue("mail").counts();
    */
   async counts(options: CallOptions = {}): Promise<QueueCounts> {
-    const { calls } = this.store.client;
+    const { store } = this;
+    const { calls, keyCalls } = store.client;
     calls.checkOptions("queue.counts", options);
-    const { signal, timeoutMs } = options;
-    const read = (folder: Folder, revision?: number) => {
-      const range = { prefix: this.store.key(folder), revision };
-      return readPage(calls, {
-        ...range,
-        count: true,
-        keysOnly: true,
-        limit: 1,
-        signal,
-        timeoutMs,
-      });
-    };
+    const bounds = { signal: options.signal, timeoutMs: options.timeoutMs };
+    const read = (folder: Folder, revision?: number) =>
+      keyCalls.read([prefixAccess(`${store.name}/`)], { ...bounds, revision }, (left) =>
+        readPage(calls, { ...left, ...COUNT_ONLY, prefix: store.key(folder) }),
+      );
     const { count: ready = 0, revision } = await read("ready");
     // Revision 0 is an empty store, and cannot be requested.
     const count = async (folder: Folder) => revision && ((await read(folder, revision)).count ?? 0);

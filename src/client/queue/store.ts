@@ -18,6 +18,7 @@ import type { PageOptions } from "../arguments/options";
 import type { Calls } from "../calls/calls";
 import type { Lease } from "../coordination/renewed-lease";
 import type { CallOptions } from "../http/call";
+import type { KeyCalls } from "../keys/key-calls";
 import { pages, readPage } from "../keys/pages";
 import type { QUEUE_FOLDERS } from "../keys/queue-keys";
 import type { Condition, InputValue, Operation, Txn } from "../keys/txn";
@@ -28,6 +29,8 @@ import type { KeyValue, ListedKey, TxnAnswer } from "../model/responses";
 /** What the queues of a client use of it. */
 export interface QueueClient {
   readonly calls: Calls;
+  readonly keyCalls: KeyCalls;
+  /** These two take no turn, because workers rely on conditions and must not delay other calls. */
   readonly get: (key: string, options: CallOptions) => Promise<KeyValue | null>;
   readonly txn: (txn: Txn, options: CallOptions) => Promise<TxnAnswer>;
   readonly lease: (options: LeaseOptions) => Promise<Lease>;
@@ -85,10 +88,17 @@ export class QueueStore {
   }
 
   /** Returns false if a job with this ID exists. */
-  async add(id: string, value: InputValue, delayMs: number, options: CallOptions) {
+  async add(
+    id: string,
+    value: InputValue,
+    delayMs: number,
+    options: CallOptions,
+    validate?: () => Promise<unknown>,
+  ) {
     const key = this.key("jobs", id);
     const then = [{ set: key, value }, this.enqueue(id, delayMs)];
-    return (await this.client.txn({ if: [{ key, exists: false }], then }, options)).succeeded;
+    const txn = { if: [{ key, exists: false }], then };
+    return (await this.client.keyCalls.txn(txn, options, validate)).succeeded;
   }
 
   /** Returns the operation that makes a job ready, or delayed. */
@@ -196,7 +206,7 @@ export class QueueStore {
     const key = this.key("dead", id);
     const next = action === "retry" ? this.enqueue(id, 0) : { delete: this.key("jobs", id) };
     const txn = { if: [{ key, exists: true }], then: [{ delete: key }, next] };
-    return (await this.client.txn(txn, options)).succeeded;
+    return (await this.client.keyCalls.txn(txn, options)).succeeded;
   }
 
   /** Iterates over all pages of a listing. */

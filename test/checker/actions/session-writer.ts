@@ -1,7 +1,10 @@
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 import type { WriterOptions } from "../workloads/session-writers";
 
-/** A program writes repeatedly with one client, which opens sessions. Every run has one. */
+/**
+ * A program writes repeatedly with one client, which opens sessions. Another checks the order of
+ * its calls. Every run has both.
+ */
 export const sessionWriter: ActionKind<WriterOptions & { readonly node: Target }> = {
   name: "session writer",
   group: "client",
@@ -15,5 +18,6 @@ export const sessionWriter: ActionKind<WriterOptions & { readonly node: Target }
   }),
   perform(run, { node, ...options }) {
     run.sessionWriters.start(run.target(node), options);
+    run.orderedCallers.start(run.target(node), options.pauseMs, options.timeoutMs);
   },
 };

@@ -92,7 +92,7 @@ export const clientMutants: readonly Mutant[] = [
       const sent = new WeakSet();
       const withoutKey = <Data>(call: Call<Data>): Call<Data> => {
         countCall();
-        const fields = call.batched?.encode()?.replace(/,"idempotency_key":"[^"]*"$/, "") ?? null;
+        const fields = call.batched?.encode()?.replace(/,"idempotency_key":.*$/, "") ?? null;
         return { ...call, batched: { lane: "write", avoidsUrl: false, encode: () => fields } };
       };
       return [

@@ -8,6 +8,7 @@ import { alarmMutants } from "./alarms";
 import { backupMutants } from "./backups";
 import { statesNeverCompared } from "./c1-states-never-compared";
 import { memoryNeverRead } from "./c2-memory-never-read";
+import { callOrderMutants } from "./call-order";
 import { clientMutants } from "./clients";
 import { discardedDataMutants } from "./discarded-data";
 import { electionMutants } from "./elections";
@@ -176,6 +177,7 @@ export const mutants: readonly Mutant[] = [
   ...clientMutants,
   ...queueMutants,
   ...sessionMutants,
+  ...callOrderMutants,
   ...transactMutants,
   ...ttlMutants,
   ...alarmMutants,

@@ -1,0 +1,62 @@
+/** Reruns optimistic work that a concurrent write has invalidated. */
+import type { CallOptions } from "../http/call";
+import { unsentError } from "../http/error-mapping";
+import { pause } from "../http/runtime";
+import {
+  CONFLICT_ATTEMPTS_DEFAULT,
+  CONFLICT_BACKOFF_MS_MAX,
+  CONFLICT_BACKOFF_MS_MIN,
+} from "../model/limits";
+import { FunctionTurn } from "./function-turn";
+import type { Access } from "./lines";
+import type { Order } from "./order";
+
+export interface ConflictOptions extends CallOptions {
+  /**
+   * The most runs before the call throws `conflict`. Default: 100. No run starts after `timeoutMs`,
+   * which also limits each request.
+   */
+  readonly maxAttempts?: number | undefined;
+}
+
+/** What an attempt returns if it has written nothing and must run again. */
+export const CONFLICT = Symbol("conflict");
+
+/**
+ * Runs `attempt` in its turn until it has no conflict, with exponential backoff and jitter. An
+ * error always ends the call, so a write with an unknown outcome is never followed by another one.
+ * `accesses` are the keys that are known before the first run.
+ */
+export async function retryConflicts<Result>(
+  order: Order,
+  accesses: readonly Access[],
+  options: ConflictOptions,
+  attempt: (turn: FunctionTurn, isLast: boolean) => Promise<Result | typeof CONFLICT>,
+): Promise<Result> {
+  const { runtime } = order.calls;
+  const { signal } = options;
+  const attemptsMax = options.maxAttempts ?? CONFLICT_ATTEMPTS_DEFAULT;
+  const turn = new FunctionTurn(order, options, accesses);
+  try {
+    for (let attempts = 1; !signal?.aborted; attempts++) {
+      // A transaction starts at once, so that it names its keys before the next call is made.
+      const waited = turn.accesses.length > 0 ? turn.waitForEarlier(turn.deadline) : null;
+      if (waited !== null) await waited;
+      const result = await attempt(turn, attempts >= attemptsMax);
+      if (result !== CONFLICT) return result;
+      const capMs = Math.min(
+        CONFLICT_BACKOFF_MS_MAX,
+        CONFLICT_BACKOFF_MS_MIN * 2 ** (attempts - 1),
+      );
+      const delayMs = turn.isStale ? 0 : capMs * runtime.random();
+      if (attempts >= attemptsMax || runtime.nowMs() + delayMs >= turn.deadline.endsAtMs) {
+        const detail = `concurrent writes changed what was read (attempts: ${attempts})`;
+        throw unsentError("conflict", `${detail}; nothing was written`, true);
+      }
+      if (!turn.isStale) await pause(runtime, delayMs, signal);
+    }
+    throw unsentError("aborted", "the call was aborted; nothing was written", true);
+  } finally {
+    order.leave(turn);
+  }
+}

@@ -1,0 +1,306 @@
+/**
+ * Makes the calls of one client take effect in the order in which they were made. A call takes a
+ * turn when it is made, and leaves when it has a result. It is sent only after every earlier call
+ * has left that shares a key with it, unless both only read. A call waits only for earlier ones, so
+ * they cannot deadlock; only a function of `update` or `transact` can wait for a later call.
+ *
+ * The exception keeps a hot key fast. If those earlier calls are about to be sent in one batch, a
+ * call joins their chain: its line names the chain's last call as `after`, and the cluster refuses
+ * it unless that one was executed. So the order holds however the lines are split, delayed or
+ * retried. A refused call waits for its turn again.
+ */
+import { assertTimeout, type Calls } from "../calls/calls";
+import { afterRunning } from "../http/attempts";
+import type { CallOptions, Deadline } from "../http/call";
+import { clientError, contextWithoutAttempt, unsentError } from "../http/error-mapping";
+import { onAbort } from "../http/signals";
+import type { ClientError } from "../model/errors";
+import {
+  BATCH_LENGTH_MAX,
+  BATCH_OPERATIONS_MAX,
+  TIMEOUT_MS_MAX,
+  TRY_MS_MIN,
+} from "../model/limits";
+import { type Access, Line, Lines } from "./lines";
+
+/** Calls that are sent in one batch, each after the one before. */
+interface Chain {
+  readonly members: Turn[];
+  /** The characters of its lines. They are measured only once there are two. */
+  length: number;
+  /** False once its batch is being sent. */
+  isOpen: boolean;
+}
+
+/** A commit of `update` or `transact`. The list is kept only by the runs that have to check it. */
+export interface Commit {
+  readonly number: number;
+  readonly writes: readonly Access[];
+  next: Commit | null;
+}
+
+/** The idempotency key of a call, which it gets when it is sent. */
+interface Ticket {
+  idempotencyKey: string | null;
+}
+
+/** The characters that a line needs for its idempotency key, `after` and its timeout. */
+const LINE_OVERHEAD = 160;
+
+const NO_TURNS: readonly Turn[] = [];
+
+/** The place of one call in the order. */
+export class Turn {
+  hasLeft = false;
+  /** Returns the length of the call's line in a batch. Null if it cannot be part of a chain. */
+  measure: (() => number | null) | null = null;
+  chain: Chain | null = null;
+  /**
+   * The members of its last chain. A later member relies on all of them when it names this call, so
+   * this call stays after the earlier ones even if it is refused and shares no key with them.
+   */
+  followed: readonly Turn[] = NO_TURNS;
+  /** The call that this one names as `after`. */
+  previous: Ticket | null = null;
+  readonly ticket: Ticket = { idempotencyKey: null };
+  /** Calls up to this number do not wait for it, because a function may be waiting for them. */
+  yieldsUpTo = 0;
+  readonly lines: Line<Turn>[] = [];
+  /** Each checks again whether a waiting call can go on. */
+  waiters: (() => void)[] = [];
+
+  constructor(
+    readonly number: number,
+    readonly accesses: readonly Access[],
+    readonly deadline: Deadline,
+  ) {}
+
+  /** Whether a later call with a conflicting access must wait. */
+  blocks(later: Turn): boolean {
+    return later.number > this.yieldsUpTo;
+  }
+
+  /** Whether its reads may still turn into writes. */
+  get isUndecided(): boolean {
+    return false;
+  }
+
+  /** Whether its function is running, and so may be making calls and waiting for them. */
+  get isRunning(): boolean {
+    return false;
+  }
+
+  addWaiter(waiter: () => void): void {
+    this.waiters.push(waiter);
+  }
+
+  join(line: Line<Turn>): void {
+    if (line.add(this)) this.lines.push(line);
+  }
+}
+
+export class Order {
+  /** The reads of all calls but `update` and `transact`. */
+  readonly reads = new Lines<Turn>();
+  readonly writes = new Lines<Turn>();
+  /** The reads and writes of `update` and `transact`. */
+  readonly functions = new Lines<Turn>();
+  /** All calls but `update` and `transact`. */
+  readonly plainCalls = new Line<Turn>();
+  /** The number of functions of `update` and `transact` that are running. */
+  runningCount = 0;
+  lastCommit: Commit = { number: 0, writes: [], next: null };
+  private lastNumber = 0;
+  private readonly woken: (() => void)[] = [];
+
+  constructor(readonly calls: Calls) {}
+
+  nextNumber(): number {
+    return ++this.lastNumber;
+  }
+
+  /** Throws a `RangeError` for an invalid timeout. */
+  deadlineOf({ signal, timeoutMs }: CallOptions): Deadline {
+    const startedAtMs = this.calls.runtime.nowMs();
+    const endsAtMs = startedAtMs + assertTimeout(timeoutMs ?? this.calls.limits.timeoutMs);
+    return { startedAtMs, endsAtMs, endsAtMsMax: startedAtMs + TIMEOUT_MS_MAX, signal };
+  }
+
+  /** Takes a turn for a call that runs no function. It must `leave` in the end. */
+  enter(accesses: readonly Access[], options: CallOptions): Turn {
+    const turn = new Turn(this.nextNumber(), accesses, this.deadlineOf(options));
+    turn.join(this.plainCalls);
+    for (const access of accesses)
+      turn.join((access.isWrite ? this.writes : this.reads).of(access));
+    if (this.runningCount > 0) this.admitIfNested(turn);
+    return turn;
+  }
+
+  /** Returns the calls of `update` and `transact` that share a key with `accesses`. */
+  private functionsOn(accesses: readonly Access[]): readonly Turn[] {
+    const lines: Turn[][] = [];
+    for (const access of accesses)
+      this.functions.find(access, ({ turns }) => void lines.push(turns));
+    return lines.flat();
+  }
+
+  /**
+   * A call that is made while a function on its keys is running may come from that function. Unless
+   * the function returns at once, the call and those before it overtake all functions on its keys.
+   */
+  private admitIfNested({ accesses, number }: Turn): void {
+    const running = this.functionsOn(accesses).filter(({ isRunning }) => isRunning);
+    if (running.length === 0) return;
+    this.calls.runtime.after(0, () => {
+      if (!running.some(({ isRunning }) => isRunning)) return;
+      for (const turn of this.functionsOn(accesses)) {
+        turn.yieldsUpTo = Math.max(turn.yieldsUpTo, number);
+        this.wake(turn);
+      }
+    });
+  }
+
+  leave(turn: Turn): void {
+    turn.hasLeft = true;
+    turn.chain = null;
+    turn.followed = NO_TURNS;
+    for (const line of turn.lines) line.onLeft();
+    this.wake(turn);
+  }
+
+  /** Returns `options` with the time that is left after a wait. Throws if the wait has failed. */
+  resume<Options extends CallOptions>(turn: Turn, isReleased: boolean, options: Options): Options {
+    const { accesses, deadline } = turn;
+    if (!isReleased) throw this.errorAfterWait(deadline, !accesses.some(({ isWrite }) => isWrite));
+    return { ...options, timeoutMs: Math.max(1, deadline.endsAtMs - this.calls.runtime.nowMs()) };
+  }
+
+  /** Resolves to false if the call is aborted or runs out of time first. */
+  waitToSend(turn: Turn, deadline = turn.deadline): true | Promise<boolean> {
+    turn.chain = null;
+    turn.previous = null;
+    return this.wait(() => this.release(turn), deadline);
+  }
+
+  /** Waits until `findBlocker` finds none. Returns true at once if there is none now. */
+  wait(findBlocker: () => Turn | undefined, deadline: Deadline): true | Promise<boolean> {
+    const first = findBlocker();
+    if (first === undefined) return true;
+    if (deadline.signal?.aborted) return Promise.resolve(false);
+    const { runtime } = this.calls;
+    // A request that is cut off would turn a known failure into an unknown outcome.
+    const reservedMs = Math.min(TRY_MS_MIN, (deadline.endsAtMs - deadline.startedAtMs) / 10);
+    const leftMs = () => deadline.endsAtMs - reservedMs - runtime.nowMs();
+    return new Promise((resolve) => {
+      let isOver = false;
+      const finish = (isReleased: boolean) => {
+        isOver = true;
+        cancelTimer();
+        stopListening();
+        resolve(isReleased);
+      };
+      const startTimer = (): (() => void) =>
+        afterRunning(runtime, Math.max(0, leftMs()), [deadline], () => {
+          if (leftMs() < 1) finish(false);
+          else cancelTimer = startTimer();
+        });
+      let cancelTimer = startTimer();
+      const stopListening = onAbort(runtime, deadline.signal, () => finish(false));
+      first.addWaiter(function check() {
+        if (isOver) return;
+        const blocker = findBlocker();
+        if (blocker === undefined) finish(true);
+        else blocker.addWaiter(check);
+      });
+    });
+  }
+
+  errorAfterWait({ signal }: Deadline, isRead: boolean): ClientError {
+    const [code, detail] = signal?.aborted
+      ? (["aborted", "the caller aborted the call"] as const)
+      : (["timeout", "the call timed out behind this client's earlier calls on its keys"] as const);
+    const retryable = code === "timeout";
+    if (!isRead) return unsentError(code, detail, retryable);
+    const context = contextWithoutAttempt(this.calls.endpoints.current);
+    return clientError(code, context, { detail, outcome: "not_applied", retryable });
+  }
+
+  /**
+   * Lets the waiters of a turn check again at the end of this turn of the event loop. By then, the
+   * callers of a finished batch have made their next calls, which join the same chain.
+   */
+  wake(turn: Turn): void {
+    if (turn.waiters.length === 0) return;
+    const { woken } = this;
+    const isScheduled = woken.length > 0;
+    for (const waiter of turn.waiters) woken.push(waiter);
+    turn.waiters = [];
+    if (isScheduled) return;
+    const run = () => {
+      // A call that is released wakes its own waiters, which this loop then reaches too.
+      for (const waiter of woken) waiter();
+      woken.length = 0;
+    };
+    const { defer } = this.calls.runtime;
+    if (defer === undefined) void Promise.resolve().then(run);
+    else defer(run);
+  }
+
+  /** Returns an earlier call that conflicts with `turn` and is not part of `chain`. */
+  findBlocker(turn: Turn, chain: Chain | null = null): Turn | undefined {
+    const blocks = (earlier: Turn) =>
+      (chain === null || earlier.chain !== chain) && earlier.blocks(turn);
+    const inLine = (line: Line<Turn>) => line.findBefore(turn, blocks);
+    const ifUndecided = (line: Line<Turn>) =>
+      line.findBefore(turn, (earlier) => earlier.isUndecided && blocks(earlier));
+    for (const access of turn.accesses) {
+      const blocker =
+        this.writes.find(access, inLine) ??
+        this.functions.find(access, access.isWrite ? inLine : ifUndecided) ??
+        (access.isWrite ? this.reads.find(access, inLine) : undefined);
+      if (blocker !== undefined) return blocker;
+    }
+    return turn.followed.findLast((one) => one.number < turn.number && !one.hasLeft && blocks(one));
+  }
+
+  /** Lets a call start or join a chain, or returns the call that it must wait for. */
+  private release(turn: Turn): Turn | undefined {
+    const blocker = this.findBlocker(turn);
+    const isWrite = turn.accesses.some((access) => access.isWrite);
+    if (blocker === undefined) {
+      // A read that is first in its batch bypasses the log, so no write can name it.
+      if (turn.measure === null || !isWrite) return undefined;
+      turn.chain = { members: [turn], length: 0, isOpen: true };
+    } else {
+      const { chain } = blocker;
+      // A read is cheaper outside the log, so it joins only to spare a later write the wait.
+      if (!chain?.isOpen || !(isWrite || this.hasLaterWrite(turn))) return blocker;
+      const other = this.findBlocker(turn, chain);
+      if (other !== undefined || !this.extend(chain, turn)) return other ?? blocker;
+    }
+    this.wake(turn);
+    return undefined;
+  }
+
+  private hasLaterWrite({ accesses, number }: Turn): boolean {
+    const isLater = ({ turns }: Line<Turn>) => (turns.at(-1)?.number ?? 0) > number || undefined;
+    return accesses.some((access) => this.writes.find(access, isLater));
+  }
+
+  /** Adds a call to a chain if its batch has space. */
+  private extend(chain: Chain, turn: Turn): boolean {
+    const { members } = chain;
+    const last = members.at(-1);
+    if (last?.chain !== chain || last.number > turn.number) return false;
+    if (members.length === BATCH_OPERATIONS_MAX || !this.calls.ordersWrites) return false;
+    const lineLength = (one: Turn) => (one.measure?.() ?? Number.POSITIVE_INFINITY) + LINE_OVERHEAD;
+    const length = (members.length === 1 ? lineLength(last) : chain.length) + lineLength(turn);
+    if (length > BATCH_LENGTH_MAX) return false;
+    chain.length = length;
+    members.push(turn);
+    turn.followed = members;
+    turn.chain = chain;
+    turn.previous = last.ticket;
+    return true;
+  }
+}
