@@ -24,11 +24,17 @@ export type TestClientOptions = Omit<
 >;
 
 const KiB = 1024;
-/** The settings of `balsa serve`, with small files and fewer checks of the disk and the memory. */
+/** The settings of `balsa serve`, with small files and less periodic work. */
 const RECIPE = {
   compaction: { snapshotIntervalMs: 300_000, snapshotEntries: 10_000 },
   storeLimits: { segmentBytesMax: 1024 * KiB, preallocateBytes: 64 * KiB, reserveBytes: 4 * KiB },
-  limits: { ...defaultLimits, diskCheckMs: 60_000, quotaCheckMs: 10_000 },
+  limits: {
+    ...defaultLimits,
+    diskCheckMs: 60_000,
+    quotaCheckMs: 10_000,
+    progressCheckMs: 5_000,
+    unrecordedMsMax: 30_000,
+  },
 };
 /** Heartbeats are most of the cost of virtual time, and a single node sends them to no peer. */
 const CLUSTER_TIMING = { electionTimeoutMs: 1_500, heartbeatIntervalMs: 500 };
@@ -159,7 +165,12 @@ export class TestBalsa {
 
   /** Kills a node. Its disk survives. */
   kill(id: number): void {
-    this.inject(() => this.node(id).kill());
+    this.inject(() => {
+      const node = this.node(id);
+      // These nodes rarely record the time, so a restart would otherwise lengthen TTLs.
+      node.process.run(() => node.running?.actor.parts.timeRecorder.record());
+      node.kill();
+    });
   }
 
   /** Restarts a node from its disk. Without an ID, starts every node that is down. */

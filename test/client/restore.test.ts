@@ -82,8 +82,7 @@ describe.each([
   test("a registration sets its last value, even if its lease is in the backup", async () => {
     const { client, network, old, restore, restored } = await begin();
     const registration = await network.settle(client.register("web/1", "backed up"));
-    const { lease } = await restored.direct.leases.grant(10_000);
-    expect(lease).toBe(`${old.node.items.get("web/1").lease}`);
+    const lease = `${await restored.node.grant(10_000, old.node.items.get("web/1").lease)}`;
     await restored.direct.set("web/1", "backed up", { lease });
     await network.settle(registration.set("latest"));
     restore();
@@ -109,11 +108,13 @@ describe.each([
     const { client, network, old, restore, restored } = await begin();
     await old.direct.queue("q").add("old");
     await restored.direct.queue("q").add("restored");
-    // This lease of another client has the ID that the worker's had.
-    const { lease } = await restored.direct.leases.grant(600_000);
+    let lease = null;
     const done = Promise.withResolvers();
-    const run = ({ value }, signal) => {
+    const run = async ({ value }, signal) => {
       if (value === "restored") return done.resolve();
+      // This lease of another client has the ID that the worker's had.
+      const claim = old.node.items.values().find((item) => item.lease);
+      lease = `${await restored.node.grant(600_000, claim.lease)}`;
       restore();
       return new Promise((resolve) => signal.addEventListener("abort", resolve));
     };

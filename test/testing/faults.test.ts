@@ -40,6 +40,14 @@ test("a single node restarts with its data", async () => {
   expect(balsa.now() - restartedAt).toBeLessThan(1_000);
 });
 
+test("a TTL continues after a single node restarts", async () => {
+  await using balsa = await startBalsa();
+  await balsa.client.set("a", 1, { ttlMs: 30_000 });
+  await balsa.advance(10_000);
+  balsa.restart(1);
+  expect((await balsa.client.get("a"))?.expires_in_ms).toBeWithin(19_000, 20_001);
+});
+
 test.each(["crash", "disconnect"] as const)("a lock passes on after a %s", async (fault) => {
   await using balsa = await startBalsa();
   const holder = balsa.createClient();

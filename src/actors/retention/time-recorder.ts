@@ -49,7 +49,7 @@ export class TimeRecorder implements Module {
     this.record();
   }
 
-  /** Appends an entry if this node leads, something can expire and the last entry is this old. */
+  /** Appends an entry if this node leads, something can expire and the last is `ageMsMin` old. */
   record(ageMsMin = 1): void {
     const { host, projection, time } = this.#options;
     const { context } = host;
