@@ -10,7 +10,7 @@ test("a lease is granted, used, listed and revoked", async () => {
   const lease = out.trim();
   expect((await cli.run(["set", "services/a", "here", "--lease", lease])).code).toBe(0);
   expect((await cli.run(["lease"])).out).toBe(
-    `${"LEASE".padStart(lease.length)}  TTL  LEFT  KEYS\n${lease.padStart(5)}  30s   30s  services/a\n`,
+    `${"LEASE".padStart(lease.length)}  TTL  LEFT  KEYS\n${lease}  30s   30s  services/a\n`,
   );
   expect(await cli.json(["lease"])).toMatchObject({ out: { items: [{ lease, key_count: 1 }] } });
   for (const words of [
