@@ -110,6 +110,10 @@ test("a retry gets its first result at the quota", async () => {
   await fill();
   expect(await propose(write)).toEqual(first);
   expect(await propose(keyed(write, "another"))).toMatchObject(REJECTED);
+  const conflict = await propose(keyed(setCommand("second", VALUE), "retried"));
+  expect(conflict).toMatchObject({ kind: "idempotencyMismatch" });
+  const expired = await propose(keyed(write, `bs1-1-${"a".repeat(11)}.0.1`));
+  expect(expired).toMatchObject({ reason: "sessionExpired", index: conflict.index + 1 });
 });
 
 test("writes with idempotency keys are rejected although the read queue is full", async () => {

@@ -20,13 +20,19 @@ function leading({ disk = null, held = {}, quota = "accept", ...state } = {}) {
     access: { isEnabled: true, access: { accounts: [{}, {}] }, get: (id) => ({ name: id }) },
     ...{ appliedTerm: 2, level: LEVEL_MAX, ...state },
     holdings: { total, of: (name) => (name === LARGE ? total : { leases: 0, sessions: 0 }) },
-    findEarlierResult: ({ idempotencyKey }) => (idempotencyKey === "applied" ? FIRST_RESULT : null),
+    findEarlierResult: ({ idempotencyKey }) =>
+      ({ applied: FIRST_RESULT, expired: "refused" })[idempotencyKey] ?? null,
   };
   const space = new SpaceCheck({
     diskMonitor: { refuse: () => disk, onAccepted: () => {} },
     host: { context },
     projection,
-    quota: { beginBatch: () => () => quota },
+    quota: {
+      beginBatch:
+        () =>
+        (_, __, isExecuted = true) =>
+          isExecuted ? quota : "accept",
+    },
     reads: { submit: (read) => reads.push(read) },
   });
   const decide = (command, { account = SMALL, confirmedIn = undefined } = {}) => {
@@ -50,6 +56,12 @@ describe.each(["disk", "quota"])("with a full %s, a write", (full) => {
       "confirm",
       FULL,
     ]);
+  });
+
+  test("whose session is gone is never reported as not applied", () => {
+    const decision = decide("expired", 2);
+    if (full === "quota") expect(decision).toBe("accept");
+    else expect(decision).toMatchObject({ code: "out_of_space", facts: { outcome: "unknown" } });
   });
 
   test("gets the result of its first attempt, and waits while that is in flight", () => {

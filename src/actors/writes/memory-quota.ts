@@ -63,9 +63,14 @@ export type QuotaDecision = "accept" | "wait" | RequestError;
 
 /**
  * Checks the writes of one batch in order. Each accepted write must be offered to the log.
- * `account` is null unless the sender must leave a share to other accounts.
+ * `account` is null unless the sender must leave a share to other accounts. A command that will
+ * not be executed always fits.
  */
-export type QuotaCheck = (command: StoredCommand, account: Owner) => QuotaDecision;
+export type QuotaCheck = (
+  command: StoredCommand,
+  account: Owner,
+  isExecuted?: boolean,
+) => QuotaDecision;
 
 /** The most that some writes can add to the data, and to the data and history together. */
 interface Growth {
@@ -159,9 +164,12 @@ export class MemoryQuota implements Module {
     const inFlight = this.#sumReservations();
     const batch = { quotaBytes, usage: projection.memoryUsage, inFlight, isBlocked: false };
     const reservation = { lastIndex: host.context.log.lastIndex, dataBytes: 0, totalBytes: 0 };
-    return (command, account) => {
-      if (batch.isBlocked && this.#delayed.has(command)) return "wait";
-      const decision = this.#decide(batch, command, account);
+    return (command, account, isExecuted = true) => {
+      if (isExecuted && batch.isBlocked && this.#delayed.has(command)) return "wait";
+      // The reservation covers an eviction of the conflicting key in the meantime.
+      const decision = isExecuted
+        ? this.#decide(batch, command, account)
+        : this.#growthMax(command);
       if (decision === "wait") {
         batch.isBlocked = true;
         this.#delayed.add(command);
@@ -209,6 +217,12 @@ export class MemoryQuota implements Module {
     // If waiting would free nothing, a single write may exceed the ceiling.
     const canShrink = inFlight.totalBytes > 0 || this.#canShrinkHistory;
     return expectedBytes > ceiling && canShrink ? "wait" : growth;
+  }
+
+  #growthMax(command: StoredCommand): Growth {
+    const bytes =
+      this.#options.projection.estimateGrowth(command, "total") + holdingBytesMax(command);
+    return { dataBytes: bytes, totalBytes: bytes };
   }
 
   #classify(command: StoredCommand, addedBytes: number, quotaBytes: number): WriteKind {

@@ -70,16 +70,20 @@ export class SpaceCheck {
     const checkQuota = quota.beginBatch();
     return ({ bytes, command, confirmedIn }) => {
       const account = this.#findSharingAccount(bytes);
-      const decision =
-        diskMonitor.refuse(command, bytes.length) ??
-        this.#checkCap(command, account) ??
-        checkQuota(command, account);
-      if (decision === "accept") diskMonitor.onAccepted(bytes.length);
+      const diskError = diskMonitor.refuse(command, bytes.length);
+      let decision = diskError ?? this.#checkCap(command, account) ?? checkQuota(command, account);
       const key = command.idempotencyKey;
-      if (typeof decision === "string" || key === null) return decision;
-      if (confirmedIn !== host.context.currentTerm) return "confirm";
-      if (isInFlight(key)) return "wait";
-      return projection.findEarlierResult(command, decodeAccountId(bytes)) ?? decision;
+      if (decision instanceof RequestError && key !== null) {
+        if (confirmedIn !== host.context.currentTerm) return "confirm";
+        if (isInFlight(key)) return "wait";
+        const earlier = projection.findEarlierResult(command, decodeAccountId(bytes));
+        if (earlier !== "refused") return earlier ?? decision;
+        // An earlier attempt may have been applied. Only an entry can produce the exact refusal.
+        if (diskError !== null) return withUnknownOutcome(diskError);
+        decision = checkQuota(command, account, false);
+      }
+      if (decision === "accept") diskMonitor.onAccepted(bytes.length);
+      return decision;
     };
   }
 
@@ -118,3 +122,6 @@ export class SpaceCheck {
     );
   }
 }
+
+const withUnknownOutcome = ({ code, facts }: RequestError): RequestError =>
+  new RequestError(code, { ...facts, outcome: "unknown" });

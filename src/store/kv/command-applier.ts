@@ -74,7 +74,7 @@ export class CommandApplier {
   }
 
   /** See `KvReader.findEarlierResult`. */
-  findEarlierResult(command: StoredCommand, id: AccountId): CommandResult | null {
+  findEarlierResult(command: StoredCommand, id: AccountId): CommandResult | "refused" | null {
     const state = this.#state;
     const { access, level } = state;
     const key = command.idempotencyKey;
@@ -83,10 +83,11 @@ export class CommandApplier {
     const sessionKey = findSessionKey(state, key);
     const use = { key, sessionKey, fingerprint: computeFingerprint(command) };
     const earlier = this.#findEarlier(command, use, account);
-    if (earlier === null || !access.isEnabled) return earlier;
-    const permission = isAllowed(state, id, command);
+    if (earlier === null) return null;
+    if (typeof earlier === "string") return "refused";
+    const permission = !access.isEnabled || isAllowed(state, id, command);
     const isPermitted = typeof permission === "boolean" ? permission : runToEnd(permission);
-    return isPermitted ? earlier : refuse(state, "forbidden");
+    return isPermitted ? earlier.result : "refused";
   }
 
   /** Does everything for an entry that precedes its sliced work. */
@@ -150,7 +151,9 @@ export class CommandApplier {
     const fingerprint = computeFingerprint(command);
     const sessionKey = findSessionKey(state, key);
     const earlier = this.#findEarlier(command, { key, sessionKey, fingerprint }, account);
-    if (earlier !== null) return earlier;
+    if (earlier === "expired") return refuse(state, "sessionExpired");
+    if (earlier === "mismatch") return { kind: "idempotencyMismatch", ...state.commitInfo };
+    if (earlier !== null) return earlier.result;
     if (this.#isEarly(command, account)) return refuse(state, "outOfOrder");
     const owner = account?.name ?? null;
     const remember = (result: CommandResult) => {
@@ -163,21 +166,17 @@ export class CommandApplier {
     return isSliced(execution) ? andThen(execution, remember) : remember(execution);
   }
 
-  /** Returns the result that earlier uses of the key dictate, or null if the command is new. */
+  /** Classifies a command by the earlier uses of its key. Returns null if it is new. */
   #findEarlier(
     command: StoredCommand,
     { fingerprint, key, sessionKey }: KeyUse,
     account?: Principal,
-  ): CommandResult | null {
+  ): CachedResult | "mismatch" | "expired" | null {
     const state = this.#state;
     const request = { fingerprint, isGrant: command.op === "grant" };
-    const earlier =
-      sessionKey === null
-        ? findEarlierUse(state.cachedResults.get(key), request, state.access, account)
-        : findSessionUse(state, sessionKey, fingerprint, account);
-    if (earlier === "expired") return refuse(state, "sessionExpired");
-    if (earlier === "mismatch") return { kind: "idempotencyMismatch", ...state.commitInfo };
-    return earlier?.result ?? null;
+    return sessionKey === null
+      ? findEarlierUse(state.cachedResults.get(key), request, state.access, account)
+      : findSessionUse(state, sessionKey, fingerprint, account);
   }
 
   #execute(command: StoredCommand, owner: Owner): Execution {

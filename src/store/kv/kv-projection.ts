@@ -248,7 +248,7 @@ export class KvProjection implements KvReader {
     return mayFreeData(this.state, command);
   }
 
-  findEarlierResult(command: StoredCommand, account: AccountId): CommandResult | null {
+  findEarlierResult(command: StoredCommand, account: AccountId): CommandResult | "refused" | null {
     return this.#applier.findEarlierResult(command, account);
   }
 

@@ -105,10 +105,11 @@ export interface KvReader {
   /** See `mayFreeData` in `deleted-keys.ts`. */
   mayFreeData(command: StoredCommand): boolean;
   /**
-   * Returns the result that a command of an account would get without being executed, because its
-   * idempotency key was used before or its session is gone. Returns null for a new command.
+   * Returns the cached result if a command of an account is a retry, and null if it is new.
+   * "refused": it would not be executed, because its key conflicts, its session is gone or the
+   * account has lost the right to the result.
    */
-  findEarlierResult(command: StoredCommand, account: AccountId): CommandResult | null;
+  findEarlierResult(command: StoredCommand, account: AccountId): CommandResult | "refused" | null;
 
   /** Whether compacted history is still waiting to be freed by later entries. */
   readonly hasHistoryToFree: boolean;

@@ -54,7 +54,7 @@ const writesInFlightIgnored: Mutant = {
         function (this: MemoryQuota) {
           countCall();
           // Each check gets a batch of its own, whose reservation lies beyond the log.
-          return (command, account) => original.call(this)(command, account);
+          return (...args) => original.call(this)(...args);
         },
     ),
   script: {
@@ -165,7 +165,7 @@ const sharesIgnored: Mutant = {
         function (this: MemoryQuota) {
           countCall();
           const check = original.call(this);
-          return (command) => check(command, null);
+          return (command, _, isExecuted) => check(command, null, isExecuted);
         },
     ),
   script: {
