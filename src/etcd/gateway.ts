@@ -11,7 +11,7 @@ import { type CallContext, GrpcError, STATUS } from "../grpc/calls";
 import { MalformedMessage } from "../grpc/schema";
 import { CHUNK_LENGTH, SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../model/limits";
 import { challengeFor } from "../service/auth/challenge";
-import type { Service } from "../service/service";
+import type { BodyUse, Service } from "../service/service";
 import { CallMetrics } from "./call-metrics";
 import { type Calls, timeLeftMs } from "./calls";
 import { etcdError } from "./errors";
@@ -21,7 +21,7 @@ import { handleProbe } from "./probes";
 import { fromJson, type JsonObject, toJson, toJsonPieces } from "./protocol/json";
 import type { MessageName } from "./protocol/messages";
 import { METHODS, type MethodPath } from "./protocol/methods";
-import { admit, isPublicMethod, readCallCredentials, toGrpcStatus } from "./service";
+import { admit, bodyUseOf, isPublicMethod, readCallCredentials, toGrpcStatus } from "./service";
 
 /** Source: `runtime/errors.go` of grpc-gateway. */
 const HTTP_STATUS: Readonly<Record<number, number>> = {
@@ -134,7 +134,10 @@ export class Gateway {
     const bytesMax = isPublicMethod(path) ? SMALL_BODY_BYTES_MAX : limits.bytesMax;
     if (Number(request.headers.get("content-length")) > bytesMax) throw etcdError("tooLarge");
     await this.metrics.countRefusal(path, admit(this.service, path, headers));
-    const { bytes, release: memory } = await this.#receive(request, headers, bytesMax);
+    const { bytes, release: memory } = await this.#receive(request, headers, {
+      bytesMax,
+      use: bodyUseOf(path),
+    });
     const context = { ...headers, memory };
     const release = () => {
       for (const callback of onSent) callback();
@@ -159,9 +162,9 @@ export class Gateway {
   }
 
   /** Stops reading at `bytesMax`, because a chunked body declares no length. */
-  #receive(request: Request, context: CallContext, bytesMax: number) {
+  #receive(request: Request, context: CallContext, body: { bytesMax: number; use: BodyUse }) {
     const options = { timeoutMs: timeLeftMs(this.service, context), connection: context };
-    return this.service.receive(readCallCredentials(context), request, options, bytesMax);
+    return this.service.receive(readCallCredentials(context), request, options, body);
   }
 
   /** Writes each response in its own turn of the event loop, so that it becomes its own chunk. */

@@ -4,7 +4,7 @@ import type { Admit, MessageMemory } from "../grpc/calls";
 import { type CallContext, GrpcError, STATUS, type Streaming, type Unary } from "../grpc/calls";
 import { RequestError } from "../model/errors";
 import { SMALL_BODY_BYTES_MAX } from "../model/limits";
-import type { Credentials, Service } from "../service/service";
+import type { BodyUse, Credentials, Service } from "../service/service";
 import { authHandlers } from "./auth";
 import { CallMetrics, type MethodCounts } from "./call-metrics";
 import { Call, type Calls, type Handlers, timeLeftMs } from "./calls";
@@ -112,12 +112,18 @@ export function admit(service: Service, path: string, headers: CallHeaders): Ret
   return Promise.reject(etcdError("noLeader"));
 }
 
+export function bodyUseOf(path: string | undefined): BodyUse {
+  if (path === "/etcdserverpb.KV/Put") return "writesKeys";
+  return path === "/etcdserverpb.KV/Txn" ? "accessesKeys" : "other";
+}
+
 /** Counts large gRPC messages against their caller's share while they are received. */
 export const messageMemory = (service: Service): MessageMemory => ({
   smallBytesMax: SMALL_BODY_BYTES_MAX,
   async reserve(bodyBytes, context) {
     const options = { timeoutMs: timeLeftMs(service, context), bodyBytes, connection: context };
-    return (await service.admitBody(readCallCredentials(context), options)) ?? (() => {});
+    const use = bodyUseOf(context.metadata.get(":path"));
+    return (await service.admitBody(readCallCredentials(context), options, use)) ?? (() => {});
   },
   toStatus: (error) => toGrpcStatus(service, error),
 });

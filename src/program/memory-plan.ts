@@ -45,6 +45,8 @@ export function planMemory(limitBytes: number, quotaBytes: number | null): Memor
       proposalsMax: scale(proposalsMax, MiB / 2),
       // Versions that are replaced during a snapshot stay in memory until it is written.
       snapshotLogBytesMax: scale(snapshotLogBytesMax, 8),
+      admissionWaitersMax: scale(defaultLimits.admissionWaitersMax, MiB / 32),
+      readsMax: scale(defaultLimits.readsMax, MiB / 32),
       downloadBytesMax: scale(defaultLimits.downloadBytesMax, 16),
       watchBytesMax: scale(defaultLimits.watchBytesMax, 12),
       watchBufferBytesMax: scale(defaultLimits.watchBufferBytesMax, 16),

@@ -38,6 +38,9 @@ export interface AuditRecord extends AuditLine {
 }
 export type Audit = (record: AuditRecord) => void;
 
+/** What is known about a request before its body is read. A transaction may only read keys. */
+export type BodyUse = "writesKeys" | "accessesKeys" | "other";
+
 export interface CallOptions {
   /** For a request that waits for a lock, this limits each step rather than the total time. */
   readonly timeoutMs: number;
@@ -207,13 +210,14 @@ export class Caller implements Requester {
   }
 
   /** Refuses a large body before it is read, if no request in it could be allowed. */
-  async confirmUpload(isWrite: boolean): Promise<void> {
+  async confirmUpload(use: BodyUse): Promise<void> {
     const { audit, node } = this.environment;
     const check = () =>
       this.checkPermission(
-        ({ readable, writable }) => writable.length > 0 || (!isWrite && readable.length > 0),
+        ({ readable, writable }) =>
+          writable.length > 0 || (use === "accessesKeys" && readable.length > 0),
       );
-    if (this.accountId === NO_ACCOUNT || check() === null) return;
+    if (use === "other" || this.accountId === NO_ACCOUNT || check() === null) return;
     const waitMs = Math.min(this.options.timeoutMs, catchUpTimeoutMs(node));
     const failure = (await catchUp(node, waitMs)) ?? check();
     if (failure === null) return;

@@ -7,28 +7,31 @@ import type { Metric } from "../base/metric";
 import { invalidRequest, RequestError, type RequestErrorCode, timedOut } from "../model/errors";
 import { SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../model/limits";
 import { getRequestRules } from "../model/request-kinds";
-import {
-  DEFAULT_REQUEST_LIMITS,
-  httpBodyBytesMax,
-  type RequestLimits,
-} from "../model/request-limits";
+import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from "../model/request-limits";
 import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "../model/service-request";
 import type { Abort, Release } from "../model/shares";
 import { type AccountId, NO_ACCOUNT } from "../model/types";
 import { Authenticator, type AuthenticatorOptions, type Credentials } from "./auth/authenticator";
-import { type Audit, Caller, type CallOptions, type Environment, uniqueId } from "./caller";
+import {
+  type Audit,
+  type BodyUse,
+  Caller,
+  type CallOptions,
+  type Environment,
+  uniqueId,
+} from "./caller";
 import { HANDLERS } from "./handlers/index";
 import { readUpload } from "./uploads";
 import { validate } from "./validation";
 
-export type { Audit, AuditRecord, CallOptions } from "./caller";
+export type { Audit, AuditRecord, BodyUse, CallOptions } from "./caller";
 export type { Credentials };
 
 /** A write whose body is read only after authentication and admission. */
 export interface UnreadRequest<Kind extends ServiceKind> {
   readonly kind: Kind;
-  /** Whether the request is known to write. If not, it may also be a read-only transaction. */
-  readonly isWrite?: boolean;
+  /** The default is `accessesKeys`. */
+  readonly use?: BodyUse;
   /** `memory` is set for a large body, which must then be read with `readUpload`. */
   readonly read: (memory?: Release) => Promise<ServiceRequestOf<Kind>>;
 }
@@ -100,7 +103,7 @@ export class Service {
         : (authenticator.identify(credentials) ?? (await authenticator.authenticate(credentials)));
       const caller = this.#createCaller(account, options, credentials);
       if (isUnread(pending) && isLarge(options))
-        await caller.confirmUpload(pending.isWrite ?? false);
+        await caller.confirmUpload(pending.use ?? "accessesKeys");
       if (isTxn && this.#mustWait(options)) release = await this.#admit(caller, startMs);
       const memory = isLarge(options) ? release : undefined;
       const request = isUnread(pending) ? await pending.read(memory) : pending;
@@ -149,17 +152,17 @@ export class Service {
 
   /**
    * Reserves memory for a body before it is read, unless it is small. `call` still admits each
-   * request in it. With `accessesKeys`, an account without rights to any key is refused.
+   * request in it. An account that has no right for this `use` is refused.
    */
   async admitBody(
     credentials: Credentials,
     options: CallOptions,
-    { accessesKeys = false } = {},
+    use: BodyUse,
   ): Promise<Release | undefined> {
     if (!isLarge(options)) return undefined;
     const startMs = this.clock.nowMs();
     const caller = this.#callerOf(credentials, options);
-    if (accessesKeys) await caller.confirmUpload(false);
+    await caller.confirmUpload(use);
     return this.#admit(caller, startMs);
   }
 
@@ -171,13 +174,13 @@ export class Service {
     credentials: Credentials,
     request: Request,
     options: CallOptions,
-    bytesMax = httpBodyBytesMax(this.limits),
+    { bytesMax, use }: { readonly bytesMax: number; readonly use: BodyUse },
   ): Promise<{ readonly bytes: Uint8Array<ArrayBuffer>; readonly release: Release | undefined }> {
     const declared = Number(request.headers.get("content-length"));
     const large = { ...options, bodyBytes: Math.min(declared || bytesMax, bytesMax) };
     let release: Release | undefined;
     const memory = async () => {
-      release = await this.#admit(this.#callerOf(credentials, large), this.clock.nowMs());
+      release = await this.admitBody(credentials, large, use);
       return release;
     };
     try {

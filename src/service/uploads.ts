@@ -6,7 +6,7 @@ import type { Release } from "../model/shares";
 
 export interface UploadOptions {
   /** The memory that was reserved for the body, or a function that reserves it once it is large. */
-  readonly memory: { readonly release: Release } | (() => Promise<Release>);
+  readonly memory: { readonly release: Release } | (() => Promise<Release | undefined>);
   /** Reading stops after this many bytes, so a longer result means that the body is too large. */
   readonly bytesMax?: number;
 }
@@ -22,7 +22,7 @@ export async function readUpload(
   if (body === null) return new Uint8Array();
   const reader = body.getReader();
   const parts: Uint8Array[] = [];
-  let release = typeof memory === "function" ? null : memory.release;
+  let release = typeof memory === "function" ? undefined : memory.release;
   let abortReason: RequestError | null = null;
   const abort = (error: RequestError) => {
     abortReason = error;

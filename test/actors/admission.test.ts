@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { Admission, defaultAdmissionLimits } from "../../src/actors/requests/admission";
+import { STALL_MS } from "../../src/actors/requests/budget";
 import { Deadlines } from "../../src/actors/runtime/deadlines";
 import { overloaded, RequestError } from "../../src/model/errors";
 import { FakeClock } from "../support/fake-clock";
@@ -21,18 +22,23 @@ function admitting(free, limits = {}) {
   const admitted = [];
   const rejected = [];
   const releases = [];
-  const acquire = (name, bytes = 0, byMs = 5000) =>
-    admission.acquire(bytes, byMs, (end) => {
-      if (end instanceof RequestError) {
-        const detail = end.message.includes("large requests") ? "no memory" : end.message;
-        const reason = end.code === "overloaded" ? detail : end.code;
-        rejected.push(`${name}: ${reason} at ${clock.nowMs()}`);
-        return;
-      }
-      slots.free -= 1;
-      admitted.push(name);
-      releases.push(end);
-    });
+  const acquire = (name, bytes = 0, byMs = 5000, holder = undefined) =>
+    admission.acquire(
+      bytes,
+      byMs,
+      (end) => {
+        if (end instanceof RequestError) {
+          const detail = end.message.includes("large requests") ? "no memory" : end.message;
+          const reason = end.code === "overloaded" ? detail : end.code;
+          rejected.push(`${name}: ${reason} at ${clock.nowMs()}`);
+          return;
+        }
+        slots.free -= 1;
+        admitted.push(name);
+        releases.push(end);
+      },
+      holder,
+    );
   const freeSlots = (count) => {
     slots.free += count;
     admission.admitSoon();
@@ -147,6 +153,56 @@ describe("large requests", () => {
     acquire("c", MIB);
     clock.advance(3000);
     expect(rejected).toEqual(["c: no memory at 0", "b: no memory at 3000"]);
+  });
+});
+
+describe("callers", () => {
+  test("take turns for slots, and each keeps its order", () => {
+    const { acquire, admitted, freeSlots } = admitting(0);
+    for (const name of ["a1", "a2", "a3", "b1", "b2"]) acquire(name, 0, 5000, name[0]);
+    freeSlots(5);
+    expect(admitted).toEqual(["a1", "b1", "a2", "b2", "a3"]);
+  });
+
+  test("do not overtake forwarded writes without an account", () => {
+    const { acquire, admitted, freeSlots } = admitting(0);
+    for (const name of ["f1", "f2"]) acquire(name);
+    acquire("a", 0, 5000, "a");
+    acquire("f3");
+    freeSlots(3);
+    expect(admitted).toEqual(["f1", "f2", "a"]);
+  });
+
+  test("displace the newest waiter of the caller with the most, until both are even", () => {
+    const { acquire, rejected } = admitting(0, { admissionWaitersMax: 4 });
+    for (const name of ["a1", "a2", "a3", "a4", "b1", "b2", "b3", "a5"])
+      acquire(name, 0, 5000, name[0]);
+    expect(rejected.map((line) => line.slice(0, 2))).toEqual(["a4", "a3", "b3", "a5"]);
+  });
+
+  test("get the reserve at once, and beyond it the memory of a transfer that has stalled", () => {
+    const { acquire, admitted, clock, releases } = admitting(10);
+    for (const name of ["a1", "a2", "b1", "c1"]) acquire(name, 2 * MIB, 60_000, name[0]);
+    clock.settle();
+    expect(admitted).toEqual(["a1", "b1"]);
+    const aborted = [];
+    for (let round = 0; round < 5; round++) {
+      for (const at of [0, 1]) releases[at].awaitClient(() => aborted.push(at));
+      clock.advance(STALL_MS - 500);
+    }
+    expect([admitted.length, aborted]).toEqual([2, []]);
+    releases[0].awaitClient(null);
+    clock.advance(1_000);
+    expect([admitted, aborted]).toEqual([["a1", "b1", "c1"], [1]]);
+  });
+
+  test("never abort their own transfers", () => {
+    const { acquire, admitted, clock, releases } = admitting(10);
+    for (const name of ["a1", "a2"]) acquire(name, 2 * MIB, 60_000, "a");
+    clock.settle();
+    releases[0].awaitClient(() => admitted.push("aborted"));
+    clock.advance(10 * STALL_MS);
+    expect(admitted).toEqual(["a1"]);
   });
 });
 

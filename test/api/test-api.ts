@@ -3,11 +3,12 @@
 import { expect } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
 import { createApi } from "../../src/api/app";
-import type { CertificateName } from "../../src/api/http/credentials";
+import type { CertificateName, RemoteAddress } from "../../src/api/http/credentials";
 import type { AllowedOrigins } from "../../src/api/http/origins";
 import { TxnAnswer } from "../../src/api/keys/txn-schemas";
 import { Problem } from "../../src/api/schemas";
 import type { RequestLimits } from "../../src/model/request-limits";
+import type { NodeMonitor } from "../../src/observe/node-monitor";
 import { bunClock } from "../../src/platform/clock";
 import { createCryptography } from "../../src/platform/cryptography";
 import { staticFiles } from "../../src/program/static-files";
@@ -36,8 +37,11 @@ export interface TestApiOptions extends TestNodeOptions {
   readonly msPerReading?: number;
   readonly allowed?: AllowedOrigins;
   readonly audit?: Audit;
+  /** Replaces the monitor that the routes read. */
+  readonly monitor?: NodeMonitor;
   readonly requestLimits?: RequestLimits;
   readonly certificateName?: CertificateName;
+  readonly remoteAddress?: RemoteAddress;
 }
 
 /**
@@ -87,7 +91,7 @@ export function testApi(options: TestApiOptions = {}) {
     staticFiles,
     ...options,
     onRefused: ({ code }) => refused.push(code),
-    monitor,
+    monitor: options.monitor ?? monitor,
   });
   const send: Send = async (method, path, init = {}) => {
     const request = new Request(`http://localhost${path}`, { method, ...init });

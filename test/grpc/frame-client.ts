@@ -1,8 +1,10 @@
 /** An in-memory HTTP/2 client that can send any frame and records the frames it receives. */
+
 import type { Calls } from "../../src/etcd/calls";
 import { etcdGrpc } from "../../src/etcd/grpc";
 import { decode, encode } from "../../src/etcd/protocol/binary";
 import type { MessageName } from "../../src/etcd/protocol/messages";
+import type { MessageMemory } from "../../src/grpc/calls";
 import { Http2Connection } from "../../src/grpc/h2/connection";
 import { FLAG, FRAME } from "../../src/grpc/h2/frames";
 import { encodeHeaders, HeaderDecoder } from "../../src/grpc/h2/hpack";
@@ -43,8 +45,8 @@ export class FrameClient {
   private received: Uint8Array[] = [];
   private readonly decoder = new HeaderDecoder();
 
-  constructor(calls: Calls) {
-    const accept = etcdGrpc(calls);
+  constructor(calls: Calls, memory?: MessageMemory, address?: string) {
+    const accept = etcdGrpc(calls, undefined, undefined, undefined, memory);
     const transport = {
       write: (bytes: Uint8Array) => {
         const taken = Math.min(this.capacity, bytes.length);
@@ -57,7 +59,7 @@ export class FrameClient {
       },
     };
     this.connection = new Http2Connection(transport, (stream, fields) =>
-      accept(stream, fields, null),
+      accept(stream, fields, null, address),
     );
     this.send(FRAME.SETTINGS, 0, 0);
   }

@@ -72,6 +72,9 @@ test("buffers shrink only under a small memory limit", () => {
   });
   const { limits, storeLimits } = planMemory(256 * MiB, null);
   expect(limits).toMatchObject({ quotaBytes: 42 * MiB, largeBytesMax: 2 * MiB, proposalsMax: 512 });
+  expect(limits).toMatchObject({ admissionWaitersMax: 8_192, readsMax: 8_192 });
+  expect(limits).toMatchObject({ downloadBytesMax: 16 * MiB, watchBufferBytesMax: 16 * MiB });
+  expect(Math.floor(limits.watchBytesMax / MiB)).toBe(21);
   expect(storeLimits.recentBytesMax).toBe(4 * MiB);
 });
 

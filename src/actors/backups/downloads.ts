@@ -117,7 +117,9 @@ export class Downloads implements Module {
       if (hold.isReleased) this.#open.delete(hold);
       else this.#memory.resize(hold, amount + Math.min(stateBytes, bytesWritten - logBytes));
     }
-    this.#memory.abortStalled();
+    // The node's memory allows for one copy of the data, so a single slow download can finish.
+    const largest = Math.max(0, ...Array.from(this.#open.keys(), ({ amount }) => amount));
+    this.#memory.abortStalled(this.#memory.capacity + largest);
     if (this.#open.size === 0) this.#interval.stop();
   }
 }

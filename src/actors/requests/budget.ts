@@ -148,9 +148,9 @@ export class Budget {
     return release;
   }
 
-  /** For holds that grow: aborts stalled ones, the largest holder's first, until the rest fit. */
-  abortStalled(): void {
-    while (this.used > this.capacity) {
+  /** For holds that grow: aborts stalled ones, the largest holder's first, down to `usedMax`. */
+  abortStalled(usedMax: number): void {
+    while (this.used > usedMax) {
       const stalled = this.#findStalled(() => true);
       if (stalled === null) return;
       this.#displace(stalled);
@@ -160,7 +160,7 @@ export class Budget {
   /** For memory that is allocated already: displaces the largest holder to make space for it. */
   force(holder: Holder, amount: number, abort: Abort): Hold {
     const hold = this.take(holder, amount, abort);
-    while (this.used - hold.amount >= this.capacity) {
+    while (!hold.isReleased && this.used - hold.amount >= this.capacity) {
       const newest = this.#findLargest()?.newest;
       if (!newest) break;
       this.#displace(newest);

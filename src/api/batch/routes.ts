@@ -1,4 +1,5 @@
 /** The route for batches of independent operations. Request and response have a line for each. */
+
 import { Elysia } from "elysia";
 import { invalidRequest, type RequestError, refused, timedOut } from "../../model/errors";
 import {
@@ -13,6 +14,7 @@ import { requestState, type WriteRequest, writeOptions } from "../http/requests"
 import { TimeoutQuery } from "../request-schemas";
 import { runOperation } from "./operations";
 import { OutcomeWriter } from "./outcome-writer";
+import { BatchPace } from "./pace";
 import { BatchOperation, BatchOutcome } from "./schemas";
 
 const JSON_LINES = "application/x-ndjson";
@@ -25,17 +27,19 @@ type Refuse = (error: unknown, request: Request) => RequestError;
 
 export function batchRoutes(service: Service, replies: Replies, refuse: Refuse) {
   const { clock } = service;
+  const pace = new BatchPace(clock);
   const runBatch = async (write: WriteRequest): Promise<Response> => {
     const { credentials, request } = write;
     assertNoWriteHeaders(request.headers);
     const options = writeOptions(write);
     assertBodySize(options.bodyBytes ?? 0);
     const dueMs = clock.nowMs() + options.timeoutMs;
-    const release = await service.admitBody(credentials, options, { accessesKeys: true });
+    const release = await service.admitBody(credentials, options, "accessesKeys");
     let lines: readonly string[];
     let timeoutMs: number;
     try {
       lines = splitOperations(await readJsonText(request, clock, assertBodySize, release));
+      if (!pace.tryStart(lines.length)) await pace.nextTurn();
       timeoutMs = dueMs - clock.nowMs();
       if (timeoutMs <= 0) {
         throw timedOut("the batch was not received within the timeout", "not_applied");

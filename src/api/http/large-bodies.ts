@@ -2,18 +2,24 @@
  * Counts the large bodies that no route reserves memory for: those without a declared length, and
  * those of routes that do not write keys. They are received first, and then handled.
  */
+import { refused } from "../../model/errors";
 import { SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../../model/limits";
-import type { Credentials, Service } from "../../service/service";
+import { httpBodyBytesMax } from "../../model/request-limits";
+import type { BodyUse, Credentials, Service } from "../../service/service";
 import { urlPath } from "./origins";
 
-/** The routes that reserve memory for a body of known length, and keep it until they respond. */
-const WRITES_KEYS = /^\/(?:set$|v1\/(?:txn$|batch$|kv\/))/;
+/** The routes that access keys reserve memory for a body of known length themselves. */
+function useOf(url: string): BodyUse {
+  const path = urlPath(url);
+  if (path === "/set" || path.startsWith("/v1/kv/")) return "writesKeys";
+  return path === "/v1/txn" || path === "/v1/batch" ? "accessesKeys" : "other";
+}
 
 export function isUncountedBody({ headers, method, url }: Request): boolean {
   if (method === "GET") return false;
   const length = headers.get("content-length");
   if (length === null) return headers.has("transfer-encoding");
-  return Number(length) > SMALL_BODY_BYTES_MAX && !WRITES_KEYS.test(urlPath(url));
+  return Number(length) > SMALL_BODY_BYTES_MAX && useOf(url) === "other";
 }
 
 /** Receives the body within the caller's share, and calls `handle` with a copy of the request. */
@@ -24,13 +30,20 @@ export async function handleCounted(
 ): Promise<Response> {
   const { method, signal, url } = request;
   const options = { timeoutMs: TIMEOUT_MS_DEFAULT, connection: request };
-  const { bytes: body, release } = await service.receive(credentials, request, options);
+  const [bytesMax, use] = [httpBodyBytesMax(service.limits), useOf(url)];
+  const { bytes: body, release } = await service.receive(credentials, request, options, {
+    bytesMax,
+    use,
+  });
   const headers = new Headers(request.headers);
   headers.delete("content-length");
   headers.delete("transfer-encoding");
   // Other requests may wait for minutes, for example for a lock.
-  if (!WRITES_KEYS.test(urlPath(url))) release?.();
+  if (use === "other") release?.();
   try {
+    if (body.length > bytesMax) {
+      throw refused("too_large", `the body has more than ${bytesMax} bytes`, { limit: bytesMax });
+    }
     const fullUrl = url.startsWith("/") ? `http://localhost${url}` : url;
     return await handle(new Request(fullUrl, { method, headers, body, signal }));
   } finally {

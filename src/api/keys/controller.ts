@@ -173,7 +173,7 @@ export class KeyController {
     };
     const result = await this.service.call(
       write.credentials,
-      { kind: "txn", isWrite: true, read },
+      { kind: "txn", use: "writesKeys", read },
       writeOptions(write),
     );
     assertSucceeded(result);
