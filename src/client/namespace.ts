@@ -28,14 +28,7 @@ import { pages } from "./keys/pages";
 import { COUNT_ONLY, RevisionReader, readKey } from "./keys/revision-reader";
 import type { NewValues, Scope } from "./keys/scope";
 import { watchState } from "./keys/state-watch";
-import {
-  checkTxn,
-  decodeResults,
-  type Operation,
-  type Txn,
-  txnAccesses,
-  validatedResults,
-} from "./keys/txn";
+import { checkTxn, decodeResults, type Operation, type Txn, validatedResults } from "./keys/txn";
 import { applyUpdate } from "./keys/update";
 import { type WatchOptions, watch } from "./keys/watch";
 import { aboutKey } from "./model/checks";
@@ -210,8 +203,9 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     options: IdempotentOptions & { readonly ttlMs: number },
   ): Promise<boolean> {
     this.calls.checkOptions("touch", options === undefined ? {} : options);
-    const operation = { touch: this.scope.fullKey(key), ttl: formatTtl(options?.ttlMs) };
-    return this.writeOne(operation, ({ touched }) => touched, options);
+    const fullKey = this.scope.fullKey(key);
+    const operation = { touch: fullKey, ttl: formatTtl(options?.ttlMs) };
+    return this.writeOne(fullKey, operation, ({ touched }) => touched, options);
   }
 
   /**
@@ -227,8 +221,9 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
   ): Promise<number> {
     this.calls.checkOptions("increment", options);
     const { by, ttlMs } = options;
-    const operation = { increment: this.scope.fullKey(key), by: by ?? undefined, ttlMs };
-    return this.writeOne(operation, ({ value }) => value, options);
+    const fullKey = this.scope.fullKey(key);
+    const operation = { increment: fullKey, by: by ?? undefined, ttlMs };
+    return this.writeOne(fullKey, operation, ({ value }) => value, options);
   }
 
   /**
@@ -530,6 +525,7 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
 
   /** Sends an operation whose result the nodes always retain, and returns a field of it. */
   private async writeOne<Field>(
+    key: string,
     operation: Operation,
     fieldOf: (result: OperationAnswer) => Field | undefined,
     options: IdempotentOptions,
@@ -537,9 +533,9 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     const read = ({ results }: TxnAnswer) => fieldOf(results?.[0] ?? {});
     const shape = (part: unknown): part is TxnAnswer =>
       isTxnAnswer(part) && read(part) !== undefined;
-    const txn = { then: [operation] };
+    const txn = txnOperation({ then: [operation] });
     const { keyCalls } = this.shared;
-    return read(await keyCalls.write(txnOperation(txn), txnAccesses(txn), shape, options)) as Field;
+    return read(await keyCalls.write(txn, [keyAccess(key, true)], shape, options)) as Field;
   }
 }
 

@@ -115,11 +115,13 @@ export class FunctionTurn extends Turn {
   async finishRun(): Promise<void> {
     this.hasReturned = true;
     this.order.wake(this);
+    const { reads } = this;
+    this.reads = null;
     await this.waitForEarlier(this.order.deadlineOf(this.options));
-    const reads = this.reads?.accesses.flat() ?? [];
+    const accesses = reads?.accesses.flat() ?? [];
     const wasRead = ({ key }: Access) =>
-      reads.some((read) => (read.isPrefix ? key.startsWith(read.key) : key === read.key));
-    for (let commit = this.reads?.since.next; commit && !this.isStale; commit = commit.next) {
+      accesses.some((read) => (read.isPrefix ? key.startsWith(read.key) : key === read.key));
+    for (let commit = reads?.since.next; commit && !this.isStale; commit = commit.next) {
       this.isStale = commit.number < this.number && commit.writes.some(wasRead);
     }
   }

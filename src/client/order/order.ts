@@ -163,6 +163,8 @@ export class Order {
   leave(turn: Turn): void {
     turn.hasLeft = true;
     turn.chain = null;
+    // A line can hold the turn for a while, which must not retain its value or other turns.
+    turn.measure = null;
     turn.followed = NO_TURNS;
     for (const line of turn.lines) line.onLeft();
     this.wake(turn);
