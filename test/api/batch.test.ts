@@ -284,6 +284,18 @@ describe("after", () => {
     for (const after of [undefined, "never"]) expect(await sendAfter(after)).toEqual(outcomes);
   });
 
+  test("does not reveal the idempotency keys of another account", async () => {
+    const { send } = testApi();
+    const as = ({ token }) => ({ authorization: `Bearer ${token}` });
+    const admin = as((await send("POST", "/v1/auth/enable")).json().administrator);
+    const body = JSON.stringify({ name: "app", read: ["app/"], write: ["app/"] });
+    const app = as((await send("POST", "/v1/auth/accounts", { body, headers: admin })).json());
+    await batch(send, [{ set: "other", value: 1, idempotency_key: "1" }], admin);
+    const next = [{ delete: "app/a", after: "1" }];
+    expect(statuses(await batch(send, next, app))).toEqual(["out_of_order"]);
+    expect(statuses(await batch(send, next, admin))).toEqual([200]);
+  });
+
   test("needs the very write of a slot, not a later one", async () => {
     const { send } = testApi();
     const { session } = JSON.parse((await send("POST", "/v1/sessions")).text);

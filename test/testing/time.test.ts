@@ -143,3 +143,15 @@ test("expect(...).rejects does not wait for an unrelated real timer", async () =
     clearTimeout(timer);
   }
 });
+
+test("time does not skip ahead while updates wait for a function that does real work", async () => {
+  await using balsa = await startBalsa({ nodes: 1 });
+  let runs = 0;
+  const add = async (count = 0) => {
+    runs++;
+    await Bun.sleep(1);
+    return count + 1;
+  };
+  const counts = await Promise.all([1, 2, 3, 4].map(() => balsa.client.update<number>("n", add)));
+  expect([counts, runs]).toEqual([[1, 2, 3, 4], 4]);
+});
