@@ -119,7 +119,7 @@ export class NodeHandle {
       const isKnown = request.from !== null && request.from <= this.options.projection.revision + 1;
       if (result instanceof RequestError) done(result);
       else if (isKnown) begin(null);
-      else reader.catchUp(result, begin);
+      else reader.catchUp(result, begin, { holder: request.holder ?? NO_ACCOUNT });
     });
   }
 

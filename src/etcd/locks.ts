@@ -43,6 +43,7 @@ const UNREAD_LEADERS_MAX = 16;
 const ERROR_BY_END_REASON: Readonly<Record<string, EtcdErrorName>> = {
   forbidden: "forbidden",
   lagging: "lagging",
+  overloaded: "tooManyRequests",
   shutting_down: "stopped",
 };
 

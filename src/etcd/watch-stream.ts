@@ -86,10 +86,8 @@ export class WatchStream {
       while (!signal.aborted) {
         const response = this.#queue.shift();
         if (this.#queue.length === 0) this.#batch = null;
-        if (response !== undefined) {
-          this.#meterIfUnread();
-          yield response;
-        } else if (this.#failure !== null) throw this.#failure.error;
+        if (response !== undefined) yield response;
+        else if (this.#failure !== null) throw this.#failure.error;
         else if (this.#isHalfClosed && this.#watches.size === 0) return;
         else await this.#waitForResponse();
       }
@@ -106,6 +104,7 @@ export class WatchStream {
     if (this.#queuedBytes < QUEUE_BYTES_MAX || this.#meterTimer !== null) return;
     const { context, credentials, service } = this.#call;
     this.#meterTimer = service.clock.setTimeout(() => {
+      this.#meterTimer = null;
       this.#setQueued ??= service.meterBuffer(credentials, (error) => {
         context.abort(toEtcdError(error));
         context.onProgress?.((reset) => reset());
@@ -115,8 +114,7 @@ export class WatchStream {
   }
 
   #stopMetering(): void {
-    if (this.#meterTimer === null) return;
-    this.#call.service.clock.clearTimeout(this.#meterTimer);
+    if (this.#meterTimer !== null) this.#call.service.clock.clearTimeout(this.#meterTimer);
     this.#meterTimer = null;
     this.#setQueued?.(0);
   }
@@ -294,6 +292,7 @@ export class WatchStream {
     if (response === null) return;
     const bytes = responseBytes(response);
     this.#queuedBytes += bytes;
+    this.#meterIfUnread();
     if (!isWhole || message.revision > watched.backlogEnd || bytes > QUEUE_BYTES_MAX) {
       this.#send(response, message.revision);
       return;

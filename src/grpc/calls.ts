@@ -30,7 +30,7 @@ export interface CallContext {
 /** Memory for a large request message. Calling it releases the memory, once. */
 export interface Reservation {
   (): void;
-  /** Called whenever a part of the message arrives, and with null once it is complete. */
+  /** Called whenever a part of the message arrives, and with null when the handler starts. */
   readonly awaitClient?: ((abort: ((error: unknown) => void) | null) => void) | undefined;
 }
 

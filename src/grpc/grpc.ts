@@ -161,7 +161,6 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
     try {
       for (const message of this.reader.read(bytes)) {
         if (service.traffic) service.traffic.receivedBytes += message.length;
-        this.memory?.awaitClient?.(null);
         if (this.method.kind === "streaming") this.releaseMemory();
         this.onMessage(
           service.protobuf.decode(request, message, service.limits.nestedMessagesMax),
@@ -343,6 +342,8 @@ class UnaryCall extends GrpcCall<UnaryMethod> {
   }
 
   private respond(): void {
+    // Until now the call has waited for its client, to end the request or to read responses.
+    this.memory?.awaitClient?.(null);
     this.method.call(this.request, this).then(
       (response) => {
         if (this.hasLargeResponse) return void this.respondInChunks(response);

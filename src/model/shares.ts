@@ -123,6 +123,6 @@ export interface BudgetUsage {
   readonly used: number;
   /** Largest first. */
   readonly holders: readonly Holding[];
-  /** Whether a request was recently refused or displaced, or stalled transfers fill the budget. */
+  /** Whether watches or stalled transfers fill it, or it recently refused or displaced one. */
   readonly isShort: boolean;
 }

@@ -205,7 +205,7 @@ export class Caller implements Requester {
     const { node } = this.environment;
     const waitMs =
       this.refusal(request) === null ? timeoutMs : Math.min(timeoutMs, catchUpTimeoutMs(node));
-    const error = (await catchUp(node, waitMs)) ?? this.refusal(request);
+    const error = (await catchUp(node, waitMs, this)) ?? this.refusal(request);
     if (error !== null) throw error;
   }
 
@@ -219,7 +219,7 @@ export class Caller implements Requester {
       );
     if (use === "other" || this.accountId === NO_ACCOUNT || check() === null) return;
     const waitMs = Math.min(this.options.timeoutMs, catchUpTimeoutMs(node));
-    const failure = (await catchUp(node, waitMs)) ?? check();
+    const failure = (await catchUp(node, waitMs, this)) ?? check();
     if (failure === null) return;
     const error = asNotApplied(failure);
     const account = this.account?.name ?? null;

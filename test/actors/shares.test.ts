@@ -58,10 +58,12 @@ describe("a budget", () => {
 
   test("reports a shortage for a while after a refusal", () => {
     const clock = new FakeClock();
-    const budget = new Budget("watches", 1, clock);
+    const budget = new Budget("watches", 2, clock);
     budget.claim("a", 1, () => {});
     expect(budget.usage().isShort).toBe(false);
+    const second = budget.claim("a", 1, () => {});
     budget.claim("a", 1, () => {});
+    budget.release(second);
     expect(budget.usage()).toMatchObject({ isShort: true, holders: [{ holder: "a", amount: 1 }] });
     clock.advance(SHORTAGE_REPORT_MS);
     expect(budget.usage().isShort).toBe(false);

@@ -120,10 +120,39 @@ test("why names the holder of an exhausted budget to those who may see it", asyn
   await signIn({ hog: ALL, other: { read: ["other/"] } });
   const why = async (name: string) => (await (await as(name, "/v1/why")).json()).summary;
   expect(await why("admin")).toStartWith("all is well");
-  for (let count = 0; count < 3; count++) await as("hog", "/v1/watch?key=k");
+  for (let count = 0; count < 2; count++) await as("hog", "/v1/watch?key=k");
   const exhausted = "the budget for watch streams is exhausted: 2 of 2 in use, held by";
   expect(await why("admin")).toBe(`${exhausted} account hog (2)`);
   expect(await why("other")).toBe(`${exhausted} other callers (2)`);
+  await (await as("other", "/v1/watch?key=other/k")).body?.cancel();
+  expect(await why("admin")).toContain("was recently exhausted: 1 of 2 in use");
+});
+
+test("why does not attribute the requests of a removed account to the node", async () => {
+  const { as, node, setLarge, signIn } = shared({ largeBytesMax: 100_000 });
+  await signIn({ hog: ALL });
+  await setLarge("hog");
+  await as("hog", "/v1/kv/large");
+  await node.removeAccount("hog");
+  node.run(STALL_MS);
+  expect((await (await as("admin", "/v1/why")).json()).summary).toContain("held by other callers");
+});
+
+test.each([
+  ["a watch that starts", "/v1/watch?key=hog/k"],
+  ["a request that is denied", "/v1/kv/other"],
+])("the read of %s counts against its caller", async (_, path) => {
+  const { as, node, signIn } = shared();
+  await signIn({ hog: { read: ["hog/"] } });
+  const thaw = node.freeze();
+  const response = as("hog", path);
+  const reads = async () => {
+    const { budgets } = await (await as("admin", "/v1/usage/budgets")).json();
+    return budgets.find(({ name }) => name === "reads").holders[0];
+  };
+  expect(await until(reads)).toMatchObject({ name: "hog", amount: 1 });
+  thaw();
+  await (await response).body?.cancel();
 });
 
 test("an inspection stream gives way", async () => {

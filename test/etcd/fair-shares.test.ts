@@ -31,9 +31,9 @@ function shared(limits: TestApiOptions["limits"] = {}) {
   return { ...etcd, beginPut, connect, holders };
 }
 
-/** Waits for the status of the first call. */
-async function statusOf(client: FrameClient): Promise<number> {
-  const read = async () => (await client.streams()).get(1)?.fields["grpc-status"];
+/** Waits for the status of a call. */
+async function statusOf(client: FrameClient, id = 1): Promise<number> {
+  const read = async () => (await client.streams()).get(id)?.fields["grpc-status"];
   return Number(await until(read));
 }
 
@@ -118,4 +118,45 @@ test("a snapshot ends when its account is removed", async () => {
   client.send(FRAME.WINDOW_UPDATE, 0, 0, uint32(2 ** 24));
   client.send(FRAME.WINDOW_UPDATE, 0, 1, uint32(2 ** 24));
   expect([STATUS.PERMISSION_DENIED, STATUS.UNAVAILABLE]).toContain(await statusOf(client));
+});
+
+test("a complete message whose call never starts gives up its memory", async () => {
+  const { beginPut, holders, node } = shared({ largeBytesMax: 100_000 });
+  const stalled = [beginPut("a"), beginPut("b")];
+  await until(() => holders("large_requests").length === 2);
+  for (const client of stalled) {
+    for (let at = FRAME_BYTES_MAX; at < LARGE_PUT.length; at += FRAME_BYTES_MAX) {
+      client.send(FRAME.DATA, 0, 1, LARGE_PUT.subarray(at, at + FRAME_BYTES_MAX));
+    }
+  }
+  node.run(STALL_MS);
+  beginPut("other");
+  await until(() => holders("large_requests").includes("other"));
+  expect(await statusOf(stalled[0])).toBe(STATUS.RESOURCE_EXHAUSTED);
+});
+
+test("an observer that gives way gets an error", async () => {
+  const { connect, node } = shared({ watchesMax: 2 });
+  const [hog, observe] = [connect("hog"), encode("LeaderRequest", { name: key })];
+  const path = { ":path": "/v3electionpb.Election/Observe" };
+  for (const id of [1, 3]) {
+    hog.call(id, "", observe, path);
+    await until(() => node.watchCount === (id + 1) / 2);
+  }
+  connect("other").call(1, "", observe, path);
+  expect(await statusOf(hog, 3)).toBe(STATUS.RESOURCE_EXHAUSTED);
+});
+
+test("events count as unread if they arrive after the client has stopped reading", async () => {
+  const { connect, holders, node } = shared();
+  const hog = connect("hog");
+  hog.open(1, "Watch/Watch");
+  hog.send(FRAME.DATA, 0, 1, framed(encode("WatchRequest", { create_request: { key } })));
+  await until(() => node.watchCount === 1);
+  for (let count = 0; count < 40; count++) {
+    await node.put([["k", "v".repeat(30_000)]]);
+    await new Promise(setImmediate);
+  }
+  node.run(STALL_MS);
+  expect(holders("watch_buffers")).toEqual(["hog"]);
 });

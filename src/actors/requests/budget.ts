@@ -45,6 +45,8 @@ export class Budget {
   used = 0;
   readonly #holdings = new Map<Holder, Holding>();
   #shortageMs = Number.NEGATIVE_INFINITY;
+  /** The amount of the latest claim, or 0 in a budget for transfers. */
+  #claimed = 0;
   /** Shared, because capturing a stack trace per refusal is expensive. */
   #refusal: RequestError | null = null;
 
@@ -62,6 +64,7 @@ export class Budget {
 
   /** Takes a part of the budget, and displaces the newest holds of larger holders if it must. */
   claim(holder: Holder, amount: number, abort: Abort): Hold | RequestError {
+    this.#claimed = amount;
     while (this.used > 0 && this.used + amount > this.capacity) {
       const largest = this.#findLargest();
       if (!largest?.newest || !mayDisplace(this.heldBy(holder), amount, largest.amount)) {
@@ -183,8 +186,15 @@ export class Budget {
     }));
     holders.sort((a, b) => b.amount - a.amount);
     const wasShort = this.clock.nowMs() - this.#shortageMs < SHORTAGE_REPORT_MS;
+    const isFull = this.#claimed > 0 && used + this.#claimed > capacity;
     const isBlocked = used >= capacity && this.#findStalled(() => true) !== null;
-    return { name, capacity, used, holders, isShort: (wasShort && used > 0) || isBlocked };
+    return {
+      name,
+      capacity,
+      used,
+      holders,
+      isShort: used > 0 && (wasShort || isFull || isBlocked),
+    };
   }
 
   #displace(hold: Hold): void {

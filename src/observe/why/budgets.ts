@@ -4,6 +4,9 @@ import { BUDGETS, type BudgetName } from "../../model/shares";
 import type { ShownHolder } from "../../model/usage";
 import type { HealthCheck, HealthInputs } from "./evidence";
 
+/** A budget of bytes is rarely used to the last byte. */
+const EXHAUSTED_SHARE_MIN = 0.9;
+
 export function explainBudgets({
   diagnostics,
   shownBudgets,
@@ -14,7 +17,8 @@ export function explainBudgets({
       (holder) => `${describeHolder(holder)} (${formatAmount(name, holder.amount)})`,
     );
     const heldBy = holders.length === 0 ? "" : `, held by ${formatList(holders)}`;
-    const says = `the budget for ${BUDGETS[name].noun} is exhausted: ${use}${heldBy}`;
+    const state = used < EXHAUSTED_SHARE_MIN * capacity ? "was recently" : "is";
+    const says = `the budget for ${BUDGETS[name].noun} ${state} exhausted: ${use}${heldBy}`;
     return { about: `budget/${name}`, ok: false, says, numbers: { capacity, used } };
   });
 }

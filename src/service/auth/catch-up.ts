@@ -1,5 +1,6 @@
 import type { NodeHandle } from "../../actors/node-handle";
 import { asNotApplied, RequestError } from "../../model/errors";
+import { type Requester, THIS_NODE } from "../../model/shares";
 import { NO_ACCOUNT } from "../../model/types";
 
 /** How long to wait for pending account changes before denying a request. */
@@ -15,9 +16,10 @@ export const catchUpTimeoutMs = (node: NodeHandle): number =>
 export const catchUp = (
   node: NodeHandle,
   timeoutMs = catchUpTimeoutMs(node),
+  requester: Requester = THIS_NODE,
 ): Promise<RequestError | null> =>
   new Promise((resolve) =>
-    node.execute({ kind: "catchUp" }, { account: NO_ACCOUNT, timeoutMs }, (result) =>
+    node.execute({ kind: "catchUp" }, { account: NO_ACCOUNT, requester, timeoutMs }, (result) =>
       resolve(result instanceof RequestError ? asNotApplied(result) : null),
     ),
   );

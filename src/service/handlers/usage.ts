@@ -5,6 +5,7 @@ import { USAGE_WRITERS_SHOWN } from "../../model/limits";
 import { ALL_KEYS, covers, type KeyRange } from "../../model/rights";
 import type { Holder } from "../../model/shares";
 import { spanOfPrefix } from "../../model/txn";
+import { NO_ACCOUNT } from "../../model/types";
 import type { BudgetReport, OwnedUsage, PrefixUsage, ShownHolder } from "../../model/usage";
 import { catchUp, catchUpTimeoutMs } from "../auth/catch-up";
 import type { Caller, Handlers } from "../caller";
@@ -93,7 +94,10 @@ function showOwner(caller: Caller, name: Owner): ShownHolder {
 
 function showHolder(caller: Caller, holder: Holder): ShownHolder {
   if (typeof holder !== "string") {
-    return showOwner(caller, caller.environment.node.access.get(holder)?.name ?? null);
+    const account = caller.environment.node.access.get(holder);
+    if (account !== undefined) return showOwner(caller, account.name);
+    // A request can outlive its account, and a new secret gives an account a new ID.
+    return holder === NO_ACCOUNT ? NO_HOLDER : OTHERS;
   }
   const isVisible = caller.checkPermission(maySeeAllAccounts) === null;
   return isVisible ? { kind: "connection", name: holder } : OTHERS;
