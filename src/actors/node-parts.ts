@@ -328,7 +328,7 @@ function requestParts(options: NodeSettings, cluster: ClusterParts): RequestPart
     reads,
     quota,
     reader,
-    progress: new ProgressMonitor({ clock, host, limits, projection, proposals }),
+    progress: new ProgressMonitor({ clock, host, limits, projection, proposals, time }),
     changes: new MemberChanges({ ...queue, host, limits, operators, view }),
     transfers: new Transfers({ ...queue, host, id: identity.nodeId, limits, operators }),
     commitNotifier: new CommitNotifier({

@@ -4,9 +4,13 @@
  *
  * A stall first shows in `why` and the metrics, then makes the node unready, and finally makes a
  * leader step down. Stepping down affects only liveness, because Raft allows it at any time.
+ *
+ * A stall also pauses the cluster time. No renewal can commit, so leases would otherwise expire
+ * under holders that are alive.
  */
 import { otherVoters, quorumHasFreeSpace } from "../../machines/raft/context";
 import type { KvReader } from "../../store/kv/kv-reader";
+import type { ClusterTime } from "../raft/cluster-time";
 import { every, type Interval, type Module } from "../raft/module";
 import type { RaftHost } from "../raft/raft-host";
 import type { Clock } from "../runtime/clock";
@@ -15,6 +19,8 @@ import type { LagLimits } from "./replication-lag";
 export const defaultProgressLimits = {
   /** The interval between checks. Stalls are counted in checks, so a process pause is not one. */
   progressCheckMs: 500,
+  /** The cluster time pauses after this long without progress. */
+  timedStallMsMax: 1000,
   /** A leader steps down after this long without progress. A faster disk is merely slow. */
   leaderStallMsMax: 6000,
 };
@@ -26,6 +32,7 @@ export interface ProgressMonitorOptions {
   readonly host: Pick<RaftHost, "context" | "step">;
   readonly projection: Pick<KvReader, "appliedIndex" | "workUnits">;
   readonly proposals: { readonly longestWaitMs: number };
+  readonly time: Pick<ClusterTime, "setPaused">;
 }
 
 /** The work that precedes the application of a leader's next entry. Each number only grows. */
@@ -64,11 +71,14 @@ export class ProgressMonitor implements Module {
     this.#interval.stop();
   }
 
+  onApplied(): void {
+    if (this.#stall !== null) this.#pauseTimeIfStalled();
+  }
+
   /** How long writes through this node have been unable to complete, or 0 if they can. */
   get stalledMs(): number {
-    const { host, projection } = this.#options;
-    const ownMs = this.#stall?.appliedIndex === projection.appliedIndex ? this.#stall.ms : 0;
-    if (host.context.leadership !== null) return ownMs;
+    const ownMs = this.#ownStallMs;
+    if (this.#options.host.context.leadership !== null) return ownMs;
     return Math.max(ownMs, this.#reportedMs, this.#isUnlinked ? this.#unlinkedMs : 0);
   }
 
@@ -80,6 +90,10 @@ export class ProgressMonitor implements Module {
   /** Called for each `AppendEntries` of the current leader. */
   onLeaderStall(stalledMs: number): void {
     this.#reportedMs = stalledMs;
+  }
+
+  get #ownStallMs(): number {
+    return this.#stall?.appliedIndex === this.#options.projection.appliedIndex ? this.#stall.ms : 0;
   }
 
   /** No leader can commit without space, and only the current one can still serve reads. */
@@ -109,7 +123,13 @@ export class ProgressMonitor implements Module {
     this.#stall = this.#hasWaitingWrites ? { appliedIndex, ms } : null;
     this.#unlinkedMs = this.#isUnlinked ? this.#unlinkedMs + limits.progressCheckMs : 0;
     if (host.context.leadership !== null) this.#reportedMs = 0;
+    this.#pauseTimeIfStalled();
     this.#checkLeader();
+  }
+
+  #pauseTimeIfStalled(): void {
+    const { limits, time } = this.#options;
+    time.setPaused(this.#ownStallMs >= limits.timedStallMsMax);
   }
 
   /** A leader keeps its role while it applies a large entry, or a needed voter catches up. */

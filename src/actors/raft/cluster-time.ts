@@ -2,8 +2,8 @@ import type { Clock } from "../runtime/clock";
 
 /**
  * The cluster's clock, which timestamps log entries and determines when leases expire. It advances
- * only while there is a leader, at the rate of that node's monotonic clock. Wall clock changes,
- * process pauses and outages therefore do not expire leases or idempotency keys early.
+ * only while a leader makes progress, at the rate of that node's monotonic clock. Wall clock
+ * changes, process pauses and outages therefore do not expire leases or idempotency keys early.
  */
 export class ClusterTime {
   readonly #clock: Clock;
@@ -11,6 +11,7 @@ export class ClusterTime {
   #timeMs = 0;
   #advancedAtMs = 0;
   #arrivedMs = 0;
+  #isPaused = false;
 
   /** `stepMsMax` caps how far one call of `advance` moves the clock. */
   constructor(clock: Clock, stepMsMax: number) {
@@ -51,13 +52,18 @@ export class ClusterTime {
     this.#advancedAtMs = this.#clock.nowMs();
   }
 
+  /** A pause can only delay an expiry, so it is safe at any time. */
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+  }
+
   /**
    * Advances the clock and returns it in whole milliseconds. Call this on every heartbeat, because
    * a longer gap between calls is treated as a process pause.
    */
   advance(): number {
     const nowMs = this.#clock.nowMs();
-    this.#timeMs += Math.min(nowMs - this.#advancedAtMs, this.#stepMsMax);
+    if (!this.#isPaused) this.#timeMs += Math.min(nowMs - this.#advancedAtMs, this.#stepMsMax);
     this.#advancedAtMs = nowMs;
     return Math.floor(this.#timeMs);
   }

@@ -1,3 +1,4 @@
+import { defaultProgressLimits } from "../../../src/actors/health/progress-monitor";
 import { termAt } from "../../../src/machines/raft/log-shape";
 import { indexPlus, type Term } from "../../../src/model/types";
 import type { SimulatedCluster } from "../../../src/simulation/cluster";
@@ -12,6 +13,7 @@ interface EntryOrigin {
   readonly timeMs: number;
   /** Total time with a leader when the entry was appended. */
   readonly ledMs: number;
+  readonly atMs: number;
 }
 
 /** Counts the time in which some node leads. */
@@ -38,10 +40,26 @@ class LedTime {
   }
 }
 
+/** Remembers when a node last went so long without applying an entry that its clock may pause. */
+class Stalls {
+  readonly #nodes = new Map<SimulatedNode, { appliedMs: number; stalledMs: number }>();
+
+  onApplied(node: SimulatedNode, nowMs: number): void {
+    this.#nodes.set(node, { appliedMs: nowMs, stalledMs: this.lastStalledMs(node, nowMs) });
+  }
+
+  lastStalledMs(node: SimulatedNode, nowMs: number): number {
+    const { appliedMs, stalledMs } = this.#nodes.get(node) ?? { appliedMs: 0, stalledMs: -1 };
+    return nowMs - appliedMs >= defaultProgressLimits.timedStallMsMax - ROUNDING_MS
+      ? nowMs
+      : stalledMs;
+  }
+}
+
 /**
  * I14: cluster time advances no faster than real time with a leader, and at the same rate under one
- * running leader. Clock changes and leaderless periods therefore never expire a lease or an
- * idempotency key early.
+ * running leader that is not stalled. Clock changes and leaderless periods therefore never expire a
+ * lease or an idempotency key early.
  */
 export const clusterTime: Invariant = {
   name: "I14 cluster time",
@@ -49,7 +67,9 @@ export const clusterTime: Invariant = {
     /** The latest entry created at each index. */
     const origin: EntryOrigin[] = [];
     const led = new LedTime(cluster);
+    const stalls = new Stalls();
     return {
+      onApplied: (node) => stalls.onApplied(node, cluster.clock.nowMs),
       onChanged: (node, { leadership }) => led.note(node, leadership !== null),
       onEnded: (node) => led.note(node, false),
       onAppended(node, entries) {
@@ -57,6 +77,7 @@ export const clusterTime: Invariant = {
         if (leadership === null) return;
         led.note(node, true);
         const ledMs = led.ms;
+        const atMs = cluster.clock.nowMs;
         for (const { index, term, timeMs } of entries) {
           // The first release went by the wall clock.
           if (earlier.level === 0 && earlier.runsOn(node)) {
@@ -64,12 +85,14 @@ export const clusterTime: Invariant = {
             continue;
           }
           const before = origin[index - 1];
-          origin[index] = { term, timeMs, ledMs };
+          origin[index] = { term, timeMs, ledMs, atMs };
           if (before === undefined || before.term !== termAt(log, indexPlus(index, -1))) continue;
           const passedMs = timeMs - before.timeMs;
           const realMs = ledMs - before.ledMs;
           const isSteady =
-            before.term === currentTerm && realMs < cluster.recipe.timing.electionTimeoutMs;
+            before.term === currentTerm &&
+            realMs < cluster.recipe.timing.electionTimeoutMs &&
+            stalls.lastStalledMs(node, atMs) < before.atMs;
           const least = isSteady ? realMs - ROUNDING_MS : 0;
           if (passedMs >= least && passedMs <= realMs + ROUNDING_MS) continue;
           violate(`node ${node.id} counts ${passedMs} ms up to entry ${index}, not ${realMs}`);
