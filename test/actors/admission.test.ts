@@ -16,6 +16,7 @@ function admitting(free, limits = {}) {
     deadlines: new Deadlines(clock),
     limits: { ...defaultAdmissionLimits, largeBytesMax: 2 * MIB, ...limits },
     freeSlots: () => slots.free,
+    slotHolders: () => [{ holder: "hog", amount: 10 }],
     noSlot: overloaded("no slot"),
     budget: "large_requests",
   });
@@ -162,6 +163,13 @@ describe("callers", () => {
     for (const name of ["a1", "a2", "a3", "b1", "b2"]) acquire(name, 0, 5000, name[0]);
     freeSlots(5);
     expect(admitted).toEqual(["a1", "b1", "a2", "b2", "a3"]);
+  });
+
+  test("wait until their own deadline if another one holds the slots", () => {
+    const { acquire, clock, rejected } = admitting(0);
+    for (const name of ["hog", "other"]) acquire(name, 0, 3000, name);
+    clock.advance(5000);
+    expect(rejected).toEqual(["hog: no slot at 800", "other: no slot at 3000"]);
   });
 
   test("do not overtake forwarded writes without an account", () => {

@@ -12,7 +12,7 @@ import {
   LARGE_BYTES_MAX,
   SMALL_BODY_BYTES_MAX,
 } from "../../model/limits";
-import type { Holder, Release } from "../../model/shares";
+import { type Holder, type Holding, mayDisplace, type Release } from "../../model/shares";
 import { NO_ACCOUNT } from "../../model/types";
 import type { Clock } from "../runtime/clock";
 import type { Deadline, Deadlines } from "../runtime/deadlines";
@@ -49,7 +49,8 @@ interface Waiter {
   readonly order: number;
   readonly byteLength: ByteLength;
   readonly admit: Admit;
-  readonly deadline: Deadline;
+  readonly byMs: number;
+  deadline: Deadline;
 }
 
 export interface AdmissionOptions {
@@ -61,6 +62,8 @@ export interface AdmissionOptions {
    * send their bodies slowly cannot hold them all.
    */
   freeSlots(): number;
+  /** Who holds the slots, largest first. It is slow, and called only when a wait runs out. */
+  slotHolders?(): readonly Holding[];
   /** The error returned when no slot is free. */
   readonly noSlot: RequestError;
   readonly budget: "large_requests" | "large_responses";
@@ -70,6 +73,8 @@ const releaseNothing: Release = () => {};
 
 /** How often a request that lacks memory checks whether a transfer has stalled. */
 const STALL_CHECK_MS = 250;
+/** How long a count of the slots' holders is reused. */
+const CENSUS_MS = 100;
 
 export class Admission {
   readonly memory: Budget;
@@ -77,6 +82,11 @@ export class Admission {
   /** Small requests wait apart from large ones, so that a lack of memory never delays them. */
   readonly #small = new FairQueue<Waiter>();
   readonly #large = new FairQueue<Waiter>();
+  #census: {
+    readonly atMs: number;
+    readonly slots: ReadonlyMap<Holder, number>;
+    readonly most: number;
+  } | null = null;
   #arrivals = 0;
   #isScheduled = false;
   #stallCheck: Deadline | null = null;
@@ -110,8 +120,8 @@ export class Admission {
       return;
     }
     const dueMs = isSmall ? Math.min(clock.nowMs() + limits.admissionWaitMsMax, byMs) : byMs;
-    const deadline = deadlines.add(dueMs, () => this.#reject(queue, waiter));
-    const waiter: Waiter = { holder, order: this.#arrivals++, byteLength, admit, deadline };
+    const deadline = deadlines.add(dueMs, () => this.#onDeadline(queue, waiter));
+    const waiter: Waiter = { holder, order: this.#arrivals++, byteLength, admit, byMs, deadline };
     queue.add(waiter);
     if (displaced !== undefined) this.#reject(queue, displaced);
     this.admitSoon();
@@ -186,6 +196,29 @@ export class Admission {
     this.#large.endTurn(next.holder);
     this.#settle(this.#large, next, this.#reserve(next.byteLength, next.holder));
     return true;
+  }
+
+  /** A caller that is below its share of the slots may wait for as long as its timeout allows. */
+  #onDeadline(queue: FairQueue<Waiter>, waiter: Waiter): void {
+    const { clock, deadlines, limits } = this.#options;
+    const nowMs = clock.nowMs();
+    if (nowMs < waiter.byMs && this.#isBelowShare(waiter.holder, nowMs)) {
+      const dueMs = Math.min(nowMs + limits.admissionWaitMsMax, waiter.byMs);
+      waiter.deadline = deadlines.add(dueMs, () => this.#onDeadline(queue, waiter));
+    } else this.#reject(queue, waiter);
+  }
+
+  #isBelowShare(holder: Holder, nowMs: number): boolean {
+    if (holder === NO_ACCOUNT) return false;
+    if (this.#census === null || nowMs - this.#census.atMs >= CENSUS_MS) {
+      const holders = this.#options.slotHolders?.() ?? [];
+      const slots = new Map(holders.map((one) => [one.holder, one.amount]));
+      // `NO_ACCOUNT` stands for any number of callers.
+      const most = holders.find((one) => one.holder !== NO_ACCOUNT)?.amount ?? 0;
+      this.#census = { atMs: nowMs, slots, most };
+    }
+    const { most, slots } = this.#census;
+    return mayDisplace((slots.get(holder) ?? 0) + this.#small.countOf(holder), 1, most);
   }
 
   #checkStallsLater(): void {

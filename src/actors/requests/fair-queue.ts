@@ -32,6 +32,10 @@ export class FairQueue<Item extends { readonly holder: Holder }> {
     if (line.items.size === 0) this.#lines.delete(item.holder);
   }
 
+  countOf(holder: Holder): number {
+    return this.#lines.get(holder)?.items.size ?? 0;
+  }
+
   headOf(holder: Holder): Item | undefined {
     return this.#lines.get(holder)?.items.values().next().value;
   }
@@ -55,7 +59,7 @@ export class FairQueue<Item extends { readonly holder: Holder }> {
 
   /** For a full queue: returns the item that must give way to one of `holder`, if there is one. */
   findDisplaced(holder: Holder): Item | undefined {
-    const held = this.#lines.get(holder)?.items.size ?? 0;
+    const held = this.countOf(holder);
     const line = this.#longest;
     if (line === null || !mayDisplace(held, 1, line.items.size)) return undefined;
     let newest = line.recent.pop();

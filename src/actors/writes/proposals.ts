@@ -105,6 +105,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
       deadlines: options.deadlines,
       limits: options.limits,
       freeSlots: () => this.free,
+      slotHolders: () => this.usage("writes").holders,
       noSlot: this.overloaded,
       budget: "large_requests",
     });
