@@ -247,7 +247,7 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     if (typeof change !== "function") {
       throw invalidRequestError("the second argument must be a function: update(key, change)");
     }
-    const { signal, timeoutMs } = options;
+    const { keepTtl, signal, timeoutMs, ttlMs } = options;
     const fullKey = scope.fullKey(key);
     const schema = scope.schemaOf(options);
     const { keyCalls } = shared;
@@ -256,7 +256,8 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
       const run = (value: Value | undefined) => turn.run(() => change(value));
       const { next, output } = await applyUpdate(fullKey, item?.value, schema, run);
       const kept = { ifRevision: item?.mod_revision ?? 0, lease: item?.lease };
-      const operation = setOperation(fullKey, next, { ...kept, ...ttlAfterUpdate(item, options) });
+      const ttl = ttlAfterUpdate(item, { keepTtl, ttlMs });
+      const operation = setOperation(fullKey, next, { ...kept, ...ttl });
       try {
         await keyCalls.send(operation, aboutKey(fullKey, isSetAnswer), { signal, timeoutMs });
         turn.onCommitted();

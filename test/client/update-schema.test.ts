@@ -64,6 +64,52 @@ describe("with a schema that hides, converts and adds fields, update", () => {
   });
 });
 
+describe("with a schema that rearranges an array, update", () => {
+  const third = { id: 3, price: 3, hidden: "h3" };
+  const added = { id: 9, price: 9 };
+  const descending = (items) => items.map(toCents).sort((one, other) => other.id - one.id);
+  const odd = (items) => items.map(toCents).filter(({ id }) => id % 2 === 1);
+  const payFirst = ([head, ...rest]) => [{ ...head, paid: true }, ...rest];
+
+  test.each([
+    ["changes a sorted item", descending, payFirst, [first, second, { ...third, paid: true }]],
+    ["removes a sorted item", descending, (items) => items.slice(1), [first, second]],
+    ["adds a sorted item", descending, (items) => [added, ...items], [first, second, third, added]],
+    ["keeps a hidden item", odd, payFirst, [{ ...first, paid: true }, second, third]],
+    ["moves the visible items", odd, (items) => items.toReversed(), [third, second, first]],
+    ["keeps items that are all hidden", () => [], () => [added], [first, second, third, added]],
+  ])("%s", async (_, read, change, expected) => {
+    const { next } = await applyUpdate("k", [first, second, third], schemaOf(read), change);
+    expect(next).toEqual(expected);
+  });
+
+  test.each([
+    ["sorted", [3, 1, 2], (all) => all.toSorted(), [3, 2]],
+    ["deduplicated", [1, 2, 1], (all) => [...new Set(all)], [2]],
+    ["converted into each other", [1, 100], (all) => all.map((one) => one * 100), [100]],
+  ])("removes the first of numbers that are %s", async (_, stored, read, expected) => {
+    const { next } = await applyUpdate("k", stored, schemaOf(read), (all) => all.slice(1));
+    expect(next).toEqual(expected);
+  });
+});
+
+test.each([
+  ["another array", ({ a, b }) => ({ a: [], b: [...b, ...a] }), { a: [], b: [second, first] }],
+  ["a new field", ({ a, b }) => ({ c: [...a], b }), { c: [first], b: [second] }],
+  ["the place of another", ({ a, b }) => ({ a: b, b: a }), { a: [second], b: [first] }],
+  [
+    "another array, and changed",
+    inPlace(({ a, b }) => b.push(Object.assign(a.pop(), { id: 7 }))),
+    { a: [], b: [second, { ...first, id: 7 }] },
+  ],
+])("an object keeps its stored form when it is moved to %s", async (_, change, expected) => {
+  const schema = schemaOf((lists) =>
+    Object.fromEntries(Object.entries(lists).map(([name, items]) => [name, items.map(toCents)])),
+  );
+  const { next } = await applyUpdate("k", { a: [first], b: [second] }, schema, change);
+  expect(next).toEqual(expected);
+});
+
 test("a change in place is stored if the schema returns its input", async () => {
   const change = inPlace(({ list }) => list.push(2));
   const { next } = await applyUpdate(
@@ -88,6 +134,15 @@ test("an instance with private state equals only itself", async () => {
   const schema = schemaOf((cents) => new Amount(cents));
   expect((await applyUpdate("k", 1, schema, (amount) => amount)).next).toBe(1);
   await expect(applyUpdate("k", 1, schema, (amount) => amount.plus(1))).rejects.toThrow("Amount");
+});
+
+test("update keeps the options that it was called with", async () => {
+  await using balsa = await startBalsa();
+  const options = { ttlMs: 60_000 };
+  const updated = balsa.client.update("a", () => 1, options);
+  options.ttlMs = 1_000;
+  await updated;
+  expect((await balsa.client.get("a")).expires_in_ms).toBeGreaterThan(50_000);
 });
 
 test("update returns what a read returns, and gives a TTL only to a new key", async () => {

@@ -44,8 +44,9 @@ export async function applyUpdate<Value>(
     validated(key, structuredClone(value), schema, "not_applied");
   const merge = new Merge();
   const before = merge.describe(stored === undefined ? undefined : await read(stored));
+  merge.trace(stored, before);
   const returned = merge.describe(await run(before.value));
-  const next = storable(merge.apply(stored, before, returned, []));
+  const next = storable(merge.apply(before, returned, []));
   const after = merge.describe(await read(parseValue(next)));
   const path = merge.addedPaths.find((added) => textAt(before, added) === textAt(after, added));
   if (path === undefined) return { next, output: after.value };
@@ -58,6 +59,12 @@ class Merge {
   readonly addedPaths: Path[] = [];
   /** Numbers the values whose contents are hidden. Each equals only itself. */
   private readonly identities = new Map<unknown, number>();
+  /** The stored value of each part of the output, if it is known. */
+  private readonly sources = new Map<Contents, unknown>();
+  /** The objects of the output that have a source. The function may move them anywhere. */
+  private readonly outputs = new Map<unknown, Contents>();
+  /** For each array of the output, the positions of its items in the stored array. */
+  private readonly storedIndexes = new Map<Contents, readonly number[]>();
 
   describe(value: unknown, ancestors: readonly unknown[] = []): Contents {
     const entries = ancestors.includes(value) ? null : entriesOf(value);
@@ -68,45 +75,78 @@ class Merge {
     return { value, text: `${typeTag(value)}{${texts.join()}}`, parts };
   }
 
-  /** Returns `stored` with the differences between `before` and `after`. */
-  apply(stored: unknown, before: Contents, after: Contents, path: Path | null): unknown {
+  /** Records the stored value that each part of the schema's output comes from. */
+  trace(stored: unknown, output: Contents): void {
+    const { parts, value } = output;
+    if (stored === undefined) return;
+    this.sources.set(output, stored);
+    if (parts.size > 0) this.outputs.set(value, output);
+    if (Array.isArray(stored) && Array.isArray(value)) {
+      const items = [...parts.values()];
+      const indexes = matchItems([...this.describe(stored).parts.values()], items);
+      if (indexes === null) return;
+      this.storedIndexes.set(output, indexes);
+      for (const [at, item] of items.entries()) this.trace(stored[indexes[at] ?? at], item);
+    } else if (hasFields(stored) && hasFields(value)) {
+      const fields = new Map(Object.entries(Object(stored)));
+      for (const [name, field] of parts) this.trace(fields.get(name), field);
+    }
+  }
+
+  /** Returns what is stored for `before`, with the differences between it and `after`. */
+  apply(before: Contents | undefined, after: Contents, path: Path | null): unknown {
+    const moved = after.parts.size > 0 ? this.outputs.get(after.value) : undefined;
+    if (moved && before?.value !== after.value) return this.apply(moved, after, null);
+    if (before === undefined) return this.applyToNew(after);
+    const stored = this.sources.get(before);
     if (after.text === before.text) return stored;
     if (stored === undefined && path?.length) this.addedPaths.push(path);
-    const values = [stored, before.value, after.value];
-    if (values.every(Array.isArray) && Object(stored).length === before.parts.size) {
-      return this.applyToItems(Object(stored), [...before.parts.values()], after);
+    const indexes = this.storedIndexes.get(before);
+    if (indexes && Array.isArray(after.value)) {
+      return this.applyToItems(Object(stored), indexes, [...before.parts.values()], after);
     }
-    if (!values.every(hasFields)) return after.value;
+    if (![stored, before.value, after.value].every(hasFields)) return this.applyToNew(after);
     const fields = new Map(Object.entries(Object(stored)));
     for (const name of before.parts.keys()) if (!after.parts.has(name)) fields.delete(name);
     for (const [name, field] of after.parts) {
-      const seen = before.parts.get(name);
-      const inner = path && [...path, name];
-      fields.set(name, seen ? this.apply(fields.get(name), seen, field, inner) : field.value);
+      fields.set(name, this.apply(before.parts.get(name), field, path && [...path, name]));
     }
     return Object.fromEntries(fields);
   }
 
-  /** Items can move, so each is paired with an equal one, or else with the most similar one. */
-  private applyToItems(stored: unknown[], before: readonly Contents[], after: Contents): unknown[] {
-    const indexesByText = new Map<string, number[]>();
-    for (const [at, { text }] of before.entries()) {
-      if (indexesByText.get(text)?.push(at) === undefined) indexesByText.set(text, [at]);
-    }
+  /** A new array or object is the schema's input, except for the objects that were moved into it. */
+  private applyToNew({ parts, value }: Contents): unknown {
+    const isArray = Array.isArray(value);
+    if (!isArray && !hasFields(value)) return value;
+    const entries = Array.from(
+      parts,
+      ([name, part]) => [name, this.apply(undefined, part, null)] as const,
+    );
+    if (entries.every(([name, part]) => part === parts.get(name)?.value)) return value;
+    return isArray ? entries.map(([, item]) => item) : Object.fromEntries(entries);
+  }
+
+  /** `indexes` has the position in `stored` of each item of `before`. */
+  private applyToItems(
+    stored: readonly unknown[],
+    indexes: readonly number[],
+    before: readonly Contents[],
+    after: Contents,
+  ): unknown[] {
     const items = [...after.parts.values()];
-    const equalIndexes = items.map(({ text }) => {
-      const indexes = indexesByText.get(text);
-      // The last index stays, so that a further copy of the item is stored like the original.
-      return indexes?.length === 1 ? indexes[0] : indexes?.shift();
-    });
-    const unpaired = new Map(before.entries());
-    for (const index of equalIndexes) unpaired.delete(index ?? -1);
-    return items.map((item, at) => {
-      const index = equalIndexes[at] ?? findOrigin(item, at, unpaired);
-      const seen = before[index];
-      unpaired.delete(index);
-      return seen === undefined ? item.value : this.apply(stored[index], seen, item, null);
-    });
+    const results = findOrigins(items, before).map(([item, origin]) => ({
+      index: indexes[origin] ?? stored.length,
+      value: this.apply(before[origin], item, null),
+    }));
+    // If the schema chooses the order, the stored order stays, and new items come last.
+    const isReordered = indexes.some((index, at) => index < (indexes[at - 1] ?? 0));
+    if (isReordered) results.sort((one, other) => one.index - other.index);
+    const visible = new Set(indexes);
+    const values = results.map(({ value }) => value);
+    for (const [index, item] of stored.entries()) {
+      if (!visible.has(index)) values.splice(index, 0, item);
+    }
+    return values;
   }
 
   private leafText(value: unknown): string {
@@ -133,6 +173,55 @@ const hasFields = (value: unknown): boolean =>
   !(value instanceof JsonText) &&
   typeof Object(value).toJSON !== "function" &&
   entriesOf(value) !== null;
+
+/**
+ * Returns the index in `stored` of each item of the output, or null if that is unclear. A schema
+ * can sort or filter an array, so items are recognized by the fields that it leaves as they are.
+ */
+function matchItems(stored: readonly Contents[], output: readonly Contents[]): number[] | null {
+  const match = (textOf: (item: Contents) => string | undefined) => {
+    const candidates = groupIndexes(stored.map(textOf));
+    const texts = output.map(textOf);
+    const indexes = texts.map((text) => candidates.get(text)?.shift() ?? -1);
+    const isUnique = texts.every((text) => candidates.get(text)?.length === 0);
+    return indexes.includes(-1) ? null : { indexes, isUnique };
+  };
+  const isKept = (name: string) => match((item) => item.parts.get(name)?.text) !== null;
+  const names = [...(output[0]?.parts.keys() ?? [])].filter(isKept);
+  const found = match((item) =>
+    names.length === 0 ? item.text : names.map((name) => item.parts.get(name)?.text).join(),
+  );
+  if (found?.isUnique) return found.indexes;
+  return stored.length === output.length ? [...output.keys()] : null;
+}
+
+/** Pairs each item with the index of an equal one in `before`, or else of the most similar one. */
+function findOrigins(
+  items: readonly Contents[],
+  before: readonly Contents[],
+): [Contents, number][] {
+  const indexesByText = groupIndexes(before.map(({ text }) => text));
+  const equalIndexes = items.map(({ text }) => {
+    const indexes = indexesByText.get(text);
+    // The last index stays, so that a further copy of the item is stored like the original.
+    return indexes?.length === 1 ? indexes[0] : indexes?.shift();
+  });
+  const unpaired = new Map(before.entries());
+  for (const index of equalIndexes) unpaired.delete(index ?? -1);
+  return items.map((item, at) => {
+    const index = equalIndexes[at] ?? findOrigin(item, at, unpaired);
+    unpaired.delete(index);
+    return [item, index];
+  });
+}
+
+function groupIndexes<Text>(texts: readonly Text[]): Map<Text, number[]> {
+  const groups = new Map<Text, number[]>();
+  for (const [at, text] of texts.entries()) {
+    if (groups.get(text)?.push(at) === undefined) groups.set(text, [at]);
+  }
+  return groups;
+}
 
 /**
  * Returns the index of the item that a changed one comes from, or -1. That is the item which it was
