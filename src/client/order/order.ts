@@ -220,7 +220,7 @@ export class Order {
   errorAfterWait({ signal }: Deadline, isRead: boolean): ClientError {
     const [code, detail] = signal?.aborted
       ? (["aborted", "the caller aborted the call"] as const)
-      : (["timeout", "the call timed out behind this client's earlier calls on its keys"] as const);
+      : (["timeout", "the call timed out waiting for earlier calls on its keys"] as const);
     const retryable = code === "timeout";
     if (!isRead) return unsentError(code, detail, retryable);
     const context = contextWithoutAttempt(this.calls.endpoints.current);
