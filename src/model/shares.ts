@@ -7,7 +7,7 @@ import { type AccountId, NO_ACCOUNT } from "./types";
 
 /**
  * Who holds a part of a budget: an account, or without authentication the address of a connection.
- * `NO_ACCOUNT` stands for the node itself, its peers, and callers that cannot be told apart.
+ * `NO_ACCOUNT` stands for the node itself, its peers, and callers without account or address.
  */
 export type Holder = AccountId | string;
 

@@ -183,6 +183,14 @@ describe("large responses", () => {
     expect(ends.map(({ status }) => status)).toContain("rejected");
   });
 
+  test("a caller whose unread batch holds the budget can still read the usage", async () => {
+    const { as, node, setLarge } = shared({ largeBytesMax: 100_000, readSliceUnits: 2 });
+    await setLarge("hog");
+    await node.put(["a", "b", "c", "d"].map((key) => [key, "v"]));
+    await as("hog", "/v1/batch?timeout=60s", batch({ get: "large" }));
+    expect((await as("hog", "/v1/usage")).status).toBe(200);
+  });
+
   test.each([
     ["many small results", { get: "small" }],
     ["the results of writes", { txn: { then: [{ set: "a", value: 1 }, { get: "large" }] } }],

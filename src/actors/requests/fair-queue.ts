@@ -48,7 +48,7 @@ export class FairQueue<Item extends { readonly holder: Holder }> {
     }
   }
 
-  /** Moves a caller behind all others. */
+  /** Moves a caller to the end of the order. */
   endTurn(holder: Holder): void {
     const line = this.#lines.get(holder);
     if (line === undefined || this.#lines.size === 1) return;

@@ -27,7 +27,7 @@ import type {
   TxnResponse,
 } from "../../model/request";
 import { ALL_KEYS } from "../../model/rights";
-import type { Release, Requester } from "../../model/shares";
+import { type Release, type Requester, THIS_NODE } from "../../model/shares";
 import type { KeySpan } from "../../model/txn";
 import { indexPlus, type Key, type LogIndex, type Revision } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
@@ -189,7 +189,10 @@ export class StateReader implements Module {
   }
 
   usage(request: RequestOf<"usage">, context: Context, done: Done<ResponseOf<"usage">>): void {
-    this.#read({ consistency: "stale" }, context, done, (view) =>
+    const { requester: own = THIS_NODE, timeoutMs } = context;
+    // A long scan waits like a large read, but the caller may be looking for its own unread ones.
+    const requester = this.#options.reads.responses.memory.admits(own.holder) ? own : THIS_NODE;
+    this.#read({ consistency: "stale" }, { requester, timeoutMs }, done, (view) =>
       andThen(measureUsage(view, { ranges: [], ...request }), (usage) => ({
         byteLength: 0,
         itemCount: 0,

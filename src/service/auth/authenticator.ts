@@ -32,7 +32,7 @@ export interface Credentials {
   readonly certificate?: string | null | undefined;
   /** Whether the request has credentials in an unsupported form. */
   readonly isUnreadable?: boolean;
-  /** The remote address. It tells callers without an account apart, and grants nothing. */
+  /** The remote address. It distinguishes callers without an account, and grants nothing. */
   readonly address?: string | undefined;
 }
 
