@@ -17,6 +17,7 @@ import { Leases } from "./coordination/leases";
 import { guardLock } from "./coordination/lock-guard";
 import {
   acquire,
+  checkName,
   isRetryableLockError,
   type LockOptions,
   leaders,
@@ -230,6 +231,7 @@ export class Client extends Namespace {
       { retryPolicy: "read", shape: isLockQueue, send },
       options,
     );
+    checkName(data, name);
     const { schema } = options;
     const holder = data.holder && (await validatedItem(decodeItem(data.holder), schema));
     const waiting = await validatedItems(data.waiting.map(decodeItem), schema);

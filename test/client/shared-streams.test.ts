@@ -13,13 +13,18 @@ afterEach(() => {
 });
 
 /** A client whose `fetch` counts open requests. `intercept` may answer in place of the node. */
-function setUp({ intercept = (_url, _init) => undefined, pageOrigin = null } = {}) {
+function setUp({
+  intercept = (_url, _init) => undefined,
+  pageOrigin = null,
+  rewrite = (url) => url,
+} = {}) {
   const { api, node } = testApi();
   const seen = { open: new Set(), openMax: 0, streams: [], paths: [] };
   const fetch = async (url, init) => {
     const { pathname } = new URL(url);
     seen.paths.push(pathname);
-    const response = (await intercept(url, init)) ?? (await api.handle(new Request(url, init)));
+    const request = () => new Request(rewrite(url), init);
+    const response = (await intercept(url, init)) ?? (await api.handle(request()));
     if (response.headers.get("content-type") !== "text/event-stream") return response;
     if (pathname === "/v1/streams") seen.streams.push(JSON.parse(init.body).subscriptions);
     const reader = response.body.getReader();
@@ -39,12 +44,12 @@ function setUp({ intercept = (_url, _init) => undefined, pageOrigin = null } = {
     return new Response(new ReadableStream({ pull }), response);
   };
   const surroundings = { fetch, pageOrigin, random: () => 0 };
-  const connect = (token) =>
-    shareAllStreams(createClient({ endpoints: [ENDPOINT], surroundings, token }));
+  const create = (token) => createClient({ endpoints: [ENDPOINT], surroundings, token });
+  const connect = (token) => shareAllStreams(create(token));
   const breakAll = () => {
     for (const close of [...seen.open]) close();
   };
-  return { breakAll, client: connect(undefined), connect, node, seen };
+  return { breakAll, client: connect(undefined), connect, create, node, seen };
 }
 
 /** Starts a watch, and collects its values, its losses and its error. */
@@ -292,4 +297,43 @@ test("an observer sees every leader once while it moves between connections", as
   }
   await until(() => leaders.length >= 13);
   expect(leaders).toEqual([null, ...numbers(6).flatMap((n) => [n, null])]);
+});
+
+describe("behind a proxy that merges slashes", () => {
+  const rewrite = (url) => url.replace("/%2F", "/");
+
+  test("a lock with a leading slash has one holder", async () => {
+    const client = setUp({ rewrite }).create();
+    const tryLock = (name) =>
+      client.lock(name, () => "held", { waitMs: 0 }).catch(({ code }) => code);
+    const tries = await client.lock("/job", async () => [
+      await tryLock("/job"),
+      await tryLock("job"),
+      await client.lock("/job", () => "held", { waitMs: 20 }).catch(({ code }) => code),
+    ]);
+    expect(tries).toEqual(["lock_held", "held", "lock_held"]);
+    expect(await tryLock("/job")).toBe("held");
+  });
+
+  test("an observer sees the leader of its own election", async () => {
+    const client = setUp({ rewrite }).create();
+    const observe = () => client.leaders("/job", { signal: stop.signal }).next();
+    expect(await client.elect("/job", observe, { value: 1 })).toMatchObject({
+      value: { value: 1 },
+    });
+  });
+
+  test("and rejects shared streams, a changed name is an error", async () => {
+    const intercept = (url) =>
+      url.includes("/v1/streams") ? new Response("no", { status: 404 }) : undefined;
+    const client = setUp({ intercept, rewrite }).create();
+    const error = {
+      code: "unexpected_answer",
+      message: expect.stringContaining('"/job" to "job"'),
+    };
+    await expect(client.lock("/job", () => "held")).rejects.toMatchObject(error);
+    await expect(client.lockQueue("/job")).rejects.toMatchObject(error);
+    await expect(client.leaders("/job").next()).rejects.toMatchObject(error);
+    expect(await client.count()).toBe(0);
+  });
 });

@@ -3,15 +3,22 @@
 import type { Calls } from "../calls/calls";
 import { reopenDelayMs } from "../calls/retry-loop";
 import type { Attempt, Call, CallOptions, Reply } from "../http/call";
-import { clientError, errorFromReply, isDenial, noResponseError } from "../http/error-mapping";
+import {
+  clientError,
+  errorFromReply,
+  isDenial,
+  noResponseError,
+  unsentError,
+} from "../http/error-mapping";
 import { jsonRequest } from "../http/requests";
 import { pause } from "../http/runtime";
 import { anySignal } from "../http/signals";
+import { isSafeInUrl } from "../keys/key-operation";
 import { type InputValue, txnBody } from "../keys/txn";
 import { isClientError } from "../model/errors";
 import type { EventOptions } from "../model/events";
 import { LOCK_TRY_MS, LOCK_WAIT_MS_MAX, TIMER_MS_MAX } from "../model/limits";
-import type { Leader } from "../model/responses";
+import type { Leader, LockAnswer } from "../model/responses";
 import { isLeaderAnswer, isLockAnswer } from "../model/responses";
 import type { Acquired } from "../model/results";
 import { decodeItem } from "../model/values";
@@ -90,7 +97,7 @@ export async function acquire(
       const { data } = await calls.run(request.call, options);
       const acquired =
         data instanceof Subscription ? await request.wait(data, options.signal) : data;
-      if (acquired !== null) return acquired;
+      if (acquired !== null) return checkName(acquired, nameInPath(path));
       options.timeoutMs = waitRequestTimeoutMs(request.remainingMs);
     }
   } catch (error) {
@@ -103,11 +110,11 @@ export async function acquire(
 
 /** The attempts of one lease to get a lock, by the lock's own route or on a shared stream. */
 class LockRequest {
-  readonly call: Call<Acquired | Subscription> = {
+  readonly call: Call<LockAnswer | Subscription> = {
     retryPolicy: "repeatable",
     isLong: true,
     lane: "stream",
-    shape: (data): data is Acquired | Subscription =>
+    shape: (data): data is LockAnswer | Subscription =>
       data instanceof Subscription || isLockAnswer(data),
     send: (attempt) => this.send(attempt),
   };
@@ -134,7 +141,7 @@ class LockRequest {
   }
 
   /** Waits on a shared stream. Returns null if the request has to be sent again. */
-  async wait(subscription: Subscription, signal: AbortSignal): Promise<Acquired | null> {
+  async wait(subscription: Subscription, signal: AbortSignal): Promise<LockAnswer | null> {
     const { calls, remainingMs } = this;
     const { endpoint } = subscription;
     // A node cannot time a longer wait, so it is sent without a limit and repeated near its end.
@@ -181,11 +188,13 @@ class LockRequest {
       const query = { wait: `${Math.min(this.remainingMs, LOCK_WAIT_MS_MAX)}ms` };
       return jsonRequest({ method: "POST", path, query, headers, body })(attempt);
     };
+    const avoidsUrl = !isSafeInUrl(nameInPath(path));
     // Malformed JSON in one value would make the node refuse all subscriptions of the stream.
-    if (this.remainingMs === 0 || !isJson(body)) return sendAlone();
+    if ((this.remainingMs === 0 && !avoidsUrl) || !isJson(body)) return sendAlone();
     const topic: Topic = {
       from: null,
       isLock: true,
+      avoidsUrl,
       members: () => this.members(),
       onQueued: (data) => {
         this.token = JSON.parse(data).token;
@@ -209,6 +218,16 @@ class LockRequest {
 const nameInPath = (path: string): string =>
   decodeURIComponent(path.slice(path.lastIndexOf("/") + 1));
 
+/** Returns `response` if it is about the lock `name`. Otherwise throws `unexpected_answer`. */
+export function checkName<Response extends { readonly name: string }>(
+  response: Response,
+  name: string,
+): Response {
+  if (response.name === name) return response;
+  const [sent, received] = [JSON.stringify(name), JSON.stringify(response.name)];
+  throw unsentError("unexpected_answer", `a proxy has changed the name ${sent} to ${received}`);
+}
+
 function isJson(text: string): boolean {
   try {
     JSON.parse(text);
@@ -227,6 +246,7 @@ export async function* leaders(
   path: string,
   { onLost, ...options }: ReconnectOptions,
 ): AsyncGenerator<Leader | null, void, undefined> {
+  const name = nameInPath(path);
   let lastEvent = "";
   const read = async function* (stream: EventStream) {
     for await (const { data, event } of stream.events()) {
@@ -234,6 +254,7 @@ export async function* leaders(
       if (event !== "leader" || data === lastEvent) continue;
       const message = calls.readJson(data);
       if (!isLeaderAnswer(message)) return "the stream has an event of an unexpected shape";
+      checkName(message, name);
       lastEvent = data;
       yield message.leader && decodeItem(message.leader);
     }
@@ -244,10 +265,10 @@ export async function* leaders(
     lastEvent = "";
     onLost(reason);
   };
-  const members = () => `"election":${JSON.stringify(nameInPath(path))}`;
+  const members = () => `"election":${JSON.stringify(name)}`;
   const buildRequest = ({ timeout }: Attempt) => ({
     path: `${path}?timeout=${timeout}`,
-    topic: { from: null, isLock: false, members },
+    topic: { from: null, isLock: false, avoidsUrl: !isSafeInUrl(name), members },
   });
   yield* readWithReconnect(calls, { ...options, onLost: handleDisconnect }, { read, buildRequest });
 }

@@ -83,7 +83,7 @@ function keyInUrl(operation: KeyOperation): string {
 const ALTERED_BY_PROXIES = /(^|\/)\.{0,2}\/|\/\.{0,2}$|[\\%;?#\p{Cc}]/u;
 
 /** A character takes up to nine characters in a URL. */
-const isSafeInUrl = (key: string): boolean =>
+export const isSafeInUrl = (key: string): boolean =>
   !ALTERED_BY_PROXIES.test(key) &&
   (9 * key.length <= URL_KEY_LENGTH_MAX || encodeURIComponent(key).length <= URL_KEY_LENGTH_MAX);
 

@@ -66,7 +66,7 @@ export class LongRequests {
    * the data of a successful reply is a `Subscription`. The attempt's signal must abort at its end.
    */
   async send(attempt: Attempt, topic: Topic, sendAlone: () => Promise<Reply>): Promise<Reply> {
-    if (this.dedicated?.aborted === false) {
+    if (topic.avoidsUrl || this.dedicated?.aborted === false) {
       return (await this.subscribe(attempt, topic)) ?? sendAlone();
     }
     const { signal } = attempt.exchange;

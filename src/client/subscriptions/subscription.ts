@@ -13,6 +13,8 @@ export interface Topic {
   /** The first revision to receive, or null for the present. */
   readonly from: number | null;
   readonly isLock: boolean;
+  /** Whether it is shared even when it is alone, because a proxy could rewrite its own URL. */
+  readonly avoidsUrl?: boolean;
   /** Returns the JSON members of the subscription, other than `from` and `timeout`. */
   members(): string;
   /** Called with the data of a lock's `queued` event. */
