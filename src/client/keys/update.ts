@@ -114,7 +114,7 @@ class Merge {
     return Object.fromEntries(fields);
   }
 
-  /** A new array or object is the schema's input, except for the objects that were moved into it. */
+  /** A new array or object is the schema's input, except for the objects moved into it. */
   private applyToNew({ parts, value }: Contents): unknown {
     const isArray = Array.isArray(value);
     if (!isArray && !hasFields(value)) return value;
