@@ -199,8 +199,8 @@ describe("a lock", () => {
   test("fails if another client revoked it, even if the work was not notified", async () => {
     const ends = {
       lease: async () => {
-        const [lease] = (await client.leases.list()).items;
-        await client.leases.revoke(lease.lease);
+        const { holder } = await client.lockQueue("a");
+        await client.leases.revoke(holder.lease);
       },
       key: async () => client.delete(`${(await client.page({ prefix: "a/" })).items[0]?.key}`),
     };
