@@ -79,13 +79,13 @@ interface ClusterParts {
   readonly diskMonitor: DiskMonitor;
   readonly membership: Membership;
   readonly revisionTimes: RevisionTimes;
-  readonly timeRecorder: TimeRecorder;
 }
 
 /** The request queues. */
 interface RequestParts {
   readonly proposals: Proposals;
   readonly progress: ProgressMonitor;
+  readonly timeRecorder: TimeRecorder;
   readonly reads: Reads;
   readonly quota: MemoryQuota;
   readonly changes: MemberChanges;
@@ -289,7 +289,6 @@ function clusterParts(options: NodeSettings, host: RaftHost, events: NodeEvents)
     timings: new RequestTimings(clock, logger),
     time,
     revisionTimes: new RevisionTimes({ clock, file, host, logger, projection, time }),
-    timeRecorder: new TimeRecorder({ clock, host, limits, projection, time }),
     lag: new ReplicationLag({ clock, electionTimeoutMs, host, limits, projection }),
     diskMonitor: new DiskMonitor({ clock, host, limits, log, logger }),
   };
@@ -329,6 +328,7 @@ function requestParts(options: NodeSettings, cluster: ClusterParts): RequestPart
     quota,
     reader,
     progress: new ProgressMonitor({ clock, host, limits, projection, proposals, time }),
+    timeRecorder: new TimeRecorder({ clock, host, limits, projection, proposals, time }),
     changes: new MemberChanges({ ...queue, host, limits, operators, view }),
     transfers: new Transfers({ ...queue, host, id: identity.nodeId, limits, operators }),
     commitNotifier: new CommitNotifier({

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
 import { explain } from "../../src/observe/why/why";
+import { trusted } from "../../src/simulation/pending-request";
 import { simulate } from "../../src/simulation/simulation";
 import { compact } from "../checker/mutants/lagging";
 import { playScript } from "../checker/mutants/script";
@@ -31,6 +32,11 @@ const stalledSeconds = (node) =>
   statusOf(node)
     .metrics()
     .find(({ name }) => name === "balsa_writes_stalled_seconds").samples[0].value;
+
+function grantLease(kit, leader) {
+  const grant = { op: "grant", idempotencyKey: null, lease: 0, ttlMs: 60_000 };
+  kit.cluster.act(() => inspect(leader).proposals.propose(grant, trusted(1000), () => {}));
+}
 
 const why = (node) =>
   explain({
@@ -97,8 +103,11 @@ describe("a stall", () => {
     expect(keepsRole()).toBe(false);
   });
 
-  test("includes writes that the leader never appends", () => {
+  test.each([0, 1])("includes writes that are never appended, with %d leases", (leases) => {
     const { keepsRole, kit, leader } = start();
+    // With a lease, an idle leader appends entries that record the time.
+    if (leases > 0) grantLease(kit, leader);
+    kit.run(100);
     inspect(leader).levels.prepareForWrites = () => false;
     kit.set("key", "stalled", { on: leader, timeoutMs: 20_000 });
     kit.run(3000);
@@ -162,6 +171,42 @@ describe("the leader keeps its role", () => {
     kit.set("key", "written", { on: leader, timeoutMs: 60_000 }).wait();
     expect(kit.nowMs - sinceMs).toBeGreaterThan(1.5 * defaultLimits.leaderStallMsMax);
     expect(keepsRole()).toBe(true);
+  });
+
+  test.each([
+    ["while the only follower that is left loads a snapshot", 9000, true],
+    ["only as long as loading a state of its size can take", 20_000, false],
+  ])("%s", (_, loadMs, isKept) => {
+    const { followers, keepsRole, kit, leader } = start({ loadBytesPerMsMin: 1 });
+    kit.kill(followers[0]);
+    kit.set("large", "x".repeat(5000)).wait();
+    kit.run(2000);
+    compact(kit, leader);
+    kit.boot(followers[0]);
+    const { host } = inspect(followers[0]);
+    const step = host.step.bind(host);
+    let isLoading = false;
+    host.step = (event) => {
+      if (event.type === "snapshot.loaded") isLoading = true;
+      else step(event);
+    };
+    kit.until(() => isLoading, 5000);
+    kit.kill(followers[1]);
+    kit.set("key", "written", { on: leader, timeoutMs: 60_000 });
+    kit.run(loadMs);
+    expect(keepsRole()).toBe(isKept);
+  });
+
+  test("and serves reads while one follower is down and the disk of the other is full", () => {
+    const { followers, keepsRole, kit, leader } = start();
+    kit.set("key", "old").wait();
+    kit.kill(followers[0]);
+    followers[1].disk.capacityBytes = followers[1].disk.usedBytes;
+    kit.set("other", "x".repeat(100_000), { on: leader });
+    kit.run(10_000);
+    expect(inspect(leader).progress.stalledMs).toBeGreaterThan(defaultLimits.leaderStallMsMax);
+    expect([keepsRole(), why(leader).ok]).toEqual([true, false]);
+    expect(kit.get("key").wait()).not.toBeNull();
   });
 
   test("and serves reads while the followers' disks are completely full", () => {

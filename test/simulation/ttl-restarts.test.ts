@@ -30,16 +30,25 @@ function start(nodes, command) {
   return kit;
 }
 
-/** Stops all nodes at once, so that no transfer of leadership can complete. */
-function stopAll(kit) {
-  for (const { process, running } of kit.nodes) {
+/** Stops nodes at once, so that no transfer of leadership can complete. */
+function stopAll(kit, nodes = kit.nodes) {
+  for (const { process, running } of nodes) {
     process.run(() => {
       running.actor.handOver().catch(() => {});
       running.actor.stop().catch(() => {});
     });
   }
   kit.run(50);
-  for (const node of kit.nodes) kit.losePower(node);
+  for (const node of nodes) kit.losePower(node);
+}
+
+function stopLeaderLast(kit) {
+  const leader = kit.leader();
+  for (const follower of kit.others(leader)) {
+    kit.kill(follower);
+    kit.run(50);
+  }
+  stopAll(kit, [leader]);
 }
 
 const crashAll = (kit) => kit.nodes.map((node) => kit.losePower(node));
@@ -67,6 +76,12 @@ describe.each(Object.keys(KINDS))("a %s", (kind) => {
     const livedMs = measureLifetime(KINDS[kind], { nodes: 1, stop: stopAll, uptimeMs: 1500 });
     expect(livedMs).toBeGreaterThanOrEqual(TTL_MS);
     expect(livedMs).toBeLessThanOrEqual(TTL_MS + 600);
+  });
+
+  test("expires on time if three nodes stop in turn, and the leader is the last", () => {
+    const restarts = { nodes: 3, stop: stopLeaderLast, uptimeMs: 1500 };
+    // The leader's clock also runs during the five stops, for 150 ms each.
+    expect(measureLifetime(KINDS[kind], restarts)).toBeWithin(TTL_MS - 750, TTL_MS + 600);
   });
 
   test.each([

@@ -8,7 +8,8 @@
  * A stall also pauses the cluster time. No renewal can commit, so leases would otherwise expire
  * under holders that are alive.
  */
-import { otherVoters, quorumHasFreeSpace } from "../../machines/raft/context";
+import { knownFullDisks, majority, otherVoters, votersOf } from "../../machines/raft/context";
+import type { NodeId } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
 import type { ClusterTime } from "../raft/cluster-time";
 import { every, type Interval, type Module } from "../raft/module";
@@ -23,6 +24,8 @@ export const defaultProgressLimits = {
   timedStallMsMax: 1000,
   /** A leader steps down after this long without progress. A faster disk is merely slow. */
   leaderStallMsMax: 6000,
+  /** A voter that loads a snapshot reports no progress. It gets the time to load at this rate. */
+  loadBytesPerMsMin: 10_000,
 };
 export type ProgressLimits = Readonly<typeof defaultProgressLimits>;
 
@@ -30,7 +33,7 @@ export interface ProgressMonitorOptions {
   readonly clock: Clock;
   readonly limits: ProgressLimits & Pick<LagLimits, "lagMsMax">;
   readonly host: Pick<RaftHost, "context" | "step">;
-  readonly projection: Pick<KvReader, "appliedIndex" | "workUnits">;
+  readonly projection: Pick<KvReader, "appliedIndex" | "memoryUsage" | "workUnits">;
   readonly proposals: { readonly longestWaitMs: number };
   readonly time: Pick<ClusterTime, "setPaused">;
 }
@@ -98,7 +101,14 @@ export class ProgressMonitor implements Module {
 
   /** No leader can commit without space, and only the current one can still serve reads. */
   get #lacksDiskSpace(): boolean {
-    return !quorumHasFreeSpace(this.#options.host.context);
+    const { context } = this.#options.host;
+    const full = knownFullDisks(context);
+    if (full.size === 0) return false;
+    // Only a leader is connected to all members, so only it knows which of them are down.
+    const isUp = (id: NodeId) =>
+      context.leadership === null || id === context.id || context.peers.has(id);
+    const voters = votersOf(context);
+    return voters.filter(({ id }) => isUp(id) && !full.has(id)).length < majority(voters.length);
   }
 
   get #isUnlinked(): boolean {
@@ -142,8 +152,20 @@ export class ProgressMonitor implements Module {
     else {
       const idleMs = last.idleMs + limits.progressCheckMs;
       this.#lastWork = { work: last.work, idleMs };
-      if (idleMs >= limits.leaderStallMsMax) host.step({ type: "progress.stalled", idleMs });
+      if (idleMs >= this.#idleMsMax) host.step({ type: "progress.stalled", idleMs });
     }
+  }
+
+  /** How long this leader may make no progress before it steps down. */
+  get #idleMsMax(): number {
+    const { host, limits, projection } = this.#options;
+    const isLoading = otherVoters(host.context).some((voter) => {
+      const transfer = host.context.leadership?.progress.get(voter)?.transfer ?? null;
+      return transfer !== null && transfer.acknowledgedBytes === transfer.snapshot.byteLength;
+    });
+    if (!isLoading) return limits.leaderStallMsMax;
+    const { dataBytes, historyBytes } = projection.memoryUsage;
+    return limits.leaderStallMsMax + (dataBytes + historyBytes) / limits.loadBytesPerMsMin;
   }
 
   /** Returns null unless this node leads. */

@@ -7,6 +7,7 @@
  */
 import { quorumHasFreeSpace } from "../../machines/raft/context";
 import type { KvReader } from "../../store/kv/kv-reader";
+import type { ProgressLimits } from "../health/progress-monitor";
 import type { ClusterTime } from "../raft/cluster-time";
 import { every, type Interval, type Module } from "../raft/module";
 import type { RaftHost } from "../raft/raft-host";
@@ -20,12 +21,13 @@ export type TimeRecorderLimits = Readonly<typeof defaultTimeRecorderLimits>;
 
 export interface TimeRecorderOptions {
   readonly clock: Clock;
-  readonly limits: TimeRecorderLimits;
+  readonly limits: TimeRecorderLimits & Pick<ProgressLimits, "progressCheckMs">;
   readonly host: Pick<RaftHost, "context" | "isServing" | "step">;
   readonly projection: Pick<
     KvReader,
     "appliedIndex" | "earliestDeadlineMs" | "lastTimeMs" | "leases"
   >;
+  readonly proposals: { readonly longestWaitMs: number };
   readonly time: Pick<ClusterTime, "advance">;
 }
 
@@ -49,13 +51,20 @@ export class TimeRecorder implements Module {
     this.record();
   }
 
+  /** The cluster may be stopping node by node, and later entries may then find no quorum. */
+  onPeerLost(): void {
+    this.record();
+  }
+
   /** Appends an entry if this node leads, something can expire and the last is `ageMsMin` old. */
   record(ageMsMin = 1): void {
-    const { host, projection, time } = this.#options;
+    const { host, limits, projection, proposals, time } = this.#options;
     const { context } = host;
     const canExpire = projection.earliestDeadlineMs !== Infinity || projection.leases.size > 0;
     // An entry that is still in flight is recent, or else a further one would not commit either.
     if (!canExpire || !host.isServing || projection.appliedIndex < context.log.lastIndex) return;
+    // A record would count as progress, and hide that other writes are stalled.
+    if (proposals.longestWaitMs >= limits.progressCheckMs) return;
     // The reserve of a full disk is for deletes.
     if (context.fullDisks.has(context.id) || !quorumHasFreeSpace(context)) return;
     if (time.advance() - projection.lastTimeMs >= ageMsMin) host.step({ type: "noop.requested" });
