@@ -62,7 +62,7 @@ export const HOLDER_KINDS = ["account", "connection", "others", "none"] as const
 /** A holder as one caller sees it. */
 export interface ShownHolder {
   readonly kind: (typeof HOLDER_KINDS)[number];
-  /** The name of the account or the address of the connection. Otherwise null. */
+  /** The name of the account or the connection's address, or `host:*` for several; else null. */
   readonly name: string | null;
 }
 

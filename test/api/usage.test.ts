@@ -134,6 +134,21 @@ test("the budgets name only the holders that the caller may see", async () => {
   ]);
 });
 
+test("the connections of one host are combined, so that a leak of streams stands out", async () => {
+  const { admin, get, mail, node } = await tenants();
+  const leak = (host: string, length: number) =>
+    Array.from({ length }, (_, at) => ({ holder: `${host}:${5000 + at}`, amount: 1 }));
+  const single = { holder: "10.0.0.8:5000", amount: 2 };
+  const holders = [single, ...leak("10.0.0.7", 1000), ...leak("[fd00::7]", 22)];
+  node.overrides.budgets = () => [{ name: "watches", capacity: 1024, used: 1024, holders }];
+  expect((await get("/v1/usage/budgets", admin)).budgets[0].holders).toEqual([
+    { kind: "connection", name: "10.0.0.7:*", amount: 1000 },
+    { kind: "connection", name: "[fd00::7]:*", amount: 22 },
+    { kind: "connection", name: "10.0.0.8:5000", amount: 2 },
+  ]);
+  expect(holdersOf((await get("/v1/usage/budgets", mail)).budgets[0].holders)).toEqual(["others"]);
+});
+
 test("an open watch is listed under its account", async () => {
   const { admin, api, get, shop } = await tenants();
   const watch = await api.handle(new Request("http://localhost/v1/watch?prefix=orders/", shop));

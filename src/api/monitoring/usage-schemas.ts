@@ -47,7 +47,7 @@ const holder = {
       "`none` is what belongs to no account or connection.",
   }),
   name: OrNull(Type.String(), {
-    description: "The name of the account or the address of the connection.",
+    description: "The name of the account, the address of the connection, or `host:*` for several.",
   }),
 };
 

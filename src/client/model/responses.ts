@@ -1330,7 +1330,7 @@ export interface BudgetUsage {
      * `none` is what belongs to no account or connection.
      */
     kind: "account" | "connection" | "others" | "none";
-    /** The name of the account or the address of the connection. */
+    /** The name of the account, the address of the connection, or `host:*` for several. */
     name: string | null;
     amount: number;
   }[];
@@ -1390,7 +1390,7 @@ export interface OwnerUsage {
    * `none` is what belongs to no account or connection.
    */
   kind: "account" | "connection" | "others" | "none";
-  /** The name of the account or the address of the connection. */
+  /** The name of the account, the address of the connection, or `host:*` for several. */
   name: string | null;
   leases: number;
   lease_bytes: number;

@@ -3,7 +3,7 @@ import { maySeeAccount, maySeeAllAccounts, mayWrite } from "../../model/access";
 import type { Owner } from "../../model/account";
 import { USAGE_WRITERS_SHOWN } from "../../model/limits";
 import { ALL_KEYS, covers, type KeyRange } from "../../model/rights";
-import type { Holder } from "../../model/shares";
+import type { Holder, Holding } from "../../model/shares";
 import { spanOfPrefix } from "../../model/txn";
 import { NO_ACCOUNT } from "../../model/types";
 import type { BudgetReport, OwnedUsage, PrefixUsage, ShownHolder } from "../../model/usage";
@@ -74,7 +74,7 @@ function rankOwners(caller: Caller, owners: ReadonlyMap<Owner, OwnedUsage>, limi
 function reportBudgets(caller: Caller, limit: number): BudgetReport {
   const { status } = caller.environment.node;
   const budgets = status.budgets().map((budget) => {
-    const rows = budget.holders.map(({ amount, holder }) => ({
+    const rows = combineConnections(budget.holders).map(({ amount, holder }) => ({
       ...showHolder(caller, holder),
       amount,
     }));
@@ -85,6 +85,23 @@ function reportBudgets(caller: Caller, limit: number): BudgetReport {
     return { ...budget, holders };
   });
   return { node: status.vitals().id, budgets };
+}
+
+/**
+ * Combines the connections of one host as `host:*`. A program that leaks streams opens a connection
+ * for each, so none of them would stand out.
+ */
+function combineConnections(holdings: readonly Holding[]): readonly Holding[] {
+  const groups = new Map<Holder, Holding>();
+  for (const { amount, holder } of holdings) {
+    const group = typeof holder === "string" ? holder.replace(/:\d+$/, ":*") : holder;
+    const sum = groups.get(group)?.amount;
+    groups.set(
+      group,
+      sum === undefined ? { holder, amount } : { holder: group, amount: sum + amount },
+    );
+  }
+  return [...groups.values()];
 }
 
 function showOwner(caller: Caller, name: Owner): ShownHolder {
