@@ -120,6 +120,17 @@ describe("a lease", () => {
     const rest = await json(LeasesResponse, "GET", `/v1/leases?after=${first.next_after}`);
     expect([rest.items.length, rest.next_after]).toEqual([1, null]);
   });
+
+  test("with long keys ends a page of the listing early", async () => {
+    const { json, send } = setup();
+    for (let count = 0; count < 6; count++) {
+      const { lease } = await json(LeaseResponse, "POST", "/v1/leases", { ttl: "1h" });
+      await transact(send, { then: [{ set: `${count}`.padEnd(1_000_000), value: 1, lease }] });
+    }
+    const first = await json(LeasesResponse, "GET", "/v1/leases");
+    const rest = await json(LeasesResponse, "GET", `/v1/leases?after=${first.next_after}`);
+    expect([first.items.length, rest.items.length, rest.next_after]).toEqual([5, 1, null]);
+  });
 });
 
 describe("a lock", () => {

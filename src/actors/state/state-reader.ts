@@ -171,11 +171,16 @@ export class StateReader implements Module {
   leases(request: RequestOf<"leases">, context: Context, done: Done<ResponseOf<"leases">>): void {
     const { projection } = this.#options;
     this.#readLeases(request, context, done, (_, describe) => {
-      const { ids, more } = projection.leases.list(request);
+      const page = projection.leases.list(request);
+      let { more } = page;
       let byteLength = 0;
-      const leases = ids.flatMap((id) => {
+      const leases = page.ids.flatMap((id) => {
         const lease = projection.leases.get(id);
         if (lease === undefined) return [];
+        if (byteLength >= LIST_BYTES_MAX) {
+          more = true;
+          return [];
+        }
         const keys = projection.keysOfLease(id, request.keysMax ?? LEASE_KEYS_SHOWN);
         for (const key of keys) byteLength += key.length;
         return { ...this.#describeLease(lease), keyCount: projection.leases.keysOf(id).size, keys };
