@@ -155,6 +155,7 @@ describe("POST /v1/batch", () => {
       ["\n", 400],
       [bodyOf(sets(BATCH_OPERATIONS_MAX + 1)), 400],
       [bodyOf(sets(1)).padEnd(BATCH_BYTES_MAX + 1), 413],
+      [bodyOf(Array(3).fill({ set: "a", value: "x".repeat(0.4 * BATCH_BYTES_MAX) })), 413],
     ] as const;
     for (const [body, status] of refusals) {
       const response = await send("POST", "/v1/batch", { body });

@@ -7,6 +7,7 @@ import {
   BATCH_OPERATIONS_MAX,
   BATCH_SMALL_RESULTS_BYTES_MAX,
 } from "../../model/limits";
+import { httpBodyBytesMax } from "../../model/request-limits";
 import type { Service } from "../../service/service";
 import { readJsonText } from "../http/bodies";
 import type { Replies } from "../http/replies";
@@ -27,18 +28,23 @@ type Refuse = (error: unknown, request: Request) => RequestError;
 
 export function batchRoutes(service: Service, replies: Replies, refuse: Refuse) {
   const { clock } = service;
+  // An operation whose key does not fit into a URL has no other route, so one may be this large.
+  const bodyBytesMax = httpBodyBytesMax(service.limits);
   const pace = new BatchPace(clock);
   const runBatch = async (write: WriteRequest): Promise<Response> => {
     const { credentials, request } = write;
     assertNoWriteHeaders(request.headers);
     const options = writeOptions(write);
-    assertBodySize(options.bodyBytes ?? 0);
+    assertBodySize(options.bodyBytes ?? 0, bodyBytesMax);
     const dueMs = clock.nowMs() + options.timeoutMs;
     const release = await service.admitBody(credentials, options, "accessesKeys");
     let lines: readonly string[];
     let timeoutMs: number;
     try {
-      lines = splitOperations(await readJsonText(request, clock, assertBodySize, release));
+      const { bytes, text } = await readJsonText(request, clock, release);
+      lines = splitOperations(text);
+      const isOneOperation = lines.length === 1 && /\}\r?\n?$/.test(text.slice(-3));
+      assertBodySize(bytes, isOneOperation ? bodyBytesMax : BATCH_BYTES_MAX);
       if (!pace.tryStart(lines.length)) await pace.nextTurn();
       timeoutMs = dueMs - clock.nowMs();
       if (timeoutMs <= 0) {
@@ -85,10 +91,10 @@ function assertNoWriteHeaders(headers: Headers): void {
   throw invalidRequest(`a batch takes no ${name} header; ${hint}`);
 }
 
-function assertBodySize(actual: number): void {
-  if (actual <= BATCH_BYTES_MAX) return;
-  const detail = `the batch has ${actual} bytes; at most ${BATCH_BYTES_MAX} are allowed`;
-  throw refused("too_large", detail, { actual, limit: BATCH_BYTES_MAX });
+function assertBodySize(actual: number, limit: number): void {
+  if (actual <= limit) return;
+  const detail = `the batch has ${actual} bytes; at most ${limit} are allowed`;
+  throw refused("too_large", detail, { actual, limit });
 }
 
 /** Matches each line that is not blank, from its first character that is not white space. */

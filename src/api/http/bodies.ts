@@ -33,16 +33,14 @@ export async function readOptionalJsonBody(request: Request, clock: Clock): Prom
   return text === "" ? {} : parseStrictJson(text).parsed;
 }
 
-/** Decodes a body of JSON without parsing it. `assertSize` is called with its size in bytes. */
+/** Decodes a body of JSON without parsing it, and returns it with its size. */
 export async function readJsonText(
   request: Request,
   clock: Clock,
-  assertSize: (bytes: number) => void,
   memory?: Release,
-): Promise<string> {
-  const bytes = await readBytes(request, clock, memory);
-  assertSize(bytes.length);
-  return decodeJson(bytes);
+): Promise<{ readonly text: string; readonly bytes: number }> {
+  const body = await readBytes(request, clock, memory);
+  return { text: decodeJson(body), bytes: body.length };
 }
 
 /** Reads the body of `POST /v1/txn`. */

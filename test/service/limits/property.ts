@@ -75,8 +75,7 @@ export async function checkLimits(
           const write = (kind === "set" ? drawSet : drawTxn)(random, ++id, limits, sender);
           const { key, value } = write.kind === "set" ? write : write.success[0];
           const references = { lease, revision: node.projection.get(key)?.modRevision ?? 0 };
-          const isAccepted =
-            isValid(write, limits, sender) && (sender.fits?.(write, references) ?? true);
+          const isAccepted = isValid(write, limits, sender);
           const lacksMatch =
             sender.tagsMax > 1 && write.tags > 0 && !write.isNoneMatch && references.revision === 0;
           const expected = isAccepted ? (lacksMatch ? "condition failed" : "ok") : "refused";

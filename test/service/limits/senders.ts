@@ -30,8 +30,6 @@ export interface References {
 
 export interface Sender extends Features {
   readonly kinds: readonly Write["kind"][];
-  /** The largest body that it can send, apart from the limits on every write. */
-  fits?(write: Write, references: References): boolean;
   /** Returns "ok", "condition failed" or "refused". Any other text is an unexpected response. */
   send(write: Write, references: References): Promise<string>;
 }
@@ -127,9 +125,6 @@ function batchLine(write: Write, references: References): string {
   return JSON.stringify({ ...fields, idempotency_key: write.idempotencyKey });
 }
 
-const fitsBatch = (write: Write, references: References): boolean =>
-  Buffer.byteLength(batchLine(write, references)) <= 2 * 1024 * 1024;
-
 function callGrpc(
   address: string,
   [path, message]: ReturnType<typeof etcdRequest>,
@@ -208,7 +203,6 @@ export function openSenders(node: TestNode, requestLimits: RequestLimits) {
     batch: {
       kinds: BOTH,
       tagsMax: 1,
-      fits: fitsBatch,
       async send(write, references) {
         const [status, text] = await request("POST", "/v1/batch", batchLine(write, references));
         return httpOutcome(status === 200 ? JSON.parse(text).status : status, text);
@@ -217,9 +211,6 @@ export function openSenders(node: TestNode, requestLimits: RequestLimits) {
     client: {
       kinds: BOTH,
       tagsMax: 1,
-      // A set with a lease has its key either in a URL or in a batch.
-      fits: (write, references) =>
-        !write.hasLease || write.key.length < 16 * 1024 || fitsBatch(write, references),
       async send(write, { lease, revision }) {
         const { idempotencyKey } = write;
         try {
