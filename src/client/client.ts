@@ -38,7 +38,7 @@ import { Scope } from "./keys/scope";
 import { decodeResults } from "./keys/txn";
 import { isClientError } from "./model/errors";
 import type { EventOptions } from "./model/events";
-import { LEASE_TTL_MS_DEFAULT, TIMEOUT_MS_DEFAULT } from "./model/limits";
+import { LEASE_TTL_MS_DEFAULT } from "./model/limits";
 import type {
   CompactAnswer,
   Leader,
@@ -97,7 +97,7 @@ export class Client extends Namespace {
   /** @internal */
   constructor(options: ClientOptions) {
     const calls = createCalls(options);
-    const sessions = new Sessions(calls, options.timeoutMs ?? TIMEOUT_MS_DEFAULT);
+    const sessions = new Sessions(calls);
     const keyCalls = new KeyCalls(new Order(calls), sessions);
     const queueClient: QueueClient = {
       calls,

@@ -253,8 +253,10 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     const { keyCalls } = shared;
     return retryConflicts(keyCalls.order, [keyAccess(fullKey, true)], options, async (turn) => {
       const { item } = await readKey(calls, fullKey, "linearizable", { signal, timeoutMs });
-      const run = (value: Value | undefined) => turn.run(() => change(value));
-      const { next, output } = await applyUpdate(fullKey, item?.value, schema, run);
+      // The schema can call the client just as `change` can.
+      const { next, output } = await turn.run(() =>
+        applyUpdate(fullKey, item?.value, schema, change),
+      );
       const kept = { ifRevision: item?.mod_revision ?? 0, lease: item?.lease };
       const ttl = ttlAfterUpdate(item, { keepTtl, ttlMs });
       const operation = setOperation(fullKey, next, { ...kept, ...ttl });

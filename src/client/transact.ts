@@ -168,7 +168,7 @@ export function transact<Stored, Input, Result>(
     let txn: Txn | null;
     try {
       result = await turn.run(() => work(new Transaction(calls, state, scope, queueClient)));
-      txn = await state.finish();
+      txn = await keyCalls.order.waitForSchemas(turn, state.finish());
     } catch (error) {
       state.close();
       // The function may have thrown because of what it read.

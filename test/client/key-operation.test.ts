@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { type ClientOptions, createClient, JsonText } from "../../src/client";
 import { URL_KEY_LENGTH_MAX } from "../../src/client/model/limits";
+import { BATCH_BYTES_MAX, BODY_BYTES_MAX } from "../../src/model/limits";
 import { FakeNetwork, fakeResponse, problem } from "./fake-network";
 
 const A = "http://a:1";
@@ -70,4 +71,40 @@ test("invalid JSON cannot add a line to a batch", async () => {
   const text = new JsonText('1}\n{"delete":"kept"');
   await expect(client.set("a//b", text)).rejects.toMatchObject({ code: "invalid_request" });
   expect(await client.get("kept")).not.toBeNull();
+});
+
+test("one broken connection does not move a key into a URL", async () => {
+  const network = new FakeNetwork();
+  const client = createClient({ endpoints: [A], surroundings: network.surroundings });
+  network.script(A, "request lost", "up");
+  await network.settle(client.delete("a//b"));
+  expect(network.requests.map((line) => line.split(" ")[1])).toEqual(["POST", "POST"]);
+});
+
+test("a value that exceeds a batch stays out of a URL too", async () => {
+  const { client, network } = behindProxy();
+  const { lease } = await client.leases.grant(60_000);
+  const escaped = "\u0001".repeat(BATCH_BYTES_MAX / 5);
+  for (const key of ["a//b", "k".repeat(30_000)]) {
+    expect(await client.set(key, escaped, { lease })).toMatchObject({ key });
+  }
+  const refused = client.set("a;b", new Uint8Array(BODY_BYTES_MAX));
+  await expect(refused).rejects.toMatchObject({ code: "too_large" });
+  network.requests.length = 0;
+  await Promise.all([client.get("a"), client.get("b")]);
+  expect(network.requests).toHaveLength(1);
+});
+
+test("a proxy's limit on bodies does not move a key into a URL", async () => {
+  const network = new FakeNetwork();
+  const client = createClient({ endpoints: [A], surroundings: network.surroundings });
+  network.script(A, async (request) =>
+    (await request.clone().text()).length > 1_000
+      ? new Response("too large", { status: 413, headers: { "content-type": "text/html" } })
+      : network.backend.api.handle(request),
+  );
+  const sets = () => ["a", "b"].map((key) => client.set(key, "x".repeat(600)));
+  for (let round = 0; round < 2; round++) await Promise.all([client.delete("a//b"), ...sets()]);
+  const paths = network.requests.map((line) => line.replace(/.* |\?.*/g, ""));
+  expect(paths.sort()).toEqual([...Array(4).fill("/set"), ...Array(4).fill("/v1/batch")]);
 });

@@ -1,9 +1,10 @@
 /** The calls of one client take effect in the order in which they were made. */
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { type ClientOptions, createClient, JsonText } from "../../src/client";
 import {
   BATCH_OPERATIONS_MAX,
   BATCH_RECHECK_MS,
+  BATCHED_LENGTH_MAX,
   FUNCTION_TURN_MS_MAX,
 } from "../../src/client/model/limits";
 import { noLeader, notEnabled, outOfSpace, overloaded } from "../../src/model/errors";
@@ -79,7 +80,59 @@ test("a slow schema does not let a later call overtake", async () => {
   expect(await all([...adds, ...sets])).toMatchObject([...added, {}, {}, 2]);
 });
 
+describe.each([0, 5])("a schema that reads the keys of its call after %d ms", (delayMs) => {
+  test.each<[string, (users) => Promise<unknown>]>([
+    ["set", (users) => users.set("a", 2)],
+    ["txn", (users) => users.txn({ then: [{ set: "a", value: 2 }] })],
+    ["update", (users) => users.update("a", () => 2)],
+    ["transact", (users) => users.transact((tx) => tx.set("a", 2))],
+  ])("does not deadlock %s", async (name, write) => {
+    const { all, client, network, read, sleep } = setUp();
+    await client.set("u/a", 1);
+    const validate = async (value: unknown) => {
+      if (delayMs > 0) await sleep(delayMs);
+      await client.count("u/");
+      return { value };
+    };
+    await all([write(client.namespace("u/", { schema: { "~standard": { validate } } }))]);
+    expect(await read("u/a")).toBe(2);
+    const isSlow = name === "transact" || (delayMs > 0 && name !== "update");
+    expect(Math.floor(network.now / FUNCTION_TURN_MS_MAX)).toBe(Number(isSlow));
+  });
+});
+
+test("writes never overtake a schema, however slow it is", async () => {
+  const { all, client, read, sleep } = setUp();
+  const validate = (value: unknown) => sleep(4 * FUNCTION_TURN_MS_MAX).then(() => ({ value }));
+  const checked = client.namespace("", { schema: { "~standard": { validate } } });
+  await all([checked.set("a", 1), client.set("a", 2)]);
+  expect(await read("a")).toBe(2);
+});
+
+test("many calls on prefixes and keys keep their order, at a linear cost", async () => {
+  const { all, client } = setUp();
+  const startsWith = spyOn(String.prototype, "startsWith");
+  const calls = upTo(300).flatMap((at) => [
+    client.set(`${at}/a`, 1),
+    client.deletePrefix(`${at}/`),
+    client.set(`${at}/b`, 1),
+  ]);
+  const comparisons = startsWith.mock.calls.length;
+  startsWith.mockRestore();
+  expect(comparisons).toBeLessThan(10 * calls.length);
+  expect((await all(calls)).filter(({ deleted }) => deleted === 1)).toHaveLength(300);
+  expect(await client.count()).toBe(300);
+});
+
 describe("calls on a hot key", () => {
+  test("work at every size around the limit of a line", async () => {
+    const { all, client } = setUp();
+    const lengths = upTo(12).map((step) => BATCHED_LENGTH_MAX - 8 * step);
+    const calls = lengths.flatMap((length) => [1, "x".repeat(length)]);
+    const results = await all(calls.map((value) => client.set("a", value)));
+    expect(results).toMatchObject(upTo(24).map((revision) => ({ revision })));
+  });
+
   test("share one request per batch", async () => {
     const { all, increments, requests } = setUp();
     const count = 2 * BATCH_OPERATIONS_MAX + 2;
@@ -282,6 +335,24 @@ describe("update and transact", () => {
     });
     expect(await all([outer])).toEqual([11]);
     expect(Math.floor(network.now / FUNCTION_TURN_MS_MAX)).toBe(1);
+  });
+
+  test("functions whose calls wait for a listing that waits for them stall only once", async () => {
+    const { all, client, network } = setUp();
+    const change = async (count = 0) => client.set("log", count).then(() => count + 1);
+    const updates = upTo(30).map(() => client.update<number>("n", change));
+    const counts = (await all([...updates, client.count()])).slice(0, -1);
+    expect(counts.toSorted((one, other) => one - other)).toEqual(upTo(30));
+    expect(network.now).toBeLessThan(2 * FUNCTION_TURN_MS_MAX);
+  });
+
+  test("a transaction does not wait for a read of other keys", async () => {
+    const { all, client, network } = setUp({ endpoints: [A] });
+    network.script(A, "frozen", "up");
+    const slow = client.count("other");
+    await all([client.transact(add)]);
+    expect(network.now).toBe(0);
+    await all([slow]);
   });
 
   test("a call that runs out of time behind other updates reports a conflict", async () => {

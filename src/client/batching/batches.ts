@@ -19,7 +19,7 @@ import {
   type PendingAttempt,
 } from "./batch-request";
 
-/** The room in a line for its braces and its timeout. */
+/** The characters that a line needs for its braces and its timeout. */
 const LINE_OVERHEAD = 24;
 
 interface QueuedEntry extends BatchEntry {
@@ -60,16 +60,18 @@ export class Batches {
     const { queue } = this;
     const entries: QueuedEntry[] = [];
     let length = 0;
+    let takesMore = false;
     for (let queued = queue.peek(lane); queued !== undefined; queued = queue.peek(lane)) {
       const { call, deadline } = queued.attempt;
       const { attemptMs, tried } = queued.attempt.plan(queued.stopWaiting !== null);
       const attempt = { attemptMs, call, deadline, tried, settle: queued.settle };
       const first = entries[0]?.attempt;
       if (first !== undefined && first.tried.endpoint !== tried.endpoint) break;
-      if (first !== undefined && !queued.mayShare) break;
-      const isWanted = (queued.mayShare && lane.size > 1) || call.batched?.avoidsUrl === true;
-      const isBatched =
-        first !== undefined || (isWanted && !this.support.of(tried.endpoint, "batches").isMissing);
+      if (first !== undefined && !(queued.mayShare && takesMore)) break;
+      const isBatched = first !== undefined || this.startsBatch(lane, queued, tried.endpoint);
+      if (isBatched && first === undefined) {
+        takesMore = !this.support.of(tried.endpoint, "batches").isMissing;
+      }
       const fields = isBatched ? (call.batched?.encode() ?? null) : null;
       if (fields === null) {
         if (first !== undefined && !queue.hasSpareRequest) break;
@@ -86,6 +88,14 @@ export class Batches {
     this.sendBatch(lane, entries);
   }
 
+  private startsBatch(lane: Lane, { attempt, mayShare }: QueuedAttempt, endpoint: string): boolean {
+    const avoidsUrl = attempt.call.batched?.avoidsUrl === true;
+    if (!avoidsUrl && !(mayShare && lane.size > 1)) return false;
+    const { isBlocked, isMissing } = this.support.of(endpoint, "batches");
+    // A URL may reach another key, and a proxy that has refused one batch may pass a smaller one.
+    return !isMissing || (avoidsUrl && !isBlocked);
+  }
+
   private sendBatch(lane: Lane, entries: readonly QueuedEntry[]): void {
     const [first, ...others] = entries;
     if (first === undefined) return;
@@ -95,8 +105,9 @@ export class Batches {
     }
     const { endpoint } = first.attempt.tried;
     const support = this.support.of(endpoint, "batches");
+    const wasSuspected = support.isSuspected;
     let servesOtherRoutes = false;
-    // If this batch times out too, a check beside it tells a stalled node from a blocked route.
+    // If this batch times out too, a probe distinguishes a stalled node from a blocked route.
     if (support.isInDoubt) {
       support.isInDoubt = false;
       void this.attempts.probe(endpoint, "/livez").then((response) => {
@@ -104,10 +115,16 @@ export class Batches {
       });
     }
     const request = new BatchRequest(this.attempts, [first, ...others], {
-      onSupport: (shown) => this.recordSupport(support, shown, servesOtherRoutes),
+      onSupport: (shown) => {
+        // A single large call may be refused for its size, which says nothing about other batches.
+        if (shown === "unsupported" && first.fields.length > BATCH_LENGTH_MAX) return;
+        const isBlocked = servesOtherRoutes || (shown === "broken" && wasSuspected);
+        this.recordSupport(support, shown, isBlocked);
+      },
       sendAlone: (attempt) => {
         const queued = entries.find((entry) => entry.attempt === attempt)?.queued;
-        const { batched: _, ...call } = attempt.call;
+        const { batched: _, ...unbatched } = attempt.call;
+        const call = others.length > 0 ? attempt.call : unbatched;
         if (queued)
           this.queue.add({ ...queued.attempt, call, isRetry: true }, false, queued.settle);
       },
@@ -126,17 +143,14 @@ export class Batches {
   }
 
   /** A node that has run a batch keeps getting them when it stalls or restarts. */
-  private recordSupport(
-    support: FeatureSupport,
-    shown: BatchSupport,
-    servesOtherRoutes: boolean,
-  ): void {
+  private recordSupport(support: FeatureSupport, shown: BatchSupport, isBlocked: boolean): void {
     if (shown === "unknown") return;
     if (shown === "supported" || shown === "unsupported") support.record(shown === "supported");
     else if (support.isConfirmed) {
       // Browsers report the refused preflight of a downgraded node as a broken connection.
       if (shown === "broken" && this.attempts.runtime.pageOrigin) support.isConfirmed = false;
-    } else if (shown === "broken" || servesOtherRoutes) support.record(false);
+    } else if (isBlocked) support.record(false, true);
+    else if (shown === "broken") support.suspect();
     else support.isInDoubt = true;
   }
 }

@@ -145,21 +145,22 @@ export class Calls {
     return new Calls(new Endpoints(endpoints.inOrder), senders, limits, this.clientOptions);
   }
 
+  /** Returns the deadline of a call that starts now. Throws a `RangeError` if it is invalid. */
+  deadlineOf({ signal, timeoutMs }: CallOptions, isRead = false): Deadline {
+    const startedAtMs = this.runtime.nowMs();
+    const endsAtMs = startedAtMs + assertTimeout(timeoutMs ?? this.limits.timeoutMs);
+    const endsAtMsMax = isRead ? Number.POSITIVE_INFINITY : startedAtMs + TIMEOUT_MS_MAX;
+    return { startedAtMs, endsAtMs, endsAtMsMax, signal };
+  }
+
   /** Runs a call. Throws a `ClientError`, or a `RangeError` for an invalid timeout. */
   async run<Data>(call: Call<Data>, options: CallOptions): Promise<CallResult<Data>> {
-    const timeoutMs = assertTimeout(options.timeoutMs ?? this.limits.timeoutMs);
-    const startedAtMs = this.runtime.nowMs();
     const isRead = call.retryPolicy === "read";
-    const deadline = {
-      startedAtMs,
-      endsAtMs: startedAtMs + timeoutMs,
-      endsAtMsMax: isRead ? Number.POSITIVE_INFINITY : startedAtMs + TIMEOUT_MS_MAX,
-      signal: options.signal,
-    };
+    const deadline = this.deadlineOf(options, isRead);
     const retries = new RetryState(call, this.endpoints.all.length);
     const { attempts, batches, leaderSearch } = this.senders;
     let tried = retries.describeAttempt(this.endpoints.current);
-    let sentAtMs = startedAtMs;
+    let sentAtMs = deadline.startedAtMs;
     const plan = (hasWaited: boolean) => {
       const { current } = this.endpoints;
       tried = retries.describeAttempt(current, this.proxyOf(current));
@@ -191,7 +192,7 @@ export class Calls {
         this.endpoints.failOver(current);
       }
       if (!retries.recordFailure(result)) throw retries.finalError(result);
-      this.endpoints.failOver(tried.endpoint);
+      this.endpoints.failOver(current);
       const hasTime = await this.backOff(call, retries, result, deadline);
       if (!hasTime) throw retries.finalError(result);
     }
@@ -303,7 +304,7 @@ function errorWhileQueued(
 }
 
 /** Returns `timeoutMs`, or throws a `RangeError` if it is invalid. */
-export function assertTimeout(timeoutMs: number): number {
+function assertTimeout(timeoutMs: number): number {
   if (timeoutMs >= 1 && timeoutMs <= TIMEOUT_MS_MAX) return timeoutMs;
   throw new RangeError(`a timeout must be from 1 to ${TIMEOUT_MS_MAX} ms, not ${timeoutMs}`);
 }

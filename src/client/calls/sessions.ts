@@ -71,10 +71,7 @@ export class Sessions {
   /** No session is opened before this time. It is infinite while one is being opened. */
   private opensAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(
-    private readonly calls: Calls,
-    private readonly defaultTimeoutMs: number,
-  ) {}
+  constructor(private readonly calls: Calls) {}
 
   /** Runs a write exactly once, with the caller's idempotency key if there is one. */
   async write<Data>(
@@ -100,7 +97,7 @@ export class Sessions {
       // A call reports this code only if no earlier attempt may have been applied: see
       // `RetryState.finalError`. The key is this call's own, so the write has not happened.
       const elapsedMs = calls.runtime.nowMs() - startedAt.nowMs;
-      const timeoutMs = (options.timeoutMs ?? this.defaultTimeoutMs) - elapsedMs;
+      const timeoutMs = (options.timeoutMs ?? calls.limits.timeoutMs) - elapsedMs;
       if (timeoutMs < 1) throw error;
       return this.writeWithRandomKey(keyedCall, { ...options, timeoutMs });
     }

@@ -9,6 +9,8 @@ const RECHECK_MS = {
   sharedStreams: STREAMS_RECHECK_MS,
 } as const;
 
+const SUSPECTED_MS = 1_000;
+
 export type Feature = keyof typeof RECHECK_MS;
 
 /** What is known about one feature of one endpoint. */
@@ -17,6 +19,10 @@ export class FeatureSupport {
   isConfirmed = false;
   /** Whether a request has timed out before the feature was confirmed. */
   isInDoubt = false;
+  /** Whether it counts as missing only because one connection has broken. */
+  isSuspected = false;
+  /** Whether its requests get no response. Trying them then costs more than a quick refusal. */
+  isBlocked = false;
   private recheckAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -28,10 +34,18 @@ export class FeatureSupport {
     return !this.isConfirmed && this.timers.nowMs() < this.recheckAtMs;
   }
 
-  record(isSupported: boolean): void {
+  record(isSupported: boolean, isBlocked = false): void {
+    this.isBlocked = isBlocked;
     this.isConfirmed = isSupported;
     this.isInDoubt = false;
+    this.isSuspected = false;
     this.recheckAtMs = this.timers.nowMs() + (isSupported ? 0 : this.recheckMs);
+  }
+
+  /** Uses the fallback only briefly, because the node may just have been restarted. */
+  suspect(): void {
+    this.isSuspected = true;
+    this.recheckAtMs = this.timers.nowMs() + SUSPECTED_MS;
   }
 }
 

@@ -78,11 +78,15 @@ export class KeyCalls {
     validate?: () => Promise<unknown>,
   ): Promise<Data> {
     const { order } = this;
+    // The calls that a schema makes at once thus come before this one, and do not wait for it.
+    const validating = validate?.();
+    // `enter` can throw before it is awaited.
+    validating?.catch(() => {});
     const turn = order.enter(accesses, options);
     // The result of the caller's own key may be an old one, which proves nothing about its chain.
     if ((options.idempotencyKey ?? null) === null) turn.measure = () => lineLength(operation);
     try {
-      if (validate !== undefined) await validate();
+      if (validating !== undefined) await order.waitForSchemas(turn, validating);
       const waited = order.waitToSend(turn);
       const left = waited === true ? options : order.resume(turn, await waited, options);
       return await this.send(operation, shape, left, turn);
@@ -120,9 +124,10 @@ export class KeyCalls {
     };
     const encode = () => {
       closeChain();
-      if (turn.previous === null) return batched.encode();
+      const line = batched.encode();
+      if (line === null || turn.previous === null) return line;
       const after = turn.previous.idempotencyKey;
-      return after && `${batched.encode()},"after":"${after}"`;
+      return after && `${line},"after":"${after}"`;
     };
     const send: Call<Data>["send"] = (attempt) => {
       closeChain();

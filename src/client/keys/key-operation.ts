@@ -4,8 +4,6 @@
  * invalid arguments has no line, and gets the errors of its own route.
  */
 
-import { utf8Length } from "../../base/bytes";
-import { BATCH_BYTES_MAX } from "../../model/limits";
 import type { TtlFields } from "../arguments/ttl";
 import type { Call } from "../http/call";
 import { type ApiRequest, jsonRequest, keyPath } from "../http/requests";
@@ -117,9 +115,6 @@ function toRequest(operation: KeyOperation, idempotencyKey: string | undefined):
 /** A header loses the white space around its value, and a line does not. */
 const IDEMPOTENCY_KEY = /^[!-~]([ -~]*[!-~])?$/;
 
-/** The bytes of a batch that remain for one operation, without its braces and its timeout. */
-const LINE_BYTES_MAX = BATCH_BYTES_MAX - 64;
-
 /** Returns the JSON of a line without its braces, or null if the operation must go alone. */
 function toLine(
   operation: KeyOperation,
@@ -129,9 +124,8 @@ function toLine(
   const isPlain = typeof idempotencyKey === "string" && IDEMPOTENCY_KEY.test(idempotencyKey);
   const fields = isPlain || idempotencyKey === undefined ? lineFields(operation, avoidsUrl) : null;
   if (fields === null) return null;
-  const line = fields + field("idempotency_key", idempotencyKey);
-  const fits = avoidsUrl ? utf8Length(line) <= LINE_BYTES_MAX : line.length <= BATCHED_LENGTH_MAX;
-  return fits ? line : null;
+  const fits = avoidsUrl || fields.length <= BATCHED_LENGTH_MAX;
+  return fits ? fields + field("idempotency_key", idempotencyKey) : null;
 }
 
 function lineFields(operation: KeyOperation, avoidsUrl: boolean): string | null {
@@ -159,8 +153,8 @@ function valueFields(value: NewValue, avoidsUrl: boolean): string | null {
     return avoidsUrl && isJson(value) ? `"value":${value.text.replaceAll("\n", " ")}` : null;
   }
   const isBytes = value instanceof Uint8Array;
-  const lengthMax = avoidsUrl ? LINE_BYTES_MAX : BATCHED_LENGTH_MAX;
-  if ((isBytes || typeof value === "string") && value.length > lengthMax) return null;
+  const isLarge = (isBytes || typeof value === "string") && value.length > BATCHED_LENGTH_MAX;
+  if (isLarge && !avoidsUrl) return null;
   return isBytes
     ? `"value":"${encodeBase64(value)}","encoding":"base64"`
     : `"value":${JSON.stringify(value)}`;

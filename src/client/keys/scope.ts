@@ -183,8 +183,8 @@ export class Scope {
   }
 
   /**
-   * Whether a condition is a job's claim or fences a held lock. The token tells a lock's key from a
-   * relative key of the same name, because only the lock's key was created at that revision.
+   * Whether a condition is a job's claim or fences a held lock. The token distinguishes a lock's
+   * key from a relative key of the same name: only the former was created at that revision.
    */
   private hasFullKey(part: Condition): boolean {
     if (HAS_FULL_KEY in part) return true;

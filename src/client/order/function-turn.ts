@@ -24,7 +24,7 @@ export class FunctionTurn extends Turn {
   /** Set for good once the function has kept other calls waiting for too long. */
   private isOverdue = false;
   private cancelTimer: (() => void) | null = null;
-  /** A transaction may read any key later, so it waits for all earlier calls with no function. */
+  /** A transaction may read any key later, so it waits for all earlier plain writes. */
   private readonly isTransaction: boolean;
 
   /** `accesses` is empty for a transaction. */
@@ -34,7 +34,7 @@ export class FunctionTurn extends Turn {
     accesses: readonly Access[],
   ) {
     const used: Access[] = [];
-    super(order.nextNumber(), used, order.deadlineOf(options));
+    super(order.nextNumber(), used, order.calls.deadlineOf(options));
     this.used = used;
     this.isTransaction = accesses.length === 0;
     for (const access of accesses) this.use(access);
@@ -67,7 +67,10 @@ export class FunctionTurn extends Turn {
 
   /** Calls the function. */
   async run<Result>(work: () => Result | Promise<Result>): Promise<Result> {
-    Object.assign(this, { isCalled: true, isStale: false, reads: null, hasReturned: false });
+    this.isCalled = true;
+    this.isStale = false;
+    this.hasReturned = false;
+    this.reads = null;
     this.order.runningCount++;
     try {
       const result = work();
@@ -95,7 +98,7 @@ export class FunctionTurn extends Turn {
     this.pendingReads++;
     this.updateTimer();
     try {
-      const waited = this.waitFor(findWrite, this.order.deadlineOf(this.options));
+      const waited = this.waitFor(findWrite, this.order.calls.deadlineOf(this.options));
       if (waited !== null) await waited;
       this.reads ??= { since: this.order.lastCommit, accesses: [] };
       this.reads.accesses.push(accesses);
@@ -117,7 +120,7 @@ export class FunctionTurn extends Turn {
     this.order.wake(this);
     const { reads } = this;
     this.reads = null;
-    await this.waitForEarlier(this.order.deadlineOf(this.options));
+    await this.waitForEarlier(this.order.calls.deadlineOf(this.options));
     const accesses = reads?.accesses.flat() ?? [];
     const wasRead = ({ key }: Access) =>
       accesses.some((read) => (read.isPrefix ? key.startsWith(read.key) : key === read.key));
@@ -138,7 +141,7 @@ export class FunctionTurn extends Turn {
     const { order } = this;
     let blocker: Turn | undefined;
     const findAny = () => {
-      blocker = this.isTransaction ? order.plainCalls.findBefore(this, () => true) : undefined;
+      blocker = this.isTransaction ? order.plainWrites.findBefore(this, () => true) : undefined;
       blocker ??= findBlocker();
       return blocker;
     };
@@ -163,6 +166,8 @@ export class FunctionTurn extends Turn {
       this.cancelTimer ??= this.order.calls.runtime.after(FUNCTION_TURN_MS_MAX, () => {
         this.isOverdue = true;
         this.order.wake(this);
+        // Otherwise, the same calls would stall each of the following functions in turn.
+        this.order.overtakeFunctions(this.accesses);
       });
     }
   }

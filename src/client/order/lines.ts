@@ -77,14 +77,22 @@ export class Line<Turn extends Member> {
 export class Lines<Turn extends Member> {
   private readonly keys = new Map<string, Line<Turn>>();
   private readonly prefixes = new Map<string, Line<Turn>>();
+  private readonly prefixLengths = new Set<number>();
+  /** For each length of a searched prefix, groups all lines by that many characters. */
+  private readonly indexes = new Map<number, Map<string, Set<Line<Turn>>>>();
+  /** The indexes are dropped once updating them has cost as much as building them again. */
+  private indexUpdatesLeft = 0;
 
   of({ isPrefix, key }: Access): Line<Turn> {
     const lines = isPrefix ? this.prefixes : this.keys;
-    let line = lines.get(key);
-    if (line === undefined) {
-      line = new Line(() => lines.delete(key));
-      lines.set(key, line);
-    }
+    const known = lines.get(key);
+    if (known !== undefined) return known;
+    const line = new Line<Turn>(() => this.remove(lines, key));
+    lines.set(key, line);
+    if (isPrefix) this.prefixLengths.add(key.length);
+    if (this.indexes.size === 0) return line;
+    for (const [length, index] of this.indexes) addTo(index, key.slice(0, length), line);
+    if (--this.indexUpdatesLeft < 0) this.indexes.clear();
     return line;
   }
 
@@ -96,14 +104,43 @@ export class Lines<Turn extends Member> {
     const own = isPrefix || this.keys.size === 0 ? undefined : this.keys.get(key);
     let found = own && visit(own);
     if (found !== undefined || (!isPrefix && this.prefixes.size === 0)) return found;
-    for (const [prefix, line] of this.prefixes) {
-      if (key.startsWith(prefix) || (isPrefix && prefix.startsWith(key))) found = visit(line);
+    for (const length of this.prefixLengths) {
+      const outer = length <= key.length ? this.prefixes.get(key.slice(0, length)) : undefined;
+      found = outer && visit(outer);
       if (found !== undefined) return found;
     }
-    for (const [other, line] of isPrefix ? this.keys : []) {
-      if (other.startsWith(key)) found = visit(line);
+    const inner = isPrefix ? this.linesUnder(key) : undefined;
+    for (const line of inner ?? []) {
+      if (line.turns.length === 0) inner?.delete(line);
+      else found = visit(line);
       if (found !== undefined) return found;
     }
     return undefined;
   }
+
+  /** The result may include lines that have been removed, which are empty. */
+  private linesUnder(prefix: string): Set<Line<Turn>> | undefined {
+    const { indexes, keys, prefixes } = this;
+    let index = indexes.get(prefix.length);
+    if (index === undefined) {
+      index = new Map();
+      for (const [key, line] of [...keys, ...prefixes]) {
+        addTo(index, key.slice(0, prefix.length), line);
+      }
+      if (indexes.size === 0) this.indexUpdatesLeft = keys.size + prefixes.size;
+      indexes.set(prefix.length, index);
+    }
+    return index.get(prefix);
+  }
+
+  private remove(lines: Map<string, Line<Turn>>, key: string): void {
+    lines.delete(key);
+    if (this.prefixes.size > 0) return;
+    if (this.prefixLengths.size > 0) this.prefixLengths.clear();
+    if (this.keys.size === 0 && this.indexes.size > 0) this.indexes.clear();
+  }
+}
+
+function addTo<Item>(groups: Map<string, Set<Item>>, name: string, item: Item): void {
+  groups.set(name, (groups.get(name) ?? new Set<Item>()).add(item));
 }

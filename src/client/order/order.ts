@@ -2,14 +2,14 @@
  * Makes the calls of one client take effect in the order in which they were made. A call takes a
  * turn when it is made, and leaves when it has a result. It is sent only after every earlier call
  * has left that shares a key with it, unless both only read. A call waits only for earlier ones, so
- * they cannot deadlock; only a function of `update` or `transact` can wait for a later call.
+ * they cannot deadlock; only a schema or a function of the caller can wait for a later call.
  *
  * The exception keeps a hot key fast. If those earlier calls are about to be sent in one batch, a
  * call joins their chain: its line names the chain's last call as `after`, and the cluster refuses
  * it unless that one was executed. So the order holds however the lines are split, delayed or
  * retried. A refused call waits for its turn again.
  */
-import { assertTimeout, type Calls } from "../calls/calls";
+import type { Calls } from "../calls/calls";
 import { afterRunning } from "../http/attempts";
 import type { CallOptions, Deadline } from "../http/call";
 import { clientError, contextWithoutAttempt, unsentError } from "../http/error-mapping";
@@ -18,7 +18,7 @@ import type { ClientError } from "../model/errors";
 import {
   BATCH_LENGTH_MAX,
   BATCH_OPERATIONS_MAX,
-  TIMEOUT_MS_MAX,
+  FUNCTION_TURN_MS_MAX,
   TRY_MS_MIN,
 } from "../model/limits";
 import { type Access, Line, Lines } from "./lines";
@@ -65,6 +65,8 @@ export class Turn {
   readonly ticket: Ticket = { idempotencyKey: null };
   /** Calls up to this number do not wait for it, because a function may be waiting for them. */
   yieldsUpTo = 0;
+  /** Reads do not wait for it, because its schema may be waiting for them. */
+  yieldsToReads = false;
   readonly lines: Line<Turn>[] = [];
   /** Each checks again whether a waiting call can go on. */
   waiters: (() => void)[] = [];
@@ -75,9 +77,13 @@ export class Turn {
     readonly deadline: Deadline,
   ) {}
 
+  get isWrite(): boolean {
+    return this.accesses.some((access) => access.isWrite);
+  }
+
   /** Whether a later call with a conflicting access must wait. */
   blocks(later: Turn): boolean {
-    return later.number > this.yieldsUpTo;
+    return later.number > this.yieldsUpTo && (!this.yieldsToReads || later.isWrite);
   }
 
   /** Whether its reads may still turn into writes. */
@@ -105,8 +111,8 @@ export class Order {
   readonly writes = new Lines<Turn>();
   /** The reads and writes of `update` and `transact`. */
   readonly functions = new Lines<Turn>();
-  /** All calls but `update` and `transact`. */
-  readonly plainCalls = new Line<Turn>();
+  /** All calls that write, except `update` and `transact`. */
+  readonly plainWrites = new Line<Turn>();
   /** The number of functions of `update` and `transact` that are running. */
   runningCount = 0;
   lastCommit: Commit = { number: 0, writes: [], next: null };
@@ -119,17 +125,10 @@ export class Order {
     return ++this.lastNumber;
   }
 
-  /** Throws a `RangeError` for an invalid timeout. */
-  deadlineOf({ signal, timeoutMs }: CallOptions): Deadline {
-    const startedAtMs = this.calls.runtime.nowMs();
-    const endsAtMs = startedAtMs + assertTimeout(timeoutMs ?? this.calls.limits.timeoutMs);
-    return { startedAtMs, endsAtMs, endsAtMsMax: startedAtMs + TIMEOUT_MS_MAX, signal };
-  }
-
   /** Takes a turn for a call that runs no function. It must `leave` in the end. */
   enter(accesses: readonly Access[], options: CallOptions): Turn {
-    const turn = new Turn(this.nextNumber(), accesses, this.deadlineOf(options));
-    turn.join(this.plainCalls);
+    const turn = new Turn(this.nextNumber(), accesses, this.calls.deadlineOf(options));
+    if (turn.isWrite) turn.join(this.plainWrites);
     for (const access of accesses)
       turn.join((access.isWrite ? this.writes : this.reads).of(access));
     if (this.runningCount > 0) this.admitIfNested(turn);
@@ -152,12 +151,30 @@ export class Order {
     const running = this.functionsOn(accesses).filter(({ isRunning }) => isRunning);
     if (running.length === 0) return;
     this.calls.runtime.after(0, () => {
-      if (!running.some(({ isRunning }) => isRunning)) return;
-      for (const turn of this.functionsOn(accesses)) {
-        turn.yieldsUpTo = Math.max(turn.yieldsUpTo, number);
-        this.wake(turn);
-      }
+      if (running.some(({ isRunning }) => isRunning)) this.overtakeFunctions(accesses, number);
     });
+  }
+
+  /** Lets the plain calls up to `number` overtake all functions on these keys. */
+  overtakeFunctions(accesses: readonly Access[], number = this.lastNumber): void {
+    for (const turn of this.functionsOn(accesses)) {
+      turn.yieldsUpTo = Math.max(turn.yieldsUpTo, number);
+      this.wake(turn);
+    }
+  }
+
+  /** Waits for the schemas of a call. They may read its keys, so reads overtake a slow one. */
+  async waitForSchemas<Result>(turn: Turn, validating: Promise<Result>): Promise<Result> {
+    const cancelTimer = this.calls.runtime.after(FUNCTION_TURN_MS_MAX, () => {
+      turn.yieldsToReads = true;
+      this.wake(turn);
+    });
+    try {
+      return await validating;
+    } finally {
+      cancelTimer();
+      turn.yieldsToReads = false;
+    }
   }
 
   leave(turn: Turn): void {
@@ -172,8 +189,8 @@ export class Order {
 
   /** Returns `options` with the time that is left after a wait. Throws if the wait has failed. */
   resume<Options extends CallOptions>(turn: Turn, isReleased: boolean, options: Options): Options {
-    const { accesses, deadline } = turn;
-    if (!isReleased) throw this.errorAfterWait(deadline, !accesses.some(({ isWrite }) => isWrite));
+    const { deadline } = turn;
+    if (!isReleased) throw this.errorAfterWait(deadline, !turn.isWrite);
     return { ...options, timeoutMs: Math.max(1, deadline.endsAtMs - this.calls.runtime.nowMs()) };
   }
 
@@ -268,7 +285,7 @@ export class Order {
   /** Lets a call start or join a chain, or returns the call that it must wait for. */
   private release(turn: Turn): Turn | undefined {
     const blocker = this.findBlocker(turn);
-    const isWrite = turn.accesses.some((access) => access.isWrite);
+    const { isWrite } = turn;
     if (blocker === undefined) {
       // A read that is first in its batch bypasses the log, so no write can name it.
       if (turn.measure === null || !isWrite) return undefined;
