@@ -103,8 +103,9 @@ function scaleDown({ limits, storeLimits, ...rest }: Limits): Limits {
   };
 }
 
-function unscaledLimitsOf({ isCramped, isForgetful, segmentBytesMax, snapshots }: Setup): Limits {
-  const limits = { ...(isCramped ? smallLimits : defaultLimits), ...often };
+function unscaledLimitsOf(setup: Setup): Limits {
+  const { isCramped, isForgetful, segmentBytesMax, snapshots } = setup;
+  const limits = { ...(isCramped ? smallLimits : defaultLimits), ...often, ...setup.limits };
   return {
     limits: snapshots ? smallChunks(limits, snapshots) : limits,
     storeLimits: {

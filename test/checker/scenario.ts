@@ -2,6 +2,7 @@
  * A simulator run as data: the cluster's settings and a timed list of actions. It is generated
  * completely before the run, so it can be shrunk, read and kept as a regression test.
  */
+import type { NodeLimits } from "../../src/actors/limits";
 import type { RaftTiming } from "../../src/machines/raft/types";
 import type { NodeId } from "../../src/model/types";
 import { NODES_MAX } from "../../src/simulation/cluster";
@@ -25,6 +26,8 @@ export interface Setup extends DrawnLimits {
   readonly snapshots?: SnapshotSetup;
   /** Whether limits are so low that they are reached constantly. */
   readonly isCramped?: boolean;
+  /** Overrides single limits of every node, so that a script can reach them. */
+  readonly limits?: Partial<NodeLimits>;
   /** Whether cached results are retained only as long as clients retry. */
   readonly isForgetful?: boolean;
   /** Settings for membership changes. Without them, the membership is fixed. */

@@ -6,12 +6,14 @@
 import { accountMutants } from "./accounts";
 import { alarmMutants } from "./alarms";
 import { backupMutants } from "./backups";
+import { firstCallerKeepsBudget } from "./budgets";
 import { statesNeverCompared } from "./c1-states-never-compared";
 import { memoryNeverRead } from "./c2-memory-never-read";
 import { callOrderMutants } from "./call-order";
 import { clientMutants } from "./clients";
 import { discardedDataMutants } from "./discarded-data";
 import { electionMutants } from "./elections";
+import { oversizedEntryAppended } from "./entry-size";
 import { freedTwice } from "./h1-freed-twice";
 import { freedAsSnapshotsAllow } from "./h2-freed-as-snapshots-allow";
 import { releasedUnderAPin } from "./h3-released-under-a-pin";
@@ -194,6 +196,8 @@ export const mutants: readonly Mutant[] = [
   statesNeverCompared,
   memoryNeverRead,
   ...quotaMutants,
+  firstCallerKeepsBudget,
+  oversizedEntryAppended,
   ...omitted,
 ];
 

@@ -1,0 +1,55 @@
+/** A bug in the fair shares of a node's budgets. */
+import { Budget } from "../../../src/actors/requests/budget";
+import { OWNER_LEVEL } from "../../../src/model/levels";
+import { type Mutant, replace } from "./mutant";
+import type { Script } from "./script";
+
+const SHARES = "FS fair shares of budgets";
+const WATCHES_MAX = 4;
+
+/** Two accounts try to take all watches of a node, one after the other. Each must keep half. */
+const competingForWatches: Script = {
+  setup: { limits: { watchesMax: WATCHES_MAX } },
+  seedsMax: 1,
+  play({ kit, run }) {
+    kit.until(() => (kit.leader().running?.projection.level ?? 0) >= OWNER_LEVEL);
+    const node = kit.leader();
+    const rights = { read: ["acl/"], write: [] };
+    for (const [holder, expected] of [
+      [WATCHES_MAX],
+      [WATCHES_MAX / 2, WATCHES_MAX / 2],
+    ].entries()) {
+      run.cluster.act(() => run.accountHolders.change(node, { holder, rights }));
+      kit.run(400);
+      for (let count = 0; count <= WATCHES_MAX; count++) {
+        run.accountHolders.act(node, { holder, kind: "watch", key: "acl/", other: "" });
+        kit.run(50);
+      }
+      const budgets = node.running?.actor.handle.status.budgets() ?? [];
+      const holders = budgets.find(({ name }) => name === "watches")?.holders ?? [];
+      const held = holders.map(({ amount }) => amount);
+      if (held.join() !== expected.join())
+        run.cluster.violate(SHARES, `the accounts hold ${held} watches, not ${expected}`);
+    }
+  },
+};
+
+export const firstCallerKeepsBudget: Mutant = {
+  id: "FS1",
+  bug: "A full budget refuses every caller, so one account's leaked watches block all others.",
+  source: "ours: fair shares",
+  caughtBy: [SHARES],
+  patches: (countCall) => [
+    replace<Budget["claim"]>(
+      Budget.prototype,
+      "claim",
+      (claim) =>
+        function (this: Budget, holder, amount, abort) {
+          countCall();
+          const isFull = this.used + amount > this.capacity;
+          return isFull ? this.refuse() : claim.call(this, holder, amount, abort);
+        },
+    ),
+  ],
+  script: competingForWatches,
+};
