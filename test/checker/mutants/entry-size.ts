@@ -12,7 +12,7 @@ import { REQUEST_LIMITS } from "../workloads/key-clients";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";
 
-/** A command that no frame holds gets past the front ends. It must be refused, and block nothing. */
+/** A command that fits no frame passes the front ends. It must be refused and block nothing. */
 const oversizedCommand: Script = {
   setup: { requestLimits: SCALED_CEILINGS },
   seedsMax: 1,
