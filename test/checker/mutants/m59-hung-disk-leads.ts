@@ -1,3 +1,4 @@
+import { defaultProgressLimits } from "../../../src/actors/health/progress-monitor";
 import { majority, votersOf } from "../../../src/machines/raft/context";
 import type { Mutant } from "./mutant";
 
@@ -26,7 +27,8 @@ export const hungDiskLeads: Mutant = {
       kit.cut(leader, far);
       kit.cut(far, leader);
       kit.set("key", "never durable on two disks", { on: near });
-      kit.run(10_000);
+      // Later, the leader would also step down because nothing commits.
+      kit.run(defaultProgressLimits.leaderStallMsMax / 2);
       if (kit.leader().id !== leader.id) return;
       run.cluster.violate("L leadership", `node ${leader.id} leads with a disk that hangs`);
     },
