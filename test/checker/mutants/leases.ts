@@ -12,8 +12,8 @@ import type { Mutant } from "./mutant";
 import type { Stage } from "./script";
 
 const TTL_MS = 3000;
-/** Half of what a slow disk takes. */
-const SHORT_TTL_MS = 2000;
+/** A slower disk would stall the writes, which pauses the cluster time. */
+const SLOW_SYNC_MS = 800;
 
 /** A client holds a lease at the leader, which it can always reach. */
 function hold({ kit, run }: Stage, overrides: Partial<LeaseHolderOptions>): void {
@@ -70,12 +70,17 @@ export const leaseMutants: readonly Mutant[] = [
     // The renewal is appended but uncommitted when the leader checks for expiry.
     script: {
       seedsMax: 1,
-      play(stage) {
-        const { kit } = stage;
-        hold(stage, { ttlMs: SHORT_TTL_MS, renewals: 1 });
-        kit.run(SHORT_TTL_MS / 6);
-        for (const { disk } of kit.nodes) disk.syncDelayMs = () => 2 * SHORT_TTL_MS;
-        kit.run(5 * SHORT_TTL_MS);
+      play({ kit, run: { programs } }) {
+        kit.until(() => (kit.leader().running?.projection.level ?? 0) >= HISTORY_LEVEL);
+        const leader = kit.leader();
+        programs.start("late-renewer", async (host) => {
+          const { leases } = programs.client(host, leader);
+          const { lease } = await leases.grant(TTL_MS);
+          await host.sleep(TTL_MS - SLOW_SYNC_MS / 4);
+          for (const { disk } of kit.nodes) disk.syncDelayMs = () => SLOW_SYNC_MS;
+          await leases.renew(lease);
+        });
+        kit.run(2 * TTL_MS);
       },
     },
   },
