@@ -49,7 +49,8 @@ test("an idle worker sends nothing but renewals, even while a delayed job waits"
 test.each([
   { jobs: 20, workers: 1, requestsMax: 4.5 },
   { jobs: 100, workers: 1, requestsMax: 4.5 },
-  { jobs: 100, workers: 8, requestsMax: 6 },
+  // Workers race for jobs, so the result depends on the seed: from 5.8 to 6.2.
+  { jobs: 100, workers: 8, requestsMax: 6.5 },
 ])(
   "a job takes few requests (jobs: $jobs, workers: $workers)",
   ({ jobs, requestsMax, workers }) => {
