@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
 import { inapplicableMutants, mutants, waiting } from "../checker/mutants/index";
-import { type Mutant, overridesOf } from "../checker/mutants/mutant";
+import { type Mutant, overridesOf, whilePatched } from "../checker/mutants/mutant";
 import { omissions } from "../checker/mutants/omissions";
 
 const FOLDER = join(import.meta.dir, "../checker/mutants");
@@ -37,6 +37,12 @@ describe("the mutant registry", () => {
       expect(known.actions).toEqual(expect.arrayContaining(Object.keys(mutant.actions ?? {})));
       expect(known.guards).toEqual(expect.arrayContaining(Object.keys(mutant.guards ?? {})));
       expect(overridesOf(mutant)).not.toBeEmpty();
+    }
+  });
+
+  test("has patches that each replace an existing member", () => {
+    for (const mutant of mutants) {
+      expect(() => whilePatched(mutant, new Map(), () => {}), mutant.id).not.toThrow();
     }
   });
 

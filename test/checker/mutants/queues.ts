@@ -2,6 +2,7 @@
 import { Mirror } from "../../../src/client/keys/mirror";
 import type { Operation, Txn } from "../../../src/client/keys/txn";
 import { QueueStore } from "../../../src/client/queue/store";
+import { QueueWorker } from "../../../src/client/queue/worker";
 import { WorkerSession } from "../../../src/client/queue/worker-session";
 import { QUEUE_SAFETY } from "../models/queue-model";
 import { type JobPlan, MIRRORS, QUEUE_DRAINS } from "../workloads/queue-programs";
@@ -181,7 +182,17 @@ export const queueMutants: readonly Mutant[] = [
     bug: "The signal of a handler is not aborted when its claim is lost.",
     source: "ours",
     caughtBy: [QUEUE_SAFETY],
-    patches: (countCall) => [constant(WorkerSession.prototype, "onLost", countCall, () => {})],
+    patches: (countCall) => [
+      replace<(session: Pick<WorkerSession, "signal">, ...job: unknown[]) => unknown>(
+        QueueWorker.prototype,
+        "callHandler",
+        (callHandler) =>
+          function (this: QueueWorker, _, ...job) {
+            countCall();
+            return callHandler.call(this, new AbortController(), ...job);
+          },
+      ),
+    ],
     script: runningOneJob({ workMs: 4000 }, 1, cutOff),
   },
   {

@@ -1,8 +1,8 @@
 /** Bugs in the client's `transact`. */
 import { type Condition, isClientError } from "../../../src/client";
+import { KeyCalls } from "../../../src/client/keys/key-calls";
 import { RevisionReader } from "../../../src/client/keys/revision-reader";
 import { TransactionState } from "../../../src/client/keys/transact-state";
-import { Namespace } from "../../../src/client/namespace";
 import { PREFIX, SERIALIZABLE, type Step } from "../workloads/transactors";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";
@@ -118,12 +118,12 @@ export const transactMutants: readonly Mutant[] = [
     caughtBy: [SERIALIZABLE],
     patches: (countCall) => [
       replace<(...given: unknown[]) => Promise<unknown>>(
-        Namespace.prototype,
-        "sendTxn",
-        (sendTxn) =>
-          function (this: Namespace, ...given) {
+        KeyCalls.prototype,
+        "send",
+        (send) =>
+          function (this: KeyCalls, ...given) {
             countCall();
-            return sendTxn.apply(this, given).catch((error) => {
+            return send.apply(this, given).catch((error) => {
               if (!isClientError(error) || error.facts.outcome !== "unknown") throw error;
               return { succeeded: false };
             });
