@@ -65,6 +65,27 @@ test("without batches, a response about another key is an error", async () => {
   expect(await client.get('"quoted"')).toBeNull();
 });
 
+test("without batches, a write is sent only if its URL reaches its key", async () => {
+  const { client } = behindProxy({}, { passesBatches: false });
+  const refusal = { code: "invalid_request", facts: { outcome: "not_applied" } };
+  await expect(client.set("a//b", Uint8Array.of(1))).rejects.toMatchObject(refusal);
+  await client.set("a/b", 1);
+  await expect(client.delete("a//b")).rejects.toMatchObject(refusal);
+  expect(await client.get("a/b")).toMatchObject({ value: 1, version: 1 });
+});
+
+test("a node without batches writes every key if no proxy changes it", async () => {
+  const network = new FakeNetwork();
+  const client = createClient({ endpoints: [A], surroundings: network.surroundings });
+  network.script(A, (request) =>
+    request.url.includes("/v1/batch")
+      ? fakeResponse(404, problem(404, "not_found", { outcome: null }))
+      : network.backend.api.handle(request),
+  );
+  await client.set("a//b?", Uint8Array.of(1));
+  expect(await client.delete("a//b?")).toMatchObject({ deleted: true });
+});
+
 test("invalid JSON cannot add a line to a batch", async () => {
   const { client } = behindProxy();
   await client.set("kept", 1);
@@ -88,7 +109,7 @@ test("a value that exceeds a batch stays out of a URL too", async () => {
   for (const key of ["a//b", "k".repeat(30_000)]) {
     expect(await client.set(key, escaped, { lease })).toMatchObject({ key });
   }
-  const refused = client.set("a;b", new Uint8Array(BODY_BYTES_MAX));
+  const refused = client.set("k".repeat(3_000), "x".repeat(BODY_BYTES_MAX), { lease });
   await expect(refused).rejects.toMatchObject({ code: "too_large" });
   network.requests.length = 0;
   await Promise.all([client.get("a"), client.get("b")]);

@@ -5,7 +5,7 @@
  */
 
 import type { TtlFields } from "../arguments/ttl";
-import type { Call } from "../http/call";
+import type { Attempt, Call, Reply } from "../http/call";
 import { type ApiRequest, jsonRequest, keyPath } from "../http/requests";
 import type { Shape } from "../model/checks";
 import { BATCHED_LENGTH_MAX, URL_KEY_LENGTH_MAX } from "../model/limits";
@@ -52,14 +52,32 @@ export function toCall<Data>(
 ): Call<Data> {
   const avoidsUrl = !isSafeInUrl(keyInUrl(operation));
   const encode = () => toLine(operation, idempotencyKey, avoidsUrl);
-  const send: Call<Data>["send"] = (attempt) =>
-    jsonRequest(toRequest(operation, idempotencyKey))(attempt);
+  const send = (attempt: Attempt) => jsonRequest(toRequest(operation, idempotencyKey))(attempt);
   if (idempotencyKey === undefined) {
     const lane = "get" in operation ? operation.consistency : "linearizable";
     return { retryPolicy: "read", shape, batched: { lane, avoidsUrl, encode }, send };
   }
   const batched = { lane: "write", avoidsUrl, encode } as const;
-  return { retryPolicy: "repeatable", idempotencyKey, shape, batched, send };
+  const key = keyInUrl(operation);
+  const sendChecked = async (attempt: Attempt) => (await checkUrl(key, attempt)) ?? send(attempt);
+  const sendWrite = avoidsUrl && ALTERED_BY_PROXIES.test(key) ? sendChecked : send;
+  return { retryPolicy: "repeatable", idempotencyKey, shape, batched, send: sendWrite };
+}
+
+/**
+ * Reads a key by its URL, so that a write is sent there only if it will reach that key. Returns the
+ * reply if the read fails. A transaction cannot replace the write, because it would not count as a
+ * retry of an earlier attempt in a batch.
+ */
+async function checkUrl(key: string, attempt: Attempt): Promise<Reply | null> {
+  const reply = await jsonRequest({ path: keyPath(key), query: { consistency: "stale" } })(attempt);
+  const { code, detail } = Object(reply.error);
+  if (!reply.response.ok && code !== "key_not_found") return reply;
+  if (Object(reply.data).key === key || detail === `there is no key ${JSON.stringify(key)}`) {
+    return null;
+  }
+  attempt.exchange.isSent = false;
+  throw new Error("a proxy may change this key in a URL; let it pass POST /v1/batch, or use txn");
 }
 
 /** Returns the length of an operation in a batch, or null if it must go alone. */
