@@ -2,11 +2,33 @@
 import type { Call } from "../../../src/client/http/call";
 import { KeyCalls } from "../../../src/client/keys/key-calls";
 import { Order, type Turn } from "../../../src/client/order/order";
+import { overloaded } from "../../../src/model/errors";
+import { LEVEL_MAX } from "../../../src/model/levels";
+import { inspect } from "../../support/inspect";
 import { CALL_ORDER } from "../workloads/ordered-callers";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";
 
-/** No node is reachable at first, so the calls back off for different times. */
+/** The leader refuses every third write as overloaded, so its retry follows the later lines. */
+const refusingSome: Script = {
+  seedsMax: 4,
+  play({ kit, run }) {
+    kit.until(() => kit.nodes.every(({ running }) => running?.projection.level === LEVEL_MAX));
+    const leader = kit.leader();
+    const proposals = inspect(leader)?.proposals;
+    if (proposals === undefined) throw new Error("the leader is down");
+    const propose = proposals.propose.bind(proposals);
+    let count = 0;
+    proposals.propose = (command, context, settle) => {
+      if (++count % 3 === 0) settle(overloaded("no write slot is free", "not_applied"));
+      else propose(command, context, settle);
+    };
+    run.orderedCallers.start(leader, 500, 3000);
+    run.cluster.run(6000);
+  },
+};
+
+/** No node is reachable at first, so the calls are retried. */
 const retrying: Script = {
   seedsMax: 4,
   play({ kit, run }) {
@@ -37,7 +59,7 @@ export const callOrderMutants: readonly Mutant[] = [
           },
       ),
     ],
-    script: retrying,
+    script: refusingSome,
   },
   {
     id: "Y2",
