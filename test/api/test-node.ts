@@ -316,11 +316,13 @@ export class TestNode {
   lag(): () => void {
     const resume = this.stopApplying();
     const leader = this.peer(this.cluster.leader().id);
-    void leader.grant(HOUR_MS);
+    // Unlike a lease, a session does not make the leader record the time in further entries.
+    const command = { op: "openSession", idempotencyKey: null, nonce: "n".repeat(11) } as const;
+    void leader.commit(command);
     this.run(defaultLimits.lagMsMax + 1000);
     return () => {
       resume();
-      void leader.grant(HOUR_MS);
+      void leader.commit(command);
       this.run(2000);
     };
   }
