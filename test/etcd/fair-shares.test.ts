@@ -157,6 +157,7 @@ test("events count as unread if they arrive after the client has stopped reading
     await node.put([["k", "v".repeat(30_000)]]);
     await new Promise(setImmediate);
   }
-  node.run(STALL_MS);
+  // The stream counts its queue after a delay on the service's clock, which is the real one.
+  await until(() => holders("watch_buffers").length > 0);
   expect(holders("watch_buffers")).toEqual(["hog"]);
 });
