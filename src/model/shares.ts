@@ -15,6 +15,8 @@ export type Holder = AccountId | string;
 export interface Requester {
   readonly holder: Holder;
   readonly allowance?: Allowance | undefined;
+  /** Whether the client is known to have gone. It is slow too. */
+  readonly isDisconnected?: boolean;
 }
 
 /** What the small results of one batch may still add up to. Further ones count as large. */

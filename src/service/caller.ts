@@ -101,6 +101,10 @@ export class Caller implements Requester {
     return this.options.allowance;
   }
 
+  get isDisconnected(): boolean {
+    return this.options.connection?.signal.aborted === true;
+  }
+
   get account(): Principal | undefined {
     return this.environment.node.access.get(this.accountId);
   }

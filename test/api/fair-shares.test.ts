@@ -183,6 +183,17 @@ describe("large responses", () => {
     expect(ends.map(({ status }) => status)).toContain("rejected");
   });
 
+  test.each(["/v1/kv/large", "/v1/kv?prefix=l", "/v1/history?key=large"])(
+    "%s is not copied for a client that has disconnected",
+    async (path) => {
+      const { as, budget, setLarge } = shared();
+      await setLarge("other");
+      const response = await as("hog", path, { signal: AbortSignal.abort() });
+      expect(budget("large_responses")?.holders).toEqual([]);
+      expect((await response.json()).detail).toContain("the connection closed");
+    },
+  );
+
   test("a caller whose unread batch holds the budget can still read the usage", async () => {
     const { as, node, setLarge } = shared({ largeBytesMax: 100_000, readSliceUnits: 2 });
     await setLarge("hog");

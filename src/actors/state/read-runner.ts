@@ -5,7 +5,7 @@
 
 import { runSlice, type Sliced } from "../../base/sliced";
 import { Turns } from "../../base/turns";
-import { RequestError, shuttingDown } from "../../model/errors";
+import { invalidRequest, RequestError, shuttingDown } from "../../model/errors";
 import { LIST_BYTES_MAX, LIST_ITEMS_MAX } from "../../model/limits";
 import type { Done } from "../../model/request";
 import { type Release, type Requester, THIS_NODE, withCleanup } from "../../model/shares";
@@ -122,7 +122,10 @@ export class ReadRunner {
     const { dueMs, requester = THIS_NODE } = terms;
     let search: Search<Response> | RequestError = shuttingDown(null);
     const byteLength = () => {
-      search = this.#begin(start(), this.#options.limits.readSliceUnits);
+      // Nothing would pace the responses to a closed connection, and their garbage can kill a node.
+      search = requester.isDisconnected
+        ? invalidRequest("the connection closed while the read was waiting")
+        : this.#begin(start(), this.#options.limits.readSliceUnits);
       if (search instanceof RequestError) return 0;
       const { work } = search;
       // A longer response holds only its slots and the chunk that is being sent.

@@ -125,6 +125,15 @@ export const callOptions = (query: { readonly timeout?: string | undefined }): C
   timeoutMs: readTimeoutMs(query.timeout),
 });
 
+/** For a read of keys, which stops waiting for memory when its client disconnects. */
+export const readOptions = (
+  query: { readonly timeout?: string | undefined },
+  request: Request,
+): CallOptions => ({
+  timeoutMs: readTimeoutMs(query.timeout),
+  connection: request,
+});
+
 /** Parses the `wait` parameter of a lock request. */
 export function readWaitMs(wait = "0ms"): number {
   const waitMs = parseDurationMs(wait);

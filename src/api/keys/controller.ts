@@ -17,10 +17,10 @@ import type { KeyAndValue } from "../http/bodies";
 import { keyNotFound } from "../http/problem";
 import type { Replies, ReplyMetadata } from "../http/replies";
 import {
-  callOptions,
   hasTag,
   readCondition,
   readConsistency,
+  readOptions,
   readRevision,
   type WriteRequest,
   wantsType,
@@ -75,7 +75,7 @@ export class KeyController {
       consistency,
       revision: readRevision(query),
     } as const;
-    const found = await this.service.call(credentials, range, callOptions(query));
+    const found = await this.service.call(credentials, range, readOptions(query, request));
     const { release } = found;
     const item = found.items.at(0);
     const metadata = replyMetadata(found, consistency);
@@ -96,7 +96,11 @@ export class KeyController {
       : this.replies.body(rawValue(item.value), { ...tagged, type });
   }
 
-  async list(credentials: Credentials, query: (typeof ListQuery)["static"]): Promise<Response> {
+  async list(
+    credentials: Credentials,
+    query: (typeof ListQuery)["static"],
+    request: Request,
+  ): Promise<Response> {
     if (query.count && query.cursor !== undefined) {
       throw invalidRequest("count applies to the first page only; omit it with a cursor");
     }
@@ -107,7 +111,7 @@ export class KeyController {
         this.service.call(
           credentials,
           { kind: "range", ...range, consistency, revision: at },
-          callOptions(query),
+          readOptions(query, request),
         );
       // Later pages use the revision of the first, as long as this node can read it.
       return requestedRevision !== null || pageRevision === null
@@ -135,6 +139,7 @@ export class KeyController {
   async history(
     credentials: Credentials,
     query: (typeof HistoryQuery)["static"],
+    request: Request,
   ): Promise<Response> {
     const key = readKey(query.key, query.key_encoding);
     const consistency = readConsistency(query);
@@ -148,7 +153,7 @@ export class KeyController {
         limit: query.limit ?? HISTORY_ITEMS_DEFAULT,
         bytesMax: LIST_BYTES_MAX,
       },
-      callOptions(query),
+      readOptions(query, request),
     );
     return this.json(historyJson(key, page), replyMetadata(page, consistency), page.release);
   }

@@ -13,11 +13,15 @@ const tags = ["Keys"];
 export const historyRoutes = (keys: KeyController) =>
   new Elysia({ normalize: false })
     .decorate(requestState)
-    .get("/v1/history", ({ credentials, query }) => keys.history(credentials, query), {
-      query: HistoryQuery,
-      response: { 200: HistoryAnswer, ...keyReadProblems },
-      detail: { summary: "List the retained changes of a key, newest first", tags },
-    })
+    .get(
+      "/v1/history",
+      ({ credentials, query, request }) => keys.history(credentials, query, request),
+      {
+        query: HistoryQuery,
+        response: { 200: HistoryAnswer, ...keyReadProblems },
+        detail: { summary: "List the retained changes of a key, newest first", tags },
+      },
+    )
     .post(
       "/v1/compact",
       ({ body, credentials, query }) =>

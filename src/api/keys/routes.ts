@@ -74,7 +74,7 @@ export const kvRoutes = (keys: KeyController) =>
         detail: { summary: "Delete a key", tags: ["Keys"] },
       },
     )
-    .get("/v1/kv", ({ credentials, query }) => keys.list(credentials, query), {
+    .get("/v1/kv", ({ credentials, query, request }) => keys.list(credentials, query, request), {
       query: ListQuery,
       response: { 200: ListAnswer, ...keyReadProblems },
       detail: { summary: "List keys in byte order", tags: ["Keys"] },
