@@ -544,5 +544,5 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
 
 const setOperation = (key: string, value: NewValue, options: SetOptions): KeyOperation => {
   const { ifRevision, lease } = options;
-  return { set: key, value, lease, ttl: ttlFields(options), ifRevision };
+  return { set: key, value, lease, ttl: ttlFields(options), ifRevision, valueFields: undefined };
 };

@@ -115,8 +115,8 @@ export class KeyCalls {
 
   /** Makes a call name the one before it in its chain, and wait again if that one is missing. */
   private inChain<Data>(call: Call<Data>, turn: Turn): Call<Data> {
-    const { batched, idempotencyKey = null } = call;
-    if (batched === undefined) return call;
+    const { batched, idempotencyKey, retryPolicy, shape } = call;
+    if (batched === undefined || idempotencyKey === undefined) return call;
     const { order } = this;
     turn.ticket.idempotencyKey = idempotencyKey;
     const closeChain = () => {
@@ -144,6 +144,8 @@ export class KeyCalls {
       return order.waitToSend(turn, deadline);
     };
     const { lane, avoidsUrl } = batched;
-    return { ...call, batched: { lane, avoidsUrl, encode }, send, waitIfEarly };
+    // Spreading `call` would take much longer.
+    const ordered = { lane, avoidsUrl, encode };
+    return { retryPolicy, idempotencyKey, shape, batched: ordered, send, waitIfEarly };
   }
 }

@@ -23,6 +23,8 @@ interface SetOperation {
   readonly lease: string | undefined;
   readonly ttl: TtlFields;
   readonly ifRevision: number | undefined;
+  /** The value in a line, kept because a call is often measured before it is sent. */
+  valueFields?: string | null | undefined;
 }
 interface DeleteOperation {
   readonly delete: string;
@@ -159,7 +161,8 @@ function lineFields(operation: KeyOperation, avoidsUrl: boolean): string | null 
   if ("delete" in operation) return `"delete":${JSON.stringify(operation.delete)}${condition}`;
   const { lease, set, ttl, value } = operation;
   if (lease !== undefined && typeof lease !== "string") return null;
-  const stored = valueFields(value, avoidsUrl);
+  operation.valueFields ??= valueFields(value, avoidsUrl);
+  const stored = operation.valueFields;
   const options = field("lease", lease) + field("ttl", ttl.ttl) + field("keep_ttl", ttl.keep_ttl);
   return stored && `"set":${JSON.stringify(set)},${stored}${options}${condition}`;
 }
