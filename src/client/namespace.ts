@@ -22,7 +22,7 @@ import type { Sessions } from "./calls/sessions";
 import { invalidRequestError } from "./http/error-mapping";
 import { jsonRequest } from "./http/requests";
 import type { KeyCalls } from "./keys/key-calls";
-import { type KeyOperation, txnOperation } from "./keys/key-operation";
+import type { KeyOperation } from "./keys/key-operation";
 import { Mirror, type MirrorOptions } from "./keys/mirror";
 import { pages } from "./keys/pages";
 import { COUNT_ONLY, RevisionReader, readKey } from "./keys/revision-reader";
@@ -118,8 +118,13 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     options: ReadOptions<Value> = {},
   ): Promise<KeyValue<Value> | null> {
     this.calls.checkOptions("get", options);
-    const { item } = await this.shared.keyCalls.get(this.scope.fullKey(key), options);
-    return (item && (await this.scope.present(item, options))) as KeyValue<Value> | null;
+    const { scope } = this;
+    const { item } = await this.shared.keyCalls.get(scope.fullKey(key), options);
+    if (item === null) return null;
+    const hasSchema = scope.schemaOf(options) !== undefined;
+    return (
+      hasSchema ? await scope.present(item, options) : scope.relative(item)
+    ) as KeyValue<Value>;
   }
 
   /**
@@ -222,7 +227,7 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     this.calls.checkOptions("increment", options);
     const { by, ttlMs } = options;
     const fullKey = this.scope.fullKey(key);
-    const operation = { increment: fullKey, by: by ?? undefined, ttlMs };
+    const operation = { increment: fullKey, by: by ?? undefined, ttl: ttlFields({ ttlMs }).ttl };
     return this.writeOne(fullKey, operation, ({ value }) => value, options);
   }
 
@@ -536,7 +541,8 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     const read = ({ results }: TxnAnswer) => fieldOf(results?.[0] ?? {});
     const shape = (part: unknown): part is TxnAnswer =>
       isTxnAnswer(part) && read(part) !== undefined;
-    const txn = txnOperation({ then: [operation] });
+    // The operation is already in the API's form, and `txnOperation` would take much longer.
+    const txn = { txn: `{"then":[${JSON.stringify(operation)}]}`, isUnchecked: false };
     const { keyCalls } = this.shared;
     return read(await keyCalls.write(txn, [keyAccess(key, true)], shape, options)) as Field;
   }

@@ -193,6 +193,7 @@ export function describeInvalidOptions(
   options: unknown,
   client: Partial<ClientOptions> = {},
 ): string | null {
+  if (isRecord(options) && Object.keys(options).length === 0) return null;
   const { own = [], rejected = [] } = RULE_BY_CALL.get(call) ?? {};
   const names = [...own, ...COMMON];
   if (!isRecord(options)) {

@@ -39,7 +39,9 @@ export class Line<Turn extends Member> {
   add(turn: Turn): boolean {
     const { turns } = this;
     const at = this.countBefore(turn);
-    if (at === turns.length) turns.push(turn);
+    // Most lines have one call, and `push` would reserve space for many.
+    if (turns.length === 0) this.turns = [turn];
+    else if (at === turns.length) turns.push(turn);
     else if (turns[at] === turn) return false;
     else turns.splice(at, 0, turn);
     return true;
@@ -82,6 +84,10 @@ export class Lines<Turn extends Member> {
   private readonly indexes = new Map<number, Map<string, Set<Line<Turn>>>>();
   /** The indexes are dropped once updating them has cost as much as building them again. */
   private indexUpdatesLeft = 0;
+
+  get isEmpty(): boolean {
+    return this.keys.size === 0 && this.prefixes.size === 0;
+  }
 
   of({ isPrefix, key }: Access): Line<Turn> {
     const lines = isPrefix ? this.prefixes : this.keys;

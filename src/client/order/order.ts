@@ -198,6 +198,8 @@ export class Order {
   waitToSend(turn: Turn, deadline = turn.deadline): true | Promise<boolean> {
     turn.chain = null;
     turn.previous = null;
+    // Every call that writes is in `writes`, so this one and all others only read.
+    if (this.writes.isEmpty && this.functions.isEmpty) return true;
     return this.wait(() => this.release(turn), deadline);
   }
 
