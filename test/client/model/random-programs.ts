@@ -137,9 +137,13 @@ async function runProgram(url, seed) {
   const used = [pick(spaces), pick(spaces), pick(spaces)];
   for (let at = 0; at < CALLS_PER_PROGRAM; at++) {
     const call = drawCall(random, keys);
-    const result = start(pick(used), call);
+    const space = pick(used);
+    const result = start(space, call);
     // A transaction's keys are not known when it is called, so later calls can overtake it.
     if (call[0] === "transact" || random.random() < awaitedShare) await result;
+    // So can calls that are made while an update awaits: see "Order of functions" in the manual.
+    if (call[0] === "update" && space.schema?.["~standard"].validate === validateSlowly)
+      await result;
   }
   await start(spaces[0], ["list", { prefix: "" }]);
   const differences = [];
