@@ -550,5 +550,5 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
 
 const setOperation = (key: string, value: NewValue, options: SetOptions): KeyOperation => {
   const { ifRevision, lease } = options;
-  return { set: key, value, lease, ttl: ttlFields(options), ifRevision, valueFields: undefined };
+  return { set: key, value, lease, ttl: ttlFields(options), ifRevision, fields: undefined };
 };

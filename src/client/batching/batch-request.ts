@@ -13,7 +13,7 @@ import {
   timedOutError,
   wrongCluster,
 } from "../http/attempts";
-import type { Reply } from "../http/call";
+import type { Deadline, Reply } from "../http/call";
 import { errorFromException, errorFromReply, noResponseError } from "../http/error-mapping";
 import { UnexpectedServerError } from "../http/exchange";
 import { readErrorBody } from "../http/requests";
@@ -60,8 +60,9 @@ const isRefusedByProxy = (status: number): boolean =>
   isRouteRefused(status) || (status >= 300 && status < 408) || status === 415;
 
 export class BatchRequest {
-  /** The attempts that have no result yet, by position. */
-  private readonly pending = new Map<number, PendingAttempt>();
+  /** The attempts by position. One that has its result is replaced by null. */
+  private readonly pending: (PendingAttempt | null)[];
+  private pendingCount: number;
   private readonly aborter = new AbortController();
   private readonly cleanups: (() => void)[] = [];
   private isSupportReported = false;
@@ -74,7 +75,8 @@ export class BatchRequest {
     private readonly entries: readonly [BatchEntry, ...BatchEntry[]],
     private readonly listener: BatchListener,
   ) {
-    for (const [position, { attempt }] of entries.entries()) this.pending.set(position, attempt);
+    this.pending = entries.map(({ attempt }) => attempt);
+    this.pendingCount = entries.length;
   }
 
   /** Resolves when every attempt is settled or handed back. It never rejects. */
@@ -109,7 +111,8 @@ export class BatchRequest {
     const batchTimeout = serverTimeout(batchMs);
     let body = "";
     for (const { attempt, fields } of this.entries) {
-      const timeout = serverTimeout(attempt.attemptMs);
+      const { attemptMs } = attempt;
+      const timeout = attemptMs === batchMs ? batchTimeout : serverTimeout(attemptMs);
       body += timeout === batchTimeout ? `{${fields}}\n` : `{${fields},"timeout":"${timeout}"}\n`;
     }
     return body;
@@ -118,12 +121,19 @@ export class BatchRequest {
   /** Attempts with the same timeout share a timer. Usually that is all of them. */
   private startTimers(): void {
     for (const [delayMs, group] of this.groupBy(({ attemptMs }) => Math.ceil(attemptMs))) {
-      const deadlines = [...group.values()].map(({ deadline }) => deadline);
+      const deadlines = this.deadlinesAt(group);
       const onTimeout = () => {
         this.giveUp(group, timedOutError);
-        if (this.pending.size === 0) this.reportSupport("timedOut");
+        if (this.pendingCount === 0) this.reportSupport("timedOut");
       };
       this.cleanups.push(afterRunning(this.attempts.runtime, delayMs, deadlines, onTimeout));
+    }
+  }
+
+  private *deadlinesAt(positions: readonly number[]): Generator<Deadline> {
+    for (const position of positions) {
+      const attempt = this.pending[position];
+      if (attempt) yield attempt.deadline;
     }
   }
 
@@ -135,27 +145,29 @@ export class BatchRequest {
     }
   }
 
-  /** Groups the pending attempts, and leaves out those without a key. */
-  private groupBy<Key>(keyOf: (attempt: PendingAttempt) => Key | undefined) {
-    const groups = new Map<Key, Map<number, PendingAttempt>>();
-    for (const [position, attempt] of this.pending) {
+  /** Groups the positions of the attempts, and leaves out those without a key. */
+  private groupBy<Key>(keyOf: (attempt: PendingAttempt) => Key | undefined): Map<Key, number[]> {
+    const groups = new Map<Key, number[]>();
+    this.entries.forEach(({ attempt }, position) => {
       const key = keyOf(attempt);
-      if (key === undefined) continue;
-      const group = groups.get(key) ?? new Map<number, PendingAttempt>();
-      groups.set(key, group.set(position, attempt));
-    }
+      if (key === undefined) return;
+      const group = groups.get(key);
+      if (group === undefined) groups.set(key, [position]);
+      else group.push(position);
+    });
     return groups;
   }
 
   /** Fails some attempts. The request is aborted once no attempt waits for it. */
   private giveUp(
-    group: ReadonlyMap<number, PendingAttempt>,
+    positions: readonly number[],
     errorOf: (attempt: PendingAttempt) => AttemptResult,
   ): void {
-    for (const [position, attempt] of group) {
-      if (this.pending.delete(position)) attempt.settle(errorOf(attempt));
+    for (const position of positions) {
+      const attempt = this.take(position);
+      attempt?.settle(errorOf(attempt));
     }
-    if (this.pending.size === 0) this.aborter.abort();
+    if (this.pendingCount === 0) this.aborter.abort();
   }
 
   private async readOutcomes(response: HttpResponse, endpoint: string): Promise<void> {
@@ -173,9 +185,8 @@ export class BatchRequest {
     if (typeof position !== "number" || typeof status !== "number") {
       throw new UnexpectedServerError(`200 with unexpected ${JSON_LINES} content`, 200);
     }
-    const attempt = this.pending.get(position);
-    if (attempt === undefined) return;
-    this.pending.delete(position);
+    const attempt = this.take(position);
+    if (attempt === null) return;
     const response = new OutcomeHead(status, facts);
     attempt.settle(this.resultOf(attempt, { data: body, error: body, response }));
   }
@@ -218,9 +229,19 @@ export class BatchRequest {
     for (const attempt of this.takePending()) this.listener.sendAlone(attempt);
   }
 
+  /** Returns null if the attempt has its result already. */
+  private take(position: number): PendingAttempt | null {
+    const attempt = this.pending[position] ?? null;
+    if (attempt === null) return null;
+    this.pending[position] = null;
+    this.pendingCount--;
+    return attempt;
+  }
+
   private takePending(): readonly PendingAttempt[] {
-    const attempts = [...this.pending.values()];
-    this.pending.clear();
+    const attempts = this.pending.filter((attempt) => attempt !== null);
+    this.pending.fill(null);
+    this.pendingCount = 0;
     return attempts;
   }
 

@@ -50,14 +50,16 @@ export class FeatureSupport {
 }
 
 export class EndpointSupport {
-  private readonly features = new Map<string, FeatureSupport>();
+  private readonly endpoints = new Map<string, Partial<Record<Feature, FeatureSupport>>>();
 
   constructor(private readonly timers: Timers) {}
 
   of(endpoint: string, feature: Feature): FeatureSupport {
-    const name = `${feature} ${endpoint}`;
-    const support = this.features.get(name) ?? new FeatureSupport(this.timers, RECHECK_MS[feature]);
-    this.features.set(name, support);
+    const features = this.endpoints.get(endpoint);
+    const known = features?.[feature];
+    if (known !== undefined) return known;
+    const support = new FeatureSupport(this.timers, RECHECK_MS[feature]);
+    this.endpoints.set(endpoint, { ...features, [feature]: support });
     return support;
   }
 }

@@ -23,8 +23,8 @@ interface SetOperation {
   readonly lease: string | undefined;
   readonly ttl: TtlFields;
   readonly ifRevision: number | undefined;
-  /** The value in a line, kept because a call is often measured before it is sent. */
-  valueFields?: string | null | undefined;
+  /** Its fields in a line, kept because a call is often measured before it is sent. */
+  fields?: string | null | undefined;
 }
 interface DeleteOperation {
   readonly delete: string;
@@ -154,17 +154,21 @@ function lineFields(operation: KeyOperation, avoidsUrl: boolean): string | null 
     const { consistency, get, revision } = operation;
     if (!isRevision(revision, 1)) return null;
     const stale = consistency === "stale" ? ',"consistency":"stale"' : "";
-    return `"get":${JSON.stringify(get)}${stale}${field("revision", revision)}`;
+    return `"get":${toJson(get)}${stale}${field("revision", revision)}`;
   }
   if (!isRevision(operation.ifRevision, 0)) return null;
   const condition = field("if_revision", operation.ifRevision);
-  if ("delete" in operation) return `"delete":${JSON.stringify(operation.delete)}${condition}`;
+  if ("delete" in operation) return `"delete":${toJson(operation.delete)}${condition}`;
+  operation.fields ??= setFields(operation, condition, avoidsUrl);
+  return operation.fields;
+}
+
+function setFields(operation: SetOperation, condition: string, avoidsUrl: boolean): string | null {
   const { lease, set, ttl, value } = operation;
   if (lease !== undefined && typeof lease !== "string") return null;
-  operation.valueFields ??= valueFields(value, avoidsUrl);
-  const stored = operation.valueFields;
+  const stored = valueFields(value, avoidsUrl);
   const options = field("lease", lease) + field("ttl", ttl.ttl) + field("keep_ttl", ttl.keep_ttl);
-  return stored && `"set":${JSON.stringify(set)},${stored}${options}${condition}`;
+  return stored && `"set":${toJson(set)},${stored}${options}${condition}`;
 }
 
 /** Returns null for a value that is cheaper to send as a body, unless its key rules that out. */
@@ -178,7 +182,7 @@ function valueFields(value: NewValue, avoidsUrl: boolean): string | null {
   if (isLarge && !avoidsUrl) return null;
   return isBytes
     ? `"value":"${encodeBase64(value)}","encoding":"base64"`
-    : `"value":${JSON.stringify(value)}`;
+    : `"value":${toJson(value)}`;
 }
 
 const hasJsonText = (part: unknown): boolean =>
@@ -190,7 +194,14 @@ const hasJsonText = (part: unknown): boolean =>
     ));
 
 const field = (name: string, value: string | number | boolean | undefined): string =>
-  value === undefined ? "" : `,"${name}":${JSON.stringify(value)}`;
+  value === undefined ? "" : `,"${name}":${toJson(value)}`;
+
+/** Any character that JSON escapes, or a surrogate. */
+const MAY_NEED_ESCAPE = /[^ !#-[\]-\ud7ff\ue000-\uffff]/;
+
+/** Like `JSON.stringify`, which takes much longer for a plain string on Node 20. */
+const toJson = (value: NewValue): string =>
+  typeof value === "string" && !MAY_NEED_ESCAPE.test(value) ? `"${value}"` : JSON.stringify(value);
 
 const isRevision = (revision: number | undefined, minimum: number): boolean =>
   revision === undefined || (Number.isSafeInteger(revision) && revision >= minimum);

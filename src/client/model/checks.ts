@@ -39,8 +39,12 @@ export const isObject = (part: unknown): part is Readonly<Record<string, unknown
 
 /** An object that has at least these fields. */
 export function object(fields: Readonly<Record<string, Check>>): Check {
-  const entries = Object.entries(fields);
-  return (part) => isObject(part) && entries.every(([name, check]) => check(part[name]));
+  const checks = Object.entries(fields).map(([name, check]) => ({ name, check }));
+  return (part) => {
+    if (!isObject(part)) return false;
+    for (const { name, check } of checks) if (!check(part[name])) return false;
+    return true;
+  };
 }
 
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;

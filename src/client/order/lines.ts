@@ -49,7 +49,8 @@ export class Line<Turn extends Member> {
 
   onLeft(): void {
     if (++this.leftCount < this.turns.length && this.leftCount < LEFT_MEMBERS_MAX) return;
-    this.turns = this.turns.filter(({ hasLeft }) => !hasLeft);
+    const haveAllLeft = this.leftCount === this.turns.length;
+    this.turns = haveAllLeft ? [] : this.turns.filter(({ hasLeft }) => !hasLeft);
     this.leftCount = 0;
     if (this.turns.length === 0) this.onEmpty?.();
   }
@@ -77,7 +78,7 @@ export class Line<Turn extends Member> {
 
 /** The lines of all keys and prefixes that have calls. */
 export class Lines<Turn extends Member> {
-  private readonly keys = new Map<string, Line<Turn>>();
+  private keys = new Map<string, Line<Turn>>();
   private readonly prefixes = new Map<string, Line<Turn>>();
   private readonly prefixLengths = new Set<number>();
   /** For each length of a searched prefix, groups all lines by that many characters. */
@@ -141,6 +142,8 @@ export class Lines<Turn extends Member> {
 
   private remove(lines: Map<string, Line<Turn>>, key: string): void {
     lines.delete(key);
+    // In V8, each replaced table of a map retains the next one, which slows garbage collection.
+    if (lines === this.keys && lines.size === 0) this.keys = new Map();
     if (this.prefixes.size > 0) return;
     if (this.prefixLengths.size > 0) this.prefixLengths.clear();
     if (this.keys.size === 0 && this.indexes.size > 0) this.indexes.clear();

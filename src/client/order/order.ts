@@ -106,8 +106,6 @@ export class Turn {
 }
 
 export class Order {
-  /** The reads of all calls but `update` and `transact`. */
-  readonly reads = new Lines<Turn>();
   readonly writes = new Lines<Turn>();
   /** The reads and writes of `update` and `transact`. */
   readonly functions = new Lines<Turn>();
@@ -116,6 +114,10 @@ export class Order {
   /** The number of functions of `update` and `transact` that are running. */
   runningCount = 0;
   lastCommit: Commit = { number: 0, writes: [], next: null };
+  /** The reads of all calls but `update` and `transact`, except those in `newReads`. */
+  private readonly reads = new Lines<Turn>();
+  /** Only a write waits for reads, so calls that only read are indexed when a write needs it. */
+  private newReads = new Line<Turn>();
   private lastNumber = 0;
   private readonly woken: (() => void)[] = [];
 
@@ -128,11 +130,24 @@ export class Order {
   /** Takes a turn for a call that runs no function. It must `leave` in the end. */
   enter(accesses: readonly Access[], options: CallOptions): Turn {
     const turn = new Turn(this.nextNumber(), accesses, this.calls.deadlineOf(options));
-    if (turn.isWrite) turn.join(this.plainWrites);
-    for (const access of accesses)
-      turn.join((access.isWrite ? this.writes : this.reads).of(access));
+    const { isWrite } = turn;
+    turn.join(isWrite ? this.plainWrites : this.newReads);
+    if (isWrite) this.index(turn);
     if (this.runningCount > 0) this.admitIfNested(turn);
     return turn;
+  }
+
+  private index(turn: Turn): void {
+    for (const access of turn.accesses) {
+      turn.join((access.isWrite ? this.writes : this.reads).of(access));
+    }
+  }
+
+  private allReads(): Lines<Turn> {
+    const { turns } = this.newReads;
+    if (turns.length > 0) this.newReads = new Line();
+    for (const turn of turns) if (!turn.hasLeft) this.index(turn);
+    return this.reads;
   }
 
   /** Returns the calls of `update` and `transact` that share a key with `accesses`. */
@@ -278,7 +293,7 @@ export class Order {
       const blocker =
         this.writes.find(access, inLine) ??
         this.functions.find(access, access.isWrite ? inLine : ifUndecided) ??
-        (access.isWrite ? this.reads.find(access, inLine) : undefined);
+        (access.isWrite ? this.allReads().find(access, inLine) : undefined);
       if (blocker !== undefined) return blocker;
     }
     return turn.followed.findLast((one) => one.number < turn.number && !one.hasLeft && blocks(one));
