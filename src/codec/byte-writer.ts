@@ -58,6 +58,7 @@ const CAPACITY_KEPT = 1024 * 1024;
 const LONG_TEXT_UNITS = 1024;
 
 const encoder = new TextEncoder();
+const ASCII = /^\p{ASCII}*$/u;
 
 /** Appends bytes to a growable, reusable buffer. */
 export class ByteWriter {
@@ -196,6 +197,7 @@ export class ByteWriter {
       assert(written === length, "a text fills its field");
       return this;
     }
+    if (ASCII.test(text)) return this.textOfKey(text as Key);
     const bytes = encoder.encode(text);
     this.#textHead(bytes.length);
     return this.append(bytes);

@@ -186,8 +186,10 @@ export function decodeStored(bytes: Uint8Array, start = 0): StoredCommand {
   const after = reader.text();
   fields = reader.list();
   const write = readUnwrapped(reader.integer(), fields);
-  if (write.op === "set" || write.op === "delete" || write.op === "txn") return { ...write, after };
-  return reader.fail(`${write.op} cannot follow a write`);
+  const canFollow = write.op === "set" || write.op === "delete" || write.op === "txn";
+  if (!canFollow) reader.fail(`${write.op} cannot follow a write`);
+  // A copy would slow down the writes of a hot key.
+  return Object.assign(write, { after });
 }
 
 function readUnwrapped(version: number, fields: number): StoredCommand {

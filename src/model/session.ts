@@ -14,7 +14,9 @@ import { SESSION_SLOTS } from "./limits";
 export const SESSION_NONCE_LENGTH = 11;
 
 const PREFIX = "bs1-";
-const SESSION_KEY = /^(bs1-\d{1,16}-[\w-]{11})\.(0|[1-9]\d{0,3})\.([1-9]\d{0,14})$/;
+const SESSION_ID = /^bs1-\d{1,16}-[\w-]{11}$/;
+const SEQUENCE_DIGITS_MAX = 15;
+const ZERO = "0".charCodeAt(0);
 
 /** The parts of a session write's idempotency key. */
 export interface SessionKey {
@@ -33,9 +35,31 @@ export const sessionId = (index: number, nonce: string): string => `${PREFIX}${i
 export const formatSessionKey = ({ sequence, session, slot }: SessionKey): string =>
   `${session}.${slot}.${sequence}`;
 
+/** The writes of a batch share a session, so its ID is checked and hashed only once. */
+let lastSession = sessionId(0, "-".repeat(SESSION_NONCE_LENGTH));
+
 /** Returns null for an ordinary idempotency key. The result determines the effect of an entry. */
 export function parseSessionKey(key: string): SessionKey | null {
-  const [, session, slot, sequence] = (key.startsWith(PREFIX) && SESSION_KEY.exec(key)) || [];
-  if (session === undefined || Number(slot) >= SESSION_SLOTS) return null;
-  return { session, slot: Number(slot), sequence: Number(sequence) };
+  const slotAt = key.indexOf(".") + 1;
+  const sequenceAt = key.indexOf(".", slotAt) + 1;
+  if (sequenceAt === 0 || key.length - sequenceAt > SEQUENCE_DIGITS_MAX) return null;
+  if (slotAt - 1 !== lastSession.length || !key.startsWith(lastSession)) {
+    const session = key.slice(0, slotAt - 1);
+    if (!SESSION_ID.test(session)) return null;
+    lastSession = session;
+  }
+  const slot = readDecimal(key, slotAt, sequenceAt - 1);
+  const sequence = readDecimal(key, sequenceAt, key.length);
+  return slot < SESSION_SLOTS && sequence >= 1 ? { session: lastSession, slot, sequence } : null;
+}
+
+/** Returns NaN unless the text from `start` to `end` is a number without leading zeros. */
+function readDecimal(text: string, start: number, end: number): number {
+  let value = end > start ? 0 : Number.NaN;
+  for (let at = start; at < end; at++) {
+    const digit = text.charCodeAt(at) - ZERO;
+    if (digit < 0 || digit > 9 || (value === 0 && at > start)) return Number.NaN;
+    value = 10 * value + digit;
+  }
+  return value;
 }

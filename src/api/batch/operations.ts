@@ -154,8 +154,7 @@ function conditionOf({ if_revision: at }: CommonFields) {
 
 function write(batch: Batch, body: CommonFields, txn: Txn) {
   const { after, idempotency_key: idempotencyKey = null } = body;
-  const unordered = { op: "txn", idempotencyKey, ...txn } as const;
-  const command = after === undefined ? unordered : { ...unordered, after };
+  const command = { op: "txn", idempotencyKey, after, ...txn } as const;
   const request: TxnRequest = { kind: "txn", command };
   return batch.service.call(batch.credentials, request, optionsOf(batch, body));
 }
