@@ -8,6 +8,8 @@ import { readPage } from "../keys/pages";
 import { COUNT_ONLY } from "../keys/revision-reader";
 import type { Storable, StoredValue } from "../model/values";
 import { prefixAccess } from "../order/lines";
+import { ClaimStore } from "./claims";
+import { JobStore } from "./jobs";
 import {
   type AddOptions,
   type AddResult,
@@ -17,7 +19,7 @@ import {
   jobSettings,
   type WorkerOptions,
 } from "./options";
-import { type Folder, type QueueClient, QueueStore } from "./store";
+import type { Folder, QueueClient } from "./store";
 import { QueueWorker } from "./worker";
 
 /** The number of jobs in each state, at one revision. */
@@ -48,7 +50,7 @@ export class Queue<Value = StoredValue, Input = Value> {
   /** The jobs that have used up their attempts. */
   readonly deadLetters: DeadLetters;
   /** @internal */
-  private readonly store: QueueStore;
+  private readonly store: JobStore;
 
   /** @internal */
   constructor(
@@ -56,7 +58,7 @@ export class Queue<Value = StoredValue, Input = Value> {
     readonly name: string,
     private readonly schema: StandardSchema<Value> | undefined,
   ) {
-    this.store = new QueueStore(client, checkedQueueName(name));
+    this.store = new JobStore(client, checkedQueueName(name));
     this.deadLetters = new DeadLetters(this.store);
   }
 
@@ -98,7 +100,9 @@ export class Queue<Value = StoredValue, Input = Value> {
       const value = await validated(store.key("jobs", job.id), job.value, schema);
       return handler({ ...job, value }, signal);
     };
-    return new QueueWorker(store, validating, options).start(options);
+    return new QueueWorker(new ClaimStore(store.client, store.name), validating, options).start(
+      options,
+    );
   }
 
   /**
@@ -127,7 +131,7 @@ export class Queue<Value = StoredValue, Input = Value> {
 /** The jobs of a queue that have used up their attempts. They stay until they are resolved. */
 export class DeadLetters {
   /** @internal */
-  constructor(private readonly store: QueueStore) {}
+  constructor(private readonly store: JobStore) {}
 
   /**
    * Iterates over the dead letters, ordered by ID.

@@ -11,11 +11,11 @@ import { isClientError } from "../model/errors";
 import { type Emit, failure } from "../model/events";
 import { REFUSED_RETRY_MS } from "../model/limits";
 import type { WatchedRevision } from "../model/results";
+import type { ClaimStore } from "./claims";
 import type { WorkerOptions } from "./options";
-import type { QueueStore } from "./store";
 
 interface Retrying {
-  readonly store: QueueStore;
+  readonly store: ClaimStore;
   readonly emit: Emit;
   readonly signal: AbortSignal;
 }
@@ -56,7 +56,7 @@ export class WorkerSession {
   wake: () => void = () => {};
 
   private constructor(
-    private readonly store: QueueStore,
+    private readonly store: ClaimStore,
     readonly id: string,
     private readonly lease: Lease,
     private readonly emit: Emit,
@@ -67,7 +67,7 @@ export class WorkerSession {
   }
 
   /** Joins the queue. Throws if the cluster is unavailable or refuses the worker. */
-  static async open(store: QueueStore, options: WorkerOptions): Promise<WorkerSession> {
+  static async open(store: ClaimStore, options: WorkerOptions): Promise<WorkerSession> {
     const { calls } = store.client;
     const bounds = { signal: options.signal, timeoutMs: options.timeoutMs };
     // An account that cannot read the queue fails here, and not later in the background.

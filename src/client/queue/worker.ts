@@ -8,6 +8,7 @@ import { withFullKey } from "../keys/scope";
 import { type Emit, failure, type JobEventType, messageOf } from "../model/events";
 import { TIMER_MS_MAX } from "../model/limits";
 import type { StoredValue } from "../model/values";
+import type { Claim, ClaimStore, Disposition, WaitingEntry } from "./claims";
 import {
   checkedDelay,
   type JobHandler,
@@ -15,7 +16,6 @@ import {
   type WorkerSettings,
   workerSettings,
 } from "./options";
-import type { Claim, Disposition, QueueStore, WaitingEntry } from "./store";
 import { retry, WorkerSession } from "./worker-session";
 
 /** The most jobs that one transaction claims. Each counts as three of its 128 operations. */
@@ -49,7 +49,7 @@ export class QueueWorker {
 
   /** @internal */
   constructor(
-    private readonly store: QueueStore,
+    private readonly store: ClaimStore,
     private readonly handler: JobHandler<StoredValue>,
     private readonly options: WorkerOptions,
   ) {

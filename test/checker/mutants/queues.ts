@@ -1,7 +1,7 @@
 /** Bugs in the client's job queue and mirror. */
 import { Mirror } from "../../../src/client/keys/mirror";
 import type { Operation, Txn } from "../../../src/client/keys/txn";
-import { QueueStore } from "../../../src/client/queue/store";
+import { ClaimStore } from "../../../src/client/queue/claims";
 import { QueueWorker } from "../../../src/client/queue/worker";
 import { WorkerSession } from "../../../src/client/queue/worker-session";
 import { QUEUE_SAFETY } from "../models/queue-model";
@@ -63,12 +63,12 @@ function awaitExpiry(stage: Stage): void {
   stage.run.cluster.run(3500);
 }
 
-type Method = (this: QueueStore, ...args: unknown[]) => unknown;
+type Method = (this: ClaimStore, ...args: unknown[]) => unknown;
 
 /** Changes the transactions that one method of the store sends. */
 const editing = (method: string, countCall: () => void, edit: (txn: Txn) => Txn) =>
   replace<Method>(
-    QueueStore.prototype,
+    ClaimStore.prototype,
     method,
     (original) =>
       function (...args) {
@@ -77,7 +77,7 @@ const editing = (method: string, countCall: () => void, edit: (txn: Txn) => Txn)
           countCall();
           return client.txn(edit(sent), options);
         };
-        return original.apply(new QueueStore({ ...client, txn }, this.name), args);
+        return original.apply(new ClaimStore({ ...client, txn }, this.name), args);
       },
   );
 
@@ -138,11 +138,11 @@ export const queueMutants: readonly Mutant[] = [
     source: "ours",
     caughtBy: [QUEUE_SAFETY],
     patches: (countCall) => [
-      replace<QueueStore["recover"]>(
-        QueueStore.prototype,
+      replace<ClaimStore["recover"]>(
+        ClaimStore.prototype,
         "recover",
         (recover) =>
-          function (this: QueueStore, claim, _, options) {
+          function (this: ClaimStore, claim, _, options) {
             countCall();
             const retry = { type: "failed", delayMs: 1, isSuspect: false } as const;
             return recover.call(this, claim, retry, options);
@@ -165,11 +165,11 @@ export const queueMutants: readonly Mutant[] = [
     source: "ours",
     caughtBy: [QUEUE_DRAINS],
     patches: (countCall) => [
-      replace<QueueStore["readOrphans"]>(
-        QueueStore.prototype,
+      replace<ClaimStore["readOrphans"]>(
+        ClaimStore.prototype,
         "readOrphans",
         (read) =>
-          async function (this: QueueStore, worker, options) {
+          async function (this: ClaimStore, worker, options) {
             countCall();
             return worker === null ? [] : read.call(this, worker, options);
           },
