@@ -18,6 +18,7 @@ const ENTRIES = {
   client: "src/client/index",
   testing: "src/testing/index",
   server: "src/program/embedded",
+  "express-session": "src/drivers/express-session",
   keyv: "src/drivers/keyv",
   unstorage: "src/drivers/unstorage",
 };
@@ -55,6 +56,7 @@ async function bundle(entry: Entry, format: Format): Promise<string> {
     entrypoints: [join(root, `${ENTRIES[entry]}.ts`)],
     target: "browser",
     format: format.format,
+    external: Object.keys(packageJson.peerDependencies),
     plugins: entry === "client" ? [] : [sharedClient(format)],
   });
   // Strip the bundler's comments with source paths.

@@ -30,7 +30,7 @@ export function readEntries(root: string): Entries {
 }
 
 /** The identifier under which a program imports an entry point. */
-export const importName = (entry: string): string => entry.replace(/.*\//, "");
+export const importName = (entry: string): string => entry.replace(/.*\//, "").replaceAll("-", "_");
 /** The statements that import all entry points. */
 export const importLines = (entries: Entries): string[] =>
   Object.keys(entries).map((entry) => `import * as ${importName(entry)} from "${entry}";`);

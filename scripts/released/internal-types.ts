@@ -5,7 +5,7 @@
 const INTERNAL_FILES = [
   /\/src\/(actors|codec|etcd|grpc|machines|observe|service|store)\//,
   /\/src\/(model\/)?messages\.ts$/,
-  /\/node_modules\/(elysia|keyv|unstorage|xstate)\//,
+  /\/node_modules\/(@types\/express[\w-]*|elysia|keyv|unstorage|xstate)\//,
 ];
 /** The members of those parts that the simulator's manual or exports name. */
 const DOCUMENTED = ["baseIndex", "compressesSnapshots", "electionTimeoutMs", "heartbeatIntervalMs"];
