@@ -12,6 +12,7 @@ import { validatedItem, validatedItems } from "./arguments/schema";
 import { type Calls, createCalls } from "./calls/calls";
 import { reopenDelayMs, retryUntilAborted } from "./calls/retry-loop";
 import { Sessions } from "./calls/sessions";
+import { traceCalls } from "./calls/tracing";
 import { campaign, type ElectOptions } from "./coordination/election";
 import { Leases } from "./coordination/leases";
 import { guardLock } from "./coordination/lock-guard";
@@ -93,6 +94,14 @@ export class Client extends Namespace {
   readonly inspection: Inspection;
   /** Leases that the caller renews manually. */
   readonly leases: Leases;
+
+  static {
+    const { prototype } = Client;
+    const describe = ({ calls }: Client, name: unknown) => [calls, name] as const;
+    traceCalls(prototype, ["lease", "register", "lock", "elect", "lockQueue"], describe);
+    traceCalls(prototype, ["compact", "log", "status", "snapshot", "backup"], describe);
+    traceCalls(prototype, ["transferLeadership", "finishUpgrade"], describe);
+  }
 
   /** @internal */
   constructor(options: ClientOptions) {

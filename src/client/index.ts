@@ -17,6 +17,7 @@ export type {
 } from "./arguments/options";
 export type { StandardSchema } from "./arguments/schema";
 export type { TtlOptions } from "./arguments/ttl";
+export type { CallTrace } from "./calls/tracing";
 export { type Client, createClient } from "./client";
 export type { ElectOptions } from "./coordination/election";
 export type { Leases } from "./coordination/leases";
@@ -27,6 +28,7 @@ export type { CallOptions } from "./http/call";
 export { parseEndpoint } from "./http/endpoints";
 export type { ClientRuntime, Fetch, Surroundings } from "./http/runtime";
 export type { Mirror, MirrorChange, MirrorListener, MirrorOptions } from "./keys/mirror";
+export type { RateLimitOptions, RateLimitResult } from "./keys/rate-limit";
 export type { Compared, Condition, Operation, Txn } from "./keys/txn";
 export type { WatchOptions } from "./keys/watch";
 export type { SchemaIssue } from "./model/errors";

@@ -19,12 +19,14 @@ import { storable } from "./arguments/storable";
 import { formatTtl, type TtlOptions, ttlAfterUpdate, ttlFields } from "./arguments/ttl";
 import type { Calls } from "./calls/calls";
 import type { Sessions } from "./calls/sessions";
+import { traceCalls, traceFunction } from "./calls/tracing";
 import { invalidRequestError } from "./http/error-mapping";
 import { jsonRequest } from "./http/requests";
 import type { KeyCalls } from "./keys/key-calls";
 import type { KeyOperation } from "./keys/key-operation";
 import { Mirror, type MirrorOptions } from "./keys/mirror";
 import { pages } from "./keys/pages";
+import { RateLimitCall, type RateLimitOptions, type RateLimitResult } from "./keys/rate-limit";
 import { COUNT_ONLY, RevisionReader, readKey } from "./keys/revision-reader";
 import type { NewValues, Scope } from "./keys/scope";
 import { watchState } from "./keys/state-watch";
@@ -81,6 +83,17 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
   protected readonly shared: Shared;
   /** @internal */
   protected readonly scope: Scope;
+
+  static {
+    const { prototype } = Namespace;
+    const describe = ({ calls, scope }: Namespace, key: unknown) =>
+      [calls, typeof key === "string" ? scope.prefix + key : undefined] as const;
+    traceCalls(prototype, ["get", "getStale", "getMany", "history", "mirror"], describe);
+    traceCalls(prototype, ["set", "touch", "increment", "rateLimit", "update"], describe);
+    traceCalls(prototype, ["delete", "deletePrefix", "transact", "txn"], describe);
+    traceCalls(prototype, ["count"], (self, prefix) => describe(self, prefix ?? ""));
+    traceCalls(prototype, ["page"], (self, range) => describe(self, Object(range).prefix ?? ""));
+  }
 
   /** @internal */
   constructor(shared: Shared, scope: Scope) {
@@ -229,6 +242,22 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     const fullKey = this.scope.fullKey(key);
     const operation = { increment: fullKey, by: by ?? undefined, ttl: ttlFields({ ttlMs }).ttl };
     return this.writeOne(fullKey, operation, ({ value }) => value, options);
+  }
+
+  /**
+   * Counts a call against a limit that all clients share, in one request. A window starts with its
+   * first call, and calls beyond the limit do not extend it.
+   *
+   * @example
+   * const { allowed, resetMs } = await client.rateLimit("ann", { limit: 5, windowMs: 60_000 });
+   * if (!allowed) console.log(`try again in ${resetMs} ms`);
+   */
+  async rateLimit(key: string, options: RateLimitOptions): Promise<RateLimitResult> {
+    if (options === undefined) {
+      throw invalidRequestError("the options are missing: rateLimit(key, { limit, windowMs })");
+    }
+    this.calls.checkOptions("rateLimit", options);
+    return new RateLimitCall(this.shared.keyCalls, this.scope.fullKey(key), options).run();
   }
 
   /**
@@ -447,9 +476,9 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     const { calls, scope } = this;
     calls.checkOptions("list", options);
     const range = scope.fullRange(options);
-    for await (const items of pages((cursor) =>
-      this.readPage(cursor ? { ...range, cursor } : range),
-    )) {
+    const readNext = (cursor: string | undefined) =>
+      this.readPage(cursor ? { ...range, cursor } : range);
+    for await (const items of pages(traceFunction("list", calls, range.prefix ?? "", readNext))) {
       for (const item of items) yield await scope.present(item, options);
     }
   }

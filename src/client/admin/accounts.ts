@@ -2,6 +2,7 @@
 
 import { checkFields } from "../arguments/option-checks";
 import type { Calls } from "../calls/calls";
+import { traceCalls } from "../calls/tracing";
 import type { CallOptions } from "../http/call";
 import { invalidRequestError } from "../http/error-mapping";
 import { type ApiRequest, jsonRequest } from "../http/requests";
@@ -44,6 +45,25 @@ const ACCOUNT_FIELDS = ["name", ...RIGHTS_FIELDS, "roles", "expires_at", "passwo
 
 /** Manages authentication, accounts and roles. Every method can throw a `ClientError`. */
 export class Accounts {
+  static {
+    const names = [
+      "own",
+      "list",
+      "enable",
+      "disable",
+      "add",
+      "grant",
+      "setPassword",
+      "remove",
+      "listRoles",
+      "setRole",
+      "removeRole",
+      "grantRole",
+      "revokeRole",
+    ] as const;
+    traceCalls(Accounts.prototype, names, ({ calls }) => [calls], "accounts.");
+  }
+
   /** @internal */
   constructor(private readonly calls: Calls) {}
 

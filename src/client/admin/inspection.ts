@@ -1,6 +1,7 @@
 /** Diagnostics and state machine inspection. */
 
 import type { Calls } from "../calls/calls";
+import { traceCalls } from "../calls/tracing";
 import type { CallOptions } from "../http/call";
 import { type ApiRequest, jsonRequest } from "../http/requests";
 import type { Shape } from "../model/checks";
@@ -53,6 +54,11 @@ export interface UsageOptions extends BudgetsOptions {
 
 /** Inspects the node that responds. Every method can throw a `ClientError`. */
 export class Inspection {
+  static {
+    const names = ["machines", "transitions", "chart", "live", "why", "usage", "budgets"] as const;
+    traceCalls(Inspection.prototype, names, ({ calls }) => [calls], "inspection.");
+  }
+
   /** @internal */
   constructor(private readonly calls: Calls) {}
 

@@ -1,6 +1,7 @@
 /** The cluster membership API. */
 
 import type { Calls } from "../calls/calls";
+import { traceCalls } from "../calls/tracing";
 import type { CallOptions } from "../http/call";
 import { type ApiRequest, jsonRequest } from "../http/requests";
 import type { Shape } from "../model/checks";
@@ -18,6 +19,15 @@ const PATH = "/v1/cluster/members";
 
 /** Reads and changes cluster membership. Every method can throw a `ClientError`. */
 export class Members {
+  static {
+    traceCalls(
+      Members.prototype,
+      ["list", "get", "add", "promote", "move", "remove"],
+      ({ calls }) => [calls],
+      "members.",
+    );
+  }
+
   /** @internal */
   constructor(private readonly calls: Calls) {}
 

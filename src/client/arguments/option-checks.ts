@@ -49,7 +49,11 @@ const RULES = {
   touch: { own: ["ttlMs", "idempotencyKey"], rejected: [...CONDITIONS, ...EXPIRY] },
   increment: {
     own: ["by", "ttlMs", "idempotencyKey"],
-    rejected: [...CONDITIONS, "lease", "value", "limit"],
+    rejected: [...CONDITIONS, "lease", "value", "limit", "windowMs"],
+  },
+  rateLimit: {
+    own: ["limit", "windowMs", "idempotencyKey"],
+    rejected: [...CONDITIONS, ...EXPIRY, "by", "prefix"],
   },
   update: {
     own: ["ttlMs", "keepTtl", "schema", "maxAttempts"],
@@ -69,7 +73,10 @@ const RULES = {
   "tx.delete": { rejected: [...CONDITIONS, ...BOUNDS, "prefix", "value", "idempotencyKey"] },
   "tx.set": { own: EXPIRY, rejected: [...CONDITIONS, "idempotencyKey"] },
   "tx.touch": { own: ["ttlMs"], rejected: [...CONDITIONS, ...EXPIRY] },
-  "tx.increment": { own: ["by", "ttlMs"], rejected: [...CONDITIONS, "lease", "value", "limit"] },
+  "tx.increment": {
+    own: ["by", "ttlMs"],
+    rejected: [...CONDITIONS, "lease", "value", "limit", "windowMs"],
+  },
   delete: {
     own: ["ifRevision", "idempotencyKey"],
     rejected: [...CONDITIONS, ...BOUNDS, "prefix", "value", "previous"],
@@ -137,6 +144,10 @@ const SYNONYMS: ReadonlyMap<string, readonly string[]> = new Map([
   ["expire", ["ttlMs"]],
   ["ex", ["ttlMs"]],
   ["px", ["ttlMs"]],
+  ["ttl", ["windowMs"]],
+  ["duration", ["windowMs"]],
+  ["max", ["limit"]],
+  ["points", ["limit"]],
   ["amount", ["by"]],
   ["hosts", ["endpoints"]],
   ["url", ["endpoints"]],

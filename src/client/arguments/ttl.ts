@@ -29,8 +29,8 @@ export function ttlAfterUpdate(item: KeyValue | null, { keepTtl, ttlMs }: TtlOpt
 }
 
 /** Rounds up, so that a key never expires early. Throws `invalid_request`. */
-export function formatTtl(ttlMs: number): string {
+export function formatTtl(ttlMs: number, option = "ttlMs"): string {
   const wholeMs = Math.ceil(ttlMs);
   if (Number.isSafeInteger(wholeMs) && wholeMs > 0) return `${wholeMs}ms`;
-  throw invalidRequestError(`ttlMs must be a positive number of milliseconds, not ${ttlMs}`);
+  throw invalidRequestError(`${option} must be a positive number of milliseconds, not ${ttlMs}`);
 }

@@ -2,6 +2,7 @@
 
 import type { Calls } from "../calls/calls";
 import type { Sessions } from "../calls/sessions";
+import { traceCalls } from "../calls/tracing";
 import type { CallOptions } from "../http/call";
 import { clientError, contextWithoutAttempt, invalidRequestError } from "../http/error-mapping";
 import { type ApiRequest, jsonRequest } from "../http/requests";
@@ -41,6 +42,15 @@ interface WaitOptions {
 
 /** Manages leases that the caller renews. Every method can throw a `ClientError`. */
 export class Leases {
+  static {
+    traceCalls(
+      Leases.prototype,
+      ["grant", "renew", "revoke", "get", "list"],
+      ({ calls }) => [calls],
+      "leases.",
+    );
+  }
+
   /** The batch that is collecting renewals and has not been sent yet. */
   private batch: Batch | null = null;
 
