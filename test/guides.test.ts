@@ -77,6 +77,7 @@ test("the unique-names recipe gives a name to one of two concurrent calls", asyn
 
 test.each([
   ["keepTtl: true", "calls", 1],
+  ["example: rateLimit", 'await limitCalls("ann")', null],
   ["orders/2025-03", "latest.length", 0],
   ["scores/best", "best", 42],
   ["insufficient funds", '(await client.get("b")).value', 5],
