@@ -75,7 +75,7 @@ test("each kind of call has its name and key, and no value", async () => {
   expect(seen.filter(({ trace }) => trace.result !== undefined)).toEqual([]);
 });
 
-test("the caller gets the original error, and subscribers get none that quotes a value", async () => {
+test("only the caller gets a schema error that quotes a value", async () => {
   await using balsa = await startBalsa();
   await balsa.client.set("k", SECRET);
   const seen = record(["error"]);
