@@ -51,7 +51,7 @@ export function emitter(...options: readonly EventOptions[]): Emit {
 }
 
 /** True also for an error of another realm, as under jest. */
-const isError = (value: unknown): value is Error =>
+export const isError = (value: unknown): value is Error =>
   value instanceof Error || Object.prototype.toString.call(value) === "[object Error]";
 
 /** Returns the message of any thrown value. */

@@ -12,6 +12,9 @@
  * it, so a move happens at most once and can be repeated after an unknown outcome. No key of a job
  * has a lease, so a crash loses none. A claim is valid while its worker's key exists, and a worker
  * ID is never used again.
+ *
+ * The folders can also contain an application's keys, and those of a queue such as `NAME/active`.
+ * A state key belongs to this queue only if it has the right form and its job exists.
  */
 
 import type { PageOptions } from "../arguments/options";
@@ -21,9 +24,11 @@ import type { CallOptions } from "../http/call";
 import type { KeyCalls } from "../keys/key-calls";
 import { pages, readPage } from "../keys/pages";
 import type { QUEUE_FOLDERS } from "../keys/queue-keys";
+import { RevisionReader } from "../keys/revision-reader";
 import type { Condition, Txn } from "../keys/txn";
 import type { EventOptions } from "../model/events";
 import type { KeyValue, ListedKey, TxnAnswer } from "../model/responses";
+import { parseFailure } from "./dead-letter";
 
 /** What the queues of a client use of it. */
 export interface QueueClient {
@@ -39,6 +44,7 @@ export interface QueueClient {
 type LeaseOptions = CallOptions & EventOptions & { readonly ttlMs?: number | undefined };
 
 export type Folder = (typeof QUEUE_FOLDERS)[number];
+export type StateFolder = Exclude<Folder, "jobs" | "workers">;
 
 /** A job's state key as it was read. */
 export interface Entry {
@@ -55,6 +61,11 @@ export const TIME_DIGITS = 15;
 const SEQUENCE_DIGITS = 9;
 export const POSITION = new RegExp(`^\\d{${TIME_DIGITS + SEQUENCE_DIGITS}}$`);
 
+/** A worker's ID is random, so a plain word in its place is the name of something else. */
+const WORD = /^[a-z]{0,15}$/i;
+/** A claim with the usual form of a worker's ID, and a job's ID that cannot hide a nested queue. */
+const CLAIM = /^\/active\/[0-9a-f]{32}\/[^/]+$/;
+
 export class QueueStore {
   constructor(
     readonly client: QueueClient,
@@ -64,6 +75,11 @@ export class QueueStore {
   /** Returns a key of the queue, or the prefix of a folder. */
   key(folder: Folder, rest = ""): string {
     return `${this.name}/${folder}/${rest}`;
+  }
+
+  /** Returns the prefix of the positions in a folder. It excludes the folders of nested queues. */
+  waitingPrefix(folder: "ready" | "delayed"): string {
+    return this.key(folder, "0");
   }
 
   /** Returns the operation that makes a job ready, or delayed. */
@@ -85,16 +101,45 @@ export class QueueStore {
     }
   }
 
-  /** Splits a key `FOLDER/PART/ID`. The entry is null for a key that no queue has written. */
-  parse(folder: Folder, item: ListedKey): [part: string, entry: Entry | null] {
+  /** Splits a key `FOLDER/PART/ID` or `dead/ID`. Returns null if it has another form. */
+  split(folder: StateFolder, { key, key_encoding }: ListedKey): [part: string, id: string] | null {
+    const rest = key.slice(this.key(folder).length);
+    if (key_encoding !== undefined || rest === "") return null;
+    if (folder === "dead") return ["", rest];
+    const [, part = "", id = ""] = /^([^/]+)\/(.+)$/s.exec(rest) ?? [];
+    return (folder === "active" ? !WORD.test(part) : POSITION.test(part)) ? [part, id] : null;
+  }
+
+  /** Parses a state key. The entry is null if the key or its value has another form. */
+  parse(folder: StateFolder, item: ListedKey): [part: string, entry: Entry | null] {
     const { key, mod_revision: revision } = item;
-    const [part = "", ...rest] = key.slice(this.key(folder).length).split("/");
+    const [part = "", id] = this.split(folder, item) ?? [];
     const { attempts, suspect } = Object(item.value);
-    const isEntry = rest.length > 0 && Number.isSafeInteger(attempts);
-    const entry = { id: rest.join("/"), key, revision, attempts, isSuspect: suspect === true };
-    return [part, isEntry ? entry : null];
+    const isState =
+      Number.isSafeInteger(attempts) && (folder !== "dead" || parseFailure(item.value) !== null);
+    if (id === undefined || !isState) return [part, null];
+    return [part, { id, key, revision, attempts, isSuspect: suspect === true }];
+  }
+
+  /**
+   * Returns the entries that belong to this queue. Call it before changing keys in `active` or
+   * `dead`, whose form alone does not prove that.
+   */
+  async owned<Found extends Entry>(
+    entries: readonly Found[],
+    options: CallOptions & { readonly revision?: number | undefined },
+  ): Promise<Found[]> {
+    const doubtful = entries.filter(({ key }) => !CLAIM.test(key.slice(this.name.length)));
+    const keys = doubtful.map(({ id }) => this.key("jobs", id));
+    const jobs = await new RevisionReader(this.client.calls, options).getMany(keys);
+    const foreign = new Set(doubtful.filter((entry, at) => !isStateOf(jobs[at] ?? null, entry)));
+    return entries.filter((entry) => !foreign.has(entry));
   }
 }
+
+/** A job's value is written before its state key, or together with it. */
+export const isStateOf = (job: KeyValue | null, entry: Entry): job is KeyValue =>
+  job !== null && job.create_revision <= entry.revision;
 
 export const isUnchanged = ({ key, revision }: Entry): Condition => ({
   key,
