@@ -1,5 +1,6 @@
 /** The options that the drivers for other libraries share. */
 import { type Client, type ClientOptions, createClient } from "../client/index";
+import { KEY_TTL_MS_MAX } from "../model/limits";
 
 /** Takes either `client`, or the options of `createClient`. */
 export interface DriverOptions extends Partial<ClientOptions> {
@@ -20,3 +21,7 @@ export function connect(
   }
   return { client: client ?? createClient(options), prefix: prefix ?? defaultPrefix };
 }
+
+/** Converts a library's TTL. Zero, `NaN` and infinity mean that the key does not expire. */
+export const toTtlMs = (ms: number | undefined): number | undefined =>
+  ms && Number.isFinite(ms) ? Math.min(Math.ceil(ms), KEY_TTL_MS_MAX) : undefined;

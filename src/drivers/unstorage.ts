@@ -1,9 +1,13 @@
 /** `balsa/unstorage`: a driver for unstorage 1. See `docs/drivers.md`. */
 import type { Driver, WatchCallback } from "unstorage";
 import { type Client, isClientError } from "../client/index";
-import { connect, type DriverOptions } from "./connection";
+import { connect, type DriverOptions, toTtlMs } from "./connection";
 
 export interface BalsaDriverOptions extends DriverOptions {
+  /** Separates mounts, as with unstorage's other drivers. It follows `prefix` in each key. */
+  readonly base?: string | undefined;
+  /** Ignored. Nitro passes the whole entry of its configuration, which names the driver. */
+  readonly driver?: string | undefined;
   /** The default TTL of an item in seconds, as with unstorage's other drivers. */
   readonly ttl?: number | undefined;
   /** Called when a watch fails, for example because access was revoked. Default: logs it. */
@@ -20,8 +24,9 @@ const MS_PER_SECOND = 1_000;
  * await storage.setItem("sessions:a", { user: "ann" }, { ttl: 1800 });
  */
 export function balsaDriver(options: BalsaDriverOptions = {}): Driver<BalsaDriverOptions, Client> {
-  const { onWatchError = console.error, ttl: defaultTtl, ...rest } = options;
-  const { client, prefix } = connect(rest, "unstorage/");
+  const { base, driver: _driver, onWatchError = console.error, ttl: defaultTtl, ...rest } = options;
+  const { client, prefix: root } = connect(rest, "unstorage/");
+  const prefix = root + toKeyStart(base);
   const { token: _token, key: _key, ...visibleOptions } = options;
   const watches = new Set<AbortController>();
   const read = async (key: string) => (await client.get(prefix + key))?.value ?? null;
@@ -30,7 +35,7 @@ export function balsaDriver(options: BalsaDriverOptions = {}): Driver<BalsaDrive
     value: unknown,
     { ttl = defaultTtl }: { ttl?: number } = {},
   ) => {
-    const ttlMs = ttl ? Math.ceil(ttl * MS_PER_SECOND) : undefined;
+    const ttlMs = toTtlMs(ttl && ttl * MS_PER_SECOND);
     const stored = value instanceof ArrayBuffer ? new Uint8Array(value) : value;
     // The client throws `invalid_request` for a raw value that it cannot store.
     await client.set(prefix + key, stored as string | Uint8Array<ArrayBuffer>, { ttlMs });
@@ -85,6 +90,12 @@ export function balsaDriver(options: BalsaDriverOptions = {}): Driver<BalsaDrive
 }
 
 export default balsaDriver;
+
+/** The separator keeps the base `app` apart from `app2`. */
+function toKeyStart(base: string = ""): string {
+  if (typeof base !== "string") throw new TypeError("base must be a string");
+  return base === "" || base.endsWith(":") ? base : `${base}:`;
+}
 
 /** A watch that starts here misses no change that is made while it connects. */
 const nextRevision = async (client: Client, prefix: string): Promise<number> =>

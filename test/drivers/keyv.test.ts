@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { KeyvBalsa } from "balsa/keyv";
 import { startBalsa } from "balsa/testing";
 import Keyv from "keyv";
+import Keyv6 from "keyv6";
 
 test("stores values, and the cluster deletes them after their TTL", async () => {
   await using balsa = await startBalsa();
@@ -40,4 +41,93 @@ test("reports failed calls and invalid options", async () => {
   await expect(cache.get("a")).rejects.toMatchObject({ code: "unreachable" });
   expect(() => new KeyvBalsa({ client, prefix: "" })).toThrow("must not be empty");
   expect(() => new KeyvBalsa({ client, token: "t" })).toThrow("cannot be combined");
+});
+
+test("separates namespaces with useKeyPrefix: false", async () => {
+  await using balsa = await startBalsa();
+  const { client } = balsa;
+  const open = (namespace: string) =>
+    new Keyv(new KeyvBalsa({ client }), { namespace, useKeyPrefix: false, throwOnErrors: true });
+  const [users, orders] = [open("users"), open("orders")];
+  await Promise.all([users.set("1", "a"), users.set("users:1", "b"), users.set("orders:1", "c")]);
+  await orders.set("1", "d");
+  expect(await users.get(["1", "users:1", "orders:1"])).toEqual(["a", "b", "c"]);
+  const entries = Object.fromEntries(await Array.fromAsync(users.iterator?.(undefined) ?? []));
+  expect(entries).toEqual({ 1: "a", "users:1": "b", "orders:1": "c" });
+  await users.clear();
+  expect([await client.count("keyv/"), await orders.get("1")]).toEqual([1, "d"]);
+});
+
+test("reads the keys of earlier releases under Keyv 5 and 6", async () => {
+  await using balsa = await startBalsa();
+  const { client } = balsa;
+  await client.set("keyv/users:1", '{"value":"prefixed"}');
+  await client.set("own/1", '{"value":"plain"}');
+  const plain = new Keyv(new KeyvBalsa({ client, prefix: "own/" }), { useKeyPrefix: false });
+  plain.namespace = undefined;
+  const values = await Promise.all([
+    plain.get("1"),
+    new Keyv(new KeyvBalsa({ client }), { namespace: "users" }).get("1"),
+    new Keyv6(new KeyvBalsa({ client, prefix: "keyv/users:" })).get("1"),
+  ]);
+  expect(values).toEqual(["plain", "prefixed", "prefixed"]);
+});
+
+test("a store that two namespaces share keeps their keys, and refuses to clear", async () => {
+  await using balsa = await startBalsa();
+  const store = new KeyvBalsa({ client: balsa.client });
+  const open = (namespace: string) => new Keyv(store, { namespace, throwOnErrors: true });
+  const [users, orders] = [open("users"), open("orders")];
+  await Promise.all([users.set("1", 1), orders.set("1", 2)]);
+  await expect(users.clear()).rejects.toThrow("create one for each");
+  const keys = await Array.fromAsync(balsa.client.list(), ({ key }) => key);
+  expect(keys).toEqual(["keyv/orders:1", "keyv/users:1"]);
+});
+
+test("Keyv 5 emits failed reads, and getMany rejects only on request", async () => {
+  await using balsa = await startBalsa();
+  const { client } = balsa;
+  const lenient = new Keyv(new KeyvBalsa({ client }));
+  const strict = new Keyv(new KeyvBalsa({ client, throwOnErrors: true }));
+  const codes: string[] = [];
+  lenient.on("error", ({ code }) => codes.push(code));
+  balsa.kill(1);
+  expect(await lenient.get("a")).toBeUndefined();
+  expect(await lenient.get(["a", "b"])).toEqual([undefined, undefined]);
+  expect(await lenient.set("a", 1)).toBe(false);
+  expect(codes).toEqual(["unreachable", "unreachable", "unreachable"]);
+  await expect(strict.get(["a"])).rejects.toMatchObject({ code: "unreachable" });
+});
+
+test("Keyv 6 stores, expires, iterates over and clears its namespaces", async () => {
+  await using balsa = await startBalsa();
+  const store = new KeyvBalsa({ client: balsa.client });
+  const open = (namespace: string) => new Keyv6(store, { namespace });
+  const [user, users] = [open("user"), open("users")];
+  const entries = [
+    { key: "brief", value: 1, ttl: 60_000 },
+    { key: "user:a", value: 2, ttl: Number.MAX_SAFE_INTEGER / 2 },
+    { key: "a", value: 3 },
+  ];
+  expect(await user.setMany(entries)).toEqual([true, true, true]);
+  await users.set("a", 4);
+  expect(await user.getMany(["brief", "user:a", "a", "b"])).toEqual([1, 2, 3, undefined]);
+  await balsa.advance(61_000);
+  expect(await user.hasMany(["brief", "a"])).toEqual([false, true]);
+  expect(await user.deleteMany(["brief", "a"])).toEqual([false, true]);
+  expect(await Array.fromAsync(user.iterator())).toEqual([["user:a", 2]]);
+  await user.clear();
+  expect(await Array.fromAsync(balsa.client.list(), ({ key }) => key)).toEqual(["keyv/users::a"]);
+});
+
+test("Keyv 6 emits each failure once, and throws it if nothing listens", async () => {
+  await using balsa = await startBalsa();
+  const cache = new Keyv6(new KeyvBalsa({ client: balsa.client }));
+  balsa.kill(1);
+  await expect(cache.getMany(["a"])).rejects.toMatchObject({ code: "unreachable" });
+  let errors = 0;
+  cache.on("error", () => errors++);
+  const results = [cache.get("a"), cache.getMany(["a"]), cache.set("a", 1), cache.delete(["a"])];
+  expect(await Promise.all(results)).toEqual([undefined, [undefined], false, [false]]);
+  expect(errors).toBe(4);
 });

@@ -52,3 +52,19 @@ test("watches the writes of other clients and expiry, until it is disposed", asy
   await balsa.advance(1_000);
   expect(events).toEqual(["update a:b", "remove a:b"]);
 });
+
+test("accepts a mount entry of Nitro, and keeps bases apart", async () => {
+  await using balsa = await startBalsa();
+  const { client } = balsa;
+  const open = (base: string) =>
+    createStorage({ driver: balsaDriver({ driver: "balsa/unstorage", base, client }) });
+  const [app, app2] = [open("app"), open("app2:")];
+  const events: string[] = [];
+  await app.watch((_, key) => events.push(key));
+  await Promise.all([app.setItem("a", 1), app2.setItem("b", 2, { ttl: Infinity })]);
+  await balsa.advance(100);
+  expect([await app.getKeys(), events]).toEqual([["a"], ["a"]]);
+  await app.clear();
+  expect(await Array.fromAsync(client.list(), ({ key }) => key)).toEqual(["unstorage/app2:b"]);
+  expect(() => open(7 as never)).toThrow("base must be a string");
+});
