@@ -15,6 +15,7 @@ import { apiRequest } from "./actions/api-request";
 import { changeRights } from "./actions/change-rights";
 import { clientFault } from "./actions/client-fault";
 import { drawLimitRequests } from "./actions/limit-request";
+import { rateLimiter } from "./actions/rate-limiter";
 import { runQueue } from "./actions/run-queue";
 import { sessionWriter } from "./actions/session-writer";
 import { transactors } from "./actions/transactors";
@@ -89,6 +90,7 @@ export function drawScenario(seed: string): Scenario {
   const plan = { setup, id: all.length };
   all.push(...drawLimitRequests(random.fork("limit requests"), plan, pace.durationMs));
   all.push(...drawNamingActions(random.fork("names"), { setup, id: all.length }, pace.durationMs));
+  all.push(...drawRateLimiter(random.fork("rate limits"), { setup, id: all.length }, pace));
   return {
     seed,
     setup,
@@ -203,6 +205,9 @@ function drawProgram(kind: ActionKind, random: Seeded, plan: Plan, { durationMs 
   const atMs = Math.round(random.between(0, durationMs / 2));
   return { id: plan.id, atMs, kind: kind.name, params: kind.draw(random, plan) };
 }
+
+const drawRateLimiter = (random: Seeded, plan: Plan, pace: Pace): Action[] =>
+  random.chance(1 / 3) ? [drawProgram(rateLimiter, random, plan, pace)] : [];
 
 function drawQueue(random: Seeded, plan: Plan, { durationMs }: Pace): Action {
   const atMs = Math.round(random.between(0, durationMs / 2));

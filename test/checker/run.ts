@@ -31,6 +31,7 @@ import { OrderedCallers } from "./workloads/ordered-callers";
 import { Past } from "./workloads/past";
 import { ADMIN_TOKEN, Programs } from "./workloads/programs";
 import { QueuePrograms } from "./workloads/queue-programs";
+import { RateLimiters } from "./workloads/rate-limiters";
 import { SessionWriters } from "./workloads/session-writers";
 import { Transactors } from "./workloads/transactors";
 import { TtlClients } from "./workloads/ttl-clients";
@@ -60,6 +61,7 @@ export class Run implements World {
   readonly watchers = new Watchers(this);
   readonly leaseHolders = new LeaseHolders(this);
   readonly ttlClients = new TtlClients(this);
+  readonly rateLimiters = new RateLimiters(this);
   readonly accountHolders: AccountHolders;
   readonly lockClients: LockClients;
   /** Nodes whose disks have hung: only a restart frees them. */
@@ -128,6 +130,7 @@ export class Run implements World {
       this.cluster.observe(observer);
     }
     this.cluster.observe(this.ttlClients.observer);
+    this.cluster.observe(this.rateLimiters.observer);
     this.lockClients = new LockClients(this);
     this.operators = new Operators(this);
     this.cluster.observe(this.operators.observer);

@@ -31,6 +31,7 @@ import { moveMember } from "./move-member";
 import { partition } from "./partition";
 import { pause } from "./pause";
 import { promoteMember } from "./promote-member";
+import { rateLimiter } from "./rate-limiter";
 import { read } from "./read";
 import { readLog } from "./read-log";
 import { readOnlyDisk } from "./read-only-disk";
@@ -131,5 +132,6 @@ export const actionKinds: readonly ActionKind[] = [
   runQueue,
   transactors,
   ttlClient,
+  rateLimiter,
   limitRequest,
 ];

@@ -88,6 +88,7 @@ import { omitted } from "./omissions";
 import { ownerMutants } from "./owners";
 import { queueMutants } from "./queues";
 import { quotaMutants } from "./quota";
+import { rateLimitMutants } from "./rate-limits";
 import { sessionMutants } from "./sessions";
 import { stallMutants } from "./stalls";
 import { readsBeforeTheTransaction } from "./t1-reads-before-the-transaction";
@@ -182,6 +183,7 @@ export const mutants: readonly Mutant[] = [
   ...callOrderMutants,
   ...transactMutants,
   ...ttlMutants,
+  ...rateLimitMutants,
   ...alarmMutants,
   readsBeforeTheTransaction,
   revisionWithoutAChange,

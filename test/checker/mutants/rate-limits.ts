@@ -1,0 +1,51 @@
+/** Bugs in the client's rate limit. */
+import { RateLimitCall } from "../../../src/client/keys/rate-limit";
+import type { Operation } from "../../../src/client/keys/txn";
+import { TTL_LEVEL } from "../../../src/model/levels";
+import { RATE_LIMITS } from "../workloads/rate-limiters";
+import { type Mutant, replace } from "./mutant";
+import type { Script } from "./script";
+
+const limiting: Script = {
+  seedsMax: 1,
+  play({ kit, run }) {
+    kit.until(() => (kit.leader().running?.projection.level ?? 0) >= TTL_LEVEL);
+    const options = { rounds: 3, pauseMs: 100, timeoutMs: 3000, windowMs: 1500 };
+    run.rateLimiters.start(kit.leader(), options);
+    run.cluster.run(2000);
+  },
+};
+
+export const rateLimitMutants: readonly Mutant[] = [
+  {
+    id: "RL1",
+    bug: "A new counter gets its TTL in a second request, which a crash can prevent.",
+    source: "Redis: the pattern of INCR followed by EXPIRE",
+    caughtBy: [RATE_LIMITS],
+    patches: (countCall) => [
+      replace<(then: readonly Operation[], options: object) => Promise<unknown>>(
+        RateLimitCall.prototype,
+        "write",
+        (write) =>
+          function (this: RateLimitCall, [increment, ...rest], options) {
+            countCall();
+            return write.call(this, [{ ...increment, ttl: undefined }, ...rest], options);
+          },
+      ),
+    ],
+    script: limiting,
+  },
+  {
+    id: "RL2",
+    bug: "A counter that a set has left without a TTL stays, and refuses calls forever.",
+    source: "ours",
+    caughtBy: [RATE_LIMITS],
+    patches: (countCall) => [
+      replace<() => Promise<number>>(RateLimitCall.prototype, "addTtl", () => async () => {
+        countCall();
+        return 0;
+      }),
+    ],
+    script: limiting,
+  },
+];
