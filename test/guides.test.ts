@@ -47,10 +47,12 @@ test("the README example stores a value and commits a transaction", async () => 
   expect([(await client.get("from"))?.value, (await client.get("to"))?.value]).toEqual([5, 8]);
 });
 
-test("the getting-started program counts concurrent runs under a lock", async () => {
-  const runs = [1, 2].map(() => runExample("docs/getting-started.md", "createClient"));
-  const lines = (await Promise.all(runs)).flatMap(({ logged }) => logged);
-  expect(lines.toSorted()).toEqual(["visit 1", "visit 2"]);
+test("the getting-started program counts three runs and refuses the fourth", async () => {
+  const runs = [1, 2, 3, 4].map(() => runExample("docs/getting-started.md", "createClient"));
+  const logs = (await Promise.all(runs)).map(({ logged }) => logged);
+  expect(logs[0][0]).toEqual({ theme: "dark" });
+  const lines = logs.map(([, line]) => line).toSorted();
+  expect(lines).toEqual(["too many visits", "visit 1", "visit 2", "visit 3"]);
 });
 
 test("the counter recipe loses no concurrent increment", async () => {
