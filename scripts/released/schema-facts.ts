@@ -98,8 +98,16 @@ export function schemaFacts(path: string, schema: Schema, direction: Direction):
   ];
 }
 
+/**
+ * The recorded operations of a transaction share one name, because their `key_encoding` looks like
+ * a tag. Under that name, the required fields of a later operation would count as theirs.
+ */
+const LATER_OPERATIONS = ["move"];
+
 /** Names an object of a union by its tag, or else by its first field. */
 function variantName({ properties = {} }: Schema): string {
+  const [first = ""] = Object.keys(properties);
+  if (LATER_OPERATIONS.includes(first)) return `{${first}}`;
   const tag = Object.values(properties).find((field) => typeof field.const === "string");
-  return `{${tag?.const ?? Object.keys(properties)[0] ?? ""}}`;
+  return `{${tag?.const ?? first}}`;
 }

@@ -63,6 +63,7 @@ export type {
   MadeAccount,
   MemberAnswer,
   MembersAnswer,
+  MovedKey,
   NodeStatus,
   OperationAnswer,
   OwnAccess,

@@ -25,6 +25,8 @@
  *                [5, key, ttlMs]                                               touch
  *                [6, key, isNegative, absolute, ttlMs | nil]                   increment
  *                [7, the fields of a put, ttlMs]                               put; TTL if new
+ *                [8, key, end, prefixLength, strip, to, lookup | nil, limit,
+ *                 where | nil, valueKind | nil, payload | nil]                 move
  *
  * Targets, relations and kinds of value are encoded as their indexes in the lists in `txn.ts` and
  * `types.ts`, so those lists must never be reordered.
@@ -101,8 +103,9 @@ const PUT_WITH_TTL = 4;
 const TOUCH = 5;
 const INCREMENT = 6;
 const PUT_WITH_NEW_KEY_TTL = 7;
+const MOVE = 8;
 /** Number of fields by operation code. */
-const OPERATION_FIELDS = [7, 6, 4, 4, 7, 3, 5, 7];
+const OPERATION_FIELDS = [7, 6, 4, 4, 7, 3, 5, 7, 11];
 
 /** The decoder's nesting limit. The limit for clients, `TXN_DEPTH_MAX`, is lower. */
 const DEPTH_MAX = 16;
@@ -159,7 +162,7 @@ const compareFields = ({ end, key, operand, relation, target }: Compare): Field 
   COMPARE_TARGETS.indexOf(target),
   RELATIONS.indexOf(relation),
   keyToBytes(key),
-  endField(end),
+  optionalKey(end),
   operand,
 ];
 
@@ -168,12 +171,11 @@ function operationFields(operation: Operation): Field {
     case "range": {
       const { end, key, options } = operation;
       const { countOnly, keysOnly, limit, revision } = options;
-      return [RANGE, keyToBytes(key), endField(end), limit, revision, keysOnly, countOnly];
+      return [RANGE, keyToBytes(key), optionalKey(end), limit, revision, keysOnly, countOnly];
     }
     case "put": {
       const { key, lease, ttl, value, wantsPrevious } = operation;
-      const kind = value === null ? null : VALUE_KINDS.indexOf(value.kind);
-      const fields = [keyToBytes(key), kind, toPayload(value), lease, wantsPrevious];
+      const fields = [keyToBytes(key), ...valueFields(value), lease, wantsPrevious];
       if (ttl === undefined) return [PUT, ...fields];
       if (typeof ttl === "object") return [PUT_WITH_NEW_KEY_TTL, ...fields, ttl.newKeyMs];
       return [PUT_WITH_TTL, ...fields, ttl === KEEP_TTL ? null : ttl];
@@ -186,16 +188,36 @@ function operationFields(operation: Operation): Field {
       return [...fields, operation.ttlMs];
     }
     case "delete":
-      return [DELETE, keyToBytes(operation.key), endField(operation.end), operation.wantsPrevious];
+      return [
+        DELETE,
+        keyToBytes(operation.key),
+        optionalKey(operation.end),
+        operation.wantsPrevious,
+      ];
+    case "move": {
+      const { end, key, limit, lookup, prefixLength, strip, to, value, where } = operation;
+      const source = [keyToBytes(key), optionalKey(end), prefixLength, strip];
+      return [
+        MOVE,
+        ...source,
+        keyToBytes(to),
+        optionalKey(lookup),
+        limit,
+        where,
+        ...valueFields(value),
+      ];
+    }
     case "txn":
       return [NESTED_TXN, ...txnFields(operation)];
   }
 }
 
-const endField = (end: Key | null): Uint8Array | null => (end === null ? null : keyToBytes(end));
+const optionalKey = (key: Key | null): Uint8Array | null => (key === null ? null : keyToBytes(key));
 
-function toPayload(value: Value | null): string | Uint8Array | null {
-  if (value === null) return null;
+const valueFields = (value: Value | null): readonly Field[] =>
+  value === null ? [null, null] : [VALUE_KINDS.indexOf(value.kind), toPayload(value)];
+
+function toPayload(value: Value): string | Uint8Array {
   if (value.kind === "text") return value.text;
   return value.kind === "json" ? value.json : value.bytes;
 }
@@ -321,6 +343,18 @@ function readOperation(reader: ByteReader, depth: number): Operation {
     }
     case DELETE:
       return { op: "delete", ...readSpan(reader), wantsPrevious: reader.boolean() };
+    case MOVE:
+      return {
+        op: "move",
+        ...readSpan(reader),
+        prefixLength: reader.integer(),
+        strip: reader.integer(),
+        to: readKey(reader),
+        lookup: reader.nil() ? null : readKey(reader),
+        limit: reader.positive(),
+        where: reader.nil() ? null : new Uint8Array(reader.bytesField()),
+        value: readValue(reader),
+      };
     case NESTED_TXN:
       if (depth === DEPTH_MAX) reader.fail("transactions are nested too deeply");
       return { op: "txn", ...readTxn(reader, depth + 1) };

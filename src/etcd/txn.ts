@@ -204,6 +204,7 @@ export function toEtcdResponses(
           },
         };
       }
+      case "move":
       case "touch":
       case "increment":
         throw new AssertionError(`etcd's transactions have no ${result.op}`);

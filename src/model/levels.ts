@@ -61,6 +61,8 @@ export const NEW_KEY_TTL_LEVEL = LEVEL_6;
 export const LARGE_FRAME_LEVEL = LEVEL_6;
 /** A write can name another one that must have been executed before it. */
 export const WRITE_ORDER_LEVEL = LEVEL_6;
+/** The operation move. */
+export const MOVE_LEVEL = LEVEL_6;
 /** Removing an account frees its empty leases and sessions. */
 export const REMOVED_OWNER_LEVEL = LEVEL_6;
 

@@ -34,6 +34,16 @@ export const TXN_DEPTH_MAX = 4;
 /** Maximum total size of the keys and values in a transaction. */
 export const TXN_BYTES_MAX = 1.5 * 1024 * 1024;
 
+/** The most that the limits of all moves in a branch of a transaction may add up to. */
+export const MOVE_KEYS_MAX = 1_000;
+/**
+ * Moves stop before the keys and values that a transaction moves and looks up exceed this size. It
+ * applies when the entry is applied, like the next limit, so both change only with a new level.
+ */
+export const MOVE_BYTES_MAX = 2 * 1024 * 1024;
+/** A move stops after it has skipped this many keys. A long key counts once for each KiB. */
+export const MOVE_SKIPS_MAX = 1_000;
+
 /** The most operations in one `POST /v1/batch`, and the maximum size of its body. */
 export const BATCH_OPERATIONS_MAX = 128;
 export const BATCH_BYTES_MAX = 2 * 1024 * 1024;

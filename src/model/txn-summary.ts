@@ -6,12 +6,13 @@ import {
   COUNT_LEVEL,
   HISTORY_LEVEL,
   LARGE_REQUEST_LEVEL,
+  MOVE_LEVEL,
   NEW_KEY_TTL_LEVEL,
   TTL_LEVEL,
 } from "./levels";
 import { SHORT_KEY_BYTES_MAX, TXN_BYTES_MAX, TXN_OPERATIONS_MAX } from "./limits";
 import { findSingleWrite, isLargeWrite, toBaseCondition } from "./single-key";
-import type { KeySpan, Operation, Txn } from "./txn";
+import { type KeySpan, type MoveOperation, type Operation, spanOfPrefix, type Txn } from "./txn";
 import type { LeaseId, Value } from "./types";
 
 /** What a transaction may do, in any branch and at any depth. */
@@ -143,12 +144,29 @@ class Summary implements TxnSummary {
           this.#requireLevel(TTL_LEVEL);
           break;
         }
+        case "move":
+          this.#addMove(operation);
+          break;
         default:
           // An operation that is missing here would need no right and would bypass the log.
           operation satisfies never;
       }
     }
     return count;
+  }
+
+  /** A skipped key reveals that its destination exists, so that is also a read. */
+  #addMove(move: MoveOperation): void {
+    for (const span of [move, spanOfPrefix(move.to)]) {
+      this.#addRead(span);
+      this.writes.push(span);
+    }
+    if (move.lookup !== null) this.#addRead(spanOfPrefix(move.lookup));
+    const bytes = move.value === null ? 0 : valueBytes(move.value);
+    this.bytes += bytes + (move.where?.length ?? 0);
+    this.largestValueBytes = Math.max(this.largestValueBytes, bytes);
+    this.onlyDeletes = false;
+    this.#requireLevel(MOVE_LEVEL);
   }
 
   #addRead(span: KeySpan): void {

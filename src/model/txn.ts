@@ -124,6 +124,24 @@ export interface DeleteOperation extends KeySpan {
   readonly op: "delete";
   readonly wantsPrevious: boolean;
 }
+/**
+ * Renames the first `limit` keys of a range that it can take; see `store/kv/move-plan.ts`. The rest
+ * of a key is what follows its first `prefixLength` bytes and then `strip` slashes.
+ */
+export interface MoveOperation extends KeySpan {
+  readonly op: "move";
+  readonly prefixLength: number;
+  readonly strip: number;
+  /** The new key is this prefix and the rest. */
+  readonly to: Key;
+  /** The key with this prefix and the rest must exist, and is returned. */
+  readonly lookup: Key | null;
+  readonly limit: number;
+  /** Takes only keys with this value, given as the bytes that a raw read returns. */
+  readonly where: Uint8Array | null;
+  /** The value of the new keys. null keeps their values. */
+  readonly value: Value | null;
+}
 export interface Txn {
   readonly compares: readonly Compare[];
   readonly success: readonly Operation[];
@@ -139,10 +157,17 @@ export interface TxnOperation extends Txn {
 }
 /** An operation that can give one key a new value or TTL. */
 export type KeyWrite = PutOperation | TouchOperation | IncrementOperation;
-export type Operation = RangeOperation | KeyWrite | DeleteOperation | TxnOperation;
+export type Operation = RangeOperation | KeyWrite | DeleteOperation | MoveOperation | TxnOperation;
 
 export const isKeyWrite = (operation: Operation): operation is KeyWrite =>
   operation.op === "put" || operation.op === "touch" || operation.op === "increment";
+
+export interface MovedKey {
+  readonly from: Key;
+  /** The key under its new name. */
+  readonly item: KeyValue;
+  readonly lookup: KeyValue | null;
+}
 
 /** The result of one operation. It is computed for a waiting caller and is not replicated. */
 export type OperationResult =
@@ -157,6 +182,7 @@ export type OperationResult =
   | { readonly op: "touch"; readonly touched: boolean }
   | { readonly op: "increment"; readonly value: number }
   | { readonly op: "delete"; readonly deleted: number; readonly previous: Sequence<KeyValue> }
+  | { readonly op: "move"; readonly moved: Sequence<MovedKey>; readonly next: Key | null }
   | {
       readonly op: "txn";
       readonly succeeded: boolean;

@@ -8,6 +8,7 @@ import {
   KEY_BYTES_MAX,
   LEASE_TTL_MS_MAX,
   LIST_ITEMS_MAX,
+  MOVE_KEYS_MAX,
   SHORT_KEY_BYTES_MAX,
   TXN_DEPTH_MAX,
   VALUE_BYTES_MAX,
@@ -17,7 +18,7 @@ import { httpValueBytesMax, type RequestLimits } from "../model/request-limits";
 import type { ServiceRequest } from "../model/service-request";
 import { findSingleWrite, writeBytes } from "../model/single-key";
 import { SpanSet } from "../model/span-set";
-import type { KeySpan, Operation, Txn } from "../model/txn";
+import { type KeySpan, type Operation, overlaps, spanOfPrefix, type Txn } from "../model/txn";
 import { summarize, valueBytes } from "../model/txn-summary";
 import type { Key, Value } from "../model/types";
 
@@ -100,6 +101,19 @@ function assertTxn(txn: Txn, limits: RequestLimits, valueBytesMax: number): void
   const isLoneShortKey = summary.reads.length === 1 && keyBytes <= SHORT_KEY_BYTES_MAX;
   if (!isLoneShortKey) assertTotalBytes(summary.bytes, limits);
   assertWrittenOnce(txn);
+  if (!summary.onlyDeletes) assertCount(checkMoves(txn), MOVE_KEYS_MAX, "keys to move");
+}
+
+/** Returns how many keys a transaction can move. Throws if one could be moved again and again. */
+function checkMoves({ failure, success }: Txn): number {
+  const check = (operation: Operation): number => {
+    if (operation.op === "txn") return checkMoves(operation);
+    if (operation.op !== "move") return 0;
+    if (!overlaps(operation, spanOfPrefix(operation.to))) return operation.limit;
+    throw invalidRequest("the range of a move overlaps its destination");
+  };
+  const sum = (branch: readonly Operation[]) => branch.reduce((all, one) => all + check(one), 0);
+  return Math.max(sum(success), sum(failure));
 }
 
 function assertTotalBytes(actual: number, { requestBytesMax: limit }: RequestLimits): void {
@@ -156,6 +170,8 @@ function writtenTwice(key: Key): RequestError {
 
 function collectOperationWrites(operation: Operation): Writes {
   switch (operation.op) {
+    // A move skips the keys that other operations write.
+    case "move":
     case "range":
       return { puts: new Set(), deletes: [] };
     case "put":

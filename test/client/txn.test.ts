@@ -1,6 +1,7 @@
 /** Transactions and history through the client, against the real routes on a simulated node. */
 import { expect, test } from "bun:test";
 import { createClient, isClientError, JsonText } from "../../src/client";
+import { txnAccesses } from "../../src/client/keys/txn";
 import { FakeNetwork } from "./fake-network";
 
 function clientOnMap() {
@@ -76,4 +77,43 @@ test("old revisions can be read until they are compacted", async () => {
   expect(await client.compact(3)).toMatchObject({ compacted_revision: 3 });
   const error = await client.get("k", { revision: 1 }).catch((thrown: unknown) => thrown);
   expect(isClientError(error, "compacted") && error.facts.compactedRevision).toBe(3);
+});
+
+test("a move in a namespace uses relative keys, and decodes values", async () => {
+  const { client } = clientOnMap();
+  const space = client.namespace("é/");
+  const bytes = new Uint8Array([0xff]);
+  const keys = ["a/0", "a/1", "a/2", "a/3", "jobs/0", "jobs/1"];
+  await space.txn({ then: keys.map((set) => ({ set, value: bytes })) });
+  const bounds = { start: "a/1", end: "a/3", limit: 1 };
+  const move = { move: "a/", to: "b/", lookup: "jobs/", where: { value: bytes }, ...bounds };
+  const lookup = { key: "jobs/1", value: bytes };
+  expect((await space.txn({ then: [move] })).results).toMatchObject([
+    { moved: [{ from: "a/1", key: "b/1", value: bytes, lookup }], next: "a/2" },
+  ]);
+  expect(await client.get("é/b/1")).not.toBeNull();
+});
+
+test("a move validates the values that it stores and returns", async () => {
+  const { client } = clientOnMap();
+  const validate = (value) => (value === 1 ? { value: "one" } : { issues: [{ message: "not 1" }] });
+  const space = client.namespace("n/", { schema: { "~standard": { validate } } });
+  await client.txn({ then: ["n/a/x", "n/jobs/x"].map((set) => ({ set, value: 1 })) });
+  const move = { move: "a/", to: "b/", lookup: "jobs/", limit: 1 };
+  await expect(space.txn({ then: [{ ...move, value: 2 }] })).rejects.toMatchObject({
+    code: "invalid_value",
+    facts: { outcome: "not_applied" },
+  });
+  expect((await space.txn({ then: [move] })).results).toMatchObject([
+    { moved: [{ value: "one", lookup: { value: "one" } }] },
+  ]);
+});
+
+test("a move takes its turn among the calls on its source, destination and lookup", () => {
+  const accesses = txnAccesses({ then: [{ move: "a/", to: "b/", lookup: "c/", start: "a/1" }] });
+  expect(accesses).toEqual([
+    { key: "a/", isPrefix: true, isWrite: true },
+    { key: "b/", isPrefix: true, isWrite: true },
+    { key: "c/", isPrefix: true, isWrite: false },
+  ]);
 });

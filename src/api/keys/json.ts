@@ -21,10 +21,10 @@ export function keyValueJson(item: KeyValue, options?: { readonly keysOnly: bool
 }
 
 /** Serializes the `key` field. A key that is not UTF-8 is sent as base64, with `key_encoding`. */
-export function keyMember(key: Key): string {
+export function keyMember(key: Key, name = "key"): string {
   const text = textOfKey(key);
-  if (text !== null) return `"key":${JSON.stringify(text)}`;
-  return `"key":"${base64(key)}","key_encoding":"base64"`;
+  if (text !== null) return `"${name}":${JSON.stringify(text)}`;
+  return `"${name}":"${base64(key)}","${name}_encoding":"base64"`;
 }
 
 /** Returns the fields that `keyMember` writes, as an object for `responseJson`. */
@@ -124,6 +124,16 @@ function* resultJson(operation: Operation | undefined, result: OperationResult):
       return yield `{${writtenKeyMember(operation)}"value":${result.value}}`;
     case "delete":
       return yield `{"deleted":${result.deleted}}`;
+    case "move": {
+      yield '{"moved":[';
+      let separator = "";
+      for (const { from, item, lookup } of result.moved) {
+        const found = lookup === null ? "" : `,"lookup":${keyValueJson(lookup)}`;
+        yield `${separator}${keyValueJson(item).slice(0, -1)},${keyMember(from, "from")}${found}}`;
+        separator = ",";
+      }
+      return yield `],${result.next === null ? '"next":null' : keyMember(result.next, "next")}}`;
+    }
     case "txn": {
       const { results, succeeded } = result;
       yield `{"succeeded":${succeeded},"results":`;

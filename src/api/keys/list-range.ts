@@ -73,7 +73,7 @@ export async function readListRange(
 }
 
 /** Returns the keys with `prefix` that lie within all bounds. An empty end is no bound. */
-function intersect(prefix: Key, starts: readonly Key[], ends: readonly Key[]): KeySpan {
+export function intersect(prefix: Key, starts: readonly Key[], ends: readonly Key[]): KeySpan {
   const key = [prefix, ...starts].sort().at(-1) ?? prefix;
   const [end = "" as Key] = [endOfPrefix(prefix), ...ends].filter((bound) => bound !== "").sort();
   return { key, end };

@@ -15,11 +15,12 @@ import {
   spanOfPrefix,
   type Txn,
 } from "../../model/txn";
-import { type LeaseId, NO_LEASE, type Value } from "../../model/types";
+import { type Key, type LeaseId, NO_LEASE, type Value } from "../../model/types";
 import { prefixFromText } from "../../service/validation";
 import { schemaError } from "../http/problem";
 import { readLease } from "../http/requests";
 import { parseBase64, readKey } from "./json";
+import { intersect } from "./list-range";
 import { readPutTtl, readTtlMs } from "./ttl";
 import { ConditionBody, OPERATION_BODIES, TxnBody } from "./txn-schemas";
 
@@ -41,6 +42,7 @@ const operationChecks = {
   delete_prefix: TypeCompiler.Compile(OPERATION_BODIES.delete_prefix),
   get: TypeCompiler.Compile(OPERATION_BODIES.get),
   list: TypeCompiler.Compile(OPERATION_BODIES.list),
+  move: TypeCompiler.Compile(OPERATION_BODIES.move),
 } satisfies Record<keyof typeof OPERATION_BODIES, unknown>;
 
 /** Throws `invalid_request` with the path of the invalid field. */
@@ -87,6 +89,7 @@ class TxnReader {
     if (names.includes("set")) return readSet(part);
     if (names.includes("touch")) return readTouch(part);
     if (names.includes("increment")) return readIncrement(part);
+    if (names.includes("move")) return readMove(part);
     if (names.includes("delete")) {
       const { delete: key, key_encoding } = validate(operationChecks.delete, part);
       return { op: "delete", ...keySpan(part, key, key_encoding), wantsPrevious: false };
@@ -138,6 +141,26 @@ function readIncrement(part: BodyNode): Operation {
   return { op: "increment", key, by, ttlMs };
 }
 
+function readMove(part: BodyNode): Operation {
+  const body = validate(operationChecks.move, part);
+  const { end = "", limit, lookup, move, start = "", strip = 0, to } = body;
+  const read = (text: string): Key => prefixSpan(part, text, body.key_encoding).key;
+  const prefix = read(move);
+  const texts = fieldSources(part);
+  const where = { ...part, parsed: body.where as JsonTree, text: texts.get("where") ?? "" };
+  return {
+    op: "move",
+    ...intersect(prefix, [read(start)], [read(end)]),
+    prefixLength: prefix.length,
+    strip,
+    to: read(to),
+    lookup: lookup === undefined ? null : read(lookup),
+    limit,
+    where: body.where === undefined ? null : readOperand(where),
+    value: readOptionalValue(part),
+  };
+}
+
 /** Maps a condition's field to its relation. All other fields compare for equality. */
 const RELATION_OF = { gt: "greater", lt: "less", ne: "notEqual" } as const;
 const TARGET_OF = {
@@ -179,13 +202,8 @@ function readCondition(part: BodyNode): readonly Compare[] {
 
 function* comparisons(part: BodyNode, relation: Relation, span: KeySpan): Generator<Compare> {
   const members = new Map(Object.entries(part.parsed ?? {}));
-  const text = fieldSources(part).get("value");
-  if (text !== undefined) {
-    const operand = rawBytes(readValue(part, text, members.get("encoding")));
-    yield { ...span, target: "value", relation, operand };
-  } else if (members.has("encoding")) {
-    throw invalidRequest(`${part.path}: encoding requires a value`);
-  }
+  const value = readOperand(part);
+  if (value !== null) yield { ...span, target: "value", relation, operand: value };
   for (const [name, target] of Object.entries(TARGET_OF)) {
     const operand: unknown = members.get(name);
     if (typeof operand === "number") yield { ...span, target, relation, operand };
@@ -210,8 +228,19 @@ function readValue({ path }: BodyNode, text: string, encoding: unknown): Value {
   return { kind: "bytes", bytes: parseBase64(string, `${path} value`) };
 }
 
-/** Returns the bytes that a raw read of the value would return. */
-function rawBytes(value: Value): Uint8Array {
+/** Reads the fields `value` and `encoding` of an object. Returns null if it has neither. */
+function readOptionalValue(part: BodyNode): Value | null {
+  const { encoding }: { readonly encoding?: unknown } = Object(part.parsed);
+  const text = fieldSources(part).get("value");
+  if (text !== undefined) return readValue(part, text, encoding);
+  if (encoding === undefined) return null;
+  throw invalidRequest(`${part.path}: encoding requires a value`);
+}
+
+/** Like `readOptionalValue`, but returns the bytes that a raw read of the value would return. */
+function readOperand(part: BodyNode): Uint8Array | null {
+  const value = readOptionalValue(part);
+  if (value === null) return null;
   if (value.kind === "bytes") return value.bytes;
   return utf8Bytes(value.kind === "text" ? value.text : value.json);
 }

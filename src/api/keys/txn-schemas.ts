@@ -1,6 +1,6 @@
 /** Request and response schemas of `POST /v1/txn`. */
 import { type SchemaOptions, type TSchema, Type } from "@sinclair/typebox";
-import { LIST_ITEMS_MAX, TXN_OPERATIONS_MAX } from "../../model/limits";
+import { LIST_ITEMS_MAX, MOVE_KEYS_MAX, TXN_OPERATIONS_MAX } from "../../model/limits";
 import {
   Count,
   JsonValue,
@@ -102,6 +102,33 @@ export const OPERATION_BODIES = {
     },
     noExtraProperties,
   ),
+  move: Type.Object(
+    {
+      move: Type.String({ description: "Moves the first keys with this prefix." }),
+      start: Type.Optional(Type.String({ description: "Only keys from this one on." })),
+      end: Type.Optional(Type.String({ description: "Only keys before this one." })),
+      to: Type.String({ description: "The prefix that replaces `move` in each key." }),
+      limit: Type.Integer({ minimum: 1, maximum: MOVE_KEYS_MAX }),
+      strip: optionalCount("How many segments after the prefix are dropped. Each ends in a slash."),
+      lookup: Type.Optional(
+        Type.String({
+          description:
+            "Moves a key only if its new name exists with this prefix instead of `to`, " +
+            "and returns that key too.",
+        }),
+      ),
+      where: Type.Optional(
+        Type.Object(
+          { value: JsonValue, encoding },
+          { ...noExtraProperties, description: "Moves only keys with this value." },
+        ),
+      ),
+      value: Type.Optional(JsonValue),
+      encoding,
+      key_encoding: KeyEncoding,
+    },
+    noExtraProperties,
+  ),
 };
 
 const txnSchema = <Condition extends TSchema, Operation extends TSchema>(
@@ -161,6 +188,20 @@ const ListResult = responseObject(
   { items: Type.Array(ListedKey), more: Type.Boolean() },
   "The result of `list`. `more` is true if the limit left keys out.",
 );
+const encodingOf = (field: string) =>
+  Type.Optional(
+    Type.Literal("base64", { description: `Present if \`${field}\` is base64-encoded bytes.` }),
+  );
+const MovedKey = named("MovedKey", "A key that was moved, under its new name.", {
+  ...KeyValueAnswer.properties,
+  from: Type.String({ description: "Its former name." }),
+  from_encoding: encodingOf("from"),
+  lookup: Type.Optional(KeyValueAnswer),
+});
+const MoveResult = responseObject(
+  { moved: Type.Array(MovedKey), next: OrNull(Type.String()), next_encoding: encodingOf("next") },
+  "The result of `move`. `next` is the first key that it did not examine, or null.",
+);
 const NestedTxnResult = responseObject(
   {
     succeeded: Type.Boolean(),
@@ -169,7 +210,16 @@ const NestedTxnResult = responseObject(
   "The result of a nested transaction.",
 );
 const OperationAnswer = Type.Union(
-  [SetResult, TouchResult, IncrementResult, DeleteResult, GetResult, ListResult, NestedTxnResult],
+  [
+    SetResult,
+    TouchResult,
+    IncrementResult,
+    DeleteResult,
+    GetResult,
+    ListResult,
+    MoveResult,
+    NestedTxnResult,
+  ],
   {
     [TYPE_NAME]: "OperationAnswer",
     description: "The result of an operation. Only the fields of its kind are present.",

@@ -5,11 +5,18 @@ import { type StandardSchema, validated, validatedItem } from "../arguments/sche
 import { parseValue, storable } from "../arguments/storable";
 import { invalidRequestError } from "../http/error-mapping";
 import { checkKey, checkPathSegment } from "../http/requests";
-import type { OperationAnswer, WatchedChange } from "../model/responses";
+import type { MovedKey, OperationAnswer, WatchedChange } from "../model/responses";
 import type { WatchedRevision } from "../model/results";
 import { JsonText, type NewValue } from "../model/values";
 import { QueueKeys } from "./queue-keys";
-import { type Condition, KEY_FIELDS, PREFIX_FIELDS, TXN_FIELDS, type Txn } from "./txn";
+import {
+  BOUND_FIELDS,
+  type Condition,
+  KEY_FIELDS,
+  PREFIX_FIELDS,
+  TXN_FIELDS,
+  type Txn,
+} from "./txn";
 import { validatedRevision, type WatchOptions } from "./watch";
 
 interface ScopedItem {
@@ -139,11 +146,20 @@ export class Scope {
   /** Removes the prefix from the key of an item. */
   relative<Item extends ScopedItem>(item: Item): Item {
     if (this.prefix === "") return item;
-    const { key, key_encoding } = item;
-    const rest = key_encoding
-      ? btoa(atob(key).slice(utf8Length(this.prefix)))
-      : key.slice(this.prefix.length);
-    return { ...item, key: rest };
+    return { ...item, key: this.relativeKey(item.key, item.key_encoding) };
+  }
+
+  private relativeKey(key: string, encoding: "base64" | undefined): string {
+    const { prefix } = this;
+    return encoding ? btoa(atob(key).slice(utf8Length(prefix))) : key.slice(prefix.length);
+  }
+
+  private relativeMove(moved: MovedKey): MovedKey {
+    return {
+      ...this.relative(moved),
+      from: this.relativeKey(moved.from, moved.from_encoding),
+      ...(moved.lookup && { lookup: this.relative(moved.lookup) }),
+    };
   }
 
   relativeResults(results: readonly OperationAnswer[]): readonly OperationAnswer[] {
@@ -152,6 +168,8 @@ export class Scope {
       ...(result.key !== undefined && { key: result.key.slice(this.prefix.length) }),
       ...(result.item && { item: this.relative(result.item) }),
       ...(result.items && { items: result.items.map((item) => this.relative(item)) }),
+      ...(result.moved && { moved: result.moved.map((moved) => this.relativeMove(moved)) }),
+      ...(result.next && { next: this.relativeKey(result.next, result.next_encoding) }),
       ...(result.results && { results: this.relativeResults(result.results) }),
     }));
   }
@@ -208,13 +226,15 @@ export class Scope {
       if (field === undefined) continue;
       if (KEY_FIELDS.includes(name)) full[name] = this.fullKey(field);
       else if (PREFIX_FIELDS.includes(name)) full[name] = this.fullPrefix(field);
+      else if (BOUND_FIELDS.includes(name)) full[name] = field && this.fullPrefix(field);
       else if (!TXN_FIELDS.includes(name)) full[name] = field;
       else if (field instanceof JsonText) full[name] = this.fullPart(field, values);
       else full[name] = field.map((inner: object) => this.fullPart(inner, values));
     }
-    if (typeof full.set !== "string") return full;
+    const key = full.value === undefined ? full.set : (full.set ?? full.to);
+    if (typeof key !== "string") return full;
     const value = storable(full.value);
-    values.push([full.set, value]);
+    values.push([key, value]);
     return { ...full, value } as Txn;
   }
 }

@@ -5,7 +5,7 @@ import { type StandardSchema, validatedItem, validatedItems } from "../arguments
 import { storable } from "../arguments/storable";
 import { type TtlFields, type TtlOptions, ttlFields } from "../arguments/ttl";
 import { invalidRequestError } from "../http/error-mapping";
-import type { OperationAnswer } from "../model/responses";
+import type { MovedKey, OperationAnswer } from "../model/responses";
 import { decodeItem, encodeBase64, JsonText, type NewValue } from "../model/values";
 import { type Access, prefixAccess } from "../order/lines";
 
@@ -57,6 +57,24 @@ export type Operation = { readonly key_encoding?: "base64" } & (
       readonly limit?: number | undefined;
       readonly keys_only?: boolean | undefined;
     }
+  | {
+      /** Atomically renames the first `limit` keys with this prefix. It never overwrites a key. */
+      readonly move: string;
+      /** Only keys from `start` on, and before `end`. Both are whole keys. */
+      readonly start?: string | undefined;
+      readonly end?: string | undefined;
+      /** The prefix that replaces `move` in each key. */
+      readonly to: string;
+      readonly limit: number;
+      /** How many segments after the prefix are dropped. Each ends in a slash. */
+      readonly strip?: number | undefined;
+      /** Requires and returns the key whose name has this prefix instead of `to`. */
+      readonly lookup?: string | undefined;
+      /** Only keys with this value. It is compared as in a condition. */
+      readonly where?: { readonly value: InputValue } | undefined;
+      /** Replaces the value of each moved key. */
+      readonly value?: InputValue | undefined;
+    }
   | Txn
 );
 /** Runs `then` if all conditions in `if` hold, and `else` otherwise, atomically at one revision. */
@@ -69,8 +87,10 @@ export interface Txn {
 export const TXN_FIELDS = ["if", "then", "else"];
 /** The fields of conditions and operations that name a key, and those that name a prefix. */
 export const KEY_FIELDS = ["key", "set", "touch", "increment", "delete", "get"];
-export const PREFIX_FIELDS = ["prefix", "delete_prefix", "list"];
-const READ_FIELDS = ["key", "get", "prefix", "list"];
+export const PREFIX_FIELDS = ["prefix", "delete_prefix", "list", "move", "to", "lookup"];
+/** The fields that narrow a prefix. An empty one is no bound. */
+export const BOUND_FIELDS = ["start", "end"];
+const READ_FIELDS = ["key", "get", "prefix", "list", "lookup"];
 const COMPARED_FIELDS = [
   "value",
   "encoding",
@@ -98,6 +118,7 @@ const OPERATION_FIELDS: Readonly<Record<string, readonly string[]>> = {
   delete_prefix: [],
   get: [],
   list: ["limit", "keys_only"],
+  move: [...BOUND_FIELDS, "to", "limit", "strip", "lookup", "where", "value", "encoding"],
 };
 
 /** Throws `invalid_request` for unknown fields. The node validates their values. */
@@ -196,8 +217,14 @@ export const decodeResults = (results: readonly OperationAnswer[]): readonly Ope
     ...result,
     ...(result.item && { item: decodeItem(result.item) }),
     ...(result.items && { items: result.items.map(decodeItem) }),
+    ...(result.moved && { moved: result.moved.map(decodeMoved) }),
     ...(result.results && { results: decodeResults(result.results) }),
   }));
+
+const decodeMoved = (moved: MovedKey): MovedKey => ({
+  ...decodeItem(moved),
+  ...(moved.lookup && { lookup: decodeItem(moved.lookup) }),
+});
 
 /** Validates the values that a transaction read. Throws `invalid_value` with outcome `applied`. */
 export async function validatedResults(
@@ -211,7 +238,19 @@ export async function validatedResults(
       ...result,
       ...(result.item && { item: await validatedItem(result.item, schema, "applied") }),
       ...(result.items && { items: await validatedItems(result.items, schema, "applied") }),
+      ...(result.moved && { moved: await validatedMoves(result.moved, schema) }),
       ...(result.results && { results: await validatedResults(result.results, schema) }),
+    });
+  }
+  return checked;
+}
+
+async function validatedMoves(moves: readonly MovedKey[], schema: StandardSchema<unknown>) {
+  const checked: MovedKey[] = [];
+  for (const moved of moves) {
+    checked.push({
+      ...(await validatedItem(moved, schema, "applied")),
+      ...(moved.lookup && { lookup: await validatedItem(moved.lookup, schema, "applied") }),
     });
   }
   return checked;

@@ -536,6 +536,45 @@ export const isSessionAnswer: is.Shape<SessionAnswer> = is.shape(
   is.object({ session: is.string, slots: is.number }),
 );
 
+/** A key that was moved, under its new name. */
+export interface MovedKey<Value = StoredValue> {
+  /** 1 byte to 1 MiB of well-formed UTF-8. */
+  key: string;
+  /** Present if `key` is base64-encoded bytes. */
+  key_encoding?: "base64";
+  value: Value;
+  /** The revision at which the key was created. */
+  create_revision: number;
+  /** The revision at which the key was last set. Compare-and-swap checks it. */
+  mod_revision: number;
+  /** How often the key was set since it was created. */
+  version: number;
+  /** The lease that the key is attached to, if any. */
+  lease?: string;
+  /** The time until the key expires, if it has a TTL. Only reads report it. */
+  expires_in_ms?: number;
+  /** Its former name. */
+  from: string;
+  /** Present if `from` is base64-encoded bytes. */
+  from_encoding?: "base64";
+  lookup?: KeyValue<Value>;
+}
+export const isMovedKey: is.Shape<MovedKey> = is.shape(
+  is.objectWithValue({
+    key: is.string,
+    key_encoding: is.optional(is.string),
+    value: is.present,
+    create_revision: is.number,
+    mod_revision: is.number,
+    version: is.number,
+    lease: is.optional(is.string),
+    expires_in_ms: is.optional(is.number),
+    from: is.string,
+    from_encoding: is.optional(is.string),
+    lookup: is.optional(isKeyValue),
+  }),
+);
+
 /** The result of an operation. Only the fields of its kind are present. */
 export interface OperationAnswer<Value = StoredValue> {
   /** 1 byte to 1 MiB of well-formed UTF-8. */
@@ -556,6 +595,12 @@ export interface OperationAnswer<Value = StoredValue> {
   items?: readonly ListedKey<Value>[];
   /** The result of `list`. `more` is true if the limit left keys out. */
   more?: boolean;
+  /** The result of `move`. `next` is the first key that it did not examine, or null. */
+  moved?: readonly MovedKey<Value>[];
+  /** The result of `move`. `next` is the first key that it did not examine, or null. */
+  next?: string | null;
+  /** Present if `next` is base64-encoded bytes. */
+  next_encoding?: "base64";
   /** The result of a nested transaction. */
   succeeded?: boolean;
   /** The result of a nested transaction. */
@@ -572,6 +617,9 @@ export const isOperationAnswer: is.Shape<OperationAnswer> = is.shape(
     item: is.optional(is.anyOf(isKeyValue, is.equal(null))),
     items: is.optional(is.listOf(isListedKey)),
     more: is.optional(is.boolean),
+    moved: is.optional(is.listOf(isMovedKey)),
+    next: is.optional(is.anyOf(is.string, is.equal(null))),
+    next_encoding: is.optional(is.string),
     succeeded: is.optional(is.boolean),
     results: is.optional(is.listOf((part) => isOperationAnswer(part))),
   }),

@@ -2,7 +2,7 @@ import type { StoredCommand } from "../../codec/commands";
 import type { Txn } from "../../model/txn";
 import type { KvState } from "./kv-state";
 
-/** Estimates how many keys a command deletes through ranges and leases, without visiting them. */
+/** Estimates how many keys a command deletes through ranges, moves and leases. */
 export function estimateDeletedKeys(state: KvState, command: StoredCommand): number {
   if (command.op === "txn") return countInRanges(state, command);
   if (command.op !== "revoke") return 0;
@@ -13,6 +13,7 @@ function countInRanges(state: KvState, { failure, success }: Txn): number {
   let count = 0;
   for (const operation of failure.length === 0 ? success : [...success, ...failure]) {
     if (operation.op === "txn") count += countInRanges(state, operation);
+    else if (operation.op === "move") count += operation.limit;
     else if (operation.op === "delete" && operation.end !== null) {
       count += state.versions.count(operation, null).count;
     }

@@ -5,7 +5,15 @@
  */
 import type { StoredCommand } from "../../codec/commands";
 import { RESULT_EVICTION_LEVEL } from "../../model/levels";
-import { isKeyWrite, KEEP_TTL, type KeyWrite, type Operation, type Txn } from "../../model/txn";
+import { MOVE_BYTES_MAX } from "../../model/limits";
+import {
+  isKeyWrite,
+  KEEP_TTL,
+  type KeyWrite,
+  type MoveOperation,
+  type Operation,
+  type Txn,
+} from "../../model/txn";
 import { valueBytes } from "../../model/txn-summary";
 import type { Key } from "../../model/types";
 import {
@@ -105,6 +113,7 @@ export function estimateGrowth(
   };
   const ofOperation = (operation: Operation): number => {
     if (operation.op === "txn") return ofBranches(operation.success, operation.failure);
+    if (operation.op === "move") return estimateMove(state, operation, scope);
     return isKeyWrite(operation) ? ofValue(operation) + ofTtl(operation) : 0;
   };
   const ofBranches = (...branches: (readonly Operation[])[]) =>
@@ -112,4 +121,16 @@ export function estimateGrowth(
 
   if (command.op === "set") return ofPut(command.key, command.value.end - command.value.start);
   return command.op === "txn" ? ofBranches(command.success, command.failure) : 0;
+}
+
+/** Earlier entries can change which keys a move takes, so this does not read its range. */
+function estimateMove(state: KvState, move: MoveOperation, scope: "data" | "total"): number {
+  const { limit, prefixLength, strip, to, value, where } = move;
+  const newBytes = to.length + (value === null ? 0 : valueBytes(value));
+  const bytesMax = Math.max(MOVE_BYTES_MAX, newBytes);
+  if (scope === "total") {
+    return Math.min(bytesMax, state.byteLength + limit * newBytes) + 2 * limit * KEY_BYTES;
+  }
+  const replacedBytes = prefixLength + strip + (value === null ? 0 : (where?.length ?? 0));
+  return Math.min(bytesMax, limit * Math.max(0, newBytes - replacedBytes));
 }

@@ -16,9 +16,11 @@ import {
   isWithin,
   KEEP_TTL,
   type KeySpan,
+  type MoveOperation,
   type Operation,
   overlaps,
   type PutOperation,
+  spanOfPrefix,
   type TouchOperation,
   type Txn,
   type TxnRefusal,
@@ -31,6 +33,7 @@ import { deadlineAfter, deadlineAfterPut, isDue } from "./key-expiry";
 import { type KeyId, NO_KEY } from "./key-index";
 import type { KvState } from "./kv-state";
 import { Level4Limits } from "./level-4-limits";
+import { type MovePlan, planMoves } from "./move-plan";
 import { countKeys } from "./reads";
 
 export interface TxnOutcome {
@@ -82,11 +85,14 @@ export class TxnApplier {
       else if (this.#limits !== null) refusal ??= yield* this.#limits.countDeleted(step);
     }
     if (refusal !== null) return { refusal, path: this.#path, changes: 0, returned: [] };
+    const hasMoves = steps.some(({ op }) => op === "move");
+    const plans = hasMoves ? yield* planMoves(this.#state, this.#before, steps) : null;
     for (const step of steps) {
       if (step.op === "put") this.#put(step);
       else if (step.op === "touch") this.#touch(step);
       else if (step.op === "increment") this.#increment(step);
       else if (step.op === "delete") yield* this.#delete(step);
+      else if (step.op === "move") yield* this.#move(step, plans?.shift());
       else step.op satisfies "range";
     }
     return { refusal, path: this.#path, changes: this.#changes, returned: this.#returned };
@@ -138,6 +144,7 @@ export class TxnApplier {
         return step.lease && step.lease !== present?.lease ? this.#validateLease(step.lease) : null;
       }
       case "touch":
+      case "move":
         return null;
       case "increment": {
         const sum = addToCounter(this.#readCounter(this.#state.versions.idOf(step.key)), step.by);
@@ -224,11 +231,33 @@ export class TxnApplier {
     }
   }
 
+  /** The new key counts as created. It keeps the deadline. */
+  *#move({ value }: MoveOperation, plan: MovePlan | undefined): Sliced<void> {
+    assert(plan !== undefined, "every move has a plan");
+    const state = this.#state;
+    const newValue = value === null ? null : valueInPlace(value);
+    for (const { from, to } of plan.moves) {
+      const id = state.versions.idOf(from);
+      const source = state.currentVersion(id);
+      assert(source !== null, "no other operation writes a key that is moved");
+      const { deadlineMs } = source;
+      const moved = newValue ?? copyCurrentValue(source);
+      const contents = { key: to, value: moved, lease: NO_LEASE, deadlineMs };
+      state.remove(id, from, this.#at);
+      this.#changes++;
+      this.#addVersion(state.versions.idOf(to), null, contents);
+      state.changedKeys ??= this;
+      yield 2;
+    }
+  }
+
   /** Whether the chosen branch may change a key of the span. */
   touches(span: KeySpan): boolean {
-    return this.#steps.some((step) =>
-      isKeyWrite(step) ? isWithin(step.key, span) : step.op === "delete" && overlaps(step, span),
-    );
+    return this.#steps.some((step) => {
+      if (isKeyWrite(step)) return isWithin(step.key, span);
+      if (step.op === "move" && overlaps(spanOfPrefix(step.to), span)) return true;
+      return step.op !== "range" && overlaps(step, span);
+    });
   }
 
   /** Returns the version of a key before the transaction, or null if it did not exist. */

@@ -5,6 +5,7 @@
  */
 
 import { AssertionError } from "../../base/assert";
+import { LazySequence } from "../../base/sequence";
 import type { Sliced } from "../../base/sliced";
 import type {
   CommandResult,
@@ -19,6 +20,7 @@ import type {
   DeleteOperation,
   IncrementOperation,
   KeySpan,
+  MovedKey,
   Operation,
   OperationResult,
   PutOperation,
@@ -27,7 +29,8 @@ import type {
   TouchOperation,
   Txn,
 } from "../../model/txn";
-import { type Revision, revision } from "../../model/types";
+import { type Key, type Revision, revision } from "../../model/types";
+import { type MovePlan, planMoves } from "./move-plan";
 import type { ReadView } from "./read-view";
 import { findKey, findRange, type KeyRange, versionAt } from "./reads";
 
@@ -224,6 +227,12 @@ function take<Element>(elements: Iterator<Element>): Element {
 
 const itemsOf = (range: KeyRange, isLazy: boolean) => (isLazy ? range.lazyItems() : range.items());
 
+const onlyItem = (range: KeyRange) => range.items()[0] ?? missing();
+
+function missing(): never {
+  throw new AssertionError("the history has the keys that a move took");
+}
+
 /** Finds the results of the steps, in their order. */
 export class StepReader {
   /** The size and number of the items found so far. */
@@ -240,6 +249,9 @@ export class StepReader {
   #deletesLeft: number;
   #deletedLeft: number;
   readonly #returned: Iterator<number>;
+  readonly #steps: readonly Step[];
+  /** The plans of the moves that have not been read yet; null until the moves are planned. */
+  #plans: Iterator<MovePlan> | null;
 
   constructor(view: ReadView, stored: TxnDecision, before: Revision, steps: readonly Step[]) {
     this.view = view;
@@ -254,10 +266,15 @@ export class StepReader {
       .filter(({ op }, at) => op === "increment" || returned[at] === 1);
     this.#deletedLeft = changes - puts.length - updates.length;
     this.#returned = returned.values();
+    this.#steps = steps;
+    this.#plans = steps.some(({ op }) => op === "move") ? null : NONE.values();
   }
 
   *read(step: Step): Sliced<Loader> {
+    this.#plans ??= yield* this.#planMoves();
     switch (step.op) {
+      case "move":
+        return yield* this.#move(take(this.#plans));
       case "range":
         return yield* this.#range(step);
       case "put":
@@ -315,6 +332,41 @@ export class StepReader {
     };
   }
 
+  *#planMoves(): Sliced<Iterator<MovePlan>> {
+    const plans = yield* planMoves(this.view.state, this.#before, this.#steps);
+    // Each moved key is two changes.
+    for (const { moves } of plans) this.#deletedLeft -= 2 * moves.length;
+    return plans.values();
+  }
+
+  *#move({ moves, next }: MovePlan): Sliced<Loader> {
+    const loaders: (() => MovedKey)[] = [];
+    for (const { from, lookup, to } of moves) {
+      const item = this.#findKey(to, this.stored.revision);
+      const found = lookup === null ? null : this.#findKey(lookup, this.#before);
+      loaders.push(() => ({ from, item: onlyItem(item), lookup: found && onlyItem(found) }));
+      this.bytes += from.length;
+      for (const key of [from, to]) this.#written.add({ key, end: null });
+      yield 2;
+    }
+    this.#writesLeft--;
+    return (isLazy) => {
+      const load = (at: number) => loaders[at]?.() ?? missing();
+      const moved = isLazy ? new LazySequence(loaders.length, load) : loaders.map((one) => one());
+      return { op: "move", moved, next };
+    };
+  }
+
+  #findKey(key: Key, at: Revision): KeyRange {
+    return this.#count(findKey(this.view, { key, end: null, revision: at }));
+  }
+
+  #count(found: KeyRange): KeyRange {
+    this.bytes += found.byteLength;
+    this.items += found.slots.length;
+    return found;
+  }
+
   #addWrite(span: KeySpan): void {
     this.#written.add(span);
     this.#writesLeft--;
@@ -331,8 +383,6 @@ export class StepReader {
           { ...query, revision: this.#before },
           { spans: this.#written, revision: after },
         );
-    this.bytes += found.byteLength;
-    this.items += found.slots.length;
-    return found;
+    return this.#count(found);
   }
 }

@@ -1,5 +1,13 @@
 /** An independent model of transactions. */
-import type { Compare, KeySpan, Operation, OperationResult, Txn } from "../../../src/model/txn";
+import { MOVE_BYTES_MAX, MOVE_SKIPS_MAX } from "../../../src/model/limits";
+import type {
+  Compare,
+  KeySpan,
+  MoveOperation,
+  Operation,
+  OperationResult,
+  Txn,
+} from "../../../src/model/txn";
 import { type KeyValue, type LeaseId, NO_LEASE, type Value } from "../../../src/model/types";
 import type { WatchedChange } from "../../../src/model/watch";
 
@@ -104,7 +112,7 @@ export function planOf(txn: Txn, store: Store): Plan {
   const steps = stepsOf(branch);
   const reason = steps.map((one) => refusalOf(one, store)).find((found) => found !== null) ?? null;
   const revisions = steps.flatMap((step) => (step.op === "range" ? step.options.revision : []));
-  const execution = new Execution(store);
+  const execution = new Execution(store, steps);
   const results = reason === null ? JSON.stringify(execution.run(branch)) : "";
   const oldestRead = Math.min(...revisions.filter((revision) => revision > 0));
   const { returned, writes } = execution;
@@ -197,8 +205,12 @@ class Execution {
   readonly returned: number[] = [];
   readonly #store: Store;
 
-  constructor(store: Store) {
+  readonly #steps: readonly Step[];
+  #movedBytes = 0;
+
+  constructor(store: Store, steps: readonly Step[]) {
     this.#store = store;
+    this.#steps = steps;
   }
 
   run({ steps }: Branch): unknown[] {
@@ -209,6 +221,7 @@ class Execution {
 
   #execute(step: Step): unknown {
     const { timeMs } = this.#store;
+    if (step.op === "move") return this.#move(step);
     if (step.op === "touch") {
       const before = this.#present(step.key);
       const exists = before.value !== null;
@@ -255,6 +268,55 @@ class Execution {
     return ["range", items, more, found.length];
   }
 
+  /** Takes keys that existed before the transaction, and that it does not write otherwise. */
+  #move(step: MoveOperation): unknown {
+    const { keys, look } = this.#store;
+    const exists = (key: string) => look(key).value !== null;
+    const size = (key: string) => key.length + bytesOf(look(key).value ?? "");
+    const candidates = keys().filter((key) => inSpan(key, step) && exists(key));
+    const moved = [];
+    let skips = 0;
+    for (const from of candidates.sort()) {
+      if (moved.length === step.limit || skips >= MOVE_SKIPS_MAX) return ["move", moved, from];
+      const rest = from.slice(step.prefixLength).split("/").slice(step.strip);
+      const to = step.to + rest.join("/");
+      const lookup = step.lookup === null ? [] : [step.lookup + rest.join("/")];
+      const isMovable = rest.length > 0 && look(from).lease === NO_LEASE && !exists(to);
+      const isContested = [from, to, ...lookup].some((key) => this.#isWritten(key));
+      const isSelected =
+        step.where === null ||
+        orderOf(look(from), {
+          ...step,
+          target: "value",
+          relation: "equal",
+          operand: step.where,
+        }) === 0;
+      if (!isMovable || !isSelected || isContested || !lookup.every(exists)) {
+        skips++;
+        continue;
+      }
+      const value = step.value === null ? look(from).value : textOf(step.value);
+      const ownBytes = from.length + to.length + bytesOf(value ?? "");
+      const bytes = lookup.reduce((sum, key) => sum + size(key), ownBytes);
+      const total = this.#movedBytes + bytes;
+      if (total > bytes && total > MOVE_BYTES_MAX) return ["move", moved, from];
+      this.#movedBytes = total;
+      const { endsAtMs } = look(from);
+      this.writes.push({ key: from, version: gone });
+      const item = itemText(to, this.#write(to, gone, { endsAtMs, value }));
+      moved.push([from, item, ...lookup.map((key) => itemText(key, look(key)))]);
+    }
+    return ["move", moved, null];
+  }
+
+  #isWritten(key: string): boolean {
+    const names = (step: Step) => {
+      if (step.op === "range" || step.op === "move") return false;
+      return step.op === "delete" ? inSpan(key, step) : step.key === key;
+    };
+    return this.#steps.some(names) || this.writes.some((write) => write.key === key);
+  }
+
   #write(key: string, before: State, changes: Partial<State>): State {
     const { at } = this.#store;
     const createRevision = before.value === null ? at : before.createRevision;
@@ -298,6 +360,13 @@ function comparableResult(result: OperationResult): unknown {
       return ["increment", result.value];
     case "delete":
       return ["delete", result.deleted, result.previous.map(canonicalItem)];
+    case "move": {
+      const moved = result.moved.map(({ from, item, lookup }) => [
+        from,
+        ...(lookup === null ? [item] : [item, lookup]).map(canonicalItem),
+      ]);
+      return ["move", moved, result.next];
+    }
     case "txn":
       return ["txn", result.succeeded, result.results.map(comparableResult)];
   }

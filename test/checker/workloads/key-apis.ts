@@ -45,11 +45,11 @@ export const rangeOf = (span: KeySpan, limit = 0): Operation => ({
 const onlyOperation = ({ failure, success }: Txn) =>
   success.length === 1 && failure.length === 0 ? success[0] : undefined;
 
-/** These operations have programs of their own, in `ttl-clients.ts`. */
-function assertNoTtl(
+/** The other operations have programs of their own, in `ttl-clients.ts` and `movers.ts`. */
+function assertInBothApis(
   step: Operation,
-): asserts step is Exclude<Operation, { op: "touch" | "increment" }> {
-  if (step.op === "touch" || step.op === "increment") throw new Error(`cannot send a ${step.op}`);
+): asserts step is Exclude<Operation, { op: "touch" | "increment" | "move" }> {
+  if (["touch", "increment", "move"].includes(step.op)) throw new Error(`cannot send a ${step.op}`);
 }
 
 export const keyText = (key: Key): string => textOfKey(key) ?? "";
@@ -77,7 +77,7 @@ export const fitsRest = ({ failure, success }: Txn): boolean =>
   [...success, ...failure].every((step) => {
     if (step.op === "txn") return fitsRest(step);
     if (step.op === "put") return step.value !== null;
-    if (step.op === "touch" || step.op === "increment") return true;
+    if (step.op === "touch" || step.op === "increment" || step.op === "move") return true;
     if (step.op === "delete") return isPrefixOrKey(step);
     const { countOnly, keysOnly, revision } = step.options;
     return isPrefixOrKey(step) && !countOnly && revision === 0 && (step.end !== null || !keysOnly);
@@ -164,7 +164,7 @@ function restOperation(step: Operation): rest.Operation {
       lease: step.lease ? `${step.lease}` : undefined,
     };
   }
-  assertNoTtl(step);
+  assertInBothApis(step);
   if (step.op === "delete") return step.end === null ? { delete: key } : { delete_prefix: key };
   if (step.end === null) return { get: key };
   return { list: key, limit: step.options.limit || 1000, keys_only: step.options.keysOnly };
@@ -292,7 +292,7 @@ function etcdOperation(step: Operation): Draft<"RequestOp"> {
     const content = value === null ? { ignore_value: true } : { value: contentOf(textOf(value)) };
     return { request_put: { key: keyBytes(key), lease: BigInt(lease ?? 0), prev_kv, ...content } };
   }
-  assertNoTtl(step);
+  assertInBothApis(step);
   const { countOnly: count_only, keysOnly: keys_only, limit, revision } = step.options;
   const options = { count_only, keys_only, limit, revision: etcdRevision(revision) };
   return { request_range: { ...etcdSpan(step), ...options } };

@@ -1,0 +1,143 @@
+/**
+ * Selects the keys that the moves of a transaction take. Like a condition, the selection reads only
+ * the state before the transaction. So the cached result needs no list of keys: a node that
+ * computes the results repeats the selection on the history.
+ *
+ * A move never overwrites or loses a key, and never fails. It skips a key that it cannot take.
+ */
+
+import type { Sliced } from "../../base/sliced";
+import { KEY_BYTES_MAX, MOVE_BYTES_MAX, MOVE_SKIPS_MAX } from "../../model/limits";
+import { SpanSet } from "../../model/span-set";
+import { isKeyWrite, type MoveOperation, type Operation } from "../../model/txn";
+import { valueBytes } from "../../model/txn-summary";
+import { type Key, NO_LEASE, type Revision } from "../../model/types";
+import type { ItemFields } from "./item-bytes";
+import { NO_SLOT } from "./item-memory";
+import type { KeyId } from "./key-index";
+import type { KvState } from "./kv-state";
+import { versionAt } from "./reads";
+
+export interface KeyMove {
+  readonly from: Key;
+  readonly to: Key;
+  readonly lookup: Key | null;
+}
+
+export interface MovePlan {
+  readonly moves: readonly KeyMove[];
+  /** The first key of the range that was neither moved nor skipped. */
+  readonly next: Key | null;
+}
+
+/** Plans the moves among the operations of the chosen branches, in their order. */
+export function* planMoves(
+  state: KvState,
+  before: Revision,
+  steps: readonly Operation[],
+): Sliced<MovePlan[]> {
+  const planner = new MovePlanner(state, before, steps);
+  const plans: MovePlan[] = [];
+  for (const step of steps) if (step.op === "move") plans.push(yield* planner.plan(step));
+  return plans;
+}
+
+export class MovePlanner {
+  readonly #state: KvState;
+  readonly #before: Revision;
+  /** What the other operations may write, and the keys of the moves so far. */
+  readonly #written = new SpanSet();
+  /** The size of the results so far. */
+  #bytes = 0;
+
+  constructor(state: KvState, before: Revision, steps: readonly Operation[]) {
+    this.#state = state;
+    this.#before = before;
+    for (const step of steps) {
+      if (step.op === "delete") this.#written.add(step);
+      else if (isKeyWrite(step)) this.#written.add({ key: step.key, end: null });
+    }
+  }
+
+  *plan(operation: MoveOperation): Sliced<MovePlan> {
+    const moves: KeyMove[] = [];
+    const { limit, lookup, to, value, where } = operation;
+    const comparedBytes = to.length + (lookup?.length ?? 0) + (where?.length ?? 0);
+    const newValueBytes = value === null ? null : valueBytes(value);
+    let skips = 0;
+    for (const [from, id] of this.#state.versions.live(operation, this.#before)) {
+      const units = 1 + ((from.length + comparedBytes) >> 10);
+      if (this.#read(from, id) !== null) {
+        if (moves.length >= limit || skips >= MOVE_SKIPS_MAX) {
+          return { moves, next: from };
+        }
+        const move = nameMove(operation, from);
+        const bytes = move === null ? null : this.#measure(move, id, where, newValueBytes);
+        if (move === null || bytes === null) skips += units;
+        else if (this.#reserve(move, bytes)) moves.push(move);
+        else return { moves, next: from };
+      }
+      yield units;
+    }
+    return { moves, next: null };
+  }
+
+  /** Whether a key is absent and stays so, unless a move creates it. */
+  isFree(key: Key): boolean {
+    return !this.#written.has(key) && this.#read(key) === null;
+  }
+
+  /** Returns the size of a move's result, or null if the key must be skipped. */
+  #measure(
+    { from, lookup, to }: KeyMove,
+    id: KeyId,
+    where: Uint8Array | null,
+    newValueBytes: number | null,
+  ): number | null {
+    if (this.#written.has(from) || !this.isFree(to)) return null;
+    const source = this.#read(from, id);
+    // Attaching a key to a lease needs rights to that lease, which a move does not check.
+    if (source === null || source.lease !== NO_LEASE) return null;
+    const present = source.bytes.subarray(source.valueStart, source.valueEnd);
+    if (where !== null && !isSame(present, where)) return null;
+    const bytes = from.length + to.length + (newValueBytes ?? present.length);
+    if (lookup === null) return bytes;
+    const found = this.#written.has(lookup) ? null : this.#read(lookup);
+    return found === null ? null : bytes + found.byteLength;
+  }
+
+  /** Returns false if the results would become too large. The first key always fits. */
+  #reserve({ from, to }: KeyMove, bytes: number): boolean {
+    if (this.#bytes > 0 && this.#bytes + bytes > MOVE_BYTES_MAX) return false;
+    this.#bytes += bytes;
+    for (const key of [from, to]) this.#written.add({ key, end: null });
+    return true;
+  }
+
+  /** The fields are valid until the next read. */
+  #read(key: Key, id = this.#state.versions.idOf(key)): ItemFields | null {
+    const slot = versionAt(this.#state, key, id, this.#before);
+    const item = slot === NO_SLOT ? null : this.#state.versions.open(slot);
+    return item === null || item.isTombstone ? null : item;
+  }
+}
+
+const isSame = (left: Uint8Array, right: Uint8Array): boolean =>
+  left.length === right.length && left.every((byte, at) => byte === right[at]);
+
+/** Returns null if the key has too few segments, or if its new name is not a valid key. */
+function nameMove({ lookup, prefixLength, strip, to }: MoveOperation, from: Key): KeyMove | null {
+  let start = prefixLength;
+  for (let left = strip; left > 0; left--) {
+    start = from.indexOf("/", start) + 1;
+    if (start === 0) return null;
+  }
+  const rest = from.slice(start);
+  const length = to.length + rest.length;
+  if (length === 0 || length > KEY_BYTES_MAX) return null;
+  return {
+    from,
+    to: (to + rest) as Key,
+    lookup: lookup === null ? null : ((lookup + rest) as Key),
+  };
+}
