@@ -6,7 +6,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { pageFiles, playgroundFiles, staticFiles } from "../src/program/static-files";
+import { allPageFiles } from "../src/program/static-files";
 import { sourceCommit } from "./source-commit";
 
 const root = join(import.meta.dir, "..");
@@ -14,12 +14,7 @@ const targets = process.argv.slice(2);
 const folder = mkdtempSync(join(tmpdir(), "balsa-binary-"));
 try {
   const files: string[] = [];
-  const swagger = ["swagger-ui-bundle.js", "swagger-ui.css"].map(
-    async (name) => [name, await staticFiles.swagger(name).bytes()] as const,
-  );
-  const pages = { ...(await pageFiles()), ...(await playgroundFiles()) };
-  const contents = [...Object.entries(pages), ...(await Promise.all(swagger))];
-  for (const [name, bytes] of contents) {
+  for (const [name, bytes] of await allPageFiles()) {
     // Bun bundles `.js` and `.css` files, but embeds files with unknown extensions unchanged.
     files.push(join(folder, `${name}.embedded`));
     writeFileSync(files.at(-1) ?? "", bytes);
@@ -35,10 +30,7 @@ try {
       ...["--no-compile-autoload-dotenv", "--no-compile-autoload-bunfig"],
       ...["--define", `BUILD_COMMIT=${JSON.stringify(sourceCommit(root))}`],
       ...(target === null ? [] : [`--target=bun-${target}`]),
-      // The program finds its worker by the path relative to this root.
-      `--root=${join(root, "src")}`,
-      ...[join(root, "src/balsa.ts"), join(root, "src/program/startup-worker.ts")],
-      ...[...files, "--outfile", file],
+      ...[join(root, "src/balsa.ts"), ...files, "--outfile", file],
     ]);
     if (child.exitCode !== 0) throw new Error(`${child.stdout}${child.stderr}`);
     console.log(file);

@@ -131,30 +131,32 @@ export function createApi(service: Service, options: ApiOptions) {
   const elysia = new Elysia({ normalize: false, strictPath: true });
   const app = elysia
     .decorate(requestState)
-    .onRequest((context) => {
-      const { request } = context;
-      context.startedAtMs = clock.nowMs();
-      context.origin = origins.admit(request);
-      if (node.status.stopping && urlPath(request.url) !== "/livez") throw shuttingDown();
-      assertCluster(request.headers, node);
-      // Bun's server replaces invalid UTF-8 in a URL, so check only requests that came through it.
-      if (elysia.server !== null) assertUtf8Url(request.url);
-      assertUnambiguousQuery(request.url);
-      const sent = new RequestCredentials(request, certificateName, remoteAddress);
-      const wasAccessConfigured = node.access.index > 0;
-      const needsAuthentication = wasAccessConfigured && !isPublicRequest(request);
-      const credentials = needsAuthentication ? service.authenticate(sent) : sent;
-      // Elysia makes a hook asynchronous if it returns the result of a call, so use a variable.
-      let response: Promise<Response> | undefined;
-      if (credentials instanceof Promise) {
-        const { origin, startedAtMs } = context;
-        response = resume({ method: request.method, origin, startedAtMs }, request, credentials);
-      } else if (isUncountedBody(request) && !isPublicRequest(request)) {
-        const { origin, startedAtMs } = context;
-        response = receive({ method: request.method, origin, startedAtMs }, request, credentials);
-      } else context.credentials = credentials;
-      return response;
-    })
+    .onRequest(
+      unparsed((context) => {
+        const { request } = context;
+        context.startedAtMs = clock.nowMs();
+        context.origin = origins.admit(request);
+        if (node.status.stopping && urlPath(request.url) !== "/livez") throw shuttingDown();
+        assertCluster(request.headers, node);
+        // Bun's server replaces invalid UTF-8 in a URL, so check only its requests.
+        if (elysia.server !== null) assertUtf8Url(request.url);
+        assertUnambiguousQuery(request.url);
+        const sent = new RequestCredentials(request, certificateName, remoteAddress);
+        const wasAccessConfigured = node.access.index > 0;
+        const needsAuthentication = wasAccessConfigured && !isPublicRequest(request);
+        const credentials = needsAuthentication ? service.authenticate(sent) : sent;
+        if (credentials instanceof Promise) {
+          const { origin, startedAtMs } = context;
+          return resume({ method: request.method, origin, startedAtMs }, request, credentials);
+        }
+        if (isUncountedBody(request) && !isPublicRequest(request)) {
+          const { origin, startedAtMs } = context;
+          return receive({ method: request.method, origin, startedAtMs }, request, credentials);
+        }
+        context.credentials = credentials;
+        return undefined;
+      }),
+    )
     .onAfterHandle(({ request, route, startedAtMs, origin, responseValue }) => {
       if (responseValue instanceof Response) {
         finish({ method: request.method, route, startedAtMs, origin }, responseValue);
@@ -194,5 +196,13 @@ export function createApi(service: Service, options: ApiOptions) {
   unrouted.setRoutes(api.routes);
   return api;
 }
+
+/**
+ * Elysia parses the source text of a hook, and throws on this one if an application's bundler has
+ * minified it. The replacement describes a synchronous hook that can return a response, and needs
+ * nothing that Elysia computes on demand.
+ */
+const unparsed = <Hook extends object>(hook: Hook): Hook =>
+  Object.assign(hook, { toString: () => "() => { return response; }" });
 
 export type Api = ReturnType<typeof createApi>;

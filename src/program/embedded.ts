@@ -1,4 +1,5 @@
 /** `balsa/server`: runs a durable node inside a Bun application. See `docs/embedding.md`. */
+import { resolve } from "node:path";
 import type { Clock } from "../actors/runtime/clock";
 import { formatAddress, isWildcard, parseHostAndPort } from "../base/addresses";
 import { type Client, type ClientOptions, createClient } from "../client/index";
@@ -7,6 +8,7 @@ import { type Config, readInvocation, withSingleNode } from "./config";
 import { describeFatalError } from "./exit";
 import { badFlag } from "./flags";
 import { launchNode, type ObservedNode, type RunningNode, stopNode } from "./node-program";
+import { useBundledPages } from "./static-files";
 
 export interface ServerOptions {
   /** The data directory. It is created if necessary, and reopened if it has data. */
@@ -36,16 +38,39 @@ export interface Server {
 const OPTIONS = ["data", "api", "flags", "client", "log", "onFailure"];
 const ANY_PORT = "127.0.0.1:0";
 
+useBundledPages(() => {
+  try {
+    // A bundler copies this file into the application. Inside `try`, it tolerates its absence.
+    return require("../../dist/server/pages.json");
+  } catch {
+    // Only a checkout that has not been built lacks it.
+    return {};
+  }
+});
+
+/** A node that can outlive the evaluation of this module that started it. */
+interface HotNode {
+  readonly node: EmbeddedNode;
+  /** Identifies the evaluation that uses the node. */
+  readonly owner: symbol;
+}
+
+const EVALUATION = Symbol();
+const HOT_NODES = Symbol.for("balsa.hotNodes");
+const globals = globalThis as { [HOT_NODES]?: Map<string, Promise<HotNode>> };
+
 /**
  * Starts a node. Throws an error with a `code`, such as `data_locked`, `port_in_use` or `bad_flag`.
+ * After a reload by `bun --hot`, it returns the node that is still running.
  *
  * @example
- * await using balsa = await startServer({ data: "./data/balsa" });
+ * const balsa = await startServer({ data: "./data/balsa" });
  * await balsa.client.set("greeting", "hello");
  */
 export async function startServer(options: ServerOptions): Promise<Server> {
   const config = readConfig(options);
-  const node = new EmbeddedNode(options);
+  const isHot = process.execArgv.includes("--hot");
+  const node = isHot ? await adoptNode(options) : new EmbeddedNode(options);
   const { server } = await node.start(config);
   const close = () => node.close();
   try {
@@ -58,6 +83,30 @@ export async function startServer(options: ServerOptions): Promise<Server> {
   }
 }
 
+/**
+ * `bun --hot` evaluates all modules again, but keeps the global object and the running node.
+ * Returns that node if its settings are unchanged. Otherwise closes it, and returns a new one.
+ */
+async function adoptNode(options: ServerOptions): Promise<EmbeddedNode> {
+  globals[HOT_NODES] ??= new Map();
+  const directory = resolve(options.data);
+  const previous = globals[HOT_NODES].get(directory);
+  let node = new EmbeddedNode(options);
+  const adopt = async (): Promise<HotNode> => {
+    const hot = await previous;
+    // A second call from the same code fails with `data_locked`, as it would in production.
+    if (hot?.owner === EVALUATION && !hot.node.isClosed) return hot;
+    if (hot?.node.adopt(options)) node = hot.node;
+    // If the old node cannot release the directory, the start of the new one reports that.
+    else await hot?.node.close().catch(() => {});
+    return { node, owner: EVALUATION };
+  };
+  const adopted = adopt();
+  globals[HOT_NODES].set(directory, adopted);
+  await adopted;
+  return node;
+}
+
 class EmbeddedNode {
   #opened: ObservedNode | null = null;
   #running: Promise<RunningNode> | null = null;
@@ -66,10 +115,23 @@ class EmbeddedNode {
   #isHalted = false;
   readonly #timers = new Set<unknown>();
 
-  constructor(private readonly options: ServerOptions) {}
+  constructor(private options: ServerOptions) {}
+
+  /** Whether the node has failed to start, is stopping or has stopped. */
+  get isClosed(): boolean {
+    return this.#isHalted || this.#closed !== null;
+  }
+
+  /** Switches to the callbacks of `options`. Returns false if they need a new node. */
+  adopt(options: ServerOptions): boolean {
+    const settingsOf = ({ api, flags = [] }: ServerOptions) => JSON.stringify([api, flags]);
+    if (this.isClosed || settingsOf(options) !== settingsOf(this.options)) return false;
+    this.options = options;
+    return true;
+  }
 
   start(config: Config): Promise<RunningNode> {
-    this.#running = launchNode(config, {
+    this.#running ??= launchNode(config, {
       clock: this.#clock(),
       onOpened: (opened) => {
         this.#opened = opened;

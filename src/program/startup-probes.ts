@@ -10,16 +10,13 @@ import type { Credentials } from "../base/certificates";
 import { noLeader } from "../model/errors";
 import { RESERVE_FILE } from "../store/directory/reserve";
 import type { FileSystem } from "../store/ports";
-import type { StartupOrder } from "./startup-worker";
+import { runStartupWorker, type StartupOrder } from "./startup-worker";
 
 /** Less data than this loads in about the time that a worker thread needs to start. */
 const SLOW_LOAD_BYTES = 4 * 1024 * 1024;
 
-/** `npm run build:binary` embeds the worker under its path relative to `src`. */
-const WORKER =
-  Bun.embeddedFiles.length > 0
-    ? "./program/startup-worker.ts"
-    : new URL("./startup-worker.ts", import.meta.url).href;
+const startWorker = (): Worker =>
+  new Worker(URL.createObjectURL(new Blob([`(${runStartupWorker})()`])));
 
 export interface StartupProbesOptions {
   readonly at: HostAndPort;
@@ -44,7 +41,7 @@ export class StartupProbes {
     const { at, certificate } = this.options;
     const error = noLeader(`this node is starting: ${reason}`);
     const credentials = certificate?.credentials;
-    this.#worker ??= new Worker(WORKER);
+    this.#worker ??= startWorker();
     await this.#send(this.#worker, {
       kind: "serve",
       hostname: at.host,

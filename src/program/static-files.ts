@@ -1,8 +1,9 @@
 /**
- * Builds the dashboard and the playground, and finds the files of Swagger UI, in the package or in
- * the binary. A page is built for its first request. The bundler reads its sources as text, so none
- * of its code runs in this process.
+ * Builds the dashboard and the playground, and finds the files of Swagger UI, in the package, in
+ * the binary or in an application's bundle. A page is built for its first request. The bundler
+ * reads its sources as text, so none of its code runs in this process.
  */
+import { existsSync } from "node:fs";
 import { join, parse } from "node:path";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
@@ -58,9 +59,30 @@ async function buildDashboard(): Promise<Assets> {
 const FILES = ["page.js", "page.css", "layout.js", "streams.js", "icon.svg"] as const;
 type PageFiles = Readonly<Record<(typeof FILES)[number], Bytes>>;
 
-/** Returns a file that `npm run build:binary` embedded, or undefined outside the binary. */
-const findEmbeddedFile = (name: string): Blob | undefined =>
-  Bun.embeddedFiles.find((file) => "name" in file && file.name === `${name}.embedded`);
+/** The texts of `allPageFiles`, by name. */
+type BundledPages = Readonly<Record<string, string>>;
+let loadBundledPages = (): BundledPages => ({});
+
+/** Sets where the pages come from if this module has been bundled into an application. */
+export function useBundledPages(load: () => BundledPages): void {
+  if (!existsSync(inPage("live/stream-worker.ts"))) loadBundledPages = load;
+}
+
+/** Returns a file of the binary or of an application's bundle, or undefined outside them. */
+function findEmbeddedFile(name: string): Blob | undefined {
+  const text = loadBundledPages()[name];
+  if (text !== undefined) return new Blob([text]);
+  return Bun.embeddedFiles.find((file) => "name" in file && file.name === `${name}.embedded`);
+}
+
+/** Builds every file that a node serves, under the names that `findEmbeddedFile` looks for. */
+export async function allPageFiles(): Promise<[name: string, content: Bytes][]> {
+  const files = Object.entries({ ...(await pageFiles()), ...(await playgroundFiles()) });
+  for (const name of ["swagger-ui-bundle.js", "swagger-ui.css"]) {
+    files.push([name, await staticFiles.swagger(name).bytes()]);
+  }
+  return files;
+}
 
 async function embeddedFiles(): Promise<PageFiles> {
   const pairs = FILES.map(async (name) => [name, await findEmbeddedFile(name)?.bytes()] as const);

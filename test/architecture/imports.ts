@@ -65,7 +65,7 @@ export const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
 /** These are independent of Balsa's data, so they do not import `model`. */
 const GENERAL_PURPOSE = ["grpc", "base"];
 /** The files outside any folder of `src`. They belong to `program`. */
-const PROGRAM_FILES = ["src/main", "src/balsa", "package.json"];
+const PROGRAM_FILES = ["src/main", "src/balsa", "package.json", "dist/server/pages.json"];
 
 const withoutEnding = (path: string) => path.replace(/\.tsx?$/, "");
 

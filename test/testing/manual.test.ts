@@ -28,12 +28,25 @@ for (const code of pages.flatMap(examplesOf).filter((code) => code.includes("sta
   await run(code, { expect, startBalsa, test });
 }
 
-test("the embedding example counts its runs", async () => {
+test("the embedding example serves until SIGTERM, and keeps its data", async () => {
   const data = mkdtempSync(`${tmpdir()}/balsa-manual-`);
   const [code] = examplesOf("docs/embedding.md");
-  const scope = { startServer: () => startServer({ data }) };
+  const visit = async () => {
+    let url = "";
+    let stop = async () => {};
+    const serve = ({ fetch }: { fetch(): Promise<Response> }) => {
+      const server = Bun.serve({ fetch, hostname: "127.0.0.1", port: 0 });
+      url = server.url.href;
+      return server;
+    };
+    const process = { once: (_: string, listener: typeof stop) => (stop = listener) };
+    await run(code, { Bun: { serve }, process, startServer: () => startServer({ data }) });
+    return fetch(url)
+      .then((response) => response.text())
+      .finally(stop);
+  };
   try {
-    expect([await run(code, scope), await run(code, scope)]).toEqual([[1], [2]]);
+    expect([await visit(), await visit()]).toEqual(["Visit 1", "Visit 2"]);
   } finally {
     rmSync(data, { recursive: true });
   }
