@@ -57,7 +57,7 @@ test("concurrent writes fill the quota without exceeding it, and deletes free it
   expect(lines.join("\n")).toMatch(/warn: the data uses 8\d % .*info: the data uses 7\d %/s);
 });
 
-test("at the quota, leases are renewed and revoked but not granted", async () => {
+test("at the quota, leases are renewed and revoked, but only a few are granted", async () => {
   const { fill, propose, proposeAll } = start();
   const grant = (lease) => ({ op: "grant", idempotencyKey: null, lease, ttlMs: 60_000 });
   await propose(grant(1));

@@ -37,6 +37,8 @@ function leading(memory = {}, history = {}, held = {}) {
       ({ grant: LEASE_BYTES, openSession: SESSION_BYTES })[op] ??
       (idempotencyKey === "new" ? RESULT_BYTES : 0),
     mayFreeData: ({ isPresent = false }) => isPresent,
+    findDrainStep: ({ step = null }) => step,
+    appliedTerm: 1,
     holdings: { total: holding, of: (name) => (name === "large" ? holding : NOTHING) },
   };
   const log = { lastIndex: 0, bytesThrough: 0, sizeMarks: [] };
@@ -183,6 +185,54 @@ test("a delete of an existing key fits at any fill level, up to a limit of its s
     "reject",
     "accept",
   ]);
+});
+
+describe("the reserve for draining", () => {
+  const drain = (step: string, data: number) => ({ ...toCommand([data, data]), step });
+
+  test.each([
+    ["join", 97_000],
+    ["rename", 98_000],
+  ])("admits a %s up to %d bytes of keys and leases", (step, end) => {
+    const { decide } = leading({ dataBytes: end - 100 + 5000, resultBytes: 5000 });
+    expect(decide([drain(step, 101), drain(step, 100), drain(step, 1), [1, 1]])).toBe(
+      "reject accept wait reject",
+    );
+  });
+
+  test("does not let results grow without bound", () => {
+    const { decide } = leading({ dataBytes: 124_900, resultBytes: 30_000 });
+    expect(decide([drain("rename", 101), drain("rename", 100)])).toBe("reject accept");
+  });
+
+  test("begins at the size of data above the quota, and then only moves down", () => {
+    const { decide, log, memoryUsage, projection } = leading({ dataBytes: 200_000 });
+    const at = (dataBytes: number, freeBytes: number) => {
+      memoryUsage.dataBytes = dataBytes;
+      projection.appliedIndex = log.lastIndex;
+      return decide([drain("rename", freeBytes + 1), drain("rename", freeBytes)]);
+    };
+    const ends = [at(200_000, 3000), at(202_900, 100), at(150_000, 3000), at(152_000, 1000)];
+    expect(new Set([...ends, at(95_000, 3000), at(97_999, 1)])).toEqual(new Set(["reject accept"]));
+  });
+
+  test("is not located while a new leader applies earlier entries", () => {
+    const { decide, memoryUsage, projection } = leading({ dataBytes: 96_000 });
+    projection.appliedTerm = 0;
+    expect(decide([drain("rename", 2001)])).toBe("reject");
+    projection.appliedTerm = 1;
+    memoryUsage.dataBytes = 200_000;
+    expect(decide([drain("rename", 2001)])).toBe("accept");
+  });
+
+  test("takes no further lease of an account that holds many", () => {
+    const decide = (leases: number) =>
+      leading({ dataBytes: 95_000, resultBytes: 20_000 }, {}, { leases }).decide(
+        [{ ...GRANT, step: "join" }],
+        "large",
+      );
+    expect([decide(2), decide(3)]).toEqual(["accept", "reject"]);
+  });
 });
 
 test("a change of accounts always fits", () => {

@@ -1,9 +1,10 @@
 /** How the front ends report the memory quota. */
 import { expect, test } from "bun:test";
+import { JOIN_VALUE_BYTES_MAX, RENAME_GROWTH_BYTES_MAX } from "../../src/store/kv/draining";
 import { TestCli } from "../cli/command-line";
 import { testEtcd } from "../etcd/test-calls";
 import { healthyDiagnostics, stubMonitor } from "../observe/static-diagnostics";
-import { testApi } from "./test-api";
+import { testApi, transact } from "./test-api";
 
 const options = { limits: { quotaBytes: 100_000 } };
 const text = (kilobytes: number) => "x".repeat(kilobytes * 1000);
@@ -20,6 +21,54 @@ test("REST rejects new data with 507, and still reads and releases locks", async
   const { quota } = (await send("GET", "/cluster/status")).json();
   expect(quota).toEqual({ state: "full", bytes: 100_000, node_id: 1 });
   expect((await send("GET", "/metrics")).text).toMatch(/^balsa_quota_full 1$/m);
+});
+
+/** Stores the key `a/1`, and then fills the quota to the last byte. */
+async function fullApi() {
+  const { send } = testApi(options);
+  const status = async (txn) => (await transact(send, txn)).status;
+  await status({ then: [{ set: "a/1", value: "" }] });
+  await send("PUT", "/v1/kv/large", { body: "x".repeat(95_000 - 103 - 105) });
+  const grant = async () =>
+    (await send("POST", "/v1/leases", { body: '{"ttl":"60s"}' })).json().lease;
+  return { grant, send, status };
+}
+
+test("at the quota, a lease and its one small key fit", async () => {
+  const { grant, send, status } = await fullApi();
+  const lease = await grant();
+  const join = (set, bytes) => status({ then: [{ set, value: "x".repeat(bytes), lease }] });
+  expect(await join("w/1", JOIN_VALUE_BYTES_MAX + 1)).toBe(507);
+  expect([await join("w/1", 0), await join("w/1", JOIN_VALUE_BYTES_MAX)]).toEqual([200, 200]);
+  expect(await join("w/2", 0)).toBe(507);
+  expect((await send("PUT", `/v1/kv/w2?lease=${await grant()}`, { body: "1" })).status).toBe(200);
+});
+
+const grown = (extraBytes: number) => "x".repeat(RENAME_GROWTH_BYTES_MAX + extraBytes);
+const rename = (from: string, value = "") => [{ delete: from }, { set: "b/1", value }];
+
+test.each([
+  [200, "a rename", { then: rename("a/1", grown(0)) }],
+  [507, "a rename that adds more", { then: rename("a/1", grown(1)) }],
+  [200, "a move", { then: [{ move: "a/", to: `b/${grown(0)}`, limit: 5 }] }],
+  [507, "a move that adds more", { then: [{ move: "a/", to: `b/${grown(1)}`, limit: 5 }] }],
+  [200, "a lost race", { then: [{ if: [{ key: "a/2", mod_revision: 1 }], then: rename("a/2") }] }],
+  [507, "a set beside a delete of nothing", { then: rename("a/2") }],
+  [507, "a set in the other branch", { then: [{ delete: "a/1" }], else: [{ set: "b", value: 0 }] }],
+  [507, "a set", { then: [{ set: "b", value: 0 }] }],
+])("at the quota, the status is %d for %s", async (expected, _, txn) => {
+  expect(await (await fullApi()).status(txn)).toBe(expected);
+});
+
+test("renames that grow a key again and again end within the quota", async () => {
+  const { status } = await fullApi();
+  const step = (at: number) => [
+    { delete: `a/${at}` },
+    { set: `a/${at + 1}`, value: "x".repeat(100 * at) },
+  ];
+  let at = 1;
+  while (at < 100 && (await status({ then: step(at) })) === 200) at++;
+  expect(at).toBeWithin(10, 30);
 });
 
 test("etcd clients get NOSPACE, and the alarm clears by itself", async () => {

@@ -145,6 +145,7 @@ const WAYS = {
   "transaction that deletes and puts": {
     changes: ["-app/a", "+app/b"],
     audit: ["txn", "app/a", "app/b"],
+    overwrites: true,
     rest: restTxn({ then: [{ delete: "app/a" }, { set: "app/b", value: "new" }] }),
     etcd: kv("Txn", { success: [{ request_delete_range: a }, { request_put: bNew }] }),
     call: txn({ success: [remove("app/a"), put("app/b")] }),

@@ -13,6 +13,7 @@ import type { Hello } from "../../model/messages";
 import { getSpaceRules } from "../../model/request-kinds";
 import { fitsShare } from "../../model/shares";
 import { indexPlus, type LogIndex, type NodeId, type Term } from "../../model/types";
+import type { DrainStep } from "../../store/kv/draining";
 import { LEASE_BYTES, measureHolding, RESULT_BYTES, SESSION_BYTES } from "../../store/kv/holdings";
 import type { KvReader } from "../../store/kv/kv-reader";
 import { estimateResultBytes, KEY_BYTES, type MemoryUsage } from "../../store/kv/memory-usage";
@@ -47,6 +48,9 @@ const SHARES = {
   compact: 0.9,
   /** Data may grow up to here. The rest lets overwrites and watches continue. */
   data: 0.95,
+  /** Beyond `data`, the steps of draining a backlog may add this much to the keys and leases. */
+  join: 0.02,
+  rename: 0.03,
   /** The history is never compacted below this. */
   historyMin: 0.025,
   /** Deletes of nothing may add results up to here, and beyond it while those are a small part. */
@@ -112,6 +116,8 @@ export class MemoryQuota implements Module {
   #reservationTerm: Term | null = null;
   /** Commands that had to wait. They are not checked again while an earlier one still waits. */
   readonly #delayed = new WeakSet<StoredCommand>();
+  /** Where the reserve for draining begins, and the quota to which that applies. */
+  #reserve: { readonly quotaBytes: number; readonly startBytes: number } | null = null;
   #loggedState: QuotaStatus["state"] = "ok";
 
   constructor(options: MemoryQuotaOptions) {
@@ -199,8 +205,12 @@ export class MemoryQuota implements Module {
     const addedBytes = projection.estimateGrowth(command, "data");
     const heldBytes = projection.estimateHoldingGrowth(command);
     const growth = { dataBytes: addedBytes + heldBytes, totalBytes };
-    const kind = this.#classify(command, addedBytes, quotaBytes);
+    let kind = this.#classify(command, addedBytes, quotaBytes);
+    const addsHistory = kind === "add" || kind === "overwrite";
     if (growth.dataBytes > 0) {
+      if (addsHistory && growth.dataBytes > this.#freeFor(kind, batch, account)) {
+        kind = projection.findDrainStep(command) ?? kind;
+      }
       const freeBytes = this.#freeFor(kind, batch, account);
       if (growth.dataBytes > freeBytes) return rejection(kind, batch);
       const fits = (pendingBytes: number) =>
@@ -211,7 +221,7 @@ export class MemoryQuota implements Module {
       if (inFlight.dataBytes + growth.dataBytes > freeBytes) return "wait";
       if (!fits(inFlight.dataBytes)) return "wait";
     }
-    if (kind !== "add" && kind !== "overwrite") return growth;
+    if (!addsHistory) return growth;
     if (batch.isBlocked) return "wait";
     const ceiling = Math.max(quotaBytes, usage.dataBytes + (1 - SHARES.data) * quotaBytes);
     // If waiting would free nothing, a single write may exceed the ceiling.
@@ -236,14 +246,24 @@ export class MemoryQuota implements Module {
   }
 
   /** Returns how much a write may add. Overwrites and deletes add only their cached result. */
-  #freeFor(kind: WriteKind, { quotaBytes, usage }: Batch, account: Owner): number {
+  #freeFor(kind: WriteKind, batch: Batch, account: Owner): number {
     const { holdings } = this.#options.projection;
+    const { quotaBytes, usage } = batch;
     const upTo = (share: number, usedBytes = usage.dataBytes) => share * quotaBytes - usedBytes;
     switch (kind) {
       case "add":
         return upTo(SHARES.data);
       case "overwrite":
         return upTo(1);
+      case "join":
+      case "rename": {
+        const keyBytes = usage.dataBytes - usage.resultBytes;
+        const reserveBytes = upTo(
+          SHARES[kind],
+          keyBytes - this.#locateReserve(quotaBytes, keyBytes),
+        );
+        return Math.min(reserveBytes, this.#freeFor("emptyDelete", batch, account));
+      }
       case "firstSessions":
         return upTo(SHARES.sessionsMin, holdings.total.sessions * SESSION_BYTES);
       case "emptyDelete":
@@ -260,6 +280,24 @@ export class MemoryQuota implements Module {
   }
 
   /**
+   * Returns the size of the keys and leases at which the reserve for draining begins. If this node
+   * first finds them beyond the reserve, the quota was lowered, and the reserve begins at their
+   * size. From then on it only moves down, so no sequence of writes can enlarge it.
+   */
+  #locateReserve(quotaBytes: number, keyBytes: number): number {
+    const { host, projection } = this.#options;
+    const usualBytes = SHARES.data * quotaBytes;
+    const isBeyond = keyBytes > usualBytes + SHARES.rename * quotaBytes;
+    const firstBytes = isBeyond ? keyBytes : usualBytes;
+    const lastBytes = this.#reserve?.quotaBytes === quotaBytes ? this.#reserve.startBytes : null;
+    const startBytes = Math.min(lastBytes ?? firstBytes, Math.max(usualBytes, keyBytes));
+    // A leader that is still applying earlier entries does not know the size yet.
+    const isCurrent = projection.appliedTerm === host.context.currentTerm;
+    if (isCurrent) this.#reserve = { quotaBytes, startBytes };
+    return startBytes;
+  }
+
+  /**
    * Whether an account may add `wanted` to its leases, sessions and results. They cannot be taken
    * back early, so an account that holds much must leave space. It may own all of `pendingBytes`.
    */
@@ -271,7 +309,11 @@ export class MemoryQuota implements Module {
     pendingBytes: number,
   ): boolean {
     if (kind === "delete" || kind === "exempt" || kind === "firstSessions") return true;
-    const held = measureHolding(this.#options.projection.holdings.of(account)) + pendingBytes;
+    const holding = this.#options.projection.holdings.of(account);
+    // The results of an account's producers must not stop its consumers.
+    if (kind === "rename") return true;
+    if (kind === "join") return holding.leases * LEASE_BYTES <= SHARES.heldMin * quotaBytes;
+    const held = measureHolding(holding) + pendingBytes;
     // Other limits apply to an account that holds little, and to deletes once no data is accepted.
     if (held + wanted <= SHARES.heldMin * quotaBytes) return true;
     if (kind === "emptyDelete" && usage.dataBytes >= SHARES.data * quotaBytes) return true;
@@ -332,9 +374,16 @@ export class MemoryQuota implements Module {
 
 /**
  * `delete` frees data, and `emptyDelete` finds nothing to free. `firstSessions` opens one of the
- * sessions that always fit.
+ * sessions that always fit. A write counts as a `DrainStep` only if it would otherwise be rejected.
  */
-type WriteKind = "add" | "overwrite" | "firstSessions" | "delete" | "emptyDelete" | "exempt";
+type WriteKind =
+  | "add"
+  | "overwrite"
+  | "firstSessions"
+  | "delete"
+  | "emptyDelete"
+  | "exempt"
+  | DrainStep;
 
 /** An upper bound of `estimateHoldingGrowth` that needs no lookup. */
 function holdingBytesMax(command: StoredCommand): number {

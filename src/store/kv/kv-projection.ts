@@ -28,6 +28,7 @@ import {
 import { ChangeReader } from "./change-reader";
 import { CommandApplier, UNFINISHED } from "./command-applier";
 import { estimateDeletedKeys, mayFreeData } from "./deleted-keys";
+import { type DrainStep, findDrainStep } from "./draining";
 import type { HoldingsReader } from "./holdings";
 import { IDEMPOTENCY_LIMITS, type IdempotencyLimits } from "./idempotency";
 import { exportImage } from "./image-export";
@@ -246,6 +247,10 @@ export class KvProjection implements KvReader {
 
   mayFreeData(command: StoredCommand): boolean {
     return mayFreeData(this.state, command);
+  }
+
+  findDrainStep(command: StoredCommand): DrainStep | null {
+    return findDrainStep(this.state, command);
   }
 
   findEarlierResult(command: StoredCommand, account: AccountId): CommandResult | "refused" | null {

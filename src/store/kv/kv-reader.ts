@@ -18,6 +18,7 @@ import type {
   Term,
 } from "../../model/types";
 import type { ChangeReader } from "./change-reader";
+import type { DrainStep } from "./draining";
 import type { HoldingsReader } from "./holdings";
 import type { DueKeysQuery } from "./key-expiry";
 import type { LeaseTable } from "./leases";
@@ -104,6 +105,8 @@ export interface KvReader {
   estimateHoldingGrowth(command: StoredCommand): number;
   /** See `mayFreeData` in `deleted-keys.ts`. */
   mayFreeData(command: StoredCommand): boolean;
+  /** See `draining.ts`. */
+  findDrainStep(command: StoredCommand): DrainStep | null;
   /**
    * Returns the cached result if a command of an account is a retry, and null if it is new.
    * "refused": it would not be executed, because its key conflicts, its session is gone or the

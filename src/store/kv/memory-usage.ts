@@ -34,6 +34,8 @@ export const TTL_BYTES = 24;
 /** The longest value of a counter. */
 const COUNTER_BYTES = String(Number.MIN_SAFE_INTEGER).length;
 
+type Scope = "data" | "total";
+
 export interface MemoryUsage {
   /** Keys, current values, leases and cached results. Compaction cannot free them. */
   readonly dataBytes: number;
@@ -85,46 +87,55 @@ export function estimateHoldingGrowth(state: KvState, command: StoredCommand): n
  * Returns the most that a command can add to the keys and their values. `total` includes the
  * history, which keeps replaced values. `data` does not, so it is 0 unless a value grows.
  */
-export function estimateGrowth(
-  state: KvState,
-  command: StoredCommand,
-  scope: "data" | "total",
-): number {
-  const currentOf = (key: Key) => state.currentVersion(state.versions.idOf(key));
-  const currentBytes = (key: Key) => {
-    const current = currentOf(key);
-    return current === null ? 0 : current.byteLength + KEY_BYTES;
-  };
-  const ofPut = (key: Key, bytes: number) =>
-    Math.max(0, key.length + bytes + KEY_BYTES - (scope === "data" ? currentBytes(key) : 0));
-  const ofValue = (write: KeyWrite): number => {
-    const { key } = write;
-    if (write.op === "increment") {
-      // A counter that exists can gain only a few bytes, so it keeps working at the quota.
-      return scope === "data" && currentOf(key) !== null ? 0 : ofPut(key, COUNTER_BYTES);
-    }
-    if (write.op === "put" && write.value !== null) return ofPut(key, valueBytes(write.value));
-    return scope === "data" ? 0 : currentBytes(key);
-  };
-  const ofTtl = (write: KeyWrite): number => {
-    const ttl = write.op === "put" ? write.ttl : write.ttlMs;
-    if (ttl === undefined || ttl === null || ttl === KEEP_TTL) return 0;
-    return (currentOf(write.key)?.deadlineMs ?? NO_DEADLINE) === NO_DEADLINE ? TTL_BYTES : 0;
-  };
-  const ofOperation = (operation: Operation): number => {
-    if (operation.op === "txn") return ofBranches(operation.success, operation.failure);
-    if (operation.op === "move") return estimateMove(state, operation, scope);
-    return isKeyWrite(operation) ? ofValue(operation) + ofTtl(operation) : 0;
-  };
-  const ofBranches = (...branches: (readonly Operation[])[]) =>
-    Math.max(...branches.map((branch) => branch.reduce((sum, one) => sum + ofOperation(one), 0)));
+export function estimateGrowth(state: KvState, command: StoredCommand, scope: Scope): number {
+  if (command.op === "txn") return estimateOperation(state, command, scope);
+  if (command.op !== "set") return 0;
+  return estimatePut(state, command.key, command.value.end - command.value.start, scope);
+}
 
-  if (command.op === "set") return ofPut(command.key, command.value.end - command.value.start);
-  return command.op === "txn" ? ofBranches(command.success, command.failure) : 0;
+/** Like `estimateGrowth`, for one operation of a transaction. */
+export function estimateOperation(state: KvState, operation: Operation, scope: Scope): number {
+  if (operation.op === "move") return estimateMove(state, operation, scope);
+  if (isKeyWrite(operation)) {
+    return estimateValue(state, operation, scope) + estimateTtl(state, operation);
+  }
+  if (operation.op !== "txn") return 0;
+  const sum = (branch: readonly Operation[]) =>
+    branch.reduce((bytes, one) => bytes + estimateOperation(state, one, scope), 0);
+  return Math.max(sum(operation.success), sum(operation.failure));
+}
+
+const currentOf = (state: KvState, key: Key) => state.currentVersion(state.versions.idOf(key));
+
+function measureKey(state: KvState, key: Key): number {
+  const current = currentOf(state, key);
+  return current === null ? 0 : current.byteLength + KEY_BYTES;
+}
+
+const estimatePut = (state: KvState, key: Key, bytes: number, scope: Scope): number =>
+  Math.max(0, key.length + bytes + KEY_BYTES - (scope === "data" ? measureKey(state, key) : 0));
+
+function estimateValue(state: KvState, write: KeyWrite, scope: Scope): number {
+  const { key } = write;
+  if (write.op === "increment") {
+    // A counter that exists can gain only a few bytes, so it keeps working at the quota.
+    if (scope === "data" && currentOf(state, key) !== null) return 0;
+    return estimatePut(state, key, COUNTER_BYTES, scope);
+  }
+  if (write.op === "put" && write.value !== null) {
+    return estimatePut(state, key, valueBytes(write.value), scope);
+  }
+  return scope === "data" ? 0 : measureKey(state, key);
+}
+
+function estimateTtl(state: KvState, write: KeyWrite): number {
+  const ttl = write.op === "put" ? write.ttl : write.ttlMs;
+  if (ttl === undefined || ttl === null || ttl === KEEP_TTL) return 0;
+  return (currentOf(state, write.key)?.deadlineMs ?? NO_DEADLINE) === NO_DEADLINE ? TTL_BYTES : 0;
 }
 
 /** Earlier entries can change which keys a move takes, so this does not read its range. */
-function estimateMove(state: KvState, move: MoveOperation, scope: "data" | "total"): number {
+function estimateMove(state: KvState, move: MoveOperation, scope: Scope): number {
   const { limit, prefixLength, strip, to, value, where } = move;
   const newBytes = to.length + (value === null ? 0 : valueBytes(value));
   const bytesMax = Math.max(MOVE_BYTES_MAX, newBytes);

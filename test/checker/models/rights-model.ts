@@ -3,7 +3,7 @@
 import { fromLongForm } from "../../../src/codec/single-key";
 import type { Access, Account } from "../../../src/model/account";
 import type { AccessCommand, Command } from "../../../src/model/command";
-import type { KeySpan, Operation, Txn } from "../../../src/model/txn";
+import { type KeySpan, type Operation, spanOfPrefix, type Txn } from "../../../src/model/txn";
 import type { LeaseId } from "../../../src/model/types";
 import type { WriteCall } from "../../../src/simulation/write-call";
 
@@ -222,6 +222,11 @@ function operating(operation: Operation, leases: Leases): readonly Demand[] {
   if (operation.op === "txn") return transacting(operation, leases);
   if (operation.op === "range") return [reading(operation)];
   if (operation.op === "delete") return [changing(operation)];
+  if (operation.op === "move") {
+    const { lookup, to } = operation;
+    const found = lookup === null ? [] : [reading(spanOfPrefix(lookup))];
+    return [changing(operation), changing(spanOfPrefix(to)), ...found];
+  }
   const put = changing(one(operation.key));
   return operation.op === "put" && operation.lease ? [put, using(operation.lease, leases)] : [put];
 }
