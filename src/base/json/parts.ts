@@ -87,10 +87,21 @@ function endOfString(text: string, start: number): number {
   }
 }
 
+const IS_JSON_TEXT = Symbol.for("balsa.isJsonText");
+
 /** JSON that is sent and displayed verbatim, which preserves digits and member order. */
 export class JsonText {
   constructor(readonly text: string) {}
+
+  /** @internal */
+  get [IS_JSON_TEXT](): true {
+    return true;
+  }
 }
+
+/** Also recognizes the `JsonText` of another copy of the client, such as that of `balsa/testing`. */
+export const isAnyJsonText = (value: unknown): value is JsonText =>
+  typeof value === "object" && value !== null && IS_JSON_TEXT in value;
 
 /**
  * Parses an API response. A stored value that JavaScript would serialize differently becomes a

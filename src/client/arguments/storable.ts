@@ -2,6 +2,7 @@
  * Checks a value before it is sent, because `JSON.stringify` silently changes what JSON cannot
  * hold: NaN becomes null, a Map becomes {}, a function is left out.
  */
+import { isAnyJsonText } from "../../base/json/parts";
 import { JSON_DEPTH_MAX } from "../../model/limits";
 import { invalidRequestError } from "../http/error-mapping";
 import type { ClientError } from "../model/errors";
@@ -12,7 +13,7 @@ import { JsonText, type JsonValue, type NewValue, type StoredValue } from "../mo
  * Throws `invalid_request` with the path of any part that JSON cannot represent.
  */
 export function storable(value: unknown): JsonValue | Uint8Array<ArrayBuffer> | JsonText {
-  if (value instanceof JsonText) return value;
+  if (isAnyJsonText(value)) return new JsonText(value.text);
   return isBytes(value) ? cloneBytes(value) : new JsonCopy().copy(value);
 }
 
