@@ -5,6 +5,7 @@
  */
 import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { runProgram } from "./run-program";
 
 /** glibc before 2.34 loads these at run time to resolve host names. */
 const RESOLVER_LIBRARIES = ["libnss_dns.so.2", "libnss_files.so.2", "libresolv.so.2"];
@@ -13,14 +14,8 @@ const root = join(import.meta.dir, "..");
 const rootfs = join(root, "dist/rootfs");
 const [target, ...rest] = process.argv.slice(2);
 
-function run(...command: string[]): string {
-  const { exitCode, stderr, stdout } = Bun.spawnSync(command);
-  if (exitCode !== 0) throw new Error(`${command.join(" ")} failed: ${stdout}${stderr}`);
-  return stdout.toString();
-}
-
 function findLibraries(binary: string): string[] {
-  const linked: string[] = run("ldd", binary).match(/\/\S+/g) ?? [];
+  const linked: string[] = runProgram(root, "ldd", binary).match(/\/\S+/g) ?? [];
   const resolvers = linked
     .filter((path) => path.endsWith("/libc.so.6"))
     .flatMap((libc) => RESOLVER_LIBRARIES.map((name) => join(dirname(libc), name)));
@@ -38,7 +33,12 @@ if (rest.length > 0 || !(target ?? `${process.platform}-`).startsWith("linux-"))
   process.exit(2);
 }
 const builder = join(import.meta.dir, "build-binary.ts");
-const binary = run(process.execPath, builder, ...(target === undefined ? [] : [target])).trim();
+const binary = runProgram(
+  root,
+  process.execPath,
+  builder,
+  ...(target === undefined ? [] : [target]),
+).trim();
 rmSync(rootfs, { recursive: true, force: true });
 install(binary, "usr/local/bin/balsa");
 install(join(root, "LICENSE"), "usr/share/doc/balsa/LICENSE");

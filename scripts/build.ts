@@ -3,19 +3,30 @@
  * in `dist/client` is also a standalone package. npm runs this after installing a clone and before
  * packing.
  */
-import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, dirname, join } from "node:path";
 import type { BunPlugin } from "bun";
 import packageJson from "../package.json";
 import { COMMIT_FILE } from "../src/program/version";
+import { writeClientPackage } from "./client-package";
+import { runProgram } from "./run-program";
 import { sourceCommit } from "./source-commit";
 
 const root = join(import.meta.dir, "..");
-const folder = join(root, "dist/client");
 
 /** The source of each folder in `dist`. */
 const ENTRIES = {
   client: "src/client/index",
+  simulation: "src/simulation/index",
   testing: "src/testing/index",
   server: "src/program/embedded",
   "express-session": "src/drivers/express-session",
@@ -73,52 +84,64 @@ async function buildScripts(): Promise<void> {
 
 /** Writes the same types for `import` and `require`, because TypeScript needs a file for each. */
 async function buildTypes(): Promise<void> {
-  // `npm install --omit=dev` does not install the tools that generate types.
-  const tools = ["typescript", "@babel/parser"].map((name) => join(root, "node_modules", name));
-  if (!tools.every(existsSync)) {
-    console.warn("without the development dependencies dist gets no types");
-    return;
-  }
-  const { CLIENT_SPECIFIER, flatTypes } = await import("./flat-types");
-  const texts = await flatTypes(root, Object.values(ENTRIES));
-  for (const [index, entry] of entries.entries()) {
-    for (const { script, types } of FORMATS) {
-      const text = texts[index]?.replaceAll(CLIENT_SPECIFIER, `../client/${script}`) ?? "";
-      writeFileSync(join(root, "dist", entry, types), text);
+  const { CLIENT_SPECIFIER, flatTypes, typeFiles, withDeclarations } = await import("./flat-types");
+  withDeclarations(root, Object.values(ENTRIES), (folder) => {
+    for (const entry of entries) {
+      const text =
+        entry === "simulation"
+          ? writeSimulationTypes(typeFiles(folder, ENTRIES[entry]))
+          : flatTypes(folder, ENTRIES[entry]);
+      for (const { script, types } of FORMATS) {
+        const file = join(root, "dist", entry, types);
+        writeFileSync(file, text.replaceAll(CLIENT_SPECIFIER, `../client/${script}`));
+      }
     }
+  });
+}
+
+/**
+ * The simulator exposes the inside of a node, where names repeat, so its types stay in separate
+ * files. Returns the declaration that exports them.
+ */
+function writeSimulationTypes(files: ReadonlyMap<string, string>): string {
+  const folder = join(root, "dist/simulation/types");
+  for (const [path, text] of files) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    writeFileSync(join(folder, path), text);
+  }
+  // Only CommonJS allows imports without an extension.
+  writeFileSync(join(folder, "package.json"), '{ "type": "commonjs" }\n');
+  return `export * from "./types/${ENTRIES.simulation}.js";\n`;
+}
+
+async function build(hasTypeTools: boolean): Promise<void> {
+  for (const entry of entries) {
+    rmSync(join(root, "dist", entry), { recursive: true, force: true });
+    mkdirSync(join(root, "dist", entry), { recursive: true });
+  }
+  if (!hasTypeTools) console.warn("without the development dependencies dist gets no types");
+  await Promise.all([buildScripts(), hasTypeTools && buildTypes()]);
+  writeClientPackage(root);
+}
+
+/** Builds a temporary copy with the development dependencies, as npm does for a Git URL. */
+function buildInCopy(): void {
+  const copy = mkdtempSync(join(tmpdir(), "balsa-build-"));
+  try {
+    for (const name of readdirSync(root).filter((name) => name !== "node_modules")) {
+      cpSync(join(root, name), join(copy, name), { recursive: true });
+    }
+    runProgram(copy, process.execPath, "install", "--ignore-scripts");
+    runProgram(copy, process.execPath, "scripts/build.ts");
+    cpSync(join(copy, "dist"), join(root, "dist"), { recursive: true });
+  } finally {
+    rmSync(copy, { recursive: true });
   }
 }
 
-function writeManifest(): void {
-  const { engines, license, version } = packageJson;
-  const manifest = {
-    ...{ name: "@balsa/client", version, license, engines, private: true, type: "module" },
-    description: "The client of Balsa, a distributed key-value store.",
-    ...{ main: "./index.cjs", types: "./index.d.cts" },
-    exports: {
-      ".": {
-        import: { types: "./index.d.ts", default: "./index.js" },
-        require: { types: "./index.d.cts", default: "./index.cjs" },
-      },
-    },
-  };
-  writeFileSync(join(folder, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
-}
-
-/** Copies the client's manual, without its links to other pages. */
-function writeManual(): void {
-  const page = readFileSync(join(root, "docs/client.md"), "utf8")
-    .replaceAll(/\[([^\]]+)\]\((?!https?:|#)[^)]+\)/g, "$1")
-    .replaceAll('from "balsa"', 'from "@balsa/client"');
-  writeFileSync(join(folder, "README.md"), page);
-  cpSync(join(root, "LICENSE"), join(folder, "LICENSE"));
-}
-
-for (const entry of entries) {
-  rmSync(join(root, "dist", entry), { recursive: true, force: true });
-  mkdirSync(join(root, "dist", entry), { recursive: true });
-}
-await Promise.all([buildScripts(), buildTypes()]);
-writeManifest();
-writeManual();
+// `npm install --omit=dev` does not install the tools that generate types.
+const tools = ["typescript", "@babel/parser"].map((name) => join(root, "node_modules", name));
+// Bun runs this script for a Git URL inside the application, without the development dependencies.
+if (basename(dirname(root)) === "node_modules") buildInCopy();
+else await build(tools.every(existsSync));
 writeFileSync(join(root, COMMIT_FILE), `${sourceCommit(root)}\n`);

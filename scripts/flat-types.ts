@@ -18,29 +18,59 @@ interface Scope {
 }
 
 const DISPOSABLE_LIBRARY = '/// <reference lib="esnext.disposable" />\n';
+/** The declaration of a private field or method, with its doc comment. */
+const PRIVATE_MEMBER =
+  /^(?: +\/\*\*(?:[^*]|\*(?!\/))*\*\/\n)? +(?:#private|private [\w ]+\??);\n/gm;
 const CLIENT_ENTRY = "src/client/index";
 /** Stands for the path of the client's types in those of the other entry points. */
 export const CLIENT_SPECIFIER = "<client>";
 
 /**
- * Returns the bundled types of each entry, a path without its extension. Throws on a compile error
- * or a name conflict.
+ * Runs `work` with a temporary folder that holds the declarations of the entries, which are paths
+ * without their extension. Throws on a compile error.
  */
-export async function flatTypes(root: string, entries: readonly string[]): Promise<string[]> {
+export function withDeclarations<Result>(
+  root: string,
+  entries: readonly string[],
+  work: (folder: string) => Result,
+): Result {
   const folder = mkdtempSync(join(tmpdir(), "balsa-types-"));
   try {
-    await declareSources(root, entries, folder);
-    return entries.map((entry) => printExports(join(folder, entry), join(folder, CLIENT_ENTRY)));
+    declareSources(root, entries, folder);
+    return work(folder);
   } finally {
     rmSync(folder, { recursive: true });
   }
 }
 
-async function declareSources(
-  root: string,
-  entries: readonly string[],
-  outDir: string,
-): Promise<void> {
+/** Returns the bundled types of an entry. Throws if two files declare the same name. */
+export const flatTypes = (folder: string, entry: string): string =>
+  printExports(join(folder, entry), join(folder, CLIENT_ENTRY));
+
+/** Returns the declarations of an entry and of all files that it imports, by their paths. */
+export function typeFiles(folder: string, entry: string): Map<string, string> {
+  const files = new Map<string, string>();
+  const visit = (path: string): void => {
+    const file = existsSync(join(folder, `${path}.d.ts`)) ? `${path}.d.ts` : `${path}/index.d.ts`;
+    if (files.has(file)) return;
+    const text = readDeclarations(join(folder, file));
+    files.set(file, text);
+    for (const [, from = ""] of text.matchAll(/(?:from |import\()"(\.[^"]*)"/g)) {
+      visit(join(dirname(file), from));
+    }
+  };
+  visit(entry);
+  return files;
+}
+
+/**
+ * Omits private members, which would make a class incompatible with its copy in another package. An
+ * application can use `@balsa/client` and pass it the client of `balsa/testing`.
+ */
+const readDeclarations = (file: string): string =>
+  readFileSync(file, "utf8").replaceAll(PRIVATE_MEMBER, "");
+
+function declareSources(root: string, entries: readonly string[], outDir: string): void {
   const config = join(outDir, "tsconfig.json");
   const compilerOptions = {
     ...{ noEmit: false, declaration: true, emitDeclarationOnly: true, stripInternal: true },
@@ -59,7 +89,7 @@ async function declareSources(
 }
 
 function readScope(path: string): Scope {
-  const source = readFileSync(`${path}.d.ts`, "utf8");
+  const source = readDeclarations(`${path}.d.ts`);
   const { program } = parse(source, {
     sourceType: "module",
     plugins: [["typescript", { dts: true }]],

@@ -49,16 +49,23 @@ for loader in /lib/ld-musl-*; do
   [ -e "$loader" ] && platform=$platform-musl
 done
 
-# Bun's own install script moves the program from the platform's package into `bun`. Without that
-# script, as with `--ignore-scripts`, it is still where it was.
+# Bun's install script moves the program from the platform's package into `bun`. Without that
+# script, as with pnpm or `--ignore-scripts`, `bun` holds only a placeholder.
 folder=$source
 while [ "$folder" != / ]; do
   folder=$(dirname "$folder")
-  modules=$folder/node_modules
-  for bun in "$modules/@oven/bun-$platform/bin/bun" "$modules/bun/bin/bun.exe"; do
+  package=$folder/node_modules/bun
+  [ -d "$package" ] || continue
+  # With pnpm, `package` is a symbolic link, and `..` leads to the packages beside its target.
+  for modules in "$package/.." "$package/node_modules"; do
+    bun=$modules/@oven/bun-$platform/bin/bun
     [ -x "$bun" ] && exec "$bun" "$@"
   done
+  # The placeholder is a script of a few lines.
+  bun=$package/bin/bun.exe
+  [ -x "$bun" ] && [ -n "$(find "$bun" -size +64)" ] && exec "$bun" "$@"
 done
-bun=$(command -v bun) && exec "$bun" "$@"
-echo "balsa: Bun is missing: install this package with npm, which brings it" >&2
+bun=$(command -v bun) && "$bun" --version >/dev/null 2>&1 && exec "$bun" "$@"
+echo "balsa: Bun is missing. Delete node_modules and install again with optional dependencies" \
+  "(without --omit=optional or --no-optional), or put bun on the PATH." >&2
 exit 1

@@ -34,7 +34,7 @@ async function runExample(page: string, marker: string, exported = "undefined") 
   const blocks = [...readPage(page).matchAll(/```[jt]s\n(.*?)```/gs)].map(([, code]) => code);
   const code = blocks.find((block) => block.includes(marker));
   if (code === undefined) throw new Error(`${page} has no example that contains ${marker}`);
-  const body = code.replace('import { createClient } from "balsa";', "");
+  const body = code.replace(/import { createClient } from "(balsa|@balsa\/client)";/, "");
   const logged: unknown[] = [];
   const log = (line: unknown) => logged.push(line);
   const value = await runCode(`${body}\nreturn ${exported};`, { console: { log } });

@@ -35,9 +35,14 @@ function readCheckedOutCommit(root: string): string | null {
   return readLine(join(common, branch)) ?? findPacked() ?? null;
 }
 
+/** Bun installs a Git URL without `.git`, and ends this file with the commit. */
+const readBunTag = (root: string): string | undefined =>
+  readLine(join(root, ".bun-tag"))?.match(/[0-9a-f]{7,}$/)?.[0];
+
 /** Returns the commit of the checkout or package at `root`, or null if it is unknown. */
 export const findCommit = (root: string): string | null =>
-  readCheckedOutCommit(root)?.slice(0, COMMIT_LENGTH) ?? readLine(join(root, COMMIT_FILE));
+  (readCheckedOutCommit(root) ?? readBunTag(root))?.slice(0, COMMIT_LENGTH) ??
+  readLine(join(root, COMMIT_FILE));
 
 /** The abbreviated commit, followed by `.dirty` if a build had uncommitted changes. */
 export const COMMIT: string =
@@ -45,5 +50,5 @@ export const COMMIT: string =
     ? BUILD_COMMIT
     : (findCommit(join(import.meta.dir, "../..")) ?? "unknown");
 
-/** A semantic version with the commit as build metadata, such as `0.1.0+4782e54a1b`. */
+/** A semantic version with the commit as build metadata, such as `0.4.0+5d41402abc`. */
 export const VERSION: string = `${packageJson.version}+${COMMIT}`;

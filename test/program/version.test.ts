@@ -24,6 +24,7 @@ test.each<[string, Record<string, string>]>([
       "git/refs/heads/main": HASH,
     },
   ],
+  ["a Git URL that Bun installed", { ".bun-tag": HASH }],
   ["a package", { "dist/commit": "0123456789" }],
 ])("finds the commit of %s", (name, files) => {
   const root = join(folder, name);

@@ -99,7 +99,7 @@ export class JsonText {
   }
 }
 
-/** Also recognizes the `JsonText` of another copy of the client, such as that of `balsa/testing`. */
+/** Also recognizes the `JsonText` of another copy of the client, as in `balsa/testing`. */
 export const isAnyJsonText = (value: unknown): value is JsonText =>
   typeof value === "object" && value !== null && IS_JSON_TEXT in value;
 

@@ -7,17 +7,19 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
-import { CLIENT_SPECIFIER, flatTypes } from "../../../scripts/flat-types";
+import { CLIENT_SPECIFIER, flatTypes, withDeclarations } from "../../../scripts/flat-types";
 import { compile, importName, readEntries } from "../../../scripts/released/compiler";
 import { projectRoot } from "../../architecture/source";
 import { releasedStatements } from "../../released/releases";
 
 test("the programs of all releases compile against the packaged types", async () => {
-  // `balsa/simulation` is shipped as source.
+  // `balsa/simulation` also ships as source, which the quick check covers.
   const { "balsa/simulation": _, ...sources } = readEntries(projectRoot);
   const statements = releasedStatements().filter((line) => !/\bsimulation\./.test(line));
   const paths = Object.values(sources).map((path) => relative(projectRoot, path).slice(0, -3));
-  const texts = await flatTypes(projectRoot, paths);
+  const texts = withDeclarations(projectRoot, paths, (declared) =>
+    paths.map((path) => flatTypes(declared, path)),
+  );
   const folder = mkdtempSync(join(tmpdir(), "balsa-types-"));
   try {
     symlinkSync(join(projectRoot, "node_modules"), join(folder, "node_modules"));

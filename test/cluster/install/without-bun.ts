@@ -1,5 +1,4 @@
 /** Runs programs as a user who has Node but no Bun, and packs the package for them. */
-import { readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { projectRoot } from "../../architecture/source";
 
@@ -23,9 +22,15 @@ export async function run(cwd: string, ...command: readonly string[]): Promise<s
   return out;
 }
 
-/** Builds and packs the package into `folder`, and returns the path of the file. */
-export async function pack(folder: string): Promise<string> {
+async function packFolder(source: string, folder: string): Promise<string> {
   await run(projectRoot, process.execPath, "scripts/build.ts");
-  await run(projectRoot, "npm", "pack", "--ignore-scripts", "--pack-destination", folder);
-  return join(folder, readdirSync(folder).find((name) => name.endsWith(".tgz")) ?? "");
+  const name = await run(source, "npm", "pack", "--ignore-scripts", "--pack-destination", folder);
+  return join(folder, name.trim());
 }
+
+/** Builds and packs `balsa` into `folder`, and returns the path of the file. */
+export const pack = (folder: string): Promise<string> => packFolder(projectRoot, folder);
+
+/** Builds and packs `@balsa/client` into `folder`, and returns the path of the file. */
+export const packClient = (folder: string): Promise<string> =>
+  packFolder(join(projectRoot, "dist/client"), folder);

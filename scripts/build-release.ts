@@ -1,0 +1,61 @@
+/**
+ * `npm run build:release [target …]` writes the files of a release to `dist/release`: both
+ * packages, the binary for each target, and their checksums. The default target is this machine.
+ * It publishes nothing.
+ */
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
+import packageJson from "../package.json";
+import { runProgram } from "./run-program";
+
+const TARGETS = ["linux-x64", "linux-arm64", "darwin-x64", "darwin-arm64"];
+
+const root = join(import.meta.dir, "..");
+const folder = join(root, "dist/release");
+const targets = process.argv.slice(2);
+
+function packPackages(): void {
+  runProgram(root, process.execPath, "scripts/build.ts");
+  if (!existsSync(join(root, "dist/client/index.d.ts"))) {
+    throw new Error("a release needs the development dependencies: run npm install");
+  }
+  for (const source of [root, join(root, "dist/client")]) {
+    runProgram(root, "npm", "pack", source, "--ignore-scripts", "--pack-destination", folder);
+  }
+}
+
+function buildBinaries(): void {
+  const output = runProgram(root, process.execPath, "scripts/build-binary.ts", ...targets);
+  for (const [index, binary] of output.trim().split("\n").entries()) {
+    const target = targets[index] ?? `${process.platform}-${process.arch}`;
+    copyFileSync(binary, join(folder, `balsa-${packageJson.version}-${target}`));
+  }
+}
+
+/** Writes the format that `sha256sum --check` reads. */
+function writeChecksums(): void {
+  const lines = readdirSync(folder)
+    .toSorted()
+    .map((name) => `${Bun.SHA256.hash(readFileSync(join(folder, name)), "hex")}  ${name}\n`);
+  writeFileSync(join(folder, "SHA256SUMS"), lines.join(""));
+}
+
+if (!targets.every((target) => TARGETS.includes(target))) {
+  console.error(`usage: npm run build:release [target …]\ntargets: ${TARGETS.join(", ")}`);
+  process.exit(2);
+}
+rmSync(folder, { recursive: true, force: true });
+mkdirSync(folder, { recursive: true });
+packPackages();
+buildBinaries();
+// The checksums come last, so a folder without them is incomplete.
+writeChecksums();
+for (const name of readdirSync(folder).toSorted()) console.log(join(folder, name));

@@ -1,0 +1,56 @@
+/** Turns `dist/client` into the package `@balsa/client`: the client and its drivers. */
+import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import packageJson from "../package.json";
+
+const NAME = "@balsa/client";
+/** Each driver is an entry point with the name of its library, which is an optional peer. */
+const DRIVERS = Object.keys(packageJson.peerDependencies);
+
+const conditions = (file: string): object => ({
+  import: { types: `./${file}.d.ts`, default: `./${file}.js` },
+  require: { types: `./${file}.d.cts`, default: `./${file}.cjs` },
+});
+
+function createManifest(): object {
+  const { engines, keywords, license, peerDependencies, peerDependenciesMeta, version } =
+    packageJson;
+  return {
+    name: NAME,
+    version,
+    description: "The client of Balsa, a distributed key-value store.",
+    ...{ license, keywords, engines, type: "module", main: "./index.cjs", types: "./index.d.cts" },
+    // TypeScript ignores `exports` with `moduleResolution: "node10"`.
+    typesVersions: { "*": Object.fromEntries(DRIVERS.map((name) => [name, [`./${name}.d.cts`]])) },
+    exports: {
+      ".": conditions("index"),
+      ...Object.fromEntries(DRIVERS.map((name) => [`./${name}`, conditions(name)])),
+    },
+    ...{ peerDependencies, peerDependenciesMeta, publishConfig: { access: "public" } },
+  };
+}
+
+/** Returns the manual of the client and the drivers, without its links to other pages. */
+function readManual(root: string): string {
+  const imports = new RegExp(`"balsa(/(?:${DRIVERS.join("|")}))?"`, "g");
+  return ["client", "drivers"]
+    .map((page) => readFileSync(join(root, `docs/${page}.md`), "utf8"))
+    .join("\n")
+    .replaceAll(/\[([^\]]+)\]\((?!https?:|#)[^)]+\)/g, "$1")
+    .replaceAll(imports, `"${NAME}$1"`);
+}
+
+/** Expects the built entry points in `dist`. */
+export function writeClientPackage(root: string): void {
+  const folder = join(root, "dist/client");
+  for (const driver of DRIVERS) {
+    for (const file of readdirSync(join(root, "dist", driver))) {
+      const text = readFileSync(join(root, "dist", driver, file), "utf8");
+      const copy = join(folder, file.replace("index", driver));
+      writeFileSync(copy, text.replaceAll('"../client/index.', '"./index.'));
+    }
+  }
+  writeFileSync(join(folder, "package.json"), `${JSON.stringify(createManifest(), null, 2)}\n`);
+  writeFileSync(join(folder, "README.md"), readManual(root));
+  cpSync(join(root, "LICENSE"), join(folder, "LICENSE"));
+}

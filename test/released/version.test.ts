@@ -1,0 +1,30 @@
+/** The packages, the chart, the image and the manual share the version in `package.json`. */
+import { expect, test } from "bun:test";
+import packageJson from "../../package.json";
+import { projectRoot } from "../architecture/source";
+import { readPage } from "../support/markdown";
+
+const { version } = packageJson;
+const findFiles = (pattern: string): string[] => [...new Bun.Glob(pattern).scanSync(projectRoot)];
+
+test("the lockfile and the chart have the version", () => {
+  expect(JSON.parse(readPage("package-lock.json")).version).toBe(version);
+  const chart = Bun.YAML.parse(readPage("deploy/helm/balsa/Chart.yaml"));
+  expect(chart).toMatchObject({ version, appVersion: version });
+});
+
+test("every image tag and file name in the manual and in deploy has the version", () => {
+  const names = ["README.md", "docs/*.md", "deploy/**"]
+    .flatMap(findFiles)
+    .flatMap((path) =>
+      [...readPage(path).matchAll(/balsa(?:-client)?[-:](\d+\.\d+\.\d+)/g)].map(
+        ([, named]) => `${named} in ${path}`,
+      ),
+    );
+  expect(names).toContain(`${version} in README.md`);
+  expect(names.filter((name) => !name.startsWith(`${version} `))).toEqual([]);
+});
+
+test("the list of releases has the version", () => {
+  expect(readPage("docs/upgrades.md")).toContain(`\n| ${version} | this release |`);
+});
