@@ -4,7 +4,9 @@
  * On Bun they use `Buffer`, which is several times faster. The portable versions are exported as
  * `portable`, so that a test can compare the two.
  */
+
 import { type BunBuffer, bunBuffer } from "./bun";
+import { web } from "./web-globals";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 type ReadText = (bytes: Uint8Array, start?: number, end?: number) => string;
@@ -28,8 +30,8 @@ export interface Conversions {
   readonly compareBytes: (left: Uint8Array, right: Uint8Array) => number;
 }
 
-const encoder = new TextEncoder();
-const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+const encoder = new web.TextEncoder();
+const decoder = new web.TextDecoder("utf-8", { ignoreBOM: true });
 
 export const portable: Conversions = {
   readUtf8: (bytes, start, end) => decoder.decode(bytes.subarray(start, end)),

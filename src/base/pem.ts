@@ -1,7 +1,9 @@
 /** Parses PEM certificates and keys, with readable errors. */
+
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { normalizePem } from "./certificates";
+import { web } from "./web-globals";
 
 const START = "-----BEGIN CERTIFICATE-";
 const CERTIFICATES = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
@@ -13,7 +15,7 @@ export function readPem(path: string): string {
     ({ code }) => `${path} ${FAILURES[code ?? ""] ?? `cannot be read (${code})`}`,
   );
   const isUtf16 = bytes[0] === 0xff && bytes[1] === 0xfe;
-  return normalizePem(new TextDecoder(isUtf16 ? "utf-16le" : "utf-8").decode(bytes));
+  return normalizePem(new web.TextDecoder(isUtf16 ? "utf-16le" : "utf-8").decode(bytes));
 }
 
 const FAILURES: Readonly<Record<string, string>> = {

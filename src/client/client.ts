@@ -63,7 +63,6 @@ import {
 import type { Acquired, Backup } from "./model/results";
 import { decodeItem, type NewValue, type Storable, type StoredValue } from "./model/values";
 import { Namespace } from "./namespace";
-import { Order } from "./order/order";
 import type { QueueClient } from "./queue/store";
 import { cancellable, withSchema } from "./streams/cancellable";
 import type { ReconnectOptions } from "./streams/event-stream";
@@ -107,7 +106,7 @@ export class Client extends Namespace {
   constructor(options: ClientOptions) {
     const calls = createCalls(options);
     const sessions = new Sessions(calls);
-    const keyCalls = new KeyCalls(new Order(calls), sessions);
+    const keyCalls = new KeyCalls(calls, sessions);
     const queueClient: QueueClient = {
       calls,
       keyCalls,

@@ -281,12 +281,12 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     if (typeof change !== "function") {
       throw invalidRequestError("the second argument must be a function: update(key, change)");
     }
-    const { keepTtl, signal, timeoutMs, ttlMs } = options;
+    const { keepTtl, ttlMs } = options;
     const fullKey = scope.fullKey(key);
     const schema = scope.schemaOf(options);
     const { keyCalls } = shared;
     return retryConflicts(keyCalls.order, [keyAccess(fullKey, true)], options, async (turn) => {
-      const { item } = await readKey(calls, fullKey, "linearizable", { signal, timeoutMs });
+      const { item } = await readKey(calls, fullKey, "linearizable", turn.readBounds());
       // The schema can call the client just as `change` can.
       const { next, output } = await turn.run(() =>
         applyUpdate(fullKey, item?.value, schema, change),
@@ -295,7 +295,7 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
       const ttl = ttlAfterUpdate(item, { keepTtl, ttlMs });
       const operation = setOperation(fullKey, next, { ...kept, ...ttl });
       try {
-        await keyCalls.send(operation, aboutKey(fullKey, isSetAnswer), { signal, timeoutMs });
+        await keyCalls.send(operation, aboutKey(fullKey, isSetAnswer), turn.commitBounds());
         turn.onCommitted();
         return output as Value;
       } catch (error) {

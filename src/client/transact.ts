@@ -156,9 +156,11 @@ export function transact<Stored, Input, Result>(
     throw invalidRequestError("transact takes a function; for conditions as data, use txn");
   }
   const { calls, keyCalls } = queueClient;
-  const { signal, timeoutMs } = options;
   return retryConflicts(keyCalls.order, [], options, async (turn, isLast) => {
-    const state = new TransactionState(new RevisionReader(calls, options), turn);
+    const state = new TransactionState(
+      new RevisionReader(calls, {}, () => turn.readBounds()),
+      turn,
+    );
     /** Whether an earlier call of this client has changed what the run has read. */
     const isOvertaken = async () => {
       await turn.finishRun();
@@ -168,7 +170,7 @@ export function transact<Stored, Input, Result>(
     let txn: Txn | null;
     try {
       result = await turn.run(() => work(new Transaction(calls, state, scope, queueClient)));
-      txn = await keyCalls.order.waitForSchemas(turn, state.finish());
+      txn = await turn.order.waitForSchemas(turn, state.finish());
     } catch (error) {
       state.close();
       // The function may have thrown because of what it read.
@@ -177,10 +179,7 @@ export function transact<Stored, Input, Result>(
     }
     if ((await isOvertaken()) || state.isOutdated) return CONFLICT;
     if (txn === null) return result;
-    const { succeeded } = await keyCalls.send(txnOperation(txn), isTxnAnswer, {
-      signal,
-      timeoutMs,
-    });
+    const { succeeded } = await keyCalls.send(txnOperation(txn), isTxnAnswer, turn.commitBounds());
     if (succeeded) turn.onCommitted();
     return succeeded ? result : CONFLICT;
   });

@@ -2,14 +2,16 @@
  * Keys are byte strings. In memory each byte is one character, so JavaScript's string comparison
  * sorts keys in byte order, and an ASCII key equals its text.
  */
+
 import { readLatin1 } from "../base/bytes";
+import { web } from "../base/web-globals";
 import type { Key } from "./types";
 
 const NOT_ASCII = /[^\0-\x7f]/;
 const NOT_A_BYTE = /[^\0-\xff]/;
-const encoder = new TextEncoder();
+const encoder = new web.TextEncoder();
 /** `ignoreBOM` preserves a leading byte order mark. */
-const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const decoder = new web.TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Encodes well-formed text as a UTF-8 key. */
 export const textToKey = (text: string): Key =>

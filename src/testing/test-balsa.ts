@@ -237,8 +237,8 @@ export class TestBalsa {
     const { driver } = this;
     return {
       ...surroundings,
-      after: (delayMs, callback) => {
-        const forget = driver.onTimer(process, delayMs);
+      after: (delayMs, callback, limitsCaller = false) => {
+        const forget = driver.onTimer(process, delayMs, limitsCaller);
         const cancel = surroundings.after(delayMs, () => {
           forget();
           driver.onTraffic();

@@ -3,11 +3,7 @@
  * afterwards, so that watches and workers see the call's effects. Otherwise it stands still, and no
  * real timer keeps the process alive.
  */
-import {
-  FUNCTION_TURN_MS_MAX,
-  TIMEOUT_MS_DEFAULT,
-  TRY_TIMEOUT_MS_DEFAULT,
-} from "../client/model/limits";
+import { TIMEOUT_MS_DEFAULT, TRY_TIMEOUT_MS_DEFAULT } from "../client/model/limits";
 import type { SimulatedCluster } from "../simulation/cluster";
 import { nextTask } from "../simulation/run-async";
 import type { SimulatedProcess } from "../simulation/simulated-process";
@@ -96,9 +92,8 @@ export class TimeDriver {
   }
 
   /** Records a timer of a client. Returns a function to call when it fires or is cancelled. */
-  onTimer(process: SimulatedProcess, delayMs: number): () => void {
-    // That timer waits for the application's function, which may be doing real work.
-    const isShort = delayMs <= SHORT_TIMER_MS_MAX && delayMs !== FUNCTION_TURN_MS_MAX;
+  onTimer(process: SimulatedProcess, delayMs: number, limitsCaller: boolean): () => void {
+    const isShort = delayMs <= SHORT_TIMER_MS_MAX && !limitsCaller;
     if (!isShort || process.isOver) return () => {};
     const timer = { process };
     this.#shortTimers.add(timer);

@@ -21,7 +21,15 @@ test("on Node, reuses connections, classifies failures and lets the process exit
   expect(await child.stdout.json()).toEqual({
     keepAlive: {
       connections: 1,
-      headers: ["accept", "accept-encoding", "authorization", "connection", "host", "user-agent"],
+      headers: [
+        "accept",
+        "accept-encoding",
+        "authorization",
+        "cache-control",
+        "connection",
+        "host",
+        "user-agent",
+      ],
       value: "é",
     },
     compressed: {

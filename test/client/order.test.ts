@@ -360,6 +360,7 @@ describe("update and transact", () => {
     const slow = () =>
       client.update<number>("n", () => sleep(200).then(() => 1), { timeoutMs: 300 });
     const conflict = { code: "conflict", facts: { outcome: "not_applied" } };
-    expect(await all([slow(), slow(), slow()])).toMatchObject([1, 1, conflict]);
+    const timeout = { code: "timeout", facts: { outcome: "not_applied" } };
+    expect(await all([slow(), slow(), slow()])).toMatchObject([1, timeout, conflict]);
   });
 });

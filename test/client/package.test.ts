@@ -59,6 +59,7 @@ describe("the client bundle", () => {
         "src/base/certificates.ts",
         "src/base/crc32.ts",
         "src/base/deferred.ts",
+        "src/base/web-globals.ts",
         "src/model/errors.ts",
         "src/base/json/parts.ts",
         "src/model/limits.ts",

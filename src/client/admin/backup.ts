@@ -1,9 +1,12 @@
 /** Downloads a backup and verifies its checksum while streaming. */
+
 import { crc32 } from "../../base/crc32";
+import { web } from "../../base/web-globals";
 import type { Calls } from "../calls/calls";
 import type { Attempt, CallOptions } from "../http/call";
 import { clientError, describeDisconnect } from "../http/error-mapping";
 import { type OpenedStream, openStream, streamShape } from "../http/requests";
+import { anySignal } from "../http/signals";
 import { type ClientError, isClientError } from "../model/errors";
 import { STREAM_IDLE_MS_MAX } from "../model/limits";
 import type { Backup } from "../model/results";
@@ -26,9 +29,15 @@ export async function openBackup(calls: Calls, options: BackupOptions): Promise<
       numberHeader: "x-balsa-revision",
     });
   const call = { retryPolicy: "read", lane: "stream", shape: streamShape, send } as const;
-  const { data } = await calls.run(call, options);
+  // The caller's signal may outlive the download, and must not retain it.
+  const ended = new AbortController();
+  const signal = anySignal(calls.runtime, options.signal, ended.signal);
+  const { data } = await calls.run(call, { ...options, signal }).catch((error: unknown) => {
+    ended.abort();
+    throw error;
+  });
   const endsAtMs = startedAtMs + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
-  const { stream } = new Download(calls, data, options, endsAtMs);
+  const { stream } = new Download(calls, data, options, endsAtMs, ended);
   // A stream that has failed or has a reader needs no cancellation, and rejects it.
   const cancel = () => stream.cancel().catch(() => {});
   return { revision: data.number, stream, [Symbol.asyncDispose]: cancel };
@@ -51,9 +60,10 @@ class Download {
     private readonly opened: OpenedStream,
     private readonly options: CallOptions,
     private readonly endsAtMs: number,
+    private readonly ended: AbortController,
   ) {
     const reader: Reader = opened.body.getReader();
-    this.stream = new ReadableStream({
+    this.stream = new web.ReadableStream({
       pull: async (controller) => {
         const { done, value } = await this.read(reader);
         if (value !== undefined) {
@@ -61,10 +71,11 @@ class Download {
           controller.enqueue(value);
         }
         if (!done) return;
+        ended.abort();
         if (!this.check.isValid) throw this.downloadError("it is incomplete or corrupt");
         controller.close();
       },
-      cancel: (reason) => reader.cancel(reason),
+      cancel: (reason) => reader.cancel(reason).finally(() => ended.abort()),
     });
   }
 
@@ -86,6 +97,7 @@ class Download {
     } catch (error) {
       // Closes the connection. The read error is reported even if closing fails.
       reader.cancel().catch(() => {});
+      this.ended.abort();
       throw isClientError(error) ? error : this.downloadError(describeDisconnect(error));
     } finally {
       cancelTimer();

@@ -3,6 +3,7 @@
  * and result, and is settled as soon as its outcome arrives.
  */
 
+import { web } from "../../base/web-globals";
 import {
   type AttemptResult,
   type Attempts,
@@ -291,7 +292,7 @@ async function readLines(response: HttpResponse, onLine: (line: string) => void)
   // A body of known length was complete when it was sent, and text is cheaper than a stream.
   if (response.headers.get("content-length") !== null) return feed(await response.text());
   const reader = response.body?.getReader();
-  const utf8 = new TextDecoder();
+  const utf8 = new web.TextDecoder();
   for (let part = await reader?.read(); part?.done === false; part = await reader?.read()) {
     feed(utf8.decode(part.value, { stream: true }));
   }

@@ -31,7 +31,7 @@ export class Batches {
 
   constructor(
     private readonly attempts: Attempts,
-    readonly support: EndpointSupport,
+    private readonly support: EndpointSupport,
     /** If false, each call has a request of its own. */
     private readonly isBatching: boolean,
   ) {

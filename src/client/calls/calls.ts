@@ -11,8 +11,14 @@ import type { Call, CallOptions, CallResult, Deadline } from "../http/call";
 import { parseTlsOptions } from "../http/certificates";
 import { EndpointSupport } from "../http/endpoint-support";
 import { Endpoints } from "../http/endpoints";
-import { type AttemptContext, clientError, invalidRequestError } from "../http/error-mapping";
+import {
+  type AttemptContext,
+  clientError,
+  contextWithoutAttempt,
+  invalidRequestError,
+} from "../http/error-mapping";
 import { KnownCluster } from "../http/known-cluster";
+import { mayBePrerendering, preventPrerendering } from "../http/next";
 import { jsonRequest } from "../http/requests";
 import { type ClientRuntime, defaultRuntime } from "../http/runtime";
 import { isObject } from "../model/checks";
@@ -30,6 +36,7 @@ import { LongRequests } from "../subscriptions/shared-streams";
 import { Backoffs } from "./backoffs";
 import { chooseTransport } from "./choose-transport";
 import { LeaderSearch } from "./leader-search";
+import { describeUnsupportedCall, PerRequest } from "./per-request";
 import { isNodeFailure, isUnanswered, RetryState } from "./retry-state";
 
 export interface CallLimits {
@@ -44,9 +51,10 @@ export interface CallLimits {
 /** What a client's calls share with their forks. */
 interface Senders {
   readonly attempts: Attempts;
-  readonly backoffs: Backoffs;
-  readonly batches: Batches;
-  readonly longRequests: LongRequests;
+  readonly support: EndpointSupport;
+  readonly backoffs: PerRequest<Backoffs>;
+  readonly batches: PerRequest<Batches>;
+  readonly longRequests: PerRequest<LongRequests>;
   readonly leaderSearch: LeaderSearch;
 }
 
@@ -69,16 +77,19 @@ export function createCalls(options: ClientOptions): Calls {
     new KnownCluster(),
   );
   const support = new EndpointSupport(runtime);
-  const batches = new Batches(attempts, support, Boolean(options.batching ?? true));
+  const isBatching = Boolean(options.batching ?? true);
   const endpoints = new Endpoints(options.endpoints, certificates === null ? "http" : "https");
   const limits = { timeoutMs, tryTimeoutMs, unreachableTimeoutMs };
-  const longRequests = new LongRequests(runtime, attempts.cluster, support);
   const leaderSearch = new LeaderSearch(attempts, endpoints);
   const senders = {
     attempts,
-    backoffs: new Backoffs(runtime),
-    batches,
-    longRequests,
+    support,
+    backoffs: new PerRequest(runtime, () => new Backoffs(runtime)),
+    batches: new PerRequest(runtime, () => new Batches(attempts, support, isBatching)),
+    longRequests: new PerRequest(
+      runtime,
+      () => new LongRequests(runtime, attempts.cluster, support),
+    ),
     leaderSearch,
   };
   return new Calls(endpoints, senders, limits, () => options);
@@ -87,7 +98,6 @@ export function createCalls(options: ClientOptions): Calls {
 export class Calls {
   readonly runtime: ClientRuntime;
   readonly cluster: KnownCluster;
-  readonly longRequests: LongRequests;
   private readonly proxies: ReadonlyMap<string, string | null>;
 
   constructor(
@@ -100,17 +110,22 @@ export class Calls {
     for (const limitMs of Object.values(limits)) assertTimeout(limitMs);
     this.runtime = senders.attempts.runtime;
     this.cluster = senders.attempts.cluster;
-    this.longRequests = senders.longRequests;
     const { proxyOf = () => null } = this.runtime;
     this.proxies = new Map(endpoints.all.map((endpoint) => [endpoint, proxyOf(endpoint)]));
   }
 
+  get longRequests(): LongRequests {
+    return this.senders.longRequests.current;
+  }
+
   /**
-   * Throws `invalid_request` for invalid options. Every public method calls this first, with its
-   * name as listed in `option-checks.ts`.
+   * Throws `invalid_request` for invalid options, or if the runtime cannot support the call. Every
+   * public method calls this first, with its name as listed in `option-checks.ts`.
    */
   checkOptions(call: string, options: unknown): void {
-    const problem = describeInvalidOptions(call, options, this.clientOptions());
+    const problem =
+      describeInvalidOptions(call, options, this.clientOptions()) ??
+      (this.runtime.isRequestScoped ? describeUnsupportedCall(call) : null);
     if (problem !== null) throw invalidRequestError(problem);
   }
 
@@ -131,12 +146,12 @@ export class Calls {
 
   /** Whether writes can be sent in batches whose lines have `after`, as far as is known. */
   get ordersWrites(): boolean {
-    return this.senders.batches.ordersWrites(this.endpoints.current);
+    return this.senders.batches.current.ordersWrites(this.endpoints.current);
   }
 
   /** Records that an endpoint has refused `after`. */
   recordUnordered(endpoint: string): void {
-    this.senders.batches.support.of(endpoint, "orderedWrites").record(false);
+    this.senders.support.of(endpoint, "orderedWrites").record(false);
   }
 
   /** Returns a copy with its own endpoint rotation, whose failovers do not affect other calls. */
@@ -153,11 +168,24 @@ export class Calls {
     return { startedAtMs, endsAtMs, endsAtMsMax, signal };
   }
 
+  /** Returns a function that gives each request of a call the rest of that call's timeout. */
+  sharedBounds(options: CallOptions): () => CallOptions {
+    const { endsAtMs, signal, startedAtMs } = this.deadlineOf(options);
+    return () => {
+      const leftMs = Math.min(endsAtMs - this.runtime.nowMs(), TIMEOUT_MS_MAX);
+      if (leftMs > 0) return { signal, timeoutMs: Math.max(1, leftMs) };
+      const detail = `the requests of the call took over ${Math.round(endsAtMs - startedAtMs)} ms`;
+      const context = contextWithoutAttempt(this.endpoints.current);
+      throw clientError("timeout", context, { detail, outcome: null, retryable: true });
+    };
+  }
+
   /** Runs a call. Throws a `ClientError`, or a `RangeError` for an invalid timeout. */
   async run<Data>(call: Call<Data>, options: CallOptions): Promise<CallResult<Data>> {
     const isRead = call.retryPolicy === "read";
     const deadline = this.deadlineOf(options, isRead);
     const retries = new RetryState(call, this.endpoints.all.length);
+    if (mayBePrerendering()) await preventPrerendering();
     const { attempts, batches, leaderSearch } = this.senders;
     let tried = retries.describeAttempt(this.endpoints.current);
     let sentAtMs = deadline.startedAtMs;
@@ -173,7 +201,7 @@ export class Calls {
       // These would occupy a place in the queue for too long.
       const result = await (call.isLong || call.lane === "stream"
         ? attempts.send({ call, deadline, ...plan(false) })
-        : batches.send({ call, deadline, isRetry: retries.failures > 0, plan }));
+        : batches.current.send({ call, deadline, isRetry: retries.failures > 0, plan }));
       if (result === null) throw errorWhileQueued(retries, tried, deadline);
       const { endpoint: current } = tried;
       if (!isClientError(result)) {
@@ -275,7 +303,7 @@ export class Calls {
     const retryAfterMs = failure.code === "overloaded" ? failure.facts.retryAfterMs : 0;
     const capMs = Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** Math.floor(rounds - 1));
     const isDue = Number.isInteger(rounds) || retryAfterMs > 0;
-    const { backoffs } = this.senders;
+    const backoffs = this.senders.backoffs.current;
     const pause = isDue ? backoffs.choose(retryAfterMs, capMs, batched !== undefined) : null;
     const endsAtMs = retries.isClusterUnreachable
       ? Math.min(deadline.endsAtMs, deadline.startedAtMs + limits.unreachableTimeoutMs)

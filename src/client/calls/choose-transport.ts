@@ -1,11 +1,12 @@
 /** Selects the transport for the runtime and the client's options. */
 import { bun } from "../../base/bun";
 import type { ClientOptions } from "../arguments/options";
+import { abortable } from "../http/abortable";
 import { withToken } from "../http/authorization";
 import { type Certificates, tlsSettings } from "../http/certificates";
+import { hasNodeModules } from "../http/host";
 import {
   canBypassBunFetch,
-  hasNodeModules,
   isFetchCustomized,
   isNode,
   nodeTransport,
@@ -14,7 +15,7 @@ import { type Environment, findProxy } from "../http/proxy";
 import { defaultRuntime } from "../http/runtime";
 import { fetchTransport, type Transport } from "../http/transport";
 
-const viaFetch = fetchTransport(defaultRuntime.fetch);
+const viaFetch = abortable(fetchTransport(defaultRuntime.fetch));
 /** Shared by all clients without certificates, so that short-lived clients reuse connections. */
 const viaNode = nodeTransport();
 
@@ -28,7 +29,8 @@ export function chooseTransport(
   certificates: Certificates | null,
 ): Transport {
   const fetch = surroundings?.fetch;
-  const transport = fetch === undefined ? builtInTransport(certificates) : fetchTransport(fetch);
+  const transport =
+    fetch === undefined ? builtInTransport(certificates) : abortable(fetchTransport(fetch));
   return token ? withToken(token, transport) : transport;
 }
 
@@ -41,7 +43,8 @@ function builtInTransport(certificates: Certificates | null): Transport {
   }
   if (hasNodeModules()) return nodeTransport(tls);
   throw new TypeError(
-    "ca, cert and key need Bun, or Node 20.16 or later; browsers have certificates of their own",
+    "ca, cert and key need Bun, or Node 20.16 or later; " +
+      "browsers and edge runtimes have certificates of their own",
   );
 }
 
@@ -53,12 +56,13 @@ function builtInTransport(certificates: Certificates | null): Transport {
 function bunTransport(environment: Environment, tls: object | null): Transport {
   const { fetch, nowMs } = defaultRuntime;
   const shared = fetchTransport((url, init) => fetch(url, { ...init, ...(tls && { tls }) }));
-  if (!canBypassBunFetch()) return shared;
+  const guarded = abortable(shared);
+  if (!canBypassBunFetch()) return guarded;
   const byProxy = new Map<string | null, Transport>(tls === null ? [[null, viaNode]] : []);
   const bypass: Transport = (url, request) => {
     const proxy = findProxy(environment, url);
     // An agent supports fewer forms of proxy than `fetch` does.
-    if (isFetchCustomized() || !/^https?:\/\//.test(proxy ?? url)) return shared(url, request);
+    if (!/^https?:\/\//.test(proxy ?? url)) return shared(url, request);
     const proxyEnv = proxy === null ? undefined : { http_proxy: proxy, https_proxy: proxy };
     const transport = byProxy.get(proxy) ?? nodeTransport({ ...tls, proxyEnv });
     byProxy.set(proxy, transport);
@@ -66,6 +70,7 @@ function bunTransport(environment: Environment, tls: object | null): Transport {
   };
   let avoidedUntilMs = Number.NEGATIVE_INFINITY;
   return (url, request) => {
+    if (isFetchCustomized()) return guarded(url, request);
     const sentAtMs = nowMs();
     if (request.isUrgent || sentAtMs < avoidedUntilMs) return bypass(url, request);
     const sent = shared(url, request);

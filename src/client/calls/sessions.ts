@@ -152,6 +152,8 @@ export class Sessions {
   }
 
   private countRandomKey(): void {
+    // A request that ends early would never finish opening a session, or release its slots.
+    if (this.calls.runtime.isRequestScoped) return;
     // The write may have begun before the newest session was opened.
     const newest = [...this.sessions].at(-1);
     if (newest !== undefined && newest.nextIndex < newest.slotCount) return;

@@ -113,7 +113,9 @@ export class Leases {
     const batch = this.batch ?? this.beginBatch();
     batch.leases.push(lease);
     batch.timeoutMs = Math.min(batch.timeoutMs, batchTimeoutMs);
-    if (batch.leases.length === LEASES_RENEWED_MAX) this.batch = null;
+    // The next renewal may belong to another request, which must not wait for this one's timer.
+    const isShareable = this.calls.runtime.isRequestScoped !== true;
+    if (!isShareable || batch.leases.length === LEASES_RENEWED_MAX) this.batch = null;
     const renewed = await this.within(options, batch.renewed).catch((error) => {
       // Renew individually if the node lacks the batch route or has denied another lease in it.
       const affectsWholeBatch =

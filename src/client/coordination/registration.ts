@@ -39,10 +39,12 @@ export class Registration {
   private lastWrite: Promise<void> = Promise.resolve();
   /** Aborted while the nodes refuse the key. */
   private refused = new AbortController();
-  private lost = AbortSignal.any([this.refused.signal, this.ended.signal]);
+  private lost: AbortSignal;
 
   /** @internal */
-  constructor(private readonly parts: RegistrationOptions) {}
+  constructor(private readonly parts: RegistrationOptions) {
+    this.lost = anySignal(parts.calls.runtime, this.refused.signal, this.ended.signal);
+  }
 
   /**
    * Aborted after `end`, or when the nodes refuse the key, as after the token has expired. Its
@@ -178,7 +180,7 @@ export class Registration {
 
   private resetSignal(): void {
     this.refused = new AbortController();
-    this.lost = AbortSignal.any([this.refused.signal, this.ended.signal]);
+    this.lost = anySignal(this.parts.calls.runtime, this.refused.signal, this.ended.signal);
   }
 
   private lostError(error: ClientError): ClientError {

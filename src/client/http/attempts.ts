@@ -72,14 +72,8 @@ export class Attempts {
     if (signal?.aborted) return abortedError(tried, false);
     const timeout = new AbortController();
     const cancelTimer = afterRunning(this.runtime, attemptMs, [deadline], () => timeout.abort());
-    // The signal of a stream still applies after this attempt, and ends with that stream.
-    const isStream = call.lane === "stream" && signal !== undefined;
-    const abort = () => timeout.abort(signal?.reason);
-    const stopListening = onAbort(this.runtime, isStream ? undefined : signal, abort);
-    const exchange = this.createExchange(
-      call,
-      isStream ? AbortSignal.any([signal, timeout.signal]) : timeout.signal,
-    );
+    const stopListening = onAbort(this.runtime, signal, () => timeout.abort(signal?.reason));
+    const exchange = this.createExchange(call, timeout.signal);
     try {
       const reply = await call.send({ endpoint, exchange, timeout: serverTimeout(attemptMs) });
       const failure = errorFromReply(reply, call.shape, tried);
@@ -94,7 +88,8 @@ export class Attempts {
       return invalidRequestError(`the request cannot be sent: ${describeDisconnect(thrown)}`);
     } finally {
       cancelTimer();
-      stopListening();
+      // The signal of a stream still applies after this attempt, and ends with that stream.
+      if (call.lane !== "stream") stopListening();
     }
   }
 
@@ -128,9 +123,10 @@ export function afterRunning(
   delayMs: number,
   deadlines: Iterable<Deadline>,
   callback: () => void,
+  limitsCaller = false,
 ): () => void {
   const dueAtMs = timers.nowMs() + delayMs;
-  let cancelTimer = timers.after(delayMs, () => {
+  const onDue = () => {
     const suspendedMs = timers.nowMs() - dueAtMs;
     if (suspendedMs < SUSPENDED_MS_MIN) {
       callback();
@@ -139,8 +135,9 @@ export function afterRunning(
     for (const deadline of deadlines) {
       deadline.endsAtMs = Math.min(deadline.endsAtMs + suspendedMs, deadline.endsAtMsMax);
     }
-    cancelTimer = timers.after(RESUME_GRACE_MS, callback);
-  });
+    cancelTimer = timers.after(RESUME_GRACE_MS, callback, limitsCaller);
+  };
+  let cancelTimer = timers.after(delayMs, onDue, limitsCaller);
   return () => cancelTimer();
 }
 

@@ -1,4 +1,5 @@
 /** Adds the client's credentials to requests. */
+import { web } from "../../base/web-globals";
 import type { Transport } from "./transport";
 
 /**
@@ -12,7 +13,7 @@ export function authorizationHeader(credentials: string): string {
 
 /** Avoids `Buffer`, which browsers lack. */
 const base64 = (text: string): string =>
-  btoa(String.fromCharCode(...new TextEncoder().encode(text)));
+  btoa(String.fromCharCode(...new web.TextEncoder().encode(text)));
 
 /**
  * Makes every request of `transport` carry `token`. Throws a `TypeError` if the token is not a

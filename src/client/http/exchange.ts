@@ -1,6 +1,7 @@
 /** Performs one HTTP request, tracks whether it was sent, and checks that a node responded. */
 
 import type { Staleness } from "../model/results";
+import { untilAborted } from "./abortable";
 import type { KnownCluster } from "./known-cluster";
 import type { Fetch } from "./runtime";
 import type { HttpResponse, ResponseHead, Transport } from "./transport";
@@ -102,9 +103,9 @@ export class Exchange {
   private async explain(thrown: unknown, endpoint: string): Promise<never> {
     const { cluster, fetch, pageOrigin, signal } = this.options;
     // An earlier response from this cluster proves that CORS is not the cause.
-    if (pageOrigin === null || cluster.id !== null) throw thrown;
+    if (pageOrigin === null || cluster.id !== null || signal.aborted) throw thrown;
     const responds = (mode: "cors" | "no-cors") =>
-      fetch(`${endpoint}/livez`, { mode, signal }).then(
+      untilAborted(fetch(`${endpoint}/livez`, { mode, signal }), signal).then(
         () => true,
         () => false,
       );

@@ -2,7 +2,10 @@
  * Sends requests with `node:http` and `node:https`, which need a quarter of the CPU of Node's
  * `fetch`. The modules are loaded with `process.getBuiltinModule`, so bundlers see no import.
  */
+
 import { bun } from "../../base/bun";
+import { web } from "../../base/web-globals";
+import { hasNodeModules, pageOrigin } from "./host";
 import type { HttpRequest, HttpResponse, Transport } from "./transport";
 
 /** The part of Node's API that is used here. This file must also compile without Node's types. */
@@ -46,7 +49,6 @@ interface Readable {
 const globals = globalThis as unknown as {
   readonly process?: NodeProcess;
   readonly navigator?: { readonly userAgent?: string };
-  readonly location?: unknown;
   readonly fetch?: unknown;
 };
 
@@ -55,21 +57,23 @@ const IDLE_CONNECTION_MS = 4_000;
 /** How much of a streamed body is buffered for a slow reader. */
 const STREAM_BUFFER_BYTES = 64 * 1024;
 
-/** What `fetch` sends by default. Some firewalls reject requests without a `User-Agent`. */
+/** What `fetch` sends with `no-store`. Some firewalls reject requests without a `User-Agent`. */
 const DEFAULT_HEADERS = {
   accept: "*/*",
   "accept-encoding": "gzip, deflate, br",
+  "cache-control": "no-cache",
   "user-agent": bun === undefined ? "node" : (globals.navigator?.userAgent ?? "Bun"),
 };
 
-/** Whether the runtime has the modules, as Node does from version 20.16. */
-export const hasNodeModules = (): boolean => globals.process?.getBuiltinModule !== undefined;
-
-/** False also for runtimes that only emulate Node, and for web pages in Electron or jsdom. */
+/**
+ * False also for runtimes that only emulate Node, and for web pages in Electron or jsdom. jest's
+ * jsdom has no `fetch`, so it counts as Node.
+ */
 export function isNode(): boolean {
+  if (globals.fetch === undefined) return hasNodeModules();
   const userAgent = globals.navigator?.userAgent ?? "Node.js";
   const isServer = bun === undefined && userAgent.startsWith("Node.js");
-  return isServer && globals.location === undefined && hasNodeModules();
+  return isServer && pageOrigin === null && hasNodeModules();
 }
 
 const originalFetch = globals.fetch;
@@ -166,7 +170,7 @@ function send(target: Target, path: string, request: HttpRequest): Promise<HttpR
   const { body, isOnce, method, signal } = request;
   const headers = { ...DEFAULT_HEADERS, ...request.headers };
   const { host, module, port } = target;
-  signal.throwIfAborted();
+  if (signal.aborted) throw signal.reason;
   // A pooled connection may have been closed just now, which would leave the outcome unknown.
   const agent = isOnce ? target.unpooled : target.pool;
   const outgoing = module.request({ agent, headers, host, method, path, port });
@@ -245,7 +249,7 @@ class NodeResponse implements HttpResponse {
 /** Unlike `Readable.toWeb` of Node 20, this ignores data that arrives after a cancellation. */
 function toWebStream(message: Readable): ReadableStream<Uint8Array<ArrayBuffer>> {
   let isCancelled = false;
-  return new ReadableStream<Uint8Array<ArrayBuffer>>(
+  return new web.ReadableStream<Uint8Array<ArrayBuffer>>(
     {
       start(controller) {
         if (message.errored) return controller.error(message.errored);
@@ -264,6 +268,6 @@ function toWebStream(message: Readable): ReadableStream<Uint8Array<ArrayBuffer>>
         message.destroy();
       },
     },
-    new ByteLengthQueuingStrategy({ highWaterMark: STREAM_BUFFER_BYTES }),
+    { highWaterMark: STREAM_BUFFER_BYTES, size: (bytes) => bytes?.byteLength ?? 0 },
   );
 }

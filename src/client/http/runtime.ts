@@ -1,6 +1,8 @@
 /** The client's runtime dependencies: network, time and randomness. Tests can replace them. */
 
 import { bun } from "../../base/bun";
+import { defer, isEdge, pageOrigin } from "./host";
+import { BYPASS_NEXT, isNext } from "./next";
 import { findProxy, isLoopback } from "./proxy";
 import { onAbort } from "./signals";
 
@@ -12,8 +14,12 @@ export interface Timers {
   nowMs(): number;
   /** Wall time in ms since the epoch. */
   wallMs(): number;
-  /** Runs `callback` once after `delayMs`. Returns a function that cancels the timer. */
-  after(delayMs: number, callback: () => void): () => void;
+  /**
+   * Runs `callback` once after `delayMs`. Returns a function that cancels the timer. `limitsCaller`
+   * marks a time limit for a function or schema of the application, which may be doing real work,
+   * so a virtual clock should not skip ahead to it.
+   */
+  after(delayMs: number, callback: () => void, limitsCaller?: boolean): () => void;
   /**
    * Returns a signal that aborts when a simulated process is discarded, so that pauses whose
    * timers will never fire remove their listeners.
@@ -30,6 +36,11 @@ export interface ClientRuntime extends Timers {
   /** The origin of the web page that the client runs in, if any. */
   readonly pageOrigin?: string | null;
   /**
+   * Whether timers and connections end with the request that has created them. The default is true
+   * in workerd and the edge runtime of Next.js. Set it to false in a Durable Object.
+   */
+  readonly isRequestScoped?: boolean;
+  /**
    * Runs `callback` at the end of this turn of the event loop. Without it, a batch has only the
    * calls that were made before the next microtask.
    */
@@ -45,28 +56,27 @@ export interface ClientRuntime extends Timers {
 /** @deprecated Use `ClientRuntime`. */
 export type Surroundings = ClientRuntime;
 
-const { location, setImmediate } = globalThis as {
-  readonly location?: { readonly origin: string };
-  readonly setImmediate?: (callback: () => void) => void;
-};
-
 /** An option of Bun's `fetch`, which others ignore. */
 const NO_PROXY = { proxy: false } as const;
 
-/** The default implementation for Bun, Node and browsers. */
+/** The default implementation for all runtimes. */
 export const defaultRuntime: ClientRuntime = {
-  fetch: (url, init) => fetch(url, isLoopback(url) ? { ...init, ...NO_PROXY } : init),
+  fetch: (url, init) => {
+    if (isNext()) return fetch(url, { ...init, ...(isLoopback(url) && NO_PROXY), ...BYPASS_NEXT });
+    return fetch(url, isLoopback(url) ? { ...init, ...NO_PROXY } : init);
+  },
   // Bun's `fetch` uses the proxy environment variables. By default, Node's does not.
   proxyOf: (endpoint) =>
     (bun && findProxy(bun.env, endpoint)?.replace(/^(\w+:\/\/)?.*@/, "$1")) ?? null,
-  pageOrigin: location?.origin ?? null,
+  pageOrigin,
+  isRequestScoped: isEdge,
   nowMs: () => performance.now(),
   wallMs: () => Date.now(),
   after: (delayMs, callback) => {
     const timer = setTimeout(callback, delayMs);
     return () => clearTimeout(timer);
   },
-  defer: setImmediate && ((callback) => void setImmediate(callback)),
+  defer,
   random: () => Math.random(),
   // Browsers do not provide the faster `randomUUID` to pages served over plain HTTP.
   drawIdempotencyKey: () =>

@@ -1,4 +1,5 @@
 /** The interface through which the client sends HTTP requests, and its adapter for `fetch`. */
+import { isWorkerd, pageOrigin } from "./host";
 import type { Fetch } from "./runtime";
 
 export interface HttpRequest {
@@ -36,6 +37,18 @@ export interface HttpResponse extends ResponseHead {
  */
 export type Transport = (url: string, request: HttpRequest) => Promise<HttpResponse>;
 
+const NO_STORE = { cache: "no-store" } as const;
+
+/** Before the compatibility date 2024-11-11, workerd rejects the option. */
+const hasCacheOption = !isWorkerd || "cache" in Request.prototype;
+
+/**
+ * Browsers cache only GET, and Chromium repeats the preflight of every request with `no-store`.
+ * Frameworks cache other methods too.
+ */
+const needsNoStore = (method: string): boolean =>
+  hasCacheOption && (method === "GET" || pageOrigin === null);
+
 export function fetchTransport(fetch: Fetch): Transport {
   const send: Fetch = async (url, init) => fetch(url, init);
   return (url, { body, isOnce, isRead, method, signal, ...request }) => {
@@ -46,12 +59,15 @@ export function fetchTransport(fetch: Fetch): Transport {
     const needsOwnConnection = isOnce || !(isRead || method === "GET" || method === "POST");
     // The node should close first, because the side that does holds its port in TIME_WAIT.
     if (needsOwnConnection) headers.set("connection", "close");
+    // Not every `fetch` derives it from `no-store`. Browsers do, and would need a preflight for it.
+    if (method === "GET" && pageOrigin === null) headers.set("cache-control", "no-cache");
     return send(url, {
       method,
       headers,
       signal,
       // Nodes never redirect, and a write must not follow another server's redirect.
       redirect: "manual",
+      ...(needsNoStore(method) && NO_STORE),
       ...(body !== undefined && { body }),
       ...(needsOwnConnection && { keepalive: false }),
     });

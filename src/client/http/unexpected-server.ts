@@ -1,4 +1,5 @@
 /** Describes a response from a server other than Balsa, so that the user can identify it. */
+import { web } from "../../base/web-globals";
 import type { HttpResponse } from "./transport";
 
 /** How much of the body is read. The title of a web page is near its start. */
@@ -47,7 +48,7 @@ export function quotable(text: string): string {
 
 async function readStart({ body }: HttpResponse): Promise<string> {
   if (body === null) return "";
-  const utf8 = new TextDecoder();
+  const utf8 = new web.TextDecoder();
   let text = "";
   // Leaving the loop early cancels the rest of the body.
   for await (const chunk of body) {

@@ -1,5 +1,7 @@
 /** Sends the calls on keys, each in its turn and each write exactly once. */
 import type { IdempotentOptions } from "../arguments/options";
+import type { Calls } from "../calls/calls";
+import { PerRequest } from "../calls/per-request";
 import type { Sessions } from "../calls/sessions";
 import type { Call, CallOptions } from "../http/call";
 import type { Shape } from "../model/checks";
@@ -8,7 +10,7 @@ import { isTxnAnswer } from "../model/responses";
 import type { StaleRead } from "../model/results";
 import { decodeItem, type JsonText } from "../model/values";
 import { type Access, keyAccess } from "../order/lines";
-import type { Order, Turn } from "../order/order";
+import { Order, type Turn } from "../order/order";
 import { type KeyOperation, lineLength, toCall, txnOperation } from "./key-operation";
 import { readKey } from "./revision-reader";
 import { type Txn, txnAccesses } from "./txn";
@@ -23,10 +25,19 @@ const isOrdered = ({ consistency, revision }: ReadBounds): boolean =>
   consistency !== "stale" && revision === undefined;
 
 export class KeyCalls {
+  private readonly orders: PerRequest<Order>;
+
   constructor(
-    readonly order: Order,
+    calls: Calls,
     private readonly sessions: Sessions,
-  ) {}
+  ) {
+    this.orders = new PerRequest(calls.runtime, () => new Order(calls));
+  }
+
+  /** The order in which a call that is made now takes its turn. */
+  get order(): Order {
+    return this.orders.current;
+  }
 
   /** Runs `send`, which reads `accesses`, with the time that is left after waiting. */
   async read<Options extends ReadBounds, Result>(
@@ -117,7 +128,7 @@ export class KeyCalls {
   private inChain<Data>(call: Call<Data>, turn: Turn): Call<Data> {
     const { batched, idempotencyKey, retryPolicy, shape } = call;
     if (batched === undefined || idempotencyKey === undefined) return call;
-    const { order } = this;
+    const { order } = turn;
     turn.ticket.idempotencyKey = idempotencyKey;
     const closeChain = () => {
       if (turn.chain !== null) turn.chain.isOpen = false;

@@ -44,8 +44,9 @@ export class QueueKeys {
 
   /** Reads a page without the keys of queues, and fills it with the keys that follow them. */
   async readPage(calls: Calls, options: PageOptions): Promise<ListPage> {
+    if (this.names.size === 0) return readPage(calls, options);
+    const bounds = calls.sharedBounds(options);
     let page = await readPage(calls, options);
-    if (this.names.size === 0) return page;
     const { limit, prefix = "" } = options;
     const first = page;
     const items: ListPage["items"][number][] = [];
@@ -54,12 +55,12 @@ export class QueueKeys {
       items.push(...own);
       const isFull = own.length === page.items.length || items.length >= (limit ?? 1);
       if (isFull || page.next_cursor === null) break;
-      const rest = { ...options, count: false, limit: limit && limit - items.length };
+      const rest = { ...options, ...bounds(), count: false, limit: limit && limit - items.length };
       page = await this.readNext(calls, rest, page);
     }
     const visible = { ...first, items, next_cursor: page.next_cursor };
     if (!first.count) return visible;
-    const range = { ...options, ...COUNT_ONLY, revision: first.revision };
+    const range = { ...options, ...bounds(), ...COUNT_ONLY, revision: first.revision };
     const counts = await Promise.all(
       this.foldersUnder(prefix).map((folder) => readPage(calls, { ...range, prefix: folder })),
     );

@@ -60,14 +60,14 @@ export class RevisionReader {
   clusterId: string | null = null;
   /** Settles when the read that chooses the revision has finished. */
   private choosing: Promise<unknown> | null = null;
-  private readonly options: CallOptions;
 
   constructor(
     private readonly calls: Calls,
-    { revision, signal, timeoutMs }: RevisionOptions,
+    options: RevisionOptions,
+    /** Returns the options of the next request. By default, all requests share the timeout. */
+    private readonly bounds: () => CallOptions = calls.sharedBounds(options),
   ) {
-    this.revision = revision;
-    this.options = { signal, timeoutMs };
+    this.revision = options.revision;
   }
 
   /** Whether a restored cluster has replaced the one that was read. Its revisions are unrelated. */
@@ -103,7 +103,7 @@ export class RevisionReader {
 
   page(options: PageOptions): Promise<ListPage> {
     const read = (revision?: number) =>
-      readPage(this.calls, { ...options, ...this.options, revision });
+      readPage(this.calls, { ...options, ...this.bounds(), revision });
     return this.read(
       async () => {
         const page = await read();
@@ -134,7 +134,7 @@ export class RevisionReader {
 
   private async get(key: string, revision: number): Promise<KeyValue | null> {
     if (revision === 0) return null;
-    return (await readKey(this.calls, key, "linearizable", { ...this.options, revision })).item;
+    return (await readKey(this.calls, key, "linearizable", { ...this.bounds(), revision })).item;
   }
 
   /** Reads the keys in a transaction, or only the first if all would exceed a limit of the node. */
@@ -144,7 +144,7 @@ export class RevisionReader {
       isTxnAnswer(part) && part.results?.length === keys.length;
     try {
       const call = toCall(operation, shape);
-      const { results, revision } = (await this.calls.run(call, this.options)).data;
+      const { results, revision } = (await this.calls.run(call, this.bounds())).data;
       return [(results ?? []).map(({ item }) => (item ? decodeItem(item) : null)), revision];
     } catch (error) {
       // The keys are valid, so an invalid request has more of them than `--max-txn-ops` allows.

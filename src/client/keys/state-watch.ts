@@ -74,7 +74,8 @@ async function readState(
   const { signal, timeoutMs } = options;
   const { keys, prefixes } = parseWatchTargets(options);
   const items = new Map<string, KeyValue>();
-  const reader = new RevisionReader(calls, { signal, timeoutMs });
+  // A watch has no time limit, so each request gets the whole timeout.
+  const reader = new RevisionReader(calls, {}, () => ({ signal, timeoutMs }));
   // A key sorts first among all keys that have it as a prefix.
   for (const key of keys) {
     const [first] = (await reader.page({ prefix: key, limit: 1 })).items;

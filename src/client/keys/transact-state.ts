@@ -11,7 +11,9 @@
  * pending read, as a pending change that something waits for, or as a late call. A change that
  * nothing waits for has no such code after it, and is part of the commit.
  */
+
 import { readLatin1, utf8Bytes } from "../../base/bytes";
+import { web } from "../../base/web-globals";
 import { parseValue } from "../arguments/storable";
 import type { TtlOptions } from "../arguments/ttl";
 import { invalidRequestError, unsentError } from "../http/error-mapping";
@@ -293,7 +295,7 @@ function afterWrite(
   return { key, value: copy(write.value), ...uncommitted, ...lease, ...expiry };
 }
 
-const copy = (value: NewValue): StoredValue => structuredClone(parseValue(value));
+const copy = (value: NewValue): StoredValue => web.structuredClone(parseValue(value));
 
 function toOperation(key: string, write: BufferedWrite): Operation {
   if (write.kind === "delete") return { delete: key };

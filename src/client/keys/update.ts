@@ -3,6 +3,7 @@
  * fields or have converted ones, so only its changes are applied to the stored value.
  */
 
+import { web } from "../../base/web-globals";
 import { type StandardSchema, validated } from "../arguments/schema";
 import { parseValue, storable, typeTag } from "../arguments/storable";
 import { invalidRequestError, invalidValue } from "../http/error-mapping";
@@ -41,7 +42,7 @@ export async function applyUpdate<Value>(
   }
   // A schema can return parts of its input, so it gets a copy.
   const read = (value: StoredValue) =>
-    validated(key, structuredClone(value), schema, "not_applied");
+    validated(key, web.structuredClone(value), schema, "not_applied");
   const merge = new Merge();
   const before = merge.describe(stored === undefined ? undefined : await read(stored));
   merge.trace(stored, before);

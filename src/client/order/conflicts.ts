@@ -1,20 +1,20 @@
 /** Reruns optimistic work that a concurrent write has invalidated. */
 import type { CallOptions } from "../http/call";
-import { unsentError } from "../http/error-mapping";
 import { pause } from "../http/runtime";
 import {
   CONFLICT_ATTEMPTS_DEFAULT,
   CONFLICT_BACKOFF_MS_MAX,
   CONFLICT_BACKOFF_MS_MIN,
 } from "../model/limits";
+import { abortedBeforeWrite, reservedMsOf } from "./deadlines";
 import { FunctionTurn } from "./function-turn";
 import type { Access } from "./lines";
 import type { Order } from "./order";
 
 export interface ConflictOptions extends CallOptions {
   /**
-   * The most runs before the call throws `conflict`. Default: 100. No run starts after `timeoutMs`,
-   * which also limits each request.
+   * The most runs before the call throws `conflict`. Default: 100. `timeoutMs` limits all runs
+   * together.
    */
   readonly maxAttempts?: number | undefined;
 }
@@ -40,22 +40,24 @@ export async function retryConflicts<Result>(
   try {
     for (let attempts = 1; !signal?.aborted; attempts++) {
       // A transaction starts at once, so that it names its keys before the next call is made.
-      const waited = turn.accesses.length > 0 ? turn.waitForEarlier(turn.deadline) : null;
+      const waited = turn.accesses.length > 0 ? turn.waitForEarlier() : null;
       if (waited !== null) await waited;
       const result = await attempt(turn, attempts >= attemptsMax);
       if (result !== CONFLICT) return result;
+      turn.conflicts = attempts;
       const capMs = Math.min(
         CONFLICT_BACKOFF_MS_MAX,
         CONFLICT_BACKOFF_MS_MIN * 2 ** (attempts - 1),
       );
       const delayMs = turn.isStale ? 0 : capMs * runtime.random();
-      if (attempts >= attemptsMax || runtime.nowMs() + delayMs >= turn.deadline.endsAtMs) {
-        const detail = `concurrent writes changed what was read (attempts: ${attempts})`;
-        throw unsentError("conflict", `${detail}; nothing was written`, true);
+      // Another run needs time for its reads and for its commit.
+      const latestMs = turn.deadline.endsAtMs - 2 * reservedMsOf(turn.deadline);
+      if (attempts >= attemptsMax || runtime.nowMs() + delayMs >= latestMs) {
+        throw turn.conflictError();
       }
       if (!turn.isStale) await pause(runtime, delayMs, signal);
     }
-    throw unsentError("aborted", "the call was aborted; nothing was written", true);
+    throw abortedBeforeWrite();
   } finally {
     order.leave(turn);
   }

@@ -6,15 +6,19 @@
  * a key that they only read does not make them take turns. Before a commit, each waits for the
  * earlier calls that conflict with it. If one of them has changed what it read, it runs again.
  */
-import type { CallOptions, Deadline } from "../http/call";
+import type { CallOptions } from "../http/call";
 import { unsentError } from "../http/error-mapping";
-import { FUNCTION_TURN_MS_MAX } from "../model/limits";
+import type { ClientError } from "../model/errors";
+import { FUNCTION_TURN_MS_MAX, TIMEOUT_MS_MAX } from "../model/limits";
+import { reservedMsOf, timedOutBeforeWrite, waitForCaller } from "./deadlines";
 import type { Access } from "./lines";
 import { type Commit, type Order, Turn } from "./order";
 
 export class FunctionTurn extends Turn {
   /** Whether an earlier call has changed a key since this run began to read. */
   isStale = false;
+  /** How many runs have ended in a conflict. */
+  conflicts = 0;
   private readonly used: Access[];
   /** What this run has read, and the last commit of the client before its first read. */
   private reads: { readonly since: Commit; readonly accesses: (readonly Access[])[] } | null = null;
@@ -28,13 +32,9 @@ export class FunctionTurn extends Turn {
   private readonly isTransaction: boolean;
 
   /** `accesses` is empty for a transaction. */
-  constructor(
-    private readonly order: Order,
-    private readonly options: CallOptions,
-    accesses: readonly Access[],
-  ) {
+  constructor(order: Order, options: CallOptions, accesses: readonly Access[]) {
     const used: Access[] = [];
-    super(order.nextNumber(), used, order.calls.deadlineOf(options));
+    super(order, order.nextNumber(), used, order.calls.deadlineOf(options));
     this.used = used;
     this.isTransaction = accesses.length === 0;
     for (const access of accesses) this.use(access);
@@ -65,7 +65,22 @@ export class FunctionTurn extends Turn {
     if (this.lines.length > count) this.used.push(access);
   }
 
-  /** Calls the function. */
+  /** Returns the options of a read, which leave time for the commit. Throws if none is left. */
+  readBounds(): CallOptions {
+    return this.bounds(reservedMsOf(this.deadline));
+  }
+
+  /** Returns the options of the commit. Throws if too little time is left for it. */
+  commitBounds(): CallOptions {
+    return this.bounds(0);
+  }
+
+  conflictError(): ClientError {
+    const detail = `concurrent writes changed what was read (attempts: ${this.conflicts})`;
+    return unsentError("conflict", `${detail}; nothing was written`, true);
+  }
+
+  /** Calls the function. It cannot be stopped, so it is abandoned at the deadline. */
   async run<Result>(work: () => Result | Promise<Result>): Promise<Result> {
     this.isCalled = true;
     this.isStale = false;
@@ -75,7 +90,8 @@ export class FunctionTurn extends Turn {
     try {
       const result = work();
       this.updateTimer();
-      return await result;
+      const { runtime } = this.order.calls;
+      return await waitForCaller(runtime, this.deadline, Promise.resolve(result), "the function");
     } finally {
       this.isCalled = false;
       this.order.runningCount--;
@@ -98,7 +114,7 @@ export class FunctionTurn extends Turn {
     this.pendingReads++;
     this.updateTimer();
     try {
-      const waited = this.waitFor(findWrite, this.order.calls.deadlineOf(this.options));
+      const waited = this.waitFor(findWrite);
       if (waited !== null) await waited;
       this.reads ??= { since: this.order.lastCommit, accesses: [] };
       this.reads.accesses.push(accesses);
@@ -110,8 +126,8 @@ export class FunctionTurn extends Turn {
   }
 
   /** Waits for every earlier call that conflicts with the keys that are known so far. */
-  waitForEarlier(deadline: Deadline): Promise<void> | null {
-    return this.waitFor(() => this.order.findBlocker(this), deadline);
+  waitForEarlier(): Promise<void> | null {
+    return this.waitFor(() => this.order.findBlocker(this));
   }
 
   /** Ends the run of a transaction, whose keys are now known, and waits until it may commit. */
@@ -120,7 +136,7 @@ export class FunctionTurn extends Turn {
     this.order.wake(this);
     const { reads } = this;
     this.reads = null;
-    await this.waitForEarlier(this.order.calls.deadlineOf(this.options));
+    await this.waitForEarlier();
     const accesses = reads?.accesses.flat() ?? [];
     const wasRead = ({ key }: Access) =>
       accesses.some((read) => (read.isPrefix ? key.startsWith(read.key) : key === read.key));
@@ -137,8 +153,20 @@ export class FunctionTurn extends Turn {
     order.lastCommit = commit;
   }
 
-  private waitFor(findBlocker: () => Turn | undefined, deadline: Deadline): Promise<void> | null {
-    const { order } = this;
+  private bounds(keptMs: number): CallOptions {
+    const { deadline } = this;
+    const leftMs = deadline.endsAtMs - this.order.calls.runtime.nowMs();
+    if (leftMs < reservedMsOf(deadline)) {
+      throw this.conflicts > 0 ? this.conflictError() : timedOutBeforeWrite("the call");
+    }
+    return {
+      signal: deadline.signal,
+      timeoutMs: Math.max(1, Math.min(leftMs - keptMs, TIMEOUT_MS_MAX)),
+    };
+  }
+
+  private waitFor(findBlocker: () => Turn | undefined): Promise<void> | null {
+    const { deadline, order } = this;
     let blocker: Turn | undefined;
     const findAny = () => {
       blocker = this.isTransaction ? order.plainWrites.findBefore(this, () => true) : undefined;
@@ -163,12 +191,15 @@ export class FunctionTurn extends Turn {
       this.cancelTimer?.();
       this.cancelTimer = null;
     } else if (this.waiters.length > 0) {
-      this.cancelTimer ??= this.order.calls.runtime.after(FUNCTION_TURN_MS_MAX, () => {
-        this.isOverdue = true;
-        this.order.wake(this);
-        // Otherwise, the same calls would stall each of the following functions in turn.
-        this.order.overtakeFunctions(this.accesses);
-      });
+      const { runtime } = this.order.calls;
+      this.cancelTimer ??= runtime.after(FUNCTION_TURN_MS_MAX, () => this.onOverdue(), true);
     }
+  }
+
+  private onOverdue(): void {
+    this.isOverdue = true;
+    this.order.wake(this);
+    // Otherwise, the same calls would stall each of the following functions in turn.
+    this.order.overtakeFunctions(this.accesses);
   }
 }

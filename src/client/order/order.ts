@@ -15,12 +15,8 @@ import type { CallOptions, Deadline } from "../http/call";
 import { clientError, contextWithoutAttempt, unsentError } from "../http/error-mapping";
 import { onAbort } from "../http/signals";
 import type { ClientError } from "../model/errors";
-import {
-  BATCH_LENGTH_MAX,
-  BATCH_OPERATIONS_MAX,
-  FUNCTION_TURN_MS_MAX,
-  TRY_MS_MIN,
-} from "../model/limits";
+import { BATCH_LENGTH_MAX, BATCH_OPERATIONS_MAX } from "../model/limits";
+import { reservedMsOf, waitForCaller } from "./deadlines";
 import { type Access, Line, Lines } from "./lines";
 
 /** Calls that are sent in one batch, each after the one before. */
@@ -72,6 +68,7 @@ export class Turn {
   waiters: (() => void)[] = [];
 
   constructor(
+    readonly order: Order,
     readonly number: number,
     readonly accesses: readonly Access[],
     readonly deadline: Deadline,
@@ -129,7 +126,7 @@ export class Order {
 
   /** Takes a turn for a call that runs no function. It must `leave` in the end. */
   enter(accesses: readonly Access[], options: CallOptions): Turn {
-    const turn = new Turn(this.nextNumber(), accesses, this.calls.deadlineOf(options));
+    const turn = new Turn(this, this.nextNumber(), accesses, this.calls.deadlineOf(options));
     const { isWrite } = turn;
     turn.join(isWrite ? this.plainWrites : this.newReads);
     if (isWrite) this.index(turn);
@@ -180,14 +177,12 @@ export class Order {
 
   /** Waits for the schemas of a call. They may read its keys, so reads overtake a slow one. */
   async waitForSchemas<Result>(turn: Turn, validating: Promise<Result>): Promise<Result> {
-    const cancelTimer = this.calls.runtime.after(FUNCTION_TURN_MS_MAX, () => {
-      turn.yieldsToReads = true;
-      this.wake(turn);
-    });
     try {
-      return await validating;
+      return await waitForCaller(this.calls.runtime, turn.deadline, validating, "a schema", () => {
+        turn.yieldsToReads = true;
+        this.wake(turn);
+      });
     } finally {
-      cancelTimer();
       turn.yieldsToReads = false;
     }
   }
@@ -224,8 +219,7 @@ export class Order {
     if (first === undefined) return true;
     if (deadline.signal?.aborted) return Promise.resolve(false);
     const { runtime } = this.calls;
-    // A request that is cut off would turn a known failure into an unknown outcome.
-    const reservedMs = Math.min(TRY_MS_MIN, (deadline.endsAtMs - deadline.startedAtMs) / 10);
+    const reservedMs = reservedMsOf(deadline);
     const leftMs = () => deadline.endsAtMs - reservedMs - runtime.nowMs();
     return new Promise((resolve) => {
       let isOver = false;

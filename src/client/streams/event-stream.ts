@@ -1,6 +1,7 @@
 /** Opens, reads and reconnects streams of server-sent events. */
 
 import { createParser, type EventSourceMessage } from "eventsource-parser";
+import { web } from "../../base/web-globals";
 import type { Calls } from "../calls/calls";
 import { reopenDelayMs } from "../calls/retry-loop";
 import { isNodeFailure } from "../calls/retry-state";
@@ -48,7 +49,7 @@ class DedicatedStream implements EventStream {
   ) {}
 
   async *events(): AsyncGenerator<EventSourceMessage, void, undefined> {
-    const utf8 = new TextDecoder();
+    const utf8 = new web.TextDecoder();
     const pending: EventSourceMessage[] = [];
     const parser = createParser({ onEvent: (event) => pending.push(event) });
     // Not every browser can iterate over a stream.

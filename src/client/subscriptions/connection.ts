@@ -1,5 +1,7 @@
 /** One request to `POST /v1/streams`. It passes each event to the subscriptions that it is for. */
+
 import { createParser, type EventSourceMessage } from "eventsource-parser";
+import { web } from "../../base/web-globals";
 import type { Reply } from "../http/call";
 import { describeDisconnect } from "../http/error-mapping";
 import { type Exchange, UnexpectedServerError } from "../http/exchange";
@@ -114,7 +116,7 @@ export class Connection {
   }
 
   private async read(response: HttpResponse): Promise<void> {
-    const utf8 = new TextDecoder();
+    const utf8 = new web.TextDecoder();
     const parser = createParser({
       onEvent: (event) => this.dispatch(event, response),
       onComment: () => {

@@ -53,7 +53,8 @@ export class LongRequests {
     private readonly support: EndpointSupport,
   ) {
     // A client with its own timers belongs to a simulated process.
-    this.lockWatches = runtime.after === defaultRuntime.after ? lockWatchesOfProcess : { count: 0 };
+    const isInProcess = runtime.after === defaultRuntime.after && !runtime.isRequestScoped;
+    this.lockWatches = isInProcess ? lockWatchesOfProcess : { count: 0 };
     this.streamStarts = new StartQueue(runtime, STREAM_STARTS_MAX);
     this.lockGrants = new StartQueue(
       runtime,

@@ -1,0 +1,51 @@
+/** Detects what the JavaScript runtime supports. */
+
+const globals = globalThis as {
+  readonly EdgeRuntime?: unknown;
+  readonly WebSocketPair?: unknown;
+  readonly navigator?: { readonly userAgent?: string };
+  readonly location?: { readonly origin: string };
+  readonly process?: { getBuiltinModule?(name: string): unknown };
+  readonly setImmediate?: (callback: () => void) => void;
+};
+
+/** The runtime of Cloudflare Workers. Its oldest compatibility dates have no `navigator`. */
+export const isWorkerd: boolean =
+  globals.navigator === undefined
+    ? globals.WebSocketPair !== undefined
+    : globals.navigator.userAgent === "Cloudflare-Workers";
+
+/** workerd, or the edge runtime of Next.js and Vercel. */
+export const isEdge: boolean = isWorkerd || typeof globals.EdgeRuntime === "string";
+
+/** The origin of the web page, or null outside a browser. */
+export const pageOrigin: string | null = globals.location?.origin ?? null;
+
+/** Some runtimes define Node's functions as stubs that throw. */
+function succeeds(call: () => unknown): boolean {
+  try {
+    call();
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Whether `process.getBuiltinModule` loads Node's modules, as it does from Node 20.16. */
+export const hasNodeModules = (): boolean =>
+  !isEdge &&
+  globals.process?.getBuiltinModule !== undefined &&
+  succeeds(() => globals.process?.getBuiltinModule?.("events"));
+
+const setImmediate = isEdge ? undefined : globals.setImmediate;
+
+/** Runs a callback at the end of this turn of the event loop, if the runtime can do that. */
+export const defer: ((callback: () => void) => void) | undefined =
+  setImmediate &&
+  ((callback) => {
+    try {
+      setImmediate(callback);
+    } catch {
+      void Promise.resolve().then(callback);
+    }
+  });
