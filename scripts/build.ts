@@ -16,6 +16,7 @@ import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import type { BunPlugin } from "bun";
 import packageJson from "../package.json";
+import { allPageFiles } from "../src/program/static-files";
 import { COMMIT_FILE } from "../src/program/version";
 import { writeClientPackage } from "./client-package";
 import { runProgram } from "./run-program";
@@ -82,6 +83,15 @@ async function buildScripts(): Promise<void> {
   }
 }
 
+/** An application that bundles `balsa/server` cannot build the web pages, so it includes these. */
+async function buildPages(): Promise<void> {
+  const texts = (await allPageFiles()).map(([name, bytes]) => [
+    name,
+    Buffer.from(bytes).toString(),
+  ]);
+  writeFileSync(join(root, "dist/server/pages.json"), JSON.stringify(Object.fromEntries(texts)));
+}
+
 /** Writes the same types for `import` and `require`, because TypeScript needs a file for each. */
 async function buildTypes(): Promise<void> {
   const { CLIENT_SPECIFIER, flatTypes, typeFiles, withDeclarations } = await import("./flat-types");
@@ -120,7 +130,7 @@ async function build(hasTypeTools: boolean): Promise<void> {
     mkdirSync(join(root, "dist", entry), { recursive: true });
   }
   if (!hasTypeTools) console.warn("without the development dependencies dist gets no types");
-  await Promise.all([buildScripts(), hasTypeTools && buildTypes()]);
+  await Promise.all([buildScripts(), buildPages(), hasTypeTools && buildTypes()]);
   writeClientPackage(root);
 }
 
