@@ -20,8 +20,8 @@ export const SCALED_CEILINGS: RequestLimits = {
   txnOperationsMax: scaledDown(REQUEST_LIMIT_CEILINGS.txnOperationsMax),
 };
 
-/** The lowest flags. A queue worker claims up to two jobs at once, with four operations each. */
-export const LOWEST_LIMITS: RequestLimits = { requestBytesMax: 1024, txnOperationsMax: 8 };
+/** The lowest flags. A call of `transact` in the workload writes up to five keys. */
+export const LOWEST_LIMITS: RequestLimits = { requestBytesMax: 1024, txnOperationsMax: 5 };
 
 /** Fractions of the runs without an upgrade. */
 const QUOTA_CHANCE = 0.15;

@@ -1,45 +1,11 @@
 /** What a queue's workers request from the cluster. */
-import { drainMicrotasks } from "bun:jsc";
-import { afterEach, expect, test } from "bun:test";
-import { createClient } from "../../src/client";
-import { ClientNetwork, endpointOf } from "../../src/simulation/client-network";
-import { SimulatedCluster } from "../../src/simulation/cluster";
-
-let network: ClientNetwork;
-afterEach(() => network.close());
-
-function begin() {
-  const cluster = new SimulatedCluster({ seed: 1, nodes: 1 });
-  cluster.runMicrotasks = drainMicrotasks;
-  network = new ClientNetwork(cluster, {
-    onInternalError: (error) => expect.unreachable(`${error}`),
-  });
-  cluster.boot();
-  cluster.run(3000);
-  const requests: string[] = [];
-  /** Returns the queue as a new process sees it, whose wall clock is ahead by `skewMs`. */
-  const queue = (skewMs = 0) => {
-    const own = network.addHost(`host-${network.hosts.length}`).surroundings;
-    const fetch = (url: string, init: RequestInit) => {
-      if (!url.includes("/v1/leases")) requests.push(url);
-      return own.fetch(url, init);
-    };
-    const surroundings = { ...own, fetch, wallMs: () => own.wallMs() + skewMs };
-    const endpoints = [endpointOf(cluster.first)];
-    return createClient({ endpoints, surroundings, batching: false }).queue("q");
-  };
-  const until = (isDone: () => boolean) => expect(cluster.runUntil(isDone, 20_000)).toBe(true);
-  const settle = (promises: readonly Promise<unknown>[]) => {
-    let isSettled = false;
-    void Promise.all(promises).then(() => (isSettled = true));
-    until(() => isSettled);
-  };
-  return { cluster, queue, requests, settle, until };
-}
+import { expect, test } from "bun:test";
+import { atLevel5, startStage } from "./queue-stage";
 
 test("an idle worker sends nothing but renewals, even while a delayed job waits", () => {
-  const { cluster, queue, requests, settle } = begin();
-  settle([queue().add(1, { delayMs: 3_600_000 }), queue().work(() => {})]);
+  using stage = startStage();
+  const { cluster, queue, requests, settle } = stage;
+  settle(Promise.all([queue.add(1, { delayMs: 3_600_000 }), queue.work(() => {})]));
   cluster.run(1000);
   requests.length = 0;
   cluster.run(70_000);
@@ -47,31 +13,101 @@ test("an idle worker sends nothing but renewals, even while a delayed job waits"
 });
 
 test.each([
-  { jobs: 20, workers: 1, requestsMax: 4.5 },
-  { jobs: 100, workers: 1, requestsMax: 4.5 },
-  // Workers race for jobs, so the result depends on the seed: from 5.8 to 6.2.
-  { jobs: 100, workers: 8, requestsMax: 6.5 },
+  { level: 6, workers: 1, concurrency: 1, requestsMax: 1.05 },
+  { level: 6, workers: 1, concurrency: 16, requestsMax: 0.08 },
+  { level: 6, workers: 8, concurrency: 1, requestsMax: 1.05 },
+  { level: 5, workers: 1, concurrency: 1, requestsMax: 1.05 },
+  // Workers race for jobs, so the result depends on the seed.
+  { level: 5, workers: 8, concurrency: 1, requestsMax: 2 },
 ])(
-  "a job takes few requests (jobs: $jobs, workers: $workers)",
-  ({ jobs, requestsMax, workers }) => {
-    const { queue, requests, settle, until } = begin();
-    const producer = queue();
-    settle(Array.from({ length: jobs }, (_, job) => producer.add(job)));
-    requests.length = 0;
+  "a job takes few requests (level: $level, workers: $workers, concurrency: $concurrency)",
+  ({ concurrency, level, requestsMax, workers }) => {
+    using stage = startStage();
+    const { add, requests, spawn, until } = stage;
+    add(120);
     let done = 0;
-    settle(Array.from({ length: workers }, () => queue().work(() => done++)));
-    const counted = workers === 1 ? 20 : 70;
-    until(() => done >= counted);
-    expect(requests.length / counted).toBeLessThan(requestsMax);
+    for (let count = 0; count < workers; count++) {
+      const { queue } = spawn({ intercept: level === 5 ? atLevel5 : undefined });
+      void queue.work(() => done++, { concurrency });
+    }
+    until(() => done >= 48);
+    requests.length = 0;
+    until(() => done >= 96);
+    expect(requests.length / 48).toBeLessThan(requestsMax);
   },
 );
 
+test.each([
+  { workers: 1, delayMs: 0 },
+  { workers: 12, delayMs: 0 },
+  { workers: 12, delayMs: 100 },
+])("a job takes three entries with $workers idle workers (delay: $delayMs)", (row) => {
+  using stage = startStage();
+  const { client, cluster, queue, settle, spawn } = stage;
+  const ran = new Set<number>();
+  for (let worker = 0; worker < row.workers; worker++) {
+    settle(spawn().queue.work(() => ran.add(worker), { ttlMs: 300_000 }));
+  }
+  cluster.run(200);
+  const first = settle(client.set("mark", 1)).index;
+  for (let job = 0; job < 8; job++) {
+    settle(queue.add(job, { delayMs: row.delayMs }));
+    cluster.run(250);
+  }
+  // The producer and the workers may each open a session.
+  expect(settle(client.set("mark", 2)).index - first).toBeLessThan(3 * 8 + 4);
+  expect(settle(client.count("q/jobs/"))).toBe(0);
+  expect(ran.size).toBeGreaterThanOrEqual(Math.min(3, row.workers));
+});
+
+test("an idle worker takes a job at which busy workers have the first turns", () => {
+  using stage = startStage();
+  const { cluster, queue, settle, spawn, until } = stage;
+  let started = 0;
+  const handler = () => new Promise(() => started++);
+  for (let worker = 0; worker < 8; worker++) settle(spawn().queue.work(handler));
+  cluster.run(200);
+  for (let job = 1; job <= 8; job++) {
+    settle(queue.add(job));
+    until(() => started === job, 100);
+  }
+});
+
+test("a worker starts to use move when the level rises", () => {
+  using stage = startStage();
+  const { add, cluster, requests, settle, spawn } = stage;
+  let isRaised = false;
+  const { host, queue } = spawn({ intercept: (...sent) => (isRaised ? null : atLevel5(...sent)) });
+  const claimsByMove = () => requests.filter((body) => body.includes('"lookup"')).length;
+  add(20);
+  settle(queue.work(() => host.sleep(1000)));
+  cluster.run(3000);
+  expect(claimsByMove()).toBe(0);
+  isRaised = true;
+  cluster.run(12_000);
+  expect(claimsByMove()).toBePositive();
+});
+
+test("a worker that stopped watching during a backlog notices later jobs", () => {
+  using stage = startStage();
+  const { add, cluster, settle, spawn, until } = stage;
+  let done = 0;
+  settle(spawn().queue.work(() => done++));
+  cluster.run(100);
+  add(40);
+  until(() => done === 40);
+  cluster.run(100);
+  add(1);
+  until(() => done === 41, 100);
+});
+
 test("a producer's fast clock postpones only its delayed jobs", () => {
-  const { cluster, queue, settle } = begin();
+  using stage = startStage();
+  const { cluster, queue, settle, spawn } = stage;
   const seen: unknown[] = [];
-  const producer = queue(5000);
-  settle([producer.add("delayed", { delayMs: 1000 }), producer.add("ready")]);
-  settle([queue().work(({ value }) => seen.push(value))]);
+  const producer = spawn({ skewMs: 5000 }).queue;
+  settle(Promise.all([producer.add("delayed", { delayMs: 1000 }), producer.add("ready")]));
+  settle(queue.work(({ value }) => seen.push(value)));
   cluster.run(5500);
   expect(seen).toEqual(["ready"]);
   cluster.run(1000);

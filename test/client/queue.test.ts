@@ -226,7 +226,7 @@ describe("a worker", () => {
     await queue.work(({ attempt }) => attempts.push(attempt), { backoffMs: 0 });
     await worker.close({ timeoutMs: 1000 });
     await balsa.advance(100);
-    expect([typesOf("job"), attempts]).toEqual([["started", "abandoned"], [2]]);
+    expect([typesOf("job"), attempts]).toEqual([["started", "abandoned"], [1]]);
   });
 
   test("that a job kills every time leaves only that job as a dead letter", async () => {

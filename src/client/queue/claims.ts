@@ -1,73 +1,192 @@
-/** The transactions of workers, which claim jobs and end the claims. `store.ts` has the keys. */
+/**
+ * The transactions of workers, which claim jobs and end the claims. `store.ts` has the keys.
+ *
+ * One transaction, an exchange, ends the claims of finished jobs, makes new claims, and returns the
+ * values of their jobs and the next waiting jobs. From level 6 on it claims with `move`, which
+ * takes the first jobs. Otherwise it names each job, and another worker may be faster.
+ *
+ * A repeated `move` would take further jobs, and a request with an unknown outcome may still be
+ * applied later. So an exchange that claims requires the `mod_revision` of the worker's key, its
+ * fence. After an unknown outcome, the worker rewrites that key and then lists its claims.
+ */
 
 import type { CallOptions } from "../http/call";
-import type { Condition, Operation } from "../keys/txn";
+import { toCall, txnOperation } from "../keys/key-operation";
+import type { Condition, Operation, Txn } from "../keys/txn";
 import { isClientError } from "../model/errors";
-import type { ListedKey } from "../model/responses";
-import { type Entry, isUnchanged, POSITION, QueueStore, TIME_DIGITS } from "./store";
+import { isTxnAnswer, type ListedKey, type OperationAnswer } from "../model/responses";
+import type { StoredValue } from "../model/values";
+import { deadLetterState, ERROR_LENGTH_MAX } from "./dead-letter";
+import { type Entry, isUnchanged, QueueStore, TIME_DIGITS } from "./store";
+
+const WAITING_FOLDERS = ["ready", "delayed"] as const;
+export type WaitingFolder = (typeof WAITING_FOLDERS)[number];
 
 /** A job that is ready or delayed. */
 export interface WaitingEntry extends Entry {
+  readonly folder: WaitingFolder;
   /** Sorts by the time at which the job was added or is due. */
   readonly position: string;
   /** The wall time from which the job may run. It is 0 for a job without a delay. */
   readonly dueAtMs: number;
 }
 
+/** The first jobs of both waiting folders. */
+export interface Head {
+  readonly entries: readonly WaitingEntry[];
+  readonly revision: number;
+  /** The last listed key of each folder that may have more. */
+  readonly cutOffs: readonly { readonly folder: WaitingFolder; readonly key: string }[];
+}
+
 /** A claimed job. */
 export interface Claim extends Entry {
   readonly worker: string;
+  /** Where the job waited, if that is known. */
+  readonly position?: string | undefined;
+  /** The job's key, if the claim returned it, or null if that key does not exist. */
+  readonly job?: { readonly value?: StoredValue } | null | undefined;
 }
 
 /** What becomes of a job when its claim ends. */
 export type Disposition =
   | { readonly type: "completed" }
   | { readonly type: "failed"; readonly delayMs: number; readonly isSuspect: boolean }
-  | { readonly type: "dead"; readonly error: string };
+  | { readonly type: "dead"; readonly cause: unknown }
+  /** The job returns to its position, and the attempt does not count. */
+  | { readonly type: "released" }
+  /** The job's value was deleted by hand, so only its state is left to delete. */
+  | { readonly type: "missing" };
 
-const ERROR_LENGTH_MAX = 1_000;
+export interface Ending {
+  readonly claim: Claim;
+  readonly disposition: Disposition;
+}
+
+/** The jobs that an exchange claims. */
+export type Wanted =
+  /** Up to `limit` due jobs from `first` on, with its folder and its number of attempts. */
+  | { readonly by: "move"; readonly first: WaitingEntry; readonly limit: number }
+  /** Those of `entries` that are still waiting. */
+  | { readonly by: "conditions"; readonly entries: readonly WaitingEntry[] }
+  /** One job, without its value. The exchange fails if another worker has taken it. */
+  | { readonly by: "exchange"; readonly entry: WaitingEntry };
+
+export interface Exchange {
+  readonly worker: string;
+  readonly fence: number;
+  readonly endings: readonly Ending[];
+  readonly wanted: Wanted | null;
+  /** How many jobs of each waiting folder to return, or 0. */
+  readonly headSize: number;
+}
+
+export interface Exchanged {
+  /** Null if the response lacks them, because they are too large or were compacted. */
+  readonly claims: readonly Claim[] | null;
+  readonly head: Head | null;
+}
+
+/** What the parts of an exchange count toward `--max-txn-ops`. */
+export const OPERATIONS = { ending: 2, head: 2, move: 1, conditions: 4, exchange: 2 } as const;
 
 export class ClaimStore extends QueueStore {
-  /** Returns the first `limit` ready jobs and the first `limit` delayed ones, by position. */
-  async readHead(limit: number, options: CallOptions) {
-    const folders = ["ready", "delayed"] as const;
-    const then = folders.map((folder) => ({ list: this.key(folder), limit }));
-    const { results, revision } = await this.client.txn({ then }, options);
-    const entries = folders.flatMap((folder, index) =>
-      (results?.[index]?.items ?? []).flatMap((item): WaitingEntry[] => {
-        const [position, entry] = this.parse(folder, item);
-        if (entry === null || !POSITION.test(position)) return [];
-        const dueAtMs = folder === "ready" ? 0 : Number(position.slice(0, TIME_DIGITS));
-        return [{ ...entry, position, dueAtMs }];
-      }),
-    );
-    entries.sort((left, right) => (left.position < right.position ? -1 : 1));
-    return { entries, revision };
+  /** Returns the first `size` ready jobs and the first `size` delayed ones. */
+  async readHead(size: number, options: CallOptions): Promise<Head> {
+    const { results, revision } = await this.client.txn({ then: this.listHead(size) }, options);
+    return this.parseHead(results ?? [], size, revision);
   }
 
-  /** Adds a worker, whose claims are valid until `lease` ends. */
-  async join(worker: string, lease: string, options: CallOptions): Promise<void> {
-    const then = [{ set: this.key("workers", worker), value: null, lease }];
-    await this.client.txn({ then }, options);
+  /** Iterates over the jobs of a waiting folder that follow `key`. */
+  async *waitingAfter(folder: WaitingFolder, key: string, options: CallOptions) {
+    const range = { prefix: this.waitingPrefix(folder), start: `${key}\0` };
+    for await (const item of this.list({ ...options, ...range })) {
+      const entry = this.waitingEntryOf(folder, item);
+      if (entry !== null) yield entry;
+    }
+  }
+
+  /** Returns null for a key that this queue has not written. */
+  waitingEntryOf(folder: WaitingFolder, item: ListedKey): WaitingEntry | null {
+    const [position, entry] = this.parse(folder, item);
+    if (entry === null) return null;
+    const dueAtMs = folder === "ready" ? 0 : Number(position.slice(0, TIME_DIGITS));
+    return { ...entry, folder, position, dueAtMs };
+  }
+
+  /** Adds a worker, whose claims are valid until `lease` ends. Returns its fence. */
+  async join(worker: string, lease: string, options: CallOptions): Promise<number> {
+    return (await this.client.txn({ then: [this.setWorker(worker, lease)] }, options)).revision;
+  }
+
+  /** Ensures that no exchange with this fence claims a job from now on. */
+  async raiseFence(worker: string, fence: number, lease: string, options: CallOptions) {
+    const txn = { if: [this.hasFence(worker, fence)], then: [this.setWorker(worker, lease)] };
+    await this.client.txn(txn, options);
+  }
+
+  /** Returns the fence and the claims of a worker, or null if its key is gone. */
+  async readWorker(worker: string, options: CallOptions) {
+    const claims = await this.readClaims(`${worker}/`, options);
+    const then = [{ get: this.key("workers", worker) }];
+    const item = (await this.client.txn({ then }, options)).results?.[0]?.item;
+    return item ? { fence: item.mod_revision, claims } : null;
+  }
+
+  /** Returns the ID in a key of the folder `workers`, or null for the key of a nested queue. */
+  workerOf(key: string): string | null {
+    const worker = key.slice(this.key("workers").length);
+    return worker.includes("/") ? null : worker;
+  }
+
+  /** Returns the IDs of the workers that are alive. */
+  async readWorkers(options: CallOptions): Promise<Set<string>> {
+    const prefix = this.key("workers");
+    const workers = new Set<string>();
+    for await (const { key } of this.list({ ...options, prefix })) {
+      const worker = this.workerOf(key);
+      if (worker !== null) workers.add(worker);
+    }
+    return workers;
+  }
+
+  /** Returns if the cluster supports `move`, and throws otherwise. It changes nothing. */
+  async probeMove(options: CallOptions): Promise<void> {
+    const unreached = { move: this.key("ready"), to: this.key("active"), limit: 1 };
+    const { calls } = this.client;
+    // A refusal would use up a slot of the client's session, so this has a random key.
+    const key = calls.runtime.drawIdempotencyKey();
+    await calls.fork().run(toCall(txnOperation({ else: [unreached] }), isTxnAnswer, key), options);
+  }
+
+  /** Returns null, and changes nothing, if the worker has lost one of the claims or its key. */
+  async exchange(exchange: Exchange, options: CallOptions): Promise<Exchanged | null> {
+    const { endings, fence, headSize, wanted, worker } = exchange;
+    const conditions = [
+      wanted === null ? this.isAlive(worker) : this.hasFence(worker, fence),
+      ...endings.map(({ claim }) => isUnchanged(claim)),
+      ...(wanted?.by === "exchange" ? [isUnchanged(wanted.entry)] : []),
+    ];
+    const claiming = wanted === null ? [] : this.claim(worker, wanted);
+    const rest = [...claiming, ...(headSize > 0 ? this.listHead(headSize) : [])];
+    const { results, revision, succeeded } = await this.end(conditions, endings, rest, options);
+    if (!succeeded) return null;
+    if (results === null) return { claims: wanted === null ? [] : null, head: null };
+    const ofRest = results.slice(results.length - rest.length);
+    return {
+      claims: wanted === null ? [] : this.parseClaims(worker, wanted, ofRest, revision),
+      head: headSize > 0 ? this.parseHead(ofRest.slice(claiming.length), headSize, revision) : null,
+    };
   }
 
   /**
-   * Claims the jobs that no other worker has taken. Returns null if the worker's key is gone. A
-   * repeated call also returns the claims that an earlier call made.
+   * Returns the claim with its job, or null if the claim is lost. The key is sent in the body,
+   * because a proxy may change a URL.
    */
-  async claim(worker: string, entries: readonly Entry[], options: CallOptions) {
-    const then = entries.flatMap((entry): Operation[] => {
-      const key = this.key("active", `${worker}/${entry.id}`);
-      const move = [{ delete: entry.key }, { set: key, value: { attempts: entry.attempts + 1 } }];
-      return [{ if: [isUnchanged(entry)], then: move }, { get: key }];
-    });
-    for (;;) {
-      const txn = { if: [this.isAlive(worker)], then };
-      const { results, succeeded } = await this.client.txn(txn, options);
-      if (!succeeded) return null;
-      // The response to a retry has no results if its revision was compacted.
-      if (results !== null) return results.flatMap(({ item }) => (item ? this.claimOf(item) : []));
-    }
+  async withJob(claim: Claim, options: CallOptions): Promise<Claim | null> {
+    const txn = { if: [isUnchanged(claim)], then: [{ get: this.key("jobs", claim.id) }] };
+    const { results, succeeded } = await this.client.txn(txn, options);
+    return succeeded ? { ...claim, job: results?.[0]?.item } : null;
   }
 
   /** Returns the conditions that hold as long as a claim is valid. */
@@ -75,67 +194,164 @@ export class ClaimStore extends QueueStore {
     return [isUnchanged(claim), this.isAlive(claim.worker)];
   }
 
-  /** Ends a claim. Returns false if the worker has lost it. */
-  async finish(claim: Claim, disposition: Disposition, options: CallOptions): Promise<boolean> {
-    const then = this.dispose(claim, disposition);
-    const txn = { if: this.conditionsOf(claim), then };
-    try {
-      if ((await this.client.txn(txn, options)).succeeded) return true;
-    } catch (error) {
-      const canShorten = disposition.type === "dead" && disposition.error !== "";
-      if (!canShorten || !isClientError(error, "too_large")) throw error;
-      // A low `--max-request-bytes` must not leave the job active forever.
-      const length = Math.min(disposition.error.length, ERROR_LENGTH_MAX) >> 1;
-      return this.finish(
-        claim,
-        { ...disposition, error: disposition.error.slice(0, length) },
-        options,
-      );
-    }
-    // While a worker's key exists, only that worker ends its claims. An earlier call has done so.
-    return (await this.client.txn({ if: [this.isAlive(claim.worker)] }, options)).succeeded;
-  }
-
   /** Returns the claims of dead workers: of `worker`, or of all if it is null. */
   async readOrphans(worker: string | null, options: CallOptions): Promise<readonly Claim[]> {
-    const prefix = this.key("active", worker === null ? "" : `${worker}/`);
-    const claims: Claim[] = [];
-    for await (const item of this.list({ ...options, prefix })) claims.push(...this.claimOf(item));
+    const found = await this.readClaims(worker === null ? "" : `${worker}/`, options);
+    const claims = await this.owned(found, options);
     if (worker !== null || claims.length === 0) return claims;
     // The workers are read last, so that one that has just joined does not appear dead.
-    const alive = new Set<string>();
-    for await (const { key } of this.list({ ...options, prefix: this.key("workers") })) {
-      alive.add(key);
-    }
-    return claims.filter((claim) => !alive.has(this.key("workers", claim.worker)));
+    const alive = await this.readWorkers(options);
+    return claims.filter((claim) => !alive.has(claim.worker));
   }
 
   /** Ends the claim of a dead worker. Returns false if another worker has done so. */
   async recover(claim: Claim, disposition: Disposition, options: CallOptions): Promise<boolean> {
     const isDead = { key: this.key("workers", claim.worker), exists: false };
-    const txn = { if: [isUnchanged(claim), isDead], then: this.dispose(claim, disposition) };
-    return (await this.client.txn(txn, options)).succeeded;
+    const conditions = [isUnchanged(claim), isDead];
+    return (await this.end(conditions, [{ claim, disposition }], [], options)).succeeded;
+  }
+
+  /** Ends claims, followed by the operations in `rest`. */
+  private async end(
+    conditions: readonly Condition[],
+    endings: readonly Ending[],
+    rest: readonly Operation[],
+    options: CallOptions,
+  ) {
+    const isLoneLetter =
+      rest.length === 0 && endings.length === 1 && endings[0]?.disposition.type === "dead";
+    for (let lengthMax = ERROR_LENGTH_MAX; ; lengthMax >>= 1) {
+      const then = [...endings.flatMap((ending) => this.dispose(ending, lengthMax)), ...rest];
+      try {
+        return await this.client.txn({ if: conditions, then }, options);
+      } catch (error) {
+        // A low `--max-request-bytes` or a full quota must not leave the job active forever.
+        const isTooLong = isClientError(error, "too_large") || isClientError(error, "out_of_space");
+        if (!isLoneLetter || !isTooLong || lengthMax === 0) throw error;
+      }
+    }
+  }
+
+  private dispose({ claim, disposition }: Ending, lengthMax: number): readonly Operation[] {
+    const { id, attempts, position } = claim;
+    const release = { delete: claim.key };
+    switch (disposition.type) {
+      case "completed":
+        return [release, { delete: this.key("jobs", id) }];
+      case "missing":
+        return [release];
+      case "failed": {
+        const state = stateOf(attempts, disposition.isSuspect);
+        return [release, this.enqueue(id, disposition.delayMs, state)];
+      }
+      case "released": {
+        const value = stateOf(attempts - 1, claim.isSuspect);
+        if (position === undefined) return [release, this.enqueue(id, 0, value)];
+        return [release, { set: this.key("ready", `${position}/${id}`), value }];
+      }
+      case "dead": {
+        const nowMs = this.client.calls.runtime.wallMs();
+        const letter = deadLetterState(disposition.cause, attempts, nowMs, lengthMax);
+        // A short stack would only repeat the message, and take its space.
+        const { stack: _, ...brief } = letter;
+        const value = lengthMax < ERROR_LENGTH_MAX / 2 ? brief : letter;
+        return [release, { set: this.key("dead", id), value }];
+      }
+    }
+  }
+
+  private claim(worker: string, wanted: Wanted): readonly Operation[] {
+    const to = this.key("active", `${worker}/`);
+    const take = ({ attempts, id, isSuspect, key }: Entry): Operation[] => [
+      { delete: key },
+      { set: to + id, value: stateOf(attempts + 1, isSuspect) },
+    ];
+    if (wanted.by === "exchange") return take(wanted.entry);
+    if (wanted.by === "conditions") {
+      return wanted.entries.map(
+        (entry): Txn => ({
+          if: [isUnchanged(entry)],
+          then: [...take(entry), { get: this.key("jobs", entry.id) }],
+        }),
+      );
+    }
+    const { first, limit } = wanted;
+    const { attempts, folder } = first;
+    const nextMs = Math.floor(this.client.calls.runtime.wallMs()) + 1;
+    // Every position starts with 0.
+    const end = this.key(folder, folder === "ready" ? "1" : `${nextMs}`.padStart(TIME_DIGITS, "0"));
+    const range = { move: this.key(folder), start: first.key, end, limit };
+    const values = {
+      where: { value: stateOf(attempts, false) },
+      value: stateOf(attempts + 1, false),
+    };
+    return [{ ...range, ...values, to, strip: 1, lookup: this.key("jobs") }];
+  }
+
+  private parseClaims(
+    worker: string,
+    wanted: Wanted,
+    results: readonly OperationAnswer[],
+    revision: number,
+  ): Claim[] {
+    const claimOf = ({ attempts, id, isSuspect, position }: WaitingEntry, job?: Claim["job"]) => {
+      const key = this.key("active", `${worker}/${id}`);
+      return { id, key, revision, attempts: attempts + 1, isSuspect, worker, position, job };
+    };
+    if (wanted.by === "exchange") return [claimOf(wanted.entry)];
+    if (wanted.by === "conditions") {
+      return wanted.entries.flatMap((entry, at) =>
+        results[at]?.succeeded ? claimOf(entry, results[at].results?.at(-1)?.item) : [],
+      );
+    }
+    const { first } = wanted;
+    const [positionAt, idAt] = [this.key(first.folder), this.key("active", `${worker}/`)];
+    return (results[0]?.moved ?? []).map(({ from, key, lookup }) => {
+      const id = key.slice(idAt.length);
+      const position = from.slice(positionAt.length, -id.length - 1);
+      return claimOf({ ...first, id, position }, lookup);
+    });
+  }
+
+  private listHead(size: number): readonly Operation[] {
+    return WAITING_FOLDERS.map((folder) => ({ list: this.waitingPrefix(folder), limit: size }));
+  }
+
+  private parseHead(results: readonly OperationAnswer[], size: number, revision: number): Head {
+    const lists = WAITING_FOLDERS.map((folder, at) => ({
+      folder,
+      items: results[at]?.items ?? [],
+    }));
+    const entries = lists.flatMap(({ folder, items }) =>
+      items.flatMap((item) => this.waitingEntryOf(folder, item) ?? []),
+    );
+    const cutOffs = lists.flatMap(({ folder, items }) =>
+      items.slice(size - 1).map(({ key }) => ({ folder, key })),
+    );
+    return { entries, revision, cutOffs };
+  }
+
+  private async readClaims(rest: string, options: CallOptions): Promise<readonly Claim[]> {
+    const claims: Claim[] = [];
+    for await (const item of this.list({ ...options, prefix: this.key("active", rest) })) {
+      const [worker, entry] = this.parse("active", item);
+      if (entry !== null) claims.push({ ...entry, worker });
+    }
+    return claims;
+  }
+
+  private setWorker(worker: string, lease: string): Operation {
+    return { set: this.key("workers", worker), value: null, lease };
   }
 
   private isAlive(worker: string): Condition {
     return { key: this.key("workers", worker), exists: true };
   }
 
-  private dispose(claim: Claim, disposition: Disposition): readonly Operation[] {
-    const { id, attempts } = claim;
-    const release = { delete: claim.key };
-    if (disposition.type === "completed") return [release, { delete: this.key("jobs", id) }];
-    if (disposition.type === "failed") {
-      const state = { attempts, ...(disposition.isSuspect && { suspect: true }) };
-      return [release, this.enqueue(id, disposition.delayMs, state)];
-    }
-    const error = disposition.error.slice(0, ERROR_LENGTH_MAX).toWellFormed();
-    const failedAtMs = Math.floor(this.client.calls.runtime.wallMs());
-    return [release, { set: this.key("dead", id), value: { attempts, error, failedAtMs } }];
-  }
-
-  private claimOf(item: ListedKey): Claim[] {
-    const [worker, entry] = this.parse("active", item);
-    return entry === null ? [] : [{ ...entry, worker }];
+  private hasFence(worker: string, fence: number): Condition {
+    return { key: this.key("workers", worker), mod_revision: fence };
   }
 }
+
+const stateOf = (attempts: number, isSuspect: boolean) =>
+  isSuspect ? { attempts, suspect: true } : { attempts };

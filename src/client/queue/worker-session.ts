@@ -1,11 +1,13 @@
 /**
- * A worker's membership in a queue: its lease, its key and its watch. When the lease is lost, so
+ * A worker's membership in a queue: its lease, its key and its peers. When the lease is lost, so
  * are all claims of the session, and the worker opens a new one.
  */
 
 import { reopenDelayMs, retryUntilAborted } from "../calls/retry-loop";
 import type { Lease } from "../coordination/renewed-lease";
 import type { CallOptions } from "../http/call";
+import { pause } from "../http/runtime";
+import { anySignal } from "../http/signals";
 import { watch } from "../keys/watch";
 import { isClientError } from "../model/errors";
 import { type Emit, failure } from "../model/events";
@@ -14,56 +16,72 @@ import type { WatchedRevision } from "../model/results";
 import type { ClaimStore } from "./claims";
 import type { WorkerOptions } from "./options";
 
+/** A worker's turn lasts as long as two of its writes, within these bounds. */
+const TURN_MS = { min: 10, max: 100 } as const;
+/** A renewal is due when two thirds of the TTL are left, and overdue below this fraction. */
+const OVERDUE_BELOW = 0.6;
+const RENEWAL_CHECK_MS = 10;
+
 interface Retrying {
   readonly store: ClaimStore;
   readonly emit: Emit;
   readonly signal: AbortSignal;
 }
 
+/** Reports a failed request, and returns the delay before the next one. */
+export function onFailure({ emit, store }: Retrying, error: unknown): number {
+  emit({ source: "worker", type: "retrying", name: store.name, ...failure(error) });
+  // Refusals are retried too, because an operator can restore rights or free space.
+  const isBrief = isClientError(error) && (error.facts.retryable || error.code === "compacted");
+  return isBrief ? reopenDelayMs(store.client.calls.runtime) : REFUSED_RETRY_MS;
+}
+
 /** Repeats a request until it succeeds, and reports each failure. Throws only if it is aborted. */
 export async function retry<Result>(
-  { emit, signal, store }: Retrying,
+  retrying: Retrying,
   request: (bounds: CallOptions) => Promise<Result>,
 ): Promise<Result> {
+  const { signal, store } = retrying;
   const { runtime } = store.client.calls;
   const attempt = () => {
     signal.throwIfAborted();
     return request({ signal });
   };
   try {
-    return await retryUntilAborted(runtime, signal, attempt, (error) => {
-      emit({ source: "worker", type: "retrying", name: store.name, ...failure(error) });
-      // Refusals are retried too, because an operator can restore rights or free space.
-      const isBrief = isClientError(error) && (error.facts.retryable || error.code === "compacted");
-      return isBrief ? reopenDelayMs(runtime) : REFUSED_RETRY_MS;
-    });
+    return await retryUntilAborted(runtime, signal, attempt, (error) => onFailure(retrying, error));
   } catch (error) {
     throw signal.aborted ? signal.reason : error;
   }
 }
 
+/** Receives the changes of some folders. */
+export interface Follower {
+  /** Anything may have happened up to this revision, because the watch has only just started. */
+  onStart(revision: number): unknown;
+  onChanged(update: WatchedRevision): void;
+}
+
 export class WorkerSession {
-  /** Workers whose claims must be recovered. Null stands for any worker. */
-  readonly deadWorkers = new Set<string | null>();
   /** Aborted when the claims of this session may have become invalid. */
   readonly signal: AbortSignal;
-  /** The latest revision at which a job may have been enqueued, and at which the head was read. */
-  private enqueuedRevision = 0;
-  private readRevision = 0;
+  /** The `mod_revision` of the worker's key. See `claims.ts`. */
+  fence = 0;
+  /** How long the last write took. */
+  writeMs = 0;
+  /** The IDs of the queue's other workers, and how many of them sort before this one. */
+  private readonly peers = new Set<string>();
+  private peersBefore = 0;
   private readonly clusterId: string | null;
   private left: Promise<void> | null = null;
-  /** Ends the current `sleep`. */
-  wake: () => void = () => {};
 
   private constructor(
-    private readonly store: ClaimStore,
+    readonly store: ClaimStore,
     readonly id: string,
     private readonly lease: Lease,
-    private readonly emit: Emit,
+    readonly emit: Emit,
   ) {
     this.signal = lease.signal;
     this.clusterId = store.client.calls.cluster.id;
-    this.signal.addEventListener("abort", () => this.wake());
   }
 
   /** Joins the queue. Throws if the cluster is unavailable or refuses the worker. */
@@ -76,13 +94,13 @@ export class WorkerSession {
     const id = calls.runtime.drawIdempotencyKey();
     const session = new WorkerSession(store, id, lease, calls.emitter(options));
     try {
-      await store.join(id, lease.id, bounds);
+      const sentAtMs = calls.runtime.nowMs();
+      session.fence = await store.join(id, lease.id, bounds);
+      session.writeMs = calls.runtime.nowMs() - sentAtMs;
     } catch (error) {
       await session.leave();
       throw error;
     }
-    // The retries throw when the session is lost, which the worker learns from the signal.
-    session.retry(() => session.follow()).catch(() => {});
     return session;
   }
 
@@ -90,19 +108,44 @@ export class WorkerSession {
     return this.lease.id;
   }
 
-  /** Whether a job may have been enqueued since the head of the queue was read. */
-  get hasNewJobs(): boolean {
-    return this.enqueuedRevision > this.readRevision;
+  /** If a renewal of the lease is overdue, waits for it. Throws if the session is lost. */
+  async awaitRenewal(): Promise<void> {
+    const { lease, signal, store } = this;
+    let leftMs = lease.remainingMs();
+    if (leftMs >= OVERDUE_BELOW * lease.ttlMs) return;
+    // Only a renewal increases the remaining time.
+    for (let beforeMs = leftMs; leftMs <= beforeMs; leftMs = lease.remainingMs()) {
+      beforeMs = leftMs;
+      await pause(store.client.calls.runtime, RENEWAL_CHECK_MS, signal);
+      this.assertKept();
+    }
   }
 
-  markRead(revision: number): void {
-    this.readRevision = revision;
+  setPeer(worker: string, isAlive: boolean): void {
+    if (worker === this.id || this.peers.has(worker) === isAlive) return;
+    if (isAlive) this.peers.add(worker);
+    else this.peers.delete(worker);
+    if (worker < this.id) this.peersBefore += isAlive ? 1 : -1;
+  }
+
+  async readPeers(): Promise<void> {
+    const alive = await this.store.readWorkers({ signal: this.signal });
+    for (const worker of [...this.peers, ...alive]) this.setPeer(worker, alive.has(worker));
+  }
+
+  /**
+   * Returns how long this worker leaves a task to its peers. One worker does not wait, one waits a
+   * turn, two wait two turns, four wait three, and so on.
+   */
+  turnDelayMs(task: number): number {
+    const rank = (this.peersBefore + task) % (this.peers.size + 1);
+    const turnMs = Math.min(TURN_MS.max, Math.max(TURN_MS.min, 2 * this.writeMs));
+    return Math.ceil(Math.log2(rank + 1)) * turnMs;
   }
 
   /** Repeats a request until it succeeds. Throws when the session is lost. */
   retry<Result>(request: (bounds: CallOptions) => Promise<Result>): Promise<Result> {
-    const { emit, signal, store } = this;
-    return retry({ emit, signal, store }, (bounds) => {
+    return retry(this, (bounds) => {
       this.assertKept();
       return request(bounds);
     });
@@ -118,18 +161,6 @@ export class WorkerSession {
     this.lease.onKeyDeleted(this.store.key("workers", this.id));
   }
 
-  /** Waits for `wake`, a change in the queue or the loss of the session, for at most `delayMs`. */
-  sleep(delayMs: number | null): Promise<void> {
-    return new Promise((resolve) => {
-      const { runtime } = this.store.client.calls;
-      const cancelTimer = delayMs === null ? null : runtime.after(delayMs, resolve);
-      this.wake = () => {
-        cancelTimer?.();
-        resolve();
-      };
-    });
-  }
-
   /** Gives up the claims of this session. If no node responds, its lease expires. */
   leave(): Promise<void> {
     // In a restored cluster, the ID of the lease may belong to another client.
@@ -138,41 +169,27 @@ export class WorkerSession {
     return this.left ?? Promise.resolve();
   }
 
-  private get isClusterReplaced(): boolean {
-    return this.store.client.calls.cluster.isReplaced(this.clusterId);
-  }
-
-  /** Watches the queue until the session is lost or the watch fails. */
-  private async follow(): Promise<void> {
-    const { emit, signal, store } = this;
-    const prefix = [store.key("ready"), store.key("delayed"), store.key("workers")];
+  /** Watches prefixes in the background, until the session is lost or `stop` is aborted. */
+  follow(prefix: readonly string[], follower: Follower, stop?: AbortSignal): void {
+    const { emit, store } = this;
+    const signal = anySignal(store.client.calls.runtime, this.signal, stop);
     const onLost = (message: string) =>
       emit({ source: "worker", type: "retrying", name: store.name, ...failure(Error(message)) });
     const options = { prefix, progress: true, onLost, signal };
-    let isFirst = true;
-    for await (const update of watch(store.client.calls.fork(), options, this.clusterId)) {
-      // Anything may have happened before the watch started.
-      if (isFirst) {
-        this.enqueuedRevision = update.revision;
-        this.deadWorkers.add(null);
-        this.wake();
+    const read = async () => {
+      this.assertKept();
+      let isFirst = true;
+      for await (const update of watch(store.client.calls.fork(), options, this.clusterId)) {
+        if (isFirst) await follower.onStart(update.revision);
+        isFirst = false;
+        follower.onChanged(update);
       }
-      isFirst = false;
-      this.record(update);
-    }
+    };
+    // The retries throw only when the signal is aborted.
+    retry({ emit, signal, store }, read).catch(() => {});
   }
 
-  private record({ events, revision }: WatchedRevision): void {
-    const workers = this.store.key("workers");
-    for (const { key, type } of events) {
-      if (!key.startsWith(workers)) {
-        if (type === "set") this.enqueuedRevision = revision;
-      } else if (type === "delete") {
-        const worker = key.slice(workers.length);
-        if (worker === this.id) this.onKeyDeleted();
-        else this.deadWorkers.add(worker);
-      }
-    }
-    if (this.hasNewJobs || this.deadWorkers.size > 0) this.wake();
+  private get isClusterReplaced(): boolean {
+    return this.store.client.calls.cluster.isReplaced(this.clusterId);
   }
 }

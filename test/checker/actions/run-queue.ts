@@ -5,7 +5,11 @@ import type { JobPlan } from "../workloads/queue-programs";
 interface Params {
   /** The first nodes of the producer and the mirror. */
   readonly node: Target;
-  readonly workers: readonly { readonly node: Target; readonly concurrency: number }[];
+  readonly workers: readonly {
+    readonly node: Target;
+    readonly concurrency: number;
+    readonly timeoutMs?: number;
+  }[];
   readonly jobs: readonly JobPlan[];
 }
 
@@ -20,17 +24,21 @@ export const runQueue: ActionKind<Params> = {
     workers: Array.from({ length: random.pick([1, 1, 2]) }, () => ({
       node: drawTarget(random, plan),
       concurrency: random.whole(1, 2),
+      timeoutMs: random.pick([800, 10_000]),
     })),
     jobs: Array.from({ length: random.whole(1, 3) }, () => ({
       pauseMs: random.pick([0, 0, 600]),
       delayMs: random.pick([0, 0, 400]),
       workMs: random.pick([0, 50, 50, 500, 3000]),
       outcomes: Array.from({ length: ATTEMPTS_MAX }, () => random.pick(OUTCOMES)),
+      isInterrupted: random.chance(0.2),
     })),
   }),
   perform(run, { jobs, node, workers }) {
     run.queues.produce(run.target(node), jobs);
     run.queues.mirror(run.target(node));
-    for (const worker of workers) run.queues.work(run.target(worker.node), worker.concurrency);
+    for (const { concurrency, node: first, timeoutMs } of workers) {
+      run.queues.work(run.target(first), concurrency, timeoutMs);
+    }
   },
 };

@@ -18,12 +18,16 @@ export interface Attempt {
   readonly worker: string;
   readonly number: number;
   handler: "not started" | "running" | "succeeded" | "failed" | "aborted";
+  /** Whether its worker was closed while the handler ran, and may therefore release it. */
+  isInterrupted?: boolean;
 }
 
 interface Job {
   /** The key of its state without the queue's name, or null once it is completed or deleted. */
   state: string | null;
   readonly attempts: Map<number, Attempt>;
+  /** How many of its claims were released, and do not count. */
+  releases: number;
 }
 
 const SPANS = [spanOfPrefix(textToKey(`${QUEUE}/`))];
@@ -47,6 +51,11 @@ export class QueueModel {
     this.check();
     const isOpen = ({ state }: Job) => state !== null && folderOf(state) !== "dead";
     return [...this.#jobs].flatMap(([id, job]) => (isOpen(job) ? [id] : []));
+  }
+
+  get claimCount(): number {
+    this.check();
+    return [...this.#jobs.values()].reduce((sum, { attempts }) => sum + attempts.size, 0);
   }
 
   /** The number of claims for which a handler has started. */
@@ -120,7 +129,7 @@ export class QueueModel {
       }
       const [state = null] = states;
       const job = this.#jobs.get(id);
-      if (job === undefined) this.#jobs.set(id, { state, attempts: new Map() });
+      if (job === undefined) this.#jobs.set(id, { state, attempts: new Map(), releases: 0 });
       else if (job.state !== state) this.#checkMove(id, job, state, before);
     }
   }
@@ -131,24 +140,27 @@ export class QueueModel {
     const worker = (to === "active" ? state?.split("/")[1] : last?.worker) ?? "";
     const isAlive = before.has(`workers/${worker}`);
     const hasFailed = from === "active" && (!isAlive || last?.handler === "failed");
+    const used = job.attempts.size - job.releases;
+    const mayRelease = last?.handler === "not started" || last?.isInterrupted;
     const isAllowed = {
+      ready: from === "active" && isAlive && mayRelease,
       active: (from === "ready" || from === "delayed") && isAlive,
       completed: from === "active" && isAlive && last?.handler === "succeeded",
-      delayed: hasFailed && job.attempts.size < ATTEMPTS_MAX,
-      dead: hasFailed && job.attempts.size === ATTEMPTS_MAX,
+      delayed: hasFailed && used < ATTEMPTS_MAX,
+      dead: hasFailed && used === ATTEMPTS_MAX,
     }[to];
     if (!isAllowed) {
       const facts = JSON.stringify({ ...last, isAlive });
       this.violate(`${id} goes from ${from} to ${to}; its last attempt is ${facts}`);
     }
     job.state = state;
+    if (to === "ready") job.releases++;
     if (to !== "active") return;
-    const number = job.attempts.size + 1;
+    const number = used + 1;
     job.attempts.set(this.#revision, { id, worker, number, handler: "not started" });
   }
 }
 
-/** A queue deletes only single keys. */
 /** Whether either branch of a transaction deletes a range of keys. */
 export const deletesRange = ({ failure, success }: Txn): boolean =>
   [...success, ...failure].some((step) =>

@@ -1,8 +1,11 @@
 /** Bugs in the client's job queue and mirror. */
 import { Mirror } from "../../../src/client/keys/mirror";
 import type { Operation, Txn } from "../../../src/client/keys/txn";
+import { Backlog } from "../../../src/client/queue/backlog";
 import { ClaimStore } from "../../../src/client/queue/claims";
-import { QueueWorker } from "../../../src/client/queue/worker";
+import { ClusterLimits } from "../../../src/client/queue/cluster-limits";
+import { HeldClaims } from "../../../src/client/queue/held-claims";
+import { JobRunner } from "../../../src/client/queue/job-runner";
 import { WorkerSession } from "../../../src/client/queue/worker-session";
 import { QUEUE_SAFETY } from "../models/queue-model";
 import { type JobPlan, MIRRORS, QUEUE_DRAINS } from "../workloads/queue-programs";
@@ -81,12 +84,33 @@ const editing = (method: string, countCall: () => void, edit: (txn: Txn) => Txn)
       },
   );
 
-/** Changes the moves of a claim, which are nested transactions. */
-const editingMoves = (countCall: () => void, edit: (move: Txn) => Txn) =>
-  editing("claim", countCall, (txn) => ({
-    ...txn,
-    then: txn.then?.map((step) => ("if" in step ? edit(step) : step)),
-  }));
+/** Changes the operations of an exchange. */
+const editingSteps = (countCall: () => void, edit: (step: Operation) => Operation) =>
+  editing("exchange", countCall, (txn) => ({ ...txn, then: txn.then?.map(edit) }));
+
+/** Changes the claims by conditions, which a worker then uses as it does below level 6. */
+const editingClaims = (countCall: () => void, edit: (claim: Txn) => Txn) => [
+  replace(ClusterLimits.prototype, "checkMove", () => () => false),
+  editingSteps(countCall, (step) => ("if" in step ? edit(step) : step)),
+];
+
+/** Adds two jobs. No response reaches the worker from its first claim until that has timed out. */
+const losingAClaim: Script = {
+  seedsMax: 1,
+  play(stage) {
+    const { kit, run } = stage;
+    const { cluster, queues } = run;
+    kit.until(() => kit.nodes.every((node) => run.past.isKeptOn(node)));
+    const job = { pauseMs: 0, delayMs: 0, workMs: 0, outcomes: ["succeed", "succeed"] } as const;
+    const host = queues.work(cluster.first, 1, 300);
+    queues.produce(cluster.first, [{ ...job, pauseMs: 300 }, job]);
+    cluster.runUntil(() => queues.model.claimCount > 0, 2000);
+    for (const node of kit.nodes) host.cut(node, ["toClient"]);
+    cluster.run(400);
+    host.heal();
+    queues.checkDrained(kit.nodes);
+  },
+};
 
 /** Replaces a method or a getter with one that returns a constant. */
 const constant = (owner: object, name: string, countCall: () => void, result: unknown) =>
@@ -102,7 +126,7 @@ export const queueMutants: readonly Mutant[] = [
     source: "ours",
     caughtBy: [QUEUE_SAFETY],
     patches: (countCall) => [
-      editing("finish", countCall, (txn) => ({ ...txn, if: txn.if?.slice(0, 1) })),
+      editing("exchange", countCall, (txn) => ({ ...txn, if: txn.if?.slice(1) })),
     ],
     script: runningOneJob({}, 1, revokeUnnoticed),
   },
@@ -111,7 +135,10 @@ export const queueMutants: readonly Mutant[] = [
     bug: "A claim does not check that the job is still waiting, so two workers get it.",
     source: "ours",
     caughtBy: [QUEUE_SAFETY],
-    patches: (countCall) => [editingMoves(countCall, (move) => ({ ...move, if: [] }))],
+    patches: (countCall) => [
+      ...editingClaims(countCall, (claim) => ({ ...claim, if: [] })),
+      replace(WorkerSession.prototype, "turnDelayMs", () => () => 0),
+    ],
     script: runningOneJob({ delayMs: 50 }, 3),
   },
   {
@@ -127,7 +154,7 @@ export const queueMutants: readonly Mutant[] = [
           for (const step of txn.then ?? []) if ("lease" in step) lease = step.lease;
           return txn;
         }),
-        editingMoves(countCall, (move) => ({ ...move, then: move.then?.map(leased) })),
+        ...editingClaims(countCall, (claim) => ({ ...claim, then: claim.then?.map(leased) })),
       ];
     },
     script: runningOneJob({ outcomes: ["crash", "succeed"] }, 1),
@@ -156,7 +183,7 @@ export const queueMutants: readonly Mutant[] = [
     bug: "An idle worker does not notice new jobs.",
     source: "ours",
     caughtBy: [QUEUE_DRAINS],
-    patches: (countCall) => [constant(WorkerSession.prototype, "hasNewJobs", countCall, false)],
+    patches: (countCall) => [constant(Backlog.prototype, "onChanged", countCall, undefined)],
     script: runningOneJob({}, 1),
   },
   {
@@ -183,13 +210,13 @@ export const queueMutants: readonly Mutant[] = [
     source: "ours",
     caughtBy: [QUEUE_SAFETY],
     patches: (countCall) => [
-      replace<(session: Pick<WorkerSession, "signal">, ...job: unknown[]) => unknown>(
-        QueueWorker.prototype,
-        "callHandler",
-        (callHandler) =>
-          function (this: QueueWorker, _, ...job) {
+      replace<JobRunner["run"]>(
+        JobRunner.prototype,
+        "run",
+        (run) =>
+          function (this: JobRunner, claim, _, done) {
             countCall();
-            return callHandler.call(this, new AbortController(), ...job);
+            return run.call(this, claim, new AbortController().signal, done);
           },
       ),
     ],
@@ -213,5 +240,35 @@ export const queueMutants: readonly Mutant[] = [
       ),
     ],
     script: runningOneJob({}, 1),
+  },
+  {
+    id: "J9",
+    bug: "A worker does not adopt the claims of a request whose outcome was unknown.",
+    source: "ours",
+    caughtBy: [QUEUE_DRAINS],
+    patches: (countCall) => [constant(HeldClaims.prototype, "replaceAll", countCall, undefined)],
+    script: losingAClaim,
+  },
+  {
+    id: "J10",
+    bug: "A claim by `move` does not count the attempt in the job's state.",
+    source: "ours",
+    caughtBy: [QUEUE_SAFETY],
+    patches: (countCall) => [
+      editingSteps(countCall, (step) => ("move" in step ? { ...step, value: undefined } : step)),
+    ],
+    script: runningOneJob({ outcomes: ["crash", "succeed"] }, 1),
+  },
+  {
+    id: "J11",
+    bug: "A job that a closed worker releases has used an attempt.",
+    source: "ours",
+    caughtBy: [QUEUE_SAFETY],
+    patches: (countCall) => [
+      editingSteps(countCall, (step) =>
+        "set" in step ? { ...step, value: { attempts: 1 } } : step,
+      ),
+    ],
+    script: runningOneJob({ isInterrupted: true }, 1),
   },
 ];

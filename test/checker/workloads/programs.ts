@@ -101,13 +101,13 @@ export class Programs {
    * Like `client`, for a program that must still reach the cluster at the end of the run. A client
    * does not discover members, so this one also gets the endpoints of nodes that may join later.
    */
-  longLivedClient(host: ClientHost, first: SimulatedNode): Client {
+  longLivedClient(host: ClientHost, first: SimulatedNode, timeoutMs?: number): Client {
     const { cluster } = this.#run;
     const { setup } = this.#run.scenario;
     const ids = Array.from({ length: NODES_MAX }, (_, index) => ({ id: index + 1 }));
     const later = ids.slice(cluster.nodes.length, setup.churn ? NODES_MAX : hostCount(setup));
     const nodes = [first, ...host.random.shuffled(cluster.nodes), ...later];
-    return host.createClient({ endpoints: nodes.map(endpointOf), token: ADMIN_TOKEN });
+    return host.createClient({ endpoints: nodes.map(endpointOf), token: ADMIN_TOKEN, timeoutMs });
   }
 
   /** Repeats an etcd call at random nodes until it succeeds; null after `tries` failures. */

@@ -31,6 +31,8 @@ export interface JobPlan {
   readonly workMs: number;
   /** The outcome of each attempt. */
   readonly outcomes: readonly Outcome[];
+  /** Whether a deployment closes the first worker that runs the job. */
+  readonly isInterrupted?: boolean;
 }
 
 const PLAIN_JOB: JobPlan = { pauseMs: 0, delayMs: 0, workMs: 0, outcomes: ["succeed"] };
@@ -45,6 +47,7 @@ export class QueuePrograms {
   readonly model: QueueModel;
   readonly #run: Run;
   readonly #plans = new Map<string, JobPlan & { readonly dueAtMs: number }>();
+  readonly #interrupted = new Set<string>();
   readonly #handlings = new Set<Handling>();
   readonly #producers = new Set<ClientHost>();
   readonly #workers = new Map<ClientHost, QueueWorker | null>();
@@ -75,9 +78,16 @@ export class QueuePrograms {
     return host;
   }
 
-  work(first: SimulatedNode, concurrency: number): ClientHost {
-    const host = this.#start("worker", first, async (client) => {
-      const handler = (job: Job<unknown>, signal: AbortSignal) => this.#handle(host, job, signal);
+  /** With a `timeoutMs` below the TTL, a worker outlives requests whose outcome is unknown. */
+  work(first: SimulatedNode, concurrency: number, timeoutMs?: number): ClientHost {
+    const { programs } = this.#run;
+    const host = programs.start("worker", async () => {
+      const client = programs.longLivedClient(host, first, timeoutMs);
+      const handler = (job: Job<unknown>, signal: AbortSignal) => {
+        const running = [...this.#handlings].filter((handling) => handling.host === host);
+        if (running.length >= concurrency) this.model.violate("a worker exceeds its concurrency");
+        return this.#handle(host, job, signal);
+      };
       const onEvent = ({ source }: { source: string }) => source === "job" && this.#closeIfDone();
       const start = () => client.queue(QUEUE).work(handler, { ...WORKER, concurrency, onEvent });
       this.#workers.set(host, await this.#untilStarted(host, start));
@@ -164,6 +174,17 @@ export class QueuePrograms {
     }
   }
 
+  /** Closes a worker without waiting for its handlers, and starts another one. */
+  #deploy(host: ClientHost, worker: QueueWorker): void {
+    this.#workers.delete(host);
+    this.#run.programs.runOn(host, async () => {
+      for (const { attempt, host: own } of this.#handlings) attempt.isInterrupted ||= own === host;
+      await worker.close({ timeoutMs: 0 });
+      host.kill();
+    });
+    this.#run.later(RESTART_MS, () => this.work(this.#run.programs.anyNode(host), 1));
+  }
+
   async #handle(host: ClientHost, job: Job<unknown>, signal: AbortSignal): Promise<void> {
     const { id, token } = job;
     const attempt = this.model.onStarted(id, token, job.attempt);
@@ -180,6 +201,11 @@ export class QueuePrograms {
     }
     const handling = { attempt, host, signal };
     this.#handlings.add(handling);
+    const worker = this.#workers.get(host);
+    if (plan.isInterrupted && worker && !this.#interrupted.has(id)) {
+      this.#interrupted.add(id);
+      this.#deploy(host, worker);
+    }
     // The handler ignores its signal, so that it outlives a lost claim.
     await host.sleep(plan.workMs);
     this.#handlings.delete(handling);

@@ -1,0 +1,209 @@
+/**
+ * What a worker knows of the waiting jobs: which ones it claims next, and when it reads them again.
+ * This knowledge may be outdated, because every claim is checked by the cluster.
+ *
+ * A watch announces a new job to all idle workers. They take turns, so that they do not all write:
+ * each job ranks the workers, and only the first one acts at once. The others wait, in groups of
+ * doubling size, and do nothing if the watch reports in the meantime that the job was claimed.
+ */
+
+import type { CallOptions } from "../http/call";
+import type { ClientRuntime } from "../http/runtime";
+import type { WatchedRevision } from "../model/results";
+import { type ClaimStore, type Head, OPERATIONS, type WaitingEntry, type Wanted } from "./claims";
+import { TIME_DIGITS } from "./store";
+
+/** The most jobs that one transaction claims. */
+const CLAIMS_MAX = 32;
+/** The most jobs, beyond those that it needs, among which a worker chooses under contention. */
+const SPREAD_MAX = 128;
+/** Beyond this number of announced jobs, the worker reads the head instead. */
+const ANNOUNCED_MAX = 64;
+
+/** What the worker can claim now. */
+export interface Capacity {
+  readonly slots: number;
+  readonly operations: number;
+  readonly canMove: boolean;
+}
+
+export interface BacklogOptions {
+  readonly concurrency: number;
+  readonly mayRun: (entry: WaitingEntry) => boolean;
+  /** Returns how long this worker leaves a task to others. Equal numbers give equal rankings. */
+  readonly turnDelayMs: (task: number) => number;
+}
+
+interface Announced {
+  readonly entry: WaitingEntry;
+  /** The monotonic time at which the watch reported it. */
+  readonly atMs: number;
+}
+
+export class Backlog {
+  private readonly runtime: ClientRuntime;
+  /** Null if it must be read. Its entries are sorted by position. */
+  private head: Head | null = null;
+  /** The wall time of `head`. Jobs that became due later may be behind jobs that it lacks. */
+  private headAtMs = 0;
+  /** The jobs that were enqueued after `head` and are still waiting, by key. */
+  private readonly announced = new Map<string, Announced>();
+  /** Up to this revision, jobs may have been enqueued that are not in `announced`. */
+  private missedRevision = 0;
+  /**
+   * How many extra jobs the worker chooses among when it claims by conditions. It grows when
+   * another worker wins a job, so that busy workers do not all compete for the first one.
+   */
+  private spread = 0;
+  /** The key at which a `move` took nothing. If its job still waits, a condition claims it. */
+  private unmovedKey: string | null = null;
+
+  constructor(
+    private readonly store: ClaimStore,
+    private readonly options: BacklogOptions,
+  ) {
+    this.runtime = store.client.calls.runtime;
+  }
+
+  /** How many jobs of each folder the next head should have. */
+  get headSize(): number {
+    return Math.min(CLAIMS_MAX, this.options.concurrency) + this.spread;
+  }
+
+  /** Whether a folder may have jobs for this worker behind the keys that it must skip. */
+  get isObstructed(): boolean {
+    return this.head?.cutOffs.some(({ folder }) => this.isObstructedIn(folder)) ?? false;
+  }
+
+  setHead(head: Head | null): void {
+    this.head = head && { ...head, entries: head.entries.toSorted(byPosition) };
+    this.headAtMs = this.runtime.wallMs();
+    for (const [key, { entry }] of this.announced) {
+      if (entry.revision <= (head?.revision ?? 0)) this.announced.delete(key);
+    }
+  }
+
+  /** Reads the head, and continues past the keys that this worker must skip. */
+  async read(options: CallOptions): Promise<void> {
+    if (!this.isObstructed) this.setHead(await this.store.readHead(this.headSize, options));
+    const { head } = this;
+    if (head === null || !this.isObstructed) return;
+    const entries = [...head.entries];
+    const obstructed = head.cutOffs.filter(({ folder }) => this.isObstructedIn(folder));
+    for (const { folder, key } of obstructed) {
+      let missing = this.headSize;
+      for await (const entry of this.store.waitingAfter(folder, key, options)) {
+        entries.push(entry);
+        if (entry.dueAtMs > this.headAtMs) break;
+        if (!entry.isSuspect && this.options.mayRun(entry) && --missing === 0) break;
+      }
+    }
+    const cutOffs = head.cutOffs.filter((cutOff) => !obstructed.includes(cutOff));
+    this.head = { ...head, entries: entries.sort(byPosition), cutOffs };
+  }
+
+  /** Returns the jobs to claim, or null if none is known or none fits. */
+  choose({ canMove, operations, slots }: Capacity): Wanted | null {
+    const count = Math.min(CLAIMS_MAX, slots);
+    const due = this.dueEntries().slice(0, count + this.spread);
+    const [first] = due;
+    if (first === undefined || count < 1 || this.isObstructed) return null;
+    if (canMove && operations >= OPERATIONS.move && first.key !== this.unmovedKey) {
+      const next = due.slice(0, count);
+      const differs = ({ attempts, folder, isSuspect }: WaitingEntry) =>
+        isSuspect || folder !== first.folder || attempts !== first.attempts;
+      const limit = next.some(differs) ? next.findIndex(differs) : next.length;
+      // Jobs of alternating kinds would take a request each.
+      if (2 * limit >= next.length) return { by: "move", first, limit };
+    }
+    const fitting = Math.min(count, Math.floor(operations / OPERATIONS.conditions));
+    return fitting > 0 ? { by: "conditions", entries: this.sample(due, fitting) } : null;
+  }
+
+  /** Returns a claim that fits the lowest limits, or null if no job is known. */
+  chooseOne(): Wanted | null {
+    const [entry] = this.sample(this.dueEntries(), 1);
+    return entry ? { by: "exchange", entry } : null;
+  }
+
+  /** Returns the jobs that this worker may claim, in their order, with at most one suspect. */
+  dueEntries(): readonly WaitingEntry[] {
+    const due = (this.head?.entries ?? []).filter(
+      (entry) => entry.dueAtMs <= this.headAtMs && this.options.mayRun(entry),
+    );
+    const suspect = due.find(({ isSuspect }) => isSuspect);
+    return suspect ? due.filter((entry) => !entry.isSuspect || entry === suspect) : due;
+  }
+
+  /** Records how many of the wanted jobs the worker got. */
+  onClaimed(wanted: Wanted, count: number): void {
+    if (wanted.by === "move") {
+      this.spread = 0;
+      if (count === 0) this.unmovedKey = wanted.first.key;
+      return;
+    }
+    const tried = wanted.by === "conditions" ? wanted.entries.length : 1;
+    this.spread =
+      count < tried ? Math.min(SPREAD_MAX, 2 * this.spread + tried) : Math.floor(this.spread * 0.9);
+  }
+
+  /** Returns the time until the head should be read, if the worker has a free slot by then. */
+  msUntilRead(): number {
+    const { head, runtime } = this;
+    if (head === null || head.revision < this.missedRevision || this.isObstructed) return 0;
+    const [nowMs, wallMs] = [runtime.nowMs(), runtime.wallMs()];
+    const delayOf = ({ position }: WaitingEntry) => this.options.turnDelayMs(taskOf(position));
+    const next = head.entries.find(({ dueAtMs }) => dueAtMs > this.headAtMs);
+    let leftMs = next ? next.dueAtMs - wallMs + delayOf(next) : Number.POSITIVE_INFINITY;
+    for (const { atMs, entry } of this.announced.values()) {
+      leftMs = Math.min(leftMs, Math.max(atMs - nowMs, entry.dueAtMs - wallMs) + delayOf(entry));
+    }
+    return leftMs;
+  }
+
+  /** Records that no watch has reported the jobs up to this revision. */
+  onMissed(revision: number): void {
+    this.missedRevision = revision;
+    this.announced.clear();
+  }
+
+  /** Records the changes of the waiting folders. */
+  onChanged({ events, revision }: WatchedRevision): void {
+    if (revision <= (this.head?.revision ?? 0)) return;
+    const ready = this.store.key("ready");
+    for (const event of events) {
+      const { key } = event;
+      const folder = key.startsWith(ready) ? "ready" : "delayed";
+      const item = event.type === "set" && { ...event, mod_revision: revision };
+      const entry = item ? this.store.waitingEntryOf(folder, item) : null;
+      if (entry === null) this.announced.delete(key);
+      else if (this.announced.size === ANNOUNCED_MAX) this.onMissed(revision);
+      else this.announced.set(key, { entry, atMs: this.runtime.nowMs() });
+    }
+  }
+
+  private isObstructedIn(folder: WaitingEntry["folder"]): boolean {
+    const endsSearch = (entry: WaitingEntry) =>
+      entry.dueAtMs > this.headAtMs || this.options.mayRun(entry);
+    return !this.head?.entries.some((entry) => entry.folder === folder && endsSearch(entry));
+  }
+
+  /** Returns `count` of the first entries at random, in their order. */
+  private sample(entries: readonly WaitingEntry[], count: number): readonly WaitingEntry[] {
+    let missing = count;
+    return entries.slice(0, count + this.spread).filter((_, index, { length }) => {
+      const isChosen = this.runtime.random() * (length - index) < missing;
+      if (isChosen) missing--;
+      return isChosen;
+    });
+  }
+}
+
+const byPosition = (left: WaitingEntry, right: WaitingEntry): number =>
+  left.position < right.position ? -1 : 1;
+
+/** Hashes a position, so that jobs at regular intervals do not all rank the same worker first. */
+function taskOf(position: string): number {
+  const sum = Number(position.slice(0, TIME_DIGITS)) + Number(position.slice(TIME_DIGITS));
+  return Math.imul(sum, 0x9e3779b1) >>> 12;
+}

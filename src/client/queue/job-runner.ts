@@ -1,0 +1,79 @@
+/** Runs the handler of a worker, and decides what becomes of each attempt. It outlasts sessions. */
+
+import type { ClientRuntime } from "../http/runtime";
+import { withFullKey } from "../keys/scope";
+import { type Emit, type JobEventType, messageOf } from "../model/events";
+import type { StoredValue } from "../model/values";
+import type { Claim, ClaimStore, Disposition } from "./claims";
+import type { JobHandler, WorkerSettings } from "./options";
+
+/** How an attempt has ended. */
+export interface Outcome {
+  readonly disposition: Disposition;
+  readonly failed: { readonly error: unknown } | null;
+}
+
+const COMPLETED: Outcome = { disposition: { type: "completed" }, failed: null };
+
+export class JobRunner {
+  /** The claims whose handlers have not returned, even if those claims are lost. */
+  readonly running = new Set<Claim>();
+  private readonly runtime: ClientRuntime;
+
+  constructor(
+    private readonly store: ClaimStore,
+    private readonly handler: JobHandler<StoredValue>,
+    readonly settings: WorkerSettings,
+    private readonly emit: Emit,
+  ) {
+    this.runtime = store.client.calls.runtime;
+  }
+
+  /** Calls the handler, and `done` in the same step in which its slot becomes free. */
+  async run(claim: Claim, signal: AbortSignal, done: (outcome: Outcome) => void): Promise<void> {
+    const { id, attempts: attempt, revision: token } = claim;
+    this.running.add(claim);
+    this.report("started", claim, null);
+    let outcome = COMPLETED;
+    try {
+      const conditions = this.store.conditionsOf(claim).map(withFullKey);
+      const value = claim.job?.value ?? null;
+      await this.handler({ id, value, attempt, token, claim: conditions }, signal);
+    } catch (error) {
+      outcome = this.afterFailure(claim, error);
+    }
+    this.running.delete(claim);
+    done(outcome);
+  }
+
+  /** The death of a worker counts as a failure, because the job may be its cause. */
+  afterDeath(claim: Claim): Outcome {
+    const error = new Error("the worker died or lost its lease while running the job");
+    // After an ordinary crash, the jobs run in parallel again.
+    const isSuspect = claim.attempts >= Math.min(2, this.settings.maxAttempts - 1);
+    return this.afterFailure(claim, error, isSuspect);
+  }
+
+  /** Reports an outcome that the cluster has recorded. */
+  reportEnd(claim: Claim, { disposition: { type }, failed }: Outcome): void {
+    this.report(type === "released" || type === "missing" ? "abandoned" : type, claim, failed);
+  }
+
+  report(type: JobEventType, claim: Claim, failed: Outcome["failed"]): void {
+    const { id, attempts: attempt } = claim;
+    const cause = failed ? `: ${messageOf(failed.error)}` : "";
+    const message = `job ${id}, attempt ${attempt}${cause}`;
+    const { name } = this.store;
+    this.emit({ source: "job", type, name, message, job: { id, attempt }, ...failed });
+  }
+
+  private afterFailure({ attempts }: Claim, error: unknown, isSuspect = false): Outcome {
+    const { backoffMs, maxAttempts, maxBackoffMs } = this.settings;
+    const failed = { error };
+    if (attempts >= maxAttempts) return { disposition: { type: "dead", cause: error }, failed };
+    // The jitter separates jobs that failed together. The exponent is capped, as 0 × ∞ is NaN.
+    const factor = 2 ** Math.min(attempts - 1, 64) * (1 + this.runtime.random() / 4);
+    const delayMs = Math.min(maxBackoffMs, backoffMs * factor);
+    return { disposition: { type: "failed", isSuspect, delayMs }, failed };
+  }
+}
