@@ -3,7 +3,10 @@
  * subclass because `await` does not call the `then` of a plain promise.
  */
 export class WatchedPromise<Value> extends Promise<Value> {
-  static override readonly [Symbol.species] = Promise;
+  // Next.js 14 compiles a static field into an assignment, which the inherited getter rejects.
+  static override get [Symbol.species](): PromiseConstructor {
+    return Promise;
+  }
   private onAwaited: () => void = () => {};
 
   /** Returns a promise that settles as `source` does. Its rejection never counts as unhandled. */
