@@ -102,15 +102,18 @@ export {
 } from "./model/values";
 export type { Namespace } from "./namespace";
 export type { ConflictOptions } from "./order/conflicts";
+export type { ErrorSummary, Failure } from "./queue/dead-letter";
 export type {
   AddOptions,
   AddResult,
   Job,
   JobHandler,
   JobOptions,
+  NewJob,
+  RescheduleOptions,
   WorkerOptions,
 } from "./queue/options";
-export type { DeadLetter, DeadLetters, Queue, QueueCounts } from "./queue/queue";
+export type { DeadLetter, DeadLetters, JobStatus, Queue, QueueCounts } from "./queue/queue";
 export type { TransactionQueue } from "./queue/transaction-queue";
 export type { QueueWorker } from "./queue/worker";
 export type { Transaction } from "./transact";

@@ -9,7 +9,7 @@ import { invalidRequestError } from "./http/error-mapping";
 import { txnOperation } from "./keys/key-operation";
 import { RevisionReader } from "./keys/revision-reader";
 import type { Scope } from "./keys/scope";
-import { TransactionState } from "./keys/transact-state";
+import { isRefused, TransactionState } from "./keys/transact-state";
 import type { Txn } from "./keys/txn";
 import { isTxnAnswer, type KeyValue } from "./model/responses";
 import type { StoredValue, Writable } from "./model/values";
@@ -179,7 +179,13 @@ export function transact<Stored, Input, Result>(
     }
     if ((await isOvertaken()) || state.isOutdated) return CONFLICT;
     if (txn === null) return result;
-    const { succeeded } = await keyCalls.send(txnOperation(txn), isTxnAnswer, turn.commitBounds());
+    const required = state.withoutOptional(txn);
+    const commit = (sent: Txn, hasFallback: boolean) =>
+      keyCalls.send(txnOperation(sent, hasFallback), isTxnAnswer, turn.commitBounds());
+    const { succeeded } = await commit(txn, required !== null).catch((error) => {
+      if (required === null || !isRefused(error)) throw error;
+      return commit(required, false);
+    });
     if (succeeded) turn.onCommitted();
     return succeeded ? result : CONFLICT;
   });

@@ -106,6 +106,11 @@ const RULES = {
     own: ["delayMs", "id"],
     rejected: [...WORKER, ...CONDITIONS, "lease", "idempotencyKey", "schema"],
   },
+  "queue.addMany": {
+    rejected: [...WORKER, ...CONDITIONS, "delayMs", "id", "lease", "idempotencyKey", "schema"],
+  },
+  "queue.job": { rejected: [...CONDITIONS, "delayMs", "idempotencyKey", "schema"] },
+  "queue.reschedule": { own: ["delayMs"], rejected: [...WORKER, ...CONDITIONS, "idempotencyKey"] },
   "queue.work": { own: WORKER, rejected: ["delayMs", "lease", "schema", "onLost"] },
   lockQueue: { own: ["schema"], rejected: POSITIONS },
   leaders: { own: ["onLost", "onEvent", "schema"], rejected: POSITIONS },

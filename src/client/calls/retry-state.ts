@@ -53,7 +53,10 @@ export class RetryState {
   private hasReachedNode = false;
 
   constructor(
-    private readonly call: Pick<Call<unknown>, "confirmsDenial" | "idempotencyKey" | "retryPolicy">,
+    private readonly call: Pick<
+      Call<unknown>,
+      "confirmsDenial" | "hasFallback" | "idempotencyKey" | "retryPolicy"
+    >,
     private readonly endpointCount: number,
   ) {}
 
@@ -76,6 +79,7 @@ export class RetryState {
     this.byEndpoint.set(endpoint, failure);
     if (this.explainsMore(failure)) this.lastFailure = failure;
     if (FINAL_CODES.has(failure.code)) return false;
+    if (failure.code === "not_enabled" && this.call.hasFallback) return false;
     if (!NO_NODE_CODES.has(failure.code)) this.hasReachedNode = true;
     const isSafeToRepeat = outcome === "unknown" && this.call.retryPolicy === "repeatable";
     const canSucceedOnRetry = retryable || isSafeToRepeat || this.maySucceedElsewhere(failure);

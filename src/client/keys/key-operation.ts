@@ -35,15 +35,17 @@ interface TxnOperation {
   readonly txn: string;
   /** Whether it contains a `JsonText`, which could end a line or add fields to it. */
   readonly isUnchecked: boolean;
+  readonly hasFallback: boolean;
 }
 
 /** A call on full keys. It shares nothing mutable with the caller. */
 export type KeyOperation = GetOperation | SetOperation | DeleteOperation | TxnOperation;
 
-/** Throws `invalid_request` for a value that JSON would change. */
-export const txnOperation = (txn: Txn | JsonText): TxnOperation => ({
+/** Throws `invalid_request` for a value that JSON would change. `Call` explains `hasFallback`. */
+export const txnOperation = (txn: Txn | JsonText, hasFallback = false): TxnOperation => ({
   txn: txnBody(txn),
   isUnchecked: hasJsonText(txn),
+  hasFallback,
 });
 
 /** Returns the call that runs an operation. Without an idempotency key, it must be a read. */
@@ -63,7 +65,15 @@ export function toCall<Data>(
   const key = keyInUrl(operation);
   const sendChecked = async (attempt: Attempt) => (await checkUrl(key, attempt)) ?? send(attempt);
   const sendWrite = avoidsUrl && ALTERED_BY_PROXIES.test(key) ? sendChecked : send;
-  return { retryPolicy: "repeatable", idempotencyKey, shape, batched, send: sendWrite };
+  const hasFallback = "txn" in operation && operation.hasFallback;
+  return {
+    retryPolicy: "repeatable",
+    idempotencyKey,
+    shape,
+    batched,
+    hasFallback,
+    send: sendWrite,
+  };
 }
 
 /**

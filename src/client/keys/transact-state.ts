@@ -37,10 +37,20 @@ interface BufferedSet extends TtlOptions {
   /** Validates the value before the commit. */
   readonly scope: Scope;
 }
-type BufferedWrite =
+type BufferedWrite = (
   | BufferedSet
   | { readonly kind: "touch"; readonly ttlMs: number }
-  | { readonly kind: "delete" };
+  | { readonly kind: "delete" }
+) & {
+  /** Set if the transaction may commit without this write. */
+  readonly isOptional?: boolean;
+};
+
+const REFUSALS: readonly string[] = ["invalid_request", "not_enabled", "out_of_space", "too_large"];
+
+/** Whether a node has refused a transaction that it may accept with fewer operations. */
+export const isRefused = (error: unknown): boolean =>
+  isClientError(error) && error.facts.outcome === "not_applied" && REFUSALS.includes(error.code);
 
 export class TransactionState {
   /** Set if the revision was compacted during the run, even if the function caught the error. */
@@ -89,7 +99,7 @@ export class TransactionState {
     const writes = new Map(this.writesUnder(prefix));
     const stored =
       this.listings.get(prefix) ??
-      (await this.read([prefixAccess(prefix)], (reader) => reader.list(prefix)));
+      (await this.peek([prefixAccess(prefix)], (reader) => reader.list(prefix)));
     this.listings.set(prefix, stored);
     const items = stored.flatMap((item) => {
       if (item.key_encoding) return item;
@@ -109,7 +119,7 @@ export class TransactionState {
     const writes = this.writesUnder(prefix);
     let count =
       this.counts.get(prefix) ??
-      (await this.read([prefixAccess(prefix)], (reader) => reader.count(prefix)));
+      (await this.peek([prefixAccess(prefix)], (reader) => reader.count(prefix)));
     this.counts.set(prefix, count);
     await this.load(writes.map(([key]) => key));
     for (const [key, { kind }] of writes) {
@@ -164,6 +174,13 @@ export class TransactionState {
     return txn;
   }
 
+  /** Returns the result of `finish` without its optional writes, or null if it has none. */
+  withoutOptional(txn: Txn): Txn | null {
+    const writes = [...this.writes.values()];
+    if (!writes.some(({ isOptional }) => isOptional)) return null;
+    return { ...txn, then: txn.then?.filter((_, at) => !writes[at]?.isOptional) };
+  }
+
   close(): void {
     if (this.phase !== "incomplete") this.phase = "closed";
   }
@@ -210,18 +227,22 @@ export class TransactionState {
     const missing = [...new Set(keys)].filter((key) => !this.items.has(key));
     if (missing.length === 0) return;
     const accesses = missing.map((key) => keyAccess(key));
-    const items = await this.read(accesses, (reader) => reader.getMany(missing));
+    const items = await this.peek(accesses, (reader) => reader.getMany(missing));
     for (const [at, key] of missing.entries()) this.items.set(key, items[at] ?? null);
   }
 
   /** Reads a key and passes it to `apply`, after the earlier changes of that key. */
-  change<Result>(key: string, apply: (item: KeyValue | null) => Result): Promise<Result> {
+  change<Result>(
+    key: string,
+    apply: (item: KeyValue | null) => Result | Promise<Result>,
+  ): Promise<Result> {
     this.assertOpen();
     this.turn.use(keyAccess(key, true));
     let isAwaited = false;
     const result = Promise.resolve(this.pending.get(key)).then(async () => {
       const [item = null] = await this.readMany([key]);
-      const applied = apply(item);
+      const applying = apply(item);
+      const applied = applying instanceof Promise ? await applying : applying;
       if (this.pending.get(key) === result) this.pending.delete(key);
       if (isAwaited) this.noteActivity();
       return applied;
@@ -245,11 +266,17 @@ export class TransactionState {
     } else this.writes.set(key, write);
   }
 
-  private writesUnder(prefix: string): [string, BufferedWrite][] {
+  /** Makes the commit require that an item, which `peek` has returned, is unchanged. */
+  expect(item: KeyValue): void {
+    this.items.set(item.key, item);
+  }
+
+  writesUnder(prefix: string): [string, BufferedWrite][] {
     return [...this.writes].filter(([key]) => key.startsWith(prefix));
   }
 
-  private async read<Result>(
+  /** Reads at the revision of this run. It ignores the buffered writes, and adds no condition. */
+  async peek<Result>(
     accesses: readonly Access[],
     send: (reader: RevisionReader) => Promise<Result>,
   ): Promise<Result> {

@@ -65,9 +65,13 @@ function describe(thrown: unknown): string {
   if (typeof thrown !== "object" || thrown === null) return messageOf(thrown);
   const message = fieldOf(thrown, "message");
   if (typeof message === "string" && message !== "") return message;
-  if (isError(thrown)) return typeof message === "object" ? toJson(message) : messageOf(thrown);
-  const text = messageOf(thrown);
-  return text === "" || text.includes("[object Object]") ? toJson(thrown) : text;
+  try {
+    if (isError(thrown)) return typeof message === "object" ? toJson(message) : messageOf(thrown);
+    const text = `${thrown}`;
+    return text === "" || text.includes("[object Object]") ? toJson(thrown) : text;
+  } catch {
+    return toJson(thrown);
+  }
 }
 
 function toJson(value: unknown): string {

@@ -1,29 +1,161 @@
-/** The transactions of producers and operators. `store.ts` has the keys. */
+/** Adds any number of jobs, with as many transactions as the limits of the nodes require. */
 
+import { TXN_OPERATIONS_MAX } from "../../model/limits";
 import type { CallOptions } from "../http/call";
-import type { InputValue } from "../keys/txn";
-import { QueueStore } from "./store";
+import { txnOperation } from "../keys/key-operation";
+import { isRefused } from "../keys/transact-state";
+import { type Operation, txnBody } from "../keys/txn";
+import { BalsaError, isClientError } from "../model/errors";
+import { isTxnAnswer } from "../model/responses";
+import type { NewValue } from "../model/values";
+import { type Access, keyAccess } from "../order/lines";
+import type { AddResult } from "./options";
+import type { QueueStore } from "./store";
 
-export class JobStore extends QueueStore {
-  /** Returns false if a job with this ID exists. */
-  async add(
-    id: string,
-    value: InputValue,
-    delayMs: number,
-    options: CallOptions,
-    validate?: () => Promise<unknown>,
+export interface CheckedJob {
+  readonly id: string;
+  readonly value: NewValue;
+  readonly delayMs: number;
+}
+
+/** A job with the operations that add it. */
+interface Addition {
+  readonly key: string;
+  readonly writes: readonly Operation[];
+  readonly hint: Operation | null;
+}
+
+/** The characters after which a transaction takes no further job, so that it delays no other. */
+const TXN_LENGTH_MAX = 256 * 1024;
+
+/**
+ * Adds the jobs in order, in one turn. An explicit `timeoutMs` limits the whole call, and the
+ * client's default limits each transaction.
+ */
+export async function addJobs(
+  store: QueueStore,
+  jobs: readonly CheckedJob[],
+  options: CallOptions,
+  validating: Promise<unknown> | undefined,
+): Promise<AddResult[]> {
+  // `enter` can throw before it is awaited.
+  validating?.catch(() => {});
+  const { order } = store.client.keyCalls;
+  const byId = new Map<string, Addition>();
+  const accesses: Access[] = [];
+  for (const { id, value, delayMs } of jobs) {
+    if (byId.has(id)) continue;
+    const key = store.key("jobs", id);
+    const state = store.enqueue(id, delayMs);
+    const hint = store.hint(id, state.set, delayMs);
+    byId.set(id, { key, writes: [{ set: key, value }, state], hint });
+    accesses.push(keyAccess(key, true), keyAccess(state.set, true));
+  }
+  const adder = new Adder(store, [...byId.values()]);
+  const turn = order.enter(accesses, options);
+  try {
+    if (validating !== undefined) await order.waitForSchemas(turn, validating);
+    const waited = order.waitToSend(turn);
+    let left = waited === true ? options : order.resume(turn, await waited, options);
+    while (!adder.isDone) {
+      await adder.sendNext(left);
+      if (adder.isDone) break;
+      const hasTime = order.calls.runtime.nowMs() < turn.deadline.endsAtMs;
+      left = options.timeoutMs === undefined ? options : order.resume(turn, hasTime, options);
+    }
+  } catch (error) {
+    throw adder.added.size === 0 ? error : afterPartialSuccess(error, adder.added.size);
+  } finally {
+    order.leave(turn);
+  }
+  // Of several jobs with one ID, only the first finds it in the set.
+  return jobs.map(({ id }) => ({ id, added: adder.added.delete(store.key("jobs", id)) }));
+}
+
+/**
+ * Each transaction adds all its jobs or none. Its success is thus the whole result, which a retry
+ * learns even after a compaction.
+ */
+export class Adder {
+  /** The keys of the jobs that were added. */
+  readonly added = new Set<string>();
+  /** The jobs that are left, with the next one at the end. */
+  private readonly left: Addition[];
+  private jobsMax = TXN_OPERATIONS_MAX;
+  private writesHints = true;
+
+  constructor(
+    private readonly store: QueueStore,
+    additions: Addition[],
   ) {
-    const key = this.key("jobs", id);
-    const then = [{ set: key, value }, this.enqueue(id, delayMs)];
-    const txn = { if: [{ key, exists: false }], then };
-    return (await this.client.keyCalls.txn(txn, options, validate)).succeeded;
+    this.left = additions.reverse();
   }
 
-  /** Makes a dead job ready again, or deletes it. Returns false if no such job is dead. */
-  async resolveDead(id: string, action: "retry" | "remove", options: CallOptions) {
-    const key = this.key("dead", id);
-    const next = action === "retry" ? this.enqueue(id, 0) : { delete: this.key("jobs", id) };
-    const txn = { if: [{ key, exists: true }], then: [{ delete: key }, next] };
-    return (await this.client.keyCalls.txn(txn, options)).succeeded;
+  get isDone(): boolean {
+    return this.left.length === 0;
   }
+
+  async sendNext(options: CallOptions): Promise<void> {
+    const part = this.take();
+    try {
+      const rest = await this.send(part, options);
+      this.left.push(...rest.reverse());
+    } catch (error) {
+      if (!isRefused(error)) throw error;
+      if (part.length > 1) this.jobsMax = part.length >> 1;
+      else if (this.writesHints && part[0]?.hint) {
+        this.writesHints = false;
+        this.jobsMax = TXN_OPERATIONS_MAX;
+      } else throw error;
+      this.left.push(...part.reverse());
+    }
+  }
+
+  /** Returns the jobs that must be sent again, because others of `part` exist. */
+  private async send(part: readonly Addition[], options: CallOptions): Promise<Addition[]> {
+    const isSingle = part.length === 1;
+    const hasHints = this.writesHints && part.some(({ hint }) => hint !== null);
+    const txn = {
+      if: part.map(({ key }) => ({ key, exists: false })),
+      then: part.flatMap((job) => this.operationsOf(job)),
+      else: isSingle
+        ? undefined
+        : part.map(({ key }) => ({ list: key, limit: 1, keys_only: true })),
+    };
+    const { results, succeeded } = await this.store.client.keyCalls.send(
+      txnOperation(txn, hasHints),
+      isTxnAnswer,
+      options,
+    );
+    if (succeeded) for (const { key } of part) this.added.add(key);
+    if (succeeded || isSingle) return [];
+    return part.filter(({ key }, at) => results?.[at]?.items?.[0]?.key !== key);
+  }
+
+  private take(): Addition[] {
+    const part: Addition[] = [];
+    let operations = 0;
+    let length = 0;
+    for (let job = this.left.at(-1); job && part.length < this.jobsMax; job = this.left.at(-1)) {
+      const writes = this.operationsOf(job);
+      operations += writes.length;
+      if (part.length > 0 || this.left.length > 1) length += txnBody(writes).length;
+      if (part.length > 0 && (operations > TXN_OPERATIONS_MAX || length > TXN_LENGTH_MAX)) break;
+      part.push(job);
+      this.left.pop();
+    }
+    return part;
+  }
+
+  private operationsOf({ hint, writes }: Addition): readonly Operation[] {
+    return hint !== null && this.writesHints ? [...writes, hint] : writes;
+  }
+}
+
+/** The outcome `not_applied` would invite the caller to add the first jobs again. */
+function afterPartialSuccess(error: unknown, count: number): unknown {
+  if (!isClientError(error)) return error;
+  const { idempotencyKey: _, ...facts } = error.facts;
+  const detail = `${facts.detail}; ${count} of the jobs had been added before`;
+  return new BalsaError(error.code, { ...facts, detail, outcome: "unknown", retryable: false });
 }

@@ -10,6 +10,8 @@ export const QUEUE_NAME_BYTES_MAX = 512;
 export const JOB_ID_BYTES_MAX = 256;
 /** The longest delay and backoff: 100 years. */
 export const DELAY_MS_MAX = 100 * 365 * 86_400_000;
+/** Hints lie among the values of jobs, where the namespaces of every release omit them. */
+export const HINTS = "~due/";
 
 export interface JobOptions {
   /** The job does not start before this time has passed, measured by the clients' wall clocks. */
@@ -19,6 +21,16 @@ export interface JobOptions {
 }
 
 export interface AddOptions extends CallOptions, JobOptions {}
+
+/** One of the jobs of `addMany`. */
+export interface NewJob<Value> extends JobOptions {
+  readonly value: Value;
+}
+
+export interface RescheduleOptions {
+  /** The new delay, which starts now. With 0, the job goes to the end of the ready jobs. */
+  readonly delayMs: number;
+}
 
 /** `added` is false if the queue already has a job with this ID. */
 export interface AddResult {
@@ -80,7 +92,9 @@ export function workerSettings(options: WorkerOptions): WorkerSettings {
 /** Returns the ID and the delay of a new job, or throws `invalid_request`. */
 export function jobSettings(options: JobOptions, runtime: ClientRuntime) {
   const delayMs = checkedDelay("delayMs", options.delayMs ?? 0);
-  return { id: checkedId(options.id ?? runtime.drawIdempotencyKey()), delayMs };
+  const id = checkedId(options.id ?? runtime.drawIdempotencyKey());
+  if (id.startsWith(HINTS)) throw invalidRequestError(`a job's id must not start with ${HINTS}`);
+  return { id, delayMs };
 }
 
 export const checkedId = (id: string): string => checkedName("a job's id", id, JOB_ID_BYTES_MAX);

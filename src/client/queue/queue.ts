@@ -1,25 +1,32 @@
 /** A job queue with at-least-once delivery, built from keys, leases and watches. */
 
+import { checkFields } from "../arguments/option-checks";
 import { type StandardSchema, validated } from "../arguments/schema";
 import { parseValue, storable } from "../arguments/storable";
 import type { CallOptions } from "../http/call";
 import { invalidRequestError } from "../http/error-mapping";
-import { readPage } from "../keys/pages";
-import { COUNT_ONLY } from "../keys/revision-reader";
+import { RevisionReader } from "../keys/revision-reader";
+import { Scope } from "../keys/scope";
+import { isClientError } from "../model/errors";
 import type { Storable, StoredValue } from "../model/values";
 import { prefixAccess } from "../order/lines";
+import { transact } from "../transact";
 import { ClaimStore } from "./claims";
-import { JobStore } from "./jobs";
+import { type Failure, parseFailure } from "./dead-letter";
+import { addJobs, type CheckedJob } from "./jobs";
 import {
   type AddOptions,
   type AddResult,
-  checkedId,
   checkedQueueName,
   type JobHandler,
   jobSettings,
+  type NewJob,
+  type RescheduleOptions,
   type WorkerOptions,
 } from "./options";
-import type { Folder, QueueClient } from "./store";
+import { StateSearch } from "./search";
+import { type QueueClient, QueueStore, type StateFolder, TIME_DIGITS } from "./store";
+import type { TransactionQueue } from "./transaction-queue";
 import { QueueWorker } from "./worker";
 
 /** The number of jobs in each state, at one revision. */
@@ -34,15 +41,22 @@ export interface QueueCounts {
 }
 
 /** A job that has used up its attempts. */
-export interface DeadLetter {
+export interface DeadLetter extends Failure {
   readonly id: string;
   /** The value as it is stored. It is not validated, because it may be why the job failed. */
   readonly value: StoredValue;
   readonly attempts: number;
-  /** The message of the last error, up to 1,000 characters. */
-  readonly error: string;
-  /** The wall time of the last failure, in ms since the epoch. */
-  readonly failedAtMs: number;
+}
+
+/** A job as `get` returns it. A dead one also has the fields of its dead letter. */
+export interface JobStatus<Value = StoredValue> extends Partial<Failure> {
+  readonly id: string;
+  readonly state: keyof QueueCounts;
+  readonly value: Value;
+  /** The attempts that the job has used, including one that is running. */
+  readonly attempts: number;
+  /** The wall time from which a delayed job may run, in ms since the epoch. */
+  readonly dueAtMs?: number;
 }
 
 /** A queue, whose keys are under `name/`. It holds no resources, so it needs no closing. */
@@ -50,7 +64,7 @@ export class Queue<Value = StoredValue, Input = Value> {
   /** The jobs that have used up their attempts. */
   readonly deadLetters: DeadLetters;
   /** @internal */
-  private readonly store: JobStore;
+  private readonly store: QueueStore;
 
   /** @internal */
   constructor(
@@ -58,7 +72,7 @@ export class Queue<Value = StoredValue, Input = Value> {
     readonly name: string,
     private readonly schema: StandardSchema<Value> | undefined,
   ) {
-    this.store = new JobStore(client, checkedQueueName(name));
+    this.store = new QueueStore(client, checkedQueueName(name));
     this.deadLetters = new DeadLetters(this.store);
   }
 
@@ -71,13 +85,92 @@ export class Queue<Value = StoredValue, Input = Value> {
   async add(value: Input & Storable<Input>, options: AddOptions = {}): Promise<AddResult> {
     const { calls } = this.store.client;
     calls.checkOptions("queue.add", options);
-    const { signal, timeoutMs } = options;
-    const { delayMs, id } = jobSettings(options, calls.runtime);
-    const stored = storable(value);
+    const job = { ...jobSettings(options, calls.runtime), value: storable(value) };
+    const [result] = await this.addChecked([job], options);
+    return { id: job.id, added: result?.added === true };
+  }
+
+  /**
+   * Adds any number of jobs in order, and returns a result for each. It checks all jobs first, but
+   * may need several transactions. If the jobs have IDs, it is safe to repeat after an error.
+   *
+   * @example
+   * await client.queue("mail").addMany([
+   *   { value: { to: "ann" } },
+   *   { value: { to: "bob" }, id: "remind-bob", delayMs: 60_000 },
+   * ]);
+   */
+  async addMany<Given extends Input>(
+    jobs: readonly NewJob<Given & Storable<Given>>[],
+    options: CallOptions = {},
+  ): Promise<AddResult[]> {
+    const { calls } = this.store.client;
+    calls.checkOptions("queue.addMany", options);
+    if (!Array.isArray(jobs)) throw invalidRequestError("addMany takes an array of { value }");
+    const checked = Array.from(jobs, (job: NewJob<unknown>, index) => {
+      checkFields(`jobs[${index}]`, job, ["value", "id", "delayMs"]);
+      try {
+        return { ...jobSettings(job, calls.runtime), value: storable(job.value) };
+      } catch (error) {
+        if (!isClientError(error)) throw error;
+        throw invalidRequestError(`jobs[${index}]: ${error.message}`);
+      }
+    });
+    return checked.length === 0 ? [] : this.addChecked(checked, options);
+  }
+
+  private addChecked(jobs: readonly CheckedJob[], { signal, timeoutMs }: CallOptions) {
     const { schema, store } = this;
-    const validate =
-      schema && (() => validated(store.key("jobs", id), parseValue(stored), schema, "not_applied"));
-    return { id, added: await store.add(id, stored, delayMs, { signal, timeoutMs }, validate) };
+    const validate = async () => {
+      for (const { id, value } of jobs) {
+        await validated(store.key("jobs", id), parseValue(value), schema, "not_applied");
+      }
+    };
+    return addJobs(store, jobs, { signal, timeoutMs }, schema && validate());
+  }
+
+  /**
+   * Returns the state, the attempts and the value of a job. Returns null if the job is completed,
+   * was canceled or never existed.
+   *
+   * @example
+   * const job = await client.queue("mail").get("remind-bob");
+   * console.log(job?.state, job?.attempts);
+   */
+  async get(id: string, options: CallOptions = {}): Promise<JobStatus<Value> | null> {
+    const { schema, store } = this;
+    store.client.calls.checkOptions("queue.job", options);
+    const read = await inTransaction(store, options, (queue) => queue.read(id));
+    if (read === null) return null;
+    const { entry, folder: state, item, part } = read.found;
+    const value = await validated(read.job.key, read.job.value, schema);
+    const due = state === "delayed" && { dueAtMs: Number(part.slice(0, TIME_DIGITS)) };
+    return { id, state, value, attempts: entry.attempts, ...due, ...parseFailure(item.value) };
+  }
+
+  /**
+   * Gives a ready or delayed job a new delay, which starts now. Returns false if the job is not
+   * waiting.
+   *
+   * @example
+   * await client.queue("mail").reschedule("remind-bob", { delayMs: 3_600_000 });
+   */
+  async reschedule(id: string, options: RescheduleOptions & CallOptions): Promise<boolean> {
+    this.store.client.calls.checkOptions("queue.reschedule", options);
+    const { delayMs } = options;
+    return inTransaction(this.store, options, (queue) => queue.reschedule(id, { delayMs }));
+  }
+
+  /**
+   * Deletes a job in any state. If it is running, the signal of its handler is aborted. Returns
+   * false if there is no such job.
+   *
+   * @example
+   * await client.queue("mail").cancel("remind-bob");
+   */
+  async cancel(id: string, options: CallOptions = {}): Promise<boolean> {
+    this.store.client.calls.checkOptions("queue.job", options);
+    return inTransaction(this.store, options, (queue) => queue.cancel(id));
   }
 
   /**
@@ -116,22 +209,32 @@ export class Queue<Value = StoredValue, Input = Value> {
     const { calls, keyCalls } = store.client;
     calls.checkOptions("queue.counts", options);
     const bounds = { signal: options.signal, timeoutMs: options.timeoutMs };
-    const read = (folder: Folder, revision?: number) =>
-      keyCalls.read([prefixAccess(`${store.name}/`)], { ...bounds, revision }, (left) =>
-        readPage(calls, { ...left, ...COUNT_ONLY, prefix: store.key(folder) }),
-      );
-    const { count: ready = 0, revision } = await read("ready");
-    // Revision 0 is an empty store, and cannot be requested.
-    const count = async (folder: Folder) => revision && ((await read(folder, revision)).count ?? 0);
-    const rest = await Promise.all([count("delayed"), count("active"), count("dead")]);
-    return { ready, delayed: rest[0], active: rest[1], dead: rest[2] };
+    return keyCalls.read([prefixAccess(`${store.name}/`)], bounds, async (left) => {
+      const search = new StateSearch(store, new RevisionReader(calls, left));
+      const count = (folder: StateFolder) => search.count(folder, left);
+      const [ready, delayed, active, dead] = await Promise.all([
+        count("ready"),
+        count("delayed"),
+        count("active"),
+        count("dead"),
+      ]);
+      return { ready, delayed, active, dead };
+    });
   }
+}
+
+function inTransaction<Result>(
+  { client, name }: QueueStore,
+  { signal, timeoutMs }: CallOptions,
+  work: (queue: TransactionQueue<unknown>) => Promise<Result>,
+): Promise<Result> {
+  return transact(client, new Scope(), (tx) => work(tx.queue(name)), { signal, timeoutMs });
 }
 
 /** The jobs of a queue that have used up their attempts. They stay until they are resolved. */
 export class DeadLetters {
   /** @internal */
-  constructor(private readonly store: JobStore) {}
+  constructor(private readonly store: QueueStore) {}
 
   /**
    * Iterates over the dead letters, ordered by ID.
@@ -144,14 +247,15 @@ export class DeadLetters {
     const { store } = this;
     store.client.calls.checkOptions("deadLetters", options);
     const bounds = { signal: options.signal, timeoutMs: options.timeoutMs };
-    const prefix = store.key("dead");
-    for await (const item of store.list({ ...bounds, prefix })) {
-      const id = item.key.slice(prefix.length);
+    for await (const item of store.list({ ...bounds, prefix: store.key("dead") })) {
+      const [, entry] = store.parse("dead", item);
+      const failure = parseFailure(item.value);
+      if (entry === null || failure === null) continue;
+      const { attempts, id } = entry;
       const job = await store.client.get(store.key("jobs", id), bounds);
       // The job may have been removed, or added again, since the listing began.
       if (job === null || job.mod_revision > item.mod_revision) continue;
-      const { attempts, error, failedAtMs } = Object(item.value);
-      yield { id, value: job.value, attempts, error, failedAtMs };
+      yield { id, value: job.value, attempts, ...failure };
     }
   }
 
@@ -178,7 +282,6 @@ export class DeadLetters {
 
   private async resolve(id: string, action: "retry" | "remove", options: CallOptions) {
     this.store.client.calls.checkOptions("deadLetters", options);
-    const { signal, timeoutMs } = options;
-    return this.store.resolveDead(checkedId(id), action, { signal, timeoutMs });
+    return inTransaction(this.store, options, (queue) => queue.resolveDead(id, action));
   }
 }

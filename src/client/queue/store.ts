@@ -1,5 +1,6 @@
 /**
- * The keys of a queue. `jobs.ts` and `claims.ts` have the transactions that move a job.
+ * The keys of a queue. Workers change them in `claims.ts`, and other clients in `jobs.ts` and
+ * `transaction-queue.ts`.
  *
  *     jobs/ID              the job's value, which is written once
  *     ready/POSITION/ID    the job waits for a worker
@@ -7,6 +8,7 @@
  *     active/WORKER/ID     the job is claimed; the key's `mod_revision` is the fencing token
  *     dead/ID              the job has used up its attempts
  *     workers/WORKER       exists as long as the worker's lease
+ *     jobs/~due/ID         a hint with the POSITION of a delayed job; it expires before that time
  *
  * A job has exactly one state key. Each move requires the `mod_revision` of that key and deletes
  * it, so a move happens at most once and can be repeated after an unknown outcome. No key of a job
@@ -29,6 +31,7 @@ import type { Condition, Txn } from "../keys/txn";
 import type { EventOptions } from "../model/events";
 import type { KeyValue, ListedKey, TxnAnswer } from "../model/responses";
 import { parseFailure } from "./dead-letter";
+import { HINTS } from "./options";
 
 /** What the queues of a client use of it. */
 export interface QueueClient {
@@ -65,6 +68,8 @@ export const POSITION = new RegExp(`^\\d{${TIME_DIGITS + SEQUENCE_DIGITS}}$`);
 const WORD = /^[a-z]{0,15}$/i;
 /** A claim with the usual form of a worker's ID, and a job's ID that cannot hide a nested queue. */
 const CLAIM = /^\/active\/[0-9a-f]{32}\/[^/]+$/;
+/** A hint expires this long before its job is due, so that no worker has to delete it. */
+const HINT_LEAD_MS = 5_000;
 
 export class QueueStore {
   constructor(
@@ -91,6 +96,20 @@ export class QueueStore {
       `${atMs}`.padStart(TIME_DIGITS, "0") + `${client.sequence}`.padStart(SEQUENCE_DIGITS, "0");
     const key = this.key(delayMs > 0 ? "delayed" : "ready", `${position}/${id}`);
     return { set: key, value: state };
+  }
+
+  hintKey(id: string): string {
+    return this.key("jobs", `${HINTS}${id}`);
+  }
+
+  /**
+   * Returns the operation that lets a search find the state `key` of a job at once, or null if the
+   * job is soon at the start of its folder. A hint can be missing or outdated.
+   */
+  hint(id: string, key: string, delayMs: number) {
+    if (delayMs < 2 * HINT_LEAD_MS) return null;
+    const position = key.slice(this.key("delayed").length, -id.length - 1);
+    return { set: this.hintKey(id), value: position, ttlMs: delayMs - HINT_LEAD_MS };
   }
 
   /** Iterates over all pages of a listing. */
