@@ -14,6 +14,7 @@ import { apiQuery } from "./actions/api-query";
 import { apiRequest } from "./actions/api-request";
 import { changeRights } from "./actions/change-rights";
 import { clientFault } from "./actions/client-fault";
+import { editJobs } from "./actions/edit-jobs";
 import { drawLimitRequests } from "./actions/limit-request";
 import { rateLimiter } from "./actions/rate-limiter";
 import { runQueue } from "./actions/run-queue";
@@ -91,6 +92,7 @@ export function drawScenario(seed: string): Scenario {
   all.push(...drawLimitRequests(random.fork("limit requests"), plan, pace.durationMs));
   all.push(...drawNamingActions(random.fork("names"), { setup, id: all.length }, pace.durationMs));
   all.push(...drawRateLimiter(random.fork("rate limits"), { setup, id: all.length }, pace));
+  all.push(...drawJobEdits(random.fork("job edits"), { setup, id: all.length }, pace));
   return {
     seed,
     setup,
@@ -208,6 +210,9 @@ function drawProgram(kind: ActionKind, random: Seeded, plan: Plan, { durationMs 
 
 const drawRateLimiter = (random: Seeded, plan: Plan, pace: Pace): Action[] =>
   random.chance(1 / 3) ? [drawProgram(rateLimiter, random, plan, pace)] : [];
+
+const drawJobEdits = (random: Seeded, plan: Plan, pace: Pace): Action[] =>
+  random.chance(1 / 4) ? [drawProgram(editJobs, random, plan, pace)] : [];
 
 function drawQueue(random: Seeded, plan: Plan, { durationMs }: Pace): Action {
   const atMs = Math.round(random.between(0, durationMs / 2));

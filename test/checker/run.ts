@@ -23,6 +23,7 @@ import { LogOrder } from "./models/log-order";
 import type { Action, Scenario, Target } from "./scenario";
 import { AccountHolders, withAccounts } from "./workloads/account-holders";
 import { Clients } from "./workloads/clients";
+import { JobEditors } from "./workloads/job-editors";
 import { KeyClients } from "./workloads/key-clients";
 import { LeaseHolders } from "./workloads/lease-holders";
 import { LockClients } from "./workloads/lock-clients";
@@ -56,6 +57,7 @@ export class Run implements World {
   readonly sessionWriters = new SessionWriters(this);
   readonly transactors = new Transactors(this);
   readonly queues = new QueuePrograms(this);
+  readonly jobEditors = new JobEditors(this);
   readonly past = new Past(this);
   readonly operators: Operators;
   readonly watchers = new Watchers(this);
@@ -170,6 +172,7 @@ export class Run implements World {
     this.keyClients.checkWrittenOnce();
     this.sessionWriters.check();
     this.queues.model.check();
+    this.jobEditors.check();
     this.transactors.check();
     this.#checkLinearizability();
   }

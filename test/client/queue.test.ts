@@ -341,6 +341,10 @@ test("the examples of docs/queues.md run as documented", async () => {
     );
     return new Function(...Object.keys(scope), `${script}return f();`)(...Object.values(scope));
   };
+  await run("reminders");
+  expect(await client.queue("reminders").counts()).toEqual({ ...EMPTY, delayed: 1 });
+  await run("transactional job");
+  expect(await client.count("reminders/")).toBe(0);
   await run("first queue");
   await run("fenced handler");
   await client.queue("squares").add(3, { id: "three" });

@@ -64,7 +64,7 @@ export class Queue<Value = StoredValue, Input = Value> {
   /** The jobs that have used up their attempts. */
   readonly deadLetters: DeadLetters;
   /** @internal */
-  private readonly store: QueueStore;
+  readonly store: QueueStore;
 
   /** @internal */
   constructor(

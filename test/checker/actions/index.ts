@@ -17,6 +17,7 @@ import { crashWithin } from "./crash-within";
 import { cutTail } from "./cut-tail";
 import { degradeNetwork } from "./degrade-network";
 import { distrust } from "./distrust";
+import { editJobs } from "./edit-jobs";
 import { failedSync } from "./failed-sync";
 import { fullDisk } from "./full-disk";
 import { handOver } from "./hand-over";
@@ -133,5 +134,6 @@ export const actionKinds: readonly ActionKind[] = [
   transactors,
   ttlClient,
   rateLimiter,
+  editJobs,
   limitRequest,
 ];

@@ -56,6 +56,7 @@ export function checkLiveness(run: Run, chosen?: Core): void {
   if (core.length === 0) return;
   run.programs.moveTo(core);
   run.queues.pause();
+  run.jobEditors.stop();
   const { cluster } = run;
   const healedMs = cluster.clock.nowMs;
   const untilMs = healedMs + PROGRESS_MS_MAX;

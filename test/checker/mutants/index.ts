@@ -17,6 +17,7 @@ import { oversizedEntryAppended } from "./entry-size";
 import { freedTwice } from "./h1-freed-twice";
 import { freedAsSnapshotsAllow } from "./h2-freed-as-snapshots-allow";
 import { releasedUnderAPin } from "./h3-released-under-a-pin";
+import { jobEditMutants } from "./job-edits";
 import { entriesByWallClock } from "./l1-entries-by-wall-clock";
 import { leaseMutants } from "./leases";
 import { voteBeforeFsync } from "./m01-vote-before-fsync";
@@ -184,6 +185,7 @@ export const mutants: readonly Mutant[] = [
   ...transactMutants,
   ...ttlMutants,
   ...rateLimitMutants,
+  ...jobEditMutants,
   ...alarmMutants,
   readsBeforeTheTransaction,
   revisionWithoutAChange,

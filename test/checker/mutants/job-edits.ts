@@ -1,0 +1,74 @@
+/** Bugs in the calls that add, find and change the jobs of a queue. */
+import { TransactionState } from "../../../src/client/keys/transact-state";
+import { Adder } from "../../../src/client/queue/jobs";
+import { StateSearch } from "../../../src/client/queue/search";
+import { TransactionQueue } from "../../../src/client/queue/transaction-queue";
+import { JOB_EDITS } from "../workloads/job-editors";
+import { type Mutant, replace } from "./mutant";
+import type { Script } from "./script";
+
+export const editingJobs: Script = {
+  seedsMax: 10,
+  play({ kit, run }) {
+    const { cluster, jobEditors } = run;
+    kit.until(() => kit.nodes.every((node) => run.past.isKeptOn(node)));
+    jobEditors.start(cluster.first, { calls: 40, pauseMs: 3, timeoutMs: 3000 });
+    cluster.runUntil(() => !jobEditors.isRunning, 20_000);
+    jobEditors.check();
+  },
+};
+
+type Method = (this: unknown, ...args: never[]) => unknown;
+
+/** A mutant that replaces a method. `change` gets a function that calls the original. */
+const mutant = (
+  [id, bug]: readonly [string, string],
+  [owner, name]: readonly [object, string],
+  change: (proceed: () => unknown) => unknown,
+): Mutant => ({
+  id,
+  bug,
+  source: "ours",
+  caughtBy: [JOB_EDITS],
+  patches: (countCall) => [
+    replace<Method>(
+      owner,
+      name,
+      (original) =>
+        function (...args) {
+          countCall();
+          return change(() => original.apply(this, args));
+        },
+    ),
+  ],
+  script: editingJobs,
+});
+
+export const jobEditMutants: readonly Mutant[] = [
+  mutant(
+    ["JE1", "A change of a job commits although a worker has moved the job meanwhile."],
+    [TransactionState.prototype, "expect"],
+    () => {},
+  ),
+  mutant(
+    ["JE2", "The search for a job omits the running ones."],
+    [StateSearch.prototype, "check"],
+    (proceed) => {
+      const found = proceed();
+      return Object(found).folder === "active" ? null : found;
+    },
+  ),
+  mutant(
+    ["JE3", "addMany drops the other jobs of a transaction in which one exists."],
+    [Adder.prototype, "send"],
+    async (proceed) => {
+      await proceed();
+      return [];
+    },
+  ),
+  mutant(
+    ["JE4", "A job that is rescheduled or canceled keeps its old state."],
+    [TransactionQueue.prototype, "leaveState"],
+    () => {},
+  ),
+];
