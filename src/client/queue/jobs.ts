@@ -52,6 +52,7 @@ export async function addJobs(
     accesses.push(keyAccess(key, true), keyAccess(state.set, true));
   }
   const adder = new Adder(store, [...byId.values()]);
+  const sharesTimeout = options.timeoutMs !== undefined || jobs.length === 1;
   const turn = order.enter(accesses, options);
   try {
     if (validating !== undefined) await order.waitForSchemas(turn, validating);
@@ -61,7 +62,7 @@ export async function addJobs(
       await adder.sendNext(left);
       if (adder.isDone) break;
       const hasTime = order.calls.runtime.nowMs() < turn.deadline.endsAtMs;
-      left = options.timeoutMs === undefined ? options : order.resume(turn, hasTime, options);
+      left = sharesTimeout ? order.resume(turn, hasTime, options) : options;
     }
   } catch (error) {
     throw adder.added.size === 0 ? error : afterPartialSuccess(error, adder.added.size);

@@ -1,4 +1,5 @@
 /** The options of queues and workers, with their defaults and limits. */
+import { utf8Length } from "../../base/bytes";
 import type { CallOptions } from "../http/call";
 import { invalidRequestError } from "../http/error-mapping";
 import type { ClientRuntime } from "../http/runtime";
@@ -116,6 +117,6 @@ export function checkedDelay(name: string, delayMs: number): number {
 /** Returns a text that becomes part of keys, or throws `invalid_request`. */
 function checkedName(what: string, text: string, bytesMax: number): string {
   const isText = typeof text === "string" && text !== "" && text.isWellFormed();
-  if (isText && new TextEncoder().encode(text).length <= bytesMax) return text;
+  if (isText && utf8Length(text) <= bytesMax) return text;
   throw invalidRequestError(`${what} must be a string of 1 to ${bytesMax} bytes of UTF-8`);
 }

@@ -210,8 +210,9 @@ export class Queue<Value = StoredValue, Input = Value> {
     calls.checkOptions("queue.counts", options);
     const bounds = { signal: options.signal, timeoutMs: options.timeoutMs };
     return keyCalls.read([prefixAccess(`${store.name}/`)], bounds, async (left) => {
-      const search = new StateSearch(store, new RevisionReader(calls, left));
-      const count = (folder: StateFolder) => search.count(folder, left);
+      const rest = calls.sharedBounds(left);
+      const search = new StateSearch(store, new RevisionReader(calls, {}, rest));
+      const count = (folder: StateFolder) => search.count(folder, rest);
       const [ready, delayed, active, dead] = await Promise.all([
         count("ready"),
         count("delayed"),

@@ -70,7 +70,7 @@ export class StateSearch {
    * Counts the jobs in a state. It reads from both ends of the folder until it finds a page without
    * foreign keys, and assumes that there are none between those pages.
    */
-  async count(folder: StateFolder, options: CallOptions): Promise<number> {
+  async count(folder: StateFolder, bounds: () => CallOptions): Promise<number> {
     const { reader, store } = this;
     const isWaiting = folder === "ready" || folder === "delayed";
     const prefix = isWaiting ? store.waitingPrefix(folder) : store.key(folder);
@@ -85,7 +85,7 @@ export class StateSearch {
       const doubtful = entries.filter(
         ({ id }) => folder === "active" || (!isWaiting && id.includes("/")),
       );
-      const owned = await store.owned(doubtful, { ...options, revision: page.revision });
+      const owned = await store.owned(doubtful, { ...bounds(), revision: page.revision });
       const foreign = items.length - entries.length + doubtful.length - owned.length;
       count -= foreign;
       unread -= items.length;
