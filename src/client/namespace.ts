@@ -61,7 +61,7 @@ import { keyAccess, prefixAccess } from "./order/lines";
 import { Queue } from "./queue/queue";
 import type { QueueClient } from "./queue/store";
 import { cancellable } from "./streams/cancellable";
-import { type Transaction, transact } from "./transact";
+import { type Transaction, transact, transactOnQueue } from "./transact";
 
 /** What a client shares with its namespaces. */
 interface Shared {
@@ -550,7 +550,9 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     this.calls.checkOptions("queue", options);
     const { scope, shared } = this;
     const schema = scope.schemaOf(options) as StandardSchema<Value> | undefined;
-    return new Queue(shared.queueClient, scope.openQueue(name), schema);
+    const { queueClient } = shared;
+    const fullName = scope.openQueue(name);
+    return new Queue(queueClient, fullName, schema, transactOnQueue(queueClient, fullName));
   }
 
   /** Reads a page in its turn. */

@@ -8,7 +8,7 @@ import type { Calls } from "./calls/calls";
 import { invalidRequestError } from "./http/error-mapping";
 import { txnOperation } from "./keys/key-operation";
 import { RevisionReader } from "./keys/revision-reader";
-import type { Scope } from "./keys/scope";
+import { Scope } from "./keys/scope";
 import { isRefused, TransactionState } from "./keys/transact-state";
 import type { Txn } from "./keys/txn";
 import { isTxnAnswer, type KeyValue } from "./model/responses";
@@ -16,7 +16,7 @@ import type { StoredValue, Writable } from "./model/values";
 import { CONFLICT, type ConflictOptions, retryConflicts } from "./order/conflicts";
 import { checkedQueueName } from "./queue/options";
 import { type QueueClient, QueueStore } from "./queue/store";
-import { TransactionQueue } from "./queue/transaction-queue";
+import { type QueueTransact, TransactionQueue } from "./queue/transaction-queue";
 
 /** The client's call of the same name has options, which must not be ignored silently. */
 type NoOptions = Readonly<Record<string, never>>;
@@ -146,6 +146,12 @@ export class Transaction<Stored = StoredValue, Input = Stored> {
 }
 
 /** Runs `work` until it commits without a conflict, and returns its result. */
+/** @internal */
+export const transactOnQueue =
+  (client: QueueClient, fullName: string): QueueTransact =>
+  ({ signal, timeoutMs }, work) =>
+    transact(client, new Scope(), (tx) => work(tx.queue(fullName)), { signal, timeoutMs });
+
 export function transact<Stored, Input, Result>(
   queueClient: QueueClient,
   scope: Scope,

@@ -343,14 +343,13 @@ test("the examples of docs/queues.md run as documented", async () => {
   };
   await run("reminders");
   expect(await client.queue("reminders").counts()).toEqual({ ...EMPTY, delayed: 1 });
-  await run("transactional job");
-  expect(await client.count("reminders/")).toBe(0);
   await run("first queue");
   await run("fenced handler");
   await client.queue("squares").add(3, { id: "three" });
   await balsa.advance(80_000);
   await run("dead letters");
   await run("transactional job");
+  expect(await client.count("reminders/")).toBe(0);
   expect(await client.queue("receipts").counts()).toEqual({ ...EMPTY, ready: 1 });
   expect([sent, logged]).toEqual([["ann@example.com"], [{ to: "bob@example.com" }]]);
   expect((await client.get("results/three")).value).toBe(9);

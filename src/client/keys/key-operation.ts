@@ -35,7 +35,7 @@ interface TxnOperation {
   readonly txn: string;
   /** Whether it contains a `JsonText`, which could end a line or add fields to it. */
   readonly isUnchecked: boolean;
-  readonly hasFallback: boolean;
+  readonly hasFallback?: boolean;
 }
 
 /** A call on full keys. It shares nothing mutable with the caller. */

@@ -6,11 +6,9 @@ import { parseValue, storable } from "../arguments/storable";
 import type { CallOptions } from "../http/call";
 import { invalidRequestError } from "../http/error-mapping";
 import { RevisionReader } from "../keys/revision-reader";
-import { Scope } from "../keys/scope";
 import { isClientError } from "../model/errors";
 import type { Storable, StoredValue } from "../model/values";
 import { prefixAccess } from "../order/lines";
-import { transact } from "../transact";
 import { ClaimStore } from "./claims";
 import { type Failure, parseFailure } from "./dead-letter";
 import { addJobs, type CheckedJob } from "./jobs";
@@ -26,7 +24,7 @@ import {
 } from "./options";
 import { StateSearch } from "./search";
 import { type QueueClient, QueueStore, type StateFolder, TIME_DIGITS } from "./store";
-import type { TransactionQueue } from "./transaction-queue";
+import type { QueueTransact } from "./transaction-queue";
 import { QueueWorker } from "./worker";
 
 /** The number of jobs in each state, at one revision. */
@@ -71,9 +69,10 @@ export class Queue<Value = StoredValue, Input = Value> {
     client: QueueClient,
     readonly name: string,
     private readonly schema: StandardSchema<Value> | undefined,
+    private readonly transact: QueueTransact,
   ) {
     this.store = new QueueStore(client, checkedQueueName(name));
-    this.deadLetters = new DeadLetters(this.store);
+    this.deadLetters = new DeadLetters(this.store, transact);
   }
 
   /**
@@ -140,7 +139,7 @@ export class Queue<Value = StoredValue, Input = Value> {
   async get(id: string, options: CallOptions = {}): Promise<JobStatus<Value> | null> {
     const { schema, store } = this;
     store.client.calls.checkOptions("queue.job", options);
-    const read = await inTransaction(store, options, (queue) => queue.read(id));
+    const read = await this.transact(options, (queue) => queue.read(id));
     if (read === null) return null;
     const { entry, folder: state, item, part } = read.found;
     const value = await validated(read.job.key, read.job.value, schema);
@@ -158,7 +157,7 @@ export class Queue<Value = StoredValue, Input = Value> {
   async reschedule(id: string, options: RescheduleOptions & CallOptions): Promise<boolean> {
     this.store.client.calls.checkOptions("queue.reschedule", options);
     const { delayMs } = options;
-    return inTransaction(this.store, options, (queue) => queue.reschedule(id, { delayMs }));
+    return this.transact(options, (queue) => queue.reschedule(id, { delayMs }));
   }
 
   /**
@@ -170,7 +169,7 @@ export class Queue<Value = StoredValue, Input = Value> {
    */
   async cancel(id: string, options: CallOptions = {}): Promise<boolean> {
     this.store.client.calls.checkOptions("queue.job", options);
-    return inTransaction(this.store, options, (queue) => queue.cancel(id));
+    return this.transact(options, (queue) => queue.cancel(id));
   }
 
   /**
@@ -224,18 +223,13 @@ export class Queue<Value = StoredValue, Input = Value> {
   }
 }
 
-function inTransaction<Result>(
-  { client, name }: QueueStore,
-  { signal, timeoutMs }: CallOptions,
-  work: (queue: TransactionQueue<unknown>) => Promise<Result>,
-): Promise<Result> {
-  return transact(client, new Scope(), (tx) => work(tx.queue(name)), { signal, timeoutMs });
-}
-
 /** The jobs of a queue that have used up their attempts. They stay until they are resolved. */
 export class DeadLetters {
   /** @internal */
-  constructor(private readonly store: QueueStore) {}
+  constructor(
+    private readonly store: QueueStore,
+    private readonly transact: QueueTransact,
+  ) {}
 
   /**
    * Iterates over the dead letters, ordered by ID.
@@ -283,6 +277,6 @@ export class DeadLetters {
 
   private async resolve(id: string, action: "retry" | "remove", options: CallOptions) {
     this.store.client.calls.checkOptions("deadLetters", options);
-    return inTransaction(this.store, options, (queue) => queue.resolveDead(id, action));
+    return this.transact(options, (queue) => queue.resolveDead(id, action));
   }
 }

@@ -4,6 +4,7 @@
  */
 import type { StandardSchema } from "../arguments/schema";
 import { parseValue, storable } from "../arguments/storable";
+import type { CallOptions } from "../http/call";
 import { invalidRequestError } from "../http/error-mapping";
 import { Scope } from "../keys/scope";
 import type { TransactionState } from "../keys/transact-state";
@@ -20,6 +21,16 @@ import {
 } from "./options";
 import { type FoundState, StateSearch } from "./search";
 import { isStateOf, type QueueStore } from "./store";
+
+/**
+ * Runs `work` on one queue, in a transaction of its own.
+ *
+ * @internal
+ */
+export type QueueTransact = <Result>(
+  options: CallOptions,
+  work: (queue: TransactionQueue<unknown>) => Promise<Result>,
+) => Promise<Result>;
 
 /** The queue that `tx.queue` returns. */
 export class TransactionQueue<Value = StoredValue> {
