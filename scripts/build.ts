@@ -121,7 +121,8 @@ function writeSimulationTypes(files: ReadonlyMap<string, string>): string {
   }
   // Only CommonJS allows imports without an extension.
   writeFileSync(join(folder, "package.json"), '{ "type": "commonjs" }\n');
-  return `export * from "./types/${ENTRIES.simulation}.js";\n`;
+  const library = '/// <reference lib="esnext.disposable" />';
+  return `${library}\nexport * from "./types/${ENTRIES.simulation}.js";\n`;
 }
 
 async function build(hasTypeTools: boolean): Promise<void> {

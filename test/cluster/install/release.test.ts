@@ -129,7 +129,10 @@ describe.each([
   });
 });
 
-/** The commands of the manual, and the advice that the package managers print. */
+/**
+ * The commands of the manual, and the advice that the package managers print. `package.test.ts`
+ * installs a Git URL with npm.
+ */
 const INSTALLATIONS: Readonly<Record<string, (app: string) => Promise<unknown>>> = {
   "the packed file with npm": (app) => run(app, ...npm, full),
   "the packed file with pnpm": (app) =>
@@ -137,7 +140,6 @@ const INSTALLATIONS: Readonly<Record<string, (app: string) => Promise<unknown>>>
   "the packed file with pnpm, without scripts": (app) =>
     run(app, ...pnpm, "--ignore-scripts", full),
   "the packed file with Bun": (app) => run(app, ...bun, full),
-  "a Git URL with npm": (app) => run(app, ...npm, gitUrl),
   "a Git URL with pnpm": async (app) => {
     const advice = await failure(run(app, ...pnpm, gitUrl));
     const [allowed] = /"balsa@git\S+": true/.exec(advice) ?? [advice];
@@ -233,10 +235,10 @@ describe("an application with both packages", () => {
       const sim = simulate({ seed: 1, nodes: 1 });
       sim.leader();
       sim.set("a", "b").wait();
-      // @ts-expect-error A seed is a number.
-      () => simulate({ seed: "1", nodes: 1 });
+      // @ts-expect-error The count is a number.
+      () => simulate({ seed: 1, nodes: "1" });
       console.log(JSON.stringify(sim.get("a").wait()?.value));`;
-    // The declarations of the server's dependencies need the types of Bun.
+    // The declarations of the server's dependencies do not pass this check.
     await compile(app, { "simulation.mts": program }, "--skipLibCheck");
     expect(await run(app, "node", "simulation.mjs")).toBe('{"kind":"text","text":"b"}\n');
   });
