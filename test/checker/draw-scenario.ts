@@ -16,6 +16,7 @@ import { changeRights } from "./actions/change-rights";
 import { clientFault } from "./actions/client-fault";
 import { editJobs } from "./actions/edit-jobs";
 import { drawLimitRequests } from "./actions/limit-request";
+import { movers } from "./actions/movers";
 import { rateLimiter } from "./actions/rate-limiter";
 import { runQueue } from "./actions/run-queue";
 import { sessionWriter } from "./actions/session-writer";
@@ -91,8 +92,11 @@ export function drawScenario(seed: string): Scenario {
   const plan = { setup, id: all.length };
   all.push(...drawLimitRequests(random.fork("limit requests"), plan, pace.durationMs));
   all.push(...drawNamingActions(random.fork("names"), { setup, id: all.length }, pace.durationMs));
-  all.push(...drawRateLimiter(random.fork("rate limits"), { setup, id: all.length }, pace));
+  all.push(
+    ...drawSometimes(rateLimiter, random.fork("rate limits"), { setup, id: all.length }, pace),
+  );
   all.push(...drawJobEdits(random.fork("job edits"), { setup, id: all.length }, pace));
+  all.push(...drawSometimes(movers, random.fork("movers"), { setup, id: all.length }, pace));
   return {
     seed,
     setup,
@@ -208,8 +212,8 @@ function drawProgram(kind: ActionKind, random: Seeded, plan: Plan, { durationMs 
   return { id: plan.id, atMs, kind: kind.name, params: kind.draw(random, plan) };
 }
 
-const drawRateLimiter = (random: Seeded, plan: Plan, pace: Pace): Action[] =>
-  random.chance(1 / 3) ? [drawProgram(rateLimiter, random, plan, pace)] : [];
+const drawSometimes = (kind: ActionKind, random: Seeded, plan: Plan, pace: Pace): Action[] =>
+  random.chance(1 / 3) ? [drawProgram(kind, random, plan, pace)] : [];
 
 const drawJobEdits = (random: Seeded, plan: Plan, pace: Pace): Action[] =>
   random.chance(1 / 4) ? [drawProgram(editJobs, random, plan, pace)] : [];

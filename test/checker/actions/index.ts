@@ -29,6 +29,7 @@ import { limitRequest } from "./limit-request";
 import { list } from "./list";
 import { lock } from "./lock";
 import { moveMember } from "./move-member";
+import { movers } from "./movers";
 import { partition } from "./partition";
 import { pause } from "./pause";
 import { promoteMember } from "./promote-member";
@@ -134,6 +135,7 @@ export const actionKinds: readonly ActionKind[] = [
   transactors,
   ttlClient,
   rateLimiter,
+  movers,
   editJobs,
   limitRequest,
 ];

@@ -83,6 +83,7 @@ import { damagedLeads } from "./m60-damaged-leads";
 import { learnerCampaigns } from "./m61-learner-campaigns";
 import { unawareOfPromotion } from "./m61u-unaware-of-promotion";
 import { transferAfterGivingUp } from "./m62-transfer-after-giving-up";
+import { moveMutants } from "./moves";
 import type { Mutant } from "./mutant";
 import { nameMutants } from "./names";
 import { omitted } from "./omissions";
@@ -185,6 +186,7 @@ export const mutants: readonly Mutant[] = [
   ...transactMutants,
   ...ttlMutants,
   ...rateLimitMutants,
+  ...moveMutants,
   ...jobEditMutants,
   ...alarmMutants,
   readsBeforeTheTransaction,
