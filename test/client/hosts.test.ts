@@ -160,6 +160,7 @@ describe("a runtime with other globals", () => {
       expect(revision).toBeLessThanOrEqual(2);
       break;
     }
+    await client.queue("q").add("é");
     const mirror = await client.mirror("a").catch(() => null);
     mirror?.close();
     expect(mirror === null).toBe(isRequestScoped);
