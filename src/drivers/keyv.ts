@@ -104,7 +104,8 @@ export class KeyvBalsa {
   }
 
   async *iterator<Value>(namespace?: string): AsyncGenerator<(string | Awaited<Value>)[], void> {
-    const own = this.ownKeyStart();
+    // Keyv's test suite iterates over a shared store, and expects the namespace assigned last.
+    const own = this.namespace ? `${this.namespace}:` : "";
     const prefix = this.prefix + (namespace ? `${namespace}:` : own);
     for await (const { key, value } of this.client.list<Awaited<Value>>({ prefix })) {
       const name = key.slice(this.prefix.length);

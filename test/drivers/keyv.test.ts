@@ -80,6 +80,7 @@ test("a store that two namespaces share keeps their keys, and refuses to clear",
   const [users, orders] = [open("users"), open("orders")];
   await Promise.all([users.set("1", 1), orders.set("1", 2)]);
   await expect(users.clear()).rejects.toThrow("create one for each");
+  expect(await Array.fromAsync(orders.iterator?.(undefined) ?? [])).toEqual([["1", 2]]);
   const keys = await Array.fromAsync(balsa.client.list(), ({ key }) => key);
   expect(keys).toEqual(["keyv/orders:1", "keyv/users:1"]);
 });
