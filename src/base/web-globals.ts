@@ -10,15 +10,19 @@ type WebGlobals = Pick<
 
 interface NodeGlobals {
   readonly process?: {
-    getBuiltinModule?(name: "vm"): { runInThisContext(code: "globalThis"): WebGlobals };
+    getBuiltinModule?(name: "vm"): { runInThisContext(code: "globalThis"): typeof globalThis };
   };
+}
+
+/** Returns the global object of the realm in which Node started, or else the current one. */
+export function outerRealm(): typeof globalThis {
+  const vm = (globalThis as NodeGlobals).process?.getBuiltinModule?.("vm");
+  return vm?.runInThisContext("globalThis") ?? globalThis;
 }
 
 function find<Name extends keyof WebGlobals>(name: Name): WebGlobals[Name] {
   const own: WebGlobals = globalThis;
-  if (own[name] !== undefined) return own[name];
-  const vm = (globalThis as NodeGlobals).process?.getBuiltinModule?.("vm");
-  return (vm?.runInThisContext("globalThis") ?? own)[name];
+  return own[name] ?? outerRealm()[name];
 }
 
 export const web: WebGlobals = {

@@ -1,10 +1,11 @@
 /** Advances virtual time for code that uses promises. */
 import type { SimulatedCluster } from "./cluster";
+import { realTimer } from "./real-timers";
 
 const WAIT_MS_MAX = 60_000;
 
 /** Undefined in browsers. */
-const { setImmediate } = globalThis as { setImmediate?: (callback: () => void) => void };
+const setImmediate = realTimer("setImmediate");
 
 /** One channel serves all calls, because creating one costs more than a message does. */
 let channel: InstanceType<typeof MessageChannel> | null = null;

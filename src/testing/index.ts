@@ -1,2 +1,4 @@
 /** `balsa/testing`: a cluster inside the test's process. See `docs/testing-applications.md`. */
+import "./jsdom";
+
 export { startBalsa, type TestBalsa, type TestClientOptions, type TestOptions } from "./test-balsa";

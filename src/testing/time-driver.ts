@@ -5,6 +5,7 @@
  */
 import { TIMEOUT_MS_DEFAULT, TRY_TIMEOUT_MS_DEFAULT } from "../client/model/limits";
 import type { SimulatedCluster } from "../simulation/cluster";
+import { realTimer } from "../simulation/real-timers";
 import { nextTask } from "../simulation/run-async";
 import type { SimulatedProcess } from "../simulation/simulated-process";
 
@@ -25,8 +26,10 @@ const PACE_MS = 10;
 /** The resolution of the virtual clock. */
 const TICK_MS = 0.001;
 
-/** Captured before a test can install fake timers. */
-const { clearInterval, clearTimeout, setInterval, setTimeout } = globalThis;
+const clearInterval = realTimer("clearInterval");
+const clearTimeout = realTimer("clearTimeout");
+const setInterval = realTimer("setInterval");
+const setTimeout = realTimer("setTimeout");
 
 /**
  * How a pending call affects time. A `request` skips ahead to its response. A `timedWait` depends

@@ -39,6 +39,15 @@ test("the kit works under node:test, with require", async () => {
   expect(report).toContain("# pass 2\n");
 });
 
+test.each(["node", "jsdom"])("the kit works under jest's fake timers, in %s", async (name) => {
+  const config = {
+    ...{ testRegex: "on-jest", testEnvironment: name, testTimeout: 120_000 },
+    ...{ fakeTimers: { enableGlobally: true }, transform: {} },
+  };
+  const jest = ["node_modules/jest/bin/jest.js", "--json", "--config", JSON.stringify(config)];
+  expect(JSON.parse(await run(app, "node", ...jest))).toMatchObject({ numPassedTests: 2 });
+});
+
 test("prints the start time and the time of a virtual hour", async () => {
   const report = await run(app, "node", "speed.mjs");
   expect(report).toMatch(/virtual hour: \d+ ms/);
