@@ -11,7 +11,7 @@ export const QUEUE_NAME_BYTES_MAX = 512;
 export const JOB_ID_BYTES_MAX = 256;
 /** The longest delay and backoff: 100 years. */
 export const DELAY_MS_MAX = 100 * 365 * 86_400_000;
-/** Hints lie among the values of jobs, where the namespaces of every release omit them. */
+/** Hints lie among the values of jobs, because no release watches or counts that folder. */
 export const HINTS = "~due/";
 
 export interface JobOptions {
