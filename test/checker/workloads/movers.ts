@@ -66,11 +66,15 @@ function comparableMove({ moved, next }: OperationAnswer): unknown[] {
   return items === undefined ? [] : [["move", items, next]];
 }
 
+/** Adds two jobs, which fits the lowest limit of operations that a run draws. */
 const drawJobs = ({ random }: ClientHost): Operation[] =>
-  IDS.flatMap((id) => [
-    { set: READY + random.pick(POSITIONS) + id, value: random.pick(["new", "new", "retried"]) },
-    random.chance(0.8) ? { set: JOBS + id, value: `job ${id}` } : { delete: JOBS + id },
-  ]);
+  random
+    .shuffled(IDS)
+    .slice(0, 2)
+    .flatMap((id) => [
+      { set: READY + random.pick(POSITIONS) + id, value: random.pick(["new", "new", "retried"]) },
+      random.chance(0.8) ? { set: JOBS + id, value: `job ${id}` } : { delete: JOBS + id },
+    ]);
 
 function drawClaim({ random }: ClientHost): Operation[] {
   const sometimes = <Value>(value: Value) => (random.chance(0.4) ? value : undefined);
