@@ -1,4 +1,4 @@
-/** Workers with blocking handlers, low limits, lost responses, deployments and cancelled jobs. */
+/** Workers with blocking handlers, low limits, lost responses, deployments and canceled jobs. */
 import { describe, expect, test } from "bun:test";
 import type { ClientEvent, Job } from "../../src/client";
 import { atLevel5, type Intercept, refusal, startStage } from "./queue-stage";
@@ -219,9 +219,9 @@ test("a job that is claimed while its worker closes is released", () => {
   expect(attempts).toEqual([1]);
 });
 
-test("deleting a claim aborts only its handler, and the ID can run again", () => {
+test("canceling a job aborts only its handler, and the ID can run again", () => {
   using stage = startStage();
-  const { client, cluster, queue, settle, spawn } = stage;
+  const { cluster, queue, settle, spawn } = stage;
   const { onEvent, types } = recordJobEvents();
   const { promise, resolve } = Promise.withResolvers();
   const runs: { job: Job<unknown>; signal: AbortSignal }[] = [];
@@ -229,7 +229,7 @@ test("deleting a claim aborts only its handler, and the ID can run again", () =>
   for (const id of ["a", "b"]) settle(queue.add("old", { id }));
   settle(spawn().queue.work(handler, { concurrency: 3, onEvent }));
   cluster.run(100);
-  settle(client.txn({ then: [{ delete: runs[0].job.claim[0].key }, { delete: "q/jobs/a" }] }));
+  settle(queue.cancel("a"));
   settle(queue.add("new", { id: "a" }));
   cluster.run(100);
   const states = runs.map(({ job, signal }) => [job.id, job.value, signal.reason?.code]);

@@ -156,7 +156,9 @@ export class ClaimStore extends QueueStore {
     const { calls } = this.client;
     // A refusal would use up a slot of the client's session, so this has a random key.
     const key = calls.runtime.drawIdempotencyKey();
-    await calls.fork().run(toCall(txnOperation({ else: [unreached] }), isTxnAnswer, key), options);
+    await calls
+      .fork()
+      .run(toCall(txnOperation({ else: [unreached] }, true), isTxnAnswer, key), options);
   }
 
   /** Returns null, and changes nothing, if the worker has lost one of the claims or its key. */

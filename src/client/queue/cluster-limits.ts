@@ -8,8 +8,6 @@ const OPERATIONS_MAX = 128;
 /** How long a lowered limit is kept before the default is tried again. */
 const LIMIT_RECHECK_MS = 60_000;
 const PROBE_INTERVAL_MS = 10_000;
-/** A cluster below level 6 returns an error that the client retries until this time has passed. */
-const PROBE_TIMEOUT_MS = 1_000;
 
 export class ClusterLimits {
   private lowered = { operations: OPERATIONS_MAX, untilMs: 0 };
@@ -30,7 +28,7 @@ export class ClusterLimits {
   checkMove(): boolean {
     if (this.hasMove || this.nowMs < this.probeAtMs) return this.hasMove;
     this.probeAtMs = this.nowMs + PROBE_INTERVAL_MS;
-    this.store.probeMove({ signal: this.signal, timeoutMs: PROBE_TIMEOUT_MS }).then(
+    this.store.probeMove({ signal: this.signal, timeoutMs: PROBE_INTERVAL_MS }).then(
       () => {
         this.hasMove = true;
       },

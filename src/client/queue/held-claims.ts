@@ -42,7 +42,7 @@ export class HeldClaims {
   add(claim: Claim): void {
     const known = this.byId.get(claim.id);
     if (known?.claim.revision === claim.revision) return;
-    // The job was cancelled, added again and claimed again.
+    // The job was canceled, added again and claimed again.
     if (known !== undefined) this.onGone(known);
     if ((this.deletions.get(claim.id) ?? 0) > claim.revision) return;
     const held = { claim, abort: null, mayHaveEnded: false };
@@ -68,7 +68,7 @@ export class HeldClaims {
   /** Removes a claim that no longer exists. */
   onGone(held: Held): void {
     if (held.mayHaveEnded) this.onEnded(held);
-    else this.abandon(held, abortedError("the job was cancelled or deleted"));
+    else this.abandon(held, abortedError("the job was canceled or deleted"));
   }
 
   /** Removes a claim whose outcome the cluster has recorded. */
