@@ -99,6 +99,12 @@ export class Lab {
     await this.#whileRunning(peers, () => work(peers));
   }
 
+  /** Like `withPeers`, for Redis alone. */
+  async withRedis(work: (redis: Redis) => Promise<void>) {
+    const redis = new Redis({ folder: this.#newFolder() });
+    await this.#whileRunning([redis], () => work(redis));
+  }
+
   /** Like `withPeers`, for several clusters of one product with different options. */
   async withClusters(
     name: ClusterName,

@@ -7,7 +7,7 @@ export type PeerName = (typeof PEER_NAMES)[number];
 /** How a metric is displayed. */
 export interface Metric {
   readonly title: string;
-  readonly unit: "count" | "perSecond" | "ms" | "s" | "bytes" | "share";
+  readonly unit: "count" | "ratio" | "perSecond" | "ms" | "s" | "bytes" | "share";
   /** Which direction is better, or null if neither is. */
   readonly better: "more" | "less" | null;
 }
@@ -37,6 +37,8 @@ export const METRICS = {
   keys: metric("keys present", "count"),
   entries: metric("log entries", "count"),
   entriesPerSecond: metric("entries/s", "perSecond", "more"),
+  jobsPerSecond: metric("jobs/s", "perSecond", "more"),
+  entriesPerJob: metric("log entries per job", "ratio", "less"),
   recoveryS: metric("until ready", "s", "less"),
   failoverMs: metric("until a write succeeds", "ms", "less"),
   waitMs: metric("wait of a read", "ms", "less"),

@@ -17,6 +17,8 @@ export function formatMetric(name: MetricName, value: number | null): string {
     case "perSecond":
     case "count":
       return plain(value, 0);
+    case "ratio":
+      return plain(value, 2);
     case "ms":
       return `${threeDigits(value)} ms`;
     case "s":

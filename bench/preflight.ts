@@ -12,13 +12,12 @@ const needs = (debianPackage: string, ...programs: readonly string[]): readonly 
 export const ETCD = needs("etcd-server", "etcd");
 /** The load generator for all HTTP peers. */
 export const WRK = needs("wrk", "wrk");
-/** The default requirements of a scenario. */
-export const REQUIREMENTS: readonly Requirement[] = [
-  ...ETCD,
+export const REDIS: readonly Requirement[] = [
   ...needs("redis-server", "redis-server"),
   ...needs("redis-tools", "redis-benchmark", "redis-cli"),
-  ...WRK,
 ];
+/** The default requirements of a scenario. */
+export const REQUIREMENTS: readonly Requirement[] = [...ETCD, ...REDIS, ...WRK];
 /** Returns an error message if a program is missing, otherwise null. */
 export function checkRequirements(
   requirements: readonly Requirement[],

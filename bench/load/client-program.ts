@@ -8,10 +8,10 @@ import { runToCompletion } from "./programs";
 
 export type Runtime = "Node" | "Bun";
 
-const PROGRAMS = ["callers-program", "large-requests-program"] as const;
+const PROGRAMS = ["callers-program", "large-requests-program", "queue-program"] as const;
 /** Balsa's client as the package ships it. */
 export const CLIENT_PATH = join(projectRoot, "dist/client/index.js");
-/** Inside the repository, so that the programs find `etcd3`. */
+/** Inside the repository, so that the programs find `etcd3` and `bullmq`. */
 const FOLDER = join(projectRoot, "dist/bench");
 
 /** Builds the client and the programs as JavaScript, because Node 20 cannot run TypeScript. */

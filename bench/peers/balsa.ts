@@ -38,10 +38,11 @@ const balsaProduct: HttpProduct = {
   name: "balsa",
   dialect: "balsa",
 
-  nodeConfigs({ folder, flags = [], entry = "src/main.ts", root = projectRoot }) {
+  nodeConfigs({ folder, flags = [], entry = "src/main.ts", root = projectRoot, isSingleNode }) {
+    const ids = isSingleNode ? IDS.slice(0, 1) : IDS;
     const bun = root === projectRoot ? process.execPath : join(root, "node_modules/.bin/bun");
-    const founders = IDS.map((id) => `${id}=127.0.0.1:${freePort()}`).join(",");
-    return IDS.map((id) => {
+    const founders = ids.map((id) => `${id}=127.0.0.1:${freePort()}`).join(",");
+    return ids.map((id) => {
       const api = `127.0.0.1:${freePort()}`;
       const command = [
         ...[bun, join(root, entry), "--id", `${id}`],

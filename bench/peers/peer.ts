@@ -15,6 +15,8 @@ export interface PeerOptions {
   readonly root?: string;
   /** Accesses Balsa through its etcd API. */
   readonly api?: "etcd";
+  /** Runs one node of Balsa instead of three. */
+  readonly isSingleNode?: boolean;
   /** Runs Balsa with TLS on all ports and token authentication. */
   readonly isSecured?: boolean;
 }

@@ -19,7 +19,7 @@ const FILL_DRAWS = 15;
 
 export class Redis implements Peer {
   readonly name = "redis";
-  readonly #port = freePort();
+  readonly port = freePort();
   readonly #daemon: Daemon;
 
   constructor({ folder, flags = [] }: PeerOptions) {
@@ -27,7 +27,7 @@ export class Redis implements Peer {
     this.#daemon = new Daemon({
       name: this.name,
       command: [
-        ...["redis-server", "--bind", "127.0.0.1", "--port", `${this.#port}`, "--dir", folder],
+        ...["redis-server", "--bind", "127.0.0.1", "--port", `${this.port}`, "--dir", folder],
         ...["--appendonly", "yes", "--appendfsync", "always", "--save", ""],
         // Disable log rewrites. This favors Redis, because Balsa and etcd still compact theirs.
         ...["--auto-aof-rewrite-percentage", "0", ...flags],
@@ -50,10 +50,10 @@ export class Redis implements Peer {
 
   async drive(load: Load): Promise<DrivenReport> {
     const trial = Math.max(TRIAL_REQUESTS_MIN, load.connections * TRIAL_REQUESTS_PER_CONNECTION);
-    const first = await driveRedis({ port: this.#port, load, requests: trial });
+    const first = await driveRedis({ port: this.port, load, requests: trial });
     const requests = Math.ceil((first.requests / first.seconds) * load.seconds);
     const before = await this.#refusals();
-    const run = { port: this.#port, load, requests };
+    const run = { port: this.port, load, requests };
     const report = await withCpuTime(
       () => this.usage(),
       () => driveRedis(run),
@@ -64,7 +64,7 @@ export class Redis implements Peer {
 
   async fill(count: number, valueBytes: number): Promise<void> {
     const load: Load = { ...setsOfNewKeys, valueBytes, keys: { kind: "present", count } };
-    await driveRedis({ port: this.#port, load, requests: count * FILL_DRAWS });
+    await driveRedis({ port: this.port, load, requests: count * FILL_DRAWS });
   }
 
   usage(): Usage {
@@ -82,6 +82,6 @@ export class Redis implements Peer {
   }
 
   #command(...command: readonly string[]) {
-    return runToCompletion(["redis-cli", "-h", "127.0.0.1", "-p", `${this.#port}`, ...command]);
+    return runToCompletion(["redis-cli", "-h", "127.0.0.1", "-p", `${this.port}`, ...command]);
   }
 }

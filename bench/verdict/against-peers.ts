@@ -34,6 +34,10 @@ const underKubernetes = KUBERNETES_LOADS.flatMap(({ name: variant }): [Compariso
   [{ scenario: "kubernetes", variant, metric: "meanMs" }, `Kubernetes create, ${variant}`],
   [{ scenario: "kubernetes", variant, metric: "eventMeanMs" }, `Kubernetes watch, ${variant}`],
 ]);
+const jobs = { scenario: "queue", metric: "jobsPerSecond" } as const;
+const oneSlot: Comparison = { ...jobs, variant: "1 worker, concurrency 1" };
+const manySlots: Comparison = { ...jobs, variant: "1 worker, concurrency 16" };
+const manyWorkers: Comparison = { ...jobs, variant: "16 workers" };
 
 const titles = new Map([
   ...underKubernetes,
@@ -41,6 +45,9 @@ const titles = new Map([
   [clientGets64, "a program's gets, 64 callers"],
   [clientSets1, "a program's sets, 1 caller"],
   [clientGets1, "a program's gets, 1 caller"],
+  [oneSlot, "jobs, 1 worker of concurrency 1"],
+  [manySlots, "jobs, 1 worker of concurrency 16"],
+  [manyWorkers, "jobs, 16 workers"],
   [count, "CPU for a count of 100,000 keys"],
   [page, "CPU for a page of 500 with count"],
   [memory, "memory for a million keys"],
@@ -100,5 +107,10 @@ export const againstPeers: readonly Target[] = [
     [set256, 0.4],
     [singleClient, 2.5],
     [get64, 0.6],
+  ]),
+  ...comparedWith({ peer: "redis", title: "BullMQ, fsync always", isGoal: true }, [
+    [oneSlot, 0.4],
+    [manySlots, 0.4],
+    [manyWorkers, 0.3],
   ]),
 ];
