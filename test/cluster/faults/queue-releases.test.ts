@@ -1,0 +1,147 @@
+/** Producers and workers of the first release with queues share one queue with current ones. */
+import { expect, test } from "bun:test";
+import { rmSync } from "node:fs";
+import { type Client, createClient } from "../../../src/client";
+import { EVENT_MS_MAX, TEST_MS_MAX } from "../../support/timeouts";
+import { type Cluster, withCluster } from "../harness/cluster";
+import { balsa } from "../harness/command";
+import { eventually } from "../harness/deadline";
+import { checkOutVersion, hasVersion } from "../harness/earlier-version";
+import { type JobValue, QueueWorkers } from "../harness/queue-workers";
+import { sized } from "../harness/size";
+
+const RELEASE = "1af1e7d";
+const JOBS = sized(200, 5_000);
+const OPTIONS = { concurrency: 4, maxAttempts: 4, backoffMs: 50, ttlMs: 4_000 };
+const FAILING: JobValue = { durationsMs: [], fails: true };
+const HANGING: JobValue = { durationsMs: [TEST_MS_MAX] };
+
+class SharedQueue {
+  /** The jobs that must complete. */
+  readonly ids: string[] = [];
+
+  constructor(
+    readonly cluster: Cluster,
+    readonly workers: QueueWorkers,
+    readonly version: string,
+    readonly clients: { readonly old: Client; readonly current: Client },
+  ) {}
+
+  async add(producer: Client, id: string, value: JobValue, delayMs = 0): Promise<void> {
+    if (!value.fails) this.ids.push(id);
+    expect(await producer.queue("q").add(value, { id, delayMs })).toEqual({ id, added: true });
+  }
+
+  /** Adds `JOBS` jobs through these producers in turn, some of them with a delay. */
+  async addBacklog(name: string, producers: readonly Client[]): Promise<void> {
+    const add = (_: unknown, at: number) =>
+      this.add(
+        producers[at % producers.length],
+        `${name}/${at}`,
+        { durationsMs: [20] },
+        at % 5 ? 0 : 300,
+      );
+    await Promise.all(Array.from({ length: JOBS }, add));
+  }
+
+  async drained(): Promise<void> {
+    await eventually("an empty queue", 2 * EVENT_MS_MAX, async () => {
+      const { active, delayed, ready } = await this.clients.current.queue("q").counts();
+      return active + delayed + ready === 0 ? true : null;
+    });
+  }
+
+  /** A current worker finishes what the release left: jobs in every state. */
+  async takeOver(): Promise<void> {
+    const { clients, cluster, version, workers } = this;
+    const old = await workers.start(version);
+    await this.add(clients.old, "dead", FAILING);
+    await old.reports("dead");
+    await this.add(clients.old, "active", HANGING);
+    await old.reports("run", "active");
+    await old.kill();
+    await this.addBacklog("stored", [clients.old]);
+    const { items } = JSON.parse((await balsa(cluster.nodes, ["queue", "--json"])).out);
+    expect(items).toMatchObject([{ name: "q", delayed: JOBS / 5, active: 1, dead: 1 }]);
+    const current = await workers.start();
+    await this.drained();
+    await current.close();
+    expect(workers.runs().get("active")).toMatchObject([{ attempt: 1 }, { attempt: 2 }]);
+    const letters = await Array.fromAsync(clients.current.queue("q").deadLetters.list());
+    expect(letters).toMatchObject([{ id: "dead", attempts: 4, error: "failed on purpose" }]);
+    expect((await balsa(cluster.nodes, ["queue", "remove", "q", "dead"])).code).toBe(0);
+  }
+
+  /** Both kinds of worker run the jobs of both producers, and count attempts together. */
+  async workTogether(name: string, meanwhile: () => Promise<void>): Promise<void> {
+    const { clients, version, workers } = this;
+    const pair = await Promise.all([workers.start(version), workers.start()]);
+    const producers = [clients.old, clients.current];
+    await Promise.all([this.addBacklog(`${name} before`, producers), meanwhile()]);
+    const failing = Array.from({ length: 10 }, (_, at) => `${name} failing/${at}`);
+    await Promise.all(failing.map((id, at) => this.add(producers[at % 2], id, FAILING)));
+    await this.addBacklog(name, producers);
+    await this.drained();
+    await Promise.all(pair.map((worker) => worker.close()));
+    const runs = workers.runs();
+    const shared = this.ids.filter((id) => id.startsWith(`${name}/`));
+    expect(new Set(shared.map((id) => runs.get(id)?.[0].worker)).size).toBe(2);
+    for (const id of failing) {
+      expect(runs.get(id)?.map(({ attempt }) => attempt)).toEqual([1, 2, 3, 4]);
+    }
+    const { deadLetters } = clients.old.queue("q");
+    const letters = await Array.fromAsync(deadLetters.list());
+    expect(letters).toMatchObject(failing.map((id) => ({ id, error: "failed on purpose" })));
+    for (const id of failing) expect(await deadLetters.remove(id)).toBe(true);
+  }
+
+  /** A worker of the release finishes the job of a current worker that was killed. */
+  async handBack(): Promise<void> {
+    const { clients, version, workers } = this;
+    const current = await workers.start();
+    await this.add(clients.current, "handed back", HANGING);
+    await current.reports("run");
+    await current.kill();
+    const old = await workers.start(version);
+    await this.drained();
+    await old.close();
+    expect(workers.runs().get("handed back")).toMatchObject([{ attempt: 1 }, { attempt: 2 }]);
+  }
+}
+
+async function upgrade(cluster: Cluster, client: Client): Promise<void> {
+  for (const node of cluster.nodes) {
+    expect(await node.stop()).toBe(0);
+    await cluster.catchesUp(cluster.restarted(node, { version: undefined }));
+  }
+  await eventually("level 6", EVENT_MS_MAX, async () =>
+    (await client.status()).level === 6 ? true : null,
+  );
+}
+
+test.skipIf(!hasVersion(RELEASE))(
+  `clients of ${RELEASE} and current ones share a queue before, during and after an upgrade`,
+  async () => {
+    const version = checkOutVersion(RELEASE);
+    const released: typeof import("../../../src/client") = await import(
+      `${version}/src/client/index.ts`
+    );
+    await withCluster({ version }, async (cluster) => {
+      await using workers = new QueueWorkers(cluster, OPTIONS);
+      const options = { endpoints: workers.endpoints, timeoutMs: EVENT_MS_MAX };
+      const clients = { old: released.createClient(options), current: createClient(options) };
+      const queue = new SharedQueue(cluster, workers, version, clients);
+      await queue.takeOver();
+      await queue.workTogether("level 5", async () => {
+        expect((await clients.current.status()).level).toBe(5);
+      });
+      await queue.workTogether("level 6", () => upgrade(cluster, clients.current));
+      await queue.handBack();
+      expect(workers.violations(queue.ids)).toEqual([]);
+      await eventually("a queue without keys", EVENT_MS_MAX, async () =>
+        (await clients.current.page({ prefix: "q/" })).items.length === 0 ? true : null,
+      );
+    }).finally(() => rmSync(version, { recursive: true }));
+  },
+  sized(1, 3) * TEST_MS_MAX,
+);
