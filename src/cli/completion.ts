@@ -1,9 +1,12 @@
-/** Shell completion for keys, leases and node IDs, which queries the cluster. */
+/** Shell completion for keys, queues, leases and node IDs, which queries the cluster. */
 import type { Client } from "../client/index";
+import { findQueues } from "../client/overview/find-queues";
 
 /** The timeout of a completion query. */
 const TIMEOUT_MS = 500;
 const NAMES_MAX = 100;
+/** How many keys the search for queues reads. */
+const SEARCHED_KEYS_MAX = 3_000;
 /** Only these names are offered, because a shell would execute `$(…)` in a key. */
 const SAFE = /^[\w./@+,-]+$/;
 /** Directives that control whether the shell falls back to file names. */
@@ -13,6 +16,8 @@ const NO_FILES = ":4\n";
 const TAKE_KEY = /^(set|put|history|(get|delete|del|rm|list|ls|watch)( --prefix)?)$/;
 const TAKE_FILE = ["txn", "backup", "restore"];
 const TAKE_LEASE = /^(lease (keep|revoke|show)|set .+ --lease)$/;
+const TAKE_QUEUE = /^queue (list|show|dead|retry|remove)$/;
+const TAKE_DEAD_LETTER = /^queue (?:retry|remove) ([^-]\S*)/;
 const TAKE_NODE = /^(transfer|members (promote|move|remove)|dev (kill|start))$/;
 
 /**
@@ -26,19 +31,37 @@ export async function completeFrom(
   const typed = words.at(-1) ?? "";
   const command = words.slice(0, -1).join(" ");
   if (!typed.startsWith("-") && TAKE_FILE.includes(command)) return FILES;
-  const isKey = TAKE_KEY.test(command);
-  const isLease = TAKE_LEASE.test(command);
-  if (typed.startsWith("-") || !(isKey || isLease || TAKE_NODE.test(command))) return null;
-  const options = { timeoutMs: TIMEOUT_MS };
-  const names = isKey
-    ? client
-        .page({ ...options, prefix: typed, keysOnly: true, limit: NAMES_MAX })
-        .then(({ items }) => items.filter(({ key_encoding }) => key_encoding === undefined))
-        .then((items) => items.map(({ key }) => key))
-    : isLease
-      ? client.leases.list(options).then(({ items }) => items.map(({ lease }) => lease))
-      : client.status(options).then(({ nodes }) => nodes.map(({ id }) => `${id}`));
-  const found = await names.catch(() => []);
+  if (typed.startsWith("-")) return null;
+  const found = await readNames(client, command, typed).catch(() => []);
+  if (found === null) return null;
   const lines = found.filter((name) => SAFE.test(name) && name.startsWith(typed));
   return lines.map((name) => `${name}\n`).join("") + NO_FILES;
+}
+
+/** Returns the names that may follow `command`, or null if it takes none from the cluster. */
+async function readNames(
+  client: Client,
+  command: string,
+  typed: string,
+): Promise<readonly string[] | null> {
+  const options = { timeoutMs: TIMEOUT_MS };
+  const readKeys = async (prefix: string): Promise<string[]> => {
+    const { items } = await client.page({ ...options, prefix, keysOnly: true, limit: NAMES_MAX });
+    return items.filter(({ key_encoding }) => key_encoding === undefined).map(({ key }) => key);
+  };
+  if (TAKE_KEY.test(command)) return readKeys(typed);
+  if (TAKE_QUEUE.test(command)) {
+    const search = { ...options, prefix: typed, keysMax: SEARCHED_KEYS_MAX };
+    return (await findQueues(client, search)).names;
+  }
+  const [, queue] = TAKE_DEAD_LETTER.exec(command) ?? [];
+  if (queue !== undefined) {
+    const folder = client.queue(queue).store.key("dead");
+    return (await readKeys(folder + typed)).map((key) => key.slice(folder.length));
+  }
+  if (TAKE_LEASE.test(command)) {
+    return (await client.leases.list(options)).items.map(({ lease }) => lease);
+  }
+  if (!TAKE_NODE.test(command)) return null;
+  return (await client.status(options)).nodes.map(({ id }) => `${id}`);
 }

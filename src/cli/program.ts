@@ -24,6 +24,7 @@ import { addLog } from "./commands/log";
 import { addMembers } from "./commands/members";
 import { addDev, addNodeCommands, type NodeProgram } from "./commands/node";
 import { addPlayground } from "./commands/playground";
+import { addQueue } from "./commands/queue";
 import { addRollback } from "./commands/rollback";
 import { addStatus, addWhy } from "./commands/status";
 import { addIncrement, addTouch } from "./commands/touch-increment";
@@ -139,6 +140,7 @@ function addClientCommands(program: CommandUnknownOpts, run: Run): void {
   addWatch(program, run);
   addLease(program, run);
   addLockCommands(program, run);
+  addQueue(program, run);
   addStatus(program, run);
   addWhy(program, run);
   addUsage(program, run);

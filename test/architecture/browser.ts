@@ -25,11 +25,20 @@ const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   panels: ["view", "live"],
   page: ["live", "panels"],
 };
-const CLIENT = "src/client/index";
+/** The client, and the functions over it that the page shares with the command line. */
+const CLIENT = new Set([
+  "src/client/index",
+  "src/client/overview/find-queues",
+  "src/client/overview/queue-status",
+]);
 
 const NODE_NAMES = new Set(["Bun", "process", "Buffer", "require"]);
-/** The parsers of stored JSON and of durations, which the page shares with the command line. */
-const SHARED_PARSERS = new Set(["src/base/json/parts", "src/base/durations"]);
+/** Pure functions for JSON, durations and rights, which the page shares with the command line. */
+const SHARED_FUNCTIONS = new Set([
+  "src/base/json/parts",
+  "src/base/durations",
+  "src/client/admin/own-rights",
+]);
 const BROWSER_NAMES = new Set([
   "Date",
   "EventSource",
@@ -62,8 +71,8 @@ function whyForbidden(source: Source, arrow: ImportArrow): string | null {
     if (!PACKAGES.has(specifier)) return `${specifier} is not among the packages of the page`;
     return folder === "view" ? "view is pure: it imports types of packages alone" : null;
   }
-  if (SHARED_PARSERS.has(target)) return null;
-  if (target === CLIENT) {
+  if (SHARED_FUNCTIONS.has(target)) return null;
+  if (CLIENT.has(target)) {
     return folder !== "view" || isType(arrow)
       ? null
       : "view is pure: it imports the client's types";

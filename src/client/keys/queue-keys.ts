@@ -11,7 +11,8 @@ import { COUNT_ONLY } from "./revision-reader";
 
 /** The folders under a queue's name. `queue/store.ts` describes them. */
 export const QUEUE_FOLDERS = ["jobs", "ready", "delayed", "active", "dead", "workers"] as const;
-const FOLDER = new RegExp(`/(?=(${QUEUE_FOLDERS.join("|")})/)`, "g");
+/** Matches the slash after the name of a queue. Its group is the folder. */
+export const FOLDER = new RegExp(`/(?=(${QUEUE_FOLDERS.join("|")})/)`, "g");
 
 /** The queues that were opened through the namespaces of one client. All keys are full keys. */
 export class QueueKeys {

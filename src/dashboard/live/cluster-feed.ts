@@ -3,11 +3,11 @@
  * the gateway. The page reconnects to a lost node only once the gateway reports it as healthy.
  */
 import { batch, computed, effect, signal, untracked } from "@preact/signals";
+import { ALL_RIGHTS, accessToRights, type Rights } from "../../client/admin/own-rights";
 import type { Client, ClientError, OwnAccess, StatusAnswer, WhyAnswer } from "../../client/index";
 import { isClientError } from "../../client/index";
 import { betterHost, chooseGateway } from "../view/gateway";
 import { type NodeView, nodeView } from "../view/node-view";
-import { ALL_RIGHTS, accessToRights, type Rights } from "../view/rights";
 import { mergeTransitions } from "../view/transitions";
 import { attempt, createPageClient, isUnreachable } from "./clients";
 import { nowMs } from "./clock";

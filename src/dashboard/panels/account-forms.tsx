@@ -1,10 +1,10 @@
 /** The forms that add an account, edit its rights and change its password. */
 import { type Signal, useSignal } from "@preact/signals";
 import { describeBadDuration, parseDurationMs } from "../../base/durations";
+import type { Rights } from "../../client/admin/own-rights";
 import type { Account, MadeAccount } from "../../client/index";
 import { token } from "../live/session";
 import { type PrefixesEdit, toPrefixes, toPrefixesEdit } from "../view/accounts";
-import type { Rights } from "../view/rights";
 import { Checkbox } from "./checkbox";
 import { Choice } from "./choice";
 import { FormDialog } from "./form-dialog";

@@ -1,6 +1,7 @@
 /** Shows the nodes, the links between them, and actions for the selected node. */
 import { useSignal } from "@preact/signals";
 import { useRef } from "preact/hooks";
+import { mayOperate } from "../../client/admin/own-rights";
 import type { ClientError, SnapshotAnswer } from "../../client/index";
 import { attempt } from "../live/clients";
 import { formatBytes, formatCount, formatRate } from "../view/formats";
@@ -13,7 +14,6 @@ import {
   type NodePosition,
 } from "../view/links";
 import { type NodeView, roleTitle } from "../view/node-view";
-import { mayOperate } from "../view/rights";
 import { Confirmation } from "./confirmation";
 import { Outcome } from "./outcome";
 import { usePage } from "./page-context";

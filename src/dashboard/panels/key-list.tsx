@@ -2,6 +2,7 @@
 
 import { useSignal } from "@preact/signals";
 import { useMemo, useRef } from "preact/hooks";
+import { mayChange } from "../../client/admin/own-rights";
 import type { ListedKey } from "../../client/index";
 import { escapeInvisible, formatCount } from "../view/formats";
 import {
@@ -11,7 +12,6 @@ import {
   type KeyRow,
   treeRows,
 } from "../view/key-tree";
-import { mayChange } from "../view/rights";
 import { keyHash } from "../view/route";
 import { formatPreview } from "../view/values";
 import { TimeLeft } from "./key-ttl";

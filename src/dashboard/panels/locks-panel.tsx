@@ -1,6 +1,7 @@
 /** Shows leases with their remaining TTL, and locks with their holders and waiters. */
 import { useSignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
+import { mayOperate, mayRead } from "../../client/admin/own-rights";
 import type { Client, ClientError, LeaseStatus, LockQueue } from "../../client/index";
 import { fitsInPath } from "../live/clients";
 import { nowMs } from "../live/clock";
@@ -14,7 +15,7 @@ import {
   truncate,
 } from "../view/formats";
 import { listLockNames, locksAmong } from "../view/leases";
-import { describeReadLimit, mayOperate, mayRead } from "../view/rights";
+import { describeReadLimit } from "../view/rights";
 import { formatPreview } from "../view/values";
 import { LeaseRevocation } from "./lease-revocation";
 import { Outcome } from "./outcome";

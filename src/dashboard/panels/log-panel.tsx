@@ -1,6 +1,7 @@
 /** The progress of each node's log, and the entries of the chosen node. */
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
+import { mayOperate, mayRead } from "../../client/admin/own-rights";
 import type { LogItem } from "../../client/index";
 import { attempt } from "../live/clients";
 import { nowMs } from "../live/clock";
@@ -14,7 +15,6 @@ import {
   logScale,
 } from "../view/log";
 import type { NodeView } from "../view/node-view";
-import { mayOperate, mayRead } from "../view/rights";
 import { formatPreview } from "../view/values";
 import { Choice } from "./choice";
 import { usePage } from "./page-context";

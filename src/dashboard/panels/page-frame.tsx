@@ -15,6 +15,7 @@ import { LocksPanels } from "./locks-panel";
 import { LogPanel } from "./log-panel";
 import { Logo, ThemeSelector } from "./masthead-parts";
 import { usePage } from "./page-context";
+import { QueuesPanels } from "./queues-panel";
 import { SignIn } from "./sign-in";
 import { TimelinePanel } from "./timeline-panel";
 import { UsagePanels } from "./usage-panel";
@@ -59,6 +60,7 @@ export function Page() {
             <ChangesPanel />
           </>
         )}
+        {view === "queues" && <QueuesPanels />}
         {view === "accounts" && <AccountsPanel />}
         {view === "usage" && (mayInspect ? <UsagePanels /> : <NoInspection />)}
         {view === "statecharts" && !mayInspect && <NoInspection />}

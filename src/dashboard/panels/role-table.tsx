@@ -1,7 +1,8 @@
 /** The table of roles in the accounts view. */
+
+import { ROOT_ROLE } from "../../client/admin/own-rights";
 import type { Role } from "../../client/index";
 import { describePermissions } from "../view/accounts";
-import { ROOT_ROLE } from "../view/rights";
 
 export const RoleTable = ({ roles }: { readonly roles: readonly Role[] }) => (
   <table class="accounts roles">

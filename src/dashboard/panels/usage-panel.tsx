@@ -1,6 +1,5 @@
 /** Shows what holds the memory, by prefix and by account, and who holds each node's budgets. */
 import { useSignal } from "@preact/signals";
-import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 import type { BudgetUsage, OwnerUsage, PrefixUsage, UsageAnswer } from "../../client/index";
 import { nowMs } from "../live/clock";
@@ -11,6 +10,7 @@ import { usePage } from "./page-context";
 import { Panel } from "./panel";
 import { ReadStatus } from "./read-status";
 import { SearchField } from "./search-field";
+import { Table } from "./table";
 import { useRead } from "./use-read";
 
 /** Each refresh of the memory scans the keys on a node, so it is rarer in a large store. */
@@ -78,32 +78,6 @@ function describeQuota(usage: UsageAnswer): string {
   if (usage.quota === null) return `${used} of data, without a quota`;
   return `${used} of data, in a quota of ${formatBytes(usage.quota.bytes)}`;
 }
-
-interface TableProps {
-  readonly label: string;
-  readonly headings: readonly string[];
-  /** How many columns after the first hold numbers. */
-  readonly numbers: number;
-  readonly children: ComponentChildren;
-}
-
-const Table = ({ children, headings, label, numbers }: TableProps) => (
-  // biome-ignore lint/a11y/noNoninteractiveTabindex: Justification: it scrolls.
-  <section class="scroll usage" tabIndex={0} aria-label={label}>
-    <table>
-      <thead>
-        <tr>
-          {headings.map((heading, at) => (
-            <th key={heading} scope="col" class={at > 0 && at <= numbers ? "number" : undefined}>
-              {heading}
-            </th>
-          ))}
-        </tr>
-      </thead>
-      <tbody>{children}</tbody>
-    </table>
-  </section>
-);
 
 function Share({ part, whole }: { part: number; whole: number }) {
   const percent = whole > 0 ? Math.round((100 * part) / whole) : 0;

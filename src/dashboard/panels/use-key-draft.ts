@@ -1,12 +1,12 @@
 /** The editing state of a key: the stored value, the unsaved edits, and how to save them. */
 import { type Signal, signal } from "@preact/signals";
 import { useEffect, useMemo, useRef } from "preact/hooks";
+import { mayChange, mayRead, type Rights } from "../../client/admin/own-rights";
 import type { Client, ClientError, KeyValue } from "../../client/index";
 import { JsonText } from "../../client/index";
 import { attempt, fitsInPath } from "../live/clients";
 import type { StoredDraft } from "../live/page-model";
 import { escapeInvisible, formatCount } from "../view/formats";
-import { mayChange, mayRead, type Rights } from "../view/rights";
 import { findTtlError, TTL_UNCHANGED, toTtlOptions } from "../view/ttl";
 import { type EditableValue, toEditableValue, toRequestBody } from "../view/values";
 import { usePage } from "./page-context";

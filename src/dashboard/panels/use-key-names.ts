@@ -1,8 +1,8 @@
 /** The keys that the account may read, without their values. */
 
+import { readablePrefixes } from "../../client/admin/own-rights";
 import type { ListedKey } from "../../client/index";
 import { type Listing, listKeys } from "../live/listings";
-import { readablePrefixes } from "../view/rights";
 import { usePage } from "./page-context";
 import { type ReadState, useRead } from "./use-read";
 

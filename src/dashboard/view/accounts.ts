@@ -1,7 +1,8 @@
 /** Formats the rights of accounts and roles, and parses the prefixes of the form. */
+
+import { permissionsTo, ROOT_ROLE } from "../../client/admin/own-rights";
 import type { Permission, Role } from "../../client/index";
 import { escapeInvisible } from "./formats";
-import { permissionsTo, ROOT_ROLE } from "./rights";
 import { findJsonError } from "./values";
 
 export interface PrefixesEdit {

@@ -4,6 +4,7 @@ export const VIEWS = [
   { id: "cluster", title: "Cluster" },
   { id: "keys", title: "Keys" },
   { id: "coordination", title: "Coordination" },
+  { id: "queues", title: "Queues" },
   { id: "accounts", title: "Accounts" },
   { id: "usage", title: "Usage" },
   { id: "statecharts", title: "Statecharts" },

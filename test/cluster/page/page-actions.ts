@@ -31,7 +31,7 @@ export async function writeSome(cluster: Cluster, writes: number): Promise<void>
 /** Opens another view by clicking its link. */
 export const show = (
   page: Page,
-  view: "Cluster" | "Keys" | "Coordination" | "Accounts" | "Statecharts",
+  view: "Cluster" | "Keys" | "Coordination" | "Queues" | "Accounts" | "Statecharts",
 ) => page.getByRole("link", { name: view, exact: true }).click();
 
 /** Waits until `count` elements match `selector`. */

@@ -2,10 +2,10 @@ import { expect, test } from "bun:test";
 import {
   ALL_RIGHTS,
   accessToRights,
-  describeReadLimit,
   mayChange,
   readablePrefixes,
-} from "../../../src/dashboard/view/rights";
+} from "../../../src/client/admin/own-rights";
+import { describeReadLimit } from "../../../src/dashboard/view/rights";
 
 const rights = (read: string[], write: string[] = []) => ({
   cluster: "none" as const,
