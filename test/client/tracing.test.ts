@@ -103,3 +103,12 @@ test("renewals are not published", async () => {
   await balsa.advance(10_000);
   expect([seen, lease.signal.aborted]).toEqual([[], false]);
 });
+
+test("without a subscriber, tracing allocates nothing on Node", async () => {
+  const entrypoints = [`${import.meta.dir}/tracing-allocations.ts`];
+  const { outputs } = await Bun.build({ entrypoints, target: "node" });
+  // No compiler removes an allocation, and no garbage collection hides one.
+  const flags = ["--max-opt=0", "--min-semi-space-size=64", "--input-type=module"];
+  const child = Bun.spawn(["node", ...flags], { stdin: await outputs[0].arrayBuffer() });
+  expect(await new Response(child.stdout).json()).toEqual({ bytesPerCall: 0, isTraced: true });
+});
