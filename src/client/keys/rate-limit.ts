@@ -89,12 +89,13 @@ export class RateLimitCall {
 
   /**
    * Starts a window for a counter without a TTL, and returns its length. A condition on
-   * `mod_revision` would never hold while other clients keep counting.
+   * `mod_revision` would never hold while other clients keep counting. It takes no turn, because
+   * every call that waits for the key would also find no TTL, and restart the window.
    */
   private async addTtl({ create_revision }: KeyValue): Promise<number> {
     const { key, ttl } = this;
     const txn = { if: [{ key, create_revision }], then: [{ touch: key, ttl }] };
-    await this.keyCalls.txn(txn, this.remainingBounds());
+    await this.keyCalls.send(txnOperation(txn), isTxnAnswer, this.remainingBounds());
     return Math.ceil(this.options.windowMs);
   }
 
