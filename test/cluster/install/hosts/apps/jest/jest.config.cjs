@@ -1,0 +1,3 @@
+const projectFor = (testEnvironment) => ({ testEnvironment, testRegex: "\\.check\\.cjs$" });
+
+module.exports = { projects: ["node", "jsdom"].map(projectFor), testTimeout: 60_000 };

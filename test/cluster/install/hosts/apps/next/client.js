@@ -1,0 +1,3 @@
+import { createClient } from "@balsa/client";
+
+export const client = createClient();

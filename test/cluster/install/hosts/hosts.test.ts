@@ -1,0 +1,139 @@
+/** Builds and runs an application in each host, with the packed client and its default options. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { projectRoot } from "../../../architecture/source";
+import { readPage } from "../../../support/markdown";
+import { packClient } from "../without-bun";
+import { type Application, withApplication } from "./application";
+
+const TSC = join(projectRoot, "node_modules/.bin/tsc");
+
+const folder = mkdtempSync(join(tmpdir(), "balsa-hosts-"));
+let packedClient = "";
+beforeAll(async () => {
+  packedClient = await packClient(folder);
+});
+afterAll(() => rmSync(folder, { recursive: true }));
+
+function testHost(
+  name: string,
+  source: string,
+  packages: readonly string[],
+  scenario: (app: Application) => Promise<void>,
+): void {
+  test(name, () => withApplication({ source, packages: [packedClient, ...packages] }, scenario));
+}
+
+for (const [next, react] of [
+  ["14.2.35", "18.3.1"],
+  ["16.5.3", "19.3.1"],
+]) {
+  const packages = [`next@${next}`, `react@${react}`, `react-dom@${react}`];
+  testHost(`Next.js ${next}: pages, routes and middleware`, "next", packages, async (app) => {
+    expect(await app.run("next", "build")).not.toContain("Node.js API is used");
+    await app.serve("next", "start", "--hostname", "127.0.0.1");
+    for (const path of ["/", "/route", "/edge", "/middleware"]) await app.checkRoute(path);
+    for (const value of ["first", "second"]) {
+      await app.client.set("fixed", value);
+      expect(await app.request("/fixed")).toBe(value);
+    }
+  });
+}
+
+testHost("Nitro: a route and a storage mount", "nitro", ["nitropack@2.14.0"], async (app) => {
+  await app.run("nitro", "build");
+  // The build must contain the client.
+  rmSync(join(app.folder, "node_modules"), { recursive: true });
+  await app.serve("node", ".output/server/index.mjs");
+  await app.checkRoute("/");
+  expect(await app.request("/storage", { value: "dark" })).toBe("dark");
+  await app.client.set("unstorage/data:theme", "light");
+  expect(await app.request("/storage")).toBe("light");
+});
+
+const workerdConfig = ({ endpoint, port }: Application, flags: readonly string[]) => `
+using Workerd = import "/workerd/workerd.capnp";
+const config :Workerd.Config = (
+  services = [
+    (name = "main", worker = (
+      modules = [(name = "bundle.js", esModule = embed "bundle.js")],
+      compatibilityDate = "2025-10-01",
+      compatibilityFlags = ${JSON.stringify(flags)},
+      globalOutbound = "balsa",
+    )),
+    (name = "balsa", external = (address = "${endpoint}", http = ())),
+  ],
+  sockets = [(name = "http", address = "127.0.0.1:${port}", http = (), service = "main")],
+);`;
+
+for (const flags of [[], ["nodejs_compat"]]) {
+  const name = `workerd ${flags.length === 0 ? "without" : "with"} Node's modules`;
+  testHost(name, "workerd", ["workerd@1.20261211.1"], async (app) => {
+    const entrypoints = [join(app.folder, "worker.mjs")];
+    const { outputs } = await Bun.build({ entrypoints, conditions: ["workerd"] });
+    app.write("bundle.js", await outputs[0].text());
+    app.write("config.capnp", workerdConfig(app, flags));
+    await app.serve("workerd", "serve", "config.capnp");
+    await app.checkRoute("/");
+  });
+}
+
+testHost("Deno", "deno", ["deno@2.9.6"], async (app) => {
+  const permissions = ["--allow-net=127.0.0.1", "--allow-env"];
+  await app.serve("deno", "run", "--cached-only", ...permissions, "server.mjs");
+  await app.checkRoute("/");
+});
+
+const EXPRESS = ["express@5.3.0", "express-session@1.19.0"];
+testHost("Express: a route and sessions", "express", EXPRESS, async (app) => {
+  await app.serve("node", "server.mjs");
+  await app.checkRoute("/");
+  const cookie = (await app.fetch("/session")).headers.get("set-cookie")?.split(";")[0] ?? "";
+  const visit = async () => (await app.fetch("/session", { cookie })).text();
+  expect(await visit()).toBe("result(2)");
+  expect((await app.client.deletePrefix("sessions/")).deleted).toBe(1);
+  expect(await visit()).toBe("result(1)");
+});
+
+const JEST = ["jest@30.5.2", "jest-environment-jsdom@30.5.2"];
+testHost("jest, on Node and under jsdom", "jest", JEST, async (app) => {
+  expect(await app.run("jest", "--runInBand", "--no-cache")).toMatch(/Tests: +4 passed, 4 total/);
+});
+
+const OPEN_TELEMETRY = [
+  "@opentelemetry/api@1.9.0",
+  "@opentelemetry/sdk-trace-node@2.12.2",
+  "@types/node@20.19.0",
+];
+testHost("OpenTelemetry, with the manual's lines", "otel", OPEN_TELEMETRY, async (app) => {
+  const [, code = ""] = /\/\/ example: tracing\n(.*?)```/s.exec(readPage("docs/client.md")) ?? [];
+  app.write("tracing.ts", code.replace('"balsa"', '"@balsa/client"'));
+  const options = ["--strict", "--module", "nodenext", "--types", "node", "--skipLibCheck"];
+  await app.run(TSC, ...options, "tracing.ts");
+  const attributesOf = (name: string) => ({
+    "db.system.name": "balsa",
+    "db.operation.name": name,
+    "server.address": "127.0.0.1",
+    "server.port": Number(app.endpoint.split(":")[1]),
+  });
+  const failed = { ...attributesOf("delete"), "error.type": "precondition_failed" };
+  expect(JSON.parse(await app.run("node", "program.mjs"))).toEqual([
+    { name: "set", parent: "first", status: 0, attributes: attributesOf("set") },
+    { name: "delete", parent: "second", status: 2, attributes: failed },
+  ]);
+});
+
+test("the programs of the manual's first pages compile as TypeScript, and run", () =>
+  withApplication({ source: "manual", packages: [packedClient] }, async (app) => {
+    const [, first = ""] = /```js\n(.*?)```/s.exec(readPage("docs/getting-started.md")) ?? [];
+    const [, second = ""] = /```ts\n(.*?)```/s.exec(readPage("docs/client.md")) ?? [];
+    const local = (code: string) =>
+      code.replace('"balsa"', '"@balsa/client"').replace(/\{ endpoints: .*? \}/, "");
+    app.write("first.ts", local(first));
+    app.write("second.ts", local(second));
+    await app.run(TSC, "-p", ".");
+    expect(await app.run("node", "first.js")).toBe("{ theme: 'dark' }\nvisit 1\n");
+    expect(await app.run("node", "second.js")).toBe("");
+  }));
