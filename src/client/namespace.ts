@@ -256,8 +256,9 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
     if (options === undefined) {
       throw invalidRequestError("the options are missing: rateLimit(key, { limit, windowMs })");
     }
-    this.calls.checkOptions("rateLimit", options);
-    return new RateLimitCall(this.shared.keyCalls, this.scope.fullKey(key), options).run();
+    const { calls, scope, shared } = this;
+    calls.checkOptions("rateLimit", options);
+    return new RateLimitCall(calls, shared.keyCalls, scope.fullKey(key), options).run();
   }
 
   /**

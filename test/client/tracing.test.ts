@@ -56,6 +56,8 @@ test("each kind of call has its name and key, and no value", async () => {
   await users.page();
   await users.count();
   await client.rateLimit("calls", { limit: 1, windowMs: 1000 });
+  const { id } = await users.queue("mail").add(SECRET);
+  await users.queue("mail").deadLetters.remove(id);
   await client.accounts.add({ name: "ann" });
   expect(seen.map(({ trace }) => `${trace.operation} ${trace.key}`)).toEqual([
     "set users/ann",
@@ -69,6 +71,8 @@ test("each kind of call has its name and key, and no value", async () => {
     "page users/",
     "count users/",
     "rateLimit calls",
+    "queue.add users/mail",
+    "queue.deadLetters.remove users/mail",
     "accounts.add undefined",
   ]);
   expect(inspect(seen, { depth: null })).not.toContain(SECRET);

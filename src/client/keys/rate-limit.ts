@@ -6,6 +6,7 @@
  */
 import type { IdempotentOptions } from "../arguments/options";
 import { formatTtl } from "../arguments/ttl";
+import type { Calls } from "../calls/calls";
 import type { CallOptions } from "../http/call";
 import { invalidRequestError } from "../http/error-mapping";
 import { BalsaError, isClientError } from "../model/errors";
@@ -40,10 +41,11 @@ interface Counted {
 /** One call of `rateLimit` on a full key. */
 export class RateLimitCall {
   private readonly ttl: string;
-  private readonly endsAtMs: number;
+  private readonly remainingBounds: () => CallOptions;
 
   /** Throws `invalid_request` for a missing or invalid `limit` or `windowMs`. */
   constructor(
+    calls: Calls,
     private readonly keyCalls: KeyCalls,
     private readonly key: string,
     private readonly options: RateLimitOptions,
@@ -56,7 +58,7 @@ export class RateLimitCall {
       throw invalidRequestError(`windowMs must be a number, not ${describe(windowMs)}`);
     }
     this.ttl = formatTtl(windowMs, "windowMs");
-    this.endsAtMs = keyCalls.order.calls.deadlineOf(options).endsAtMs;
+    this.remainingBounds = calls.sharedBounds(options);
   }
 
   async run(): Promise<RateLimitResult> {
@@ -105,11 +107,6 @@ export class RateLimitCall {
   ): Promise<TxnAnswer["results"]> {
     const accesses = [keyAccess(this.key, true)];
     return (await this.keyCalls.write(txnOperation({ then }), accesses, hasCount, options)).results;
-  }
-
-  private remainingBounds(): CallOptions {
-    const remainingMs = this.endsAtMs - this.keyCalls.order.calls.runtime.nowMs();
-    return { signal: this.options.signal, timeoutMs: Math.max(1, Math.floor(remainingMs)) };
   }
 }
 

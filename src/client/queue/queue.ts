@@ -3,6 +3,7 @@
 import { checkFields } from "../arguments/option-checks";
 import { type StandardSchema, validated } from "../arguments/schema";
 import { parseValue, storable } from "../arguments/storable";
+import { traceCalls } from "../calls/tracing";
 import type { CallOptions } from "../http/call";
 import { invalidRequestError } from "../http/error-mapping";
 import { RevisionReader } from "../keys/revision-reader";
@@ -63,6 +64,11 @@ export class Queue<Value = StoredValue, Input = Value> {
   readonly deadLetters: DeadLetters;
   /** @internal */
   readonly store: QueueStore;
+
+  static {
+    const names = ["add", "addMany", "get", "reschedule", "cancel", "counts"] as const;
+    traceCalls(Queue.prototype, names, ({ name, store }) => [store.client.calls, name], "queue.");
+  }
 
   /** @internal */
   constructor(
@@ -225,6 +231,11 @@ export class Queue<Value = StoredValue, Input = Value> {
 
 /** The jobs of a queue that have used up their attempts. They stay until they are resolved. */
 export class DeadLetters {
+  static {
+    const describe = ({ store }: DeadLetters) => [store.client.calls, store.name] as const;
+    traceCalls(DeadLetters.prototype, ["retry", "remove"], describe, "queue.deadLetters.");
+  }
+
   /** @internal */
   constructor(
     private readonly store: QueueStore,
