@@ -7,6 +7,7 @@
  */
 import type { Client } from "../client/index";
 import { connect, type DriverOptions, toTtlMs } from "./connection";
+import { LegacyKeys } from "./keyv-legacy";
 
 export interface KeyvBalsaOptions extends DriverOptions {
   /** Makes a failed `getMany` reject under Keyv 5, whose own `throwOnErrors` does not cover it. */
@@ -21,6 +22,12 @@ interface NewEntry {
   readonly value: string;
   readonly ttl?: number | undefined;
 }
+
+/** The key of an entry. It can still be at its legacy key, until it is set or deleted. */
+type StoredKeys = readonly [key: string, legacyKey?: string];
+
+/** Keyv never unsubscribes, and a program may create an instance for each request. */
+const ERROR_LISTENERS_MAX = 32;
 
 /**
  * Stores Keyv's entries under a prefix, by default `keyv/`. Their TTLs become those of the keys.
@@ -38,7 +45,9 @@ export class KeyvBalsa {
   /** @internal */
   private readonly throwsOnErrors: boolean;
   /** @internal */
-  private readonly errorListeners = new Set<(error: unknown) => void>();
+  private readonly errorListeners: ((error: unknown) => void)[] = [];
+  /** @internal */
+  private readonly legacyKeys: LegacyKeys;
   /** @internal The namespaces that this store had when another Keyv instance started to use it. */
   private readonly earlierNamespaces = new Set<string>();
 
@@ -47,18 +56,22 @@ export class KeyvBalsa {
     this.client = client;
     this.prefix = prefix;
     this.throwsOnErrors = throwOnErrors;
+    this.legacyKeys = new LegacyKeys(client, prefix);
   }
 
   /** Keyv subscribes to `error`. The store emits it for failed reads, which Keyv 5 would hide. */
   on(event?: string, listener?: (error: unknown) => void): this {
     if (this.namespace) this.earlierNamespaces.add(this.namespace);
-    if (event === "error" && listener !== undefined) this.errorListeners.add(listener);
+    if (event === "error" && listener !== undefined) this.errorListeners.push(listener);
+    if (this.errorListeners.length > ERROR_LISTENERS_MAX) this.errorListeners.shift();
     return this;
   }
 
   async get<Value>(key: string): Promise<StoredEntry<Value>> {
     try {
-      return (await this.client.get<StoredEntry<Value>>(this.toStoredKey(key)))?.value;
+      const stored = this.toStoredKeys(key);
+      if (stored.length > 1) return (await this.read<Value>([stored]))[0];
+      return (await this.client.get<StoredEntry<Value>>(stored[0]))?.value;
     } catch (error) {
       this.emitReadError(error);
       throw error;
@@ -67,8 +80,7 @@ export class KeyvBalsa {
 
   async getMany<Value>(keys: string[]): Promise<StoredEntry<Value>[]> {
     try {
-      const stored = keys.map((key) => this.toStoredKey(key));
-      return (await this.client.getMany<StoredEntry<Value>>(stored)).map((item) => item?.value);
+      return await this.read<Value>(keys.map((key) => this.toStoredKeys(key)));
     } catch (error) {
       this.emitReadError(error);
       if (this.throwsOnErrors || !this.isKeyv5) throw error;
@@ -77,12 +89,18 @@ export class KeyvBalsa {
   }
 
   async set(key: string, value: string, ttl?: number): Promise<void> {
+    const [stored, legacy] = this.toStoredKeys(key);
+    const ttlMs = toTtlMs(ttl);
     if (ttl !== undefined && ttl < 0) await this.delete(key);
-    else await this.client.set(this.toStoredKey(key), value, { ttlMs: toTtlMs(ttl) });
+    else if (legacy === undefined) await this.client.set(stored, value, { ttlMs });
+    else await this.client.txn({ then: [{ set: stored, value, ttlMs }, { delete: legacy }] });
   }
 
   async delete(key: string): Promise<boolean> {
-    return (await this.client.delete(this.toStoredKey(key))).deleted;
+    const [stored, legacy] = this.toStoredKeys(key);
+    if (legacy === undefined) return (await this.client.delete(stored)).deleted;
+    const { results } = await this.client.txn({ then: [{ delete: stored }, { delete: legacy }] });
+    return results?.some(({ deleted }) => deleted) ?? true;
   }
 
   /** @internal Otherwise Keyv 6 awaits each write in turn. With it, Keyv 5 skips its hooks. */
@@ -118,16 +136,28 @@ export class KeyvBalsa {
     return "namespace" in this;
   }
 
+  /** @internal */
+  private async read<Value>(entries: readonly StoredKeys[]): Promise<StoredEntry<Value>[]> {
+    const keys = entries.flat().filter((key) => key !== undefined);
+    const items = await this.client.getMany<StoredEntry<Value>>(keys);
+    const values = new Map(keys.map((key, index) => [key, items[index]?.value]));
+    return entries.map(([key, legacyKey = key]) => values.get(key) ?? values.get(legacyKey));
+  }
+
   /**
    * @internal With `useKeyPrefix: false`, a key lacks its namespace. The store then adds it twice,
    * so that `iterator` can tell which keys Keyv expects without it.
    */
-  private toStoredKey(key: string): string {
+  private toStoredKeys(key: string): StoredKeys {
     const isIn = (namespace: string) => key.startsWith(`${namespace}:`);
     if (!this.namespace || isIn(this.namespace) || [...this.earlierNamespaces].some(isIn)) {
-      return this.prefix + key;
+      if (this.namespace) this.legacyKeys.excludeNamespaceOf(key);
+      else this.legacyKeys.excludeAll();
+      return [this.prefix + key];
     }
-    return this.prefix + this.ownKeyStart().repeat(2) + key;
+    const stored = this.prefix + this.ownKeyStart().repeat(2) + key;
+    const legacy = this.legacyKeys.find(key);
+    return legacy === null ? [stored] : [stored, legacy];
   }
 
   /** @internal Throws if the store cannot know which namespace a call is for. */

@@ -1,5 +1,6 @@
 /** `balsa/unstorage`: a driver for unstorage 1. See `docs/drivers.md`. */
 import type { Driver, WatchCallback } from "unstorage";
+import { web } from "../base/web-globals";
 import { type Client, isClientError } from "../client/index";
 import { connect, type DriverOptions, toTtlMs } from "./connection";
 
@@ -49,7 +50,7 @@ export function balsaDriver(options: BalsaDriverOptions = {}): Driver<BalsaDrive
     hasItem: async (key) => (await client.get(prefix + key)) !== null,
     async getItem(key) {
       const value = await read(key);
-      return value instanceof Uint8Array ? new TextDecoder().decode(value) : value;
+      return value instanceof Uint8Array ? new web.TextDecoder().decode(value) : value;
     },
     getItemRaw: read,
     setItem: write,

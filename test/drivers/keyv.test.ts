@@ -73,6 +73,55 @@ test("reads the keys of earlier releases under Keyv 5 and 6", async () => {
   expect(values).toEqual(["plain", "prefixed", "prefixed"]);
 });
 
+test.each(["keyv", "users"])(
+  "%s with useKeyPrefix: false still has the entries of earlier releases",
+  async (namespace) => {
+    await using balsa = await startBalsa();
+    const { client } = balsa;
+    const names = ["read", "user:7", "replaced", "deleted"];
+    for (const name of names) await client.set(`keyv/${name}`, '{"value":"old"}');
+    const options = { namespace, useKeyPrefix: false, throwOnErrors: true };
+    const cache = new Keyv(new KeyvBalsa({ client }), options);
+    expect([await cache.get("read"), await cache.has("user:7")]).toEqual(["old", true]);
+    await cache.set("replaced", "new", 60_000);
+    expect([await cache.delete("deleted"), await cache.delete("deleted")]).toEqual([true, false]);
+    expect(await cache.get(names)).toEqual(["old", "old", "new", undefined]);
+    await balsa.advance(61_000);
+    expect(await cache.get("replaced")).toBeUndefined();
+  },
+);
+
+test("useKeyPrefix: false does not take another namespace's entry for an earlier one", async () => {
+  await using balsa = await startBalsa();
+  const { client } = balsa;
+  const users = new Keyv(new KeyvBalsa({ client }), { namespace: "users", useKeyPrefix: false });
+  const expectSeparate = async (key: string, readOther: () => Promise<unknown>) => {
+    expect([await users.get(key), await users.delete(key)]).toEqual([undefined, false]);
+    await users.set(key, "user");
+    expect([await users.get(key), await readOther()]).toEqual(["user", "other"]);
+  };
+  const orders = new Keyv(new KeyvBalsa({ client }), { namespace: "orders" });
+  await orders.set("1", "other");
+  await expectSeparate("orders:1", () => orders.get("1"));
+  await client.set("keyv/remote:remote:1", "other");
+  await expectSeparate("remote:remote:1", async () => {
+    return (await client.get("keyv/remote:remote:1"))?.value;
+  });
+  const plain = new Keyv6(new KeyvBalsa({ client }));
+  await plain.set("2", "other");
+  await expectSeparate("2", () => plain.get("2"));
+});
+
+test("a store retains only its latest Keyv instances", async () => {
+  await using balsa = await startBalsa();
+  const store = new KeyvBalsa({ client: balsa.client });
+  const notified: number[] = [];
+  for (let at = 0; at < 100; at++) new Keyv(store).on("error", () => notified.push(at));
+  balsa.kill(1);
+  await expect(store.get("keyv:a")).rejects.toMatchObject({ code: "unreachable" });
+  expect([notified.length, notified.at(-1)]).toEqual([32, 99]);
+});
+
 test("a store that two namespaces share keeps their keys, and refuses to clear", async () => {
   await using balsa = await startBalsa();
   const store = new KeyvBalsa({ client: balsa.client });
