@@ -44,11 +44,14 @@ export const findCommit = (root: string): string | null =>
   (readCheckedOutCommit(root) ?? readBunTag(root))?.slice(0, COMMIT_LENGTH) ??
   readLine(join(root, COMMIT_FILE));
 
+/** In an application's bundle, the folders above this module belong to that application. */
+const isBundled = !import.meta.path.endsWith("/src/program/version.ts");
+
 /** The abbreviated commit, followed by `.dirty` if a build had uncommitted changes. */
 export const COMMIT: string =
   typeof BUILD_COMMIT === "string"
     ? BUILD_COMMIT
-    : (findCommit(join(import.meta.dir, "../..")) ?? "unknown");
+    : ((isBundled ? null : findCommit(join(import.meta.dir, "../.."))) ?? "unknown");
 
 /** A semantic version with the commit as build metadata, such as `0.4.0+5d41402abc`. */
 export const VERSION: string = `${packageJson.version}+${COMMIT}`;

@@ -36,6 +36,16 @@ test.each<[string, Record<string, string>]>([
   expect(findCommit(root)).toBe("0123456789");
 });
 
+test("a bundle does not report the commit of its application", async () => {
+  const root = join(folder, "application");
+  mkdirSync(join(root, ".git"), { recursive: true });
+  writeFileSync(join(root, ".git/HEAD"), HASH);
+  const entrypoints = [join(import.meta.dir, "../../src/program/version.ts")];
+  const outdir = join(root, "dist/server");
+  await Bun.build({ entrypoints, outdir, target: "bun" });
+  expect((await import(join(outdir, "version.js"))).COMMIT).toBe("unknown");
+});
+
 test("lists the nodes of each version", () => {
   const nodes = ["1.0.0+a", null, "1.0.0+a"].map((version, at) => ({ id: at + 1, version }));
   expect(describeVersions(nodes)).toBe("\nVersion 1.0.0+a: nodes 1, 3\nVersion unknown: node 2\n");
