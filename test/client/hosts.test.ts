@@ -13,9 +13,22 @@ function onGlobalFetch(network: FakeNetwork) {
 }
 
 describe("caches", () => {
-  const { fetch: plainFetch } = globalThis;
+  const { fetch: plainFetch, Request: PlainRequest } = globalThis;
   afterEach(() => {
     globalThis.fetch = plainFetch;
+    globalThis.Request = PlainRequest;
+  });
+
+  test("a polyfill gets no option that it would turn into a query parameter", async () => {
+    const network = new FakeNetwork();
+    const client = onGlobalFetch(network);
+    globalThis.fetch = (url, init) => {
+      globalThis.Request = PlainRequest;
+      const separator = url.includes("?") ? "&" : "?";
+      return network.surroundings.fetch(init.cache ? `${url}${separator}_=1` : url, init);
+    };
+    globalThis.Request = class {};
+    expect(await client.get("a")).toBeNull();
   });
 
   test("every request opts out, and no response may be stored", async () => {

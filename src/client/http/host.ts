@@ -10,7 +10,7 @@ const globals = globalThis as {
 };
 
 /** The runtime of Cloudflare Workers. Its oldest compatibility dates have no `navigator`. */
-export const isWorkerd: boolean =
+const isWorkerd: boolean =
   globals.navigator === undefined
     ? globals.WebSocketPair !== undefined
     : globals.navigator.userAgent === "Cloudflare-Workers";

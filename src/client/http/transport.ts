@@ -1,5 +1,5 @@
 /** The interface through which the client sends HTTP requests, and its adapter for `fetch`. */
-import { isWorkerd, pageOrigin } from "./host";
+import { pageOrigin } from "./host";
 import type { Fetch } from "./runtime";
 
 export interface HttpRequest {
@@ -39,15 +39,18 @@ export type Transport = (url: string, request: HttpRequest) => Promise<HttpRespo
 
 const NO_STORE = { cache: "no-store" } as const;
 
-/** Before the compatibility date 2024-11-11, workerd rejects the option. */
-const hasCacheOption = !isWorkerd || "cache" in Request.prototype;
+/**
+ * Before the compatibility date 2024-11-11, workerd rejects the option. The polyfill `whatwg-fetch`
+ * turns it into a query parameter, which nodes reject. The `Request` of both lacks the property.
+ */
+const hasCacheOption = (): boolean => typeof Request !== "function" || "cache" in Request.prototype;
 
 /**
  * Browsers cache only GET, and Chromium repeats the preflight of every request with `no-store`.
  * Frameworks cache other methods too.
  */
 const needsNoStore = (method: string): boolean =>
-  hasCacheOption && (method === "GET" || pageOrigin === null);
+  hasCacheOption() && (method === "GET" || pageOrigin === null);
 
 export function fetchTransport(fetch: Fetch): Transport {
   const send: Fetch = async (url, init) => fetch(url, init);
