@@ -145,13 +145,13 @@ export class Transaction<Stored = StoredValue, Input = Stored> {
   }
 }
 
-/** Runs `work` until it commits without a conflict, and returns its result. */
 /** @internal */
 export const transactOnQueue =
   (client: QueueClient, fullName: string): QueueTransact =>
   ({ signal, timeoutMs }, work) =>
     transact(client, new Scope(), (tx) => work(tx.queue(fullName)), { signal, timeoutMs });
 
+/** Runs `work` until it commits without a conflict, and returns its result. */
 export function transact<Stored, Input, Result>(
   queueClient: QueueClient,
   scope: Scope,

@@ -153,6 +153,24 @@ describe("a registration", () => {
     expect(network.now).toBeLessThanOrEqual(600);
   });
 
+  test("counts the wait for earlier sets toward the timeout, and keeps their order", async () => {
+    const { client, network, registration } = await begin();
+    network.script(A, "refused");
+    const startedAtMs = network.now;
+    const first = registration.set(1);
+    const second = registration.set(2, { timeoutMs: 1_000 }).catch((error) => error);
+    const third = registration.set(3, { signal: AbortSignal.abort() }).catch((error) => error);
+    const last = registration.set(4);
+    expect(await network.settle(Promise.all([second, third]))).toMatchObject([
+      { code: "timeout", facts: { outcome: "not_applied" } },
+      { code: "aborted", facts: { outcome: "not_applied" } },
+    ]);
+    expect(network.now - startedAtMs).toBe(1_000);
+    network.script(A, "up");
+    await network.settle(Promise.all([first, last]));
+    expect(await network.settle(client.get("web/1"))).toMatchObject({ value: 4 });
+  });
+
   test("leaves no state behind if it is rejected", async () => {
     const { client, network } = await begin();
     for (const [key, value] of Object.entries({ a: () => 1, ".": 1 })) {

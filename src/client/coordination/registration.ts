@@ -3,7 +3,7 @@
 import type { Calls } from "../calls/calls";
 import { retryUntilAborted } from "../calls/retry-loop";
 import type { Sessions } from "../calls/sessions";
-import type { CallOptions } from "../http/call";
+import type { CallOptions, Deadline } from "../http/call";
 import {
   clientError,
   contextWithoutAttempt,
@@ -18,6 +18,7 @@ import { type Emit, failure } from "../model/events";
 import { REFUSED_RETRY_MS, REOPEN_MS_MAX } from "../model/limits";
 import { isTxnAnswer } from "../model/responses";
 import type { NewValue, Storable } from "../model/values";
+import { remainingBounds, timedOutBeforeWrite, waitForCaller } from "../order/deadlines";
 import type { Lease } from "./renewed-lease";
 
 interface RegistrationOptions {
@@ -111,40 +112,55 @@ export class Registration {
   }
 
   /** Sets the key after earlier writes have finished. Without `operation`, uses the last value. */
-  private put(options: CallOptions, operation?: string): Promise<void> {
+  private async put(options: CallOptions, operation?: string): Promise<void> {
+    const { calls } = this.parts;
+    const deadline = calls.deadlineOf(options);
     const done = new AbortController();
-    const { runtime } = this.parts.calls;
-    const signal = anySignal(runtime, this.ended.signal, options.signal, done.signal);
-    const isSet = this.lastWrite.then(async () => {
-      const before = this.operation;
-      this.operation = operation ?? before;
-      try {
-        await this.setWithLease({ ...options, signal });
-      } catch (error) {
-        if (this.ended.signal.aborted) return;
-        // Restore the previous value, because retries with an invalid one could never succeed.
-        if (isClientError(error, "invalid_request") || isClientError(error, "too_large")) {
-          this.operation = before;
-        }
-        throw error;
-      } finally {
-        done.abort();
-      }
-    });
-    this.lastWrite = isSet.catch(() => {});
-    return isSet;
+    const signal = anySignal(calls.runtime, this.ended.signal, options.signal, done.signal);
+    const earlier = this.lastWrite;
+    const isSet = waitForCaller(calls.runtime, deadline, earlier, "an earlier call").then(() =>
+      this.replaceValue({ ...deadline, signal }, operation),
+    );
+    // A call that gives up before its turn must not let later ones overtake the earlier ones.
+    this.lastWrite = isSet.catch(() => {}).then(() => earlier);
+    try {
+      await isSet;
+    } catch (error) {
+      if (!this.ended.signal.aborted) throw error;
+    } finally {
+      done.abort();
+    }
   }
 
-  private async setWithLease(options: CallOptions): Promise<void> {
+  private async replaceValue(deadline: Deadline, operation = this.operation): Promise<void> {
+    const before = this.operation;
+    this.operation = operation;
+    try {
+      await this.setWithLease(deadline);
+    } catch (error) {
+      // Restore the previous value, because retries with an invalid one could never succeed.
+      if (isClientError(error, "invalid_request") || isClientError(error, "too_large")) {
+        this.operation = before;
+      }
+      throw error;
+    }
+  }
+
+  private async setWithLease(deadline: Deadline): Promise<void> {
+    const bounds = (): CallOptions => {
+      const options = remainingBounds(this.parts.calls.runtime, deadline);
+      if (options === null) throw timedOutBeforeWrite("the call");
+      return options;
+    };
     while (!this.ended.signal.aborted) {
       const lease = this.lease?.signal.aborted === false ? this.lease : null;
-      this.lease = lease ?? (await this.parts.grant(options));
+      this.lease = lease ?? (await this.parts.grant(bounds()));
       try {
-        await this.send(this.lease, options);
+        await this.send(this.lease, bounds());
         return;
       } catch (error) {
         if (!isClientError(error, "lease_not_found")) throw error;
-        await this.lease.end(options);
+        await this.lease.end(bounds());
       }
     }
   }

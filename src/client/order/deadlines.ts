@@ -1,11 +1,11 @@
 /** Keeps a call that has several steps, or that runs code of the caller, within its timeout. */
 import { afterRunning } from "../http/attempts";
-import type { Deadline } from "../http/call";
+import type { CallOptions, Deadline } from "../http/call";
 import { unsentError } from "../http/error-mapping";
 import type { Timers } from "../http/runtime";
 import { onAbort } from "../http/signals";
 import type { ClientError } from "../model/errors";
-import { FUNCTION_TURN_MS_MAX, TRY_MS_MIN } from "../model/limits";
+import { FUNCTION_TURN_MS_MAX, TIMEOUT_MS_MAX, TRY_MS_MIN } from "../model/limits";
 
 /**
  * Returns the time to keep for the last request of a call. A write that is cut off would turn a
@@ -21,14 +21,29 @@ export const timedOutBeforeWrite = (cause: string): ClientError =>
   unsentError("timeout", `${cause} did not finish within timeoutMs; nothing was written`, true);
 
 /**
- * Waits for a function or a schema of the caller, and throws if the call is aborted or runs out of
- * time first. Calls `onSlow` once the wait has lasted `FUNCTION_TURN_MS_MAX`.
+ * Returns the options of the next request of a call, which leave `keptMs` for later ones. Returns
+ * null if too little time is left for a write.
+ */
+export function remainingBounds(
+  timers: Timers,
+  deadline: Deadline,
+  keptMs = 0,
+): CallOptions | null {
+  const leftMs = deadline.endsAtMs - timers.nowMs();
+  if (leftMs < reservedMsOf(deadline)) return null;
+  const timeoutMs = Math.max(1, Math.min(leftMs - keptMs, TIMEOUT_MS_MAX));
+  return { signal: deadline.signal, timeoutMs };
+}
+
+/**
+ * Waits for the caller's function, schema or earlier call, and throws if this call is aborted or
+ * runs out of time first. Calls `onSlow` once the wait has lasted `FUNCTION_TURN_MS_MAX`.
  */
 export function waitForCaller<Result>(
   timers: Timers,
   deadline: Deadline,
   pending: Promise<Result>,
-  name: "a schema" | "the function",
+  name: "a schema" | "an earlier call" | "the function",
   onSlow?: () => void,
 ): Promise<Result> {
   return new Promise((resolve, reject) => {

@@ -9,8 +9,8 @@
 import type { CallOptions } from "../http/call";
 import { unsentError } from "../http/error-mapping";
 import type { ClientError } from "../model/errors";
-import { FUNCTION_TURN_MS_MAX, TIMEOUT_MS_MAX } from "../model/limits";
-import { reservedMsOf, timedOutBeforeWrite, waitForCaller } from "./deadlines";
+import { FUNCTION_TURN_MS_MAX } from "../model/limits";
+import { remainingBounds, reservedMsOf, timedOutBeforeWrite, waitForCaller } from "./deadlines";
 import type { Access } from "./lines";
 import { type Commit, type Order, Turn } from "./order";
 
@@ -154,15 +154,9 @@ export class FunctionTurn extends Turn {
   }
 
   private bounds(keptMs: number): CallOptions {
-    const { deadline } = this;
-    const leftMs = deadline.endsAtMs - this.order.calls.runtime.nowMs();
-    if (leftMs < reservedMsOf(deadline)) {
-      throw this.conflicts > 0 ? this.conflictError() : timedOutBeforeWrite("the call");
-    }
-    return {
-      signal: deadline.signal,
-      timeoutMs: Math.max(1, Math.min(leftMs - keptMs, TIMEOUT_MS_MAX)),
-    };
+    const bounds = remainingBounds(this.order.calls.runtime, this.deadline, keptMs);
+    if (bounds !== null) return bounds;
+    throw this.conflicts > 0 ? this.conflictError() : timedOutBeforeWrite("the call");
   }
 
   private waitFor(findBlocker: () => Turn | undefined): Promise<void> | null {
