@@ -31,8 +31,8 @@ function createManifest(): object {
 }
 
 /** Returns the manual of the client and the drivers, without its links to other pages. */
-function readManual(root: string): string {
-  const imports = new RegExp(`"balsa(/(?:${DRIVERS.join("|")}))?"`, "g");
+export function readManual(root: string): string {
+  const imports = new RegExp(`(?<=from |driver: )"balsa(/(?:${DRIVERS.join("|")}))?"`, "g");
   return ["client", "drivers"]
     .map((page) => readFileSync(join(root, `docs/${page}.md`), "utf8"))
     .join("\n")
