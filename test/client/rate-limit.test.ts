@@ -106,3 +106,14 @@ test("if adding the TTL fails, the call throws and the next one adds it", async 
   await network.settle(client.rateLimit("k", TWO_PER_MINUTE));
   expect(await network.settle(client.get("k"))).toHaveProperty("expires_in_ms");
 });
+
+test("a call that an expired counter refuses still has a time to wait", async () => {
+  const { client, network } = scriptedClient();
+  const revisions = { create_revision: 1, mod_revision: 3, version: 3 };
+  const item = { key: "k", value: 3, ...revisions, expires_in_ms: 0 };
+  const results = [{ key: "k", value: 3, version: 3 }, { item }];
+  const body = { succeeded: true, results, revision: 3, term: 1, index: 4 };
+  network.script(A, () => fakeResponse(200, body));
+  const result = await network.settle(client.rateLimit("k", TWO_PER_MINUTE));
+  expect(result).toEqual({ allowed: false, remaining: 0, resetMs: 1 });
+});

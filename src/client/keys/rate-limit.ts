@@ -28,7 +28,7 @@ export interface RateLimitResult {
   readonly allowed: boolean;
   /** How many more calls this window allows. */
   readonly remaining: number;
-  /** The time until this window ends, in ms. */
+  /** The time until this window ends, in ms. At least 1. */
   readonly resetMs: number;
 }
 
@@ -69,7 +69,9 @@ export class RateLimitCall {
         results === null
           ? await this.countAgain()
           : { count: results[0]?.value as number, item: results[1]?.item ?? null };
-      const resetMs = item === null ? 0 : (item.expires_in_ms ?? (await this.addTtl(item)));
+      const ttlMs = item === null ? 0 : (item.expires_in_ms ?? (await this.addTtl(item)));
+      // An expired counter counts until the leader deletes it. 0 would invite an immediate retry.
+      const resetMs = Math.max(1, ttlMs);
       const { limit } = options;
       return { allowed: count <= limit, remaining: Math.max(0, limit - count), resetMs };
     } catch (error) {
