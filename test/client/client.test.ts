@@ -287,6 +287,8 @@ describe("client options", () => {
     const given = (endpoints: never) => () => createClient({ endpoints });
     expect(given("a:1,b:2" as never)).toThrow("endpoints must be an array");
     expect(given(undefined as never)).toThrow("endpoints must be an array");
+    expect(given(undefined as never)).toThrow("not undefined; check that your setting is loaded");
+    expect(given(null as never)).toThrow("endpoints must be an array of strings, not null");
     expect(given([undefined] as never)).toThrow("undefined is not an endpoint");
   });
   test("accepts timeouts from 1 ms to 5 minutes", async () => {

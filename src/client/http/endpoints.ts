@@ -30,7 +30,14 @@ export class Endpoints {
    */
   constructor(texts: readonly string[] | undefined, scheme?: Scheme) {
     // An environment variable passed here by mistake is a string or undefined.
-    if (typeof texts !== "object") throw new TypeError("endpoints must be an array of strings");
+    if (typeof texts !== "object" || texts === null) {
+      const advice =
+        typeof texts === "string"
+          ? "split a list at its commas"
+          : "check that your setting is loaded, or omit the option to use BALSA_ENDPOINTS";
+      const actual = typeof texts === "string" ? "a string" : texts;
+      throw new TypeError(`endpoints must be an array of strings, not ${actual}; ${advice}`);
+    }
     const parsed = texts.map((text) => {
       const endpoint = typeof text === "string" ? parseEndpoint(text, scheme) : null;
       if (endpoint === null && String(text).includes("@")) {
