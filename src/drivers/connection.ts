@@ -9,15 +9,18 @@ export interface DriverOptions extends Partial<ClientOptions> {
   readonly prefix?: string | undefined;
 }
 
-/** Throws a `TypeError` for an unknown option or an empty prefix. */
+/** Throws a `TypeError` for an unknown option, an empty prefix or another product's client. */
 export function connect(
   { client, prefix, ...options }: DriverOptions,
   defaultPrefix: string,
 ): { readonly client: Client; readonly prefix: string } {
   if (prefix === "") throw new TypeError("the prefix must not be empty");
+  if (client && typeof client.txn !== "function") {
+    throw new TypeError("client must be the result of Balsa's createClient");
+  }
   const [other] = Object.keys(options);
   if (client !== undefined && other !== undefined) {
-    throw new TypeError(`the option ${other} cannot be combined with client`);
+    throw new TypeError(`the option ${other} is unknown, or cannot be combined with client`);
   }
   return { client: client ?? createClient(options), prefix: prefix ?? defaultPrefix };
 }

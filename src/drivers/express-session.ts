@@ -31,6 +31,9 @@ export class BalsaStore extends Store {
 
   constructor({ ttlMs = TTL_MS_DEFAULT, ...options }: BalsaStoreOptions = {}) {
     super();
+    if ("ttl" in options) {
+      throw new TypeError('BalsaStore has no option "ttl"; use ttlMs, in milliseconds');
+    }
     if (!Number.isFinite(ttlMs) || ttlMs <= 0) {
       throw new TypeError(`ttlMs must be a positive number of milliseconds, not ${ttlMs}`);
     }
@@ -52,8 +55,7 @@ export class BalsaStore extends Store {
     settle(callback, async () => {
       const key = this.prefix + id;
       const ttlMs = this.ttlMsOf(session);
-      // Like other stores, this drops what JSON cannot represent.
-      const value: object = JSON.parse(JSON.stringify(session));
+      const value = toStorable(session);
       if (ttlMs === undefined) await this.client.delete(key);
       else if (this.storedIds.get(session) === id) {
         await this.client.txn({ if: [{ key, exists: true }], then: [{ set: key, value, ttlMs }] });
@@ -129,6 +131,18 @@ export class BalsaStore extends Store {
 }
 
 export default BalsaStore;
+
+/**
+ * Like other stores, this drops what JSON cannot represent. It also replaces unpaired surrogates,
+ * as UTF-8 encoders do: otherwise a name that was cut inside an emoji would lose the whole session.
+ */
+function toStorable(session: SessionData): object {
+  // `JSON.stringify` escapes only the surrogates that are unpaired.
+  const json = JSON.stringify(session).replace(/\\(?:\\|ud[89a-f]..)/g, (sequence) =>
+    sequence === "\\\\" ? sequence : "\ufffd",
+  );
+  return JSON.parse(json);
+}
 
 /** Returns the time until the cookie expires, or null if it has no valid expiry time. */
 function remainingMsOf({ cookie }: SessionData): number | null {

@@ -113,3 +113,21 @@ test("applies ttlMs to a cookie without maxAge, and reports failures", async () 
   await expect(visit(cookie)).rejects.toMatchObject({ code: "unreachable" });
   expect(() => new BalsaStore({ client, ttlMs: 0 })).toThrow("ttlMs must be");
 });
+
+test("saves a session whose text was cut inside an emoji", async () => {
+  await using balsa = await startBalsa();
+  const visit = serve(new BalsaStore({ client: balsa.client }));
+  const { end, session } = await visit();
+  const [high, low] = "🌲".split("");
+  Object.assign(session, { user: `🌲 \\ud83c \\${high}`, [`${low}`]: 1 });
+  const saved = (await visit(await end())).session;
+  expect(saved).toMatchObject({ user: "🌲 \\ud83c \\\ufffd", "\ufffd": 1 });
+});
+
+test("explains the options of a Redis store", async () => {
+  await using balsa = await startBalsa();
+  const open = (options: object) => () => new BalsaStore({ client: balsa.client, ...options });
+  expect(open({ ttl: 60 })).toThrow("use ttlMs, in milliseconds");
+  expect(open({ disableTouch: true })).toThrow("disableTouch is unknown");
+  expect(open({ client: { get() {}, set() {} } })).toThrow("Balsa's createClient");
+});
