@@ -62,12 +62,16 @@ test("the counter recipe loses no concurrent increment", async () => {
 });
 
 test("the session recipe returns the user until the session is deleted", async () => {
-  const exported = "{ createSession, touchSession }";
+  const exported = "{ createSession, saveSession, touchSession }";
   const { value } = await runExample("docs/coordination.md", "recipe: session", exported);
   const id = await value.createSession("ann");
   expect(await value.touchSession(id)).toBe("ann");
   expect((await client.get(`sessions/${id}`))?.expires_in_ms).toBeGreaterThan(1_700_000);
+  expect(await value.saveSession(id, "bob")).toBe(true);
+  expect(await value.touchSession(id)).toBe("bob");
+  expect(await value.touchSession("")).toBeNull();
   await client.delete(`sessions/${id}`);
+  expect(await value.saveSession(id, "ann")).toBe(false);
   expect(await value.touchSession(id)).toBeNull();
 });
 

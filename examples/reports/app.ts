@@ -3,8 +3,7 @@ import { type Client, isClientError } from "balsa";
 
 const SESSION_TTL_MS = 30 * 60_000;
 const REPORT_TTL_MS = 24 * 60 * 60_000;
-const RATE_WINDOW_MS = 60_000;
-const REPORTS_PER_WINDOW = 5;
+const REPORTS_LIMIT = { limit: 5, windowMs: 60_000 };
 
 interface Session {
   user: string;
@@ -49,9 +48,8 @@ export async function createApp(
   async function orderReport(user: string, topic: string): Promise<Response> {
     if (flags.get("maintenance") === true) return failure(503, "reports are paused");
     if (topic === "") return failure(400, "topic is missing");
-    // The TTL starts with the first call of a window, and later calls do not extend it.
-    const calls = await client.increment(`limits/${user}`, { ttlMs: RATE_WINDOW_MS });
-    if (calls > REPORTS_PER_WINDOW) return failure(429, "too many reports; wait a minute");
+    const { allowed } = await client.rateLimit(`limits/${user}`, REPORTS_LIMIT);
+    if (!allowed) return failure(429, "too many reports; wait a minute");
     const { id } = await orders.add({ user, topic });
     return Response.json({ id }, { status: 202 });
   }

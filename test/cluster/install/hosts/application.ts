@@ -82,9 +82,9 @@ export class Application {
     await eventually(`${program} to respond`, WAIT_MS_MAX, () => this.fetch("/?key=ready"));
   }
 
-  fetch(path: string, headers: Record<string, string> = {}): Promise<Response> {
+  fetch(path: string, headers: Record<string, string> = {}, method = "GET"): Promise<Response> {
     const signal = AbortSignal.timeout(WAIT_MS_MAX);
-    return fetch(`http://127.0.0.1:${this.port}${path}`, { headers, signal });
+    return fetch(`http://127.0.0.1:${this.port}${path}`, { headers, method, signal });
   }
 
   /** Returns the result in a response, or else the status and the start of the body. */

@@ -9,6 +9,7 @@ import { packClient } from "../without-bun";
 import { type Application, withApplication } from "./application";
 
 const TSC = join(projectRoot, "node_modules/.bin/tsc");
+const TSC_OPTIONS = ["--strict", "--module", "nodenext", "--types", "node", "--skipLibCheck"];
 
 const folder = mkdtempSync(join(tmpdir(), "balsa-hosts-"));
 let packedClient = "";
@@ -97,6 +98,25 @@ testHost("Express: a route and sessions", "express", EXPRESS, async (app) => {
   expect(await visit()).toBe("result(1)");
 });
 
+const HONO = ["hono@4.13.28", "@hono/node-server@2.1.13", "@types/node@20.19.0"];
+testHost("Hono, with the manual's sessions and rate limit", "hono", HONO, async (app) => {
+  const [, code = ""] = /\/\/ example: hono\n(.*?)```/s.exec(readPage("docs/frameworks.md")) ?? [];
+  app.write("app.ts", code);
+  await app.run(TSC, ...TSC_OPTIONS, "app.ts");
+  await app.serve("node", "server.mjs");
+  const login = await app.fetch("/login", {}, "POST");
+  const cookie = login.headers.get("set-cookie")?.split(";")[0] ?? "";
+  expect(await (await app.fetch("/me", { cookie })).json()).toEqual({ user: "ann" });
+  await app.fetch("/logout", { cookie }, "POST");
+  for (const invalid of [cookie, "session=", ""]) {
+    expect((await app.fetch("/me", { cookie: invalid })).status).toBe(401);
+  }
+  await app.client.set("calls/127.0.0.1", 100, { ttlMs: 600_000 });
+  const refused = await app.fetch("/me");
+  expect(refused.status).toBe(429);
+  expect(Number(refused.headers.get("retry-after"))).toBeWithin(1, 601);
+});
+
 const JEST = ["jest@30.5.2", "jest-environment-jsdom@30.5.2"];
 testHost("jest, on Node and under jsdom", "jest", JEST, async (app) => {
   expect(await app.run("jest", "--runInBand", "--no-cache")).toMatch(/Tests: +4 passed, 4 total/);
@@ -110,8 +130,7 @@ const OPEN_TELEMETRY = [
 testHost("OpenTelemetry, with the manual's lines", "otel", OPEN_TELEMETRY, async (app) => {
   const [, code = ""] = /\/\/ example: tracing\n(.*?)```/s.exec(readPage("docs/client.md")) ?? [];
   app.write("tracing.ts", code.replace('"balsa"', '"@balsa/client"'));
-  const options = ["--strict", "--module", "nodenext", "--types", "node", "--skipLibCheck"];
-  await app.run(TSC, ...options, "tracing.ts");
+  await app.run(TSC, ...TSC_OPTIONS, "tracing.ts");
   const attributesOf = (name: string) => ({
     "db.system.name": "balsa",
     "db.operation.name": name,
