@@ -73,7 +73,7 @@ describe("addMany", () => {
   test(
     "checks every job before it adds any",
     on(async ({ client, keys, queue }) => {
-      const bad = [{ value: Number.NaN }, { value: 1, delay: 5 }, { value: 1, id: "~due/a" }, 7];
+      const bad = [{ value: Number.NaN }, { value: 1, delay: 5 }, { value: 1, id: "" }, 7];
       for (const job of bad) {
         const error = await failureOf(queue.addMany([...jobs(100), job]));
         expect(`${error.code} ${error.message}`).toStartWith("invalid_request jobs[100]");
@@ -164,7 +164,7 @@ describe("get, reschedule and cancel", () => {
         expect(await costOf(value)).toBeLessThan(2000);
       expect(await costOf(7400)).toBe(0);
       // Neither a missing hint nor a job that is out of order changes the result.
-      await client.deletePrefix("q/jobs/~due/");
+      await client.deletePrefix("q/jobs/~due");
       await queue.reschedule("j3000", { delayMs: 0 });
       await queue.addMany(jobs(100, {}, 7500));
       for (const value of [7400, 3000]) await costOf(value);
@@ -247,6 +247,21 @@ describe("the hint of a delayed job", () => {
   };
 
   test(
+    "has a key that no job can have",
+    on(async ({ keys, queue }) => {
+      const ids = ["~due/a", "~due~/a", "a", "é".repeat(128), "é".repeat(100)];
+      await queue.addMany(ids.map((id) => ({ id, value: id, delayMs: HOUR + 0.5 })));
+      for (const id of ids) expect(await queue.get(id)).toMatchObject({ value: id });
+      const names = (await keys("q/jobs/")).map((key) => key.slice("q/jobs/".length));
+      const hints = names.filter((name) => !ids.includes(name));
+      expect(hints).toHaveLength(ids.length);
+      for (const id of hints) {
+        expect(await failureOf(queue.add(1, { id }))).toMatchObject({ code: "invalid_request" });
+      }
+    }),
+  );
+
+  test(
     "is left out at the lowest limits that can add a job",
     on(useEveryCall, { txnOperationsMax: 2, requestBytesMax: 1024 }),
   );
@@ -259,7 +274,7 @@ describe("the hint of a delayed job", () => {
           /"ttl\w*":\d/.test(JSON.stringify(command)) ? Promise.reject(refusal("no")) : proceed(),
         );
         return useEveryCall(world).then(async () =>
-          expect(await world.keys("q/jobs/~due/")).toEqual([]),
+          expect(await world.keys("q/jobs/~due")).toEqual([]),
         );
       }),
     );

@@ -11,8 +11,6 @@ export const QUEUE_NAME_BYTES_MAX = 512;
 export const JOB_ID_BYTES_MAX = 256;
 /** The longest delay and backoff: 100 years. */
 export const DELAY_MS_MAX = 100 * 365 * 86_400_000;
-/** Hints lie among the values of jobs, because no release watches or counts that folder. */
-export const HINTS = "~due/";
 
 export interface JobOptions {
   /** The job does not start before this time has passed, measured by the clients' wall clocks. */
@@ -94,7 +92,6 @@ export function workerSettings(options: WorkerOptions): WorkerSettings {
 export function jobSettings(options: JobOptions, runtime: ClientRuntime) {
   const delayMs = checkedDelay("delayMs", options.delayMs ?? 0);
   const id = checkedId(options.id ?? runtime.drawIdempotencyKey());
-  if (id.startsWith(HINTS)) throw invalidRequestError(`a job's id must not start with ${HINTS}`);
   return { id, delayMs };
 }
 

@@ -8,7 +8,7 @@
  *     active/WORKER/ID     the job is claimed; the key's `mod_revision` is the fencing token
  *     dead/ID              the job has used up its attempts
  *     workers/WORKER       exists as long as the worker's lease
- *     jobs/~due/ID         a hint with the POSITION of a delayed job; it expires before that time
+ *     jobs/~due~~~/ID      a hint with the POSITION of a delayed job; it expires before that time
  *
  * A job has exactly one state key. Each move requires the `mod_revision` of that key and deletes
  * it, so a move happens at most once and can be repeated after an unknown outcome. No key of a job
@@ -19,6 +19,7 @@
  * A state key belongs to this queue only if it has the right form and its job exists.
  */
 
+import { utf8Length } from "../../base/bytes";
 import type { PageOptions } from "../arguments/options";
 import type { Calls } from "../calls/calls";
 import type { Lease } from "../coordination/renewed-lease";
@@ -31,7 +32,7 @@ import type { Condition, Txn } from "../keys/txn";
 import type { EventOptions } from "../model/events";
 import type { KeyValue, ListedKey, TxnAnswer } from "../model/responses";
 import { parseFailure } from "./dead-letter";
-import { HINTS } from "./options";
+import { JOB_ID_BYTES_MAX } from "./options";
 
 /** What the queues of a client use of it. */
 export interface QueueClient {
@@ -98,8 +99,12 @@ export class QueueStore {
     return { set: key, value: state };
   }
 
+  /**
+   * Hints lie among the values of jobs, because no release watches or counts that folder. Their
+   * names are padded beyond the longest ID, so that a hint never replaces the value of a job.
+   */
   hintKey(id: string): string {
-    return this.key("jobs", `${HINTS}${id}`);
+    return this.key("jobs", `${"~due".padEnd(JOB_ID_BYTES_MAX - utf8Length(id), "~")}/${id}`);
   }
 
   /**

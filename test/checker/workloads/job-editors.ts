@@ -15,8 +15,8 @@ export const JOB_EDITS = "I30 edits of jobs";
 const QUEUE = "edited";
 const SPANS = [spanOfPrefix(textToKey(`${QUEUE}/`))];
 const IDS = ["a", "b", "c"];
-/** The last one gives a job a hint. */
-const DELAYS_MS = [0, 0, 100, 600_000];
+/** The last one is the shortest that gives a job a hint. The run lasts until that has expired. */
+const DELAYS_MS = [0, 0, 100, 10_000];
 const CALLS = ["addMany", "addMany", "get", "get", "reschedule", "cancel", "replace"] as const;
 
 export interface JobEditorOptions {
@@ -101,7 +101,7 @@ export class JobEditors {
         const [key, item] = JSON.parse(change);
         const name = key.slice(QUEUE.length + 1);
         if (item === null) this.#keys.delete(name);
-        else if (!/^(workers|jobs\/~due)\//.test(name)) {
+        else if (!/^(workers|jobs\/~due~*)\//.test(name)) {
           this.#keys.set(name, JSON.parse(JSON.parse(item)[1].replace(/^json /, "")));
         }
       }
