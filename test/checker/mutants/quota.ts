@@ -1,17 +1,20 @@
 import { MemoryQuota } from "../../../src/actors/writes/memory-quota";
 import { SpaceCheck } from "../../../src/actors/writes/space-check";
+import { isClientError, type Operation } from "../../../src/client";
 import { textToKey } from "../../../src/model/key";
 import { term } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { trusted } from "../../../src/simulation/pending-request";
 import { toCommand } from "../../../src/simulation/write-call";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { inspect } from "../../support/inspect";
 import { type Mutant, replace } from "./mutant";
-import type { Stage } from "./script";
+import type { Script, Stage } from "./script";
 
 const setup = { quotaBytes: 10_000 };
 const RETRY = "Q2 a retry gets its result";
 const SHARE = "Q4 fair shares";
+const DRAINS = "Q6 a full quota can be drained";
 
 /** Sends a set. The returned list receives its result. */
 function set({ run }: Stage, node: SimulatedNode, key: string, bytes: number): unknown[] {
@@ -211,10 +214,77 @@ const retryRejectedOnFullDisk: Mutant = {
   },
 };
 
+/** Fills the quota, and renames a key again and again. Each rename adds 100 bytes. */
+const renaming: Script = {
+  setup,
+  seedsMax: 1,
+  play(stage) {
+    const { kit, run } = stage;
+    kit.run(2000);
+    let renames: number | null = null;
+    run.programs.start("consumer", async (host) => {
+      const client = run.programs.client(host, kit.leader());
+      const fits = (then: Operation[]) =>
+        client.txn({ then }).then(
+          () => true,
+          (error) => (isClientError(error, "out_of_space") ? false : Promise.reject(error)),
+        );
+      await fits([{ set: "job/0", value: "" }]);
+      for (let at = 0, bytes = 4096; bytes >= 1; at++) {
+        if (!(await fits([{ set: `filler/${at}`, value: "x".repeat(bytes) }]))) bytes >>= 1;
+      }
+      const rename = (at: number) => [
+        { delete: `job/${at}` },
+        { set: `job/${at + 1}`, value: "x".repeat(100 * (at + 1)) },
+      ];
+      let count = 0;
+      while (count < 50 && (await fits(rename(count)))) count++;
+      renames = count;
+    });
+    kit.until(() => renames !== null, 20_000);
+    if (renames === 0) run.cluster.violate(DRAINS, "the first rename is rejected");
+  },
+};
+
+const reserveMissing: Mutant = {
+  id: "Q6",
+  bug: "A full quota rejects the renames with which a consumer would free memory.",
+  source: "ours: workers can drain a backlog",
+  caughtBy: [DRAINS],
+  patches: (countCall) => [
+    replace<KvProjection["findDrainStep"]>(KvProjection.prototype, "findDrainStep", () => () => {
+      countCall();
+      return null;
+    }),
+  ],
+  script: renaming,
+};
+
+const reserveUnbounded: Mutant = {
+  id: "Q7",
+  bug: "The steps of draining are exempt from the quota, so renames can grow a key without bound.",
+  source: "ours: the reserve is bounded",
+  caughtBy: ["Q1"],
+  patches: (countCall) => [
+    replace<(...args: unknown[]) => string | null>(
+      KvProjection.prototype,
+      "findDrainStep",
+      (original) =>
+        function (this: KvProjection, ...args) {
+          countCall();
+          return original.apply(this, args) && "exempt";
+        },
+    ),
+  ],
+  script: renaming,
+};
+
 export const quotaMutants = [
   writesInFlightIgnored,
   retryRejected,
   deposedLeaderRejects,
   sharesIgnored,
   retryRejectedOnFullDisk,
+  reserveMissing,
+  reserveUnbounded,
 ];
