@@ -1,6 +1,7 @@
 /** One simulated node, and processes whose requests to it can be counted and changed. */
 import { drainMicrotasks } from "bun:jsc";
 import { expect } from "bun:test";
+import type { NodeLimits } from "../../src/actors/limits";
 import { type ClientOptions, createClient } from "../../src/client";
 import type { Fetch } from "../../src/client/http/runtime";
 import type { RequestLimits } from "../../src/model/request-limits";
@@ -30,9 +31,15 @@ export function refusal(code: string, status: number): Promise<Response> {
 export const atLevel5: Intercept = (body) =>
   body.includes('"move"') ? refusal("not_enabled", 503) : null;
 
-export function startStage(requestLimits?: RequestLimits) {
+export function startStage(requestLimits?: RequestLimits, limits: Partial<NodeLimits> = {}) {
   const timing = { electionTimeoutMs: 1500, heartbeatIntervalMs: 500 };
-  const cluster = new SimulatedCluster({ seed: 1, nodes: 1, timing, requestLimits });
+  const cluster = new SimulatedCluster({
+    seed: 1,
+    nodes: 1,
+    timing,
+    requestLimits,
+    limitsOf: () => limits,
+  });
   cluster.runMicrotasks = drainMicrotasks;
   const network = new ClientNetwork(cluster, {
     onInternalError: (error) => expect.unreachable(`${error}`),

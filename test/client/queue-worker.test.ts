@@ -182,6 +182,42 @@ test("a worker completes its jobs while its claims are refused", () => {
   expect(settle(queue.counts())).toEqual({ ...EMPTY, ready: 2 });
 });
 
+describe("at a full quota", () => {
+  /** Fills the quota with jobs, and starts a worker whose failures are final. */
+  function drain(stage: ReturnType<typeof startStage>, fails: (value: number) => boolean) {
+    const { queue, settle, spawn } = stage;
+    const jobs = range(200).map((value) => ({ value }));
+    expect(() => settle(queue.addMany(jobs))).toThrow("quota");
+    const { ready } = settle(queue.counts());
+    const handler = ({ value }: Job<number>) => {
+      if (fails(value)) throw new Error("x".repeat(2000));
+    };
+    settle(spawn().queue.work(handler, { concurrency: 4, maxAttempts: 1 }));
+    stage.cluster.run(1000);
+    return ready;
+  }
+
+  test("a dead letter that must be shortened does not delay the other jobs", () => {
+    using stage = startStage(undefined, { quotaBytes: 20_000 });
+    const count = drain(stage, (value) => value % 8 === 7);
+    expect(stage.settle(stage.queue.counts())).toEqual({ ...EMPTY, dead: count >> 3 });
+  });
+
+  test("dead letters that have used up the reserve can be retried", () => {
+    using stage = startStage(undefined, { quotaBytes: 40_000 });
+    const { cluster, queue, settle } = stage;
+    let isBroken = true;
+    drain(stage, () => isBroken);
+    isBroken = false;
+    expect(settle(queue.counts()).ready).toBePositive();
+    for (const { id } of settle(Array.fromAsync(queue.deadLetters.list())).slice(0, 8)) {
+      expect(settle(queue.deadLetters.retry(id))).toBe(true);
+    }
+    cluster.run(3000);
+    expect(settle(queue.counts())).toMatchObject({ ready: 0, delayed: 0, active: 0 });
+  });
+});
+
 test.each([false, true])("an idle worker closes promptly in an outage (claiming: %p)", (claims) => {
   using stage = startStage();
   const { add, cluster, settle, spawn } = stage;

@@ -51,6 +51,7 @@ const SHARES = {
   /** Beyond `data`, the steps of draining a backlog may add this much to the keys and leases. */
   join: 0.02,
   rename: 0.03,
+  shrink: 0.04,
   /** The history is never compacted below this. */
   historyMin: 0.025,
   /** Deletes of nothing may add results up to here, and beyond it while those are a small part. */
@@ -256,7 +257,8 @@ export class MemoryQuota implements Module {
       case "overwrite":
         return upTo(1);
       case "join":
-      case "rename": {
+      case "rename":
+      case "shrink": {
         const keyBytes = usage.dataBytes - usage.resultBytes;
         const reserveBytes = upTo(
           SHARES[kind],
@@ -311,7 +313,7 @@ export class MemoryQuota implements Module {
     if (kind === "delete" || kind === "exempt" || kind === "firstSessions") return true;
     const holding = this.#options.projection.holdings.of(account);
     // The results of an account's producers must not stop its consumers.
-    if (kind === "rename") return true;
+    if (kind === "rename" || kind === "shrink") return true;
     if (kind === "join") return holding.leases * LEASE_BYTES <= SHARES.heldMin * quotaBytes;
     const held = measureHolding(holding) + pendingBytes;
     // Other limits apply to an account that holds little, and to deletes once no data is accepted.

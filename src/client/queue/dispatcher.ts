@@ -179,7 +179,11 @@ export class Dispatcher {
       if (isRefused) this.mayHaveClaimed = mayHaveClaimed;
       else for (const [one] of finished) one.mayHaveEnded = true;
       if (isRefused && this.limits.lowerAfter(error, operations)) return;
+      // A dead letter that is sent alone is shortened until it fits, so there is no need to wait.
+      const hasLetter = endings.some(({ disposition }) => disposition.type === "dead");
+      const canShorten = hasLetter && !this.hasFailed && isClientError(error, "out_of_space");
       this.hasFailed = true;
+      if (canShorten) return;
       throw error;
     }
     session.assertKept();

@@ -16,8 +16,11 @@ export const RENAME_GROWTH_BYTES_MAX = 128;
 /** The size of the value with which a consumer announces itself. */
 export const JOIN_VALUE_BYTES_MAX = 256;
 
-/** `join`: a lease, or its only key. `rename`: a transaction that adds about what it removes. */
-export type DrainStep = "join" | "rename";
+/**
+ * `join`: a lease, or its only key. `rename`: a transaction that adds about what it removes.
+ * `shrink`: one that adds no more than it removes, so it may continue when the others cannot.
+ */
+export type DrainStep = "join" | "rename" | "shrink";
 
 export function findDrainStep(state: KvState, command: StoredCommand): DrainStep | null {
   if (command.op === "grant") return "join";
@@ -25,7 +28,10 @@ export function findDrainStep(state: KvState, command: StoredCommand): DrainStep
   const { failure, success } = fromLongForm(command);
   const [first, ...others] = [...success, ...failure];
   if (first?.op === "put" && others.length === 0) return isJoin(state, first) ? "join" : null;
-  return removesKeys(command) && measureExcess(state, command, []) <= 0 ? "rename" : null;
+  if (!removesKeys(command) || measureExcess(state, command, RENAME_GROWTH_BYTES_MAX) > 0) {
+    return null;
+  }
+  return measureExcess(state, command, 0) > 0 ? "rename" : "shrink";
 }
 
 function isJoin({ leases, versions }: KvState, { key, lease, value }: PutOperation): boolean {
@@ -40,19 +46,24 @@ const removesKeys = ({ failure, success }: Txn): boolean =>
     operation.op === "txn" ? removesKeys(operation) : ["delete", "move"].includes(operation.op),
   );
 
-/** Returns the most that a transaction adds beyond what its deletes and moves allow. */
-function measureExcess(state: KvState, txn: Txn, outer: readonly Compare[]): number {
+/** Returns the most that a transaction adds beyond `growthBytes` for each key that it removes. */
+function measureExcess(
+  state: KvState,
+  txn: Txn,
+  growthBytes: number,
+  outer: readonly Compare[] = [],
+): number {
   const compares = [...outer, ...txn.compares];
   const ofOperation = (operation: Operation): number => {
-    if (operation.op === "txn") return measureExcess(state, operation, compares);
+    if (operation.op === "txn") return measureExcess(state, operation, growthBytes, compares);
     const addedBytes = estimateOperation(state, operation, "data");
-    if (operation.op === "move") return addedBytes - operation.limit * RENAME_GROWTH_BYTES_MAX;
+    if (operation.op === "move") return addedBytes - operation.limit * growthBytes;
     if (operation.op !== "delete" || operation.end !== null) return addedBytes;
     const { key } = operation;
     const current = state.currentVersion(state.versions.idOf(key));
     // A consumer that has lost a race must get its failed condition, not a rejection.
     if (current === null && !compares.some((compare) => compare.key === key)) return 0;
-    return -((current?.byteLength ?? key.length) + KEY_BYTES + RENAME_GROWTH_BYTES_MAX);
+    return -((current?.byteLength ?? key.length) + KEY_BYTES + growthBytes);
   };
   const sum = (branch: readonly Operation[]) =>
     branch.reduce((bytes, operation) => bytes + ofOperation(operation), 0);
