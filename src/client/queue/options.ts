@@ -63,7 +63,7 @@ export interface Job<Value> {
   readonly claim: readonly Condition[];
 }
 
-/** Runs a job, which fails if this throws. `signal` is aborted when the claim is lost or released. */
+/** Runs a job, which fails if this throws. `signal` aborts when the claim is lost or released. */
 export type JobHandler<Value> = (job: Job<Value>, signal: AbortSignal) => unknown;
 
 /** The options of a worker, with the defaults filled in. */
