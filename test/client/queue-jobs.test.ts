@@ -106,6 +106,23 @@ describe("addMany", () => {
   );
 
   test(
+    "reports existing jobs at a full quota, and refuses new ones",
+    on(async ({ network, queue }) => {
+      await queue.addMany(jobs(5));
+      network.backend.node.on("txn", ({ command }, proceed) =>
+        JSON.stringify(command).includes("attempts") ? Promise.reject(outOfSpace("no")) : proceed(),
+      );
+      expect(await queue.add(0, { id: "j1", delayMs: HOUR })).toEqual({ id: "j1", added: false });
+      expect(await queue.addMany(jobs(5))).toEqual(jobs(5).map(({ id }) => ({ id, added: false })));
+      // The ID "j" is a prefix of the existing ones.
+      for (const refused of [jobs(6), [{ id: "j", value: 0 }]]) {
+        const error = await failureOf(queue.addMany(refused));
+        expect(error).toMatchObject({ code: "out_of_space", facts: { outcome: "not_applied" } });
+      }
+    }),
+  );
+
+  test(
     "comes before the calls that are made after it",
     on(async ({ queue }) => {
       const calls = [queue.addMany(jobs(150)), queue.cancel("j149"), queue.get("j149")];

@@ -84,6 +84,8 @@ export class Adder {
   private readonly left: Addition[];
   private jobsMax = TXN_OPERATIONS_MAX;
   private writesHints = true;
+  /** The error with which a full quota has refused the next job on its own. */
+  private refusal: unknown = null;
 
   constructor(
     private readonly store: QueueStore,
@@ -97,6 +99,7 @@ export class Adder {
   }
 
   async sendNext(options: CallOptions): Promise<void> {
+    if (this.refusal !== null) return this.skipExisting(options);
     const part = this.take();
     try {
       const rest = await this.send(part, options);
@@ -107,9 +110,22 @@ export class Adder {
       else if (this.writesHints && part[0]?.hint) {
         this.writesHints = false;
         this.jobsMax = TXN_OPERATIONS_MAX;
-      } else throw error;
+      } else if (isClientError(error, "out_of_space")) this.refusal = error;
+      else throw error;
       this.left.push(...part.reverse());
     }
+  }
+
+  /**
+   * A node checks the quota before the conditions, so it also refuses a job that exists and needs
+   * no space. Skips the next job in that case, and throws the refusal otherwise.
+   */
+  private async skipExisting(options: CallOptions): Promise<void> {
+    const key = this.left.pop()?.key ?? "";
+    const read = this.store.client.txn({ then: [listKey(key)] }, options);
+    const answer = await read.catch(() => null);
+    if (answer?.results?.[0]?.items?.[0]?.key !== key) throw this.refusal;
+    this.refusal = null;
   }
 
   /** Returns the jobs that must be sent again, because others of `part` exist. */
@@ -119,9 +135,7 @@ export class Adder {
     const txn = {
       if: part.map(({ key }) => ({ key, exists: false })),
       then: part.flatMap((job) => this.operationsOf(job)),
-      else: isSingle
-        ? undefined
-        : part.map(({ key }) => ({ list: key, limit: 1, keys_only: true })),
+      else: isSingle ? undefined : part.map(({ key }) => listKey(key)),
     };
     const { results, succeeded } = await this.store.client.keyCalls.send(
       txnOperation(txn, hasHints),
@@ -152,6 +166,9 @@ export class Adder {
     return hint !== null && this.writesHints ? [...writes, hint] : writes;
   }
 }
+
+/** Returns the operation that finds a key without reading its value. */
+const listKey = (key: string): Operation => ({ list: key, limit: 1, keys_only: true });
 
 /** The outcome `not_applied` would invite the caller to add the first jobs again. */
 function afterPartialSuccess(error: unknown, count: number): unknown {
