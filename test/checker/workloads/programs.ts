@@ -91,6 +91,20 @@ export class Programs {
     return null;
   };
 
+  /**
+   * Wraps an `onEvent` listener, whose violation the client would rethrow as an uncaught error.
+   * The cluster keeps the violation and throws it after the current event.
+   */
+  listener<Args extends unknown[]>(listen: (...args: Args) => void): (...args: Args) => void {
+    return (...args) => {
+      try {
+        listen(...args);
+      } catch (error) {
+        this.#fail(error);
+      }
+    };
+  }
+
   /** A client that tries `first`, and then the other nodes in a random order. */
   client(host: ClientHost, first: SimulatedNode, token = ADMIN_TOKEN): Client {
     const nodes = [first, ...host.random.shuffled(this.#run.cluster.nodes)];

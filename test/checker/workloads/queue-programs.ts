@@ -88,7 +88,9 @@ export class QueuePrograms {
         if (running.length >= concurrency) this.model.violate("a worker exceeds its concurrency");
         return this.#handle(host, job, signal);
       };
-      const onEvent = ({ source }: { source: string }) => source === "job" && this.#closeIfDone();
+      const onEvent = programs.listener(({ source }: { source: string }) => {
+        if (source === "job") this.#closeIfDone();
+      });
       const start = () => client.queue(QUEUE).work(handler, { ...WORKER, concurrency, onEvent });
       this.#workers.set(host, await this.#untilStarted(host, start));
       this.#closeIfDone();
