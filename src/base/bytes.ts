@@ -40,7 +40,11 @@ export const portable: Conversions = {
     for (let at = start; at < end; at++) text += String.fromCharCode(bytes[at] ?? 0);
     return text;
   },
-  utf8Bytes: (text) => encoder.encode(text),
+  utf8Bytes(text) {
+    const bytes = encoder.encode(text);
+    // Under jsdom, the encoder belongs to another realm, and its arrays fail `instanceof`.
+    return bytes instanceof Uint8Array ? bytes : new Uint8Array(bytes);
+  },
   latin1Bytes: (text) => Uint8Array.from(text, (character) => character.charCodeAt(0)),
   utf8Length: (text) => encoder.encode(text).length,
   toBase64: (bytes) => btoa(portable.readLatin1(bytes)),

@@ -107,6 +107,9 @@ export class TestBalsa {
         else driver.onTraffic();
         revision = Math.max(revision, applied);
       },
+      onEnded: ({ id }, end) => {
+        if (end.kind === "stopped") console.error(`balsa/testing: node ${id} failed:`, end.reason);
+      },
     });
     this.client = this.createClient();
   }

@@ -1,5 +1,5 @@
 /** The faults that `balsa/testing` can inject. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { startBalsa } from "balsa/testing";
 import { deferred } from "../../src/base/deferred";
 
@@ -70,4 +70,15 @@ test("the seed determines the run", async () => {
   };
   expect(await run(7)).toEqual(await run(7));
   expect(await run(8)).not.toEqual(await run(7));
+});
+
+test("logs the error that stops a node, and nothing for a killed node", async () => {
+  await using balsa = await startBalsa({ nodes: 3 });
+  using logged = spyOn(console, "error").mockImplementation(() => {});
+  const error = new Error("a bug");
+  balsa.kill(1);
+  balsa.cluster.node(2).process.run(() => {
+    throw error;
+  });
+  expect(logged.mock.calls).toEqual([["balsa/testing: node 2 failed:", error]]);
 });

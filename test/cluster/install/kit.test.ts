@@ -45,7 +45,7 @@ test.each(["node", "jsdom"])("the kit works under jest's fake timers, in %s", as
     ...{ fakeTimers: { enableGlobally: true }, transform: {} },
   };
   const jest = ["node_modules/jest/bin/jest.js", "--json", "--config", JSON.stringify(config)];
-  expect(JSON.parse(await run(app, "node", ...jest))).toMatchObject({ numPassedTests: 2 });
+  expect(JSON.parse(await run(app, "node", ...jest))).toMatchObject({ numPassedTests: 3 });
 });
 
 test("prints the start time and the time of a virtual hour", async () => {

@@ -24,6 +24,18 @@ test("keys, bytes, TTLs and errors work through a failover", async () => {
   await balsa.close();
 });
 
+test("conditions compare values", async () => {
+  const balsa = await startBalsa();
+  const { client } = balsa;
+  for (const value of ["Zoë", { n: 1 }, new Uint8Array([0, 255])]) {
+    await client.set("a", value);
+    const matches = async (value) =>
+      (await client.txn({ if: [{ key: "a", value }], then: [{ set: "b", value: 1 }] })).succeeded;
+    expect([await matches(value), await matches("other")]).toEqual([true, false]);
+  }
+  await balsa.close();
+});
+
 test("mirrors, locks, workers and backups work", async () => {
   const balsa = await startBalsa();
   const { client } = balsa;
