@@ -52,6 +52,8 @@ export class QueuePrograms {
   readonly #producers = new Set<ClientHost>();
   readonly #workers = new Map<ClientHost, QueueWorker | null>();
   readonly #mirrors = new Map<ClientHost, Mirror<unknown> | null>();
+  /** True even if a fault has killed the producer before its first job. */
+  #hasStartedProducer = false;
 
   constructor(run: Run) {
     this.#run = run;
@@ -75,6 +77,7 @@ export class QueuePrograms {
       this.#closeIfDone();
     });
     this.#producers.add(host);
+    this.#hasStartedProducer = true;
     return host;
   }
 
@@ -132,7 +135,7 @@ export class QueuePrograms {
       this.#producers.clear();
       for (const host of this.#hosts) host.resume();
       // Faults or a late upgrade may have prevented every job.
-      const isStarved = this.#plans.size > 0 && model.startCount === 0;
+      const isStarved = this.#hasStartedProducer && model.startCount === 0;
       if (isStarved) this.produce(core[0] ?? cluster.first, [PLAIN_JOB]);
       const isDrained = () => {
         if (model.unfinished.length === 0) return this.#producers.size === 0;
