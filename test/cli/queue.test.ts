@@ -20,13 +20,6 @@ const dead = (queue: string, id: string, error = "timeout") =>
 async function setUp(...jobs: readonly Operation[][]) {
   const cli = new TestCli();
   const { network } = cli;
-  // Large pages are streamed, and virtual time must not advance while they are read.
-  const { api } = network.backend;
-  const handle = api.handle.bind(api);
-  api.handle = async (request) => {
-    const response = await handle(request);
-    return new Response(await response.arrayBuffer(), response);
-  };
   const endpoints = ["127.0.0.1:8081"];
   const client = createClient({ endpoints, surroundings: network.surroundings });
   const write = (...parts: readonly Operation[][]) =>

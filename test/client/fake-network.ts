@@ -120,7 +120,12 @@ export class FakeNetwork {
       }
       const response = await this.backend.api.handle(request);
       if (behaviour === "answer lost") throw failure("ECONNRESET");
-      const isStream = response.headers.get("content-type") === "application/octet-stream";
+      const type = response.headers.get("content-type") ?? "";
+      // Large JSON is streamed too, and virtual time must not advance while it is produced.
+      if (type.startsWith("application/json") && response.body !== null) {
+        return new Response(await response.arrayBuffer(), response);
+      }
+      const isStream = type === "application/octet-stream";
       return isStream ? new Response(this.working(response), response) : response;
     } finally {
       this.inFlight--;

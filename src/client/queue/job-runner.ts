@@ -49,6 +49,8 @@ export class JobRunner {
   /** The death of a worker counts as a failure, because the job may be its cause. */
   afterDeath(claim: Claim): Outcome {
     const error = new Error("the worker died or lost its lease while running the job");
+    // The stack of the worker that recovers the job would only mislead in a dead letter.
+    error.stack = "";
     // After an ordinary crash, the jobs run in parallel again.
     const isSuspect = claim.attempts >= Math.min(2, this.settings.maxAttempts - 1);
     return this.afterFailure(claim, error, isSuspect);

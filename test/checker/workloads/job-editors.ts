@@ -8,6 +8,7 @@ import { spanOfPrefix } from "../../../src/model/txn";
 import type { ClientHost } from "../../../src/simulation/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Run } from "../run";
+import { plannedError } from "./planned-error";
 
 /** Violated by a wrong result, or by a job that does not have exactly one state. */
 export const JOB_EDITS = "I30 edits of jobs";
@@ -64,7 +65,7 @@ export class JobEditors {
     const worker = programs.start("runner", async (host) => {
       const handler = async () => {
         await host.sleep(host.random.exponential(pauseMs));
-        if (host.random.chance(0.5)) throw new Error("planned");
+        if (host.random.chance(0.5)) throw plannedError();
       };
       const options = { ttlMs: 2000, maxAttempts: 2, backoffMs: 50 };
       await programs.client(host, first).queue(QUEUE).work(handler, options);

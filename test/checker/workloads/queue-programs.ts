@@ -10,6 +10,7 @@ import {
   textOfEntries,
 } from "../models/queue-model";
 import type { Run } from "../run";
+import { plannedError } from "./planned-error";
 
 export const QUEUE_DRAINS = "L every job is completed or dead";
 /** Violated by a mirror whose content is not that of its revision. */
@@ -222,7 +223,7 @@ export class QueuePrograms {
       return new Promise(() => {});
     }
     attempt.handler = signal.aborted ? "aborted" : outcome === "throw" ? "failed" : "succeeded";
-    if (outcome === "throw") throw new Error("planned");
+    if (outcome === "throw") throw plannedError();
   }
 
   #checkMirror(mirror: Mirror<unknown> | null): void {
