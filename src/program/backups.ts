@@ -1,17 +1,18 @@
-/** Opens the places where backups are stored, to write, restore or verify one. */
+/** Opens the places where backups are stored, to write, list, restore or verify one. */
 import { randomUUID } from "node:crypto";
 import { rmSync, writeFileSync } from "node:fs";
-import { open } from "node:fs/promises";
+import { open, readdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setImmediate } from "node:timers/promises";
+import { findAllBackups, type ListedBackup, NAME_START } from "../actors/backups/backup-names";
 import type { BackupSchedule } from "../actors/backups/backup-scheduler";
 import type { Logger } from "../actors/runtime/logger";
 import type { OnProgress, VerifiedBackup } from "../cli/commands/backup";
 import { isBoltFile } from "../etcd/snapshot/bolt-reader";
 import { EtcdSnapshot } from "../etcd/snapshot/snapshot-reader";
 import { StartupError } from "../model/errors";
-import { BackupBucket, downloadObject } from "../platform/backup-bucket";
+import { BackupBucket, downloadObject, type S3Location } from "../platform/backup-bucket";
 import { BackupDirectory } from "../platform/backup-directory";
 import { backupFile, type DataDirectory } from "../platform/files";
 import { IDENTITY_FILE } from "../store/directory/identity";
@@ -36,6 +37,31 @@ export function openSchedule(config: BackupConfig, environment: Environment): Ba
 /** Reports missing credentials at once, for a node that may wait long for its peers. */
 export function checkS3Access(config: BackupConfig | null, environment: Environment): void {
   if (config !== null && typeof config.to !== "string") readS3Access(environment);
+}
+
+export interface LocatedBackup extends ListedBackup {
+  /** The path or URL that `--restore` accepts. */
+  readonly path: string;
+}
+
+/**
+ * Lists the scheduled backups of all clusters at a location, newest first. A missing directory has
+ * none, and is not created. Throws if the location cannot be read.
+ */
+export async function listBackups(
+  location: string | S3Location,
+  environment: Environment,
+): Promise<readonly LocatedBackup[]> {
+  const locate = (names: readonly string[], toPath: (name: string) => string) =>
+    findAllBackups(names).map((backup) => ({ ...backup, path: toPath(backup.name) }));
+  if (typeof location !== "string") {
+    const bucket = new BackupBucket(location, readS3Access(environment));
+    return locate(await bucket.list(NAME_START), (name) => bucket.location + name);
+  }
+  const names = await readdir(location).catch((error: NodeJS.ErrnoException) =>
+    error.code === "ENOENT" ? [] : Promise.reject(error),
+  );
+  return locate(names, (name) => join(location, name));
 }
 
 interface DownloadOptions {

@@ -30,8 +30,11 @@ export interface StoredBackup extends BackupPosition {
 const FIELDS = /^balsa-[^-]+-(\d+)-(\d+)-(\d{8}T\d{6}Z)-r(\d+)-i(\d+)\.backup(?=\.|$)/;
 const COMPACT_TIME = /^(....)(..)(..)T(..)(..)(..)Z$/;
 
+/** The start of the names of all backups. */
+export const NAME_START = "balsa-";
+
 /** The start of the names of one cluster's backups. */
-export const namePrefix = (cluster: ClusterId): string => `balsa-${cluster.slice(0, 16)}-`;
+export const namePrefix = (cluster: ClusterId): string => `${NAME_START}${cluster.slice(0, 16)}-`;
 
 export const isBehind = (state: BackupPosition, backup: BackupPosition): boolean =>
   state.revision < backup.revision || state.lastIndex < backup.lastIndex;
@@ -82,6 +85,25 @@ export const findBackups = (names: readonly string[]): readonly StoredBackup[] =
         b.lastIndex - a.lastIndex ||
         b.wallMs - a.wallMs,
     );
+
+export interface ListedBackup extends StoredBackup {
+  /** The first 16 digits of the cluster's ID. */
+  readonly cluster: string;
+}
+
+/**
+ * Returns the backups of all clusters, newest first. Only clocks can order different clusters, so
+ * the clusters are sorted by the time of their newest backup.
+ */
+export function findAllBackups(names: readonly string[]): readonly ListedBackup[] {
+  const listed = findBackups(names).map((backup) => ({
+    ...backup,
+    cluster: backup.name.split("-")[1] ?? "",
+  }));
+  return [...Map.groupBy(listed, ({ cluster }) => cluster).values()]
+    .sort(([a], [b]) => (b?.wallMs ?? 0) - (a?.wallMs ?? 0))
+    .flat();
+}
 
 /**
  * Returns the files to delete after `uploaded` was stored: backups that have `keep` newer ones in

@@ -1,0 +1,33 @@
+/** Listing the backups at a location, and choosing the latest. */
+import { afterAll, expect, test } from "bun:test";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { listBackups } from "../../src/program/backups";
+
+const root = mkdtempSync(join(tmpdir(), "balsa-listing-"));
+afterAll(() => rmSync(root, { recursive: true }));
+
+function folderWith(names: readonly string[]): string {
+  const folder = mkdtempSync(join(root, "backups-"));
+  for (const name of names) writeFileSync(join(folder, name), "");
+  return folder;
+}
+
+test("orders clusters by time, and the backups of one cluster by sequence", async () => {
+  const names = [
+    "balsa-bb-01-000001-20260303T000000Z-r90-i99.backup",
+    "balsa-aa-01-000008-20260301T000000Z-r8-i9.backup",
+    "balsa-aa-01-000007-20300101T000000Z-r7-i8.backup",
+  ];
+  const folder = folderWith([...names, "balsa-notes", `${names[0]}.x.partial`]);
+  const listed = await listBackups(folder, {});
+  expect(listed.map(({ path }) => path)).toEqual(names.map((name) => join(folder, name)));
+  expect(listed[0]).toMatchObject({ cluster: "bb", revision: 90, wallMs: Date.UTC(2026, 2, 3) });
+});
+
+test("a missing directory has no backups, and an unreadable one is an error", async () => {
+  expect(await listBackups(join(root, "missing"), {})).toEqual([]);
+  expect(existsSync(join(root, "missing"))).toBe(false);
+  await expect(listBackups(join(folderWith(["file"]), "file"), {})).rejects.toThrow("ENOTDIR");
+});
