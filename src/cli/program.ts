@@ -88,7 +88,7 @@ export async function runCommandLine(
     return runWith(work, isConfigured ? undefined : await dependencies.findNodes?.());
   };
   addClientCommands(program, run);
-  addBackup(program, run, node.verifyBackup);
+  addBackup(program, run, node);
   addNodeCommands(program, node, {
     args,
     run: async (nodeArgs) => {

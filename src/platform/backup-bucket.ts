@@ -1,6 +1,6 @@
-/** Backups in an S3 bucket, through Bun's client. */
-import { S3Client, type S3Options } from "bun";
+/** Backups in an S3 bucket. */
 import type { BackupTarget } from "../actors/backups/backup-target";
+import { readElements, type S3Access, S3Client, S3Error } from "./s3-client";
 
 /** The parts of `s3://bucket/path`. The path has no leading slash. */
 export interface S3Location {
@@ -9,7 +9,9 @@ export interface S3Location {
 }
 
 /** An upload has at most 10,000 parts, so a backup can have 78 GiB. It buffers about 24 MiB. */
-const UPLOAD = { type: "application/octet-stream", partSize: 8 * 1024 * 1024, queueSize: 2 };
+export const PART_BYTES = 8 * 1024 * 1024;
+
+type Part = Uint8Array<ArrayBuffer>;
 
 export class BackupBucket implements BackupTarget {
   readonly location: string;
@@ -17,72 +19,111 @@ export class BackupBucket implements BackupTarget {
   /** Empty, or ends with a slash. */
   readonly #folder: string;
 
-  constructor({ bucket, path }: S3Location, access: S3Options) {
-    this.#client = new S3Client({ ...access, bucket });
+  constructor({ bucket, path }: S3Location, access: S3Access) {
+    this.#client = new S3Client(bucket, access);
     this.#folder = path === "" || path.endsWith("/") ? path : `${path}/`;
     this.location = `s3://${bucket}/${this.#folder}`;
   }
 
   async list(prefix: string): Promise<readonly string[]> {
     const names: string[] = [];
-    let continuationToken: string | undefined;
+    let token: string | undefined;
     do {
       const query = {
+        "list-type": "2",
         prefix: this.#folder + prefix,
-        ...(continuationToken && { continuationToken }),
+        ...(token && { "continuation-token": token }),
       };
-      const page = await withErrorCode(this.#client.list(query));
-      for (const { key } of page.contents ?? []) names.push(key.slice(this.#folder.length));
-      continuationToken = page.isTruncated ? page.nextContinuationToken : undefined;
-    } while (continuationToken !== undefined);
+      const xml = await this.#client.readXml({ method: "GET", key: "", query }, "ListBucketResult");
+      for (const key of readElements(xml, "Key")) names.push(key.slice(this.#folder.length));
+      const isTruncated = readElements(xml, "IsTruncated")[0] === "true";
+      token = isTruncated ? readElements(xml, "NextContinuationToken")[0] : undefined;
+    } while (token);
     return names;
   }
 
-  /** Bun aborts the upload if the stream fails, and S3 shows an object only once it is complete. */
+  /** S3 shows an object only once it is complete. */
   async upload(name: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const key = this.#folder + name;
-    const iterator = chunks[Symbol.asyncIterator]();
-    let sentBytes = 0;
-    const body = new ReadableStream<Uint8Array>({
-      async pull(controller) {
-        const next = await iterator.next();
-        if (next.done) return controller.close();
-        sentBytes += next.value.length;
-        controller.enqueue(next.value);
-      },
-    });
-    await withErrorCode(this.#client.write(key, new Response(body), UPLOAD));
-    const { size } = await withErrorCode(this.#client.stat(key));
+    const parts = splitIntoParts(chunks);
+    const first = (await parts.next()).value ?? new Uint8Array();
+    let sentBytes = first.length;
+    if (first.length < PART_BYTES) await this.#client.send({ method: "PUT", key, body: first });
+    else sentBytes = await this.#uploadParts(key, first, parts);
+    const { headers } = await this.#client.send({ method: "HEAD", key });
+    const size = Number(headers.get("content-length") ?? sentBytes);
     if (size === sentBytes) return;
     await this.remove(name);
     throw new Error(`the bucket has stored ${size} of ${sentBytes} bytes`);
   }
 
-  remove(name: string): Promise<void> {
-    return withErrorCode(this.#client.delete(this.#folder + name));
+  /** Returns the number of bytes. */
+  async #uploadParts(key: string, first: Part, rest: AsyncIterable<Part>): Promise<number> {
+    const client = this.#client;
+    const start = { method: "POST", key, query: { uploads: "" } } as const;
+    const started = await client.readXml(start, "InitiateMultipartUploadResult");
+    const query = { uploadId: readElements(started, "UploadId")[0] ?? "" };
+    const listed: string[] = [];
+    let sentBytes = 0;
+    const sendPart = async (body: Part) => {
+      const partNumber = String(listed.length + 1);
+      const sent = await client.send({ method: "PUT", key, query: { ...query, partNumber }, body });
+      const etag = sent.headers.get("etag");
+      listed.push(`<Part><PartNumber>${partNumber}</PartNumber><ETag>${etag}</ETag></Part>`);
+      sentBytes += body.length;
+    };
+    try {
+      await sendPart(first);
+      for await (const part of rest) await sendPart(part);
+      const xml = `<CompleteMultipartUpload>${listed.join("")}</CompleteMultipartUpload>`;
+      const completion = { method: "POST", key, query, body: Buffer.from(xml) } as const;
+      await client.readXml(completion, "CompleteMultipartUploadResult");
+      return sentBytes;
+    } catch (error) {
+      // The first error is the cause. A lifecycle rule removes the parts if this fails too.
+      await client.send({ method: "DELETE", key, query }).catch(() => {});
+      throw error;
+    }
   }
+
+  async remove(name: string): Promise<void> {
+    try {
+      await this.#client.send({ method: "DELETE", key: this.#folder + name });
+    } catch (error) {
+      if (!isMissingObject(error)) throw error;
+    }
+  }
+}
+
+export const isMissingObject = (error: unknown): boolean =>
+  error instanceof S3Error && error.code === "NoSuchKey";
+
+/** All parts but the last have the same size, which some services require. */
+async function* splitIntoParts(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Part, undefined> {
+  let part = new Uint8Array(PART_BYTES);
+  let filled = 0;
+  for await (const chunk of chunks) {
+    for (let at = 0; at < chunk.length; ) {
+      const piece = chunk.subarray(at, at + PART_BYTES - filled);
+      part.set(piece, filled);
+      at += piece.length;
+      filled += piece.length;
+      if (filled < PART_BYTES) continue;
+      yield part;
+      part = new Uint8Array(PART_BYTES);
+      filled = 0;
+    }
+  }
+  if (filled > 0) yield part.subarray(0, filled);
 }
 
 /** Yields the bytes of an object. `onSize` is called first. */
 export async function* downloadObject(
   { bucket, path }: S3Location,
-  access: S3Options,
+  access: S3Access,
   onSize: (bytes: number) => void,
 ): AsyncGenerator<Uint8Array, void> {
-  const object = new S3Client({ ...access, bucket }).file(path);
-  try {
-    onSize((await object.stat()).size);
-    yield* object.stream();
-  } catch (error) {
-    throw describeError(error);
-  }
+  const { body, headers } = await new S3Client(bucket, access).send({ method: "GET", key: path });
+  onSize(Number(headers.get("content-length")));
+  if (body !== null) yield* body;
 }
-
-const withErrorCode = <Result>(call: Promise<Result>): Promise<Result> =>
-  call.catch((error: unknown) => Promise.reject(describeError(error)));
-
-/** Bun names the cause of a network error, such as `ConnectionRefused`, only in its code. */
-const describeError = (error: unknown): unknown =>
-  error instanceof Error && "code" in error
-    ? new Error(`S3 error ${error.code}: ${error.message}`, { cause: error })
-    : error;

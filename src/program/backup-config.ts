@@ -1,7 +1,7 @@
 /** Parses the flags for scheduled backups, S3 URLs and the S3 variables. */
-import type { S3Options } from "bun";
 import { describeBadDuration, parseDurationMs } from "../base/durations";
 import type { S3Location } from "../platform/backup-bucket";
+import type { S3Access } from "../platform/s3-client";
 import { badFlag, type Environment, type Flag, flag } from "./flags";
 
 export interface BackupConfig {
@@ -45,15 +45,15 @@ export function readLocation(text: string): string | S3Location {
   // A mistyped `s3:/bucket` must not become a local directory.
   if (!/^(?:[a-z][a-z0-9+]*:\/\/|s3:)/i.test(text)) return text;
   const [, bucket, path = ""] = /^s3:\/\/([\w.-]+)(?:\/+(.*))?$/.exec(text) ?? [];
-  // Bun replaces backslashes in uploads but not in listings, so retention would find no backup.
+  // Some services and tools treat a backslash as a slash, so a listing could miss the backups.
   if (path.includes("\\")) throw badFlag("the path of an s3:// URL must not contain a backslash");
   if (bucket !== undefined) return { bucket, path };
   // The text is not repeated, because a URL can contain a secret.
   throw badFlag("the location of backups is a path or s3://bucket/path, and no other URL");
 }
 
-/** Reads the variables that Bun's client uses. Throws `bad_flag` if the credentials are missing. */
-export function readS3Access(environment: Environment): S3Options {
+/** Reads the `S3_` or `AWS_` variables. Throws `bad_flag` if the credentials are missing. */
+export function readS3Access(environment: Environment): S3Access {
   const read = (name: string) =>
     environment[`S3_${name}`]?.trim() || environment[`AWS_${name}`]?.trim();
   const [accessKeyId, secretAccessKey] = [read("ACCESS_KEY_ID"), read("SECRET_ACCESS_KEY")];
@@ -66,7 +66,9 @@ export function readS3Access(environment: Environment): S3Options {
     throw badFlag("S3_ENDPOINT is not a URL such as https://s3.example.com");
   }
   const region = read("REGION") || read("DEFAULT_REGION");
-  const sessionToken = read("SESSION_TOKEN");
+  // A session token is a secret that belongs to one key, so that of an AWS login stays with it.
+  const isAwsKey = accessKeyId === environment.AWS_ACCESS_KEY_ID?.trim();
+  const sessionToken = isAwsKey ? read("SESSION_TOKEN") : environment.S3_SESSION_TOKEN?.trim();
   return {
     accessKeyId,
     secretAccessKey,

@@ -1,6 +1,6 @@
 /** Opens the places where backups are stored, to write, list, restore or verify one. */
 import { randomUUID } from "node:crypto";
-import { rmSync, writeFileSync } from "node:fs";
+import { rmSync, statSync, writeFileSync } from "node:fs";
 import { open, readdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -12,7 +12,12 @@ import type { OnProgress, VerifiedBackup } from "../cli/commands/backup";
 import { isBoltFile } from "../etcd/snapshot/bolt-reader";
 import { EtcdSnapshot } from "../etcd/snapshot/snapshot-reader";
 import { StartupError } from "../model/errors";
-import { BackupBucket, downloadObject, type S3Location } from "../platform/backup-bucket";
+import {
+  BackupBucket,
+  downloadObject,
+  isMissingObject,
+  type S3Location,
+} from "../platform/backup-bucket";
 import { BackupDirectory } from "../platform/backup-directory";
 import { backupFile, type DataDirectory } from "../platform/files";
 import { IDENTITY_FILE } from "../store/directory/identity";
@@ -95,33 +100,98 @@ const openFile = (path: string, warn: Warn): OpenedBackup => ({
   async [Symbol.asyncDispose]() {},
 });
 
-/** Opens a file, or downloads an S3 object. Throws `bad_flag` or `data_unreadable`. */
+/**
+ * Opens a file, an S3 object, or the latest backup in a directory or under an S3 prefix. Throws
+ * `bad_flag` or `data_unreadable`.
+ */
 async function openBackup(path: string, options: DownloadOptions): Promise<OpenedBackup> {
   const location = readLocation(path);
-  if (typeof location === "string") return openFile(path, options.warn);
+  const openLatest = async (failure?: unknown) => {
+    const backups = await listBackups(location, options.environment).catch((error: unknown) => {
+      throw unreadable(`${path} cannot be listed`, failure ?? error);
+    });
+    if (backups.length === 0 && failure) throw unreadable(`${path} cannot be downloaded`, failure);
+    return openBackup(chooseLatest(path, backups).path, options);
+  };
+  if (typeof location === "string") {
+    return isDirectory(path) ? openLatest() : openFile(path, options.warn);
+  }
   const access = readS3Access(options.environment);
-  const copy = join(options.folder, `download-${randomUUID()}`);
-  const file = await open(copy, "wx+", 0o600);
+  if (location.path === "" || location.path.endsWith("/")) return openLatest();
+  try {
+    return await download(path, (onSize) => downloadObject(location, access, onSize), options);
+  } catch (error) {
+    if (isMissingObject(error)) return openLatest(error);
+    throw unreadable(`${path} cannot be downloaded`, error);
+  }
+}
+
+const unreadable = (what: string, error: unknown): StartupError =>
+  new StartupError("data_unreadable", `${what}: ${error instanceof Error ? error.message : error}`);
+
+function isDirectory(path: string): boolean {
+  try {
+    return statSync(path).isDirectory();
+  } catch {
+    // The loader of backups reports why the file cannot be read.
+    return false;
+  }
+}
+
+/**
+ * Revisions grow across restores. If an older backup has a higher one, the newest is from a cluster
+ * that started empty or lost writes, and only the operator knows which of the two is wanted.
+ */
+function chooseLatest(location: string, backups: readonly LocatedBackup[]): LocatedBackup {
+  const [newest] = backups;
+  if (newest === undefined) {
+    throw new StartupError("data_unreadable", `${location} has no scheduled backups: name a file`);
+  }
+  const highest = backups.reduce((best, one) => (one.revision > best.revision ? one : best));
+  if (highest === newest) return newest;
+  throw new StartupError(
+    "data_unreadable",
+    `${location} has backups of different histories: the newest is ${newest.path}, but ` +
+      `${highest.path} has a higher revision; name the file that you want`,
+  );
+}
+
+async function download(
+  path: string,
+  readChunks: (onSize: (bytes: number) => void) => AsyncIterable<Uint8Array>,
+  { folder, onProgress, warn }: DownloadOptions,
+): Promise<OpenedBackup> {
+  const copy = join(folder, `download-${randomUUID()}`);
+  // A container may have no writable temporary folder. The download then stays in memory.
+  const file = await open(copy, "wx+", 0o600).catch(() => null);
   // Without a name, the copy disappears when it is closed or the process dies.
-  rmSync(copy);
+  if (file !== null) rmSync(copy);
+  const close = async () => file?.close();
+  const chunks: Uint8Array[] = [];
   let [bytes, totalBytes] = [0, 0];
   try {
     const onSize = (size: number) => {
       totalBytes = size;
     };
-    for await (const chunk of downloadObject(location, access, onSize)) {
-      writeFileSync(file.fd, chunk);
+    for await (const chunk of readChunks(onSize)) {
+      if (file === null) chunks.push(chunk);
+      else writeFileSync(file.fd, chunk);
       bytes += chunk.length;
-      options.onProgress("downloaded", bytes, totalBytes);
+      onProgress("downloaded", bytes, totalBytes);
     }
   } catch (error) {
-    await file.close();
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new StartupError("data_unreadable", `${path} cannot be downloaded: ${reason}`);
+    await close();
+    throw error;
   }
-  const source = withEtcdFormat(backupFile(path, file.fd), options.warn);
-  return { ...source, [Symbol.asyncDispose]: () => file.close() };
+  const source = file ? backupFile(path, file.fd) : inMemory(path, Buffer.concat(chunks.splice(0)));
+  return { ...withEtcdFormat(source, warn), [Symbol.asyncDispose]: close };
 }
+
+const inMemory = (path: string, bytes: Uint8Array): SnapshotSource => ({
+  path,
+  size: () => bytes.length,
+  read: (position, length) => new Uint8Array(bytes.subarray(position, position + length)),
+});
 
 /** Opens the backup of `--restore`. Later starts download nothing, so they do not depend on S3. */
 export async function openRestore(
@@ -153,7 +223,7 @@ export async function verifyBackup(
   const bytes = backup.size();
   const steps = rehearseRestore(backup);
   for (let step = steps.next(); ; step = steps.next()) {
-    if (step.done) return { ...step.value, bytes, warnings };
+    if (step.done) return { ...step.value, file: backup.path, bytes, warnings };
     onProgress("verified", step.value, bytes);
     // Lets Ctrl-C arrive.
     await setImmediate();

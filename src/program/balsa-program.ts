@@ -9,6 +9,7 @@ import { ENDPOINTS_DEFAULT, runCommandLine } from "../cli/program";
 import type { Inheritance } from "../cli/spawn";
 import { processTerminal } from "../cli/terminal";
 import { disableDnsCache } from "../net/dns";
+import { readLocation } from "./backup-config";
 import { API_DEFAULT, FLAGS, VARIABLES, withSingleNode } from "./config";
 import { describeIgnoredSettings, loadEnvFiles } from "./env-files";
 import { RECOVER_FLAGS } from "./flags";
@@ -45,6 +46,8 @@ export function runBalsa(args: readonly string[], inheritance: Inheritance): Pro
     node: {
       serveFlags: FLAGS,
       recoverFlags: RECOVER_FLAGS,
+      listBackups: async (location) =>
+        (await import("./backups")).listBackups(readLocation(location), process.env),
       verifyBackup: async (path, onProgress) =>
         (await import("./backups")).verifyBackup(path, process.env, onProgress),
       runDev: async (options) => {

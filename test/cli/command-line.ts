@@ -1,6 +1,7 @@
 /** Runs the CLI in this process and captures its output and exit code. */
 import { runCommandLine } from "../../src/cli/program";
-import { verifyBackup } from "../../src/program/backups";
+import { readLocation } from "../../src/program/backup-config";
+import { listBackups, verifyBackup } from "../../src/program/backups";
 import { servePlayground } from "../../src/program/playground";
 import type { TestNodeOptions } from "../api/test-node";
 import { FakeNetwork } from "../client/fake-network";
@@ -77,6 +78,7 @@ export class TestCli {
         node: {
           serveFlags: [{ name: "id", meaning: "the id", fallback: "" }],
           recoverFlags: [{ name: "yes", meaning: "do it", fallback: null }],
+          listBackups: (location) => listBackups(readLocation(location), environment),
           verifyBackup: (path, onProgress) => verifyBackup(path, environment, onProgress),
           runDev: async () => 0,
           servePlayground,

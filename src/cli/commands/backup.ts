@@ -1,4 +1,4 @@
-/** The `backup` and `backup verify` commands. */
+/** The `backup`, `backup list` and `backup verify` commands. */
 import { randomUUID } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
 import { open as openFile, rename, rm } from "node:fs/promises";
@@ -12,12 +12,15 @@ import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
 import { formatSize } from "../format";
 import { createProgress } from "../progress";
+import { type Column, renderTable } from "../table";
 
 /** Reports how many bytes are done. It may throw to abort the work. */
 export type OnProgress = (step: "downloaded" | "verified", bytes: number, total: number) => void;
 
 /** What a restorable backup contains. */
 export interface VerifiedBackup {
+  /** Differs from the requested path if that is a location with several backups. */
+  readonly file: string;
   readonly bytes: number;
   /** Null for a snapshot in etcd's format. */
   readonly clusterId: string | null;
@@ -31,22 +34,42 @@ export interface VerifiedBackup {
 /** Restores a file or an `s3://` URL in memory. Throws if that fails. */
 export type VerifyBackup = (path: string, onProgress: OnProgress) => Promise<VerifiedBackup>;
 
-/** `verify` is not a subcommand, because `balsa backup verify` alone writes a file of that name. */
-export function addBackup(program: CommandUnknownOpts, run: Run, verifyBackup: VerifyBackup): void {
+/** Lists the scheduled backups in a directory or under an `s3://` URL, newest first. */
+export type ListBackups = (location: string) => Promise<readonly BackupEntry[]>;
+
+interface BackupEntry {
+  readonly path: string;
+  readonly cluster: string;
+  readonly revision: number;
+  readonly wallMs: number;
+}
+
+/** `list` and `verify` are not subcommands, because alone they name a file to write. */
+export function addBackup(
+  program: CommandUnknownOpts,
+  run: Run,
+  stored: { readonly listBackups: ListBackups; readonly verifyBackup: VerifyBackup },
+): void {
   const backup = program
     .command("backup")
-    .description("write a consistent backup of all keys to a file, or verify one")
-    .usage("[options] <file> | verify <backup>")
+    .description("write a consistent backup of all keys to a file, or list or verify backups")
+    .usage("[options] <file> | list <location> | verify <backup>")
     .argument("<file>", "the new file, or - for standard output")
-    .argument("[backup]", "after verify: the file or s3:// URL to restore in memory, as a test")
+    .argument("[backup]", "after list or verify: a file, a directory or an s3:// URL")
     .option("--force", "overwrite an existing file")
     .option("--revision <revision>", "back up the keys as they were at this revision", readPositive)
-    .action((file, verified, { force, revision }) =>
+    .action((file, path, { force, revision }) =>
       run(async (context) => {
-        if (verified !== undefined) {
-          if (file !== "verify") throw new UsageError("specify only one file");
-          if (force || revision) throw new UsageError("verify takes no --force and no --revision");
-          return verify(context, verified, verifyBackup);
+        const isAction = file === "list" || file === "verify";
+        if (path !== undefined) {
+          if (!isAction) throw new UsageError("specify only one file");
+          if (force || revision) throw new UsageError(`${file} takes no --force and no --revision`);
+          if (file === "list") return list(context, path, stored.listBackups);
+          return verify(context, path, stored.verifyBackup);
+        }
+        if (isAction) {
+          const hint = `to ${file} backups, run balsa backup ${file} <directory or s3:// URL>`;
+          context.terminal.printError(`warning: "${file}" is taken as the file to write; ${hint}`);
         }
         if (file === "-") return stream(context, revision);
         if (file.startsWith("s3://")) {
@@ -60,17 +83,39 @@ export function addBackup(program: CommandUnknownOpts, run: Run, verifyBackup: V
     "balsa backup balsa.backup",
     "balsa backup - | gzip > balsa.backup.gz",
     "balsa backup before.backup --revision 41",
+    "balsa backup list s3://my-bucket/balsa",
     "balsa backup verify balsa.backup",
   ]);
 }
 
-async function verify(context: Context, file: string, verifyBackup: VerifyBackup) {
+async function list(context: Context, location: string, listBackups: ListBackups) {
+  const backups = (await listBackups(location)).map(({ cluster, path, revision, wallMs }) => ({
+    file: path,
+    cluster,
+    time: new Date(wallMs).toISOString().replace(".000", ""),
+    revision,
+  }));
+  if (backups.length === 0) throw new Error(`${location} has no scheduled backups`);
+  const columns: readonly Column<(typeof backups)[number]>[] = [
+    { heading: "TIME", cell: ({ time }) => time },
+    { heading: "CLUSTER", cell: ({ cluster }) => cluster },
+    { heading: "REVISION", cell: ({ revision }) => String(revision) },
+    { heading: "FILE", cell: ({ file }) => file },
+  ];
+  // A path that is cut at the terminal's edge could not be restored.
+  const terminal = { ...context.terminal, isInteractive: false };
+  return printResult(context, { backups }, () =>
+    renderTable(backups, columns, { paint: context.paint, terminal }),
+  );
+}
+
+async function verify(context: Context, path: string, verifyBackup: VerifyBackup) {
   const progress = createProgress(context);
-  const found = await verifyBackup(file, (step, bytes, total) => {
+  const found = await verifyBackup(path, (step, bytes, total) => {
     context.signal.throwIfAborted();
     progress(() => `${step} ${formatSize(bytes)} of ${formatSize(total)}`);
   });
-  const { bytes, clusterId, hasAuthentication, keys, revision, warnings } = found;
+  const { bytes, clusterId, file, hasAuthentication, keys, revision, warnings } = found;
   const contents = `${keys} ${keys === 1 ? "key" : "keys"} at revision ${revision}`;
   const inEtcd = clusterId === null ? ` (${revision + 1} in etcd's API)` : "";
   const listed = warnings.map((warning) => `warning: ${escapeControls(warning)}\n`).join("");

@@ -5,7 +5,7 @@ import { readPort } from "../arguments";
 import { printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
-import type { VerifyBackup } from "./backup";
+import type { ListBackups, VerifyBackup } from "./backup";
 import type { PlaygroundServer } from "./playground";
 
 /** A flag of the node program, listed here for help and completion. */
@@ -28,6 +28,7 @@ export interface NodeProgram {
   readonly controlDev: (data: string, action: string, node: string) => Promise<string>;
   /** Serves the playground on the loopback interface until the process is stopped. */
   readonly servePlayground: (port: number) => Promise<PlaygroundServer>;
+  readonly listBackups: ListBackups;
   readonly verifyBackup: VerifyBackup;
   readonly serveFlags: readonly NodeFlag[];
   readonly recoverFlags: readonly NodeFlag[];
@@ -56,7 +57,7 @@ export function addNodeCommands(
 
   const restore = addForwardedCommand(program, "restore", node.serveFlags)
     .description("run a founding member of a new cluster, starting from a backup")
-    .argument("<file>", "the backup file or s3:// URL; every founding member needs the same one")
+    .argument("<file>", "a backup, or a directory or s3:// prefix for its latest backup")
     .action((file) => {
       const rest = argumentsAfter(args, "restore");
       const at = rest.indexOf(String(file));

@@ -155,7 +155,10 @@ test.skipIf(!hasMinio)("a backup in S3 survives failed uploads and founds a clus
   const missing = await balsa([], ["backup", "verify", `${FOLDER}missing`]);
   expect(missing).toMatchObject({ code: 1, err: expect.stringContaining("NoSuchKey") });
 
-  await withCluster({ flags: ["--restore", FOLDER + newest] }, async (restored) => {
+  const listed = await balsa([], ["backup", "list", FOLDER]);
+  expect(listed.out.split("\n")[1]).toEndWith(FOLDER + newest);
+
+  await withCluster({ flags: ["--restore", FOLDER] }, async (restored) => {
     await restored.caughtUp();
     expect((await clientOf(restored).get("latest"))?.value).toBe(3);
     expect((await clientOf(restored).get("large/9"))?.value).toEqual(new Uint8Array(large));

@@ -1,0 +1,193 @@
+/**
+ * Signed requests to one S3 bucket. Bun's own client cannot send the checksums that Object Lock
+ * requires, adds `AWS_SESSION_TOKEN` to any credentials, and hides the cause of several errors.
+ */
+import { createHash, createHmac } from "node:crypto";
+import { setTimeout } from "node:timers/promises";
+
+export interface S3Access {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken?: string;
+  /** The default is Amazon S3. */
+  readonly endpoint?: string;
+  readonly region?: string;
+}
+
+export interface S3Request {
+  readonly method: "GET" | "HEAD" | "PUT" | "POST" | "DELETE";
+  /** Empty for a request to the bucket itself. */
+  readonly key: string;
+  readonly query?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array<ArrayBuffer>;
+}
+
+export class S3Error extends Error {
+  constructor(
+    readonly code: string,
+    detail: string,
+    readonly isTransient: boolean = false,
+  ) {
+    super(`S3 error ${code}: ${detail}${adviceFor(code)}`);
+  }
+}
+
+const ADVICE: readonly (readonly [code: RegExp, advice: string])[] = [
+  [/ALTNAME/, "S3_ENDPOINT must use a host name that is in the server's certificate"],
+  [/SELF_SIGNED|UNABLE_TO_(GET|VERIFY)/, "for a private CA, set NODE_EXTRA_CA_CERTS to its file"],
+  [/^(InvalidAccessKeyId|SignatureDoesNotMatch)$/, "check the access key ID and the secret"],
+  [/^(ExpiredToken|InvalidToken)/, "check the session token"],
+  [/^AccessDenied$/, "the account must be allowed to list, get, put and delete objects"],
+  [/^NoSuchBucket$/, "create the bucket, or correct its name"],
+  [/Redirect|^AuthorizationHeaderMalformed$|^HTTP 3/, "check S3_REGION and S3_ENDPOINT"],
+  [/^RequestTimeTooSkewed$/, "correct this machine's clock"],
+];
+
+function adviceFor(code: string): string {
+  const advice = ADVICE.find(([pattern]) => pattern.test(code))?.[1];
+  return advice === undefined ? "" : `; ${advice}`;
+}
+
+/** The delays before a request is repeated after a transient error. */
+const RETRY_DELAYS_MS = [50, 200];
+/** The longest wait for the headers of a response, which includes sending the body. */
+const RESPONSE_TIMEOUT_MS = 120_000;
+
+export class S3Client {
+  readonly #access: S3Access;
+  readonly #region: string;
+  readonly #bucketUrl: string;
+
+  constructor(bucket: string, access: S3Access) {
+    this.#access = access;
+    this.#region = access.region ?? guessRegion(access.endpoint);
+    const endpoint = new URL(access.endpoint ?? `https://s3.${this.#region}.amazonaws.com`);
+    this.#bucketUrl = `${endpoint.origin}${endpoint.pathname.replace(/\/+$/, "")}/${bucket}`;
+  }
+
+  /** Returns a successful response. Throws `S3Error`. */
+  async send(request: S3Request): Promise<Response> {
+    for (const delayMs of RETRY_DELAYS_MS) {
+      try {
+        return await this.#sendOnce(request);
+      } catch (error) {
+        if (!(error instanceof S3Error && error.isTransient)) throw error;
+        await setTimeout(delayMs);
+      }
+    }
+    return this.#sendOnce(request);
+  }
+
+  /** Returns the XML of a response, which must be a `root` element. Throws `S3Error`. */
+  async readXml(request: S3Request, root: string): Promise<string> {
+    const response = await this.send(request);
+    const xml = await response.text();
+    // The completion of an upload can fail after its status of 200 was sent.
+    if (!xml.includes(`<${root}`)) throw this.#toError(request, response, xml);
+    return xml;
+  }
+
+  async #sendOnce(request: S3Request): Promise<Response> {
+    const { body = null, method } = request;
+    const url = this.#toUrl(request);
+    const headers = this.#sign(request, url);
+    const timeout = new AbortController();
+    const timer = globalThis.setTimeout(() => timeout.abort(), RESPONSE_TIMEOUT_MS);
+    const { signal } = timeout;
+    // A redirect would send the session token and the backup to another host.
+    const response = await fetch(url, { body, headers, method, redirect: "manual", signal })
+      .catch((error: NodeJS.ErrnoException) => {
+        if (signal.aborted) throw new S3Error("Timeout", `${url.origin} has not responded`);
+        const detail = `the request to ${url.origin} failed: ${error.message}`;
+        throw new S3Error(error.code ?? error.name, detail, true);
+      })
+      .finally(() => clearTimeout(timer));
+    if (response.ok) return response;
+    throw this.#toError(request, response, await response.text());
+  }
+
+  #toUrl({ key, query = {} }: S3Request): URL {
+    const segments = key.split("/");
+    // A URL resolves these segments, so the request would reach another key or bucket.
+    if (segments.includes(".") || segments.includes("..")) {
+      throw new S3Error("InvalidKey", 'a path must not have "." or ".." as a folder');
+    }
+    const url = new URL(`${this.#bucketUrl}/${segments.map(encode).join("/")}`);
+    url.search = Object.keys(query)
+      .sort()
+      .map((name) => `${name}=${encode(query[name] ?? "")}`)
+      .join("&");
+    return url;
+  }
+
+  /** Returns the headers, with an AWS Signature Version 4. */
+  #sign({ body, method }: S3Request, url: URL): Record<string, string> {
+    const { accessKeyId, secretAccessKey, sessionToken } = this.#access;
+    const time = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, "");
+    // The signature covers the body through its MD5, so a large part is hashed only once.
+    const payload = body === undefined ? sha256("") : "UNSIGNED-PAYLOAD";
+    // In alphabetical order, as the signature requires.
+    const headers = {
+      ...(body && { "content-md5": createHash("md5").update(body).digest("base64") }),
+      host: url.host,
+      "x-amz-content-sha256": payload,
+      "x-amz-date": time,
+      ...(sessionToken && { "x-amz-security-token": sessionToken }),
+    };
+    const names = Object.keys(headers).join(";");
+    const lines = Object.entries(headers).map(([name, value]) => `${name}:${value}`);
+    const canonical = [method, url.pathname, url.search.slice(1), ...lines, "", names, payload];
+    const scope = [time.slice(0, 8), this.#region, "s3", "aws4_request"];
+    const signed = [ALGORITHM, time, scope.join("/"), sha256(canonical.join("\n"))].join("\n");
+    let digest: Buffer = Buffer.from(`AWS4${secretAccessKey}`);
+    for (const text of [...scope, signed]) {
+      digest = createHmac("sha256", digest).update(text).digest();
+    }
+    const credential = `Credential=${accessKeyId}/${scope.join("/")}`;
+    const signature = `SignedHeaders=${names}, Signature=${digest.toString("hex")}`;
+    return { ...headers, authorization: `${ALGORITHM} ${credential}, ${signature}` };
+  }
+
+  #toError({ key, method }: S3Request, { headers, status }: Response, xml: string): S3Error {
+    const [code = `HTTP ${status}`] = readElements(xml, "Code");
+    const [message = "the response is not an S3 document"] = readElements(xml, "Message");
+    const region = headers.get("x-amz-bucket-region") ?? readElements(xml, "Region")[0];
+    const moved = region && region !== this.#region ? ` (the bucket is in ${region})` : "";
+    const detail = `${method} ${this.#bucketUrl}/${key}: ${message.replace(/\.$/, "")}${moved}`;
+    return new S3Error(code, detail, status >= 500 || status === 429);
+  }
+}
+
+const ALGORITHM = "AWS4-HMAC-SHA256";
+
+const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
+
+/** Escapes everything but the unreserved characters of RFC 3986. */
+const encode = (text: string): string =>
+  encodeURIComponent(text).replaceAll(
+    /[!'()*]/g,
+    (character) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
+
+/** Amazon's endpoints contain their region, and most other services accept `auto`. */
+function guessRegion(endpoint: string | undefined): string {
+  const host = endpoint === undefined ? "s3.amazonaws.com" : new URL(endpoint).hostname;
+  if (!host.includes(".amazonaws.com")) return "auto";
+  return /[.-]([a-z]{2}(?:-[a-z]+)+-\d+)\./.exec(host)?.[1] ?? "us-east-1";
+}
+
+const ENTITIES: Readonly<Record<string, string>> = {
+  amp: "&",
+  apos: "'",
+  gt: ">",
+  lt: "<",
+  quot: '"',
+};
+
+/** Returns the text of all elements with this name that have no children. */
+export const readElements = (xml: string, name: string): readonly string[] =>
+  Array.from(xml.matchAll(new RegExp(`<${name}>([^<]*)</${name}>`, "g")), ([, text = ""]) =>
+    text.replaceAll(/&(?:#(\d+|x[\da-fA-F]+)|(\w+));/g, (all, point?: string, entity?: string) =>
+      point ? String.fromCodePoint(Number(`0${point}`)) : (ENTITIES[entity ?? ""] ?? all),
+    ),
+  );
