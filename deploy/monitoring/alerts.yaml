@@ -5,6 +5,23 @@
 groups:
   - name: balsa-availability
     rules:
+      # A dead node has no metrics, so these two rules use only the series of Prometheus itself.
+      - alert: BalsaClusterDown
+        expr: max by (namespace, job) (up{job=~".*balsa.*"}) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Prometheus cannot scrape any node of {{ $labels.job }}."
+      - alert: BalsaTargetsMissing
+        # The first part notices one cluster of several, and the second one never expires.
+        expr: |
+          (max by (namespace, job) (max_over_time(up{job=~".*balsa.*"}[24h]))
+            unless max by (namespace, job) (up{job=~".*balsa.*"}))
+          or on () absent(up{job=~".*balsa.*"})
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Prometheus has no targets for {{ or $labels.job "Balsa" }}.'
       - alert: BalsaNoLeader
         expr: max by (namespace, job) (balsa_is_leader) == 0
         for: 30s
@@ -125,6 +142,12 @@ groups:
 
   - name: balsa-integrity
     rules:
+      - alert: BalsaRivalCluster
+        expr: max by (namespace, job) (balsa_rival_peers) > 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "The nodes of {{ $labels.job }} form two clusters, so clients may see different data."
       - alert: BalsaStatesDiffer
         expr: max by (namespace, job) (balsa_states_differing) > 0
         for: 1m

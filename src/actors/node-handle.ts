@@ -156,7 +156,11 @@ export class NodeHandle {
     log: ({ from, limit }, _, done) => done(this.#logPage(from, limit)),
     snapshot: (_, { timeoutMs }, done) => this.#snapshot(timeoutMs, done),
     finishUpgrade: (_, context, done) => this.#finishUpgrade(context, done),
-    clusterStatus: (_, { timeoutMs }, done) => this.parts.view.status(timeoutMs, done),
+    clusterStatus: (_, { timeoutMs }, done) =>
+      this.parts.view.status(timeoutMs, (status) => {
+        const { rivals } = this.parts.rivalCheck;
+        done(rivals.length === 0 ? status : { ...status, rivals });
+      }),
     members: (_, { timeoutMs }, done) => this.parts.view.members(timeoutMs, done),
     changeMembers: ({ change }, context, done) =>
       this.parts.changes.submit({ change, ...operatorRequest(context), settle: done }),

@@ -28,6 +28,8 @@ export interface NodeOptions extends AdvertisedInfo {
   readonly snapshots: SnapshotStore;
   readonly compaction: SnapshotSettings;
   readonly transport: Transport;
+  /** Queries the nodes in `--peers`, which need not be members. */
+  readonly inquire?: Transport["inquire"];
   readonly clock: Clock;
   readonly logger: Logger;
   readonly timing: RaftTiming;

@@ -13,6 +13,7 @@ import { Downloads } from "./backups/downloads";
 import { EffectRunner, Outbox } from "./dispatch/effect-runner";
 import { Inbox } from "./dispatch/inbox";
 import { Departures } from "./enrollment/departures";
+import { RivalCheck } from "./enrollment/rival-check";
 import { announce, Roster } from "./enrollment/roster";
 import { DiskMonitor } from "./health/disk-monitor";
 import { MemoryCheck } from "./health/memory-check";
@@ -117,6 +118,7 @@ interface BackupParts {
 interface NamingParts {
   readonly roster: Roster;
   readonly departures: Departures;
+  readonly rivalCheck: RivalCheck;
 }
 
 type CoreParts = ClusterParts & RequestParts & StateParts & BackupParts & NamingParts;
@@ -210,6 +212,7 @@ function listModules(options: NodeSettings, parts: CoreParts, events: NodeEvents
     parts.membership,
     parts.roster,
     parts.departures,
+    parts.rivalCheck,
     parts.comparison,
     new MemoryCheck({ clock, limits, projection, onFailure: events.onFailure }),
     new HistoryCompactor({ ...retention, history, quota, revisionTimes }),
@@ -343,14 +346,28 @@ function requestParts(options: NodeSettings, cluster: ClusterParts): RequestPart
 }
 
 function namingParts(
-  { clock, clusterToken = "", identity, logger, naming = null, projection }: NodeSettings,
+  options: NodeSettings,
   { host, requests, view }: ClusterParts,
   { changes }: RequestParts,
 ): NamingParts {
+  const {
+    clock,
+    clusterToken = "",
+    identity,
+    inquire,
+    logger,
+    naming = null,
+    projection,
+  } = options;
   const common = { changes, clock, host, logger, view };
   const roster = new Roster({ ...common, clusterToken, identity, naming, projection });
   const own = { id: identity.nodeId, isNamed: naming !== null };
-  return { roster, departures: new Departures({ ...common, ...own, requests, roster }) };
+  const { electionTimeoutMs } = options.timing;
+  return {
+    roster,
+    departures: new Departures({ ...common, ...own, requests, roster }),
+    rivalCheck: new RivalCheck({ ...common, electionTimeoutMs, inquire, naming, roster }),
+  };
 }
 
 function stateParts(

@@ -265,6 +265,19 @@ export const StatusAnswer = named(
     level_held_manually_by: Type.Optional(
       Type.Array(Count, { description: "Members that wait for `balsa upgrade finish`." }),
     ),
+    rivals: Type.Optional(
+      Type.Array(
+        responseObject({
+          name: Type.String(),
+          peer_address: Type.String(),
+          cluster_id: Type.String(),
+        }),
+        {
+          description:
+            "Nodes in `--peers` that belong to a rival cluster. Absent if there are none.",
+        },
+      ),
+    ),
     quota: Type.Optional(
       responseObject({
         state: OneOf(QUOTA_STATES, {

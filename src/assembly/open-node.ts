@@ -145,6 +145,7 @@ function buildNode<Observer extends NodeObserver>(
     startId: environment.generateStartId(identity),
     log: environment.wrapLog?.(log) ?? log,
     transport: observer.wrapTransport(links),
+    inquire: links.inquire?.bind(links),
     revisionTimesFile: new RevisionTimesFile(files),
     apiAddress: setup.apiAddress,
     etcdUrl: setup.etcdUrl,

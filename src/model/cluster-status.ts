@@ -20,7 +20,19 @@ export interface NodeStatus {
   readonly lastContactMs: number | null;
   readonly version: string | null;
 }
+
+/** A node in `--peers` that serves another history than this node. */
+export interface Rival {
+  readonly name: string;
+  readonly peerAddress: Address;
+  readonly clusterId: ClusterId;
+  /** Whether its cluster was founded separately, or split from this one by a recovery. */
+  readonly cause: "founded" | "recovered";
+}
+
 export interface ClusterStatus {
+  /** Absent if there are none. */
+  readonly rivals?: readonly Rival[];
   /** The command level, which is the cluster's feature version; see `levels.ts`. */
   readonly level: number;
   /** Members that block the next level because they do not support it. */

@@ -132,6 +132,7 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
       send: (to, message) => this.#send(port, links, { to, message }),
       disconnect: (peer, reason) => links.disconnect(peer, reason),
       redial: (peer) => links.redial(peer),
+      inquire: (to, inquiry, done) => links.inquire(to, inquiry, done),
       links: () => links.links(),
       stop: () => links.stop(),
     };

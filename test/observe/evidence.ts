@@ -17,6 +17,7 @@ export const evidence = (
   lastElection: null,
   clockAnomaly: null,
   certificates: [],
+  exposure: null,
   stalledForMs: () => 0,
   ...change,
 });

@@ -86,6 +86,7 @@ export const healthyDiagnostics = (change: Partial<Diagnostics> = {}): Diagnosti
   quota: null,
   alarms: [],
   comparison: null,
+  rivals: [],
   store: { keys: 2, revision: revision(4) },
   ...change,
 });

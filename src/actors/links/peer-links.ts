@@ -5,7 +5,7 @@
 
 import { assert } from "../../base/assert";
 import { type Deferred, deferred } from "../../base/deferred";
-import type { ListedPeer } from "../../model/enrollment";
+import type { Inquiry, InquiryReply, ListedPeer } from "../../model/enrollment";
 import type { Hello, Refusal } from "../../model/messages";
 import type { Address, NodeId } from "../../model/types";
 import type { Clock } from "../runtime/clock";
@@ -13,7 +13,7 @@ import type { MachineWatch } from "../runtime/machine-watch";
 import { AcceptedLink } from "./accepted-link.actor";
 import { DialledLink } from "./dialled-link.actor";
 import type { ScheduleFlush } from "./framed-stream";
-import type { InquiryHandler } from "./inquiries";
+import { type InquiryHandler, inquire } from "./inquiries";
 import { defaultLinkLimits, type LinkEnvironment, type LinkLimits } from "./link-environment";
 import type { ByteStream, StreamHandlers, StreamListener, StreamNetwork } from "./stream";
 import type { LinkStatus, Peer, Transport, TransportHandlers } from "./transport";
@@ -105,6 +105,11 @@ export class PeerLinks implements Transport {
 
   redial(peer: NodeId): void {
     this.dialled.get(peer)?.redial();
+  }
+
+  inquire(to: ListedPeer, inquiry: Inquiry, done: (reply: InquiryReply) => void): void {
+    const timeoutMs = this.environment.limits.connection.handshakeTimeoutMs;
+    inquire(this.environment, { to, inquiry, timeoutMs }, done);
   }
 
   links(): readonly LinkStatus[] {

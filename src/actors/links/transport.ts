@@ -4,6 +4,7 @@
  * lost when a link closes, which Raft tolerates.
  */
 import type { Histogram } from "../../base/histogram";
+import type { Inquiry, InquiryReply, ListedPeer } from "../../model/enrollment";
 import type { Hello, Refusal } from "../../model/messages";
 import type { Address, NodeId } from "../../model/types";
 
@@ -77,6 +78,8 @@ export interface Transport {
   disconnect(peer: NodeId, reason: string): void;
   /** Reconnects to `peer` without waiting for the backoff, if its outbound link is closed. */
   redial(peer: NodeId): void;
+  /** Sends an inquiry on its own connection, and calls back once. Needs a network of streams. */
+  inquire?(to: ListedPeer, inquiry: Inquiry, done: (reply: InquiryReply) => void): void;
   links(): readonly LinkStatus[];
   /** Flushes queued messages on a best-effort basis and closes all links. */
   stop(): Promise<void>;

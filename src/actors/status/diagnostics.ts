@@ -3,7 +3,7 @@
 import { quorumHasFreeSpace } from "../../machines/raft/context";
 import type { RaftContext, RaftTiming } from "../../machines/raft/types";
 import type { Alarm } from "../../model/alarm";
-import type { ClusterStatus, QuotaStatus } from "../../model/cluster-status";
+import type { ClusterStatus, QuotaStatus, Rival } from "../../model/cluster-status";
 import type { BudgetUsage } from "../../model/shares";
 import type { LogIndex, NodeId, Revision, Role } from "../../model/types";
 import type { Comparison } from "../health/state-comparison";
@@ -52,6 +52,7 @@ export interface Diagnostics {
   readonly alarms: readonly Alarm[];
   /** The latest state hash comparison, or null before the first. */
   readonly comparison: Comparison | null;
+  readonly rivals: readonly Rival[];
   /** Whether authentication is enabled. */
   readonly needsAccounts: boolean;
   readonly store: { readonly keys: number; readonly revision: Revision };
@@ -102,6 +103,7 @@ export function collectDiagnostics(
     quota: parts.quota.status(),
     alarms: projection.alarms,
     comparison: parts.comparison.latest,
+    rivals: parts.rivalCheck.rivals,
     needsAccounts: projection.access.isEnabled,
     store: { keys: projection.size, revision: projection.revision },
   };

@@ -7,6 +7,7 @@ import { HISTORY_LEVEL } from "../../model/levels";
 import type { BudgetUsage } from "../../model/shares";
 import { type Address, membersOf, type Revision } from "../../model/types";
 import { describeNoLeader } from "../members/no-leader";
+import { withNodeNames } from "../members/node-names";
 import { getReachability, quorumAmong } from "../members/peer-reachability";
 import type { NodeSettings } from "../node-options";
 import type { NodeParts } from "../node-parts";
@@ -26,6 +27,7 @@ type Parts = Pick<
   | "proposals"
   | "quota"
   | "reads"
+  | "rivalCheck"
   | "roster"
   | "streams"
   | "timings"
@@ -124,7 +126,7 @@ export class LocalStatus {
     const { appliedIndex, isRestoring } = this.#options.projection;
     if (this.stopping) return "this node is shutting down";
     if (host.roleStatus.leaderId === null && !(lag.isCaughtUp && lag.hasRecentLeader)) {
-      return noLeaderMessage(describeNoLeader(host, view));
+      return withNodeNames(noLeaderMessage(describeNoLeader(host, view)), host.configuration);
     }
     if (isRestoring) return "this node has not finished its restore yet";
     if (lag.isCaughtUp) return progress.isStalled ? stallMessage(progress.stalledMs) : null;
@@ -146,6 +148,7 @@ export class LocalStatus {
       baseIndex: host.context.log.baseIndex,
       links: view.links(),
       comparison: comparison.latest,
+      rivals: this.#parts.rivalCheck.rivals.length,
       writesInFlight: proposals.inFlight,
       writesWaiting: proposals.admission.waiting,
       quorum: quorumAmong(getReachability(host, view), host.context),

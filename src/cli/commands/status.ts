@@ -99,8 +99,20 @@ function renderStatus(status: StatusAnswer, output: Pick<Context, "paint" | "ter
   const columns = columnsFor(paint, leader?.id ?? null).toSpliced(1, 0, ...nameColumn(nodes));
   const table = renderTable(nodes, columns, output);
   return (
-    head + table + describeVersions(nodes) + describeQuota(status, paint) + describeUpgrade(status)
+    head +
+    table +
+    describeRivals(status, paint) +
+    describeVersions(nodes) +
+    describeQuota(status, paint) +
+    describeUpgrade(status)
   );
+}
+
+function describeRivals({ rivals = [] }: StatusAnswer, paint: Paint): string {
+  if (rivals.length === 0) return "";
+  const peers = rivals.map(({ name, peer_address }) => `${name} at ${peer_address}`).join(", ");
+  const warning = escapeControls(`These nodes in --peers belong to a rival cluster: ${peers}.`);
+  return `\n${paint("red", warning)}\nClients may see different data. Run balsa why.\n`;
 }
 
 function describeQuota({ quota }: StatusAnswer, paint: Paint): string {

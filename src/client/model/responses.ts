@@ -336,6 +336,12 @@ export interface StatusAnswer {
   level_held_back_by?: number[];
   /** Members that wait for `balsa upgrade finish`. */
   level_held_manually_by?: number[];
+  /** Nodes in `--peers` that belong to a rival cluster. Absent if there are none. */
+  rivals?: {
+    name: string;
+    peer_address: string;
+    cluster_id: string;
+  }[];
   quota?: {
     /** `warning` from 80 % of the quota on; `full` if writes can be rejected. */
     state: "ok" | "warning" | "full";
@@ -358,6 +364,9 @@ export const isStatusAnswer: is.Shape<StatusAnswer> = is.shape(
     level: is.optional(is.number),
     level_held_back_by: is.optional(is.listOf(is.number)),
     level_held_manually_by: is.optional(is.listOf(is.number)),
+    rivals: is.optional(
+      is.listOf(is.object({ name: is.string, peer_address: is.string, cluster_id: is.string })),
+    ),
     quota: is.optional(is.object({ state: is.string, bytes: is.number, node_id: is.number })),
   }),
 );

@@ -1,7 +1,9 @@
 /** Explains the node's health with a one-sentence summary and the supporting facts. */
 
+import { describeRival } from "../../actors/enrollment/rival-check";
 import { describeComparison } from "../../actors/health/state-comparison";
 import { explainNoLeader } from "../../actors/members/no-leader";
+import { withNodeNames } from "../../actors/members/node-names";
 import {
   missingQuorumMessage,
   type PeerReachability,
@@ -18,7 +20,7 @@ import {
   slowDiskMessage,
 } from "../../actors/runtime/phrases";
 import { describeExpiry, isExpiring } from "../../base/certificates";
-import { isConfigurationPending } from "../../machines/raft/context";
+import { configurationOf, isConfigurationPending } from "../../machines/raft/context";
 import { successorsWithFreeSpace } from "../../machines/raft/full-disks";
 import type { NodeId } from "../../model/types";
 import type { Election } from "../elections";
@@ -46,11 +48,17 @@ export interface HealthReport {
 export const CLOCK_ANOMALY_REPORT_MS = 60_000;
 
 export function explain(evidence: HealthInputs): HealthReport {
-  const leader = explainLeader(evidence);
-  const writes = explainWrites(evidence);
+  const configuration = configurationOf(evidence.diagnostics.context);
+  const named = <Fact extends { readonly says: string }>(fact: Fact): Fact => ({
+    ...fact,
+    says: withNodeNames(fact.says, configuration),
+  });
+  const leader = named(explainLeader(evidence));
+  const writes = named(explainWrites(evidence));
   const ready = explainReadiness(evidence);
-  const followers = explainFollowers(evidence);
+  const followers = explainFollowers(evidence).map(named);
   const facts = [
+    ...explainRivals(evidence),
     leader,
     writes,
     ready,
@@ -65,7 +73,7 @@ export function explain(evidence: HealthInputs): HealthReport {
     ...explainAccess(evidence),
     // Last, because a past event is less severe than a current problem.
     explainClock(evidence),
-  ];
+  ].map(named);
   const problems = facts.filter(({ ok }) => !ok);
   return {
     ok: problems.length === 0,
@@ -74,7 +82,7 @@ export function explain(evidence: HealthInputs): HealthReport {
     leader,
     ready,
     writes,
-    lastElection: evidence.lastElection,
+    lastElection: evidence.lastElection && named(evidence.lastElection),
     followers,
   };
 }
@@ -85,6 +93,14 @@ const toFact = ({ about, numbers, ok, says }: HealthCheck): HealthCheck => ({
   says,
   numbers,
 });
+
+const explainRivals = ({ diagnostics }: HealthInputs): readonly HealthCheck[] =>
+  diagnostics.rivals.map((rival) => ({
+    about: `rival/${rival.name}`,
+    ok: false,
+    says: describeRival(rival),
+    numbers: { cluster_id: rival.clusterId },
+  }));
 
 /** An unprotected public listener does not fail the check, because the network may be private. */
 const explainAccess = ({ exposure }: HealthInputs): readonly HealthCheck[] =>

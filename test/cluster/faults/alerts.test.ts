@@ -19,7 +19,9 @@ import { COMMIT_FILE, VERSION } from "../../../src/program/version";
 import { projectRoot } from "../../architecture/source";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { type Cluster, withCluster } from "../harness/cluster";
+import { balsa } from "../harness/command";
 import { eventually, pause } from "../harness/deadline";
+import { NamedNodes } from "../harness/named-nodes";
 import type { NodeProcess } from "../harness/node-process";
 import { hasPrometheus, JOB, Prometheus, readMonitoringFile, WINDOW } from "../harness/prometheus";
 import { mayMount, resizeDisk, withSmallDisks } from "../harness/small-disks";
@@ -29,6 +31,9 @@ import { bash, faulty } from "../harness/wrappers";
 const RAISED_BY = {
   lostNode: ["BalsaNodeDown", "BalsaVoterUnreachable", "BalsaFollowerBehind"],
   lostQuorum: ["BalsaNoLeader", "BalsaNodeNotReady", "BalsaRequestsFailing"],
+  lostCluster: ["BalsaClusterDown"],
+  lostTargets: ["BalsaTargetsMissing"],
+  secondFounding: ["BalsaRivalCluster"],
   hungDisk: ["BalsaWritesStalled"],
   transfers: ["BalsaFrequentLeaderChanges"],
   slowDisk: ["BalsaSlowDisk", "BalsaSlowRequests"],
@@ -202,6 +207,37 @@ describe.skipIf(!hasPrometheus)("Prometheus", () => {
           });
           await restartAs(undefined);
         },
+      });
+    }));
+
+  test("alerts on a rival cluster, on the loss of all nodes, and on the loss of all targets", () =>
+    NamedNodes.run(async (nodes) => {
+      nodes.start("a");
+      nodes.start("b");
+      await using prometheus = await Prometheus.scraping([nodes.portsOf("a").api]);
+      await expectAlerts(prometheus, RAISED_BY.secondFounding, {
+        async cause() {
+          await Promise.all([nodes.ready("a"), nodes.ready("b")]);
+          await nodes.stop("a");
+          nodes.start("a", "ab");
+        },
+        async cure() {
+          for (const command of ["status", "why"]) {
+            const { out } = await balsa([], [command, "--endpoints", nodes.urlOf("a")]);
+            expect(out).toMatch(/rival cluster: b at 127\.0\.0\.1:\d+/);
+          }
+          await nodes.wipe("b");
+          nodes.start("b", "ab");
+          await nodes.settled("ab");
+        },
+      });
+      await expectAlerts(prometheus, RAISED_BY.lostCluster, {
+        cause: () => nodes.stop("ab"),
+        cure: () => nodes.start("ab"),
+      });
+      await expectAlerts(prometheus, RAISED_BY.lostTargets, {
+        cause: () => prometheus.setTargets([]),
+        cure: () => prometheus.setTargets([nodes.portsOf("a").api]),
       });
     }));
 

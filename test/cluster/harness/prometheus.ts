@@ -1,5 +1,5 @@
 /** A real Prometheus that scrapes some nodes and evaluates the shipped alert rules. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
@@ -41,11 +41,11 @@ export class Prometheus {
   readonly #child: Bun.Subprocess;
 
   private constructor(ports: readonly number[]) {
-    const targets = ports.map((port) => `127.0.0.1:${port}`);
+    this.setTargets(ports);
     const config = {
       global: { scrape_interval: "1s", evaluation_interval: "500ms" },
       rule_files: ["alerts.yaml"],
-      scrape_configs: [{ job_name: JOB, static_configs: [{ targets }] }],
+      scrape_configs: [{ job_name: JOB, file_sd_configs: [{ files: ["targets.json"] }] }],
     };
     writeFileSync(join(this.#folder, "alerts.yaml"), shortenedRules());
     writeFileSync(join(this.#folder, "config.yaml"), JSON.stringify(config));
@@ -71,6 +71,14 @@ export class Prometheus {
       await prometheus[Symbol.asyncDispose]();
       throw error;
     }
+  }
+
+  /** Prometheus notices the change within a few seconds. */
+  setTargets(ports: readonly number[]): void {
+    const targets = ports.map((port) => `127.0.0.1:${port}`);
+    const file = join(this.#folder, "targets.json");
+    writeFileSync(`${file}.new`, JSON.stringify([{ targets }]));
+    renameSync(`${file}.new`, file);
   }
 
   async query(expression: string): Promise<readonly Series[]> {

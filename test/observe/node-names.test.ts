@@ -1,0 +1,30 @@
+/** Diagnoses refer to named nodes by name. */
+import { expect, test } from "bun:test";
+import { withNodeNames } from "../../src/actors/members/node-names";
+import { explain } from "../../src/observe/why/why";
+import { founded } from "../simulation/names/stage";
+import { evidence } from "./evidence";
+
+const voters = [{ id: 1, name: "a" }, { id: 2 }, { id: 12, name: "kv-1" }];
+const FOREIGN = "node 1 belongs to cluster ab12, node 12 to cd34";
+
+test.each([
+  ["node 1 is 12 entries behind node 12", "node a is 12 entries behind node kv-1"],
+  ["no vote from nodes 1, 2 and 12, which", "no vote from nodes a, 2 and kv-1, which"],
+  ["forwarded to node 1, 12 in progress", "forwarded to node a, 12 in progress"],
+  ["node 7 was removed", "node 7 was removed"],
+  [`node 12 refuses: ${FOREIGN}`, `node kv-1 refuses: ${FOREIGN}`],
+])("%s", (message, expected) => {
+  expect(withNodeNames(message, { voters, learners: [], removed: [] })).toBe(expected);
+});
+
+test("the diagnosis and the readiness of a node without a quorum contain no IDs", () => {
+  const { a, b, c, stage } = founded("1");
+  for (const node of [b, c]) node.kill();
+  stage.run(5_000);
+  const diagnostics = a.running.actor.diagnostics();
+  expect(diagnostics.notReadyReason).toMatch(/node b unreachable.*node c unreachable/);
+  const report = explain(evidence(diagnostics));
+  expect(report.summary).toContain("node b unreachable");
+  expect(JSON.stringify(report)).not.toMatch(/node \d/);
+});
