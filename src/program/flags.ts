@@ -1,6 +1,7 @@
 /** Parses flags and their environment variables, and defines the flags of `recover`. */
 import { type ParseArgsConfig, parseArgs } from "node:util";
 import { type HostAndPort, parseHostAndPort, readReachableAddress } from "../base/addresses";
+import type { CertificatePaths } from "../base/certificates";
 import { StartupError } from "../model/errors";
 import { type Address, type NodeId, nodeId } from "../model/types";
 
@@ -132,6 +133,8 @@ export interface RecoverCommand {
   readonly nodeId: NodeId | null;
   /** The node's new peer address, or null to keep the current one. */
   readonly peerAddress: Address | null;
+  /** The certificate with which to query the other members, or null without peer TLS. */
+  readonly peerCertificate: CertificatePaths | null;
   /** If false, recovery is a dry run. */
   readonly isConfirmed: boolean;
   /** Whether to proceed despite warnings. */
@@ -143,8 +146,13 @@ export const RECOVER_FLAGS: readonly Flag[] = [
   flag("id", "as stored", "the node's id"),
   // `BALSA_PEER` is ignored, because it is a listen address and this one is advertised.
   { ...flag("peer", "unchanged", "the node's new peer address"), environment: "" },
+  flag("peer-tls-ca", "none: no TLS", "CA certificates, to query the other nodes over TLS"),
+  flag("peer-tls-cert", "--tls-cert", "this node's peer certificate"),
+  flag("peer-tls-key", "--tls-key", "private key for --peer-tls-cert"),
+  flag("tls-cert", "none", "this node's certificate, if both ports share one"),
+  flag("tls-key", "none", "private key for --tls-cert"),
   toggle("yes", "perform the recovery"),
-  toggle("force", "recover even if this node's log is missing entries"),
+  toggle("force", "recover despite missing log entries or a running majority"),
 ];
 
 /** Parses the flags of `recover`. Throws `bad_flag`. */
@@ -159,9 +167,19 @@ export function readRecovery(given: ReadonlyMap<string, string>): RecoverCommand
     dataDirectory,
     nodeId: id === undefined ? null : readId(id),
     peerAddress: peer === undefined ? null : readReachable("--peer", peer),
+    peerCertificate: readRecoveryCertificate(given),
     isConfirmed: given.has("yes"),
     isForced: given.has("force"),
   };
+}
+
+function readRecoveryCertificate(given: ReadonlyMap<string, string>): CertificatePaths | null {
+  const ca = given.get("peer-tls-ca");
+  if (ca === undefined) return null;
+  const cert = given.get("peer-tls-cert") ?? given.get("tls-cert");
+  const key = given.get("peer-tls-key") ?? given.get("tls-key");
+  if (cert !== undefined && key !== undefined) return { ca, cert, key };
+  throw badFlag("--peer-tls-ca needs this node's certificate: --peer-tls-cert and --peer-tls-key");
 }
 
 export const RECOVER_HELP: string = [

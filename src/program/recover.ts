@@ -2,6 +2,7 @@
  * Recovers from permanent loss of quorum by making one surviving node the only voter. This is
  * outside Raft's guarantees: writes that only the lost nodes acknowledged are lost.
  */
+import { withNodeNames } from "../actors/members/node-names";
 import { AssertionError, assert } from "../base/assert";
 import { encodeEntry } from "../codec/entries";
 import { REMOVED_MAX } from "../machines/raft/change-members";
@@ -21,6 +22,7 @@ import { readIdentity } from "../store/directory/identity";
 import { type OpenedStore, openStore } from "../store/directory/open-store";
 import type { FileSystem, Identity, Recovered } from "../store/ports";
 import type { RecoverCommand } from "./flags";
+import { checkLiveMembers, type Probe, tcpProbe } from "./live-members";
 
 /** The planned recovery of a stopped node. */
 export interface Recovery {
@@ -36,6 +38,8 @@ export interface Recovery {
 export interface RecoveryDependencies {
   /** The wall time in ms since the epoch. */
   readonly wallMs: number;
+  /** Queries another member. Defaults to its peer port. */
+  readonly probe?: Probe;
   /** Prints a line for the operator. */
   print(line: string): void;
   /** Called at most once, on a fatal storage error. */
@@ -49,7 +53,7 @@ export interface RecoveryDependencies {
 export async function recover(
   directory: FileSystem,
   command: RecoverCommand,
-  { onFatal, print, wallMs }: RecoveryDependencies,
+  { onFatal, print, probe = tcpProbe(command.peerCertificate), wallMs }: RecoveryDependencies,
 ): Promise<boolean> {
   const { isConfirmed, isForced, peerAddress } = command;
   const marker = readCorruptionMarker(directory);
@@ -69,7 +73,16 @@ export async function recover(
   const recovery = planRecovery(opened, peerAddress);
   const allWarnings = [...recovery.warnings];
   if (marker !== null) allWarnings.push(`${marker.reason}: recover from another surviving node`);
-  for (const line of recovery.summary) print(line);
+  const { identity, recovered } = opened;
+  const configuration = latestConfiguration(identity, recovered);
+  const [voter] = recovery.configuration.voters;
+  assert(voter !== undefined, "a recovery leaves one voter");
+  // The node's certificate may be valid only for its former address.
+  const self = membersOf(configuration).find(({ id }) => id === voter.id) ?? voter;
+  const survivor = { self, configuration, clusterId: identity.clusterId };
+  const liveWarning = await checkLiveMembers(survivor, probe);
+  if (liveWarning !== null) allWarnings.push(liveWarning);
+  for (const line of recovery.summary) print(withNodeNames(line, configuration));
   for (const warning of allWarnings) print(`warning: ${warning}`);
   if (!isConfirmed || (allWarnings.length > 0 && !isForced)) {
     await new Promise<void>(close);

@@ -189,3 +189,15 @@ test.each([
   const isTrusted = (id: number) => gate.trustsName(helloOf(id, { naming: namingOf(id) }));
   expect([2, 3, 4].filter(isTrusted)).toEqual(trusted);
 });
+
+test("a recovered survivor refuses a node that was added while it was down", () => {
+  const removed = [2, 3].map((id) => ({ id: nodeId(id), diskId: diskOf(id) }));
+  const recovered = { ...votersUpTo(1), removed };
+  const added = helloOf(4, { diskId: diskOf(4) });
+  const codeWith = (voters: Configuration) => gateWith(voters).gate.validateHello(added)?.code;
+  expect(codeWith(recovered)).toBe("foreign_cluster");
+  const learner = { id: nodeId(4), peerAddress: "node-4:9080", diskId: null, stays: false };
+  expect(codeWith({ ...recovered, learners: [learner] })).toBeUndefined();
+  // With a second voter, a node can have joined without this one's knowledge.
+  expect(codeWith({ ...votersUpTo(2), removed: removed.slice(1) })).toBeUndefined();
+});

@@ -164,6 +164,7 @@ describe("recover", () => {
       dataDirectory: "d/2",
       nodeId: null,
       peerAddress: null,
+      peerCertificate: null,
       isConfirmed: false,
       isForced: false,
     });
@@ -172,6 +173,7 @@ describe("recover", () => {
       dataDirectory: "d",
       nodeId: nodeId(2),
       peerAddress: "kv2.example:9",
+      peerCertificate: null,
       isConfirmed: true,
       isForced: true,
     });
@@ -184,6 +186,15 @@ describe("recover", () => {
       nodeId: nodeId(3),
       peerAddress: null,
     });
+  });
+  test("takes the peer certificate from the node's TLS settings", () => {
+    const shared = { BALSA_DATA: "d", BALSA_TLS_CERT: "api.crt", BALSA_TLS_KEY: "api.key" };
+    const certificateOf = (...args: string[]) => recoverOf(args, shared).peerCertificate;
+    expect(certificateOf()).toBeNull();
+    expect(certificateOf("--peer-tls-ca=ca")).toEqual({ ca: "ca", cert: "api.crt", key: "api.key" });
+    const own = certificateOf("--peer-tls-ca=ca", "--peer-tls-cert=c", "--peer-tls-key=k");
+    expect(own).toEqual({ ca: "ca", cert: "c", key: "k" });
+    expect(refusalOf(["recover", "--data=d", "--peer-tls-ca=ca"])).toContain("certificate");
   });
   test("has its own help", () => {
     const answer = readInvocation(["recover", "-h"], {});

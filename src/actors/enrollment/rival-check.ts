@@ -107,6 +107,7 @@ export class RivalCheck implements Module {
     const isForked =
       isRemoved(host.context, other.nodeId) ||
       link?.refusal?.code === "removed" ||
+      link?.refusal?.code === "foreign_cluster" ||
       hasDropped(own, other) ||
       hasDropped(other, own);
     return isForked ? "recovered" : null;

@@ -115,6 +115,12 @@ export class Handshake {
       const detail = `${peer} was removed from this cluster; ids cannot be reused`;
       return { code: "removed", detail };
     }
+    if (this.#isFromAbandonedHistory(hello)) {
+      const detail =
+        `${peer} was not added by node ${nodeId}, the only voter: it belongs to the cluster that ` +
+        "a recovery has left behind";
+      return { code: "foreign_cluster", detail };
+    }
     const level = this.#level();
     if (hello.levelMax < level) {
       const detail = `${peer} is too old for this cluster, which uses command level ${level}`;
@@ -135,6 +141,19 @@ export class Handshake {
     const member = members.find(({ id }) => id === nodeId);
     if (member !== undefined) return member.name !== undefined;
     return isNamed || members.some(({ name }) => name !== undefined);
+  }
+
+  /**
+   * A recovery cannot remove nodes that were added while the survivor was down, and their leader
+   * could overwrite its log. The only voter appends every later configuration itself, so it knows
+   * all members unless it has lost entries.
+   */
+  #isFromAbandonedHistory({ nodeId }: Hello): boolean {
+    const context = this.#context();
+    const { learners, removed, voters } = configurationOf(context);
+    const isOnlyVoter = voters.length === 1 && voters[0]?.id === this.#identity.nodeId;
+    if (!isOnlyVoter || removed.length === 0 || context.lostEntries !== null) return false;
+    return !learners.some(({ id }) => id === nodeId);
   }
 
   /** A certificate can identify a node by the name that it claims, so that must be its own. */

@@ -39,7 +39,7 @@ function checking(reply, { link = {}, removed = [] } = {}) {
   return { causesAfter, peer, take };
 }
 
-test("a rival is reported from the third check on, logged once, and cleared when it is gone", () => {
+test("a rival is reported from the third check on, logged once, and cleared when gone", () => {
   const { causesAfter, peer, take } = checking(member(1, [1], 0, { clusterId: "two" }));
   expect([causesAfter(2), causesAfter(1), causesAfter(5)]).toEqual([[], ["founded"], ["founded"]]);
   expect(take()).toEqual([

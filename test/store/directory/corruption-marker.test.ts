@@ -58,22 +58,26 @@ describe("a state marked as corrupt", () => {
   test("is kept for disaster recovery, which warns and uses it only if forced", async () => {
     const { rig } = distrusted();
     const events: string[] = [];
-    const run = (isForced: boolean) => {
+    const run = async (isForced: boolean) => {
       const command = {
         dataDirectory: "",
         nodeId: null,
         peerAddress: null,
+        peerCertificate: null,
         isConfirmed: true,
         isForced,
       } satisfies RecoverCommand;
       const files = rig.disk.mount(rig.clock);
       const done = recover(files, command, {
         wallMs: 1,
+        probe: async () => null,
         print: (line) => events.push(line),
         onFatal: (error) => {
           throw error;
         },
       });
+      // The probes settle first.
+      await new Promise(setImmediate);
       rig.clock.run();
       return done;
     };
