@@ -25,6 +25,7 @@ test("the diagnosis and the readiness of a node without a quorum contain no IDs"
   const diagnostics = a.running.actor.diagnostics();
   expect(diagnostics.notReadyReason).toMatch(/node b unreachable.*node c unreachable/);
   const report = explain(evidence(diagnostics));
+  expect(report.name).toBe("a");
   expect(report.summary).toContain("node b unreachable");
   expect(JSON.stringify(report)).not.toMatch(/node \d/);
 });

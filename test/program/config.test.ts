@@ -191,7 +191,11 @@ describe("recover", () => {
     const shared = { BALSA_DATA: "d", BALSA_TLS_CERT: "api.crt", BALSA_TLS_KEY: "api.key" };
     const certificateOf = (...args: string[]) => recoverOf(args, shared).peerCertificate;
     expect(certificateOf()).toBeNull();
-    expect(certificateOf("--peer-tls-ca=ca")).toEqual({ ca: "ca", cert: "api.crt", key: "api.key" });
+    expect(certificateOf("--peer-tls-ca=ca")).toEqual({
+      ca: "ca",
+      cert: "api.crt",
+      key: "api.key",
+    });
     const own = certificateOf("--peer-tls-ca=ca", "--peer-tls-cert=c", "--peer-tls-key=k");
     expect(own).toEqual({ ca: "ca", cert: "c", key: "k" });
     expect(refusalOf(["recover", "--data=d", "--peer-tls-ca=ca"])).toContain("certificate");

@@ -154,6 +154,7 @@ export const LiveAnswer = named(
 const says = Type.String({ description: "One sentence." });
 export const WhyAnswer = named("WhyAnswer", "A node's diagnosis of itself and its cluster.", {
   node: Count,
+  name: Type.Optional(Type.String({ description: "The `--name` of the node, if it has one." })),
   ...times,
   ok: Type.Boolean(),
   summary: says,

@@ -193,10 +193,10 @@ export function addWhy(program: CommandUnknownOpts, run: Run): void {
 
 /** Renders the findings in the node's order, most severe first. */
 function renderWhy(result: WhyAnswer, { paint, terminal }: Context): string {
-  const { facts, last_election, node, ok, summary } = result;
+  const { facts, last_election, name, node, ok, summary } = result;
   const colour = ok ? "green" : "red";
   const head = hangingIndent(
-    `Node ${node}: `,
+    `Node ${escapeControls(name ?? `${node}`)}: `,
     paint(["bold", colour], escapeControls(summary)),
     terminal,
   );

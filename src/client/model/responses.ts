@@ -1268,6 +1268,8 @@ export const isTransitionsAnswer: is.Shape<TransitionsAnswer> = is.shape(
 /** A node's diagnosis of itself and its cluster. */
 export interface WhyAnswer {
   node: number;
+  /** The `--name` of the node, if it has one. */
+  name?: string;
   /** In ms, from an arbitrary start. */
   monotonic_ms: number;
   /** In ms since the epoch. */
@@ -1327,6 +1329,7 @@ export interface WhyAnswer {
 export const isWhyAnswer: is.Shape<WhyAnswer> = is.shape(
   is.object({
     node: is.number,
+    name: is.optional(is.string),
     monotonic_ms: is.number,
     wall_ms: is.number,
     ok: is.boolean,

@@ -22,7 +22,7 @@ import {
 import { describeExpiry, isExpiring } from "../../base/certificates";
 import { configurationOf, isConfigurationPending } from "../../machines/raft/context";
 import { successorsWithFreeSpace } from "../../machines/raft/full-disks";
-import type { NodeId } from "../../model/types";
+import { membersOf, type NodeId } from "../../model/types";
 import type { Election } from "../elections";
 import { outermost } from "../machine-tracker";
 import type { ClockAnomaly } from "../stall-detector";
@@ -32,6 +32,8 @@ import { explainFollowers, type FollowerFact } from "./followers";
 import { explainWrites, INDEX_STALL_MS_MIN, type WritesFact } from "./writes";
 
 export interface HealthReport {
+  /** Absent if the node runs without `--name`. */
+  readonly name?: string;
   readonly ok: boolean;
   readonly summary: string;
   /** Problems come first, in order of severity. */
@@ -75,7 +77,9 @@ export function explain(evidence: HealthInputs): HealthReport {
     explainClock(evidence),
   ].map(named);
   const problems = facts.filter(({ ok }) => !ok);
+  const name = membersOf(configuration).find(({ id }) => id === evidence.diagnostics.id)?.name;
   return {
+    ...(name !== undefined && { name }),
     ok: problems.length === 0,
     summary: problems[0]?.says ?? `all is well: ${leader.says}; ${writes.says}`,
     facts: [...problems, ...facts.filter(({ ok }) => ok)].map(toFact),
