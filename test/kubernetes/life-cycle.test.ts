@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { disableDnsCache } from "../../src/net/dns";
+import { readPage } from "../support/markdown";
 import { IMAGE_REPOSITORY } from "./images";
 import { OneNodeCluster, STEP_MS_MAX, untilPasses } from "./one-node";
 import { Traffic } from "./traffic";
@@ -50,6 +51,13 @@ const install = (...settings: string[]) =>
 const uninstall = () => cluster.helm("uninstall", "balsa", "--cascade=foreground", "--wait");
 const upgrade = (setting: string) =>
   cluster.helm("upgrade", "balsa", CHART, "--reuse-values", "--set", setting);
+
+/** Returns the shell blocks under a heading of the manual's page. */
+function commandsOf(heading: string): string[] {
+  const sections = readPage("docs/kubernetes.md").split(/^#{2,3} /m);
+  const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? "";
+  return [...section.matchAll(/```sh\n(.*?)```/gs)].map(([, script]) => script);
+}
 
 /** Waits until exactly the first `count` pods are the members, all of them healthy voters. */
 async function settle(count: number): Promise<void> {
@@ -115,6 +123,39 @@ step("rolling update", 3, async () => {
   expect((await pods()).filter(({ metadata }) => before.includes(metadata.uid))).toEqual([]);
 });
 
+step("refuse changes that would lose the quorum or the Secrets", 3, async () => {
+  await expect(upgrade("replicas=1")).rejects.toThrow("scaling down to 1");
+  await expect(upgrade("fullnameOverride=other")).rejects.toThrow("renaming balsa to other");
+  await expect(upgrade("stopped=true,recover.pod=balsa-0")).rejects.toThrow("has not stopped");
+
+  const secrets = () => kubectl("get secret balsa-tls balsa-auth -o jsonpath={.items[*].data}");
+  const before = await secrets();
+  const render = `helm template balsa ${CHART} --set ${VALUES} -s templates/secrets.yaml`;
+  await expect(cluster.shell(`${render} | kubectl apply -f -`)).rejects.toThrow("immutable");
+  expect(await secrets()).toBe(before);
+
+  await kubectl("cordon worker");
+  await kubectl("delete pod balsa-0");
+  await expect(upgrade("podLabels.a=1")).rejects.toThrow(/balsa-0 is not ready.*InRevision=3/);
+  const rehearse = (setting: string) =>
+    cluster.helm("upgrade", "balsa", CHART, "--reuse-values", "--dry-run=server", "--set", setting);
+  await rehearse("skipChecksInRevision=3");
+  await expect(rehearse("skipChecksInRevision=2")).rejects.toThrow("balsa-0 is not ready");
+  await kubectl("uncordon worker");
+});
+
+test(
+  "use a Secret that was created before the release",
+  async () => {
+    await kubectl("create secret generic early-auth --from-literal=admin-password=mine");
+    const values = `${VALUES},fullnameOverride=early,stopped=true,serviceAccount.create=true`;
+    await cluster.helm("install", "early", CHART, "--set", values);
+    await cluster.helm("uninstall", "early");
+    expect(await secret("early-auth", "admin-password")).toBe("mine");
+  },
+  STEP_MS_MAX,
+);
+
 step("delete a pod with its volume", 3, async () => {
   const before = (await members()).map(({ id }) => id);
   await kubectl("delete pvc/data-balsa-1 pod/balsa-1");
@@ -155,11 +196,35 @@ test(
       return files;
     });
 
-    await uninstall();
-    await kubectl("delete pvc -l app.kubernetes.io/instance=balsa");
-    await install(BACKUPS, `backup.restore=/backups/${file}`);
+    const [save, remove, createSecrets, restore] = commandsOf("Restore a backup");
+    await cluster.shell(save);
+    await cluster.shell(remove);
+    await kubectl("delete secret balsa-auth balsa-tls");
+    await cluster.shell(createSecrets);
+    // Three pods leave enough unused volumes for the recovery.
+    await cluster.shell("sed -i /^replicas:/d balsa-values.yaml");
+    await cluster.shell(restore, { BACKUP: `/backups/${file}` });
     await settle(3);
     for (const url of urls(3)) expect(await traffic.missingAt(url)).toEqual([]);
+  },
+  3 * STEP_MS_MAX,
+);
+
+test(
+  "recover from one volume",
+  async () => {
+    if (hasFailed) throw new Error("an earlier step has failed");
+    await kubectl("exec balsa-0 -- balsa set after restore");
+    const [stop, preview, recover, start] = commandsOf("Recover from one volume");
+    await cluster.shell(stop);
+    expect(await cluster.shell(preview)).toContain("nothing was changed");
+    await expect(upgrade("recover.mode=confirm")).rejects.toThrow("Delete the claim data-balsa-1");
+    expect(await cluster.shell(recover)).toContain("done:");
+    await expect(upgrade("stopped=false")).rejects.toThrow("recover.pod needs stopped=true");
+    await cluster.shell(start);
+    await settle(3);
+    for (const url of urls(3)) expect(await traffic.missingAt(url)).toEqual([]);
+    expect(await kubectl("exec balsa-2 -- balsa get after")).toBe("restore");
   },
   3 * STEP_MS_MAX,
 );

@@ -1,5 +1,5 @@
 /** A Kubernetes cluster of one node. It must run inside the namespaces that `run.ts` creates. */
-import { mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, openSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { $ } from "bun";
@@ -16,7 +16,7 @@ const POLL_MS = 1_000;
 const NODE = "worker";
 const NODE_ADDRESS = "10.89.0.1";
 /** Each claim gets a volume that was never used. */
-const VOLUMES = 10;
+const VOLUMES = 12;
 const CONTROLLERS = [
   ...["statefulset", "endpointslice", "disruption", "garbagecollector"],
   ...["persistentvolume-binder", "pvc-protection", "pv-protection"],
@@ -50,6 +50,7 @@ export class OneNodeCluster {
 
   async start(): Promise<void> {
     await this.#isolate();
+    symlinkSync(join(projectRoot, "deploy"), this.#path("deploy"));
     // Kubernetes keeps its own state in Balsa, too.
     const store = ["serve", "--data", this.#path("store"), "--etcd", "127.0.0.1:2379"];
     this.#spawn("store", join(projectRoot, "dist/balsa"), ...store);
@@ -68,6 +69,15 @@ export class OneNodeCluster {
     const command = $`helm --kubeconfig ${this.api.kubeconfig} ${args}`.cwd(projectRoot);
     const { exitCode, stderr, stdout } = await command.quiet().nothrow();
     if (exitCode !== 0) throw new Error(`helm ${args.join(" ")}: ${stderr}`);
+    return stdout.toString();
+  }
+
+  /** Runs commands of the manual in a folder that contains `deploy`, and returns their output. */
+  async shell(script: string, variables: Record<string, string> = {}): Promise<string> {
+    const environment = { ...process.env, ...variables, KUBECONFIG: this.api.kubeconfig };
+    const command = $`bash -e -o pipefail -c ${script}`.cwd(this.folder).env(environment);
+    const { exitCode, stderr, stdout } = await command.quiet().nothrow();
+    if (exitCode !== 0) throw new Error(`${script}: ${stderr}${stdout}`);
     return stdout.toString();
   }
 

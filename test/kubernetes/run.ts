@@ -1,6 +1,7 @@
 /**
  * `npm run test:kubernetes` builds the image, and runs this folder's tests in network, mount and
  * PID namespaces of their own. When the tests exit, the kernel kills everything that they started.
+ * Arguments such as `-t NAME` go to `bun test`.
  */
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -45,6 +46,7 @@ const folder = mkdtempSync(join(tmpdir(), "balsa-kubelet-"));
 try {
   await buildImages(folder);
   const tests = [process.execPath, "test", "./test/kubernetes", "--path-ignore-patterns", "none"];
+  tests.push(...process.argv.slice(2));
   const namespaces = ["--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "--mount-proc"];
   // The shell stays as process 1, which must reap orphans.
   const init = ["bash", "-c", '"$@"; exit $?', "init"];

@@ -9,8 +9,25 @@ image:
   # Names of Secrets.
   pullSecrets: []
 
+# Replace `balsa` in the names of the objects, or the whole name. Decide before you install.
+nameOverride: ""
+fullnameOverride: ""
+
 # Three nodes tolerate one failure, and five tolerate two. Change it with `helm upgrade`.
 replicas: 3
+
+# Stops all pods and keeps their volumes.
+stopped: false
+
+# Runs `balsa recover` on the volume of one pod, while the cluster is stopped.
+recover:
+  # The name of the surviving pod.
+  pod: ""
+  # `preview` changes nothing, `confirm` adds --yes, and `force` adds --yes --force.
+  mode: preview
+
+# The chart refuses upgrades that can lose the quorum. This skips the checks in one Helm revision.
+skipChecksInRevision: 0
 
 # A node derives its memory quota from the memory limit.
 resources:
@@ -47,7 +64,7 @@ service:
   type: ClusterIP
   annotations: {}
 
-# Host names that clients use besides those of the Service, such as that of a load balancer.
+# Host names and IP addresses that clients use besides those of the Service, such as that of a load balancer.
 extraHosts: []
 clusterDomain: cluster.local
 
@@ -58,6 +75,8 @@ backup:
   keep: 24
   # A Secret with S3_ACCESS_KEY_ID and S3_SECRET_ACCESS_KEY, and S3_ENDPOINT or S3_REGION.
   existingSecret: ""
+  # A Secret with ca.crt, if a private CA has issued the certificate of the S3 server.
+  caSecret: ""
   # A ReadWriteMany claim, which every pod mounts at /backups.
   existingClaim: ""
   # The backup that a new cluster starts from. A cluster that exists ignores it.
@@ -82,6 +101,12 @@ priorityClassName: ""
 podAnnotations: {}
 podLabels: {}
 
+serviceAccount:
+  create: false
+  # The default is the name of the StatefulSet if `create` is set, and otherwise the namespace's default.
+  name: ""
+  annotations: {}
+
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532
@@ -94,3 +119,5 @@ podSecurityContext:
 # Other flags of `balsa serve`, such as ["--log-format=json", "--upgrade=manual"].
 extraArgs: []
 extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []

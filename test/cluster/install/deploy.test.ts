@@ -1,5 +1,6 @@
 /** Checks the files in `deploy/` with their own tools. `npm run test:kubernetes` runs the chart. */
 import { afterAll, describe, expect, test } from "bun:test";
+import { X509Certificate } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -57,6 +58,73 @@ describe.skipIf(!hasPrograms({ helm: "kubernetes-helm" }, "conda-forge"))("the c
     expect(open.container.readinessProbe.httpGet.scheme).toBe("HTTP");
     expect(open.find("Secret")).toBeUndefined();
     expect(render(["tls.existingSecret=a,auth.existingSecret=b"]).find("Secret")).toBeUndefined();
+  });
+
+  const renderFile = (values: object) => {
+    const file = join(folder, "values.json");
+    writeFileSync(file, JSON.stringify(values));
+    return render([], "--values", file);
+  };
+
+  test("renders numbers and booleans as text where Kubernetes needs text", () => {
+    const given = { flag: true, date: 20260101, word: "no", unset: null };
+    const texts = { flag: "true", date: "20260101", word: "no" };
+    const { container, find } = renderFile({
+      ...{ image: { tag: 20260101 }, backup: { to: "s3://b/p", keep: 1_000_000 } },
+      ...{ podLabels: given, podAnnotations: given, nodeSelector: given },
+      ...{ service: { annotations: given }, monitoring: { enabled: true, labels: given } },
+      ...{ extraEnv: [{ name: "A", value: 1 }], tolerations: [{ key: "a", value: true }] },
+      ...{ tls: { existingSecret: "123" }, auth: { existingSecret: "true" } },
+    });
+    const { metadata, spec } = find("StatefulSet").spec.template;
+    expect(container.image).toBe("localhost/balsa:20260101");
+    expect(container.args).toContain("--backup-keep=1000000");
+    expect(container.env).toContainEqual({ name: "A", value: "1" });
+    expect(spec.tolerations).toEqual([{ key: "a", value: "true" }]);
+    expect(spec.volumes.map(({ secret }) => secret.secretName)).toEqual(["123", "true"]);
+    for (const map of [metadata.annotations, spec.nodeSelector]) expect(map).toEqual(texts);
+    expect(find("Service").metadata.annotations).toEqual(texts);
+    expect(metadata.labels).toMatchObject(texts);
+    expect(find("ServiceMonitor").metadata.labels).toMatchObject(texts);
+  });
+
+  test("issues the certificate for the IP addresses in extraHosts", () => {
+    const { container, find } = renderFile({ extraHosts: ["10.0.0.1", "fd00::1", "kv.example"] });
+    const certificate = new X509Certificate(atob(find("Secret").data["tls.crt"]));
+    for (const address of ["10.0.0.1", "fd00::1"])
+      expect(certificate.checkIP(address)).toBe(address);
+    expect(certificate.checkHost("kv.example")).toBe("kv.example");
+    const allowed = readFlags(container.args.slice(1), FLAGS).get("allowed-hosts");
+    expect(allowed).toEndWith(".cluster.local,kv.example");
+  });
+
+  test("adds volumes, a service account, other names and the CA of an S3 server", () => {
+    const [volume, mount] = [
+      { name: "logs", emptyDir: {} },
+      { name: "logs", mountPath: "/logs" },
+    ];
+    const { container, find } = renderFile({
+      ...{ extraVolumes: [volume], extraVolumeMounts: [mount], backup: { caSecret: "s3-ca" } },
+      ...{ nameOverride: "store", serviceAccount: { create: true } },
+    });
+    const { spec } = find("StatefulSet").spec.template;
+    expect(spec.volumes).toContainEqual(volume);
+    expect(container.volumeMounts).toContainEqual(mount);
+    expect(spec.serviceAccountName).toBe("kv-store");
+    expect(find("ServiceAccount").metadata.name).toBe("kv-store");
+    const { mountPath } = container.volumeMounts.find(({ name }) => name === "backup-ca");
+    expect(container.env).toContainEqual({
+      name: "NODE_EXTRA_CA_CERTS",
+      value: `${mountPath}/ca.crt`,
+    });
+    expect(render(["fullnameOverride=db"]).find("StatefulSet").spec.serviceName).toBe("db-peers");
+  });
+
+  test("renders without the values that --reuse-values omits after an earlier release", () => {
+    const added = ["nameOverride", "fullnameOverride", "stopped", "recover", "serviceAccount"];
+    const unset = [...added, "skipChecksInRevision", "extraVolumes", "extraVolumeMounts"];
+    const { find } = render(unset.map((name) => `${name}=null`));
+    expect(find("StatefulSet")).toEqual(render([]).find("StatefulSet"));
   });
 
   test("rejects a missing image, a misspelled value and backups to a pod's own disk", () => {

@@ -1,12 +1,20 @@
+{{/* `helm upgrade --reuse-values` omits the defaults of new values, so those can be missing. */}}
+
+{{- define "balsa.appName" -}}
+{{ .Values.nameOverride | default "balsa" }}
+{{- end }}
+
 {{/* Short enough for the suffixes that a StatefulSet adds to labels. */}}
 {{- define "balsa.name" -}}
-{{- $name := ternary .Release.Name (printf "%s-balsa" .Release.Name) (contains "balsa" .Release.Name) -}}
-{{- if gt (len $name) 52 }}{{ fail "the release name is too long: use at most 46 characters" }}{{ end -}}
+{{- $app := include "balsa.appName" . -}}
+{{- $name := ternary .Release.Name (printf "%s-%s" .Release.Name $app) (contains $app .Release.Name) -}}
+{{- $name = .Values.fullnameOverride | default $name -}}
+{{- if gt (len $name) 52 }}{{ fail "the release name is too long: use at most 46 characters, or set a shorter fullnameOverride" }}{{ end -}}
 {{- $name -}}
 {{- end }}
 
 {{- define "balsa.selector" -}}
-app.kubernetes.io/name: balsa
+app.kubernetes.io/name: {{ include "balsa.appName" . | quote }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
@@ -26,12 +34,23 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ include "balsa.name" . }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
-{{/* All names by which clients reach the Service, separated by commas. */}}
+{{/* The IP addresses in extraHosts, separated by spaces. */}}
+{{- define "balsa.extraAddresses" -}}
+{{- range .Values.extraHosts -}}
+{{- if regexMatch `^([0-9]+(\.[0-9]+){3}|\[?[0-9a-fA-F]*(:[0-9a-fA-F.]*){2,}\]?)$` . }}{{ trimAll "[]" . }} {{ end -}}
+{{- end -}}
+{{- end }}
+
+{{/* All host names by which clients reach the Service, separated by commas. Nodes accept any IP address. */}}
 {{- define "balsa.serviceHosts" -}}
 {{- $name := include "balsa.name" . -}}
 {{- $host := include "balsa.host" . -}}
 {{- $hosts := list $name (printf "%s.%s" $name .Release.Namespace) $host (printf "%s.%s" $host .Values.clusterDomain) -}}
-{{- concat $hosts .Values.extraHosts | join "," -}}
+{{- $addresses := include "balsa.extraAddresses" . | splitList " " -}}
+{{- range .Values.extraHosts -}}
+{{- if not (has (trimAll "[]" .) $addresses) }}{{ $hosts = append $hosts . }}{{ end -}}
+{{- end -}}
+{{- join "," $hosts -}}
 {{- end }}
 
 {{- define "balsa.peers" -}}
@@ -53,4 +72,76 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 
 {{- define "balsa.authSecret" -}}
 {{ .Values.auth.existingSecret | default (printf "%s-auth" (include "balsa.name" .)) }}
+{{- end }}
+
+{{/* A scalar as text. Helm reads every number of a file as a float, and would print 2.0260101e+07. */}}
+{{- define "balsa.text" -}}
+{{- if kindIs "string" . }}{{ . }}
+{{- else if not (kindIs "invalid" .) }}{{ toJson . }}
+{{- end -}}
+{{- end }}
+
+{{/* A map whose values Kubernetes accepts only as strings, such as labels. It omits null values. */}}
+{{- define "balsa.textMap" -}}
+{{- $texts := dict -}}
+{{- range $key, $value := . -}}
+{{- if not (kindIs "invalid" $value) }}{{ $_ := set $texts $key (include "balsa.text" $value) }}{{ end -}}
+{{- end -}}
+{{- toYaml $texts -}}
+{{- end }}
+
+{{/* A list of objects whose field `value` must be a string, such as environment variables. */}}
+{{- define "balsa.textValues" -}}
+{{- $items := deepCopy . -}}
+{{- range $items -}}
+{{- if hasKey . "value" }}{{ $_ := set . "value" (include "balsa.text" .value) }}{{ end -}}
+{{- end -}}
+{{- toYaml $items -}}
+{{- end }}
+
+{{- define "balsa.serviceAccount" -}}
+{{- with .Values.serviceAccount -}}
+{{ .name | default (ternary (include "balsa.name" $) "" (not (not .create))) }}
+{{- end -}}
+{{- end }}
+
+{{/* The fields that the nodes' pods share with the recovery pod. */}}
+{{- define "balsa.podSettings" -}}
+automountServiceAccountToken: false
+# A Service named balsa would add variables such as BALSA_PORT.
+enableServiceLinks: false
+securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
+{{- with include "balsa.serviceAccount" . }}
+serviceAccountName: {{ quote . }}
+{{- end }}
+{{- with .Values.nodeSelector }}
+nodeSelector: {{- include "balsa.textMap" . | nindent 2 }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations: {{- include "balsa.textValues" . | nindent 2 }}
+{{- end }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The fields that the nodes' containers share with the recovery container. */}}
+{{- define "balsa.containerSettings" -}}
+{{- $repository := required "set image.repository to where you pushed the image" .Values.image.repository -}}
+{{- $tag := include "balsa.text" .Values.image.tag | default .Chart.AppVersion -}}
+image: {{ printf "%s:%s" $repository $tag | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+terminationMessagePolicy: FallbackToLogsOnError
+resources: {{- toYaml .Values.resources | nindent 2 }}
+securityContext:
+  readOnlyRootFilesystem: true
+  allowPrivilegeEscalation: false
+  capabilities:
+    drop: [ALL]
 {{- end }}

@@ -1,7 +1,7 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ include "balsa.name" . }}
+  name: {{ include "balsa.name" . | quote }}
   labels: {{- include "balsa.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1

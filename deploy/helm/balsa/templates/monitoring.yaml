@@ -14,8 +14,8 @@ stringData:
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ include "balsa.name" . }}
-  labels: {{- merge dict .Values.monitoring.labels (include "balsa.labels" . | fromYaml) | toYaml | nindent 4 }}
+  name: {{ include "balsa.name" . | quote }}
+  labels: {{- merge (include "balsa.textMap" .Values.monitoring.labels | fromYaml) (include "balsa.labels" . | fromYaml) | toYaml | nindent 4 }}
 spec:
   selector:
     matchLabels: {{- include "balsa.selector" . | nindent 6 }}
@@ -23,7 +23,7 @@ spec:
   endpoints:
     - port: api
       scheme: {{ include "balsa.scheme" . }}
-      interval: {{ .Values.monitoring.interval }}
+      interval: {{ quote .Values.monitoring.interval }}
       # A pod's address changes with every restart, and its name does not.
       relabelings:
         - { action: replace, sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance }
@@ -31,12 +31,12 @@ spec:
       tlsConfig:
         serverName: {{ include "balsa.host" . }}
         ca:
-          secret: { name: {{ include "balsa.tlsSecret" . }}, key: ca.crt }
+          secret: { name: {{ include "balsa.tlsSecret" . | quote }}, key: ca.crt }
       {{- end }}
       {{- if .Values.auth.enabled }}
       basicAuth:
         username: { name: {{ include "balsa.name" . }}-metrics-user, key: username }
-        password: { name: {{ include "balsa.authSecret" . }}, key: metrics-password }
+        password: { name: {{ include "balsa.authSecret" . | quote }}, key: metrics-password }
       {{- end }}
 {{- end }}
 {{- with .Values.monitoring.rules }}
@@ -44,8 +44,8 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ include "balsa.name" $ }}
-  labels: {{- merge dict $.Values.monitoring.labels (include "balsa.labels" $ | fromYaml) | toYaml | nindent 4 }}
+  name: {{ include "balsa.name" $ | quote }}
+  labels: {{- merge (include "balsa.textMap" $.Values.monitoring.labels | fromYaml) (include "balsa.labels" $ | fromYaml) | toYaml | nindent 4 }}
 spec:
   groups: {{- required "monitoring.rules must be the contents of a rule file: use --set-file" (fromYaml .).groups | toYaml | nindent 4 }}
 {{- end }}

@@ -2,10 +2,10 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "balsa.name" . }}
+  name: {{ include "balsa.name" . | quote }}
   labels: {{- include "balsa.labels" . | nindent 4 }}
   {{- with .Values.service.annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
+  annotations: {{- include "balsa.textMap" . | nindent 4 }}
   {{- end }}
 spec:
   type: {{ .Values.service.type }}

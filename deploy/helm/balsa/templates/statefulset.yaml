@@ -6,10 +6,10 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ include "balsa.name" . }}
+  name: {{ include "balsa.name" . | quote }}
   labels: {{- include "balsa.labels" . | nindent 4 }}
 spec:
-  replicas: {{ .Values.replicas }}
+  replicas: {{ if .Values.stopped }}0{{ else }}{{ int .Values.replicas }}{{ end }}
   serviceName: {{ include "balsa.name" . }}-peers
   # No pod is ready before a majority runs, so they must start together.
   podManagementPolicy: Parallel
@@ -18,16 +18,13 @@ spec:
     matchLabels: {{- include "balsa.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- merge (include "balsa.selector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
+      labels: {{- merge (include "balsa.selector" . | fromYaml) (include "balsa.textMap" .Values.podLabels | fromYaml) | toYaml | nindent 8 }}
       {{- with .Values.podAnnotations }}
-      annotations: {{- toYaml . | nindent 8 }}
+      annotations: {{- include "balsa.textMap" . | nindent 8 }}
       {{- end }}
     spec:
-      automountServiceAccountToken: false
-      # A Service named balsa would add variables such as BALSA_PORT.
-      enableServiceLinks: false
+      {{- include "balsa.podSettings" . | nindent 6 }}
       terminationGracePeriodSeconds: 15
-      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
       affinity:
         podAntiAffinity:
           {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "balsa.selector" . | fromYaml)) }}
@@ -38,21 +35,12 @@ spec:
             - weight: 100
               podAffinityTerm: {{- toYaml $term | nindent 16 }}
           {{- end }}
-      {{- range $field := list "nodeSelector" "tolerations" "topologySpreadConstraints" "priorityClassName" }}
-      {{- with get $.Values $field }}
-      {{ $field }}: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- end }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ quote . }}
-        {{- end }}
+      {{- with .Values.topologySpreadConstraints }}
+      topologySpreadConstraints: {{- toYaml . | nindent 8 }}
       {{- end }}
       containers:
         - name: balsa
-          image: {{ required "set image.repository to where you pushed the image" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "balsa.containerSettings" . | nindent 10 }}
           args:
             - serve
             - --name=$(POD_NAME)
@@ -77,7 +65,7 @@ spec:
             {{- with $backup.to }}
             - {{ printf "--backup-to=%s" . | quote }}
             - --backup-every={{ $backup.every }}
-            - --backup-keep={{ $backup.keep }}
+            - --backup-keep={{ int $backup.keep }}
             {{- end }}
             {{- with $backup.restore }}
             - {{ printf "--restore=%s" . | quote }}
@@ -99,13 +87,17 @@ spec:
             {{- if .Values.auth.enabled }}
             - name: ADMIN_PASSWORD
               valueFrom:
-                secretKeyRef: { name: {{ include "balsa.authSecret" . }}, key: admin-password }
+                secretKeyRef: { name: {{ include "balsa.authSecret" . | quote }}, key: admin-password }
             # A pod with an empty volume also joins the cluster with it.
             - name: BALSA_TOKEN
               value: admin:$(ADMIN_PASSWORD)
             {{- end }}
+            {{- if $backup.caSecret }}
+            - name: NODE_EXTRA_CA_CERTS
+              value: /etc/balsa/backup-ca/ca.crt
+            {{- end }}
             {{- with .Values.extraEnv }}
-            {{- toYaml . | nindent 12 }}
+            {{- include "balsa.textValues" . | nindent 12 }}
             {{- end }}
           {{- with $backup.existingSecret }}
           envFrom:
@@ -128,13 +120,6 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 3
             failureThreshold: 3
-          terminationMessagePolicy: FallbackToLogsOnError
-          resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            readOnlyRootFilesystem: true
-            allowPrivilegeEscalation: false
-            capabilities:
-              drop: [ALL]
           volumeMounts:
             - { name: data, mountPath: /data }
             {{- if .Values.tls.enabled }}
@@ -146,18 +131,31 @@ spec:
             {{- if $backup.existingClaim }}
             - { name: backups, mountPath: /backups }
             {{- end }}
+            {{- if $backup.caSecret }}
+            - { name: backup-ca, mountPath: /etc/balsa/backup-ca, readOnly: true }
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
       volumes:
         {{- if .Values.tls.enabled }}
         - name: tls
-          secret: { secretName: {{ include "balsa.tlsSecret" . }}, defaultMode: 0440 }
+          secret: { secretName: {{ include "balsa.tlsSecret" . | quote }}, defaultMode: 0440 }
         {{- end }}
         {{- if .Values.auth.enabled }}
         - name: auth
-          secret: { secretName: {{ include "balsa.authSecret" . }}, defaultMode: 0440 }
+          secret: { secretName: {{ include "balsa.authSecret" . | quote }}, defaultMode: 0440 }
         {{- end }}
         {{- with $backup.existingClaim }}
         - name: backups
           persistentVolumeClaim: { claimName: {{ quote . }} }
+        {{- end }}
+        {{- with $backup.caSecret }}
+        - name: backup-ca
+          secret: { secretName: {{ quote . }}, items: [{ key: ca.crt, path: ca.crt }] }
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
   volumeClaimTemplates:
     - metadata:
@@ -169,4 +167,4 @@ spec:
         {{- end }}
         resources:
           requests:
-            storage: {{ .Values.persistence.size }}
+            storage: {{ quote .Values.persistence.size }}

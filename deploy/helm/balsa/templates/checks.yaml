@@ -1,0 +1,69 @@
+{{- /*
+Refuses changes that would lose the quorum or the data. The checks read the cluster, so they pass
+in `helm template`. The override names one revision, so that `--reuse-values` cannot carry it over.
+*/}}
+{{- if ne (int .Values.skipChecksInRevision) (int .Release.Revision) }}
+{{- $override := printf "To proceed anyway, add --set skipChecksInRevision=%d" (int .Release.Revision) }}
+{{- $name := include "balsa.name" . }}
+{{- $namespace := .Release.Namespace }}
+{{- $replicas := int .Values.replicas }}
+{{- $current := lookup "apps/v1" "StatefulSet" $namespace $name }}
+{{- $running := int (dig "spec" "replicas" 0 $current) }}
+
+{{- /* A StatefulSet with another name would start on empty volumes. */}}
+{{- if and .Release.IsUpgrade (not $current) }}
+{{- range (lookup "apps/v1" "StatefulSet" $namespace "").items }}
+{{- $labels := .metadata.labels | default dict }}
+{{- if and (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) (regexMatch (printf "^%s-[0-9]" $.Chart.Name) (get $labels "helm.sh/chart")) }}
+{{- fail (printf "renaming %s to %s would replace the cluster with an empty one. Keep nameOverride and fullnameOverride as they were. %s" .metadata.name $name $override) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* A stopped or uninstalled cluster has only its volumes to show its size. */}}
+{{- $hasMoreVolumes := and (eq $running 0) (lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-%d" $name $replicas)) }}
+{{- if and (lt $replicas 3) (or (gt $running $replicas) $hasMoreVolumes) }}
+{{- fail (printf "scaling down to %d can lose the quorum, because members are not removed automatically below three. Remove them with `balsa members remove` first. %s" $replicas $override) }}
+{{- end }}
+{{- if gt (sub $running $replicas) 2 }}
+{{- fail (printf "scaling from %d to %d can lose the quorum. Scale down by at most two pods at a time. %s" $running $replicas $override) }}
+{{- end }}
+
+{{- /*
+Kubernetes restarts the pods from the highest number down, and waits only for those that it has
+restarted. An upgrade is therefore safe if no ready pod has a higher number than an unready one.
+*/}}
+{{- if not .Values.stopped }}
+{{- $unready := "" }}
+{{- range until $running }}
+{{- $podName := printf "%s-%d" $name . }}
+{{- $pod := lookup "v1" "Pod" $namespace $podName }}
+{{- $isReady := false }}
+{{- range dig "status" "conditions" list $pod }}
+{{- if and (eq .type "Ready") (eq .status "True") (not $pod.metadata.deletionTimestamp) }}{{ $isReady = true }}{{ end }}
+{{- end }}
+{{- if not $isReady }}
+{{- $unready = $podName }}
+{{- else if $unready }}
+{{- fail (printf "%s is not ready, so restarting %s can lose the quorum. See `kubectl logs %s`, and upgrade when it is ready. %s" $unready $podName $unready $override) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- with (.Values.recover).pod }}
+{{- $survivor := . }}
+{{- if and $current (not (lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s" .))) }}
+{{- fail (printf "recover.pod must name a pod that has a volume, but the claim data-%s does not exist" .) }}
+{{- end }}
+{{- range until $replicas }}
+{{- $podName := printf "%s-%d" $name . }}
+{{- if lookup "v1" "Pod" $namespace $podName }}
+{{- fail (printf "%s has not stopped. Set stopped=true first, and wait until the pods are deleted" $podName) }}
+{{- end }}
+{{- $isConfirmed := ne ($.Values.recover.mode | default "preview") "preview" }}
+{{- if and $isConfirmed (ne $podName $survivor) (lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s" $podName)) }}
+{{- fail (printf "the volume of %s could form a second cluster after the recovery. Delete the claim data-%s first. %s" $podName $podName $override) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
