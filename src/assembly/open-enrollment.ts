@@ -9,7 +9,7 @@ import { firstPeerPort } from "./peer-port";
 
 export interface EnrollmentSetup
   extends Pick<NodeSetup, "clusterToken" | "peer" | "timing">,
-    Pick<EnrollmentOptions, "naming" | "token"> {
+    Pick<EnrollmentOptions, "naming" | "rules" | "token"> {
   /** Whether the founders restore a backup. */
   readonly restores: boolean;
 }
@@ -33,10 +33,10 @@ export function openEnrollment(
   setup: EnrollmentSetup,
   { clock, network, scheduleFlush, startNode, ...environment }: EnrollmentEnvironment,
 ): Enrollment {
-  const { clusterToken, naming, restores, timing, token } = setup;
+  const { clusterToken, naming, restores, rules, timing, token } = setup;
   const limits = linkLimitsFor(timing.electionTimeoutMs);
   const enrollment: Enrollment = new Enrollment({
-    ...{ ...environment, clusterToken, naming, token },
+    ...{ ...environment, clusterToken, naming, rules, token },
     listen: firstPeerPort(setup, naming.address).listen ?? naming.address,
     sharedSettings: [restores],
     links: { clock, limits, network, scheduleFlush, seed: naming.name, watch: null },

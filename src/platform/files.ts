@@ -11,12 +11,13 @@ import {
   readdirSync,
   readSync,
   renameSync,
+  statSync,
   unlinkSync,
   writeSync,
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { assert } from "../base/assert";
-import { StartupError } from "../model/errors";
+import { FatalError, StartupError } from "../model/errors";
 import { adviceForError, temporaryName } from "../store/directory/data-files";
 import { type File, type FileSystem, NoSpaceError } from "../store/ports";
 import type { SnapshotSource } from "../store/snapshots/snapshot-loader";
@@ -29,15 +30,28 @@ const TRIAL_FILE = temporaryName("trial");
 const FILE_MODE = 0o600;
 const FOLDER_MODE = 0o700;
 
+/** How often a locked directory checks that it is still at its path. */
+const REPLACEMENT_CHECK_MS = 1000;
+
 const errorMessage = (error: unknown): string => String(error).replace(/^Error: /, "");
 
-/** A data directory. If it does not exist, it is created and synced. */
+/**
+ * A data directory. If it does not exist, it is created and synced.
+ *
+ * A volume can be mounted over it while it is locked. Open files then remain in the hidden
+ * directory, so it refuses to touch the volume's files, and calls `onReplaced`.
+ */
 export class DataDirectory implements FileSystem {
   readonly #path: string;
   #lock: DirectoryLock | null = null;
+  /** The device and inode of the locked directory. */
+  #inode: string | null = null;
+  #replacementCheck: Timer | undefined;
+  readonly #onReplaced: ((error: FatalError) => void) | undefined;
 
-  constructor(path: string) {
+  constructor(path: string, onReplaced?: (error: FatalError) => void) {
     this.#path = resolve(path);
+    this.#onReplaced = onReplaced;
     createDirectory(this.#path);
   }
 
@@ -50,6 +64,23 @@ export class DataDirectory implements FileSystem {
       this.unlock();
       throw error;
     }
+    this.#inode = readInode(this.#path);
+    if (this.#onReplaced === undefined) return;
+    this.#replacementCheck = setInterval(() => {
+      if (!this.#isReplaced()) return;
+      clearInterval(this.#replacementCheck);
+      this.#onReplaced?.(replacedError(this.#path));
+    }, REPLACEMENT_CHECK_MS).unref();
+  }
+
+  #isReplaced(): boolean {
+    return this.#inode !== null && (readInode(this.#path) ?? this.#inode) !== this.#inode;
+  }
+
+  /** Returns the path of a file that may be changed. */
+  #ownPath(name: string): string {
+    if (this.#isReplaced()) throw replacedError(this.#path);
+    return this.describe(name);
   }
 
   /** Checks write access at startup, rather than failing at the next segment or snapshot. */
@@ -66,6 +97,8 @@ export class DataDirectory implements FileSystem {
   unlock(): void {
     this.#lock?.release();
     this.#lock = null;
+    this.#inode = null;
+    clearInterval(this.#replacementCheck);
   }
 
   list(): readonly string[] {
@@ -80,18 +113,18 @@ export class DataDirectory implements FileSystem {
   }
 
   open(name: string, options: { readonly create: boolean }): File {
-    const path = this.describe(name);
+    const path = this.#ownPath(name);
     const isNew = options.create && !existsSync(path);
     const open = () => openSync(path, isNew ? "wx+" : "r+", FILE_MODE);
     return new OpenFile(mapNoSpace(() => retryWithReservedFiles(open)));
   }
 
   rename(from: string, to: string): void {
-    mapNoSpace(() => renameSync(this.describe(from), this.describe(to)));
+    mapNoSpace(() => renameSync(this.#ownPath(from), this.describe(to)));
   }
 
   remove(name: string): void {
-    unlinkSync(this.describe(name));
+    unlinkSync(this.#ownPath(name));
   }
 
   syncDirectory(): void {
@@ -102,6 +135,22 @@ export class DataDirectory implements FileSystem {
     return join(this.#path, name);
   }
 }
+
+/** Null if the path cannot be read. The next operation on a file reports that. */
+function readInode(path: string): string | null {
+  try {
+    const { dev, ino } = statSync(path, { bigint: true });
+    return `${dev}/${ino}`;
+  } catch {
+    return null;
+  }
+}
+
+const replacedError = (path: string): FatalError =>
+  new FatalError("write_failed", `${path} was mounted or replaced while this node used it`, {
+    file: path,
+    nextStep: "start the node again, and mount its volume before it starts in the future",
+  });
 
 /**
  * A backup file that is opened on first use, because later restarts may still pass `--restore`

@@ -27,7 +27,14 @@ import {
   toggle,
 } from "./flags";
 import { ACCOUNT_FLAGS, type InitialAccount, readInitialAccounts } from "./initial-accounts";
-import { NAMING_FLAGS, readNaming, SINGLE_NODE_ADDRESS } from "./naming-config";
+import {
+  FOUNDING_FLAGS,
+  type FoundingConfig,
+  NAMING_FLAGS,
+  readFounding,
+  readNaming,
+  SINGLE_NODE_ADDRESS,
+} from "./naming-config";
 import { readTls, TLS_FLAGS, type TlsConfig } from "./tls-config";
 import { readTuning, TUNING_FLAGS, type TuningConfig } from "./tuning-config";
 
@@ -70,7 +77,12 @@ export interface Config extends TlsConfig, TuningConfig {
 }
 
 /** A named node gets its ID from its data directory or from the cluster. */
-export type NamedConfig = Omit<Config, "nodeId"> & { readonly naming: Naming };
+export type NamedConfig = Omit<Config, "nodeId"> &
+  FoundingConfig & {
+    readonly naming: Naming;
+    /** Whether the command is `balsa restore`. Unlike the flag, it is never ignored. */
+    readonly mustRestore: boolean;
+  };
 
 /** The action that a command line requests. */
 export type Invocation =
@@ -88,6 +100,7 @@ export const FLAGS: readonly Flag[] = [
   flag("id", "1 for a single node", "instead of --name: this node's id, a positive integer"),
   flag("cluster", "this node alone", "first start only: every founding member as id=host:port"),
   flag("cluster-token", "balsa", "distinguishes two clusters that have the same addresses"),
+  ...FOUNDING_FLAGS,
   flag("join", "none", "instead of --cluster: API addresses of members, for a node being added"),
   flag("api", API_DEFAULT, "listen address of the HTTP API"),
   flag("advertise-api", "--api", "the API address that other nodes and the dashboard use"),
@@ -140,15 +153,17 @@ export function withSingleNode(
 /** Parses arguments that exclude the program name. Throws `bad_flag` if they are invalid. */
 export function readInvocation(args: readonly string[], environment: Environment): Invocation {
   const isRecovery = args[0] === "recover";
+  const mustRestore = args[0] === "restore";
   const flags = isRecovery ? RECOVER_FLAGS : FLAGS;
-  const given = readFlags(isRecovery ? args.slice(1) : args, flags);
+  const given = readFlags(isRecovery || mustRestore ? args.slice(1) : args, flags);
   if (given.has("help")) return { kind: "help", text: isRecovery ? RECOVER_HELP : HELP };
   if (given.has("version")) return { kind: "version" };
   addEnvironment(given, flags, environment);
   if (isRecovery) return { kind: "recover", command: readRecovery(given) };
   const naming = readNaming(given);
   if (naming === null) return { kind: "run", config: Object.freeze(readConfig(given)) };
-  const config = { ...readSettings(given, naming.name), naming, founders: null };
+  const settings = { ...readSettings(given, naming.name), ...readFounding(given) };
+  const config = { ...settings, naming, mustRestore, founders: null };
   return { kind: "runNamed", config: Object.freeze(config) };
 }
 
@@ -163,6 +178,8 @@ function readConfig(given: FlagValues): Config {
   if (idText === undefined) {
     throw badFlag("--id is missing: pass this node's id, such as --id 1");
   }
+  const stray = FOUNDING_FLAGS.find(({ name }) => given.has(name));
+  if (stray !== undefined) throw badFlag(`--${stray.name} needs --name or --peers`);
   const id = readId(idText);
   const founders = readFounders(given.get("cluster"), id);
   return { ...readSettings(given, id), nodeId: id, naming: null, founders };

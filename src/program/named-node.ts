@@ -9,6 +9,7 @@ import { type NodeCertificates, openCertificates } from "../net/certificate-file
 import { tcpNetwork } from "../net/tcp";
 import { DataDirectory } from "../platform/files";
 import type { Config, NamedConfig } from "./config";
+import { foundingRules } from "./earlier-cluster";
 import { exitWith } from "./exit";
 import { StartupProbes } from "./startup-probes";
 
@@ -29,7 +30,7 @@ export interface NamedNodeOptions {
 
 /** Throws a `StartupError`. Later errors end the process. */
 export function runNamedNode(config: NamedConfig, { clock, launch, logger }: NamedNodeOptions) {
-  const { restoreFile } = config;
+  const { mustRestore, restoreFile } = config;
   const certificates = openCertificates({ ...config, nodeId: null }, { logger, ...clock });
   const newProbes = () => new StartupProbes({ at: config.api, certificate: certificates.api });
   let probes = newProbes();
@@ -45,7 +46,9 @@ export function runNamedNode(config: NamedConfig, { clock, launch, logger }: Nam
   const onOpened = (opened: NodeActor) => {
     node = opened;
   };
-  const setup = { ...config, timing: config, restores: restoreFile !== null, token: readToken() };
+  const rules = foundingRules(config, { clock, environment: process.env, logger });
+  const restores = restoreFile !== null;
+  const setup = { ...config, timing: config, restores, rules, token: readToken() };
   openEnrollment(setup, {
     clock,
     logger,
@@ -55,7 +58,12 @@ export function runNamedNode(config: NamedConfig, { clock, launch, logger }: Nam
     diskSeed: randomBytes(12).toString("hex"),
     startNode: (start) => {
       // Only founders restore, so `--restore` can stay among the flags for the cluster's life.
-      const own = { nodeId: start.nodeId, restoreFile: start.isFounding ? restoreFile : null };
+      // For `balsa restore`, the store rejects data that does not come from that backup.
+      const usesBackup = start.isFounding || (mustRestore && start.joinInfo === null);
+      if (restores && !usesBackup) {
+        logger("warn", "--restore is ignored, because this node belongs to an existing cluster");
+      }
+      const own = { nodeId: start.nodeId, restoreFile: usesBackup ? restoreFile : null };
       const named = { ...start, certificates, probes, onOpened };
       launched = launch({ ...config, ...own }, named).catch(exitWith);
     },

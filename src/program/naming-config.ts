@@ -1,13 +1,40 @@
-/** Parses `--name` and `--peers`. */
+/** Parses `--name`, `--peers` and the flags that restrict the founding of a cluster. */
 import { hostname } from "node:os";
 import { MEMBERS_MAX } from "../machines/raft/change-members";
 import { isNodeName, type ListedPeer, type Naming } from "../model/enrollment";
+import { type ClusterId, clusterId } from "../model/types";
 import { badFlag, type Flag, flag, readReachable } from "./flags";
 
 export const NAMING_FLAGS: readonly Flag[] = [
   flag("name", "the host name", "this node's name in --peers"),
   flag("peers", "this node alone", "every node as name=host:port; the same on all nodes"),
 ];
+
+export const FOUNDING_FLAGS: readonly Flag[] = [
+  flag("cluster-id", "any", "the only cluster that this node runs in; it never founds one"),
+  flag("new-cluster-after", "none", "found a cluster although --backup-to has backups of this one"),
+];
+
+export interface FoundingConfig {
+  readonly pinnedCluster: ClusterId | null;
+  /** The clusters whose backups do not prevent founding, by the first 16 digits of their IDs. */
+  readonly abandonedClusters: readonly string[];
+}
+
+/** Throws `bad_flag`. */
+export function readFounding(given: ReadonlyMap<string, string>): FoundingConfig {
+  const pinned = given.get("cluster-id")?.toLowerCase();
+  const abandoned = given.get("new-cluster-after")?.toLowerCase().split(",") ?? [];
+  if (pinned !== undefined && !/^[0-9a-f]{32}$/.test(pinned)) {
+    throw badFlag(`--cluster-id ${pinned} is not the 32 hex digits that \`balsa status\` shows`);
+  }
+  const abandonedClusters = abandoned.map((text) => {
+    const [, start] = /^([0-9a-f]{16})(?:[0-9a-f]{16})?$/.exec(text.trim()) ?? [];
+    if (start !== undefined) return start;
+    throw badFlag(`--new-cluster-after ${text} is not the cluster ID that a waiting node logs`);
+  });
+  return { pinnedCluster: pinned === undefined ? null : clusterId(pinned), abandonedClusters };
+}
 
 /** The peer address of a node that runs alone. It does not conflict with those of `balsa dev`. */
 export const SINGLE_NODE_ADDRESS = "127.0.0.1:9080";

@@ -25,8 +25,10 @@ import {
   detectMemoryLimit,
 } from "../platform/memory";
 import { IDENTITY_FILE } from "../store/directory/identity";
+import type { RestoreSource } from "../store/directory/restore";
 import { checkS3Access, openRestore, openSchedule } from "./backups";
 import { type Config, type NamedConfig, readInvocation, VARIABLES, wantsJsonLog } from "./config";
+import { warnOfEarlierCluster } from "./earlier-cluster";
 import { describeIgnoredSettings } from "./env-files";
 import { announce, EXIT_STARTUP, exitReason, exitWith, standardError, startLogging } from "./exit";
 import type { RecoverCommand } from "./flags";
@@ -138,7 +140,7 @@ export async function launchNode(
   const logger = createLogger(config, config.naming?.name ?? config.nodeId, host.writeLog);
   const certificates =
     named?.certificates ?? openCertificates(config, { logger, wallMs: bunClock.wallMs });
-  const directory = new DataDirectory(config.dataDirectory);
+  const directory = new DataDirectory(config.dataDirectory, (error) => host.onFatal(error));
   const memoryLimitBytes = detectMemoryLimit();
   warnOfLargeQuota(logger, memoryLimitBytes, config.quotaBytes);
   const limit = describeAddressSpaceLimit();
@@ -151,6 +153,7 @@ export async function launchNode(
   if (config.restoreFile !== null || isSlowToLoad(directory)) {
     await probes.report("loading its data");
   }
+  const isFirstStart = !directory.exists(IDENTITY_FILE);
   try {
     await using restoreFrom = await openRestore(config, directory, logger);
     const environment = createEnvironment(config, host, { certificates, directory, logger });
@@ -160,6 +163,7 @@ export async function launchNode(
     );
     const { node, observer: monitor } = opened;
     host.onOpened({ node, monitor });
+    if (restoreFrom !== null) logRestore(logger, restoreFrom, isFirstStart ? node : null);
     await opened.start();
     monitor.start();
     await establishAccounts(node.handle, config.initialAccounts, {
@@ -174,6 +178,16 @@ export async function launchNode(
     await probes.close();
     throw error;
   }
+}
+
+/** `restored` is null if an earlier start has already restored the backup. */
+function logRestore(logger: Logger, { path }: RestoreSource, restored: NodeActor | null): void {
+  if (restored === null) {
+    const advice = "to restore it again, start every node with an empty data directory";
+    logger("warn", `${path} is not restored, because this node already has data; ${advice}`);
+    return;
+  }
+  logger("info", "restored a backup", { backup: path, keys: restored.handle.status.keyCount });
 }
 
 function toSetup(config: Config, memoryLimitBytes: number): Omit<NodeSetup, "joinInfo"> {
@@ -249,6 +263,7 @@ async function resolveJoinInfo(
   const { join: addresses } = config;
   const isFirstStart = !directory.exists(IDENTITY_FILE);
   if (founders !== null) {
+    if (isFirstStart) void warnOfEarlierCluster(config, process.env, logger);
     return createFounderJoinInfo({ founders, clusterToken, nodeId, isFirstStart });
   }
   if (addresses === null || !isFirstStart) return null;

@@ -291,7 +291,7 @@ describe("node commands", () => {
     expect(cli.started).toEqual([
       flags,
       ["recover", "--data", "data/1", "--yes"],
-      ["--restore", "b.backup", "--id", "1", "--data", "d"],
+      ["restore", "--restore", "b.backup", "--id", "1", "--data", "d"],
       ["--help"],
     ]);
   });

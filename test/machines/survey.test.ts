@@ -31,7 +31,13 @@ const surveyOf = (replies: readonly ((name: string) => object)[]) =>
     address: `${NAMES[at]}:1`,
     reply: reply(NAMES[at]),
   }));
-const APPLICANT = { naming: { name: "a", address: "a:1" }, plan: "p", diskId: "a", pledge: null };
+const APPLICANT = {
+  pinnedCluster: null,
+  naming: { name: "a", address: "a:1" },
+  plan: "p",
+  diskId: "a",
+  pledge: null,
+};
 
 /** Applies the rules for node "a" in the order of the enrollment machine. */
 function conclude(formerCluster: string | null, ...replies: ((name: string) => object)[]): string {
@@ -73,6 +79,7 @@ test.each([
   ],
   [
     "the cluster has no leader, and a majority of its voters must agree to admit this node; " +
+      "check that they run and that their volumes are mounted; " +
       "if they are lost for good, run `balsa recover` on a survivor (b is a member of cluster x)",
     [empty(), member({ hasLeader: false })],
   ],

@@ -10,11 +10,17 @@ import {
   enrollmentMachine,
   type Sponsor,
 } from "../../machines/enrollment/enrollment.machine";
-import type { Admission, Answer, Survey } from "../../machines/enrollment/survey";
+import {
+  type Admission,
+  type Answer,
+  hasPeerWithData,
+  type Survey,
+} from "../../machines/enrollment/survey";
+import { isSameCluster } from "../../model/cluster-id";
 import type { InquiryReply, ListedPeer, Naming } from "../../model/enrollment";
 import { StartupError } from "../../model/errors";
-import type { Address, NodeId } from "../../model/types";
-import { readIdentity } from "../../store/directory/identity";
+import type { Address, ClusterId, NodeId } from "../../model/types";
+import { IDENTITY_FILE, readIdentity } from "../../store/directory/identity";
 import { hasNodeData, whileLocked } from "../../store/directory/open-store";
 import { finishSettingAside, setAside } from "../../store/directory/set-aside";
 import type { FileSystem } from "../../store/ports";
@@ -28,6 +34,22 @@ import { ENROLL_TIMEOUT_MS, type Roster } from "./roster";
 /** The steps before a node runs are passed to its observer afterwards, up to this many. */
 const EARLY_STEPS_MAX = 32;
 
+/** The operator's restrictions on which cluster a node founds or joins. */
+export interface FoundingRules {
+  /** The only cluster to which the node may belong. */
+  readonly pinnedCluster: ClusterId | null;
+  /** Whether an empty node refuses to join an existing cluster. */
+  readonly mustFound: boolean;
+  /** Calls back with the reason not to found a cluster, or null. Called while no peer has data. */
+  findObjection(done: (objection: string | null) => void): void;
+}
+
+const NO_RULES: FoundingRules = {
+  pinnedCluster: null,
+  mustFound: false,
+  findObjection: (done) => done(null),
+};
+
 export interface EnrollmentOptions {
   readonly naming: Naming;
   /** The listen address of the peer port. */
@@ -36,6 +58,7 @@ export interface EnrollmentOptions {
   readonly clusterToken: string;
   /** Further settings besides the peer list on which all founders must agree. */
   readonly sharedSettings: readonly (string | boolean)[];
+  readonly rules?: FoundingRules | undefined;
   /** Authorizes the enrollment while accounts are on. */
   readonly token: string | null;
   /** 96 random bits in hex. */
@@ -55,6 +78,7 @@ type Step = readonly [SnapshotFrom<typeof enrollmentMachine>, Cause<EnrollmentEv
 
 export class Enrollment {
   readonly #options: EnrollmentOptions;
+  readonly #rules: FoundingRules;
   #machine: MachineHost<typeof enrollmentMachine> | null = null;
   #node: { readonly roster: Roster; readonly watch: MachineWatch | null } | null = null;
   #earlySteps: Step[] = [];
@@ -65,22 +89,29 @@ export class Enrollment {
 
   constructor(options: EnrollmentOptions) {
     this.#options = options;
+    this.#rules = options.rules ?? NO_RULES;
   }
 
   /** Throws a `StartupError` if the data directory or the peer port cannot be used. */
   start(): void {
-    const { clusterToken, diskSeed, files, links, naming, sharedSettings } = this.#options;
-    const hasData = whileLocked(files, () => {
-      finishSettingAside(files);
-      return hasNodeData(files);
-    });
+    const { clusterToken, diskSeed, links, naming, sharedSettings } = this.#options;
+    const { mustFound, pinnedCluster } = this.#rules;
+    const hasData = this.#findData();
     const plan = sha256(JSON.stringify([naming.peers, clusterToken, sharedSettings]));
     this.#machine = hostMachine(enrollmentMachine, {
       id: "enrollment",
-      input: { naming, plan, diskSeed, hasData },
+      input: { naming, plan, diskSeed, hasData, mustFound, pinnedCluster },
       clock: links.clock,
       perform: (effect) => this.#perform(effect),
       watch: (snapshot, cause) => this.#observe([snapshot, cause]),
+    });
+  }
+
+  #findData(): boolean {
+    const { files } = this.#options;
+    return whileLocked(files, () => {
+      finishSettingAside(files);
+      return hasNodeData(files);
     });
   }
 
@@ -122,7 +153,7 @@ export class Enrollment {
         this.#listen();
         break;
       case "survey":
-        this.#survey((survey) => this.#send({ type: "survey.completed", survey }));
+        this.#survey((survey) => this.#onSurveyed(survey));
         break;
       case "checkFounders":
         this.#checkFounders();
@@ -143,6 +174,22 @@ export class Enrollment {
     }
   }
 
+  #onSurveyed(survey: Survey): void {
+    const { files, logger } = this.#options;
+    const conclude = (objection: string | null) => {
+      // The directory may be absent while its volume is attached, so it is not locked every time.
+      if (!this.#hasRunNode && files.exists(IDENTITY_FILE) && this.#findData()) {
+        logger("info", `data has appeared in ${files.describe("")}, so this node starts from it`);
+        this.#send({ type: "data.appeared" });
+      } else {
+        this.#send({ type: "survey.completed", survey, objection });
+      }
+    };
+    const isEmpty = this.state().kind === "empty";
+    if (isEmpty && !hasPeerWithData(survey)) this.#rules.findObjection(conclude);
+    else conclude(null);
+  }
+
   /** A founder that starts over reports itself as empty, which must stay true after a restart. */
   #onNodeStopped(): void {
     const { files } = this.#options;
@@ -153,7 +200,11 @@ export class Enrollment {
   #listen(): void {
     const { links, listen, logger } = this.#options;
     this.#closePort = serveInquiries(links, listen, {
-      onInquiry: (_, reply) => reply(this.state()),
+      onInquiry: (_, reply) => {
+        // The peers may not see the evidence, so they learn the objection and report it too.
+        const reason = this.#machine?.snapshot().context.objection ?? null;
+        reply(reason === null ? this.state() : { kind: "failed", reason });
+      },
       onFault: (address, fault) => logger("warn", "a link failed", { address, fault }),
     });
   }
@@ -214,6 +265,19 @@ export class Enrollment {
     this.#options.onWaiting(reason);
   }
 
+  #checkPin(): void {
+    const { files } = this.#options;
+    const { pinnedCluster } = this.#rules;
+    if (pinnedCluster === null) return;
+    const { clusterId } = readIdentity(files);
+    if (isSameCluster(clusterId, pinnedCluster)) return;
+    throw new StartupError(
+      "wrong_cluster",
+      `${files.describe("")} belongs to cluster ${clusterId}, but --cluster-id is ` +
+        `${pinnedCluster}: mount this node's volume, or correct --cluster-id`,
+    );
+  }
+
   #startNode(admission: Admission | null): void {
     const { files, logger, startNode } = this.#options;
     this.#closePort();
@@ -227,6 +291,7 @@ export class Enrollment {
       const action = admission.clusterId === null ? "founding a" : "joining the";
       logger("info", `${action} cluster as node ${admission.nodeId}`);
     }
+    if (admission === null) this.#checkPin();
     this.#hasRunNode = true;
     startNode(admission?.nodeId ?? readIdentity(files).nodeId, admission);
   }

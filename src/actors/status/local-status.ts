@@ -81,6 +81,10 @@ export class LocalStatus {
     return this.#parts.lag.isCaughtUp;
   }
 
+  get keyCount(): number {
+    return this.#options.projection.size;
+  }
+
   /** The keys that verify other members' session tokens; null for a version without them. */
   get peerSessionKeys(): readonly (string | null)[] {
     return this.#parts.view.sessionKeys();

@@ -61,7 +61,7 @@ export function addNodeCommands(
     .action((file) => {
       const rest = argumentsAfter(args, "restore");
       const at = rest.indexOf(String(file));
-      return run(["--restore", String(file), ...rest.toSpliced(at, 1)]);
+      return run(["restore", "--restore", String(file), ...rest.toSpliced(at, 1)]);
     });
   withExamples(restore, [`balsa restore balsa.backup --id 1 --cluster ${founders}`]);
 

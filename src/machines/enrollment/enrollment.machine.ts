@@ -42,12 +42,17 @@ export interface EnrollmentInput {
   /** 96 random bits in hex. The process derives its disk IDs from them. */
   readonly diskSeed: string;
   readonly hasData: boolean;
+  readonly pinnedCluster: ClusterId | null;
+  /** Whether the operator has asked for a restore, which joining a cluster would ignore. */
+  readonly mustFound: boolean;
 }
 
 export interface EnrollmentContext extends Applicant, EnrollmentInput {
   /** The number of disk IDs that this process has given up. */
   readonly renewals: number;
   readonly survey: Survey;
+  /** The evidence of an earlier cluster that forbids founding, as of the last survey. */
+  readonly objection: string | null;
   /** Null if the node starts from its stored identity. */
   readonly admission: Admission | null;
   /** Why the node is not a member, or how it became one. */
@@ -55,7 +60,13 @@ export interface EnrollmentContext extends Applicant, EnrollmentInput {
 }
 
 export type EnrollmentEvent =
-  | { readonly type: "survey.completed"; readonly survey: Survey }
+  | {
+      readonly type: "survey.completed";
+      readonly survey: Survey;
+      readonly objection: string | null;
+    }
+  /** The directory was empty at the start, and now has data: its volume was mounted late. */
+  | { readonly type: "data.appeared" }
   | { readonly type: "enrollment.committed" }
   | { readonly type: "enrollment.failed"; readonly reason: string }
   /** `unformed` has the founders if this node is one of them and its log is empty. */
@@ -107,6 +118,11 @@ const enrollmentSetup = setup({
     isAdmitted: ({ context }) => findAdmission(context.survey, context) !== null,
     hasRival: ({ context }) => hasRival(context.survey, context),
     hasSuccessor: ({ context }) => findSuccessor(context.survey, context) !== null,
+    hasObjection: ({ context }) => context.objection !== null,
+    wouldIgnoreRestore: ({ context }) =>
+      context.mustFound &&
+      context.formerCluster === null &&
+      findSponsor(context.survey, context) !== null,
     isNameTaken: ({ context }) => findFormerSelf(context.survey, context) !== null,
     hasCluster: ({ context }) => findSponsor(context.survey, context) !== null,
     areAllEmpty: (args) => proposedPledge(args) !== null,
@@ -127,8 +143,15 @@ const enrollmentSetup = setup({
   actions: {
     noteSurvey: assign(({ event }) => {
       assertEvent(event, "survey.completed");
-      return { survey: event.survey };
+      return { survey: event.survey, objection: event.objection };
     }),
+    noteObjection: assign(({ context }) => ({ reason: context.objection ?? context.reason })),
+    noteRunningCluster: assign({
+      reason:
+        "`balsa restore` founds a new cluster, but the peers still run one: stop them and empty " +
+        "their data directories, or join them with `balsa serve`",
+    }),
+    noteData: assign({ objection: null, reason: "its data appeared while it waited" }),
     noteObstacle: assign(({ context }) => ({ reason: describeObstacle(context.survey, context) })),
     noteFailure: assign(({ event }) => {
       assertEvent(event, "enrollment.failed");
@@ -176,7 +199,12 @@ const enrollmentSetup = setup({
   },
 });
 
-const SURVEY_EVENTS = ["survey.completed", "enrollment.committed", "enrollment.failed"] as const;
+const SURVEY_EVENTS = [
+  "survey.completed",
+  "data.appeared",
+  "enrollment.committed",
+  "enrollment.failed",
+] as const;
 
 const enrolling = {
   entry: "enroll",
@@ -195,6 +223,7 @@ export const enrollmentMachine = enrollmentSetup.createMachine({
     pledge: null,
     formerCluster: null,
     survey: [],
+    objection: null,
     admission: null,
     reason: input.hasData ? "the data directory belongs to a member" : "it has no data",
   }),
@@ -211,13 +240,18 @@ export const enrollmentMachine = enrollmentSetup.createMachine({
       states: {
         asking: {
           entry: "survey",
-          on: { "survey.completed": { target: "deciding", actions: "noteSurvey" } },
+          on: {
+            "survey.completed": { target: "deciding", actions: "noteSurvey" },
+            "data.appeared": { target: "#enrollment.member", actions: "noteData" },
+          },
         },
         deciding: {
           always: [
             { guard: "isAdmitted", target: "#enrollment.member", actions: "accept" },
             { guard: "hasRival", target: "waiting", actions: "noteObstacle" },
             { guard: "hasSuccessor", target: "waiting", actions: "noteObstacle" },
+            { guard: "hasObjection", target: "waiting", actions: "noteObjection" },
+            { guard: "wouldIgnoreRestore", target: "waiting", actions: "noteRunningCluster" },
             { guard: "isNameTaken", target: "replacing" },
             { guard: "hasCluster", target: "joining" },
             { guard: "areAllEmpty", target: "founding" },

@@ -39,6 +39,8 @@ export interface Applicant {
   readonly pledge: string | null;
   /** The cluster whose data this node still has, although it was removed. */
   readonly formerCluster: ClusterId | null;
+  /** The only cluster that the node may join, or null for any. */
+  readonly pinnedCluster: ClusterId | null;
 }
 
 /** The identity with which an empty data directory is initialized. */
@@ -55,11 +57,17 @@ type MemberAnswer = ListedPeer & { readonly reply: MemberState };
 const othersIn = (survey: Survey, { naming }: Applicant): Survey =>
   survey.filter(({ name }) => name !== naming.name);
 
-/** The answers of members. A removed node considers only the cluster whose data it has. */
-const membersIn = (survey: Survey, { formerCluster }: Applicant): readonly MemberAnswer[] =>
-  survey
+/** The answers of members. A removed or pinned node considers only its own cluster. */
+function membersIn(survey: Survey, applicant: Applicant): readonly MemberAnswer[] {
+  const own = applicant.formerCluster ?? applicant.pinnedCluster;
+  return survey
     .filter((answer): answer is MemberAnswer => answer.reply.kind === "member")
-    .filter(({ reply }) => formerCluster === null || isSameCluster(reply.clusterId, formerCluster));
+    .filter(({ reply }) => own === null || isSameCluster(reply.clusterId, own));
+}
+
+/** Whether any peer has the data of a cluster, which rules out founding one. */
+export const hasPeerWithData = (survey: Survey): boolean =>
+  survey.some(({ reply }) => reply.kind === "member" || reply.kind === "removed");
 
 /** Whether this node's listed address leads to another process. */
 export const hasRival = (survey: Survey, { diskId, naming }: Applicant): boolean =>
@@ -145,7 +153,7 @@ export function hasLostFounders(survey: Survey, { voters }: Configuration): bool
 
 /** Explains why a survey allows neither founding nor joining. */
 export function describeObstacle(survey: Survey, applicant: Applicant): string {
-  const { formerCluster, naming } = applicant;
+  const { formerCluster, naming, pinnedCluster } = applicant;
   if (hasRival(survey, applicant)) {
     return `another process answers at ${naming.address}, the address of ${naming.name} in --peers`;
   }
@@ -165,8 +173,12 @@ export function describeObstacle(survey: Survey, applicant: Applicant): string {
   if (members.length > 0) {
     return (
       "the cluster has no leader, and a majority of its voters must agree to admit this node; " +
+      "check that they run and that their volumes are mounted; " +
       `if they are lost for good, run \`balsa recover\` on a survivor${listed}`
     );
+  }
+  if (formerCluster === null && pinnedCluster !== null) {
+    return `no peer is a member of cluster ${pinnedCluster}, which --cluster-id requires${listed}`;
   }
   return formerCluster === null
     ? `a new cluster is founded only when all peers answer that they are empty${listed}`

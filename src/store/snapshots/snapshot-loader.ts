@@ -104,6 +104,11 @@ export class SnapshotLoader {
     }
   }
 
+  /** Null until the first step. */
+  get head(): SnapshotHead | null {
+    return this.#head;
+  }
+
   /** How much of the file is loaded. */
   get readBytes(): number {
     return this.#offset;

@@ -4,7 +4,7 @@ import { Enrollment } from "../../../src/actors/enrollment/enrollment.actor";
 import { inquire, serveInquiries } from "../../../src/actors/links/inquiries";
 import { defaultLinkLimits } from "../../../src/actors/links/link-environment";
 import { SimulatedDisk } from "../../../src/simulation/disk";
-import { IDENTITY_FILE } from "../../../src/store/directory/identity";
+import { IDENTITY_FILE, writeIdentity } from "../../../src/store/directory/identity";
 import { FakeClock } from "../../support/fake-clock";
 import { recordingLogger } from "../../support/recording-logger";
 import { MemoryNetwork } from "../links/memory-network";
@@ -15,7 +15,7 @@ const FOUNDERS = { voters: [voter], learners: [], removed: [] };
 const NO_PEER = "all peers answer that they are empty (b at b:1: connection refused)";
 
 /** Node "a" starts with an empty directory. `startPeer` starts "b", which leads a cluster. */
-function applying() {
+function applying(rules = {}) {
   const clock = new FakeClock();
   const network = new MemoryNetwork(clock, 1);
   const scheduleFlush = (flush: () => void) => clock.defer(flush);
@@ -25,6 +25,7 @@ function applying() {
   const enrollment = new Enrollment({
     ...{ naming: { ...SELF, peers: [SELF, PEER] }, listen: SELF.address, files, links, logger },
     ...{ clusterToken: "", sharedSettings: [], token: null, diskSeed: "0".repeat(24) },
+    rules: { pinnedCluster: null, mustFound: false, findObjection: (done) => done(null), ...rules },
     startNode: (id) => logger("call", `start ${id}`),
     stopNode: (done) => clock.defer(done) ?? logger("call", "stop"),
     onWaiting: (reason) => logger("call", reason),
@@ -124,10 +125,41 @@ test("a node that was removed in its absence sets its data aside and joins again
   expect(files.list()).toEqual([`removed-${IDENTITY_FILE}`]);
 });
 
-test("data that appears while the node waits is never set aside", () => {
-  const { files, startPeer, within } = applying();
-  files.open(IDENTITY_FILE, { create: true });
+const identityIn = (clusterId: string) => ({
+  ...{ nodeId: 1, clusterId, diskId: "disk a", founders: FOUNDERS },
+  ...{ restoredFrom: null, listen: null, configured: null },
+});
+
+test.each([false, true])("a node starts from data that appears (with a peer: %p)", (hasPeer) => {
+  const { files, peer, startPeer, within } = applying();
+  within(1000);
+  writeIdentity(files, identityIn("c"));
+  if (hasPeer) startPeer();
+  expect(within(1000)).toEqual([expect.stringContaining("data has appeared"), "call: start 1"]);
+  expect([files.list(), peer.learners]).toEqual([[IDENTITY_FILE], []]);
+});
+
+test("an objection is reported to the peers, and does not prevent joining", () => {
+  const { askState, startPeer, within } = applying({ findObjection: (done) => done("backups") });
+  expect(within(5000)).toEqual(waiting("backups"));
+  expect(askState()).toBe("backups");
   startPeer();
-  expect(() => within(1000)).toThrow("was empty when this node started, but now has data");
+  expect(within(1000)).toEqual(joined(3));
+});
+
+test.each([
+  [{ pinnedCluster: "c" }, joined(3)],
+  [{ pinnedCluster: "d" }, waiting("no peer is a member of cluster d")],
+  [{ mustFound: true }, waiting("`balsa restore` founds a new cluster")],
+])("beside cluster c, a node follows the rule %p", (rules, expected) => {
+  const { startPeer, within } = applying(rules);
+  startPeer();
+  expect(within(5000)).toEqual(expected);
+});
+
+test("a pinned node rejects the data of another cluster", () => {
+  const { files, within } = applying({ pinnedCluster: "c" });
+  writeIdentity(files, identityIn("d"));
+  expect(() => within(1000)).toThrow("belongs to cluster d, but --cluster-id is c");
   expect(files.list()).toEqual([IDENTITY_FILE]);
 });

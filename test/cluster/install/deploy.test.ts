@@ -148,6 +148,11 @@ test.skipIf(!hasPrograms({ "docker-compose": "docker-compose" }, "conda-forge"))
   },
 );
 
+test("the unit restarts a node that could not start, without a limit", () => {
+  const settings = readPage("deploy/systemd/balsa.service").match(/^(Restart|StartLimit).*/gm);
+  expect(settings).toEqual(["StartLimitIntervalSec=0", "Restart=on-failure", "RestartSec=5"]);
+});
+
 test.skipIf(!hasPrograms({ "systemd-analyze": "systemd" }))(
   "the unit is valid and hardened",
   () => {
