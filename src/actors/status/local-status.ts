@@ -1,6 +1,7 @@
 /** The node's local status. Every call is synchronous, and none reveals keys or values. */
 
 import type { Metric } from "../../base/metric";
+import { configurationAt } from "../../machines/raft/context";
 import type { Alarm } from "../../model/alarm";
 import type { NodeSummary, StorageUsage } from "../../model/cluster-status";
 import { HISTORY_LEVEL } from "../../model/levels";
@@ -133,10 +134,25 @@ export class LocalStatus {
       return withNodeNames(noLeaderMessage(describeNoLeader(host, view)), host.configuration);
     }
     if (isRestoring) return "this node has not finished its restore yet";
-    if (lag.isCaughtUp) return progress.isStalled ? stallMessage(progress.stalledMs) : null;
+    if (lag.isCaughtUp) {
+      return progress.isStalled ? stallMessage(progress.stalledMs) : this.#missingVoteReason();
+    }
     return appliedIndex < lag.leaderCommit
       ? `this node has applied ${appliedIndex} of the ${lag.leaderCommit} committed entries`
       : "this node has not applied an entry of the current leader yet";
+  }
+
+  /** Readiness permits stopping the next node, so a node that is meant to vote must do so. */
+  #missingVoteReason(): string | null {
+    const { context } = this.#parts.host;
+    const { nodeId } = this.#options.identity;
+    const { learners } = configurationAt(context, context.commitIndex).configuration;
+    if (learners.some(({ id, stays }) => id === nodeId && !stays)) {
+      return "this node has caught up, but has not been promoted to a voter yet";
+    }
+    return context.lostEntries === null
+      ? null
+      : "this node has lost log entries, and does not vote until it has stored them again";
   }
 
   metrics(): readonly Metric[] {
