@@ -52,6 +52,8 @@ export interface NodeOptions extends AdvertisedInfo {
   readonly watch?: MachineWatch;
   /** Called after a fatal error, once the node has stopped taking part in Raft. */
   onFailure(error: FatalError | StartupError): void;
+  /** Called when a peer knows a later start of this node. Returns whether it will be replaced. */
+  onRolledBack?(error: StartupError): boolean;
   /** Called when this node was removed from the cluster. `line` is a human-readable message. */
   onRemoved(line: string): void;
 }

@@ -217,7 +217,10 @@ export class NodeActor {
     else if (code === "wiped") this.#fail(this.#replacedDiskError(peer));
     else this.#options.logger("warn", `node ${peer} refuses this node`, { code, detail });
     if (code !== "old_incarnation") return;
-    this.#duplicateReport = `node ${peer} says: ${detail}`;
+    const report = `node ${peer} says: ${detail}`;
+    const isFirstReport = this.#duplicateReport === null;
+    if (isFirstReport && this.#options.onRolledBack?.(new StartupError("copied", report))) return;
+    this.#duplicateReport = report;
     this.#failIfDuplicate();
   }
 

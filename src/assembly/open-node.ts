@@ -154,6 +154,7 @@ function buildNode<Observer extends NodeObserver>(
     peerAddress: announced ?? given.get(identity.nodeId) ?? null,
     givenAddresses: given,
     onFailure: environment.onFatal,
+    onRolledBack: (error) => environment.enrollment?.onNodeFailed(error) ?? false,
     onRemoved: removalHandler(environment),
   });
   return { node, observer };

@@ -24,6 +24,7 @@ import type { JsonFields } from "./machine-tracker";
 import { MessageCounts } from "./message-counts";
 import { type ExitEvent, Recorder } from "./recorder";
 import { RequestMetrics } from "./requests";
+import { SelfReplacements } from "./self-replacements";
 import { StallDetector } from "./stall-detector";
 import { RecentTransitions, TransitionCursor, type TransitionFilter } from "./transitions";
 import { type Subscription, Watchers } from "./watchers";
@@ -65,6 +66,7 @@ export class NodeMonitor {
   readonly #watchers: Watchers;
   readonly #stallDetector: StallDetector;
   readonly #live: LiveSampler;
+  readonly #replacements: SelfReplacements;
   /** Public because the metrics report their expiry. */
   readonly certificates: readonly CertificateStatus[];
   #hasEnded = false;
@@ -73,6 +75,7 @@ export class NodeMonitor {
     this.#options = options;
     this.certificates = options.certificates ?? [];
     const { clock, files, identity, diagnostics: getDiagnostics, recovered } = options;
+    this.#replacements = new SelfReplacements(files, clock);
     this.#watchers = new Watchers(clock);
     const journal = files && new Journal({ ...options, files });
     this.#journal = journal;
@@ -166,6 +169,7 @@ export class NodeMonitor {
     return [
       ...this.#counts.metrics(this.#options.diagnostics().peers.map(({ id }) => id)),
       histogram("balsa_event_loop_delay_seconds", "How late a timer fires", delays),
+      this.#replacements.metric(),
     ];
   }
 
@@ -207,6 +211,7 @@ export class NodeMonitor {
       certificates: this.certificates,
       lastElection: this.#recorder.lastElection,
       clockAnomaly: this.#stallDetector.clockAnomaly,
+      damage: this.#replacements.explain(),
       exposure: reach ? describeExposure(reach, diagnostics.needsAccounts) : null,
       stalledForMs: (what) => this.#stallDetector.stalledForMs(what, diagnostics.nowMs),
     };

@@ -35,11 +35,14 @@ export function runNamedNode(config: NamedConfig, { clock, launch, logger }: Nam
   const newProbes = () => new StartupProbes({ at: config.api, certificate: certificates.api });
   let probes = newProbes();
   let node: NodeActor | null = null;
-  let launched: ReturnType<typeof launch> | null = null;
+  let launched: Promise<(() => Promise<void>) | null> | null = null;
   const stopNode = async () => {
     await node?.stop();
     await (await launched)?.();
     node?.discardState();
+    node = null;
+    // The probes are still open if the node was never launched.
+    await probes.close();
     probes = newProbes();
     await probes.report("applying for membership again");
   };
@@ -65,7 +68,9 @@ export function runNamedNode(config: NamedConfig, { clock, launch, logger }: Nam
       }
       const own = { nodeId: start.nodeId, restoreFile: usesBackup ? restoreFile : null };
       const named = { ...start, certificates, probes, onOpened };
-      launched = launch({ ...config, ...own }, named).catch(exitWith);
+      launched = launch({ ...config, ...own }, named).catch((error: unknown) =>
+        start.enrollment.onNodeFailed(error) ? null : exitWith(error),
+      );
     },
     stopNode: (done) => void stopNode().then(done).catch(exitWith),
     onWaiting: (reason) => void probes.report(reason),

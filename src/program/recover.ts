@@ -18,6 +18,7 @@ import {
   term,
 } from "../model/types";
 import { readCorruptionMarker, removeCorruptionMarker } from "../store/directory/corruption-marker";
+import { clearRollbackMark } from "../store/directory/damage-records";
 import { readIdentity } from "../store/directory/identity";
 import { type OpenedStore, openStore } from "../store/directory/open-store";
 import type { FileSystem, Identity, Recovered } from "../store/ports";
@@ -93,6 +94,7 @@ export async function recover(
   }
   // This must come first, or the next start would discard the recovered data.
   removeCorruptionMarker(directory);
+  clearRollbackMark(directory);
   const whenDurable = (then: () => void) => {
     onDurable = then;
   };

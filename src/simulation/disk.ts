@@ -128,6 +128,13 @@ export class SimulatedDisk {
     return copy;
   }
 
+  /** Replaces all files with those of an earlier `durableCopy`, which must not be used again. */
+  rollBackTo(copy: SimulatedDisk): void {
+    this.erase();
+    this.#names = new Map(copy.#names);
+    for (const [name, file] of this.#names) this.#durableNames.set(name, file);
+  }
+
   /** Sum of all file sizes. */
   get usedBytes(): number {
     let used = 0;

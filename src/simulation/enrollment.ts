@@ -46,7 +46,14 @@ export function openSimulatedEnrollment(
     },
     scheduleFlush: clock.defer,
     // As in the program, a node starts and stops in a later turn.
-    startNode: (start) => clock.defer(() => startNode(start)),
+    startNode: (start) =>
+      clock.defer(() => {
+        try {
+          startNode(start);
+        } catch (error) {
+          if (!start.enrollment.onNodeFailed(error)) throw error;
+        }
+      }),
     stopNode: (done) =>
       clock.defer(() => {
         current = stopNode();

@@ -2,6 +2,7 @@
 
 import { type Configuration, membersOf, type NodeId } from "../../src/model/types";
 import { NODES_MAX, SimulatedCluster } from "../../src/simulation/cluster";
+import type { SimulatedDisk } from "../../src/simulation/disk";
 import { GlobalState } from "../../src/simulation/invariants/global-state";
 import { calmNetwork, NO_NODE } from "../../src/simulation/network";
 import type { NodeRecipe, SimulatedNode } from "../../src/simulation/node";
@@ -77,6 +78,7 @@ export class Run implements World {
   readonly #mayStop = new Set<SimulatedNode>();
   /** Nodes with unrecoverable data loss. */
   readonly #isUnrecoverable = new Set<SimulatedNode>();
+  readonly #rolledBack = new Set<SimulatedNode>();
   /** Each node's corrupted snapshots and their file names. */
   readonly #corrupted = new Map<SimulatedNode, Map<StoredFile, string>>();
   /** Callbacks for the next elected leader. */
@@ -208,6 +210,7 @@ export class Run implements World {
     this.globalState.forgetful.delete(node.id);
     this.#isUnrecoverable.delete(node);
     this.#corrupted.delete(node);
+    this.#rolledBack.delete(node);
   }
 
   /** Restores the scenario's normal sync latency on a node. */
@@ -337,6 +340,14 @@ export class Run implements World {
     const rotten = this.#corrupted.get(node) ?? new Map<StoredFile, string>();
     this.#corrupted.set(node, rotten.set(node.disk.file(name), name));
   }
+
+  /** Returns a stopped node's disk to an earlier state. It needs `allowForgetting`. */
+  rollBack(node: SimulatedNode, earlier: SimulatedDisk): void {
+    node.disk.rollBackTo(earlier);
+    this.#rolledBack.add(node);
+  }
+
+  readonly isRolledBack = (node: SimulatedNode): boolean => this.#rolledBack.has(node);
 
   readonly rottenOf = (node: SimulatedNode, after: "a kill" | "a power loss" = "a kill") => {
     const { disk } = node;

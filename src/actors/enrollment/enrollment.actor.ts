@@ -20,15 +20,17 @@ import { isSameCluster } from "../../model/cluster-id";
 import type { InquiryReply, ListedPeer, Naming } from "../../model/enrollment";
 import { StartupError } from "../../model/errors";
 import type { Address, ClusterId, NodeId } from "../../model/types";
+import { commitDamageRecord } from "../../store/directory/damage-records";
 import { IDENTITY_FILE, readIdentity } from "../../store/directory/identity";
 import { hasNodeData, whileLocked } from "../../store/directory/open-store";
-import { finishSettingAside, setAside } from "../../store/directory/set-aside";
+import { finishSettingAside, SET_ASIDE_PREFIX, setAside } from "../../store/directory/set-aside";
 import type { FileSystem } from "../../store/ports";
 import { inquire, serveInquiries } from "../links/inquiries";
 import type { LinkEnvironment } from "../links/link-environment";
 import type { Logger } from "../runtime/logger";
 import { hostMachine, type MachineHost } from "../runtime/machine-host";
 import type { Cause, MachineWatch } from "../runtime/machine-watch";
+import { prepareReplacement, readUsableNodeId } from "./damage";
 import { ENROLL_TIMEOUT_MS, type Roster } from "./roster";
 
 /** The steps before a node runs are passed to its observer afterwards, up to this many. */
@@ -86,6 +88,8 @@ export class Enrollment {
   #reportedReason = "";
   /** Whether a node has run in this process, so that the data in the directory is its own. */
   #hasRunNode = false;
+  /** True from the report of damaged data until that data is set aside. */
+  #isDamaged = false;
 
   constructor(options: EnrollmentOptions) {
     this.#options = options;
@@ -135,6 +139,20 @@ export class Enrollment {
     const roster = this.#node?.roster;
     if (roster === undefined || roster.hadLeaderRecently()) return false;
     this.#send({ type: "node.removed", clusterId: roster.state().clusterId });
+    return true;
+  }
+
+  /**
+   * Takes an error that prevents the node from starting, or from being accepted by its peers.
+   * Returns whether the node will replace itself. If not, the caller must handle the error.
+   */
+  onNodeFailed(error: unknown): boolean {
+    if (this.#isDamaged) return true;
+    const { clock } = this.#options.links;
+    const damage = prepareReplacement(error, this.#options, clock.wallMs());
+    if (damage === null) return false;
+    this.#isDamaged = true;
+    clock.defer(() => this.#send({ type: "node.damaged", damage }));
     return true;
   }
 
@@ -214,6 +232,9 @@ export class Enrollment {
     if (this.#machine === null) return { kind: "failed", reason: "it is stopping" };
     const { diskId, formerCluster, naming, plan, pledge } = this.#machine.snapshot().context;
     const { name } = naming;
+    if (this.#machine.snapshot().context.damage?.clusterId === null) {
+      return { kind: "failed", reason: "its data is damaged" };
+    }
     return formerCluster === null
       ? { kind: "empty", name, diskId, plan, pledge }
       : { kind: "removed", name, diskId, clusterId: formerCluster };
@@ -243,10 +264,9 @@ export class Enrollment {
 
   #enroll(to: Sponsor, replaces: NodeId | null): void {
     const { clusterToken, links, naming, token } = this.#options;
-    const state = this.state();
-    if (state.kind === "failed") return;
+    if (this.#machine === null) return;
     const { address, name } = naming;
-    const { diskId } = state;
+    const { diskId } = this.#machine.snapshot().context;
     const tokens = { clusterTokenHash: sha256(clusterToken), token };
     const inquiry = { kind: "enroll", name, address, diskId, replaces, ...tokens } as const;
     const timeoutMs = ENROLL_TIMEOUT_MS + links.limits.connection.handshakeTimeoutMs;
@@ -279,21 +299,31 @@ export class Enrollment {
   }
 
   #startNode(admission: Admission | null): void {
-    const { files, logger, startNode } = this.#options;
+    const { files, links, logger, startNode } = this.#options;
     this.#closePort();
     this.#closePort = () => {};
     this.#reportedReason = "";
     if (admission !== null) {
       whileLocked(files, () => {
         if (!this.#hasRunNode && hasNodeData(files)) throw unexpectedData(files);
+        if (this.#isDamaged) commitDamageRecord(files, links.clock.wallMs());
         setAside(files);
       });
+      if (this.#isDamaged) {
+        const kept = files.describe(`${SET_ASIDE_PREFIX}*`);
+        logger("warn", `this node has replaced itself, and keeps its damaged files as ${kept}`);
+      }
+      this.#isDamaged = false;
       const action = admission.clusterId === null ? "founding a" : "joining the";
       logger("info", `${action} cluster as node ${admission.nodeId}`);
     }
-    if (admission === null) this.#checkPin();
     this.#hasRunNode = true;
-    startNode(admission?.nodeId ?? readIdentity(files).nodeId, admission);
+    try {
+      if (admission === null) this.#checkPin();
+      startNode(admission?.nodeId ?? readUsableNodeId(files), admission);
+    } catch (error) {
+      if (!this.onNodeFailed(error)) throw error;
+    }
   }
 }
 

@@ -17,6 +17,8 @@ import { ignoring } from "../ignoring";
 import {
   type Admission,
   type Applicant,
+  type Damage,
+  describeDamage,
   describeObstacle,
   findAdmission,
   findFormerSelf,
@@ -78,6 +80,8 @@ export type EnrollmentEvent =
     }
   /** The cluster removed this node while it was away. */
   | { readonly type: "node.removed"; readonly clusterId: ClusterId }
+  /** The node's data is corrupt or rolled back. */
+  | { readonly type: "node.damaged"; readonly damage: Damage }
   | { readonly type: "node.stopped" };
 
 /** The member that submits an enrollment to the leader. */
@@ -161,6 +165,11 @@ const enrollmentSetup = setup({
       assertEvent(event, "node.removed");
       return { formerCluster: event.clusterId, reason: "it was removed while it was away" };
     }),
+    noteDamage: assign(({ event }) => {
+      assertEvent(event, "node.damaged");
+      const { damage } = event;
+      return { damage, formerCluster: damage.clusterId, reason: describeDamage(damage) };
+    }),
     noteLostFounders: assign({
       reason: "most founders lost their disks before this node received any entry",
     }),
@@ -181,7 +190,8 @@ const enrollmentSetup = setup({
     accept: assign(({ context }) => {
       const admission = findAdmission(context.survey, context);
       const role = admission?.clusterId === null ? "one of its founders" : "a learner";
-      return { admission, formerCluster: null, reason: `the cluster has this node as ${role}` };
+      const reason = `the cluster has this node as ${role}`;
+      return { admission, damage: undefined, formerCluster: null, reason };
     }),
     listen: emit({ type: "listen" }),
     survey: emit({ type: "survey" }),
@@ -235,6 +245,7 @@ export const enrollmentMachine = enrollmentSetup.createMachine({
       on: ignoring(
         ...SURVEY_EVENTS,
         ...(["node.started", "founders.checked", "node.removed", "node.stopped"] as const),
+        "node.damaged",
       ),
       initial: "asking",
       states: {
@@ -276,6 +287,7 @@ export const enrollmentMachine = enrollmentSetup.createMachine({
       entry: "startNode",
       on: {
         "node.removed": { target: "leaving", actions: "noteRemoval" },
+        "node.damaged": { target: "leaving", actions: "noteDamage" },
         ...ignoring(...SURVEY_EVENTS, "node.started", "founders.checked", "node.stopped"),
       },
       initial: "loading",
@@ -304,6 +316,7 @@ export const enrollmentMachine = enrollmentSetup.createMachine({
       on: {
         "node.stopped": { target: "outside", actions: "renewDiskId" },
         ...ignoring(...SURVEY_EVENTS, "node.started", "founders.checked", "node.removed"),
+        ...ignoring("node.damaged"),
       },
     },
   },

@@ -29,6 +29,13 @@ export interface Answer extends ListedPeer {
 /** One answer for each listed peer, including this node, in the order of the list. */
 export type Survey = readonly Answer[];
 
+/** Why a node cannot use its data. */
+export interface Damage {
+  /** Null if the identity itself is unreadable. */
+  readonly clusterId: ClusterId | null;
+  readonly cause: string;
+}
+
 /** What a node that is not a member knows about itself. */
 export interface Applicant {
   readonly naming: Naming;
@@ -41,6 +48,8 @@ export interface Applicant {
   readonly formerCluster: ClusterId | null;
   /** The only cluster that the node may join, or null for any. */
   readonly pinnedCluster: ClusterId | null;
+  /** Set while the node has data that it cannot use. Such a node never founds a cluster. */
+  readonly damage?: Damage | undefined;
 }
 
 /** The identity with which an empty data directory is initialized. */
@@ -122,7 +131,7 @@ export function findSuccessor(survey: Survey, applicant: Applicant): Member | nu
 
 /** Returns the founders if this node and every listed peer are empty and have the same flags. */
 export function findFounders(survey: Survey, applicant: Applicant): Configuration | null {
-  if (applicant.formerCluster !== null) return null;
+  if (applicant.formerCluster !== null || applicant.damage) return null;
   const founders: Member[] = [];
   for (const { address, name, reply } of survey) {
     const isEmpty = reply.kind === "empty" && reply.name === name && reply.plan === applicant.plan;
@@ -153,6 +162,13 @@ export function hasLostFounders(survey: Survey, { voters }: Configuration): bool
 
 /** Explains why a survey allows neither founding nor joining. */
 export function describeObstacle(survey: Survey, applicant: Applicant): string {
+  const obstacle = describeSurvey(survey, applicant);
+  return applicant.damage ? `${describeDamage(applicant.damage)}; ${obstacle}` : obstacle;
+}
+
+export const describeDamage = ({ cause }: Damage): string => `its data is damaged (${cause})`;
+
+function describeSurvey(survey: Survey, applicant: Applicant): string {
   const { formerCluster, naming, pinnedCluster } = applicant;
   if (hasRival(survey, applicant)) {
     return `another process answers at ${naming.address}, the address of ${naming.name} in --peers`;
@@ -175,6 +191,12 @@ export function describeObstacle(survey: Survey, applicant: Applicant): string {
       "the cluster has no leader, and a majority of its voters must agree to admit this node; " +
       "check that they run and that their volumes are mounted; " +
       `if they are lost for good, run \`balsa recover\` on a survivor${listed}`
+    );
+  }
+  if (applicant.damage) {
+    return (
+      "it keeps its files until a healthy majority admits it again; if no node has intact data, " +
+      `restore a backup${listed}`
     );
   }
   if (formerCluster === null && pinnedCluster !== null) {

@@ -17,6 +17,8 @@ export interface HealthInputs {
   readonly certificates: readonly CertificateStatus[];
   /** A warning about unprotected client ports, or null if there are none. */
   readonly exposure: string | null;
+  /** Findings about damage that this node has recently repaired. */
+  readonly damage?: readonly HealthCheck[];
   /** The holders of the budgets, as far as the caller may see them. */
   readonly shownBudgets?: readonly ShownBudget[];
   /** Returns how long the index has not advanced although entries are pending. */

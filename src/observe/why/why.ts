@@ -74,6 +74,7 @@ export function explain(evidence: HealthInputs): HealthReport {
     ...explainCertificates(evidence),
     ...explainAccess(evidence),
     // Last, because a past event is less severe than a current problem.
+    ...(evidence.damage ?? []),
     explainClock(evidence),
   ].map(named);
   const problems = facts.filter(({ ok }) => !ok);

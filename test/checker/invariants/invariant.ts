@@ -19,6 +19,8 @@ export interface World {
   readonly mayStop: (node: SimulatedNode) => boolean;
   /** Whether the node's disk lost durable data. */
   readonly mayForget: (node: SimulatedNode) => boolean;
+  /** Whether the node's disk has returned to an earlier state, which only its peers can detect. */
+  readonly isRolledBack: (node: SimulatedNode) => boolean;
   /** File names of the node's corrupted snapshots. */
   readonly rottenOf: (
     node: SimulatedNode,

@@ -20,7 +20,7 @@ interface DiskState {
  */
 export const recoveryKeeps: Invariant = {
   name: "I17 recovery keeps durable data",
-  watch: ({ mayForget, rottenOf }, violate) => {
+  watch: ({ isRolledBack, mayForget, rottenOf }, violate) => {
     const left = new Map<SimulatedNode, DiskState>();
     const checkSnapshots = (node: SimulatedNode, recovered: Recovered, { snapshot }: DiskState) => {
       const corrupted = rottenOf(node);
@@ -47,7 +47,7 @@ export const recoveryKeeps: Invariant = {
       },
       onBooted(node) {
         const before = left.get(node);
-        if (!before || !node.running || isNewMember(node)) return;
+        if (!before || !node.running || isNewMember(node) || isRolledBack(node)) return;
         const { identity, recovered } = node.running;
         const { durableIndex } = before.witness;
         const isSame = identity.diskId === before.diskId;

@@ -10,6 +10,7 @@ import {
 import { changeMembers } from "../../../src/machines/raft/change-members";
 import { configurationOf, inOrder, NO_UPDATE } from "../../../src/machines/raft/context";
 import { appendConfiguration, withVoter } from "../../../src/machines/raft/membership";
+import { corruptions } from "../damage";
 import { playFounding } from "../founding";
 import { areVoters, ENROLLMENT } from "../liveness/named-nodes";
 import { type Mutant, replace, ruleOn } from "./mutant";
@@ -126,9 +127,39 @@ const foundsOnAnyPledge: Mutant = {
   script: { seedsMax: 30, play: ({ run }) => playFounding(run.scenario.seed) },
 };
 
+const replacesAlone: Mutant = {
+  id: "N5",
+  bug: "A damaged node sets its files aside and starts empty, without a healthy majority.",
+  source: "docs/storage.md",
+  caughtBy: ["I21 one cluster"],
+  patches: (countCall) => [
+    replace(actions, "noteDamage", () =>
+      assign(() => {
+        countCall();
+        return { reason: "its data is damaged" };
+      }),
+    ),
+  ],
+  script: {
+    seedsMax: 1,
+    setup: named(3),
+    play(stage) {
+      const { kit, write } = stage;
+      awaitVoters(stage);
+      write(kit.node(1), "acknowledged");
+      kit.run(1_000);
+      for (const node of kit.nodes) kit.kill(node);
+      for (const node of kit.nodes) corruptions.log(node);
+      for (const node of kit.nodes) kit.boot(node);
+      kit.run(10_000);
+    },
+  },
+};
+
 export const nameMutants: readonly Mutant[] = [
   silenceFounds,
   joinsAsVoter,
   keepsIdentity,
   foundsOnAnyPledge,
+  replacesAlone,
 ];

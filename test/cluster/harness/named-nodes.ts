@@ -1,5 +1,5 @@
 /** Real nodes that have only `--name` and `--peers`, and a client that writes all the time. */
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type ClientOptions, createClient } from "../../../src/client/index";
@@ -70,6 +70,24 @@ export class NamedNodes {
   async wipe(name: string): Promise<void> {
     await this.node(name).kill();
     rmSync(this.node(name).options.dataDirectory, { recursive: true });
+  }
+
+  /** Kills a node and flips a bit in the first record of the file whose name has `prefix`. */
+  async corrupt(name: string, prefix: string): Promise<void> {
+    await this.node(name).kill();
+    const [path = ""] = this.#filesOf(name, prefix);
+    const bytes = readFileSync(path);
+    bytes.writeUInt8(bytes.readUInt8(30) ^ 1, 30);
+    writeFileSync(path, bytes);
+  }
+
+  clearDamageRecords(name: string): void {
+    for (const path of this.#filesOf(name, "damage-")) rmSync(path);
+  }
+
+  #filesOf(name: string, prefix: string): readonly string[] {
+    const names = readdirSync(join(this.folder, name)).filter((file) => file.startsWith(prefix));
+    return names.sort().map((file) => join(this.folder, name, file));
   }
 
   /** Waits until a node's log has `text`. */

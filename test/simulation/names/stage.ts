@@ -2,6 +2,7 @@
 import type { ListedPeer } from "../../../src/model/enrollment";
 import { textToKey } from "../../../src/model/key";
 import type { Configuration } from "../../../src/model/types";
+import type { SimulatedDisk } from "../../../src/simulation/disk";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { Simulation } from "../../../src/simulation/simulation";
 import { areVoters, ENROLLMENT } from "../../checker/liveness/named-nodes";
@@ -65,6 +66,17 @@ export class NamedStage extends Simulation {
     const later = (ms: number, work: () => void) => this.cluster.clock.schedule(ms, work, process);
     const depart = () => inspect(running).departures.announce(() => later(0, () => node.kill()));
     process.run(() => void running.actor.handOver().then(() => later(SHUTDOWN_NOTICE_MS, depart)));
+  }
+
+  /** Exempts the node's current disk from durability checks, however many others are damaged. */
+  expectDamage(node: SimulatedNode): void {
+    this.#run.globalState.forgetful.add(node.id);
+    this.#run.allowStop(node);
+  }
+
+  rollBack(node: SimulatedNode, earlier: SimulatedDisk): void {
+    this.expectDamage(node);
+    this.#run.rollBack(node, earlier);
   }
 
   hasLogged(node: SimulatedNode, text: string): boolean {
