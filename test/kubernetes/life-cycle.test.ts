@@ -190,11 +190,7 @@ test(
     const volume = await kubectl("get pvc backups -o jsonpath={.spec.volumeName}");
     const folder = await kubectl(`get pv ${volume} -o jsonpath={.spec.local.path}`);
     const isComplete = (name: string) => new RegExp(`-r${revision}-i\\d+\\.backup$`).test(name);
-    const [file] = await untilPasses(async () => {
-      const files = readdirSync(folder).filter(isComplete);
-      expect(files).not.toEqual([]);
-      return files;
-    });
+    await untilPasses(async () => expect(readdirSync(folder).filter(isComplete)).not.toEqual([]));
 
     const [save, remove, createSecrets, restore] = commandsOf("Restore a backup");
     await cluster.shell(save);
@@ -203,7 +199,7 @@ test(
     await cluster.shell(createSecrets);
     // Three pods leave enough unused volumes for the recovery.
     await cluster.shell("sed -i /^replicas:/d balsa-values.yaml");
-    await cluster.shell(restore, { BACKUP: `/backups/${file}` });
+    await cluster.shell(restore, { BACKUP: "/backups" });
     await settle(3);
     for (const url of urls(3)) expect(await traffic.missingAt(url)).toEqual([]);
   },

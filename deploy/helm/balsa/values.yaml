@@ -16,6 +16,11 @@ fullnameOverride: ""
 # Three nodes tolerate one failure, and five tolerate two. Change it with `helm upgrade`.
 replicas: 3
 
+# The ID that `balsa status` shows. With it, pods with empty volumes never found a new cluster.
+clusterId: ""
+# Founds a cluster although backup.to has backups of the cluster with this ID, which the pods log.
+newClusterAfter: ""
+
 # Stops all pods and keeps their volumes.
 stopped: false
 
@@ -79,7 +84,7 @@ backup:
   caSecret: ""
   # A ReadWriteMany claim, which every pod mounts at /backups.
   existingClaim: ""
-  # The backup that a new cluster starts from. A cluster that exists ignores it.
+  # The backup that a new cluster starts from, or a location for its latest. A cluster that exists ignores it.
   restore: ""
 
 # Both need the Prometheus Operator.

@@ -60,6 +60,12 @@ describe.skipIf(!hasPrograms({ helm: "kubernetes-helm" }, "conda-forge"))("the c
     expect(render(["tls.existingSecret=a,auth.existingSecret=b"]).find("Secret")).toBeUndefined();
   });
 
+  test("pins the cluster, or names the one to give up", () => {
+    const { container } = render(["clusterId=ab12,newClusterAfter=cd34"]);
+    const flags = readFlags(container.args.slice(1), FLAGS);
+    expect([flags.get("cluster-id"), flags.get("new-cluster-after")]).toEqual(["ab12", "cd34"]);
+  });
+
   const renderFile = (values: object) => {
     const file = join(folder, "values.json");
     writeFileSync(file, JSON.stringify(values));

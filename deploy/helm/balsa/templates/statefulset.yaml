@@ -70,6 +70,12 @@ spec:
             {{- with $backup.restore }}
             - {{ printf "--restore=%s" . | quote }}
             {{- end }}
+            {{- with .Values.clusterId }}
+            - {{ printf "--cluster-id=%s" . | quote }}
+            {{- end }}
+            {{- with .Values.newClusterAfter }}
+            - {{ printf "--new-cluster-after=%s" . | quote }}
+            {{- end }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}
