@@ -159,7 +159,12 @@ export class NodeHandle {
     clusterStatus: (_, { timeoutMs }, done) =>
       this.parts.view.status(timeoutMs, (status) => {
         const { rivals } = this.parts.rivalCheck;
-        done(rivals.length === 0 ? status : { ...status, rivals });
+        const backupProblems = this.parts.backupMonitor.problems();
+        done({
+          ...status,
+          ...(rivals.length > 0 && { rivals }),
+          ...(backupProblems.length > 0 && { backupProblems }),
+        });
       }),
     members: (_, { timeoutMs }, done) => this.parts.view.members(timeoutMs, done),
     changeMembers: ({ change }, context, done) =>

@@ -7,6 +7,7 @@ import { configurationAt } from "../machines/raft/context";
 import { raftMachine } from "../machines/raft/raft.machine";
 import type { FatalError } from "../model/errors";
 import { isSameSnapshot } from "../model/types";
+import { BackupMonitor } from "./backups/backup-monitor";
 import { BackupScheduler } from "./backups/backup-scheduler";
 import { BackupSource } from "./backups/backup-source";
 import { Downloads } from "./backups/downloads";
@@ -108,6 +109,7 @@ interface StateParts {
 }
 
 interface BackupParts {
+  readonly backupMonitor: BackupMonitor;
   readonly backupSource: BackupSource;
   readonly downloads: Downloads;
   /** null if this node has no backup schedule. */
@@ -179,6 +181,7 @@ export function assembleNode(
       ...introduction,
       upgradesManually: options.limits.upgradesManually,
       version: options.version,
+      backupWriter: options.backups?.writer,
       naming: announce(options.naming ?? null),
     },
     {
@@ -221,6 +224,7 @@ function listModules(options: NodeSettings, parts: CoreParts, events: NodeEvents
     parts.timeRecorder,
     parts.progress,
     ...(parts.backupScheduler === null ? [] : [parts.backupScheduler]),
+    parts.backupMonitor,
     parts.downloads,
     parts.watches,
     parts.commitNotifier,
@@ -418,7 +422,7 @@ function stateParts(
 
 function backupParts(
   { backups: schedule, clock, identity, limits, log, logger, projection }: NodeSettings,
-  { host, time, view }: ClusterParts,
+  { host, requests, time, view }: ClusterParts,
   { reader }: RequestParts,
 ): BackupParts {
   const source = new BackupSource({ clock, host, identity, limits, projection, reader, time });
@@ -426,7 +430,9 @@ function backupParts(
     ? new BackupScheduler({ clock, host, logger, projection, schedule, source, view })
     : null;
   const downloads = new Downloads({ clock, limits, log, projection, source });
-  return { backupSource: source, downloads, backupScheduler };
+  const common = { clock, host, logger, projection, requests, view };
+  const backupMonitor = new BackupMonitor({ ...common, scheduler: backupScheduler });
+  return { backupMonitor, backupSource: source, downloads, backupScheduler };
 }
 
 function createSnapshotter(options: NodeSettings, host: RaftHost): Snapshotter {
@@ -486,6 +492,7 @@ function inbox(options: NodeSettings, parts: CoreParts, handshake: Handshake): I
     transport: options.transport,
     handshake,
     applier: parts.applier,
+    backupMonitor: parts.backupMonitor,
     changes: parts.changes,
     commitNotifier: parts.commitNotifier,
     comparison: parts.comparison,

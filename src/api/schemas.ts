@@ -265,6 +265,9 @@ export const StatusAnswer = named(
     level_held_manually_by: Type.Optional(
       Type.Array(Count, { description: "Members that wait for `balsa upgrade finish`." }),
     ),
+    backup_problems: Type.Optional(
+      Type.Array(Type.String(), { description: "Why scheduled backups are missing or at risk." }),
+    ),
     rivals: Type.Optional(
       Type.Array(
         responseObject({

@@ -60,6 +60,7 @@ const helloType = object<Hello>({
   upgradesManually: appended(boolean, false),
   // It is written as nil when absent, so that further fields can follow.
   naming: { ...appended(naming, undefined), write: naming.write },
+  backupWriter: appended(orNull(text(HELLO_TEXT_MAX)), undefined),
 });
 
 const REFUSAL_CODES: readonly RefusalCode[] = [

@@ -218,6 +218,7 @@ const report = object<NodeReport>({
   lastLogIndex: index,
   snapshotIndex: orNull(index),
   installing,
+  backupProblem: appended(truncatedText(FAILURE_DETAIL_MAX), undefined),
 });
 
 const outcome: FieldType<Outcome> = {

@@ -33,6 +33,8 @@ export interface Rival {
 export interface ClusterStatus {
   /** Absent if there are none. */
   readonly rivals?: readonly Rival[];
+  /** Why scheduled backups are missing or at risk. Absent if they are not. */
+  readonly backupProblems?: readonly string[];
   /** The command level, which is the cluster's feature version; see `levels.ts`. */
   readonly level: number;
   /** Members that block the next level because they do not support it. */

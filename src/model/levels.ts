@@ -66,6 +66,8 @@ export const MOVE_LEVEL = LEVEL_6;
 /** Removing an account frees its empty leases and sessions. */
 export const REMOVED_OWNER_LEVEL = LEVEL_6;
 
+/** A scheduled backup names its writer, and the leader reports why backups are missing. */
+export const BACKUP_WRITER_LEVEL = LEVEL_6;
 /** The leader reports to its followers that writes have stalled. */
 export const STALL_REPORT_LEVEL = LEVEL_6;
 /** A generated lease ID is a hash of its entry, so it differs between clusters and recoveries. */

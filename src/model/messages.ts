@@ -206,6 +206,8 @@ export interface Hello {
   readonly version: string | null;
   /** The sender's `--name` and the names in its `--peers`. Absent if it has none. */
   readonly naming?: { readonly name: string; readonly listed: readonly string[] } | undefined;
+  /** See `BackupSchedule.writer`. Null without a schedule, and absent from earlier releases. */
+  readonly backupWriter?: string | null | undefined;
 }
 
 /** The reason for refusing a connection. These codes appear in logs and in the status. */
@@ -234,6 +236,8 @@ export interface NodeReport {
   readonly snapshotIndex: LogIndex | null;
   /** The snapshot being received, or null. */
   readonly installing: SnapshotProgress | null;
+  /** Why the leader's backups are missing, if they are. Sent from `BACKUP_WRITER_LEVEL` on. */
+  readonly backupProblem?: string | undefined;
 }
 
 /** The progress of a snapshot transfer. */

@@ -1,13 +1,15 @@
 /** Opens the places where backups are stored, to write, list, restore or verify one. */
-import { randomUUID } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import { rmSync, statSync, writeFileSync } from "node:fs";
 import { open, readdir } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { isIP } from "node:net";
+import { hostname, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { findAllBackups, type ListedBackup, NAME_START } from "../actors/backups/backup-names";
 import type { BackupSchedule } from "../actors/backups/backup-scheduler";
 import type { Logger } from "../actors/runtime/logger";
+import { parseHostAndPort } from "../base/addresses";
 import type { OnProgress, VerifiedBackup } from "../cli/commands/backup";
 import { isBoltFile } from "../etcd/snapshot/bolt-reader";
 import { EtcdSnapshot } from "../etcd/snapshot/snapshot-reader";
@@ -30,13 +32,31 @@ import type { Environment } from "./flags";
 const PROGRESS_INTERVAL_MS = 5000;
 
 /** Throws `bad_flag` if S3 credentials are missing. It does not contact the target. */
-export function openSchedule(config: BackupConfig, environment: Environment): BackupSchedule {
-  const { intervalMs, keep, to } = config;
+export function openSchedule(config: Config, environment: Environment): BackupSchedule | null {
+  if (config.backups === null) return null;
+  const { intervalMs, keep, to } = config.backups;
   const target =
     typeof to === "string"
       ? new BackupDirectory(resolve(to))
       : new BackupBucket(to, readS3Access(environment));
-  return { target, intervalMs, keep };
+  return { target, intervalMs, keep, writer: deriveWriter(config, hostname()) };
+}
+
+/** The default host name of a container, which changes whenever it is recreated. */
+const CONTAINER_ID = /^[0-9a-f]{12}$/;
+
+/**
+ * Hashes what tells a node from one that runs on a copy of its disk: the machine, the directory,
+ * and the host name at which it is reached. The latter has the namespace on Kubernetes. An IP
+ * address is left out, because it can change with every start.
+ */
+export function deriveWriter(
+  { advertiseApi, dataDirectory }: Pick<Config, "advertiseApi" | "dataDirectory">,
+  machine: string,
+): string {
+  const host = parseHostAndPort(advertiseApi ?? "")?.host ?? "";
+  const place = [machine.replace(CONTAINER_ID, ""), resolve(dataDirectory), isIP(host) ? "" : host];
+  return createHash("sha256").update(place.join("\0")).digest("hex").slice(0, 8);
 }
 
 /** Reports missing credentials at once, for a node that may wait long for its peers. */

@@ -199,7 +199,7 @@ function toSetup(config: Config, memoryLimitBytes: number): Omit<NodeSetup, "joi
     history: config,
     limits: { ...limits, upgradesManually: config.upgradesManually },
     storeLimits,
-    backups: config.backups && openSchedule(config.backups, process.env),
+    backups: openSchedule(config, process.env),
     apiAddress: apiAddressOf(config),
     etcdUrl: etcdUrlOf(config),
     version: VERSION,

@@ -501,7 +501,7 @@ export interface NodeRecipe {
   /** How much key history the leader retains. */
   readonly history: HistorySettings;
   /** Gives a node a backup schedule at each boot. `clock` stops when its process does. */
-  readonly backupsOf?: (node: SimulatedNode, clock: Clock) => BackupSchedule;
+  readonly backupsOf?: (node: SimulatedNode, clock: Clock) => BackupSchedule | null;
   /** Replaces the projection, for mutants. */
   readonly makeProjection?: (limits: IdempotencyLimits) => KvProjection;
   /** Replaces the Raft machine, for mutants. */

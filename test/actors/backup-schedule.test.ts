@@ -27,7 +27,7 @@ function scheduling(intervalMs = 10_000) {
     },
     remove: async (name: string) => state.names.splice(state.names.indexOf(name), 1),
   };
-  const host = { isServing: true };
+  const host = { isServing: true, configuration: { voters: [], learners: [] } };
   const projection = { revision: 1, access: { index: 3 }, isRestoring: false };
   const source = {
     open(_, __, done) {
@@ -123,6 +123,15 @@ test("a slow upload logs its progress, and fails only when it stalls", async () 
   await runUntil(19_250 + BACKUP_STALL_MS);
   expect(take()).toEqual([expect.stringContaining("the target has not responded for 120 s")]);
   expect(state.openCount).toBe(0);
+});
+
+test("an upload that outlasts two intervals and a minute is a problem", async () => {
+  const { runUntil, scheduler, state } = scheduling();
+  state.onChunk = never;
+  await runUntil(60_000);
+  expect(scheduler.problem()).toBeNull();
+  await runUntil(61_000);
+  expect(scheduler.problem()).toContain("changes have had no backup");
 });
 
 test("a stop ends the upload and leaves no timer", async () => {

@@ -31,6 +31,61 @@ const metric = ({ running }: SimulatedNode, name: string) =>
   running?.actor.handle.status.metrics().find((one) => one.name === `balsa_backup_${name}`)
     ?.samples[0]?.value;
 
+const problemsOf = ({ running }: SimulatedNode) =>
+  inspect(running?.actor ?? expect.unreachable())
+    .backupMonitor.problems()
+    .join();
+
+describe("missing backups", () => {
+  test("every node reports the leader's failure until a backup succeeds", () => {
+    const { change, kit, store } = scheduled(3);
+    store.fault = (call) => (call === "commit" ? "fail" : null);
+    change("a");
+    kit.run(2500);
+    expect(kit.nodes.map(problemsOf)).toEqual(
+      Array(3).fill("scheduled backups are failing: commit failed"),
+    );
+    store.fault = () => null;
+    kit.run(INTERVAL_MS + 2500);
+    expect(kit.nodes.map(problemsOf)).toEqual(["", "", ""]);
+  });
+
+  test("every node reports a voter without a schedule", () => {
+    const { kit, store } = scheduled(3);
+    store.unscheduled.add(2);
+    kit.kill(2);
+    kit.boot(2);
+    kit.run(3000);
+    for (const node of kit.nodes) expect(problemsOf(node)).toContain("is missing on node 2");
+  });
+});
+
+describe("a cloned disk", () => {
+  test("does not delete the backups of the original", () => {
+    const { change, kit, revisions, store } = scheduled();
+    for (const text of "ab") change(text);
+    store.site = "clone";
+    kit.kill(1);
+    kit.boot(1);
+    for (const text of "cdef") change(text);
+    expect(revisions()).toEqual([6, 5, 2, 1]);
+    expect(problemsOf(kit.leader())).toBe("");
+  });
+
+  test("is reported by the original, which does not rely on its backups", () => {
+    const { change, kit, store } = scheduled();
+    change("a");
+    const name = store.backups[0]?.name.replace(/-000002-.*/, "-000003-19700101T000000Z-r2-i3");
+    store.files.set(`${name}-wclone.backup`, new Uint8Array());
+    change("b");
+    expect(store.backups[0]).toMatchObject({ revision: 2, writer: "home1" });
+    expect(problemsOf(kit.leader())).toContain("probably on a cloned disk");
+    store.files.delete(`${name}-wclone.backup`);
+    change("c");
+    expect(problemsOf(kit.leader())).toBe("");
+  });
+});
+
 describe("the schedule", () => {
   test("takes one backup per interval and keeps the newest", () => {
     const { change, kit, revisions, store } = scheduled();

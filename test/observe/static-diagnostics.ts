@@ -84,6 +84,7 @@ export const healthyDiagnostics = (change: Partial<Diagnostics> = {}): Diagnosti
     slowSyncMs: null,
   },
   quota: null,
+  backupProblems: [],
   alarms: [],
   comparison: null,
   rivals: [],

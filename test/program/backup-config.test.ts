@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BackupDirectory } from "../../src/platform/backup-directory";
 import { readBackups, readS3Access } from "../../src/program/backup-config";
+import { deriveWriter } from "../../src/program/backups";
 
 const read = (flags: Record<string, string>) => readBackups(new Map(Object.entries(flags)));
 
@@ -54,4 +55,12 @@ test("a failed upload to a directory leaves no file", async () => {
   } finally {
     rmSync(folder, { recursive: true });
   }
+});
+
+test("the writer differs for a clone, but not for a new container or IP address", () => {
+  const writer = (machine: string, dataDirectory = "/data", advertiseApi: string | null = null) =>
+    deriveWriter({ advertiseApi, dataDirectory }, machine);
+  const places = [writer("a"), writer("b"), writer("a", "/copy"), writer("a", "/data", "a.test:1")];
+  expect(new Set(places).size).toBe(4);
+  expect(writer("0123456789ab", "/data", "[fd00::1]:1")).toBe(writer("ba9876543210"));
 });

@@ -2,7 +2,7 @@
  * The names of scheduled backups, and which of them to delete. The names are the only record of
  * earlier backups, so a new leader continues from a listing of the target:
  *
- *     balsa-<cluster>-<series>-<sequence>-<time>-r<revision>-i<log index>.backup
+ *     balsa-<cluster>-<series>-<sequence>-<time>-r<revision>-i<log index>-w<writer>.backup
  *
  * Backups are ordered by series and sequence, never by time, because clocks can be wrong.
  */
@@ -25,9 +25,11 @@ export interface StoredBackup extends BackupPosition {
   readonly sequence: number;
   /** When the state was read, in ms since the epoch, rounded down to seconds. */
   readonly wallMs: number;
+  /** See `BackupSchedule.writer`. Null below `BACKUP_WRITER_LEVEL`. */
+  readonly writer: string | null;
 }
 
-const FIELDS = /^balsa-[^-]+-(\d+)-(\d+)-(\d{8}T\d{6}Z)-r(\d+)-i(\d+)\.backup(?=\.|$)/;
+const FIELDS = /^balsa-[^-]+-(\d+)-(\d+)-(\d{8}T\d{6}Z)-r(\d+)-i(\d+)(?:-w(\w+))?\.backup(?=\.|$)/;
 const COMPACT_TIME = /^(....)(..)(..)T(..)(..)(..)Z$/;
 
 /** The start of the names of all backups. */
@@ -45,6 +47,7 @@ export function nextBackup(
   newest: StoredBackup | null,
   { lastIndex, revision }: BackupPosition,
   nowWallMs: number,
+  writer: string | null = null,
 ): StoredBackup {
   const continues = newest !== null && !isBehind({ lastIndex, revision }, newest);
   const series = continues ? newest.series : (newest?.series ?? 0) + 1;
@@ -52,13 +55,14 @@ export function nextBackup(
   const wallMs = Math.floor(nowWallMs / 1000) * 1000;
   const time = new Date(wallMs).toISOString().replaceAll(/[-:]|\.000/g, "");
   const order = `${String(series).padStart(2, "0")}-${String(sequence).padStart(6, "0")}`;
-  const name = `${prefix}${order}-${time}-r${revision}-i${lastIndex}.backup`;
-  return { name, series, sequence, wallMs, revision, lastIndex };
+  const suffix = writer === null ? "" : `-w${writer}`;
+  const name = `${prefix}${order}-${time}-r${revision}-i${lastIndex}${suffix}.backup`;
+  return { name, series, sequence, wallMs, revision, lastIndex, writer };
 }
 
 /** Parses the start of a name. The result has the name without any further suffix. */
 function parseName(text: string): StoredBackup | null {
-  const [name, series, sequence, time = "", revision, lastIndex] = FIELDS.exec(text) ?? [];
+  const [name, series, sequence, time = "", revision, lastIndex, writer] = FIELDS.exec(text) ?? [];
   const wallMs = Date.parse(time.replace(COMPACT_TIME, "$1-$2-$3T$4:$5:$6Z"));
   if (name === undefined || Number.isNaN(wallMs)) return null;
   return {
@@ -68,7 +72,14 @@ function parseName(text: string): StoredBackup | null {
     wallMs,
     revision: Number(revision),
     lastIndex: Number(lastIndex),
+    writer: writer ?? null,
   };
+}
+
+/** Whether a file names a writer that is not among `writers`. */
+export function isForeign(name: string, writers: readonly string[]): boolean {
+  const writer = parseName(name)?.writer ?? null;
+  return writer !== null && !writers.includes(writer);
 }
 
 /** Returns the complete backups among `names`, newest first. Two leaders can share a sequence. */

@@ -4,21 +4,29 @@
  * Every run starts from a listing of the target, so a crash or a new leader neither skips nor
  * repeats a backup. The state is read linearizably after the listing, so it is at least as new as
  * every listed backup. A leader that is deposed during an upload finishes it.
+ *
+ * A cluster that runs on cloned disks has the same ID and state, so only the place where its nodes
+ * run tells it apart. Backups of writers that are not members are never deleted, and never count as
+ * this cluster's. If a member's writer is unknown, its files stay until it connects.
  */
 
 import { gauge, type Metric } from "../../base/metric";
 import { RequestError } from "../../model/errors";
+import { BACKUP_WRITER_LEVEL } from "../../model/levels";
 import type { Backup } from "../../model/request";
+import { membersOf } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
 import type { ClusterView } from "../members/cluster-view";
 import { every, type Interval, type Module } from "../raft/module";
 import type { RaftHost } from "../raft/raft-host";
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";
+import { duration } from "../runtime/phrases";
 import {
   findBackups,
   findExpired,
   isBehind,
+  isForeign,
   namePrefix,
   nextBackup,
   type StoredBackup,
@@ -32,16 +40,18 @@ export interface BackupSchedule {
   readonly intervalMs: number;
   /** How many backups are retained; at least 1. */
   readonly keep: number;
+  /** Identifies where this node runs. It survives restarts, but is not copied with the disk. */
+  readonly writer: string;
 }
 
 export interface BackupSchedulerOptions {
   readonly schedule: BackupSchedule;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly host: Pick<RaftHost, "isServing">;
-  readonly projection: Pick<KvReader, "access" | "isRestoring" | "revision">;
+  readonly host: Pick<RaftHost, "configuration" | "isServing">;
+  readonly projection: Pick<KvReader, "access" | "isRestoring" | "level" | "revision">;
   readonly source: BackupSource;
-  readonly view: Pick<ClusterView, "clusterId">;
+  readonly view: Pick<ClusterView, "backupWriterOf" | "clusterId">;
 }
 
 const CHECK_INTERVAL_MS = 250;
@@ -51,6 +61,8 @@ export const BACKUP_STALL_MS = 120_000;
 /** The delay after a failure doubles within these bounds, and never exceeds the interval. */
 const RETRY_MS_MIN = 5_000;
 const RETRY_MS_MAX = 300_000;
+/** Changes are overdue after two intervals without a backup, but not before this. */
+const OVERDUE_MS_MIN = 60_000;
 
 export class BackupScheduler implements Module {
   readonly #options: BackupSchedulerOptions;
@@ -65,6 +77,12 @@ export class BackupScheduler implements Module {
   #currentAtMs = 0;
   /** The wall time since which this node leads, or null if it does not. */
   #leadsSinceMs: number | null = null;
+  /** Why the last run failed, if it did. */
+  #failure: string | null = null;
+  /** The files that existed when this node became the leader. */
+  #inherited: ReadonlySet<string> | null = null;
+  /** The newest backup that a node outside the cluster has stored since then. */
+  #intruding: string | null = null;
 
   constructor(options: BackupSchedulerOptions) {
     this.#options = options;
@@ -81,7 +99,7 @@ export class BackupScheduler implements Module {
   }
 
   metrics(): readonly Metric[] {
-    const { clock, schedule } = this.#options;
+    const { schedule } = this.#options;
     const failures = gauge("balsa_backup_failures_total", "Failed backup runs", this.#failures);
     const ofEveryNode: readonly Metric[] = [
       { ...failures, type: "counter" },
@@ -89,8 +107,7 @@ export class BackupScheduler implements Module {
     ];
     if (this.#leadsSinceMs === null) return ofEveryNode;
     const newest = this.#newest;
-    const sinceMs = newest ? Math.max(newest.wallMs, this.#currentAtMs) : this.#leadsSinceMs;
-    const ageMs = this.#isCurrent(newest) ? 0 : Math.max(0, clock.wallMs() - sinceMs);
+    const ageMs = this.#ageMs(this.#leadsSinceMs);
     return [
       ...ofEveryNode,
       gauge(
@@ -106,6 +123,25 @@ export class BackupScheduler implements Module {
     ];
   }
 
+  /** Returns why backups are missing or at risk, or null. Only the leader knows. */
+  problem(): string | null {
+    const { clock, schedule } = this.#options;
+    if (this.#leadsSinceMs === null) return null;
+    if (this.#failure !== null) return `scheduled backups are failing: ${this.#failure}`;
+    const ageMs = Math.min(this.#ageMs(this.#leadsSinceMs), clock.wallMs() - this.#leadsSinceMs);
+    if (ageMs > Math.max(2 * schedule.intervalMs, OVERDUE_MS_MIN)) {
+      return `changes have had no backup for ${duration(ageMs)}: raise --backup-every`;
+    }
+    return this.#intruding && describeIntruder(this.#intruding);
+  }
+
+  /** How long changes have been without a backup. */
+  #ageMs(leadsSinceMs: number): number {
+    const newest = this.#newest;
+    const sinceMs = newest ? Math.max(newest.wallMs, this.#currentAtMs) : leadsSinceMs;
+    return this.#isCurrent(newest) ? 0 : Math.max(0, this.#options.clock.wallMs() - sinceMs);
+  }
+
   #check(): void {
     const { clock, host, projection } = this.#options;
     this.#run?.abortIfStalled();
@@ -113,6 +149,9 @@ export class BackupScheduler implements Module {
     if (!host.isServing || projection.isRestoring) {
       // Another leader may store backups meanwhile, so list the target as soon as this node leads.
       this.#leadsSinceMs = null;
+      this.#failure = null;
+      this.#inherited = null;
+      this.#intruding = null;
       this.#dueMs = Number.NEGATIVE_INFINITY;
       return;
     }
@@ -134,11 +173,13 @@ export class BackupScheduler implements Module {
     try {
       this.#dueMs = startedAtMs + (await this.#backUpIfDue(this.#run));
       this.#retryMs = RETRY_MS_MIN;
+      this.#failure = null;
     } catch (error) {
       this.#failures++;
       this.#dueMs = clock.nowMs() + Math.min(this.#retryMs, intervalMs);
       this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MS_MAX);
       const reason = error instanceof Error ? error.message : String(error);
+      this.#failure = reason;
       logger("error", `a scheduled backup failed: ${reason}`, { target: target.location });
     } finally {
       this.#run = null;
@@ -147,16 +188,21 @@ export class BackupScheduler implements Module {
 
   /** Returns the time until the next run. */
   async #backUpIfDue(run: BackupRun): Promise<number> {
-    const { clock, logger, schedule, source, view } = this.#options;
+    const { clock, logger, projection, schedule, source, view } = this.#options;
     const prefix = namePrefix(view.clusterId);
-    const newest = findBackups(await run.list(prefix))[0] ?? null;
+    const names = await run.list(prefix);
+    this.#detectIntruder(names);
+    const newest = findBackups(this.#selectOwn(names))[0] ?? null;
     this.#newest = newest;
     const backup = await new Promise<Backup | RequestError>((resolve) =>
       source.open(null, READ_TIMEOUT_MS, resolve),
     );
     // This node has lost its quorum, which is not a failure of backups. The next leader continues.
     if (backup instanceof RequestError) return RETRY_MS_MIN;
-    const stored = nextBackup(prefix, newest, backup, clock.wallMs());
+    const writer = projection.level >= BACKUP_WRITER_LEVEL ? schedule.writer : null;
+    // The name follows those of all writers, because a former member's backups are older.
+    const last = findBackups(names)[0] ?? null;
+    const stored = nextBackup(prefix, last, backup, clock.wallMs(), writer);
     try {
       const waitMs = newest === null || isBehind(backup, newest) ? 0 : this.#waitMsAfter(newest);
       if (waitMs > 0) return waitMs;
@@ -166,10 +212,30 @@ export class BackupScheduler implements Module {
       backup.release();
     }
     this.#newest = stored;
-    for (const name of findExpired(await run.list(prefix), stored, schedule.keep)) {
+    for (const name of findExpired(
+      this.#selectOwn(await run.list(prefix)),
+      stored,
+      schedule.keep,
+    )) {
       await run.remove(name);
     }
     return schedule.intervalMs;
+  }
+
+  #selectOwn(names: readonly string[]): readonly string[] {
+    const { host, schedule, view } = this.#options;
+    const peers = membersOf(host.configuration).flatMap(({ id }) => view.backupWriterOf(id) ?? []);
+    return names.filter((name) => !isForeign(name, [schedule.writer, ...peers]));
+  }
+
+  #detectIntruder(names: readonly string[]): void {
+    this.#inherited ??= new Set(names);
+    const known = new Set([...this.#inherited, ...this.#selectOwn(names)]);
+    const intruding = findBackups(names).find(({ name }) => !known.has(name))?.name ?? null;
+    if (intruding !== null && intruding !== this.#intruding) {
+      this.#options.logger("warn", describeIntruder(intruding));
+    }
+    this.#intruding = intruding;
   }
 
   /** A backup from the future was named by a wrong clock, and must not delay the next one. */
@@ -179,3 +245,7 @@ export class BackupScheduler implements Module {
     return schedule.intervalMs - Math.abs(clock.wallMs() - newest.wallMs);
   }
 }
+
+const describeIntruder = (name: string): string =>
+  `a node outside this cluster, probably on a cloned disk, has stored the backup ${name}: ` +
+  "give it another --backup-to, and delete its backups";

@@ -9,6 +9,7 @@ import { RequestError } from "../../model/errors";
 import type {
   AppendEntries,
   Hello,
+  NodeReport,
   PeerMessage,
   PeerRequest,
   PeerResponse,
@@ -16,6 +17,7 @@ import type {
 } from "../../model/messages";
 import type { LogIndex, NodeId } from "../../model/types";
 import type { LogStore } from "../../store/ports";
+import type { BackupMonitor } from "../backups/backup-monitor";
 import type { Departures } from "../enrollment/departures";
 import type { ProgressMonitor } from "../health/progress-monitor";
 import type { ReplicationLag } from "../health/replication-lag";
@@ -38,6 +40,7 @@ import type { Proposals } from "../writes/proposals";
 
 export interface InboxOptions {
   readonly applier: Applier;
+  readonly backupMonitor: Pick<BackupMonitor, "toReport">;
   readonly departures: Pick<Departures, "consent">;
   readonly changes: MemberChanges;
   readonly commitNotifier: CommitNotifier;
@@ -65,6 +68,11 @@ export class Inbox {
 
   constructor(options: InboxOptions) {
     this.#options = options;
+  }
+
+  #report(): NodeReport {
+    const { backupMonitor, view } = this.#options;
+    return { ...view.ownReport(), ...backupMonitor.toReport() };
   }
 
   /** Throws `MalformedError` for an invalid message, which closes the link. */
@@ -121,7 +129,7 @@ export class Inbox {
     from: NodeId,
     { id, request, timeoutMs }: { id: number; request: PeerRequest; timeoutMs: number },
   ): void {
-    const { changes, comparison, proposals, reads, transfers, view } = this.#options;
+    const { changes, comparison, proposals, reads, transfers } = this.#options;
     const respond = (response: PeerResponse) => this.#respond(from, id, response);
     const forwarded = <Result>(
       toResponse: (result: Result) => PeerResponse,
@@ -155,7 +163,7 @@ export class Inbox {
         break;
       }
       case "report":
-        respond({ type: "report", report: view.ownReport() });
+        respond({ type: "report", report: this.#report() });
         break;
       case "stateMarks":
         respond({ type: "stateMarks", marks: comparison.marks() });

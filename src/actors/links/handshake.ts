@@ -28,6 +28,7 @@ interface Introduction extends AdvertisedInfo {
   readonly quotaBytes?: number | null;
   readonly upgradesManually?: boolean;
   readonly naming?: Hello["naming"];
+  readonly backupWriter?: string | undefined;
 }
 
 interface HandshakeState {
@@ -81,6 +82,7 @@ export class Handshake {
       quotaBytes: this.#introduction.quotaBytes ?? null,
       version: this.#introduction.version ?? null,
       ...(this.#introduction.naming && { naming: this.#introduction.naming }),
+      backupWriter: this.#introduction.backupWriter ?? null,
     };
   }
 

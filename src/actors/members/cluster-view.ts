@@ -27,6 +27,7 @@ interface Contact {
   checksForwardedAdminRequests?: boolean;
   sessionKey?: string | null;
   version?: string | null;
+  backupWriter?: Hello["backupWriter"];
 }
 
 export interface ClusterViewOptions {
@@ -90,6 +91,7 @@ export class ClusterView implements Module {
       checksForwardedAdminRequests,
       sessionKey,
       version: hello.version,
+      backupWriter: hello.backupWriter,
     });
     this.lastContactMs.set(hello.nodeId, this.#options.clock.nowMs());
   }
@@ -99,6 +101,11 @@ export class ClusterView implements Module {
     return membersOf(this.#options.host.configuration)
       .map(({ id }) => this.#contacts.get(id)?.sessionKey)
       .filter((key) => key !== undefined);
+  }
+
+  /** Returns null if the peer has no backup schedule, and undefined if that is unknown. */
+  backupWriterOf(id: NodeId): Hello["backupWriter"] {
+    return this.#contacts.get(id)?.backupWriter;
   }
 
   /** Whether the peer advertised that it authorizes membership changes and transfers. */

@@ -56,6 +56,8 @@ export interface Diagnostics {
   /** Whether authentication is enabled. */
   readonly needsAccounts: boolean;
   readonly store: { readonly keys: number; readonly revision: Revision };
+  /** Why scheduled backups are missing or at risk. */
+  readonly backupProblems: readonly string[];
 }
 
 /** Status that comes from the node's handle rather than its modules. */
@@ -106,5 +108,6 @@ export function collectDiagnostics(
     rivals: parts.rivalCheck.rivals,
     needsAccounts: projection.access.isEnabled,
     store: { keys: projection.size, revision: projection.revision },
+    backupProblems: parts.backupMonitor.problems(),
   };
 }

@@ -102,6 +102,7 @@ function renderStatus(status: StatusAnswer, output: Pick<Context, "paint" | "ter
     head +
     table +
     describeRivals(status, paint) +
+    describeBackups(status, paint) +
     describeVersions(nodes) +
     describeQuota(status, paint) +
     describeUpgrade(status)
@@ -114,6 +115,9 @@ function describeRivals({ rivals = [] }: StatusAnswer, paint: Paint): string {
   const warning = escapeControls(`These nodes in --peers belong to a rival cluster: ${peers}.`);
   return `\n${paint("red", warning)}\nClients may see different data. Run balsa why.\n`;
 }
+
+const describeBackups = ({ backup_problems: problems = [] }: StatusAnswer, paint: Paint): string =>
+  problems.map((problem) => `\n${paint("red", `Warning: ${escapeControls(problem)}`)}\n`).join("");
 
 function describeQuota({ quota }: StatusAnswer, paint: Paint): string {
   if (quota === undefined || quota.state === "ok") return "";

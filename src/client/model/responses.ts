@@ -336,6 +336,8 @@ export interface StatusAnswer {
   level_held_back_by?: number[];
   /** Members that wait for `balsa upgrade finish`. */
   level_held_manually_by?: number[];
+  /** Why scheduled backups are missing or at risk. */
+  backup_problems?: string[];
   /** Nodes in `--peers` that belong to a rival cluster. Absent if there are none. */
   rivals?: {
     name: string;
@@ -364,6 +366,7 @@ export const isStatusAnswer: is.Shape<StatusAnswer> = is.shape(
     level: is.optional(is.number),
     level_held_back_by: is.optional(is.listOf(is.number)),
     level_held_manually_by: is.optional(is.listOf(is.number)),
+    backup_problems: is.optional(is.listOf(is.string)),
     rivals: is.optional(
       is.listOf(is.object({ name: is.string, peer_address: is.string, cluster_id: is.string })),
     ),

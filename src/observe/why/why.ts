@@ -72,6 +72,7 @@ export function explain(evidence: HealthInputs): HealthReport {
     ...explainBudgets(evidence),
     ...explainMembership(evidence),
     ...explainCertificates(evidence),
+    ...explainBackups(evidence),
     ...explainAccess(evidence),
     // Last, because a past event is less severe than a current problem.
     ...(evidence.damage ?? []),
@@ -234,6 +235,11 @@ const explainCertificates = ({ certificates, diagnostics }: HealthInputs): reado
       numbers: { expiry_ms: certificate.expiryMs },
     };
   });
+
+function explainBackups({ diagnostics: { backupProblems } }: HealthInputs): readonly HealthCheck[] {
+  if (backupProblems.length === 0) return [];
+  return [{ about: "backups", ok: false, says: backupProblems.join("; "), numbers: {} }];
+}
 
 interface LeaderFact extends HealthCheck {
   readonly id: NodeId | null;

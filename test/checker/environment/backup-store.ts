@@ -20,14 +20,21 @@ export class BackupStore {
   readonly files = new Map<string, Uint8Array>();
   /** The names of all complete uploads, oldest first. */
   readonly uploads: string[] = [];
+  /** The nodes that start without a schedule. */
+  readonly unscheduled = new Set<number>();
+  /** Where the nodes run. Nodes that start with another value act like clones of their disks. */
+  site = "home";
   fault: (call: TargetCall) => TargetFault = () => null;
   delayMs: () => number = () => 5;
 
   constructor(
     private readonly cluster: SimulatedCluster,
-    readonly settings: Omit<BackupSchedule, "target">,
+    readonly settings: Omit<BackupSchedule, "target" | "writer">,
   ) {
-    const backupsOf = (_: unknown, clock: Clock) => ({ ...settings, target: this.#connect(clock) });
+    const backupsOf = ({ id }: { readonly id: number }, clock: Clock) =>
+      this.unscheduled.has(id)
+        ? null
+        : { ...settings, target: this.#connect(clock), writer: `${this.site}${id}` };
     Object.assign(cluster.recipe, { backupsOf });
   }
 

@@ -70,7 +70,10 @@ export class EarlierVersion {
 const announcing = (transport: Transport, fields: Partial<Hello>): Transport => ({
   ...transport,
   start: (handlers) =>
-    transport.start({ ...handlers, hello: () => ({ ...handlers.hello(), ...fields }) }),
+    transport.start({
+      ...handlers,
+      hello: () => ({ ...handlers.hello(), backupWriter: undefined, ...fields }),
+    }),
 });
 
 /** Wraps a leader's log so that entries carry its wall-clock time, made monotonic. */

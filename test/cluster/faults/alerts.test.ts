@@ -44,6 +44,7 @@ const RAISED_BY = {
   manyConnections: ["BalsaFileDescriptorsLow"],
   wrongValue: ["BalsaStatesDiffer"],
   lostBackupFolder: ["BalsaBackupFailing", "BalsaBackupTooOld"],
+  missingBackupFlag: ["BalsaBackupNotScheduled"],
   shortCertificate: ["BalsaCertificateExpiring"],
   otherBuild: ["BalsaVersionsDiffer"],
 } as const;
@@ -162,6 +163,31 @@ describe.skipIf(!hasPrometheus)("Prometheus", () => {
         },
       });
     }));
+
+  test("alerts on a node that lacks the backup flags of the others", () =>
+    withCluster(
+      { size: 2, flags: (folder) => ["--backup-to", join(folder, "backups")] },
+      async (cluster) => {
+        await using prometheus = await scrape(cluster);
+        const { flags } = cluster.node(2).options;
+        const restartWith = async (flags: readonly string[]) => {
+          await cluster.node(2).kill();
+          cluster.restarted(cluster.node(2), { flags });
+        };
+        await expectAlerts(prometheus, RAISED_BY.missingBackupFlag, {
+          cause: () => restartWith([]),
+          async cure() {
+            await eventually("why to report it", EVENT_MS_MAX, async () => {
+              const response = await fetch(`http://127.0.0.1:${cluster.node(2).apiPort}/v1/why`);
+              return (await response.text()).includes("--backup-to is missing on node 2") || null;
+            });
+            const { out } = await balsa([cluster.node(2)], ["status"]);
+            expect(out).toContain("--backup-to is missing on node 2");
+            await restartWith(flags);
+          },
+        });
+      },
+    ));
 
   test("alerts on a lost node, a lost quorum, leader changes and mixed builds", () =>
     withCluster({}, async (cluster) => {

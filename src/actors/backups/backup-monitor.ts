@@ -1,0 +1,104 @@
+/**
+ * Finds out why backups are missing, on every node. Only the leader takes backups, so the others
+ * poll it for its problem. The handshake shows which members have no schedule.
+ */
+import { BACKUP_WRITER_LEVEL } from "../../model/levels";
+import type { Hello, NodeReport, PeerResponse } from "../../model/messages";
+import type { NodeId } from "../../model/types";
+import type { KvReader } from "../../store/kv/kv-reader";
+import type { ClusterView } from "../members/cluster-view";
+import { every, type Interval, type Module } from "../raft/module";
+import type { RaftHost } from "../raft/raft-host";
+import type { PeerRequests } from "../requests/peer-requests";
+import type { Clock } from "../runtime/clock";
+import type { Logger } from "../runtime/logger";
+import { formatNodes } from "../runtime/phrases";
+import type { BackupScheduler } from "./backup-scheduler";
+
+export interface BackupMonitorOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly host: Pick<RaftHost, "configuration" | "context" | "roleStatus">;
+  readonly projection: Pick<KvReader, "level">;
+  readonly requests: Pick<PeerRequests, "send">;
+  /** null if this node has no backup schedule. */
+  readonly scheduler: Pick<BackupScheduler, "problem"> | null;
+  readonly view: Pick<ClusterView, "backupWriterOf">;
+}
+
+const POLL_INTERVAL_MS = 2000;
+
+export class BackupMonitor implements Module {
+  readonly #options: BackupMonitorOptions;
+  readonly #interval: Interval;
+  #reported: { readonly leaderId: NodeId; readonly problem: string | undefined } | null = null;
+  #loggedGap: string | null = null;
+
+  constructor(options: BackupMonitorOptions) {
+    this.#options = options;
+    this.#interval = every(options.clock, POLL_INTERVAL_MS, () => this.#poll());
+  }
+
+  start(): void {
+    if (this.#options.scheduler !== null) this.#interval.start();
+  }
+
+  /** A cluster without backups runs no timer. */
+  onPeerHello({ backupWriter }: Hello): void {
+    if (backupWriter) this.#interval.start();
+  }
+
+  stop(): void {
+    this.#interval.stop();
+  }
+
+  /** Everything that keeps changes from being backed up, as sentences. */
+  problems(): readonly string[] {
+    const { host, scheduler } = this.#options;
+    const reported = this.#reported;
+    const ofLeader = reported?.leaderId === host.roleStatus.leaderId ? reported.problem : null;
+    return [scheduler?.problem() ?? ofLeader, this.#describeGap()].flatMap((text) => text ?? []);
+  }
+
+  /** This node's part of its report to peers. */
+  toReport(): Pick<NodeReport, "backupProblem"> {
+    const { projection, scheduler } = this.#options;
+    const backupProblem = projection.level >= BACKUP_WRITER_LEVEL ? scheduler?.problem() : null;
+    return backupProblem ? { backupProblem } : {};
+  }
+
+  /** Names the voters without a schedule, if others have one. Unknown voters count as neither. */
+  #describeGap(): string | null {
+    const { host, scheduler, view } = this.#options;
+    const voters = host.configuration.voters.map(({ id }) => id);
+    const hasSchedule = (id: NodeId) => {
+      if (id === host.context.id) return scheduler !== null;
+      const writer = view.backupWriterOf(id);
+      return writer === undefined ? undefined : writer !== null;
+    };
+    const lacking = voters.filter((id) => hasSchedule(id) === false);
+    if (lacking.length === 0 || !voters.some(hasSchedule)) return null;
+    const effect = lacking.some((id) => id === host.roleStatus.leaderId)
+      ? "no backups are taken"
+      : "backups will stop if the leader changes";
+    const cause = `--backup-to is missing on ${formatNodes(lacking)}`;
+    return `${effect}, because ${cause}: give every node the same backup flags`;
+  }
+
+  #poll(): void {
+    const { host, logger, requests, view } = this.#options;
+    const gap = this.#describeGap();
+    if (gap !== null && gap !== this.#loggedGap) logger("warn", gap);
+    this.#loggedGap = gap;
+    const { leaderId } = host.roleStatus;
+    if (leaderId === null || leaderId === host.context.id || !view.backupWriterOf(leaderId)) {
+      this.#reported = null;
+      return;
+    }
+    const end = (response: PeerResponse | null) => {
+      if (response?.type !== "report") return;
+      this.#reported = { leaderId, problem: response.report.backupProblem };
+    };
+    requests.send(leaderId, { type: "report" }, { timeoutMs: POLL_INTERVAL_MS, end });
+  }
+}
