@@ -180,6 +180,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The {{ $labels.use }} certificate of {{ $labels.instance }}, or its CA, expires in {{ $value | humanizeDuration }}."
+      - alert: BalsaNodeReplacedItself
+        expr: balsa_recent_self_replacements > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} replaced itself, because its data was damaged."
       - alert: BalsaVersionsDiffer
         expr: count by (namespace, job) (count by (namespace, job, version) (balsa_build_info)) > 1
         for: 1h

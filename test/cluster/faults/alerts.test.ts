@@ -46,6 +46,7 @@ const RAISED_BY = {
   lostBackupFolder: ["BalsaBackupFailing", "BalsaBackupTooOld"],
   missingBackupFlag: ["BalsaBackupNotScheduled"],
   shortCertificate: ["BalsaCertificateExpiring"],
+  damagedDisk: ["BalsaNodeReplacedItself"],
   otherBuild: ["BalsaVersionsDiffer"],
 } as const;
 const ALERTS = Object.values(RAISED_BY).flat();
@@ -233,6 +234,20 @@ describe.skipIf(!hasPrometheus)("Prometheus", () => {
           });
           await restartAs(undefined);
         },
+      });
+    }));
+
+  test("alerts on a node that has replaced itself", () =>
+    NamedNodes.run(async (nodes) => {
+      nodes.start("abc");
+      await nodes.settled("abc");
+      await using prometheus = await Prometheus.scraping([nodes.portsOf("c").api]);
+      await expectAlerts(prometheus, RAISED_BY.damagedDisk, {
+        async cause() {
+          await nodes.corrupt("c", "identity");
+          nodes.start("c", "abc");
+        },
+        cure: () => nodes.clearDamageRecords("c"),
       });
     }));
 
