@@ -111,7 +111,8 @@ export function findAllBackups(names: readonly string[]): readonly ListedBackup[
     ...backup,
     cluster: backup.name.split("-")[1] ?? "",
   }));
-  return [...Map.groupBy(listed, ({ cluster }) => cluster).values()]
+  return [...new Set(listed.map(({ cluster }) => cluster))]
+    .map((cluster) => listed.filter((backup) => backup.cluster === cluster))
     .sort(([a], [b]) => (b?.wallMs ?? 0) - (a?.wallMs ?? 0))
     .flat();
 }
