@@ -12,6 +12,8 @@ test.each([
   ["node 1 is 12 entries behind node 12", "node a is 12 entries behind node kv-1"],
   ["no vote from nodes 1, 2 and 12, which", "no vote from nodes a, 2 and kv-1, which"],
   ["forwarded to node 1, 12 in progress", "forwarded to node a, 12 in progress"],
+  ["node 1-eu and node 12.kv are behind node 1.", "node 1-eu and node 12.kv are behind node a."],
+  ["nodes 2 and 1-eu", "nodes 2 and 1-eu"],
   ["node 7 was removed", "node 7 was removed"],
   [`node 12 refuses: ${FOREIGN}`, `node kv-1 refuses: ${FOREIGN}`],
 ])("%s", (message, expected) => {
