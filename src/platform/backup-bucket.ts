@@ -1,6 +1,6 @@
 /** Backups in an S3 bucket. */
 import type { BackupTarget } from "../actors/backups/backup-target";
-import { readElements, type S3Access, S3Client, S3Error } from "./s3-client";
+import { readBody, readElements, type S3Access, S3Client, S3Error } from "./s3-client";
 
 /** The parts of `s3://bucket/path`. The path has no leading slash. */
 export interface S3Location {
@@ -28,7 +28,7 @@ export class BackupBucket implements BackupTarget {
   async list(prefix: string): Promise<readonly string[]> {
     const names: string[] = [];
     let token: string | undefined;
-    do {
+    for (;;) {
       const query = {
         "list-type": "2",
         prefix: this.#folder + prefix,
@@ -36,10 +36,15 @@ export class BackupBucket implements BackupTarget {
       };
       const xml = await this.#client.readXml({ method: "GET", key: "", query }, "ListBucketResult");
       for (const key of readElements(xml, "Key")) names.push(key.slice(this.#folder.length));
-      const isTruncated = readElements(xml, "IsTruncated")[0] === "true";
-      token = isTruncated ? readElements(xml, "NextContinuationToken")[0] : undefined;
-    } while (token);
-    return names;
+      if (readElements(xml, "IsTruncated")[0] !== "true") return names;
+      const [next] = readElements(xml, "NextContinuationToken");
+      // The newest backups are listed last, so a partial listing would hide them.
+      if (!next || next === token) {
+        const detail = `${this.location} is listed only in part: the service must support ListObjectsV2`;
+        throw new S3Error("IncompleteListing", detail);
+      }
+      token = next;
+    }
   }
 
   /** S3 shows an object only once it is complete. */
@@ -123,7 +128,7 @@ export async function* downloadObject(
   access: S3Access,
   onSize: (bytes: number) => void,
 ): AsyncGenerator<Uint8Array, void> {
-  const { body, headers } = await new S3Client(bucket, access).send({ method: "GET", key: path });
-  onSize(Number(headers.get("content-length")));
-  if (body !== null) yield* body;
+  const response = await new S3Client(bucket, access).send({ method: "GET", key: path });
+  onSize(Number(response.headers.get("content-length")));
+  yield* readBody(response);
 }

@@ -37,7 +37,7 @@ const ADVICE: readonly (readonly [code: RegExp, advice: string])[] = [
   [/SELF_SIGNED|UNABLE_TO_(GET|VERIFY)/, "for a private CA, set NODE_EXTRA_CA_CERTS to its file"],
   [/^(InvalidAccessKeyId|SignatureDoesNotMatch)$/, "check the access key ID and the secret"],
   [/^(ExpiredToken|InvalidToken)/, "check the session token"],
-  [/^AccessDenied$/, "the account must be allowed to list, get, put and delete objects"],
+  [/^(AccessDenied|HTTP 403)$/, "the account must be allowed to list, get, put and delete objects"],
   [/^NoSuchBucket$/, "create the bucket, or correct its name"],
   [/Redirect|^AuthorizationHeaderMalformed$|^HTTP 3/, "check S3_REGION and S3_ENDPOINT"],
   [/^RequestTimeTooSkewed$/, "correct this machine's clock"],
@@ -66,25 +66,19 @@ export class S3Client {
   }
 
   /** Returns a successful response. Throws `S3Error`. */
-  async send(request: S3Request): Promise<Response> {
-    for (const delayMs of RETRY_DELAYS_MS) {
-      try {
-        return await this.#sendOnce(request);
-      } catch (error) {
-        if (!(error instanceof S3Error && error.isTransient)) throw error;
-        await setTimeout(delayMs);
-      }
-    }
-    return this.#sendOnce(request);
+  send(request: S3Request): Promise<Response> {
+    return withRetries(() => this.#sendOnce(request));
   }
 
   /** Returns the XML of a response, which must be a `root` element. Throws `S3Error`. */
-  async readXml(request: S3Request, root: string): Promise<string> {
-    const response = await this.send(request);
-    const xml = await response.text();
-    // The completion of an upload can fail after its status of 200 was sent.
-    if (!xml.includes(`<${root}`)) throw this.#toError(request, response, xml);
-    return xml;
+  readXml(request: S3Request, root: string): Promise<string> {
+    return withRetries(async () => {
+      const response = await this.#sendOnce(request);
+      const xml = await readText(response);
+      // The completion of an upload can fail after its status of 200 was sent.
+      if (!xml.includes(`<${root}`)) throw this.#toError(request, response, xml);
+      return xml;
+    });
   }
 
   async #sendOnce(request: S3Request): Promise<Response> {
@@ -103,7 +97,7 @@ export class S3Client {
       })
       .finally(() => clearTimeout(timer));
     if (response.ok) return response;
-    throw this.#toError(request, response, await response.text());
+    throw this.#toError(request, response, await readText(response));
   }
 
   #toUrl({ key, query = {} }: S3Request): URL {
@@ -150,12 +144,41 @@ export class S3Client {
 
   #toError({ key, method }: S3Request, { headers, status }: Response, xml: string): S3Error {
     const [code = `HTTP ${status}`] = readElements(xml, "Code");
-    const [message = "the response is not an S3 document"] = readElements(xml, "Message");
+    const fallback = xml === "" ? "the response has no body" : "the response is not an S3 document";
+    const [message = fallback] = readElements(xml, "Message");
     const region = headers.get("x-amz-bucket-region") ?? readElements(xml, "Region")[0];
     const moved = region && region !== this.#region ? ` (the bucket is in ${region})` : "";
     const detail = `${method} ${this.#bucketUrl}/${key}: ${message.replace(/\.$/, "")}${moved}`;
     return new S3Error(code, detail, status >= 500 || status === 429);
   }
+}
+
+async function withRetries<Result>(attempt: () => Promise<Result>): Promise<Result> {
+  for (const delayMs of RETRY_DELAYS_MS) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!(error instanceof S3Error && error.isTransient)) throw error;
+      await setTimeout(delayMs);
+    }
+  }
+  return attempt();
+}
+
+/** Yields the body of a response. Throws `S3Error` if it is incomplete. */
+export async function* readBody({ body, url }: Response): AsyncGenerator<Uint8Array, void> {
+  try {
+    if (body !== null) yield* body;
+  } catch (error) {
+    const code = error instanceof Error && "code" in error ? String(error.code) : "IncompleteBody";
+    throw new S3Error(code, `the response from ${new URL(url).origin} was interrupted`, true);
+  }
+}
+
+async function readText(response: Response): Promise<string> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of readBody(response)) chunks.push(chunk);
+  return Buffer.concat(chunks).toString();
 }
 
 const ALGORITHM = "AWS4-HMAC-SHA256";

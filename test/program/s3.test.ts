@@ -27,6 +27,8 @@ const listing = (keys: readonly string[], extra = "") =>
   new Response(
     `<ListBucketResult><Key>${keys.join("</Key><Key>")}</Key>${extra}</ListBucketResult>`,
   );
+const TRUNCATED = "<IsTruncated>true</IsTruncated>";
+const MORE = `${TRUNCATED}<NextContinuationToken>+/=</NextContinuationToken>`;
 const failure = (code: string, status: number) =>
   new Response(`<Error><Code>${code}</Code><Message>No.</Message></Error>`, { status });
 
@@ -80,8 +82,7 @@ test("aborts an upload whose completion fails with a status of 200", async () =>
 });
 
 test("lists all pages, and repeats a request after a transient error", async () => {
-  const more = "<IsTruncated>true</IsTruncated><NextContinuationToken>+/=</NextContinuationToken>";
-  const responses = [failure("SlowDown", 503), listing(["p/a&amp;&#39;&#x41;"], more)];
+  const responses = [failure("SlowDown", 503), listing(["p/a&amp;&#39;&#x41;"], MORE)];
   const { open } = serve(
     (_, url) => responses.shift() ?? listing([`p/${url.searchParams.get("continuation-token")}`]),
   );
@@ -92,6 +93,9 @@ test.each([
   [() => failure("NoSuchBucket", 404), /NoSuchBucket: GET http.*\/b\/: No; create the bucket/],
   [() => failure("SignatureDoesNotMatch", 403), /check the access key ID and the secret/],
   [() => new Response("<html>"), /HTTP 200: .* not an S3 document/],
+  [() => new Response(null, { status: 403 }), /HTTP 403: .* no body; the account must be allowed/],
+  [() => listing(["p/a"], TRUNCATED), /IncompleteListing: s3:\/\/b\/p\/ is listed only in part/],
+  [() => listing(["p/a"], MORE), /IncompleteListing/],
   [
     () => new Response(null, { status: 301, headers: { "x-amz-bucket-region": "eu-west-1" } }),
     /the bucket is in eu-west-1\); check S3_REGION/,
@@ -103,6 +107,27 @@ test.each([
 test("a failed download names its cause", async () => {
   const { variables } = serve(() => failure("InvalidAccessKeyId", 403));
   await expect(verifyBackup("s3://b/x", variables, () => {})).rejects.toThrow("InvalidAccessKeyId");
+});
+
+test("an interrupted response names its cause, and a listing is repeated", async () => {
+  let requests = 0;
+  using server = Bun.listen({
+    hostname: "127.0.0.1",
+    port: 0,
+    socket: {
+      data(socket) {
+        requests++;
+        socket.end("HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\n<ListBucketResult>");
+      },
+    },
+  });
+  const { open, variables } = serve(() => listing([]));
+  const endpoint = { S3_ENDPOINT: `http://127.0.0.1:${server.port}` };
+  const message = /S3 error \w+: .*127\.0\.0\.1/;
+  await expect(open(endpoint).list("")).rejects.toThrow(message);
+  expect(requests).toBe(3);
+  const verified = verifyBackup("s3://b/x", { ...variables, ...endpoint }, () => {});
+  await expect(verified).rejects.toThrow(message);
 });
 
 test("verifies the latest backup under a prefix, without a temporary folder", async () => {
