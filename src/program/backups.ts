@@ -6,7 +6,12 @@ import { isIP } from "node:net";
 import { hostname, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setImmediate } from "node:timers/promises";
-import { findAllBackups, type ListedBackup, NAME_START } from "../actors/backups/backup-names";
+import {
+  findAllBackups,
+  findFork,
+  type ListedBackup,
+  NAME_START,
+} from "../actors/backups/backup-names";
 import type { BackupSchedule } from "../actors/backups/backup-scheduler";
 import type { Logger } from "../actors/runtime/logger";
 import { parseHostAndPort } from "../base/addresses";
@@ -160,7 +165,8 @@ function isDirectory(path: string): boolean {
 
 /**
  * Revisions grow across restores. If an older backup has a higher one, the newest is from a cluster
- * that started empty or lost writes, and only the operator knows which of the two is wanted.
+ * that started empty or lost writes, and only the operator knows which of the two is wanted. The
+ * same holds if a clone has stored backups under the cluster's ID.
  */
 function chooseLatest(location: string, backups: readonly LocatedBackup[]): LocatedBackup {
   const [newest] = backups;
@@ -168,11 +174,16 @@ function chooseLatest(location: string, backups: readonly LocatedBackup[]): Loca
     throw new StartupError("data_unreadable", `${location} has no scheduled backups: name a file`);
   }
   const highest = backups.reduce((best, one) => (one.revision > best.revision ? one : best));
-  if (highest === newest) return newest;
+  const fork = findFork(backups.filter(({ cluster }) => cluster === newest.cluster));
+  if (highest === newest && fork === null) return newest;
+  const conflict =
+    highest === newest && fork !== null
+      ? `${fork.behind.path} does not continue ${fork.ahead.path}, so one may be from a clone`
+      : `${highest.path} has a higher revision`;
   throw new StartupError(
     "data_unreadable",
     `${location} has backups of different histories: the newest is ${newest.path}, but ` +
-      `${highest.path} has a higher revision; name the file that you want`,
+      `${conflict}; name the file that you want`,
   );
 }
 

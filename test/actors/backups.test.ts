@@ -1,6 +1,7 @@
 /** The backup schedule, its metrics, and backups at an earlier revision. */
 import { drainMicrotasks } from "bun:jsc";
 import { describe, expect, test } from "bun:test";
+import { findFork } from "../../src/actors/backups/backup-names";
 import { RequestError } from "../../src/model/errors";
 import { textToKey } from "../../src/model/key";
 import type { Backup } from "../../src/model/request";
@@ -83,6 +84,19 @@ describe("a cloned disk", () => {
     store.files.delete(`${name}-wclone.backup`);
     change("c");
     expect(problemsOf(kit.leader())).toBe("");
+  });
+
+  test("that is ahead makes an idle original store one backup, which reveals the fork", () => {
+    const { change, kit, store } = scheduled();
+    change("a");
+    const name = store.backups[0]?.name.replace(/-000002-.*/, "-000003-19700101T000000Z-r50-i60");
+    store.files.set(`${name}-wclone.backup`, new Uint8Array());
+    kit.run(3 * INTERVAL_MS);
+    expect(store.uploads).toHaveLength(3);
+    expect(findFork(store.backups)).toMatchObject({
+      ahead: { writer: "clone" },
+      behind: { writer: "home1", revision: 1 },
+    });
   });
 });
 

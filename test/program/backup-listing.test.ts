@@ -62,3 +62,16 @@ test("a directory stands for its latest backup, unless an older one has more wri
   expect(err).toMatch(new RegExp(`${EMPTY}, but .*${RESTORED} has a higher revision`));
   expect((await verify([])).err).toContain("has no scheduled backups");
 });
+
+test("a location where a clone has stored backups has no latest one", async () => {
+  const verify = (names: string[]) => new TestCli().run(["backup", "verify", folderWith(names)]);
+  const named = (order: string, revision: number, writer: string) =>
+    `balsa-aa-${order}-20260301T000000Z-r${revision}-i${revision}-w${writer}.backup`;
+  const [first, ahead] = [named("01-000001", 8, "one"), named("01-000002", 50, "two")];
+  const [behind, newest] = [named("02-000001", 8, "one"), named("02-000002", 60, "two")];
+  expect((await verify([first, ahead])).out).toContain(`${ahead} restores`);
+  const { code, err } = await verify([first, ahead, behind, newest]);
+  expect(code).toBe(1);
+  expect(err).toMatch(new RegExp(`${behind} does not continue .*${ahead}`));
+  expect((await verify([first, ahead, behind, newest, RESTORED])).out).toContain(RESTORED);
+});

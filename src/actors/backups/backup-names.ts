@@ -97,6 +97,21 @@ export const findBackups = (names: readonly string[]): readonly StoredBackup[] =
         b.wallMs - a.wallMs,
     );
 
+/**
+ * Finds the place where one writer was behind another's backup, in one cluster's backups, newest
+ * first. Two copies of the cluster have then stored backups, or it has lost writes.
+ */
+export function findFork<Backup extends StoredBackup>(
+  backups: readonly Backup[],
+): { readonly ahead: Backup; readonly behind: Backup } | null {
+  for (const [position, behind] of backups.entries()) {
+    const ahead = backups[position + 1];
+    if (!ahead?.writer || behind.writer === null || ahead.writer === behind.writer) continue;
+    if (ahead.series !== behind.series) return { ahead, behind };
+  }
+  return null;
+}
+
 export interface ListedBackup extends StoredBackup {
   /** The first 16 digits of the cluster's ID. */
   readonly cluster: string;

@@ -25,6 +25,7 @@ import { duration } from "../runtime/phrases";
 import {
   findBackups,
   findExpired,
+  findFork,
   isBehind,
   isForeign,
   namePrefix,
@@ -204,7 +205,8 @@ export class BackupScheduler implements Module {
     const last = findBackups(names)[0] ?? null;
     const stored = nextBackup(prefix, last, backup, clock.wallMs(), writer);
     try {
-      const waitMs = newest === null || isBehind(backup, newest) ? 0 : this.#waitMsAfter(newest);
+      const isDue = newest === null || isBehind(backup, newest) || revealsFork(names, stored);
+      const waitMs = isDue ? 0 : this.#waitMsAfter(newest);
       if (waitMs > 0) return waitMs;
       const bytes = await run.upload(stored.name, backup);
       logger("info", "stored a backup", { file: stored.name, bytes, revision: stored.revision });
@@ -245,6 +247,10 @@ export class BackupScheduler implements Module {
     return schedule.intervalMs - Math.abs(clock.wallMs() - newest.wallMs);
   }
 }
+
+/** Even an idle cluster must store such a backup, or a clone's would pass for its latest. */
+const revealsFork = (names: readonly string[], { name }: StoredBackup): boolean =>
+  findFork(findBackups(names)) === null && findFork(findBackups([...names, name])) !== null;
 
 const describeIntruder = (name: string): string =>
   `a node outside this cluster, probably on a cloned disk, has stored the backup ${name}: ` +
