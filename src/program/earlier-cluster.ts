@@ -10,6 +10,7 @@ import type { FoundingRules } from "../actors/enrollment/enrollment.actor";
 import type { Clock } from "../actors/runtime/clock";
 import type { Logger } from "../actors/runtime/logger";
 import { backupFile } from "../platform/files";
+import { RESTORE_STEP } from "../store/directory/restore";
 import { KvProjection } from "../store/kv/kv-projection";
 import { SnapshotLoader } from "../store/snapshots/snapshot-loader";
 import { type BackupConfig, readLocation } from "./backup-config";
@@ -80,17 +81,37 @@ async function findObjection(
     return mustRestore ? null : unlistable(error instanceof Error ? error.message : String(error));
   }
   if (latest === undefined || abandonedClusters.includes(latest.cluster)) return null;
-  if (await isUpToDate(restoreFile, latest, environment)) return null;
+  const restoresLatest = await isUpToDate(restoreFile, latest, environment);
   if (mustRestore) {
+    if (restoresLatest) return null;
     warn(`restoring ${restoreFile}, although the latest backup is ${latest.path}`);
     return null;
   }
+  const situation = `${describeLatest(latest)}, but no reachable peer has data: mount the volumes`;
+  const consent = `--new-cluster-after ${latest.cluster}`;
+  if (restoresLatest) {
+    if (!wasRestored(latest) || !(await namesLocation(restoreFile))) return null;
+    return (
+      `${situation}, or confirm the restore with ${consent}, because --restore may be left over ` +
+      "from the restore that created that cluster"
+    );
+  }
+  const restore = `--restore ${formatLocation(backups)}${wasRestored(latest) ? ` ${consent}` : ""}`;
   const action = restoreFile === null ? "found an empty cluster" : `restore ${restoreFile}`;
   return (
-    `${describeLatest(latest)}, but no reachable peer has data: mount the volumes, or restore ` +
-    `that backup with --restore ${formatLocation(backups)}, or ${action} on purpose with ` +
-    `--new-cluster-after ${latest.cluster}`
+    `${situation}, or restore that backup with ${restore}, ` +
+    `or ${action} on purpose with ${consent}`
   );
+}
+
+/** A restore raises the log index. A cluster that gets that far by itself needs the same flag. */
+const wasRestored = ({ lastIndex }: LocatedBackup): boolean => lastIndex >= RESTORE_STEP;
+
+/** Whether `--restore` stands for the latest backup at a location, which is never outdated. */
+async function namesLocation(path: string | null): Promise<boolean> {
+  if (path === null || findAllBackups([basename(path)]).length > 0) return false;
+  if (typeof readLocation(path) !== "string") return true;
+  return (await stat(path).catch(() => null))?.isDirectory() ?? false;
 }
 
 const unlistable = (reason: string): string =>

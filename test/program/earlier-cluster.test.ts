@@ -2,9 +2,10 @@
 import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { readInvocation } from "../../src/program/config";
 import { foundingRules, warnOfEarlierCluster } from "../../src/program/earlier-cluster";
+import { RESTORE_STEP } from "../../src/store/directory/restore";
 import { FakeClock } from "../support/fake-clock";
 import { recordingLogger } from "../support/recording-logger";
 
@@ -20,10 +21,18 @@ const [ofFirst, older, latest] = [FIRST, LAST, LAST].map((cluster, at) => {
   return join(store, name);
 });
 
-function nodeWith(...args: string[]) {
+/** Has the backup of a cluster that was itself restored. */
+const restored = join(folder, "restored");
+const OF_RESTORED = `balsa-${LAST}-01-000001-20200101T000000Z-r9-i${RESTORE_STEP + 9}.backup`;
+mkdirSync(restored);
+writeFileSync(join(restored, OF_RESTORED), "");
+
+const nodeWith = (...args: string[]) => nodeIn({}, ...args);
+
+function nodeIn(environment: Record<string, string>, ...args: string[]) {
   const { config } = readInvocation([...args, "--name", "a"], {});
   const [clock, { logger, take }] = [new FakeClock(), recordingLogger()];
-  const rules = foundingRules(config, { clock, environment: {}, logger });
+  const rules = foundingRules(config, { clock, environment, logger });
   return { clock, take, objection: () => new Promise((done) => rules.findObjection(done)) };
 }
 
@@ -60,6 +69,44 @@ test("`balsa restore` of an older backup is obeyed with one warning", async () =
   clock.advance(5000);
   expect(await objection()).toBeNull();
   expect(take()).toEqual([`warn: restoring ${older}, although the latest backup is ${latest}`]);
+});
+
+test("a --restore of a location needs confirmation if it may be left over", async () => {
+  const objectionTo = (...args: string[]) => nodeWith(...args, "--backup-to", restored).objection();
+  const wayOut = ["--restore", restored, "--new-cluster-after", LAST];
+  expect(await objectionTo()).toContain(`restore that backup with ${wayOut.join(" ")},`);
+  expect(await objectionTo("--restore", restored)).toContain("--restore may be left over");
+  expect(await objectionTo(...wayOut)).toBeNull();
+  expect(await objectionTo("--restore", join(restored, OF_RESTORED))).toBeNull();
+  expect(await objectionTo("restore", "--restore", restored)).toBeNull();
+});
+
+test("backups on S3 are evidence too, and so is a bucket that refuses the listing", async () => {
+  const listing = (...names: string[]) => {
+    const keys = names.map((name) => `<Contents><Key>p/${name}</Key></Contents>`);
+    return new Response(`<ListBucketResult>${keys.join("")}</ListBucketResult>`);
+  };
+  let respond = () => listing();
+  await using server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => respond() });
+  const access = { S3_ACCESS_KEY_ID: "id", S3_SECRET_ACCESS_KEY: "secret" };
+  const environment = { ...access, S3_ENDPOINT: server.url.origin };
+  const objectionTo = (...args: string[]) =>
+    nodeIn(environment, "--backup-to", "s3://b/p", ...args).objection();
+  expect(await objectionTo()).toBeNull();
+
+  respond = () => listing(basename(older), basename(latest));
+  expect(await objectionTo()).toContain("restore that backup with --restore s3://b/p,");
+  expect(await objectionTo("--restore", "s3://b/p")).toBeNull();
+  expect(await objectionTo("--restore", `s3://b/p/${basename(latest)}`)).toBeNull();
+  expect(await objectionTo("--restore", `s3://b/p/${basename(older)}`)).toContain(LAST);
+  expect(await objectionTo("--new-cluster-after", LAST)).toBeNull();
+
+  respond = () => listing(OF_RESTORED);
+  expect(await objectionTo("--restore", "s3://b/p")).toContain("may be left over");
+  expect(await objectionTo("--restore", `s3://b/p/${OF_RESTORED}`)).toBeNull();
+
+  respond = () => new Response("<Error><Code>AccessDenied</Code></Error>", { status: 403 });
+  expect(await objectionTo()).toMatch(/cannot be listed.*AccessDenied/);
 });
 
 test("a location that cannot be listed is checked again every 5 s", async () => {

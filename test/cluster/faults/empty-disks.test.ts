@@ -83,7 +83,10 @@ namedTest("each way out works once, and its flags can stay", async (nodes) => {
   await restartEmpty("--restore", copy);
   await waitsFor(nodes, "a", `a backup of cluster ${second.cluster}`);
 
-  await restartEmpty(flagTo("restore the latest backup"), store);
+  const restoreLatest = [flagTo("restore the latest backup"), store];
+  await restartEmpty(...restoreLatest);
+  await waitsFor(nodes, "a", "--restore may be left over");
+  await restartEmpty(...restoreLatest, "--new-cluster-after", second.cluster);
   await nodes.logs("a", `restored a backup | backup=${store}/balsa-${second.cluster}`);
   const third = await backUp(nodes, "a", store);
 
