@@ -2,10 +2,12 @@
  * One node: a list of modules around the Raft host. This class starts and stops them, and passes on
  * the events of the links, the log and the node's role.
  */
+
 import { type FatalError, StartupError } from "../model/errors";
 import type { Hello, Refusal } from "../model/messages";
 import type { LogIndex, NodeId } from "../model/types";
 import { scaleLimits } from "./limits";
+import { describeForgottenEntries } from "./links/forgotten-entries";
 import { describeNoLeader } from "./members/no-leader";
 import { NodeHandle } from "./node-handle";
 import type { NodeOptions, NodeSettings } from "./node-options";
@@ -180,6 +182,8 @@ export class NodeActor {
     const { host, modules } = this.parts;
     for (const module of modules) module.onPeerHello?.(hello);
     if (!this.#connectedPeers.has(peer)) this.#options.logger("info", `node ${peer} is reachable`);
+    const loss = describeForgottenEntries(host.context, hello);
+    if (loss !== null) this.#options.logger("warn", `${loss}; check its disk, and replace it`);
     this.#connectedPeers.add(peer);
     this.#failIfDuplicate();
     const peerInfo = { diskId, incarnation, lastLogIndex, lastLogTerm, peerAddress };

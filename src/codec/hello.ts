@@ -61,6 +61,7 @@ const helloType = object<Hello>({
   // It is written as nil when absent, so that further fields can follow.
   naming: { ...appended(naming, undefined), write: naming.write },
   backupWriter: appended(orNull(text(HELLO_TEXT_MAX)), undefined),
+  hasLostEntries: appended(boolean, undefined),
 });
 
 const REFUSAL_CODES: readonly RefusalCode[] = [

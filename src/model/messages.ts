@@ -208,6 +208,8 @@ export interface Hello {
   readonly naming?: { readonly name: string; readonly listed: readonly string[] } | undefined;
   /** See `BackupSchedule.writer`. Null without a schedule, and absent from earlier releases. */
   readonly backupWriter?: string | null | undefined;
+  /** Whether the sender knows that its log has lost entries. Absent from earlier releases. */
+  readonly hasLostEntries?: boolean | undefined;
 }
 
 /** The reason for refusing a connection. These codes appear in logs and in the status. */

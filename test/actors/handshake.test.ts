@@ -73,7 +73,12 @@ test("a hello carries the node's identity and current log position", () => {
   };
   const hello = helloOf(1, own);
   const last = { protocolVersion: PROTOCOL_VERSION, lastLogIndex: 2, lastLogTerm: 3 };
-  expect<object>(gate.hello()).toEqual({ ...hello, ...last, backupWriter: null });
+  expect<object>(gate.hello()).toEqual({
+    ...hello,
+    ...last,
+    backupWriter: null,
+    hasLostEntries: false,
+  });
   node.receive(2, appendEntries({ term: 4, prev: [2, 3], entries: [entryAt([3, 4])] }));
   expect<object>(gate.hello()).toMatchObject({ lastLogIndex: 3, lastLogTerm: 4 });
 });

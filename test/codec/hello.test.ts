@@ -15,7 +15,11 @@ describe("handshake messages", () => {
     expect(decodeHello(encodeHello(hello))).toEqual(hello);
   });
   test("decodes a hello with extra fields from a later version", () => {
-    const hello = helloOf(1, { protocolVersion: 9, backupWriter: "5e0c91d7" });
+    const hello = helloOf(1, {
+      protocolVersion: 9,
+      backupWriter: "5e0c91d7",
+      hasLostEntries: false,
+    });
     const longer = foreign.pack([...foreign.unpack(encodeHello(hello)), "news", { of: 9 }]);
     expect(decodeHello(longer)).toEqual(hello);
   });

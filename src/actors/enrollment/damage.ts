@@ -71,7 +71,7 @@ export function prepareReplacement(
 export function readUsableNodeId(files: FileSystem): NodeId {
   if (!files.exists(ROLLBACK_FILE)) return readIdentity(files).nodeId;
   const message =
-    `${files.describe(ROLLBACK_FILE)} records that a peer has seen a later start of this node, ` +
+    `${files.describe(ROLLBACK_FILE)} records that a peer has seen a later state of this node, ` +
     "so this data directory is an outdated copy";
   throw new StartupError("copied", message);
 }

@@ -7,6 +7,7 @@ import { LEVEL_MAX } from "../../model/levels";
 import type { Hello, Refusal } from "../../model/messages";
 import { type Address, type ClusterId, membersOf, type StartId } from "../../model/types";
 import type { Identity } from "../../store/ports";
+import { describeForgottenEntries } from "./forgotten-entries";
 
 export const PROTOCOL_VERSION = 1;
 
@@ -60,7 +61,7 @@ export class Handshake {
   hello(): Hello {
     const { configured, diskId, incarnation, nodeId } = this.#identity;
     const { apiAddress, etcdUrl = null, peerAddress, startId } = this.#introduction;
-    const { log } = this.#context();
+    const { log, lostEntries } = this.#context();
     const members = membersOf(configurationOf(this.#context()));
     return {
       protocolVersion: PROTOCOL_VERSION,
@@ -83,6 +84,7 @@ export class Handshake {
       version: this.#introduction.version ?? null,
       ...(this.#introduction.naming && { naming: this.#introduction.naming }),
       backupWriter: this.#introduction.backupWriter ?? null,
+      hasLostEntries: lostEntries !== null,
     };
   }
 
@@ -128,7 +130,16 @@ export class Handshake {
       const detail = `${peer} is too old for this cluster, which uses command level ${level}`;
       return { code: "protocol_version", detail };
     }
-    return this.validateDisk(hello) ?? this.#validateName(hello);
+    return this.validateDisk(hello) ?? this.#validateName(hello) ?? this.#validateLog(hello);
+  }
+
+  /**
+   * A named node replaces itself after this refusal. Any other would restart with the same log and
+   * could still vote, so it is safer to let it catch up.
+   */
+  #validateLog(hello: Hello): Refusal | null {
+    const detail = hello.naming ? describeForgottenEntries(this.#context(), hello) : null;
+    return detail === null ? null : { code: "old_incarnation", detail };
   }
 
   /**

@@ -72,7 +72,12 @@ const announcing = (transport: Transport, fields: Partial<Hello>): Transport => 
   start: (handlers) =>
     transport.start({
       ...handlers,
-      hello: () => ({ ...handlers.hello(), backupWriter: undefined, ...fields }),
+      hello: () => ({
+        ...handlers.hello(),
+        backupWriter: undefined,
+        hasLostEntries: undefined,
+        ...fields,
+      }),
     }),
 });
 
