@@ -4,6 +4,7 @@ import { type HardState, term } from "../model/types";
 import { HARD_STATE_FILE, slotOffset } from "../store/directory/hard-state";
 import { decodeSlot } from "../store/directory/hard-state-slot";
 import type { SimulatedDisk } from "./disk";
+import type { StoredFile } from "./stored-file";
 
 /** Upper bound on the size of a slot. */
 const SLOT_BYTES_MAX = 128;
@@ -12,6 +13,7 @@ const blank: HardState = { term: term(0), votedFor: null };
 
 /** Reads the disk directly instead of trusting the node's state. */
 export class DurableHardState {
+  #file: StoredFile | null = null;
   #settled = -1;
   #cached = blank;
 
@@ -20,7 +22,8 @@ export class DurableHardState {
   get(): HardState {
     const file = this.disk.durableFile(HARD_STATE_FILE);
     if (file === null) return blank;
-    if (file.settled === this.#settled) return this.#cached;
+    if (file === this.#file && file.settled === this.#settled) return this.#cached;
+    this.#file = file;
     this.#settled = file.settled;
     const [a = null, b = null] = [0, 1].map((slot) =>
       decodeSlot(file.readDurable(slotOffset(slot), SLOT_BYTES_MAX)),

@@ -4,7 +4,7 @@
  */
 
 import type { BackupSchedule } from "../actors/backups/backup-scheduler";
-import type { Enrollment } from "../actors/enrollment/enrollment.actor";
+import type { Enrollment, FoundingRules } from "../actors/enrollment/enrollment.actor";
 import type { NodeLimits } from "../actors/limits";
 import type { LinkLimits } from "../actors/links/link-environment";
 import type { Transport } from "../actors/links/transport";
@@ -84,6 +84,8 @@ export class SimulatedNode {
   name: string;
   /** The value of `--peers` at the next start. Null lists all nodes that exist by then. */
   peers: readonly ListedPeer[] | null = null;
+  /** What `--cluster-id` and the backups allow a named node from its next start on. */
+  foundingRules: FoundingRules | undefined;
   /** Skew of the node's wall clock. */
   wallOffsetMs = 0;
   /** Called before each disk operation. Returns the fault to inject, or null. */
@@ -258,9 +260,10 @@ export class SimulatedNode {
       .sort((a, b) => (a.name < b.name ? -1 : 1));
     const naming = { name: this.name, address: this.address, peers };
     const { enrollmentToken: token = null, timing } = options;
+    const rules = this.foundingRules;
     const setup = { clusterToken: "", naming, peer: null, restores: false, timing, token };
     this.#naming = naming;
-    this.#enrollment = openSimulatedEnrollment(setup, this.#resources(), {
+    this.#enrollment = openSimulatedEnrollment({ ...setup, rules }, this.#resources(), {
       disk: this.disk,
       diskSeed: [0, 1, 2].map(() => hexWord(this.#random)).join(""),
       logger: (...line) => this.#logger(this.#process)(...line),

@@ -2,37 +2,48 @@
 import type { SimulatedNode } from "../../src/simulation/node";
 import { Seeded } from "../../src/simulation/seeded";
 import { ROLLBACK_FILE } from "../../src/store/directory/damage-records";
-import { HARD_STATE_FILE, slotOffset } from "../../src/store/directory/hard-state";
 import { IDENTITY_FILE } from "../../src/store/directory/identity";
+import { corruptions, FATAL_CORRUPTIONS } from "./environment/corruptions";
 import { areVoters, ENROLLMENT } from "./liveness/named-nodes";
-import { playScript, type Stage } from "./mutants/script";
+import { CLIENT_TIMEOUT_MS, plainWrite, playScript, type Stage } from "./mutants/script";
 
 const SETTLE_MS_MAX = 30_000;
-/** An offset within the first record of each file. */
-const RECORD_OFFSET = 30;
+/** Above the IDs of the clients that a script creates. */
+const FIRST_LOAD_CLIENT = 100_000;
+/** The mean pause between two requests. */
+const REQUEST_PAUSE_MS = 60;
 
-/** Each corrupts a stopped node's disk in a way that a restart cannot repair. */
-export const corruptions = {
-  log({ disk }: SimulatedNode, bit = 0): void {
-    const [first = ""] = disk.list().filter((name) => name.startsWith("log-"));
-    disk.flipBit(first, RECORD_OFFSET, bit);
-  },
-  hardState({ disk }: SimulatedNode, bit = 0): void {
-    for (const slot of [0, 1]) disk.flipBit(HARD_STATE_FILE, slotOffset(slot) + 12, bit);
-  },
-  identity({ disk }: SimulatedNode, bit = 0): void {
-    disk.flipBit(IDENTITY_FILE, RECORD_OFFSET, bit);
-  },
-};
+/** Violated by a rolled-back node that keeps running although a peer has the evidence. */
+export const ROLLBACK_DETECTED = "L a rollback is detected";
 
-/** Plays one history with all invariants. Throws `InvariantViolation`. */
+/** Plays one history with all checks. Throws `InvariantViolation`. */
 export function playDamage(seed: string): void {
   const random = new Seeded(seed).fork("damage");
-  const nodes = random.pick([3, 3, 4, 5]);
-  const play = (stage: Stage) => {
+  playUnderLoad(seed, random.pick([3, 3, 4, 5]), (stage) => {
     settle(stage);
     // At most as many rounds as one node may replace itself.
     for (let round = 0; round < 3; round++) playRound(stage, random);
+  });
+}
+
+/**
+ * Plays a script on named nodes while clients read and write on all of them. The liveness phase and
+ * the linearizability search follow, as in a drawn scenario.
+ */
+export function playUnderLoad(seed: string, nodes: number, script: (stage: Stage) => void): void {
+  const random = new Seeded(seed).fork("load");
+  const play = (stage: Stage) => {
+    const { kit, run } = stage;
+    let clients = FIRST_LOAD_CLIENT;
+    const request = () => {
+      const [node, id] = [random.pick(kit.nodes), clients++];
+      if (random.chance(0.5)) run.clients.read(id, node, "key", CLIENT_TIMEOUT_MS);
+      else run.clients.write(id, node, plainWrite(`load ${id}`), CLIENT_TIMEOUT_MS);
+      run.later(random.exponential(REQUEST_PAUSE_MS), request);
+    };
+    run.later(0, request);
+    script(stage);
+    run.checkOutcome();
   };
   const setup = { nodes, naming: { hosts: nodes }, streams: true };
   playScript({ seedsMax: 1, setup, play }, seed, {});
@@ -45,10 +56,11 @@ function playRound(stage: Stage, random: Seeded): void {
   const formerId = victim.id;
   if (!run.allowForgetting(victim, "anything")) throw new Error("the cluster has not settled");
   if (random.chance(0.4)) {
-    rollBack(stage, victim);
+    const isFollower = victim !== kit.leader();
+    rollBack(stage, victim, isFollower && random.chance(0.6) ? 0 : 2);
   } else {
     kit.kill(victim);
-    random.pick(Object.values(corruptions))(victim, random.whole(0, 7));
+    corruptions[random.pick(FATAL_CORRUPTIONS)](victim, random.whole(0, 7));
   }
   // The replacement is disturbed. In a cluster of three, the loss of `other` costs the majority.
   for (let faults = random.whole(0, 3); faults > 0; faults--) {
@@ -67,12 +79,14 @@ function playRound(stage: Stage, random: Seeded): void {
   settle(stage);
 }
 
-/** Peers detect a rollback only if they have seen a later start, so the node restarts first. */
-function rollBack(stage: Stage, victim: SimulatedNode): void {
+/**
+ * Rolls a node back to a copy from `restarts` starts ago. Without any, only the leader can tell.
+ * Simulated starts with the same incarnation look alike, so the other peers need two.
+ */
+export function rollBack(stage: Stage, victim: SimulatedNode, restarts: 0 | 2): void {
   const { kit, run } = stage;
   const earlier = victim.disk.durableCopy();
-  // Simulated starts with the same incarnation look alike, so the peers must see a higher one.
-  for (let starts = 0; starts < 2; starts++) {
+  for (let starts = 0; starts < restarts; starts++) {
     kit.kill(victim);
     kit.boot(victim);
     kit.run(100);
@@ -81,11 +95,11 @@ function rollBack(stage: Stage, victim: SimulatedNode): void {
   kit.kill(victim);
   run.rollBack(victim, earlier);
   kit.boot(victim);
-  stage.demand("a rollback is detected", () => victim.disk.has(ROLLBACK_FILE), SETTLE_MS_MAX);
+  stage.demand(ROLLBACK_DETECTED, () => victim.disk.has(ROLLBACK_FILE), SETTLE_MS_MAX);
 }
 
 /** Waits until all nodes vote and are connected, with writes and reads on each. */
-function settle({ demand, kit, read, run, write }: Stage): void {
+export function settle({ demand, kit, read, run, write }: Stage): void {
   demand(ENROLLMENT, () => areVoters(run, kit.nodes), SETTLE_MS_MAX);
   for (const node of kit.nodes) {
     write(node, `at ${node.wallMs}`);

@@ -1,9 +1,10 @@
-/** Draws what happens only to named nodes: disturbed founding, lost disks and new peer lists. */
+/** Draws what happens only to named nodes: disturbed founding, bad disks and new peer lists. */
 import type { Seeded } from "../../src/simulation/seeded";
 import { changePeers } from "./actions/change-peers";
 import { clog } from "./actions/clog";
 import { crash } from "./actions/crash";
 import { crashWithin } from "./actions/crash-within";
+import { corruptDisk, rollBackDisk } from "./actions/damage-disk";
 import { pause } from "./actions/pause";
 import { wipe } from "./actions/wipe";
 import type { Action, ActionKind, Plan, Setup } from "./scenario";
@@ -58,5 +59,7 @@ export function drawNamingActions(random: Seeded, plan: Plan, durationMs: number
   };
   add(wipe, random.whole(1, 4));
   if (naming.hosts > nodes) add(changePeers, random.whole(1, 4));
+  add(corruptDisk, random.whole(0, 2));
+  add(rollBackDisk, random.whole(0, 3));
   return actions;
 }

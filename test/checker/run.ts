@@ -149,7 +149,8 @@ export class Run implements World {
    */
   carryOut(): void {
     try {
-      this.#runAndCheck();
+      this.performActions();
+      this.checkOutcome();
     } finally {
       // Open clients would keep the whole cluster in memory.
       this.programs.network.close();
@@ -167,8 +168,9 @@ export class Run implements World {
     this.#isCalm = true;
   }
 
-  #runAndCheck(): void {
-    this.performActions();
+  /** Ends the faults, runs the liveness phase, and checks the clients' histories. */
+  checkOutcome(): void {
+    this.#isCalm = true;
     checkLiveness(this);
     this.past.checkHistory();
     this.keyClients.checkWrittenOnce();

@@ -22,3 +22,8 @@ for (const [name, has] of Object.entries(FEATURES)) {
     expect(new Set(setups.map((setup) => Boolean(has(setup))))).toEqual(new Set([true, false]));
   });
 }
+
+test.each(["corruptDisk", "rollBackDisk"])("the quick seeds draw %s for named nodes", (kind) => {
+  const actions = QUICK_SEEDS.flatMap((seed) => drawScenario(seed).actions);
+  expect(actions.some((action) => action.kind === kind)).toBe(true);
+});

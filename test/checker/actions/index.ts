@@ -15,6 +15,7 @@ import { crash } from "./crash";
 import { crashAll } from "./crash-all";
 import { crashWithin } from "./crash-within";
 import { cutTail } from "./cut-tail";
+import { corruptDisk, rollBackDisk } from "./damage-disk";
 import { degradeNetwork } from "./degrade-network";
 import { distrust } from "./distrust";
 import { editJobs } from "./edit-jobs";
@@ -124,6 +125,8 @@ export const actionKinds: readonly ActionKind[] = [
   removeAtEdge,
   uncommittedChange,
   changePeers,
+  corruptDisk,
+  rollBackDisk,
   changeRights,
   useAccount,
   apiRequest,

@@ -26,7 +26,11 @@ export const snapshot: ActionKind<Params> = {
 };
 
 /** Checks that the snapshot covers everything that the node had applied at the request. */
-export function takeSnapshot({ cluster }: Run, node: SimulatedNode, timeoutMs: number): void {
+export function takeSnapshot(
+  { cluster }: Pick<Run, "cluster">,
+  node: SimulatedNode,
+  timeoutMs: number,
+): void {
   const applied = node.running?.actor.appliedIndex ?? 0;
   let isAnswered = false;
   node.ask<SnapshotInfo | RequestError>(

@@ -26,7 +26,7 @@ import { linkIntegrity } from "./link-integrity";
 import { matchIndexIsTrue } from "./match-index";
 import { membersOnly } from "./members-only";
 import { monotonicState } from "./monotonic-state";
-import { foundersAgree, learnerFirst, oneCluster, oneDiskPerId } from "./named-nodes";
+import { foundersAgree, keepsToPin, learnerFirst, oneCluster, oneDiskPerId } from "./named-nodes";
 import { oldIncarnations } from "./old-incarnations";
 import { olderSnapshot } from "./older-snapshot";
 import { plannedTransfer } from "./planned-transfer";
@@ -51,6 +51,7 @@ export const invariants: readonly Invariant[] = [
   oneCluster,
   foundersAgree,
   oneDiskPerId,
+  keepsToPin,
   learnerFirst,
   electionSafety,
   electedByMajority,

@@ -78,6 +78,18 @@ export const oneDiskPerId: Invariant = {
   },
 };
 
+/** I21: a pinned node runs only in the cluster that it is pinned to. */
+export const keepsToPin: Invariant = {
+  name: "I21 the pinned cluster",
+  watch: (_, violate) => ({
+    onBooted({ foundingRules, name, running }) {
+      const pinned = foundingRules?.pinnedCluster;
+      const own = running?.identity.clusterId;
+      if (pinned && own !== pinned) violate(`${name} starts in cluster ${own}, not in ${pinned}`);
+    },
+  }),
+};
+
 /** I12: a new member has no data and may never start, so it cannot vote yet (Thesis §4.2.1). */
 export const learnerFirst: Invariant = {
   name: "I12 a new member is a learner first",

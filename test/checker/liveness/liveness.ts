@@ -45,6 +45,8 @@ const STABLE_TIMEOUTS = 6;
 const LEADER_CHANGES_MAX = 3;
 /** The longest time that a membership request can be in flight. */
 const PENDING_CHANGES_MS = 3000;
+/** Time for a node to start, and to find that its data is damaged. */
+const DIAGNOSIS_MS = 100;
 /** Violated by a cluster that does not recover. */
 export const PROGRESS = "L progress";
 
@@ -122,15 +124,18 @@ function settledCore(run: Run): Core {
   return core;
 }
 
-/** Heals all named nodes and replaces damaged disks, unless the quorum is lost for good. */
+/** Heals all named nodes and has damaged ones replaced, unless the quorum is lost for good. */
 export function enrollAll(run: Run): void {
   const { cluster, globalState } = run;
   if (globalState.leaders.size > 0 && coreOf(run).length === 0) return;
-  for (const node of cluster.nodes) {
-    node.peers = cluster.nodes;
-    if (run.mayForget(node) && !run.mustCatchUp(node)) cluster.act(() => node.wipe());
-  }
+  const damaged = () =>
+    cluster.nodes.filter((node) => run.mayForget(node) && !run.mustCatchUp(node));
+  for (const node of cluster.nodes) node.peers = cluster.nodes;
+  for (const node of damaged()) cluster.act(() => node.kill());
   healCore(run, cluster.nodes);
+  if (damaged().length > 0) cluster.run(DIAGNOSIS_MS);
+  // A node that waits for its replacement gets no help. Others have exited, or see no damage.
+  for (const node of damaged()) if (node.running || !node.isUp) cluster.act(() => node.wipe());
   checkAllEnroll(run);
 }
 

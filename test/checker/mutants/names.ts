@@ -1,5 +1,6 @@
 /** One bug for each rule of a node with an empty disk: found, join and replace. */
-import { assign } from "xstate";
+import { assign, type EventObject, StateNode } from "xstate";
+import { Handshake } from "../../../src/actors/links/handshake";
 import { enrollmentMachine } from "../../../src/machines/enrollment/enrollment.machine";
 import {
   findFormerSelf,
@@ -10,11 +11,15 @@ import {
 import { changeMembers } from "../../../src/machines/raft/change-members";
 import { configurationOf, inOrder, NO_UPDATE } from "../../../src/machines/raft/context";
 import { appendConfiguration, withVoter } from "../../../src/machines/raft/membership";
-import { corruptions } from "../damage";
+import { clusterId as toClusterId } from "../../../src/model/types";
+import { Seeded } from "../../../src/simulation/seeded";
+import { ROLLBACK_DETECTED, rollBack, settle } from "../damage";
+import { corruptions } from "../environment/corruptions";
 import { playFounding } from "../founding";
 import { areVoters, ENROLLMENT } from "../liveness/named-nodes";
+import { LATE_MOUNT, loseVolumes, pinnedTo } from "../lost-volumes";
 import { type Mutant, replace, ruleOn } from "./mutant";
-import type { Stage } from "./script";
+import type { Script, Stage } from "./script";
 
 type Context = Parameters<typeof findSponsor>[1] & { readonly survey: Survey };
 const { actions, guards } = enrollmentMachine.implementations;
@@ -156,10 +161,108 @@ const replacesAlone: Mutant = {
   },
 };
 
+const trustsShortLog: Mutant = {
+  id: "N6",
+  bug: "The leader accepts a node whose log lacks entries that it has acknowledged.",
+  source: "docs/storage.md",
+  caughtBy: [ROLLBACK_DETECTED],
+  patches: (countCall) => [
+    replace<Handshake["validateHello"]>(
+      Handshake.prototype,
+      "validateHello",
+      (original) =>
+        function (this: Handshake, hello) {
+          countCall();
+          return original.call(this, { ...hello, hasLostEntries: true });
+        },
+    ),
+  ],
+  script: {
+    seedsMax: 1,
+    setup: named(3),
+    play(stage) {
+      settle(stage);
+      const [follower] = stage.kit.others(stage.kit.leader());
+      if (follower === undefined || !stage.run.allowForgetting(follower, "anything")) return;
+      rollBack(stage, follower, 0);
+      settle(stage);
+    },
+  },
+};
+
+const lateVolumes: Script = {
+  seedsMax: 1,
+  setup: named(3),
+  play: (stage) => loseVolumes(stage, new Seeded(stage.run.scenario.seed)),
+};
+
+/** Makes a node forget one of its restrictions whenever it has surveyed its peers. */
+const surveyingWith = (changes: object) => (countCall: () => void) => [
+  replace(actions, "noteSurvey", () =>
+    assign(({ event }) => {
+      countCall();
+      return { survey: event.survey, objection: event.objection, ...changes };
+    }),
+  ),
+];
+
+const ignoresEvidence: Mutant = {
+  id: "N7",
+  bug: "Empty nodes found a cluster despite the evidence of an earlier one.",
+  source: "docs/membership.md",
+  caughtBy: ["I21 one cluster"],
+  patches: surveyingWith({ objection: null }),
+  script: lateVolumes,
+};
+
+const ignoresPin: Mutant = {
+  id: "N8",
+  bug: "An empty node joins a cluster other than the one that it is pinned to.",
+  source: "docs/membership.md",
+  caughtBy: ["I21 the pinned cluster"],
+  patches: surveyingWith({ pinnedCluster: null }),
+  script: {
+    seedsMax: 1,
+    setup: named(3),
+    play(stage) {
+      const { kit } = stage;
+      awaitVoters(stage);
+      kit.wipe(3);
+      kit.node(3).foundingRules = pinnedTo(toClusterId("f".repeat(32)));
+      kit.boot(3);
+      kit.run(5_000);
+    },
+  },
+};
+
+const missesLateVolume: Mutant = {
+  id: "N9",
+  bug: "A waiting node ignores the data that appears in its directory.",
+  source: "docs/membership.md",
+  caughtBy: [LATE_MOUNT],
+  patches: (countCall) => [
+    replace<(this: unknown, snapshot: unknown, event: EventObject) => unknown>(
+      StateNode.prototype,
+      "next",
+      (original) =>
+        function (snapshot, event) {
+          if (event.type !== "data.appeared") return original.call(this, snapshot, event);
+          countCall();
+          return [];
+        },
+    ),
+  ],
+  script: lateVolumes,
+};
+
 export const nameMutants: readonly Mutant[] = [
   silenceFounds,
   joinsAsVoter,
   keepsIdentity,
   foundsOnAnyPledge,
   replacesAlone,
+  trustsShortLog,
+  ignoresEvidence,
+  ignoresPin,
+  missesLateVolume,
 ];

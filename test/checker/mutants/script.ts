@@ -29,7 +29,16 @@ export interface Script {
 }
 
 /** How long a client waits. Units: ms. */
-const CLIENT_TIMEOUT_MS = 2000;
+export const CLIENT_TIMEOUT_MS = 2000;
+
+/** Sets "key" without a condition or an idempotency key. */
+export const plainWrite = (text: string): WriteCall => ({
+  op: "set",
+  key: textToKey("key"),
+  value: { kind: "text", text },
+  condition: null,
+  idempotencyKey: null,
+});
 
 /** Takes snapshots only on request, each in one chunk. */
 export const onRequest: SnapshotSetup = {
@@ -61,17 +70,8 @@ export function playScript(script: Script, seed: string, recipe: Partial<NodeRec
   const run = new Run(scenario, recipe);
   run.cluster.boot();
   let clients = 0;
-  const write = (node: SimulatedNode, text: string) => {
-    const value = { kind: "text", text } as const;
-    const command: WriteCall = {
-      op: "set",
-      key: textToKey("key"),
-      value,
-      condition: null,
-      idempotencyKey: null,
-    };
-    run.cluster.act(() => run.clients.write(++clients, node, command, CLIENT_TIMEOUT_MS));
-  };
+  const write = (node: SimulatedNode, text: string) =>
+    run.cluster.act(() => run.clients.write(++clients, node, plainWrite(text), CLIENT_TIMEOUT_MS));
   const read = (node: SimulatedNode) =>
     run.cluster.act(() => run.clients.read(++clients, node, "key", CLIENT_TIMEOUT_MS));
   const demand = (promise: string, condition: () => boolean, ms: number) => {

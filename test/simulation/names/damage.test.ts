@@ -6,23 +6,32 @@ import {
   ROLLBACK_FILE,
   SELF_REPLACEMENTS_MAX,
 } from "../../../src/store/directory/damage-records";
-import { corruptions, playDamage } from "../../checker/damage";
+import { FIRST_BATCH_OFFSET } from "../../../src/store/log/segment-format";
+import { takeSnapshot } from "../../checker/actions/snapshot";
+import { playDamage } from "../../checker/damage";
+import {
+  type Corruption,
+  corruptions,
+  FATAL_CORRUPTIONS as KINDS,
+} from "../../checker/environment/corruptions";
+import { inspect } from "../../support/inspect";
 import { founded, type NamedStage } from "./stage";
 
-const KINDS = ["log", "hardState", "identity"] as const;
-
-function corrupt(stage: NamedStage, node: SimulatedNode, kind: (typeof KINDS)[number] = "log") {
+function corrupt(stage: NamedStage, node: SimulatedNode, kind: Corruption = "log") {
   stage.expectDamage(node);
   stage.kill(node);
   corruptions[kind](node);
   stage.boot(node);
 }
 
+const followerIn = ({ cluster }: NamedStage, nodes: readonly SimulatedNode[]) =>
+  nodes.find((node) => node !== cluster.leader()) ?? expect.unreachable();
+
 const filesOf = ({ disk }: SimulatedNode, prefix: string) =>
   disk.list().filter((name) => name.startsWith(prefix));
 
-test.each(["1", "2"])("damaged disks heal despite random faults (seed %s)", (seed) => {
-  expect(() => playDamage(seed)).not.toThrow();
+test("damaged disks heal despite random faults", () => {
+  expect(() => playDamage("1")).not.toThrow();
 });
 
 test.each([...KINDS])("a node with a corrupt %s waits for a healthy majority", (kind) => {
@@ -83,6 +92,75 @@ test("restarts without a majority neither use up the limit nor hide a rollback",
   stage.boot(a);
   stage.settle(three);
   expect([Number(c.id), c.disk.has(ROLLBACK_FILE)]).toEqual([4, false]);
+});
+
+test("the leader detects a rollback to a copy from after the last start", () => {
+  const { stage, three } = founded("1");
+  const follower = followerIn(stage, three);
+  const earlier = follower.disk.durableCopy();
+  stage.settle(three);
+  stage.kill(follower);
+  stage.rollBack(follower, earlier);
+  stage.boot(follower);
+  stage.demand("a replacement", () => follower.id === 4);
+  stage.settle(three);
+  expect(stage.hasLogged(follower, "has acknowledged entry")).toBe(true);
+});
+
+test("a node that knows of its lost entries keeps its ID, and is unready until it votes", () => {
+  const { stage, three } = founded("1");
+  const follower = followerIn(stage, three);
+  const { disk, id } = follower;
+  stage.expectDamage(follower);
+  // A start records the length of the log, so the next one notices the cut.
+  stage.kill(follower);
+  stage.boot(follower);
+  stage.kill(follower);
+  disk.cut(filesOf(follower, "log-").at(-1) ?? "", FIRST_BATCH_OFFSET);
+  // Entries are applied before they are durable, so a slow disk leaves it caught up without a vote.
+  disk.syncDelayMs = () => 400;
+  stage.boot(follower);
+  const reasons = new Set<string | null | undefined>();
+  stage.demand("the entries are stored again", () => {
+    if (inspect(follower)?.context.lostEntries === null) return true;
+    reasons.add(follower.running?.actor.handle.status.notReadyReason());
+    return false;
+  });
+  expect([...reasons]).toContainEqual(expect.stringContaining("has lost log entries"));
+  expect([...reasons]).not.toContain(null);
+  stage.settle(three);
+  expect([follower.id, follower.running?.actor.handle.status.notReadyReason()]).toEqual([id, null]);
+});
+
+test("a node with an unwritable disk exits and changes nothing, and heals later", () => {
+  const { c, stage, three } = founded("1");
+  const { configuration } = stage;
+  c.disk.readOnly = true;
+  corrupt(stage, c);
+  const files = c.disk.list();
+  stage.run(2_000);
+  expect(c.end?.kind).toBe("stopped");
+  expect([c.disk.list(), stage.configuration]).toEqual([files, configuration]);
+  c.disk.readOnly = false;
+  stage.boot(c);
+  stage.demand("a replacement", () => c.id === 4);
+  stage.settle(three);
+});
+
+test("a node whose snapshots are all corrupt replaces itself", () => {
+  const { c, stage, three } = founded("1");
+  // The second snapshot deletes the start of the log.
+  for (let count = 0; count < 2; count++) {
+    stage.set("large", `${count}`.repeat(20_000)).wait();
+    stage.settle(three);
+    takeSnapshot(stage, c, 1_000);
+    stage.demand("a snapshot", () => c.running?.snapshots.published.length === count + 1);
+  }
+  corrupt(stage, c, "snapshots");
+  stage.demand("a replacement", () => c.id === 4);
+  stage.settle(three);
+  expect(stage.hasLogged(c, "snapshot_corrupted")).toBe(true);
+  expect(filesOf(c, "removed-snapshot-")).toHaveLength(2);
 });
 
 test("a node that lists only itself exits", () => {
