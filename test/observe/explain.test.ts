@@ -124,6 +124,14 @@ describe("why: no leader", () => {
         "which it may have acknowledged entries",
     );
   });
+  test("names the ways out if the only voter lost acknowledged entries", () => {
+    const configurations = [{ index: logIndex(0), configuration: votersUpTo(1) }];
+    const lostEntries = { upTo: logIndex(9), inTerm: term(3) };
+    const context = { ...followerContext, configurations, lostEntries };
+    expect(explain(evidence({ leaderId: null, context, peers: [] })).summary).toEndWith(
+      "restore a backup, or stop it and run `balsa recover`",
+    );
+  });
   test("reports that a non-voter cannot start an election", () => {
     const [, ...others] = votersUpTo(3).voters;
     const configuration = { ...votersUpTo(3), voters: others };

@@ -25,9 +25,13 @@ export function explainNoLeader(node: LeaderlessNode): string {
   const quorum = quorumAmong(peers, context);
   if (quorum.reachable < quorum.needed) return missingQuorumMessage(peers, quorum, uptimeMs);
   if (context.lostEntries !== null) {
+    const advice =
+      quorum.voters === 1
+        ? "; no other voter has them, so restore a backup, or stop it and run `balsa recover`"
+        : "";
     return (
       "this node has no contact with one and cannot vote: its log ends before index " +
-      `${context.lostEntries.upTo}, up to which it may have acknowledged entries`
+      `${context.lostEntries.upTo}, up to which it may have acknowledged entries${advice}`
     );
   }
   if (!isParticipating(context)) return "this node has no contact with one and is not a voter yet";
