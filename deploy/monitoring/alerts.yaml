@@ -180,6 +180,11 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The {{ $labels.use }} certificate of {{ $labels.instance }}, or its CA, expires in {{ $value | humanizeDuration }}."
+      - alert: BalsaDataFilesDeleted
+        expr: balsa_deleted_data_files > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Data files of {{ $labels.instance }} were deleted. Take a backup before it stops."
       - alert: BalsaNodeReplacedItself
         expr: balsa_recent_self_replacements > 0
         for: 1m

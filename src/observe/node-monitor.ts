@@ -17,6 +17,7 @@ import { drawChart } from "../machines/chart/markdown";
 import { notFound } from "../model/errors";
 import type { ShownBudget } from "../model/usage";
 import type { FileSystem, Identity, Recovered } from "../store/ports";
+import { DeletedFiles } from "./deleted-files";
 import { summarizeRecovery } from "./describers/recovery";
 import { Journal } from "./journal";
 import { LiveSampler } from "./live";
@@ -67,6 +68,7 @@ export class NodeMonitor {
   readonly #stallDetector: StallDetector;
   readonly #live: LiveSampler;
   readonly #replacements: SelfReplacements;
+  readonly #deletedFiles: DeletedFiles;
   /** Public because the metrics report their expiry. */
   readonly certificates: readonly CertificateStatus[];
   #hasEnded = false;
@@ -76,6 +78,7 @@ export class NodeMonitor {
     this.certificates = options.certificates ?? [];
     const { clock, files, identity, diagnostics: getDiagnostics, recovered } = options;
     this.#replacements = new SelfReplacements(files, clock);
+    this.#deletedFiles = new DeletedFiles(files, clock, options.logger);
     this.#watchers = new Watchers(clock);
     const journal = files && new Journal({ ...options, files });
     this.#journal = journal;
@@ -119,6 +122,7 @@ export class NodeMonitor {
   /** Starts sampling. Call it once the node exists. */
   start(): void {
     this.#stallDetector.start();
+    this.#deletedFiles.start();
   }
 
   /** Records why the node stopped, then closes all streams and the journal. Idempotent. */
@@ -126,6 +130,7 @@ export class NodeMonitor {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     this.#stallDetector.stop();
+    this.#deletedFiles.stop();
     this.#recorder.end(event, reason);
     this.#watchers.end();
     this.#journal?.close();
@@ -170,6 +175,7 @@ export class NodeMonitor {
       ...this.#counts.metrics(this.#options.diagnostics().peers.map(({ id }) => id)),
       histogram("balsa_event_loop_delay_seconds", "How late a timer fires", delays),
       this.#replacements.metric(),
+      this.#deletedFiles.metric(),
     ];
   }
 
@@ -212,6 +218,7 @@ export class NodeMonitor {
       lastElection: this.#recorder.lastElection,
       clockAnomaly: this.#stallDetector.clockAnomaly,
       damage: this.#replacements.explain(),
+      deletedFiles: this.#deletedFiles.explain(),
       exposure: reach ? describeExposure(reach, diagnostics.needsAccounts) : null,
       stalledForMs: (what) => this.#stallDetector.stalledForMs(what, diagnostics.nowMs),
     };

@@ -46,6 +46,8 @@ export class DataDirectory implements FileSystem {
   #lock: DirectoryLock | null = null;
   /** The device and inode of the locked directory. */
   #inode: string | null = null;
+  /** The files that exist unless another program has deleted them. */
+  #expected = new Set<string>();
   #replacementCheck: Timer | undefined;
   readonly #onReplaced: ((error: FatalError) => void) | undefined;
 
@@ -60,6 +62,7 @@ export class DataDirectory implements FileSystem {
     this.#lock = mapNoSpace(() => lockDirectory(this.describe(LOCK_FILE)));
     try {
       this.#checkWritable();
+      this.#expected = new Set(this.list());
     } catch (error) {
       this.unlock();
       throw error;
@@ -116,15 +119,27 @@ export class DataDirectory implements FileSystem {
     const path = this.#ownPath(name);
     const isNew = options.create && !existsSync(path);
     const open = () => openSync(path, isNew ? "wx+" : "r+", FILE_MODE);
-    return new OpenFile(mapNoSpace(() => retryWithReservedFiles(open)));
+    const file = new OpenFile(mapNoSpace(() => retryWithReservedFiles(open)));
+    this.#expected.add(name);
+    return file;
   }
 
   rename(from: string, to: string): void {
     mapNoSpace(() => renameSync(this.#ownPath(from), this.describe(to)));
+    this.#expected.delete(from);
+    this.#expected.add(to);
   }
 
   remove(name: string): void {
-    unlinkSync(this.#ownPath(name));
+    const path = this.#ownPath(name);
+    // A file that another program has deleted must not stop the node.
+    if (!(this.#expected.has(name) && isAbsent(path))) unlinkSync(path);
+    this.#expected.delete(name);
+  }
+
+  listDeleted(): readonly string[] {
+    if (this.#isReplaced()) return [];
+    return [...this.#expected].filter((name) => isAbsent(this.describe(name))).sort();
   }
 
   syncDirectory(): void {
@@ -133,6 +148,15 @@ export class DataDirectory implements FileSystem {
 
   describe(name: string): string {
     return join(this.#path, name);
+  }
+}
+
+/** False if the path cannot be read. The next operation on the file reports that. */
+function isAbsent(path: string): boolean {
+  try {
+    return statSync(path, { throwIfNoEntry: false }) === undefined;
+  } catch {
+    return false;
   }
 }
 

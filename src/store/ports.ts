@@ -65,6 +65,8 @@ export interface FileSystem {
   syncDirectory(): void;
   /** Returns the file's full path, for messages. */
   describe(name: string): string;
+  /** The files that another program has deleted since `lock`. Absent if that cannot happen. */
+  listDeleted?(): readonly string[];
 }
 
 /** The addresses of a node's peer port. Each is null if it is unknown. */

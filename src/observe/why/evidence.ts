@@ -19,6 +19,8 @@ export interface HealthInputs {
   readonly exposure: string | null;
   /** Findings about damage that this node has recently repaired. */
   readonly damage?: readonly HealthCheck[];
+  /** Findings about data files that were deleted while this node runs. */
+  readonly deletedFiles?: readonly HealthCheck[];
   /** The holders of the budgets, as far as the caller may see them. */
   readonly shownBudgets?: readonly ShownBudget[];
   /** Returns how long the index has not advanced although entries are pending. */

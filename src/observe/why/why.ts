@@ -60,6 +60,8 @@ export function explain(evidence: HealthInputs): HealthReport {
   const ready = explainReadiness(evidence);
   const followers = explainFollowers(evidence).map(named);
   const facts = [
+    // First, because the usual remedy for other problems, a restart, would lose data.
+    ...(evidence.deletedFiles ?? []),
     ...explainRivals(evidence),
     leader,
     writes,

@@ -46,6 +46,7 @@ const RAISED_BY = {
   lostBackupFolder: ["BalsaBackupFailing", "BalsaBackupTooOld"],
   missingBackupFlag: ["BalsaBackupNotScheduled"],
   shortCertificate: ["BalsaCertificateExpiring"],
+  deletedFiles: ["BalsaDataFilesDeleted"],
   damagedDisk: ["BalsaNodeReplacedItself"],
   otherBuild: ["BalsaVersionsDiffer"],
 } as const;
@@ -248,6 +249,24 @@ describe.skipIf(!hasPrometheus)("Prometheus", () => {
           nodes.start("c", "abc");
         },
         cure: () => nodes.clearDamageRecords("c"),
+      });
+    }));
+
+  test("alerts on deleted data files, while a backup can still save the data", () =>
+    NamedNodes.run(async (nodes) => {
+      nodes.start("a");
+      await nodes.ready("a");
+      await using prometheus = await Prometheus.scraping([nodes.portsOf("a").api]);
+      const run = async (...words: string[]) =>
+        (await balsa([], [...words, "--endpoints", nodes.urlOf("a")])).out;
+      await expectAlerts(prometheus, RAISED_BY.deletedFiles, {
+        cause: () => rmSync(join(nodes.folder, "a"), { recursive: true }),
+        async cure() {
+          expect(await run("why")).toContain("data files were deleted while this node runs");
+          expect(await run("backup", join(nodes.folder, "saved"))).toContain("bytes at revision");
+          await nodes.stop("a");
+          nodes.start("a");
+        },
       });
     }));
 
