@@ -188,6 +188,7 @@ export function assembleNode(
       context: () => host.context,
       level: () => projection.level,
       clusterId: () => cluster.view.clusterId,
+      isRivalActive: (id) => parts.rivalCheck.hasHadLeader(id),
     },
   );
   return { ...parts, modules, handshake, inbox: inbox(options, parts, handshake) };
@@ -370,7 +371,7 @@ function namingParts(
   return {
     roster,
     departures: new Departures({ ...common, ...own, requests, roster }),
-    rivalCheck: new RivalCheck({ ...common, electionTimeoutMs, inquire, naming, roster }),
+    rivalCheck: new RivalCheck({ ...common, electionTimeoutMs, identity, inquire, naming, roster }),
   };
 }
 

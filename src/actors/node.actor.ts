@@ -74,7 +74,10 @@ export class NodeActor {
     for (const module of modules) module.start?.();
     const started = this.#options.transport.start({
       hello: () => handshake.hello(),
-      validateHello: (hello) => handshake.validateHello(hello),
+      validateHello: (hello) => {
+        this.parts.rivalCheck.onHelloReceived(hello);
+        return handshake.validateHello(hello);
+      },
       trustsName: (hello) => handshake.trustsName(hello),
       onHandshake: (hello) => this.#onPeerConnected(hello),
       onLost: (peer, reason) => this.#onLost(peer, reason),
@@ -217,6 +220,7 @@ export class NodeActor {
 
   /** Logs a refused handshake, and stops the node if the refusal is permanent. */
   #onRefused(peer: NodeId, { code, detail }: Refusal): void {
+    if (code === "removed" || code === "foreign_cluster") this.parts.rivalCheck.onRefused(peer);
     if (code === "removed") this.#onRemovalClaimed(peer);
     else if (code === "wiped") this.#fail(this.#replacedDiskError(peer));
     else this.#options.logger("warn", `node ${peer} refuses this node`, { code, detail });

@@ -276,8 +276,7 @@ export const StatusAnswer = named(
           cluster_id: Type.String(),
         }),
         {
-          description:
-            "Nodes in `--peers` that belong to a rival cluster. Absent if there are none.",
+          description: "Peers that belong to a rival cluster. Absent if there are none.",
         },
       ),
     ),

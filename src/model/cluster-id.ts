@@ -1,8 +1,13 @@
 /**
- * IDs of restored clusters. Each founding member derives the same provisional ID from its flags and
- * the backup, so all restores of one backup share that ID. The first leader then replaces its
- * leading zeros with random digits; see `restore.ts`.
+ * IDs of restored and recovered clusters.
+ *
+ * In a restore, each founding member derives the same provisional ID from its flags and the backup,
+ * so all restores of one backup share that ID. The first leader then replaces its leading zeros
+ * with random digits; see `restore.ts`.
+ *
+ * A recovery changes the ID too; see `lineage.ts`.
  */
+import { isSuccessor, nextGeneration } from "./lineage";
 import { type ClusterId, clusterId } from "./types";
 
 const PROVISIONAL_PREFIX = "0".repeat(16);
@@ -28,3 +33,15 @@ export const finalId = (provisional: ClusterId, randomHex: string): ClusterId =>
 /** A provisional id matches every id that can be made from it. Two final ids must be equal. */
 export const isSameCluster = (a: ClusterId, b: ClusterId): boolean =>
   isProvisional(a) || isProvisional(b) ? getSuffix(a) === getSuffix(b) : a === b;
+
+/** `randomHex` has at least 12 digits, which are not all zeros. */
+export const recoveredId = (id: ClusterId, randomHex: string): ClusterId =>
+  clusterId(nextGeneration(id, randomHex));
+
+/** Whether `id` is the cluster `origin`, or was recovered from it. */
+export const continuesCluster = (id: ClusterId, origin: ClusterId): boolean =>
+  isSuccessor(id, origin) || isSameCluster(id, origin);
+
+/** A restore replaces the ID in the state, and a recovery replaces the one in the identity. */
+export const currentClusterId = (inIdentity: ClusterId, inState: ClusterId | null): ClusterId =>
+  inState === null || isSuccessor(inIdentity, inState) ? inIdentity : inState;

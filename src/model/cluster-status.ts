@@ -21,7 +21,7 @@ export interface NodeStatus {
   readonly version: string | null;
 }
 
-/** A node in `--peers` that serves another history than this node. */
+/** A peer that serves another history than this node. */
 export interface Rival {
   readonly name: string;
   readonly peerAddress: Address;

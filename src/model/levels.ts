@@ -72,6 +72,8 @@ export const BACKUP_WRITER_LEVEL = LEVEL_6;
 export const STALL_REPORT_LEVEL = LEVEL_6;
 /** A generated lease ID is a hash of its entry, so it differs between clusters and recoveries. */
 export const HASHED_LEASE_ID_LEVEL = LEVEL_6;
+/** A recovery changes the cluster ID. */
+export const RECOVERED_ID_LEVEL = LEVEL_6;
 
 /** The highest level that this version can apply. The handshake reports it to other members. */
 export const LEVEL_MAX = LEVEL_6;

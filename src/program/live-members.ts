@@ -6,7 +6,8 @@ import { formatList } from "../actors/runtime/phrases";
 import type { CertificatePaths } from "../base/certificates";
 import { majority } from "../machines/raft/context";
 import { isSameCluster } from "../model/cluster-id";
-import type { InquiryReply, ListedPeer } from "../model/enrollment";
+import { type InquiryReply, type ListedPeer, peerOf } from "../model/enrollment";
+import { isSplitByRecovery } from "../model/lineage";
 import { type ClusterId, type Configuration, type Member, membersOf } from "../model/types";
 import { openCertificates } from "../net/certificate-files";
 import { tcpNetwork } from "../net/tcp";
@@ -32,9 +33,14 @@ export async function checkLiveMembers(survivor: Survivor, probe: Probe): Promis
     others.map(async (member) => ({ member, reply: await probe(peerOf(self), peerOf(member)) })),
   );
   const running = replies.flatMap(({ member, reply }) =>
-    reply?.kind === "member" && isSameCluster(reply.clusterId, clusterId) ? { member, reply } : [],
+    reply?.kind === "member" ? { member, reply } : [],
   );
-  const led = running.filter(({ reply }) => reply.hasLeader).map(({ member }) => label(member));
+  // Another survivor may already have been recovered.
+  const isRelated = (id: ClusterId) =>
+    isSameCluster(id, clusterId) || isSplitByRecovery(id, clusterId);
+  const led = running
+    .filter(({ reply }) => reply.hasLeader && isRelated(reply.clusterId))
+    .map(({ member }) => label(member));
   if (led.length > 0) {
     return (
       `the cluster still has a leader, according to ${formatList(led)}, so a recovery would ` +
@@ -47,6 +53,7 @@ export async function checkLiveMembers(survivor: Survivor, probe: Probe): Promis
     [self, ...members].filter(votes).length >= majority(configuration.voters.length);
   // Another node may have taken a voter's address.
   const voters = running
+    .filter(({ reply }) => isSameCluster(reply.clusterId, clusterId))
     .filter(({ member, reply }) => votes(member) && reply.nodeId === member.id)
     .filter(({ member, reply }) => reply.diskId === (member.diskId ?? reply.diskId))
     .map(({ member }) => member);
@@ -68,12 +75,6 @@ export async function checkLiveMembers(survivor: Survivor, probe: Probe): Promis
 }
 
 const label = ({ id, name, peerAddress }: Member): string => `node ${name ?? id} at ${peerAddress}`;
-
-/** A node without a name is called `node-ID` in its certificate. */
-const peerOf = ({ id, name, peerAddress }: Member): ListedPeer => ({
-  name: name ?? `node-${id}`,
-  address: peerAddress,
-});
 
 /**
  * Queries with TLS if there is a certificate, and then without, which shows at least whether the

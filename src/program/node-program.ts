@@ -298,6 +298,7 @@ async function runRecovery(command: RecoverCommand): Promise<number> {
   }
   const isDone = await recover(new DataDirectory(dataDirectory), command, {
     wallMs: bunClock.wallMs(),
+    randomHex: randomBytes(8).toString("hex"),
     print: (line) => process.stdout.write(`${line}\n`),
     onFatal: exitWith,
   });

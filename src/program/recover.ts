@@ -1,14 +1,18 @@
 /**
  * Recovers from permanent loss of quorum by making one surviving node the only voter. This is
- * outside Raft's guarantees: writes that only the lost nodes acknowledged are lost.
+ * outside Raft's guarantees: writes that only the lost nodes acknowledged are lost. The lost nodes
+ * may also continue their own history, so the survivor gets a new cluster ID.
  */
 import { withNodeNames } from "../actors/members/node-names";
 import { AssertionError, assert } from "../base/assert";
-import { encodeEntry } from "../codec/entries";
+import { decodeStoredEntryCommand, encodeEntry } from "../codec/entries";
 import { REMOVED_MAX } from "../machines/raft/change-members";
+import { currentClusterId, isProvisional, recoveredId } from "../model/cluster-id";
 import { type FatalError, StartupError } from "../model/errors";
+import { RECOVERED_ID_LEVEL } from "../model/levels";
 import {
   type Address,
+  type ClusterId,
   type Configuration,
   indexPlus,
   type LogIndex,
@@ -19,7 +23,7 @@ import {
 } from "../model/types";
 import { readCorruptionMarker, removeCorruptionMarker } from "../store/directory/corruption-marker";
 import { clearRollbackMark } from "../store/directory/damage-records";
-import { readIdentity } from "../store/directory/identity";
+import { readIdentity, writeIdentity } from "../store/directory/identity";
 import { type OpenedStore, openStore } from "../store/directory/open-store";
 import type { FileSystem, Identity, Recovered } from "../store/ports";
 import type { RecoverCommand } from "./flags";
@@ -27,6 +31,8 @@ import { checkLiveMembers, type Probe, tcpProbe } from "./live-members";
 
 /** The planned recovery of a stopped node. */
 export interface Recovery {
+  /** The new cluster ID, or null if the recovery keeps it. */
+  readonly clusterId: ClusterId | null;
   readonly configuration: Configuration;
   readonly index: LogIndex;
   readonly term: Term;
@@ -39,6 +45,8 @@ export interface Recovery {
 export interface RecoveryDependencies {
   /** The wall time in ms since the epoch. */
   readonly wallMs: number;
+  /** At least 12 random hex digits for the new cluster ID. */
+  readonly randomHex: string;
   /** Queries another member. Defaults to its peer port. */
   readonly probe?: Probe;
   /** Prints a line for the operator. */
@@ -54,7 +62,13 @@ export interface RecoveryDependencies {
 export async function recover(
   directory: FileSystem,
   command: RecoverCommand,
-  { onFatal, print, probe = tcpProbe(command.peerCertificate), wallMs }: RecoveryDependencies,
+  {
+    onFatal,
+    print,
+    probe = tcpProbe(command.peerCertificate),
+    randomHex,
+    wallMs,
+  }: RecoveryDependencies,
 ): Promise<boolean> {
   const { isConfirmed, isForced, peerAddress } = command;
   const marker = readCorruptionMarker(directory);
@@ -71,7 +85,7 @@ export async function recover(
     onFatal,
   });
   const close = (done: () => void) => opened.store.close(done);
-  const recovery = planRecovery(opened, peerAddress);
+  const recovery = planRecovery(opened, peerAddress, randomHex);
   const allWarnings = [...recovery.warnings];
   if (marker !== null) allWarnings.push(`${marker.reason}: recover from another surviving node`);
   const { identity, recovered } = opened;
@@ -98,7 +112,10 @@ export async function recover(
   const whenDurable = (then: () => void) => {
     onDurable = then;
   };
-  await new Promise<void>((done) => applyRecovery(recovery, opened, { wallMs, whenDurable, done }));
+  await new Promise<void>((done) =>
+    applyRecovery(recovery, opened, { directory, wallMs, whenDurable, done }),
+  );
+  if (recovery.clusterId !== null) print(`the cluster ID is now ${recovery.clusterId}`);
   print("done: start the node as usual, then add new members");
   return true;
 }
@@ -108,9 +125,14 @@ export async function recover(
  * new term. `moved` is its new peer address, if any. Throws `bad_flag` if the address is unknown.
  */
 export function planRecovery(
-  { identity, recovered }: Pick<OpenedStore, "identity" | "recovered">,
+  opened: OpenedStore,
   moved: Address | null,
+  randomHex: string,
 ): Recovery {
+  const { identity, recovered } = opened;
+  const { clusterId, level } = findFinalState(opened);
+  // An unfinished restore draws a new ID by itself.
+  const keepsId = level < RECOVERED_ID_LEVEL || isProvisional(clusterId);
   const { diskId, nodeId: id } = identity;
   const before = latestConfiguration(identity, recovered);
   const own = membersOf(before).find((member) => member.id === id);
@@ -124,6 +146,7 @@ export function planRecovery(
   const earlier = before.removed.filter((member) => member.id !== id);
   const last = findLastEntry(recovered);
   const recovery = {
+    clusterId: keepsId ? null : recoveredId(clusterId, randomHex),
     configuration: {
       voters: [{ id, peerAddress, diskId, ...(own?.name !== undefined && { name: own.name }) }],
       learners: [],
@@ -137,29 +160,36 @@ export function planRecovery(
   return {
     ...recovery,
     warnings: findWarnings(recovered, id, before),
-    summary: describeRecovery(recovery, { identity, recovered, lost: ids }),
+    summary: [
+      ...describeRecovery(recovery, { identity: { ...identity, clusterId }, recovered, lost: ids }),
+      ...describeClusterId(level),
+    ],
   };
 }
 
 /**
- * Applies the recovery durably, closes the store and calls `done`. A crash leaves the node either
- * unchanged or in a higher term without a vote.
+ * Applies the recovery durably, closes the store and calls `done`. The ID changes before the
+ * membership, so the survivor never leads under the old ID. After a crash in between, it has no
+ * quorum until the recovery is repeated.
  */
 export function applyRecovery(
   recovery: Recovery,
-  { recovered, store }: Pick<OpenedStore, "recovered" | "store">,
+  { identity, recovered, store }: OpenedStore,
   {
+    directory,
     done,
     wallMs,
     whenDurable,
   }: {
+    readonly directory: FileSystem;
     readonly wallMs: number;
     /** Calls back once the appended entry is durable. */
     readonly whenDurable: (then: () => void) => void;
     readonly done: () => void;
   },
 ): void {
-  const { configuration, index, term } = recovery;
+  const { clusterId, configuration, index, term } = recovery;
+  if (clusterId !== null) writeIdentity(directory, { ...identity, clusterId });
   // Log time advances only while there is a leader.
   const timeMs = lastTimeMs(recovered, store) || wallMs;
   const entry = encodeEntry({ kind: "configuration", configuration }, { index, term, timeMs });
@@ -173,6 +203,28 @@ export function applyRecovery(
     store.append([entry], { generation: 0, commitIndex: recovered.commitIndex });
   });
 }
+
+/** Returns the cluster ID and the level that the node has once it has applied its whole log. */
+function findFinalState({ identity, projection, recovered, store }: OpenedStore) {
+  let { clusterId, level } = projection;
+  for (const { index } of recovered.entries) {
+    if (index <= projection.appliedIndex) continue;
+    const [entry] = store.read(index, index, Number.POSITIVE_INFINITY);
+    const command = entry?.kind === "command" ? decodeStoredEntryCommand(entry) : null;
+    const isRestoring = clusterId !== null && isProvisional(clusterId);
+    if (command?.op === "finishRestore" && isRestoring) clusterId = command.clusterId;
+    if (command?.op === "raiseLevel") level = Math.max(level, command.level);
+    if (level >= RECOVERED_ID_LEVEL && !isRestoring) break;
+  }
+  return { clusterId: currentClusterId(identity.clusterId, clusterId), level };
+}
+
+const describeClusterId = (level: number): readonly string[] => [
+  level >= RECOVERED_ID_LEVEL
+    ? "the cluster gets a new ID, which running clients report once as wrong_cluster"
+    : `warning: below command level ${RECOVERED_ID_LEVEL}, the cluster keeps its ID, so clients ` +
+      "cannot distinguish it from a second cluster of the lost nodes",
+];
 
 /** Returns the latest configuration in the log, committed or not (Raft §6). */
 function latestConfiguration(

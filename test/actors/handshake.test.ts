@@ -52,6 +52,7 @@ function gateWith(voters: Configuration, level = 0, naming?: Hello["naming"]) {
       context: () => node.context,
       level: () => level,
       clusterId: () => identity.clusterId,
+      isRivalActive: () => false,
     },
   );
   return { gate, node };

@@ -81,7 +81,12 @@ function listening() {
     handshake: new Handshake(
       identity,
       { apiAddress: "127.0.0.1:8081", peerAddress: null, startId: startId(1) },
-      { context: () => node.context, level: () => 0, clusterId: () => identity.clusterId },
+      {
+        context: () => node.context,
+        level: () => 0,
+        clusterId: () => identity.clusterId,
+        isRivalActive: () => false,
+      },
     ),
     host: {
       get context() {

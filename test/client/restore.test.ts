@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
 import { KnownCluster } from "../../src/client/http/known-cluster";
+import { nextGeneration } from "../../src/model/lineage";
 import { testApi } from "../api/test-api";
 import { until } from "../support/until";
 import { A, B, C, createClientFor } from "./three-endpoints";
@@ -158,4 +159,17 @@ test("a client follows two restores in a row to fewer endpoints", () => {
   cluster.markUnreachable(A);
   meet(B, "second");
   expect(cluster.id).toBe("second");
+});
+
+test("a client adopts a recovered cluster at an endpoint that it has never used", () => {
+  const from = (id) => ({ headers: new Headers({ "x-balsa-cluster": id }) });
+  const old = "12".repeat(16);
+  const recovered = nextGeneration(old, "3".repeat(12));
+  const cluster = new KnownCluster();
+  cluster.checkResponse(from(old), "a");
+  expect(cluster.checkResponse(from(recovered), "b")).toContain(`but a to cluster ${old}`);
+  cluster.markUnreachable("a");
+  expect(cluster.checkResponse(from(recovered), "b")).toContain("now belongs to");
+  expect([cluster.checkResponse(from(recovered), "b"), cluster.id]).toEqual([null, recovered]);
+  expect(cluster.checkResponse(from(old), "a")).not.toBeNull();
 });

@@ -1,6 +1,7 @@
 /** What a node that is not a member concludes from the replies of its peers. */
 import { expect, test } from "bun:test";
 import * as rules from "../../src/machines/enrollment/survey";
+import { nextGeneration } from "../../src/model/lineage";
 
 const NAMES = ["a", "b", "c"];
 const memberOf = (name: string, id: number, fields = {}) => ({
@@ -67,6 +68,22 @@ test.each([
   ],
   ["another process answers at a:1, the address of a in --peers", [member(), member()]],
   ["ask c to replace 1", [empty(), member(), member({ committedIndex: 2 })]],
+  [
+    expect.stringContaining("`balsa recover` has split"),
+    [
+      empty(),
+      member({ hasLeader: false }),
+      member({ clusterId: nextGeneration("x", "1".repeat(12)) }),
+    ],
+  ],
+  [
+    expect.stringContaining("`balsa recover` has split"),
+    [
+      empty(),
+      member({ nodeId: 2, diskId: OTHERS[0].diskId }),
+      member({ nodeId: 3, committed: configurationOf(OTHERS[1]), committedIndex: 9 }),
+    ],
+  ],
   ["ask b to replace 1", [down, member(), member({ hasLeader: false, committedIndex: 2 })]],
   ["ask b to replace 4", [empty(), having(memberOf("a", 4, { peerAddress: "z:1" }))]],
   ["ask b to replace undefined", [empty(), having()]],
@@ -84,7 +101,7 @@ test.each([
     [empty(), member({ hasLeader: false })],
   ],
 ])("an empty node concludes: %s", (conclusion, replies) => {
-  expect(conclude(null, ...replies)).toBe(conclusion);
+  expect(conclude(null, ...replies)).toEqual(conclusion);
 });
 
 const KEEPS = "this node keeps the data of cluster x until that admits it again";

@@ -1,6 +1,8 @@
 /** The last of three nodes becomes the only voter and keeps its whole log. */
 import { describe, expect, test } from "bun:test";
+import { encodeCommand } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
+import { isSuccessor } from "../../src/model/lineage";
 import {
   type Configuration,
   diskId,
@@ -18,6 +20,7 @@ import { founders, StoreRig } from "../store/store-rig";
 import { randomFrom } from "../support/seeded-random";
 
 const DISK = diskId("d");
+const RANDOM = "abcdef012345";
 const WALL_MS = 1_000_000;
 
 const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
@@ -40,8 +43,13 @@ class Survivor {
   /** Creates a node with entries of term 1 and a vote in term 4. */
   static withEntries(count: number): Survivor {
     const survivor = new Survivor();
-    const opened = survivor.rig.open();
-    for (let entry = 0; entry < count; entry++) survivor.rig.append(opened, 1);
+    const opened = survivor.rig.open({ onDurable: () => {} });
+    for (let entry = 0; entry < count; entry++) {
+      const position = { index: logIndex(entry + 1), term: term(1), timeMs: 1 };
+      const command = encodeCommand({ op: "raiseLevel", idempotencyKey: null, level: 4 });
+      const entries = [encodeEntry({ kind: "command", command }, position)];
+      opened.store.append(entries, { generation: 0, commitIndex: logIndex(0) });
+    }
     for (const candidate of [1, 2, 3, 2]) survivor.rig.vote(opened, candidate);
     survivor.rig.close(opened);
     return survivor;
@@ -60,12 +68,24 @@ class Survivor {
     this.rig.close(opened);
   }
 
+  /** Appends an uncommitted entry that raises the command level. */
+  raiseLevel(level: number): this {
+    const opened = this.open();
+    const command = encodeCommand({ op: "raiseLevel", idempotencyKey: null, level });
+    const position = { index: logIndex(opened.store.lastIndex + 1), term: term(4), timeMs: 1 };
+    const entry = encodeEntry({ kind: "command", command }, position);
+    opened.store.append([entry], { generation: 0, commitIndex: logIndex(0) });
+    this.rig.close(opened);
+    return this;
+  }
+
   /** Runs the recovery, to completion unless the disk hangs, and returns its plan. */
   recover(end = { isDone: true }) {
     const opened = this.open();
-    const recovery = planRecovery(opened, null);
+    const recovery = planRecovery(opened, null, RANDOM);
     let isDone = false;
     applyRecovery(recovery, opened, {
+      directory: this.rig.disk.mount(this.rig.clock),
       wallMs: WALL_MS,
       whenDurable: (then) => {
         this.#onDurable = then;
@@ -136,7 +156,7 @@ describe("recovery", () => {
 
   test("moves the survivor to the given address", () => {
     const opened = Survivor.withEntries(1).open();
-    const [voter] = planRecovery(opened, "kv9.example:1").configuration.voters;
+    const [voter] = planRecovery(opened, "kv9.example:1", RANDOM).configuration.voters;
     expect(voter?.peerAddress).toBe("kv9.example:1");
   });
 
@@ -172,11 +192,50 @@ describe("recovery", () => {
   });
 });
 
+describe("the cluster ID", () => {
+  test("stays below level 6, so that earlier releases can open the data", () => {
+    const survivor = Survivor.withEntries(1).raiseLevel(5);
+    survivor.recover();
+    expect<string>(survivor.open().identity.clusterId).toBe("c");
+  });
+
+  test("changes with every recovery, and the founding flags still match it", () => {
+    const survivor = Survivor.withEntries(1).raiseLevel(6);
+    const [first, second] = [survivor.recover(), survivor.recover()];
+    const { clusterId } = survivor.rig.open().identity;
+    expect(second.clusterId).toBe(clusterId);
+    expect(clusterId).toMatch(/^[0-9a-f]{32}$/);
+    const earlier = ["c", first.clusterId ?? clusterId];
+    expect(earlier.map((id) => isSuccessor(clusterId, id))).toEqual([true, true]);
+    expect(earlier.map((id) => isSuccessor(id, clusterId))).toEqual([false, false]);
+  });
+
+  test("is never the old one beside the new membership, wherever the recovery crashes", () => {
+    const whole = Survivor.withEntries(1).raiseLevel(6);
+    const count = whole.rig.operationsOf(() => whole.recover());
+    const seen = new Set<string>();
+    for (let operation = 0; operation <= count; operation++) {
+      const survivor = Survivor.withEntries(1).raiseLevel(6);
+      survivor.rig.dieAt(operation);
+      survivor.rig.survives(() => survivor.recover());
+      survivor.rig.disk.crash(randomFrom(operation).random);
+      survivor.rig.disk.onOperation = () => null;
+      const opened = survivor.open();
+      const { voters } = opened.recovered.entries.at(-1)?.configuration ?? founders;
+      seen.add(`${opened.identity.clusterId === "c" ? "old" : "new"} ID, ${voters.length}`);
+      survivor.rig.close(opened);
+      expect(isSuccessor(survivor.recover().clusterId ?? "", "c")).toBe(true);
+    }
+    expect(seen).toEqual(new Set(["old ID, 3", "new ID, 3", "new ID, 1"]));
+  });
+});
+
 describe("the recovery plan", () => {
   test("describes the end of the log, the removed nodes and the risks", () => {
     const { warnings: doubts, summary: summaryLines } = planRecovery(
       Survivor.withEntries(5).open(),
       null,
+      RANDOM,
     );
     expect(doubts).toEqual([]);
     expect(summaryLines).toEqual([
@@ -190,6 +249,8 @@ describe("the recovery plan", () => {
       "warning: never start nodes 2 and 3 again with the old data: this cluster rejects them as " +
         "removed, and they could form a second cluster",
       "warning: the same applies to nodes that were added while this node was down",
+      "warning: below command level 6, the cluster keeps its ID, so clients cannot distinguish " +
+        "it from a second cluster of the lost nodes",
     ]);
   });
 
@@ -230,7 +291,7 @@ describe("the recovery plan", () => {
       ...initialConfiguration(others),
       removed: [{ id: nodeId(1), diskId: DISK }],
     });
-    const { configuration, warnings: doubts } = planRecovery(removed.open(), "h:1");
+    const { configuration, warnings: doubts } = planRecovery(removed.open(), "h:1", RANDOM);
     expect(doubts).toEqual([
       "its own log says that node 1 was removed: another survivor may be more up to date",
     ]);
@@ -239,8 +300,8 @@ describe("the recovery plan", () => {
     const otherNode = Survivor.withEntries(1);
     otherNode.configure(initialConfiguration(others));
     const opened = otherNode.open();
-    expect(() => planRecovery(opened, null)).toThrow("set it with --peer host:port");
-    expect(planRecovery(opened, "h:1").warnings).toEqual([
+    expect(() => planRecovery(opened, null, RANDOM)).toThrow("set it with --peer host:port");
+    expect(planRecovery(opened, "h:1", RANDOM).warnings).toEqual([
       "its own log does not list node 1: it has little or none of the cluster's data",
     ]);
   });

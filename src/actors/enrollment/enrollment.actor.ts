@@ -16,7 +16,7 @@ import {
   hasPeerWithData,
   type Survey,
 } from "../../machines/enrollment/survey";
-import { isSameCluster } from "../../model/cluster-id";
+import { continuesCluster } from "../../model/cluster-id";
 import type { InquiryReply, ListedPeer, Naming } from "../../model/enrollment";
 import { StartupError } from "../../model/errors";
 import type { Address, ClusterId, NodeId } from "../../model/types";
@@ -290,7 +290,7 @@ export class Enrollment {
     const { pinnedCluster } = this.#rules;
     if (pinnedCluster === null) return;
     const { clusterId } = readIdentity(files);
-    if (isSameCluster(clusterId, pinnedCluster)) return;
+    if (continuesCluster(clusterId, pinnedCluster)) return;
     throw new StartupError(
       "wrong_cluster",
       `${files.describe("")} belongs to cluster ${clusterId}, but --cluster-id is ` +

@@ -3,12 +3,23 @@
  * serves another history: that of another cluster, or the other side of a `balsa recover` that ran
  * beside a live majority. No node can know which history the operator wants, so both keep serving
  * and report each other. An open link proves membership, so a healthy cluster sends no inquiries.
+ * Unlisted nodes, such as those with `--id`, are checked once a handshake with them has failed.
  */
-import { isRemoved } from "../../machines/raft/context";
+import { configurationOf, isRemoved } from "../../machines/raft/context";
 import { isSameCluster } from "../../model/cluster-id";
 import type { Rival } from "../../model/cluster-status";
-import type { InquiryReply, ListedPeer, MemberState, Naming } from "../../model/enrollment";
-import { membersOf } from "../../model/types";
+import {
+  haveForked,
+  type InquiryReply,
+  type ListedPeer,
+  type MemberState,
+  type Naming,
+  peerOf,
+} from "../../model/enrollment";
+import { isSplitByRecovery } from "../../model/lineage";
+import type { Hello } from "../../model/messages";
+import { type ClusterId, membersOf, type NodeId } from "../../model/types";
+import type { Identity } from "../../store/ports";
 import type { Transport } from "../links/transport";
 import type { ClusterView } from "../members/cluster-view";
 import { every, type Interval, type Module } from "../raft/module";
@@ -20,16 +31,19 @@ import type { Roster } from "./roster";
 const CHECK_MS_MIN = 2_000;
 /** A founder that is starting over, or a newly removed member, briefly looks like a rival. */
 const SIGHTINGS_MIN = 3;
+/** Bounds the inquiries that refused handshakes can cause. */
+const SUSPECTS_MAX = 16;
 
 export interface RivalCheckOptions {
   readonly naming: Naming | null;
+  readonly identity: Pick<Identity, "configured" | "nodeId">;
   readonly electionTimeoutMs: number;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly inquire: Transport["inquire"];
   readonly host: Pick<RaftHost, "context">;
   readonly roster: Pick<Roster, "state">;
-  readonly view: Pick<ClusterView, "links">;
+  readonly view: Pick<ClusterView, "clusterId" | "links">;
 }
 
 export class RivalCheck implements Module {
@@ -39,6 +53,10 @@ export class RivalCheck implements Module {
   readonly #sightings = new Map<string, number>();
   readonly #rivals = new Map<string, Rival>();
   readonly #pending = new Set<string>();
+  /** The unlisted nodes to check, by name. */
+  readonly #suspects = new Map<string, ListedPeer>();
+  readonly #clustersWithLeader = new Set<ClusterId>();
+  #isStopped = false;
 
   constructor(options: RivalCheckOptions) {
     this.#options = options;
@@ -55,17 +73,49 @@ export class RivalCheck implements Module {
   }
 
   stop(): void {
+    this.#isStopped = true;
     this.#interval.stop();
     this.#pending.clear();
   }
 
+  /** Whether a node of that cluster has reported a leader since this node started. */
+  hasHadLeader(id: ClusterId): boolean {
+    return this.#clustersWithLeader.has(id);
+  }
+
+  /** A member has refused this node as removed, or as one of another cluster. */
+  onRefused(id: NodeId): void {
+    const { host, view } = this.#options;
+    const member = membersOf(configurationOf(host.context)).find((one) => one.id === id);
+    const link = view.links().find(({ peer }) => peer === id);
+    if (member && link) this.#suspect(peerOf({ ...member, peerAddress: link.address }));
+  }
+
+  /** A recovered cluster does not dial the nodes that it has left behind, but they dial it. */
+  onHelloReceived({ clusterId, configuredAddress, naming, nodeId, peerAddress }: Hello): void {
+    const address = peerAddress ?? configuredAddress;
+    if (address === null || !isSplitByRecovery(clusterId, this.#options.view.clusterId)) return;
+    this.#suspect(
+      peerOf({ id: nodeId, peerAddress: address, ...(naming && { name: naming.name }) }),
+    );
+  }
+
+  #suspect(peer: ListedPeer): void {
+    if (this.#isStopped || this.#suspects.size >= SUSPECTS_MAX) return;
+    const listed = this.#options.naming?.peers ?? [];
+    if (listed.some(({ address, name }) => name === peer.name || address === peer.address)) return;
+    this.#suspects.set(peer.name, peer);
+    this.#interval.start();
+  }
+
   #check(): void {
     const { inquire, naming, view } = this.#options;
-    if (naming === null || inquire === undefined) return;
-    const { address, name, peers } = naming;
+    if (inquire === undefined) return;
+    const { address, name } = naming ?? this.#unnamedSelf();
     const open = view.links().filter(({ state }) => state === "open");
-    for (const peer of peers) {
-      if (peer.name === name || this.#pending.has(peer.name)) continue;
+    const listed = naming?.peers.filter((peer) => peer.name !== name) ?? [];
+    for (const peer of [...listed, ...this.#suspects.values()]) {
+      if (this.#pending.has(peer.name)) continue;
       if (open.some((link) => link.address === peer.address)) {
         this.#clear(peer);
         continue;
@@ -77,12 +127,20 @@ export class RivalCheck implements Module {
     }
   }
 
+  #unnamedSelf(): ListedPeer {
+    const { host, identity } = this.#options;
+    const { configured, nodeId: id } = identity;
+    const own = membersOf(configurationOf(host.context)).find((member) => member.id === id);
+    return peerOf({ id, peerAddress: own?.peerAddress ?? configured ?? "" });
+  }
+
   #onReply(peer: ListedPeer, reply: InquiryReply): void {
     const cause = reply.kind === "member" ? this.#findCause(reply) : null;
     if (reply.kind !== "member" || cause === null) {
       this.#clear(peer);
       return;
     }
+    if (reply.hasLeader) this.#clustersWithLeader.add(reply.clusterId);
     const sightings = (this.#sightings.get(peer.name) ?? 0) + 1;
     this.#sightings.set(peer.name, sightings);
     if (sightings < SIGHTINGS_MIN) return;
@@ -92,6 +150,7 @@ export class RivalCheck implements Module {
   }
 
   #clear({ name }: ListedPeer): void {
+    this.#suspects.delete(name);
     this.#sightings.delete(name);
     if (!this.#rivals.delete(name)) return;
     this.#options.logger("info", `${name} no longer responds as a member of a rival cluster`);
@@ -100,6 +159,7 @@ export class RivalCheck implements Module {
   #findCause(other: MemberState): Rival["cause"] | null {
     const { host, roster, view } = this.#options;
     const own = roster.state();
+    if (isSplitByRecovery(own.clusterId, other.clusterId)) return "recovered";
     if (!isSameCluster(own.clusterId, other.clusterId)) return "founded";
     // In one history, a removed member has no leader.
     if (!own.hasLeader || !other.hasLeader) return null;
@@ -108,29 +168,19 @@ export class RivalCheck implements Module {
       isRemoved(host.context, other.nodeId) ||
       link?.refusal?.code === "removed" ||
       link?.refusal?.code === "foreign_cluster" ||
-      hasDropped(own, other) ||
-      hasDropped(other, own);
+      haveForked(own, other);
     return isForked ? "recovered" : null;
   }
-}
-
-/** Whether `older` is a member by its own configuration, but not by the later one of `newer`. */
-function hasDropped(newer: MemberState, older: MemberState): boolean {
-  const listsOlder = ({ committed }: MemberState) =>
-    membersOf(committed).some(
-      ({ diskId, id }) => id === older.nodeId && (diskId ?? older.diskId) === older.diskId,
-    );
-  return newer.committedIndex >= older.committedIndex && listsOlder(older) && !listsOlder(newer);
 }
 
 export function describeRival({ cause, clusterId, name, peerAddress }: Rival): string {
   const history =
     cause === "founded"
       ? `another cluster, ${clusterId}`
-      : "a copy of this cluster that `balsa recover` has split from this node's side";
+      : `cluster ${clusterId}, which \`balsa recover\` has split from this node's side`;
   return (
-    `rival cluster: ${name} at ${peerAddress} is in --peers, but belongs to ${history}. Clients ` +
+    `rival cluster: ${name} at ${peerAddress} belongs to ${history}. Clients ` +
     "may see different data: stop the nodes of one side and restart them with empty data " +
-    "directories, or correct --peers"
+    "directories, or correct the peer addresses"
   );
 }

@@ -4,6 +4,7 @@ import { configurationOf, isRemoved, trustedDisk } from "../../machines/raft/con
 import type { RaftContext } from "../../machines/raft/types";
 import { isSameCluster } from "../../model/cluster-id";
 import { LEVEL_MAX } from "../../model/levels";
+import { isSplitByRecovery, isSuccessor } from "../../model/lineage";
 import type { Hello, Refusal } from "../../model/messages";
 import { type Address, type ClusterId, membersOf, type StartId } from "../../model/types";
 import type { Identity } from "../../store/ports";
@@ -37,6 +38,8 @@ interface HandshakeState {
   /** Returns the cluster's current command level. */
   level(): number;
   clusterId(): ClusterId;
+  /** Whether that cluster has had a leader while this node was running. */
+  isRivalActive(id: ClusterId): boolean;
 }
 
 export class Handshake {
@@ -45,17 +48,19 @@ export class Handshake {
   readonly #context: () => RaftContext;
   readonly #level: () => number;
   readonly #clusterId: () => ClusterId;
+  readonly #isRivalActive: (id: ClusterId) => boolean;
 
   constructor(
     identity: Identity,
     introduction: Introduction,
-    { clusterId, context, level }: HandshakeState,
+    { clusterId, context, isRivalActive, level }: HandshakeState,
   ) {
     this.#identity = identity;
     this.#introduction = introduction;
     this.#context = context;
     this.#level = level;
     this.#clusterId = clusterId;
+    this.#isRivalActive = isRivalActive;
   }
 
   hello(): Hello {
@@ -102,10 +107,13 @@ export class Handshake {
       const detail = `${peer} uses protocol ${version}, node ${nodeId} uses ${PROTOCOL_VERSION}`;
       return { code: "protocol_version", detail };
     }
-    if (!isSameCluster(hello.clusterId, clusterId)) {
+    if (!isSameCluster(hello.clusterId, clusterId) && !this.#wasRemovedByRecovery(hello)) {
+      const cause = isSplitByRecovery(hello.clusterId, clusterId)
+        ? "`balsa recover` has split them"
+        : "they were not founded with the same --cluster, --cluster-token and backup";
       const detail =
-        `${peer} belongs to cluster ${hello.clusterId}, node ${nodeId} to ${clusterId}: ` +
-        "they were not founded with the same --cluster, --cluster-token and backup";
+        `${peer} belongs to cluster ${hello.clusterId}, ` +
+        `node ${nodeId} to ${clusterId}: ${cause}`;
       return { code: "foreign_cluster", detail };
     }
     if (hello.nodeId === nodeId) {
@@ -157,9 +165,21 @@ export class Handshake {
   }
 
   /**
-   * A recovery cannot remove nodes that were added while the survivor was down, and their leader
-   * could overwrite its log. The only voter appends every later configuration itself, so it knows
-   * all members unless it has lost entries.
+   * Such a peer is refused as removed, which stops it before it can form a rival cluster. Once a
+   * rival has formed, it may have writes of its own, so only the operator may stop its nodes.
+   */
+  #wasRemovedByRecovery({ clusterId, nodeId }: Hello): boolean {
+    return (
+      isSuccessor(this.#clusterId(), clusterId) &&
+      isRemoved(this.#context(), nodeId) &&
+      !this.#isRivalActive(clusterId)
+    );
+  }
+
+  /**
+   * A recovery below `RECOVERED_ID_LEVEL` keeps the cluster ID. It cannot remove nodes that were
+   * added while the survivor was down, and their leader could overwrite its log. The only voter
+   * appends every later configuration itself, so it knows all members unless it has lost entries.
    */
   #isFromAbandonedHistory({ nodeId }: Hello): boolean {
     const context = this.#context();

@@ -1,6 +1,7 @@
 /** Tracks the health and addresses of the other members, and builds `GET /cluster/status`. */
 
 import { majority } from "../../machines/raft/context";
+import { currentClusterId } from "../../model/cluster-id";
 import type { ClusterStatus, Members, NodeStatus } from "../../model/cluster-status";
 import type { Hello, NodeReport, PeerResponse } from "../../model/messages";
 import type { Address, ClusterId, LogIndex, Member, NodeId } from "../../model/types";
@@ -62,9 +63,9 @@ export class ClusterView implements Module {
     this.#startedMs = options.clock.nowMs();
   }
 
-  /** A restored cluster has replaced the ID in the node's identity. */
   get clusterId(): ClusterId {
-    return this.#options.projection.clusterId ?? this.#options.identity.clusterId;
+    const { identity, projection } = this.#options;
+    return currentClusterId(identity.clusterId, projection.clusterId);
   }
 
   get uptimeMs(): number {

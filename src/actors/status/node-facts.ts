@@ -107,7 +107,7 @@ export function nodeMetrics(sources: MetricSources): readonly Metric[] {
       "Number of distinct member states at the same log index, or 0 if all agree",
       differingStates(sources.comparison),
     ),
-    gauge("balsa_rival_peers", "Nodes in --peers that belong to a rival cluster", sources.rivals),
+    gauge("balsa_rival_peers", "Peers that belong to a rival cluster", sources.rivals),
     gauge("balsa_disk_has_room", "0 while the disk reserve is in use", log.hasFreeSpace ? 1 : 0),
     ...(sources.quota === null ? [] : quotaMetrics(sources.quota)),
     counter("balsa_log_bytes_written_total", "Bytes appended to the log", log.bytesWritten),

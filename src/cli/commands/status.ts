@@ -112,7 +112,7 @@ function renderStatus(status: StatusAnswer, output: Pick<Context, "paint" | "ter
 function describeRivals({ rivals = [] }: StatusAnswer, paint: Paint): string {
   if (rivals.length === 0) return "";
   const peers = rivals.map(({ name, peer_address }) => `${name} at ${peer_address}`).join(", ");
-  const warning = escapeControls(`These nodes in --peers belong to a rival cluster: ${peers}.`);
+  const warning = escapeControls(`These peers belong to a rival cluster: ${peers}.`);
   return `\n${paint("red", warning)}\nClients may see different data. Run balsa why.\n`;
 }
 

@@ -1,4 +1,5 @@
 /** Tracks the cluster ID, to detect endpoints that belong to different clusters. */
+import { isSuccessor } from "../../model/lineage";
 import type { ResponseHead } from "./transport";
 
 /** Returns the role and the term of the responding node. The role is null if it has no leader. */
@@ -44,7 +45,8 @@ export class KnownCluster {
    * belong to another cluster, the client reports the new ID once and then adopts it. It never
    * switches back, because a load balancer in front of two clusters would make it alternate. The
    * new cluster may have fewer nodes, so unreachable endpoints are ignored once the responding
-   * endpoint has itself changed from the old cluster to the new one.
+   * endpoint has itself changed from the old cluster to the new one, or its cluster was recovered
+   * from the old one.
    */
   checkResponse(response: ResponseHead, endpoint: string): string | null {
     const { role, term } = leadershipOf(response);
@@ -60,7 +62,7 @@ export class KnownCluster {
       this.members.add(endpoint);
       return null;
     }
-    const hasChanged = this.members.has(endpoint);
+    const hasChanged = this.members.has(endpoint) || isSuccessor(reported, known);
     const other = [...this.reportedIds].find(
       ([at, cluster]) => cluster !== reported && !(hasChanged && this.absent.has(at)),
     );

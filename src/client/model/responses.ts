@@ -338,7 +338,7 @@ export interface StatusAnswer {
   level_held_manually_by?: number[];
   /** Why scheduled backups are missing or at risk. */
   backup_problems?: string[];
-  /** Nodes in `--peers` that belong to a rival cluster. Absent if there are none. */
+  /** Peers that belong to a rival cluster. Absent if there are none. */
   rivals?: {
     name: string;
     peer_address: string;

@@ -2,14 +2,16 @@
  * Draws conclusions from a survey: the replies of all listed peers to one round of inquiries.
  * docs/membership.md explains why these rules are safe.
  */
-import { isSameCluster } from "../../model/cluster-id";
+import { continuesCluster, isSameCluster } from "../../model/cluster-id";
 import {
   findNamesake,
+  haveForked,
   type InquiryReply,
   type ListedPeer,
   type MemberState,
   type Naming,
 } from "../../model/enrollment";
+import { isSplitByRecovery } from "../../model/lineage";
 import {
   type ClusterId,
   type Configuration,
@@ -66,12 +68,12 @@ type MemberAnswer = ListedPeer & { readonly reply: MemberState };
 const othersIn = (survey: Survey, { naming }: Applicant): Survey =>
   survey.filter(({ name }) => name !== naming.name);
 
-/** The answers of members. A removed or pinned node considers only its own cluster. */
+/** The answers of members. A removed or pinned node considers only its cluster and successors. */
 function membersIn(survey: Survey, applicant: Applicant): readonly MemberAnswer[] {
   const own = applicant.formerCluster ?? applicant.pinnedCluster;
   return survey
     .filter((answer): answer is MemberAnswer => answer.reply.kind === "member")
-    .filter(({ reply }) => own === null || isSameCluster(reply.clusterId, own));
+    .filter(({ reply }) => own === null || continuesCluster(reply.clusterId, own));
 }
 
 /** Whether any peer has the data of a cluster, which rules out founding one. */
@@ -98,9 +100,19 @@ export function findAdmission(survey: Survey, applicant: Applicant): Admission |
   return null;
 }
 
-/** Finds the best-informed member that has a leader, unless two clusters have one. */
+/** Whether both sides of a recovery answer. A side without a leader may still be the right one. */
+const spansRecovery = (members: readonly MemberAnswer[]): boolean =>
+  members.some(({ reply: a }) =>
+    members.some(({ reply: b }) =>
+      a.clusterId === b.clusterId ? haveForked(a, b) : isSplitByRecovery(a.clusterId, b.clusterId),
+    ),
+  );
+
+/** Finds the best-informed member that has a leader, unless there are two clusters. */
 export function findSponsor(survey: Survey, applicant: Applicant): MemberAnswer | null {
-  const [best, ...others] = membersIn(survey, applicant)
+  const members = membersIn(survey, applicant);
+  if (spansRecovery(members)) return null;
+  const [best, ...others] = members
     .filter(({ reply }) => reply.hasLeader)
     .toSorted((a, b) => b.reply.committedIndex - a.reply.committedIndex);
   if (best === undefined) return null;
@@ -183,6 +195,12 @@ function describeSurvey(survey: Survey, applicant: Applicant): string {
   const members = membersIn(survey, applicant);
   const details = othersIn(survey, applicant).flatMap((one) => describeAnswer(one, applicant));
   const listed = details.length === 0 ? "" : ` (${details.join("; ")})`;
+  if (spansRecovery(members)) {
+    return (
+      "--peers lists members of two clusters that `balsa recover` has split: stop the nodes of " +
+      `one side, and this node joins the other${listed}`
+    );
+  }
   if (members.some(({ reply }) => reply.hasLeader)) {
     return `--peers lists members of different clusters${listed}`;
   }

@@ -4,7 +4,7 @@ import { MalformedError } from "../../codec/byte-reader";
 import { encodeRecordPayload, type Field } from "../../codec/byte-writer";
 import { configurationField, readConfiguration } from "../../codec/configurations";
 import { packFields, unpackFields } from "../../codec/field-types";
-import { isSameCluster } from "../../model/cluster-id";
+import { continuesCluster } from "../../model/cluster-id";
 import { FatalError, StartupError } from "../../model/errors";
 import {
   type Address,
@@ -96,7 +96,7 @@ export function checkIdentity(
     );
   }
   const claimedId = claimedClusterId(stored, claimed);
-  if (claimedId && !isSameCluster(claimedId, stored.clusterId)) {
+  if (claimedId && !continuesCluster(stored.clusterId, claimedId)) {
     throw new StartupError(
       "wrong_cluster",
       `${directory} belongs to cluster ${stored.clusterId}, not to ${claimedId}: pass ` +

@@ -32,7 +32,15 @@ import {
 } from "../../codec/configurations";
 import { packFields, unpackFields } from "../../codec/field-types";
 import { AccessTable, NO_ACCESS } from "../../model/access";
-import { clusterId, logIndex, revision, type SnapshotInfo, term } from "../../model/types";
+import { currentClusterId, isProvisional } from "../../model/cluster-id";
+import {
+  type ClusterId,
+  clusterId,
+  logIndex,
+  revision,
+  type SnapshotInfo,
+  term,
+} from "../../model/types";
 import { encodePreamble, type FileFormat } from "../directory/data-files";
 import type { PastView } from "../kv/past-view";
 import type { SessionRecord } from "../kv/sessions";
@@ -199,6 +207,10 @@ function encodeRecord(kind: number, body: Uint8Array): Uint8Array {
 /** The fields of the header that do not come from the state. */
 export type SnapshotOrigin = Pick<SnapshotHead, "clusterId" | "configuration">;
 
+/** A provisional ID is part of the state, because it decides what `finishRestore` does. */
+const idInHead = ({ clusterId: inState }: Pick<StateView, "clusterId">, inIdentity: ClusterId) =>
+  inState !== null && isProvisional(inState) ? inState : currentClusterId(inIdentity, inState);
+
 /** The limits that determine how a state is split into blocks. */
 export type BlockLimits = Pick<
   StoreLimits,
@@ -250,7 +262,7 @@ export function encodePastSnapshot(
   { clusterId, configuration }: SnapshotOrigin,
 ): Generator<Uint8Array, SnapshotInfo> {
   function* records(): Generator<Uint8Array, void> {
-    yield encodeHead({ clusterId: view.clusterId ?? clusterId, configuration, ...head });
+    yield encodeHead({ clusterId: idInHead(view, clusterId), configuration, ...head });
     yield* encodeBlocks(ITEMS, view.keys(), view.writeItem, defaultStoreLimits);
     yield* encodeBlocks(LEASES, [view.leases], view.writeLease, defaultStoreLimits);
   }
@@ -290,7 +302,7 @@ function* encodeRecords(
   format: FileFormat,
   limits: BlockLimits,
 ): Generator<Uint8Array, void> {
-  yield encodeHead({ clusterId: view.clusterId ?? clusterId, configuration, ...view.head });
+  yield encodeHead({ clusterId: idInHead(view, clusterId), configuration, ...view.head });
   yield* encodeBlocks(ITEMS, view.keys(), view.writeItem, limits);
   yield* encodeBlocks(CACHED_RESULTS, [view.cachedResults()], view.writeCachedResult, limits);
   yield* encodeBlocks(HISTORY, [view.events()], view.writeEvent, limits);

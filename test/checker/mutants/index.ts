@@ -91,6 +91,7 @@ import { ownerMutants } from "./owners";
 import { queueMutants } from "./queues";
 import { quotaMutants } from "./quota";
 import { rateLimitMutants } from "./rate-limits";
+import { recoveryMutants } from "./recovery";
 import { sessionMutants } from "./sessions";
 import { stallMutants } from "./stalls";
 import { readsBeforeTheTransaction } from "./t1-reads-before-the-transaction";
@@ -172,6 +173,7 @@ export const mutants: readonly Mutant[] = [
   ...leaseMutants,
   ...stallMutants,
   ...nameMutants,
+  ...recoveryMutants,
   ...watchMutants,
   ...unfinishedEntryMutants,
   ...discardedDataMutants,

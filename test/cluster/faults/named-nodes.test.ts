@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { isSuccessor } from "../../../src/model/lineage";
 import { projectRoot } from "../../architecture/source";
 import { runProgram } from "../../support/run-program";
 import { EVENT_MS_MAX } from "../../support/timeouts";
@@ -144,7 +145,7 @@ namedTest(
     nodes.start("a", "abc");
     await nodes.settled("ab");
     nodes.start("c", "abc");
-    expect(await nodes.settled("abc")).toMatchObject({ cluster_id });
+    expect(isSuccessor((await nodes.settled("abc")).cluster_id, cluster_id)).toBe(true);
     expect((await nodes.client("c").get("key"))?.value).toBe("kept");
   },
 );
