@@ -16,3 +16,13 @@ export const escapeControls = (text: string): string => text.replace(CONTROLS, e
 /** For text of several lines: keeps line feeds and tabs. */
 export const escapeControlsInLines = (text: string): string =>
   text.replace(CONTROLS, (one) => (one === "\n" || one === "\t" ? one : escapeOne(one)));
+
+/**
+ * Formats the name of an account or role. It is quoted like a JSON string if it could be mistaken
+ * for several names, for a label in parentheses, or for another name.
+ */
+export function formatName(name: string): string {
+  if (/^[^\s\p{C}",()]+$/u.test(name)) return name;
+  const escapeUnits = (text: string) => text.split("").map(escapeOne).join("");
+  return JSON.stringify(name).replace(/[^\S ]|[\p{Cc}\p{Cf}]/gu, escapeUnits);
+}

@@ -14,7 +14,7 @@ import {
   type Role,
 } from "../model/account";
 import { bytesToKey, keyToBytes } from "../model/key";
-import { ACCOUNT_NAME_MAX, SHORT_KEY_BYTES_MAX } from "../model/limits";
+import { ACCOUNT_NAME_BYTES_MAX, SHORT_KEY_BYTES_MAX } from "../model/limits";
 import type { AccountId, Key } from "../model/types";
 import type { Field } from "./byte-writer";
 import {
@@ -37,7 +37,7 @@ const HASH_MAX = 512;
 
 type RoleFields = Required<Pick<Account, "roles" | "acceptsCertificate">>;
 
-const name = text(ACCOUNT_NAME_MAX);
+const name = text(ACCOUNT_NAME_BYTES_MAX);
 const hash = text(HASH_MAX);
 const prefixes = list(text<Key>(SHORT_KEY_BYTES_MAX));
 const accessType = object<Omit<Access, "roles">>({

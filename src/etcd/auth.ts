@@ -1,7 +1,7 @@
 /** Handlers of etcd's Auth service. Its users are Balsa's accounts, and its roles Balsa's roles. */
 import { fromBase64, readLatin1 } from "../base/bytes";
 import { AccessError } from "../model/access-errors";
-import { type Permission, ROOT_ROLE, type Role } from "../model/account";
+import { compareNames, type Permission, ROOT_ROLE, type Role } from "../model/account";
 import { invalidRequest, RequestError } from "../model/errors";
 import type { AccountInfo, NewPassword, ServiceRequest } from "../model/service-request";
 import type { Call, Handlers } from "./calls";
@@ -34,7 +34,8 @@ const userHandlers = {
 
   "/etcdserverpb.Auth/UserList": async (_, call) => {
     const { accounts } = await call.send({ kind: "accounts" });
-    return { header: call.headers.current(), users: accounts.map(({ name }) => name).sort() };
+    const users = accounts.map(({ name }) => name).sort(compareNames);
+    return { header: call.headers.current(), users };
   },
 
   "/etcdserverpb.Auth/UserDelete": async ({ name }, call) => {

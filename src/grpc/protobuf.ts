@@ -24,7 +24,7 @@ const NONE: readonly unknown[] = [];
 /** Two views of one buffer, to convert a 64-bit integer to and from its halves, low first. */
 const whole = new BigUint64Array(1);
 const halves = new Uint32Array(whole.buffer);
-const textDecoder = new TextDecoder("utf-8", { fatal: true });
+const textDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const textEncoder = new TextEncoder();
 
 /** Reads and writes the values of one type. */

@@ -1,4 +1,5 @@
 /** The limits that keep all accounts and roles within one log entry. */
+import { utf8Length } from "../base/bytes";
 import type { Access } from "./account";
 import { ACCOUNT_ROLES_MAX, ACCOUNTS_MAX, ROLE_PERMISSIONS_MAX, ROLES_MAX } from "./limits";
 
@@ -20,7 +21,8 @@ export function findExcessCount({ accounts, roles = [] }: Access): string | null
 export function rightsBytes({ accounts, roles = [] }: Access): number {
   let bytes = 0;
   for (const { read, roles: held = [], write } of accounts) {
-    for (const { length } of [...read, ...write, ...held]) bytes += length;
+    for (const { length } of [...read, ...write]) bytes += length;
+    for (const role of held) bytes += utf8Length(role);
   }
   for (const { end, key } of roles.flatMap(({ permissions }) => permissions)) {
     bytes += PERMISSION_BYTES + key.length + (end?.length ?? 0);

@@ -1,5 +1,7 @@
 /** Accounts, roles and their rights, as stored in the replicated state. */
-import { ACCOUNT_NAME_MAX } from "./limits";
+import { compareBytes, utf8Bytes, utf8Length } from "../base/bytes";
+import { ACCOUNT_NAME_LEVEL, HISTORY_LEVEL, ROLE_LEVEL } from "./levels";
+import { ACCOUNT_NAME_BYTES_MAX } from "./limits";
 import type { KeySpan } from "./txn";
 import type { AccountId, Key, LogIndex } from "./types";
 
@@ -57,14 +59,16 @@ export interface Account extends Rights {
   readonly acceptsCertificate?: boolean;
 }
 
-/** `.` and `..` are excluded because URLs normalize them, so they could never be removed. */
-export const NAME_PATTERN = `^(?!\\.{1,2}$)[A-Za-z0-9_.@-]{1,${ACCOUNT_NAME_MAX}}$`;
 export const nameRule = (owner: "an account" | "a role"): string =>
-  `${owner}'s name has 1 to ${ACCOUNT_NAME_MAX} characters: ` +
-  "A to Z, a to z, 0 to 9 and any of _ . @ -, and is neither . nor ..";
-const nameFormat = new RegExp(NAME_PATTERN);
+  `${owner}'s name has 1 to ${ACCOUNT_NAME_BYTES_MAX} bytes of UTF-8`;
 
-export const isValidName = (name: string): boolean => nameFormat.test(name);
+/** As in etcd, a name can contain any character, so escape it wherever it is displayed. */
+export const isValidName = (name: string): boolean =>
+  name !== "" && name.isWellFormed() && utf8Length(name) <= ACCOUNT_NAME_BYTES_MAX;
+
+/** Orders names by their UTF-8 bytes, as etcd does. */
+export const compareNames = (one: string, other: string): number =>
+  compareBytes(utf8Bytes(one), utf8Bytes(other));
 
 /**
  * The name of the account that granted a lease or first used an idempotency key. It is not an ID,
@@ -87,6 +91,17 @@ export const hasRoleFields = ({ acceptsCertificate = false, roles = [] }: Accoun
 
 export const needsRoleLevel = ({ accounts, roles = [] }: Access): boolean =>
   roles.length > 0 || accounts.some(hasRoleFields);
+
+/** The names that are valid below `ACCOUNT_NAME_LEVEL`. */
+const SIMPLE_NAME = /^(?!\.{1,2}$)[\w.@-]{1,64}$/;
+
+/** The lowest command level at which a cluster can hold these accounts and roles. */
+export function accessLevel(access: Access): number {
+  const { accounts, roles = [] } = access;
+  if ([...accounts, ...roles].some(({ name }) => !SIMPLE_NAME.test(name)))
+    return ACCOUNT_NAME_LEVEL;
+  return needsRoleLevel(access) ? ROLE_LEVEL : HISTORY_LEVEL;
+}
 
 /** All accounts, with the index of the entry that last changed them. */
 export interface ReadAccess extends Access {

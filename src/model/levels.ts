@@ -52,7 +52,7 @@ export const SINGLE_KEY_RIGHTS_LEVEL = LEVEL_5;
 export const UNIQUE_LEASE_ID_LEVEL = LEVEL_5;
 /** The leader can evict cached results, so all of them count toward the memory quota. */
 export const RESULT_EVICTION_LEVEL = LEVEL_5;
-/** The level of a state that is imported from etcd. */
+/** The level of a state that is imported from etcd, unless its accounts need a higher one. */
 export const IMPORT_LEVEL = LEVEL_5;
 
 /** A set can keep the TTL of a key and name one for a new key. */
@@ -65,6 +65,8 @@ export const WRITE_ORDER_LEVEL = LEVEL_6;
 export const MOVE_LEVEL = LEVEL_6;
 /** Removing an account frees its empty leases and sessions. */
 export const REMOVED_OWNER_LEVEL = LEVEL_6;
+/** The name of an account or role can be any text. */
+export const ACCOUNT_NAME_LEVEL = LEVEL_6;
 
 /** A scheduled backup names its writer, and the leader reports why backups are missing. */
 export const BACKUP_WRITER_LEVEL = LEVEL_6;

@@ -127,8 +127,8 @@ export const ROLE_PERMISSIONS_MAX = 1_000;
 export const ACCOUNT_ROLES_MAX = 100;
 /** Maximum total size of the rights of all accounts and roles, which must fit in one log entry. */
 export const ACCOUNT_PREFIX_BYTES_MAX = 2 * 1024 * 1024;
-/** Maximum length of the name of an account or role, in characters. */
-export const ACCOUNT_NAME_MAX = 64;
+/** Maximum size of the name of an account or role, in UTF-8. */
+export const ACCOUNT_NAME_BYTES_MAX = 1_024;
 export const PASSWORD_LENGTH_MAX = 1_024;
 
 export const LOG_ITEMS_MAX = 1_000;

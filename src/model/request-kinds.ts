@@ -1,17 +1,10 @@
 /** The rules for every kind of request. A kind without a row does not compile. */
 import { hasClusterRight, mayRead, mayTransact } from "./access";
-import { needsRoleLevel } from "./account";
+import { accessLevel } from "./account";
 import type { Command, TxnCommand, TxnResult } from "./command";
 import type { Outcome } from "./errors";
 import { textOfKey } from "./key";
-import {
-  ALARM_LEVEL,
-  BASE_LEVEL,
-  HISTORY_LEVEL,
-  ROLE_LEVEL,
-  SESSION_LEVEL,
-  WRITE_ORDER_LEVEL,
-} from "./levels";
+import { ALARM_LEVEL, BASE_LEVEL, HISTORY_LEVEL, SESSION_LEVEL, WRITE_ORDER_LEVEL } from "./levels";
 import type { CommandRequest } from "./request";
 import type { EffectiveRights } from "./rights";
 import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "./service-request";
@@ -266,7 +259,7 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
   access: {
     ...accountChange("replace accounts"),
     ...COMMAND,
-    level: ({ command }) => (needsRoleLevel(command.access) ? ROLE_LEVEL : HISTORY_LEVEL),
+    level: ({ command }) => accessLevel(command.access),
     space: () => "changesAccess",
   },
   enableAuth: {

@@ -187,7 +187,7 @@ test("rejects an invalid account and names the reason", async () => {
     const response = await send("POST", "/v1/auth/accounts", { ...admin, body });
     return (response.json() as { detail: string }).detail;
   };
-  expect(await resultDetail({ name: "Jörg" })).toStartWith("an account's name has 1 to 64");
+  expect(await resultDetail({ name: "" })).toStartWith("an account's name has 1 to 1024");
   expect(await resultDetail({ name: "a", password: "" })).toStartWith("a password has 1 to");
   expect(await resultDetail({ name: "a", expires_at: "tomorrow" })).toStartWith(
     "expires_at must be",

@@ -63,6 +63,17 @@ describe("balsa certs", () => {
     expect(["ca.crt", "ca.key", "node-1.crt", "node-1.key"].map(read)).toEqual(before);
   });
 
+  test("encodes a client's name in its file names, and keeps it on renewal", async () => {
+    const { certificate, certs } = station();
+    const name = "system:a/b, é+%";
+    const commonName = () =>
+      certificate("system%3Aa%2Fb%2C%20%C3%A9+%25").toLegacyObject().subject.CN;
+    await certs("--client", name);
+    expect(commonName()).toBe(name);
+    expect((await certs("--renew")).code).toBe(0);
+    expect(commonName()).toBe(name);
+  });
+
   test("renews every certificate, keeping its key and names", async () => {
     const { certificate, certs, read } = station();
     await certs("1=a", "--client", "app", "--days", "1");

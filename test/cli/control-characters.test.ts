@@ -51,3 +51,21 @@ test("a node's log line stays one line of text", () => {
   expect(written).not.toMatch(RAW);
   expect(written.split("\n")).toHaveLength(2);
 });
+
+test("the name of an account or role stays on its line, also in a pipe", async () => {
+  const cli = new TestCli();
+  const name = `${HOSTILE}\nroot`;
+  for (const args of [
+    ["role", "set", name],
+    ["add", name, "--certificate"],
+    ["grant-role", name, name],
+    [],
+    ["role", "remove", name],
+    ["remove", name],
+  ]) {
+    const { code, out } = await cli.run(["auth", ...args]);
+    expect(code).toBe(0);
+    expect(out).toContain('z\\nroot"');
+    expect(out).not.toMatch(RAW);
+  }
+});

@@ -4,7 +4,7 @@ import * as limits from "../../src/model/limits";
 import { createCryptography } from "../../src/platform/cryptography";
 import { codeOf, testService } from "./test-service";
 
-const { ACCOUNT_NAME_MAX, ACCOUNT_PREFIXES_MAX, SHORT_KEY_BYTES_MAX } = limits;
+const { ACCOUNT_NAME_BYTES_MAX, ACCOUNT_PREFIXES_MAX, SHORT_KEY_BYTES_MAX } = limits;
 const word = (length: number) => "k".repeat(length);
 const words = (length: number) => Array.from({ length }, (_, at) => `${at}`);
 const permission = (key: string, end: string | null = null) => ({ key, end, access: "read" });
@@ -25,12 +25,12 @@ function service() {
 }
 
 test.each([
-  ["an account's name", ACCOUNT_NAME_MAX, (size) => account({}, { name: word(size) })],
+  ["an account's name", ACCOUNT_NAME_BYTES_MAX, (size) => account({}, { name: word(size) })],
   ["a password", limits.PASSWORD_LENGTH_MAX, (size) => account({}, password(size))],
   ["prefixes to read", ACCOUNT_PREFIXES_MAX, (size) => account({ read: words(size) })],
   ["prefixes to write", ACCOUNT_PREFIXES_MAX, (size) => account({ write: words(size) })],
   ["a prefix", SHORT_KEY_BYTES_MAX, (size) => account({ write: [word(size)] })],
-  ["a role's name", ACCOUNT_NAME_MAX, (size) => role([], word(size))],
+  ["a role's name", ACCOUNT_NAME_BYTES_MAX, (size) => role([], word(size))],
   ["a permission's key", SHORT_KEY_BYTES_MAX, (size) => role([permission(word(size))])],
   ["a permission's end", SHORT_KEY_BYTES_MAX, (size) => role([permission("a", word(size))])],
   [

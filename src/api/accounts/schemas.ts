@@ -1,8 +1,9 @@
 /** Request and response schemas of the account routes. */
 import { Type } from "@sinclair/typebox";
 import { t } from "elysia";
-import { CLUSTER_RIGHTS, KEY_ACCESSES, NAME_PATTERN, nameRule } from "../../model/account";
+import { CLUSTER_RIGHTS, KEY_ACCESSES, nameRule } from "../../model/account";
 import {
+  ACCOUNT_NAME_BYTES_MAX,
   ACCOUNT_PREFIXES_MAX,
   ACCOUNT_ROLES_MAX,
   PASSWORD_LENGTH_MAX,
@@ -11,16 +12,23 @@ import {
 import { PASSWORD_RULE } from "../../service/handlers/accounts";
 import { named, noExtraProperties, OneOf, OrNull } from "../schemas";
 
+const nameLength = { minLength: 1, maxLength: ACCOUNT_NAME_BYTES_MAX };
 const Name = Type.String({
-  pattern: NAME_PATTERN,
+  ...nameLength,
   error: nameRule("an account"),
-  description: "Letters, digits and any of `_ . @ -`. For a certificate, use its common name.",
+  description: "Any text. For a certificate, use its common name.",
   examples: ["worker"],
 });
+/** URLs normalize `.` and `..`, so this API could never remove such an account. */
+const NewName = Type.String({
+  ...Name,
+  pattern: "^(?!\\.{1,2}$)",
+  error: `${nameRule("an account")}, and is neither . nor ..`,
+});
 const RoleName = Type.String({
-  pattern: NAME_PATTERN,
+  ...nameLength,
   error: nameRule("a role"),
-  description: "Letters, digits and any of `_ . @ -`. The role `root` has all rights.",
+  description: "Any text. The role `root` has all rights.",
   examples: ["jobs"],
 });
 const RoleNames = Type.Optional(
@@ -63,12 +71,12 @@ export const PasswordBody = Type.Object(
   { ...noExtraProperties, examples: [{ password: "correct horse battery" }] },
 );
 export const EnableBody = Type.Object(
-  { administrator: Type.Optional(Name) },
+  { administrator: Type.Optional(NewName) },
   { ...noExtraProperties, default: {}, examples: [{ administrator: "admin" }] },
 );
 export const AccountBody = Type.Object(
   {
-    name: Name,
+    name: NewName,
     ...Type.Partial(Type.Object(rights)).properties,
     roles: RoleNames,
     expires_at: Type.Optional(ExpiresAt),

@@ -166,10 +166,17 @@ function isRenewable(path: string, issuer: X509Certificate): boolean {
   }
 }
 
-const fileNames = (name: string): readonly string[] => [`${name}.crt`, `${name}.key`];
+/** Percent-encodes the characters that a path or a shell would interpret. */
+function fileNames(name: string): readonly string[] {
+  const stem = name.replace(/[^\w.@+-]+/g, (text) =>
+    Buffer.from(text).toString("hex").toUpperCase().replace(/../g, "%$&"),
+  );
+  return [`${stem}.crt`, `${stem}.key`];
+}
 
-const readCommonName = ({ subject }: X509Certificate): string =>
-  /^CN=(.*)$/m.exec(subject)?.[1] ?? "";
+/** `subject` would return the name with escapes. */
+const readCommonName = (certificate: X509Certificate): string =>
+  [certificate.toLegacyObject().subject?.CN].flat()[0] ?? "";
 
 /** Extracts the holder from a certificate that `issue` created. */
 function readHolder(certificate: X509Certificate): CertificateSubject {

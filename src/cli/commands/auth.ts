@@ -1,10 +1,10 @@
 /** The `auth` command, which manages authentication and accounts. */
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
+import { escapeControls, formatName } from "../../base/control-characters";
 import type { Account, MadeAccount, Rights } from "../../client/index";
 import { readLifetime } from "../arguments";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
-import { escapeControls } from "../format";
 import { type Column, renderTable } from "../table";
 import type { Terminal } from "../terminal";
 import { readText } from "../values";
@@ -62,7 +62,7 @@ function addPasswd(auth: CommandUnknownOpts, run: Run): void {
         const { client, signal, terminal } = context;
         const password = await readPassword(terminal, name);
         const result = await client.accounts.setPassword(name, password, { signal });
-        return printResult(context, result, () => `changed the password of ${name}\n`);
+        return printResult(context, result, () => `changed the password of ${formatName(name)}\n`);
       }),
     );
 }
@@ -85,7 +85,7 @@ function addAccountChangeCommands(auth: CommandUnknownOpts, run: Run): void {
   auth
     .command("add")
     .description("add an account, and print its token")
-    .argument("<name>", "letters, digits and any of _ . @ -")
+    .argument("<name>", "any text; for a certificate, its common name")
     .addOption(readRight())
     .addOption(writeRight())
     .addOption(clusterRight())
@@ -116,7 +116,7 @@ function addAccountChangeCommands(auth: CommandUnknownOpts, run: Run): void {
     .action((name) =>
       run(async (context) => {
         const result = await context.client.accounts.remove(name, { signal: context.signal });
-        return printResult(context, result, () => `${name} is removed\n`);
+        return printResult(context, result, () => `${formatName(name)} is removed\n`);
       }),
     );
 }
@@ -143,12 +143,12 @@ async function add(context: Context, name: string, options: AddOptions): Promise
   };
   const result = await client.accounts.add(account, { signal });
   return printResult(context, result, () =>
-    result.token === null ? `${name} is added\n` : formatToken(result),
+    result.token === null ? `${formatName(name)} is added\n` : formatToken(result),
   );
 }
 
 async function readPassword(terminal: Terminal, name: string): Promise<string> {
-  const typed = await terminal.promptHidden(`Password for ${name}: `);
+  const typed = await terminal.promptHidden(`Password for ${formatName(name)}: `);
   if (typed !== null) return typed;
   const read = readText(await terminal.readInput(), "the password is not well-formed UTF-8");
   return read.replace(/^\uFEFF|\r?\n$/g, "");
@@ -164,7 +164,7 @@ const formatPrefixes = (prefixes: readonly string[]): string =>
   prefixes.map((prefix) => (prefix === "" ? "(all)" : escapeControls(prefix))).join(" ") || "-";
 
 const COLUMNS: readonly Column<Account>[] = [
-  { heading: "NAME", cell: ({ name }) => name },
+  { heading: "NAME", cell: ({ name }) => formatName(name) },
   { heading: "SHOWS", cell: ({ proof }) => proof },
   { heading: "EXPIRES", cell: ({ expires_at }) => expires_at ?? "-" },
   { heading: "CLUSTER", cell: ({ cluster }) => cluster },
@@ -172,7 +172,10 @@ const COLUMNS: readonly Column<Account>[] = [
   { heading: "WRITES", cell: ({ write }) => formatPrefixes(write) },
 ];
 
-const ROLES: Column<Account> = { heading: "ROLES", cell: ({ roles }) => roles?.join(" ") || "-" };
+const ROLES: Column<Account> = {
+  heading: "ROLES",
+  cell: ({ roles }) => roles?.map(formatName).join(" ") || "-",
+};
 
 function renderAccounts(accounts: readonly Account[], context: Context): string {
   const hasRoles = accounts.some(({ roles = [] }) => roles.length > 0);

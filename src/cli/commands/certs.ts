@@ -89,10 +89,11 @@ function nodeHolders(nodes: readonly string[]): readonly CertificateSubject[] {
 }
 
 function clientSubject(name: string): CertificateSubject {
-  if (!/^[\w@+-][\w.@+-]{0,63}$/.test(name) || /^(ca|node-.+)$/i.test(name)) {
+  // X.509 limits a common name to 64 characters.
+  if (!/^(?!\.)\P{Cc}{1,64}$/u.test(name) || /^(ca|node-.+)$/i.test(name)) {
     throw new UsageError(
-      `--client ${name}: a name has up to 64 letters, digits and .@+-_, and must not be ` +
-        "ca or node-<id>, or start with node-",
+      `--client ${name}: a name has up to 64 printable characters, and must not be ` +
+        "ca, or start with a dot or with node-",
     );
   }
   return { name, hosts: [], isServer: false };

@@ -1,6 +1,7 @@
 /** The `lease` command. */
+
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
-import { escapeControls } from "../../base/control-characters";
+import { escapeControls, formatName } from "../../base/control-characters";
 import { isClientError, type LeaseStatus } from "../../client/index";
 import { readDuration } from "../arguments";
 import { type Context, printResult, type Run } from "../context";
@@ -92,7 +93,10 @@ const TIME_COLUMNS: readonly Column<LeaseStatus>[] = [
   { heading: "TTL", cell: ({ ttl_ms }) => formatAge(ttl_ms), isNumber: true },
   { heading: "LEFT", cell: ({ expires_in_ms }) => formatAge(expires_in_ms), isNumber: true },
 ];
-const OWNER_COLUMN: Column<LeaseStatus> = { heading: "OWNER", cell: ({ owner }) => owner ?? "-" };
+const OWNER_COLUMN: Column<LeaseStatus> = {
+  heading: "OWNER",
+  cell: ({ owner }) => formatName(owner ?? "-"),
+};
 const KEYS_COLUMN: Column<LeaseStatus> = {
   heading: "KEYS",
   cell: ({ keys }) => keys.map(formatKey).map(escapeControls).join(" "),

@@ -1,9 +1,9 @@
 /** The subcommands of `auth` that manage roles. */
 import { type CommandUnknownOpts, InvalidArgumentError, Option } from "@commander-js/extra-typings";
+import { escapeControls, formatName } from "../../base/control-characters";
 import type { Permission, Role } from "../../client/index";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
-import { escapeControls } from "../format";
 import { type Column, renderTable } from "../table";
 
 type Span = Omit<Permission, "access">;
@@ -50,7 +50,7 @@ export function addRoleCommands(auth: CommandUnknownOpts, run: Run): void {
     .action((name) =>
       run(async (context) => {
         const result = await context.client.accounts.removeRole(name, { signal: context.signal });
-        return printResult(context, result, () => `role ${name} is removed\n`);
+        return printResult(context, result, () => `role ${formatName(name)} is removed\n`);
       }),
     );
   for (const [command, method, description] of [
@@ -66,8 +66,8 @@ export function addRoleCommands(auth: CommandUnknownOpts, run: Run): void {
         run(async (context) => {
           const { client, signal } = context;
           const result = await client.accounts[method](name, roleName, { signal });
-          const held = result.roles?.join(", ") || "none";
-          return printResult(context, result, () => `roles of ${name}: ${held}\n`);
+          const held = result.roles?.map(formatName).join(", ") || "none";
+          return printResult(context, result, () => `roles of ${formatName(name)}: ${held}\n`);
         }),
       );
   }
@@ -77,7 +77,7 @@ function addSet(role: CommandUnknownOpts, run: Run): void {
   role
     .command("set")
     .description("add a role, or replace its rights")
-    .argument("<role>", "letters, digits and any of _ . @ -")
+    .argument("<role>", "the name of the role")
     .addOption(spans("--read <prefix>", "key prefix to read; '' for all keys", readPrefix))
     .addOption(spans("--write <prefix>", "key prefix to write; '' for all keys", readPrefix))
     .addOption(spans("--read-key <key>", "single key to read", readKey))
@@ -115,7 +115,7 @@ function formatSpans(role: Role, wanted: "read" | "write"): string {
 }
 
 const COLUMNS: readonly Column<Role>[] = [
-  { heading: "ROLE", cell: ({ name }) => name },
+  { heading: "ROLE", cell: ({ name }) => formatName(name) },
   { heading: "CLUSTER", cell: (role) => (isRoot(role) ? "administer" : role.cluster) },
   { heading: "READS", cell: (role) => formatSpans(role, "read") },
   { heading: "WRITES", cell: (role) => formatSpans(role, "write") },

@@ -1,5 +1,7 @@
 /** The `usage` command, which shows what holds the memory and the budgets of the nodes. */
+
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { formatName } from "../../base/control-characters";
 import {
   type BudgetsAnswer,
   type BudgetUsage,
@@ -123,12 +125,12 @@ const PREFIX_COLUMN: Column<PrefixUsage> = {
 };
 const WRITERS_COLUMN: Column<PrefixUsage> = {
   heading: "WRITERS",
-  cell: ({ writers }) => writers.join(" "),
+  cell: ({ writers }) => writers.map(formatName).join(" "),
 };
 
-/** Account names have no parentheses, so these labels cannot be mistaken for one. */
+/** A name with parentheses is quoted, so these labels cannot be mistaken for one. */
 const holderName = ({ kind, name }: Pick<OwnerUsage, "kind" | "name">): string =>
-  name ?? (kind === "others" ? "(others)" : "(no account)");
+  name !== null ? formatName(name) : kind === "others" ? "(others)" : "(no account)";
 
 const OWNER_COLUMNS: readonly Column<OwnerUsage>[] = [
   { heading: "ACCOUNT", cell: holderName },

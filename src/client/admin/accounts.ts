@@ -142,7 +142,7 @@ export class Accounts {
    * await client.accounts.add({ name: "alice", password: "first passphrase" });
    * await client.accounts.setPassword("alice", "second passphrase");
    */
-  setPassword(name: string, password: string, options: CallOptions = {}): Promise<Account> {
+  async setPassword(name: string, password: string, options: CallOptions = {}): Promise<Account> {
     const path = `${accountPath(name)}/password`;
     return this.run(isAccount, { method: "PUT", path, json: { password } }, options);
   }
@@ -153,7 +153,10 @@ export class Accounts {
    * @example
    * await client.accounts.remove("worker");
    */
-  remove(name: string, options: CallOptions = {}): Promise<{ name: string; removed: boolean }> {
+  async remove(
+    name: string,
+    options: CallOptions = {},
+  ): Promise<{ name: string; removed: boolean }> {
     return this.run(isRemovedAccount, { method: "DELETE", path: accountPath(name) }, options);
   }
 
@@ -230,10 +233,13 @@ export class Accounts {
   }
 }
 
-const accountPath = (name: string): string => `${PATH}/accounts/${encodeURIComponent(name)}`;
+const accountPath = (name: string): string => `${PATH}/accounts/${toSegment(name, "an account")}`;
 
-/** A URL drops the segments `.` and `..`, so such a request would reach the account instead. */
-function rolePath(parent: string, role: string): string {
-  if (/^\.{0,2}$/.test(role)) throw invalidRequestError(`"${role}" is not the name of a role`);
-  return `${parent}/roles/${encodeURIComponent(role)}`;
+const rolePath = (parent: string, role: string): string =>
+  `${parent}/roles/${toSegment(role, "a role")}`;
+
+/** A URL drops the segments `.` and `..`, so such a request would reach another account or role. */
+function toSegment(name: string, owner: "an account" | "a role"): string {
+  if (!/^\.{0,2}$/.test(name) && String(name).isWellFormed()) return encodeURIComponent(name);
+  throw invalidRequestError(`${JSON.stringify(name)} cannot be the name of ${owner} in a URL`);
 }

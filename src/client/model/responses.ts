@@ -804,7 +804,7 @@ export const isRevokeAnswer: is.Shape<RevokeAnswer> = is.shape(
 
 /** An account and its rights. */
 export interface Account {
-  /** Letters, digits and any of `_ . @ -`. For a certificate, use its common name. */
+  /** Any text. For a certificate, use its common name. */
   name: string;
   proof: "token" | "password" | "certificate";
   /** Key prefixes that the account may read. An empty prefix matches all keys. */
@@ -845,7 +845,7 @@ export const isAccountList: is.Shape<AccountList> = is.shape(
 
 /** An account that was just created. */
 export interface MadeAccount {
-  /** Letters, digits and any of `_ . @ -`. For a certificate, use its common name. */
+  /** Any text. For a certificate, use its common name. */
   name: string;
   proof: "token" | "password" | "certificate";
   /** Key prefixes that the account may read. An empty prefix matches all keys. */
@@ -914,7 +914,7 @@ export const isPermission: is.Shape<Permission> = is.shape(
 
 /** A named set of rights. */
 export interface Role {
-  /** Letters, digits and any of `_ . @ -`. The role `root` has all rights. */
+  /** Any text. The role `root` has all rights. */
   name: string;
   permissions: Permission[];
   /**
@@ -945,7 +945,7 @@ export const isOwnAccess: is.Shape<OwnAccess> = is.shape(
 
 /** The result of removing an account. */
 export interface RemovedAccount {
-  /** Letters, digits and any of `_ . @ -`. For a certificate, use its common name. */
+  /** Any text. For a certificate, use its common name. */
   name: string;
   removed: boolean;
 }
@@ -955,7 +955,7 @@ export const isRemovedAccount: is.Shape<RemovedAccount> = is.shape(
 
 /** The result of removing a role. */
 export interface RemovedRole {
-  /** Letters, digits and any of `_ . @ -`. The role `root` has all rights. */
+  /** Any text. The role `root` has all rights. */
   name: string;
   removed: boolean;
 }

@@ -1,5 +1,7 @@
 /** The forms that add an account, edit its rights and change its password. */
+
 import { type Signal, useSignal } from "@preact/signals";
+import { formatName } from "../../base/control-characters";
 import { describeBadDuration, parseDurationMs } from "../../base/durations";
 import type { Rights } from "../../client/admin/own-rights";
 import type { Account, MadeAccount } from "../../client/index";
@@ -89,11 +91,11 @@ export function EditRights({ account, onDone, onSaved }: AccountFormProps) {
   const rights = useRightsDraft(account);
   const save = async () => {
     await cluster.client().accounts.grant(account.name, toRights(rights));
-    onSaved(`Changed the rights of ${account.name}.`);
+    onSaved(`Changed the rights of ${formatName(account.name)}.`);
   };
   return (
     <FormDialog
-      title={`Rights of ${account.name}`}
+      title={`Rights of ${formatName(account.name)}`}
       submitLabel="Save"
       onSubmit={save}
       onDone={onDone}
@@ -107,13 +109,21 @@ export function ChangePassword({ account: { name }, onDone, onSaved }: AccountFo
   const { cluster } = usePage();
   const password = useSignal("");
   const save = async () => {
-    const isOwn = token.value.startsWith(`${name}:`);
+    // The prefix alone is not enough, because a name can contain colons.
+    const isOwn =
+      token.value.startsWith(`${name}:`) &&
+      (await cluster.client().accounts.own()).account?.name === name;
     await cluster.client().accounts.setPassword(name, password.value);
     if (isOwn) cluster.signIn(`${name}:${password.value}`);
-    onSaved(`Changed the password of ${name}.`);
+    onSaved(`Changed the password of ${formatName(name)}.`);
   };
   return (
-    <FormDialog title={`Password of ${name}`} submitLabel="Save" onSubmit={save} onDone={onDone}>
+    <FormDialog
+      title={`Password of ${formatName(name)}`}
+      submitLabel="Save"
+      onSubmit={save}
+      onDone={onDone}
+    >
       <p>The old password stops working at once.</p>
       <PasswordField text={password} />
     </FormDialog>

@@ -1,6 +1,8 @@
 /** The view for listing, adding, changing and removing accounts. */
+
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
+import { formatName } from "../../base/control-characters";
 import type { Account, ClientError, MadeAccount } from "../../client/index";
 import { attempt } from "../live/clients";
 import { nowMs, wallMs } from "../live/clock";
@@ -49,12 +51,12 @@ function Administration() {
   };
   const onAdded = (account: MadeAccount) => {
     if (account.token !== null) added.value = account;
-    report(`Added ${account.name}.`);
+    report(`Added ${formatName(account.name)}.`);
   };
   const remove = async ({ name }: Account) => {
     const result = await attempt(cluster.client().accounts.remove(name));
     if (!(result instanceof Error) && added.value?.name === name) added.value = null;
-    report(result instanceof Error ? result : `Removed ${name}.`);
+    report(result instanceof Error ? result : `Removed ${formatName(name)}.`);
   };
   const onDone = () => (action.value = null);
   const { body } = reading;
@@ -90,7 +92,7 @@ function Administration() {
       )}
       {open?.kind === "remove" && (
         <Confirmation
-          title={`Remove ${open.account.name}?`}
+          title={`Remove ${formatName(open.account.name)}?`}
           description="Everyone who uses this account loses access at once. Its keys are kept."
           confirmLabel="Remove"
           isDestructive
@@ -125,7 +127,9 @@ function NewToken({ account, onDismiss }: { account: MadeAccount; onDismiss: () 
   return (
     <div class="new-token">
       <label class="field">
-        <span>Token of {account.name}. Copy it now, because it is shown only once.</span>
+        <span>
+          Token of {formatName(account.name)}. Copy it now, because it is shown only once.
+        </span>
         <input
           ref={input}
           type="text"
@@ -158,7 +162,7 @@ function AccountTable({ accounts, onAction }: AccountTableProps) {
     <button
       type="button"
       class="quiet"
-      aria-label={`${label} ${action.account.name}`}
+      aria-label={`${label} ${formatName(action.account.name)}`}
       onClick={() => onAction(action)}
     >
       {title}
@@ -183,7 +187,7 @@ function AccountTable({ accounts, onAction }: AccountTableProps) {
         {accounts.map((account) => (
           <tr key={account.name}>
             <td class="mono">
-              <b>{account.name}</b>
+              <b>{formatName(account.name)}</b>
             </td>
             <td data-label="method">{describeMethod(account)}</td>
             <td class="mono" data-label="reads">
@@ -194,7 +198,7 @@ function AccountTable({ accounts, onAction }: AccountTableProps) {
             </td>
             <td data-label="cluster right">{account.cluster}</td>
             <td class="mono" data-label="roles">
-              {account.roles?.join(", ") || "none"}
+              {account.roles?.map(formatName).join(", ") || "none"}
             </td>
             <td class="number">
               {account.proof === "password" &&

@@ -1,6 +1,8 @@
 /** Shows leases with their remaining TTL, and locks with their holders and waiters. */
+
 import { useSignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
+import { formatName } from "../../base/control-characters";
 import { mayOperate, mayRead } from "../../client/admin/own-rights";
 import type { Client, ClientError, LeaseStatus, LockQueue } from "../../client/index";
 import { fitsInPath } from "../live/clients";
@@ -230,7 +232,7 @@ const Leases = ({ leases, onRevoke }: LeasesProps) => (
             <td class="mono">{status.lease}</td>
             <td class="number">{formatDuration(status.expires_in_ms)}</td>
             <td class="number">{formatDuration(status.ttl_ms)}</td>
-            {leases.some(hasOwner) && <td>{status.owner}</td>}
+            {leases.some(hasOwner) && <td>{status.owner && formatName(status.owner)}</td>}
             <td class="mono entry-value">
               {formatNameList(
                 status.keys.map((key) => truncate(keyTitle(key), PREVIEW_LENGTH)),

@@ -1,5 +1,6 @@
 /** The table of roles in the accounts view. */
 
+import { formatName } from "../../base/control-characters";
 import { ROOT_ROLE } from "../../client/admin/own-rights";
 import type { Role } from "../../client/index";
 import { describePermissions } from "../view/accounts";
@@ -18,7 +19,7 @@ export const RoleTable = ({ roles }: { readonly roles: readonly Role[] }) => (
       {roles.map((role) => (
         <tr key={role.name}>
           <td class="mono">
-            <b>{role.name}</b>
+            <b>{formatName(role.name)}</b>
           </td>
           <td class="mono" data-label="reads">
             {describePermissions(role, "read")}

@@ -1,6 +1,8 @@
 /** Shows what holds the memory, by prefix and by account, and who holds each node's budgets. */
+
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
+import { formatName } from "../../base/control-characters";
 import type { BudgetUsage, OwnerUsage, PrefixUsage, UsageAnswer } from "../../client/index";
 import { nowMs } from "../live/clock";
 import type { NodeFeed } from "../live/node-feed";
@@ -117,7 +119,7 @@ function Totals({ usage }: { usage: UsageAnswer }) {
 }
 
 const holderName = ({ kind, name }: Pick<OwnerUsage, "kind" | "name">): string =>
-  name ?? (kind === "others" ? "(others)" : "(no account)");
+  name !== null ? formatName(name) : kind === "others" ? "(others)" : "(no account)";
 
 const Owners = ({ owners }: { owners: readonly OwnerUsage[] }) => (
   <Table
@@ -165,7 +167,7 @@ function Prefixes({ onOpen, usage }: { usage: UsageAnswer; onOpen: (prefix: stri
             part={row.key_bytes + row.history_bytes}
             whole={selected.key_bytes + selected.history_bytes}
           />
-          {hasWriters && <td>{formatNameList(row.writers)}</td>}
+          {hasWriters && <td>{formatNameList(row.writers.map(formatName))}</td>}
         </tr>
       ))}
     </Table>

@@ -3,12 +3,13 @@
  * stays on or off as it was. What the other side cannot express is left out, except that
  * `administer` becomes the role `root`.
  */
-import { latin1Bytes, readUtf8, utf8Bytes } from "../../base/bytes";
+import { isUtf8, latin1Bytes, readUtf8, utf8Bytes } from "../../base/bytes";
 import { escapeControls } from "../../base/control-characters";
 import { findExcessCount, rightsBytes } from "../../model/access-limits";
 import {
   type Access,
   type Account,
+  compareNames,
   FIRST_KEY,
   isValidName,
   KEY_ACCESSES,
@@ -56,7 +57,8 @@ export function readAccounts(database: BoltReader, warn: Warn): Access {
     const record = decodeRecord("User", entry.value);
     const name = readName("user", entry, record, warn);
     if (name === null) continue;
-    const granted = [...new Set(record.roles)].filter((role) => known.has(role)).sort();
+    const held = new Set(record.roles.filter(isUtf8).map((role) => readUtf8(role)));
+    const granted = [...held].filter((role) => known.has(role)).sort(compareNames);
     const id = accountId(accounts.length + 1);
     const rights = { read: [], write: [], cluster: "none", roles: granted } as const;
     accounts.push({ id, name, ...rights, ...readAuthMethod(name, record, warn) });
@@ -85,7 +87,7 @@ function readName(
 ) {
   const name = readUtf8(record.name);
   if (name !== readUtf8(key)) damaged(`a ${kind} has two names`);
-  if (isValidName(name)) return name;
+  if (isUtf8(record.name) && isValidName(name)) return name;
   const rule = nameRule(kind === "role" ? "a role" : "an account");
   warn(`the ${kind} "${escapeControls(name.slice(0, 200))}" is not imported: ${rule}`);
   return null;
@@ -93,16 +95,17 @@ function readName(
 
 /** etcd can list a range twice, and then grants the access of both. */
 function readRole(name: string, { keyPermission }: EtcdRecord<"Role">, warn: Warn): Role {
-  checkLimit(`permissions in the role ${name}`, keyPermission.length, ROLE_PERMISSIONS_MAX);
+  const subject = `the role ${escapeControls(name)}`;
+  checkLimit(`permissions in ${subject}`, keyPermission.length, ROLE_PERMISSIONS_MAX);
   const permissions: Permission[] = [];
   // etcd sorts the empty key after all others, so a range that starts there contains no key.
   const effective = keyPermission.filter(({ key }) => key.length > 0);
   if (effective.length < keyPermission.length) {
-    warn(`the role ${name} loses its permissions with an empty key, which grant nothing in etcd`);
+    warn(`${subject} loses its permissions with an empty key, which grant nothing in etcd`);
   }
   for (const { key, permType, range_end } of effective) {
     const span = toKeySpan(key, range_end);
-    const access = KEY_ACCESSES[permType] ?? damaged(`the role ${name} has an unknown permission`);
+    const access = KEY_ACCESSES[permType] ?? damaged(`${subject} has an unknown permission`);
     const at = permissions.findIndex((other) => other.key === span.key && other.end === span.end);
     if (at >= 0 && permissions[at]?.access !== access) {
       permissions[at] = { ...span, access: "readwrite" };
@@ -110,8 +113,6 @@ function readRole(name: string, { keyPermission }: EtcdRecord<"Role">, warn: War
   }
   return { name, permissions: permissions.sort(byKey), cluster: "none" };
 }
-
-const compare = (one: string, other: string): number => (one < other ? -1 : Number(one > other));
 
 /** In etcd, every user can also sign in with a client certificate of that name. */
 function readAuthMethod(
@@ -123,7 +124,7 @@ function readAuthMethod(
   const hash = readUtf8(password);
   const problem = hash === UNUSABLE_HASH ? "it has none that works" : checkImportedHash(hash);
   if (problem === null) return { authMethod: { kind: "password", hash }, acceptsCertificate: true };
-  warn(`the user ${name} is imported without a password: ${problem}`);
+  warn(`the user ${escapeControls(name)} is imported without a password: ${problem}`);
   return { authMethod: { kind: "password", hash: UNUSABLE_HASH }, acceptsCertificate: true };
 }
 
@@ -141,8 +142,9 @@ export function createAccountBuckets({ accounts, isEnabled, roles = [] }: Access
     }
     const own = toPermissions(account);
     if (own.length > 0) {
-      let role = `${name.slice(0, 48)}-own`;
-      for (let n = 2; permissionsByRole.has(role); n++) role = `${name.slice(0, 48)}-own-${n}`;
+      const stem = `${[...name].slice(0, 48).join("")}-own`;
+      let role = stem;
+      for (let n = 2; permissionsByRole.has(role); n++) role = `${stem}-${n}`;
       permissionsByRole.set(role, own);
       granted.add(role);
     }
@@ -150,7 +152,8 @@ export function createAccountBuckets({ accounts, isEnabled, roles = [] }: Access
     const password = hash === null ? "" : isBcrypt(hash) ? hash : UNUSABLE_HASH;
     const record = { name: utf8Bytes(name), password: utf8Bytes(password) };
     const options = { no_password: hash === null };
-    users.set(name, encodeRecord("User", { ...record, roles: [...granted].sort(), options }));
+    const held = [...granted].sort(compareNames).map((role) => utf8Bytes(role));
+    users.set(name, encodeRecord("User", { ...record, roles: held, options }));
   }
   const auth = new Map([
     ["authEnabled", Uint8Array.of(isEnabled ? 1 : 0)],
@@ -165,8 +168,8 @@ export function createAccountBuckets({ accounts, isEnabled, roles = [] }: Access
 
 const toBucket = (records: Iterable<readonly [string, Uint8Array]>) => () =>
   [...records]
-    .sort(([one], [other]) => compare(one, other))
-    .map(([name, value]) => ({ key: latin1Bytes(name), value }));
+    .sort(([one], [other]) => compareNames(one, other))
+    .map(([name, value]) => ({ key: utf8Bytes(name), value }));
 
 function toPermissions({ read, write }: Account): readonly Permission[] {
   const toPermission = (prefix: Key): Permission => {

@@ -18,7 +18,7 @@ const records = new Protobuf(
     User: {
       name: [1, "bytes"],
       password: [2, "bytes"],
-      roles: [3, "repeated string"],
+      roles: [3, "repeated bytes"],
       options: [4, "UserOptions"],
     },
     UserOptions: { no_password: [1, "bool"] },
@@ -34,7 +34,7 @@ interface Records {
   User: {
     name: Uint8Array;
     password: Uint8Array;
-    roles: readonly string[];
+    roles: readonly Uint8Array[];
     options: { no_password: boolean } | null;
   };
   Role: {

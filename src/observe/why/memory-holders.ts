@@ -1,6 +1,6 @@
 /** Describes what holds the memory quota, and adds that to a diagnosis. */
 import { formatBytes } from "../../actors/runtime/phrases";
-import { escapeControls } from "../../base/control-characters";
+import { escapeControls, formatName } from "../../base/control-characters";
 import { textOfKey } from "../../model/key";
 import type { OwnedUsage, UsageReport } from "../../model/usage";
 import type { HealthReport } from "./why";
@@ -41,7 +41,7 @@ function largestPrefix({ prefixes }: UsageReport): string {
 function largestOwner({ owners }: UsageReport, field: keyof OwnedUsage): string {
   const [largest] = owners.toSorted((one, other) => other[field] - one[field]);
   if (largest === undefined || largest.kind === "none") return "";
-  const name = largest.name === null ? "other accounts" : `account ${largest.name}`;
+  const name = largest.name === null ? "other accounts" : `account ${formatName(largest.name)}`;
   return ` (${formatBytes(largest[field])} of ${name})`;
 }
 

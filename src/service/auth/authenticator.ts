@@ -11,7 +11,7 @@ import type { Login } from "../../model/service-request";
 import { type AccountId, NO_ACCOUNT } from "../../model/types";
 import { catchUp } from "./catch-up";
 import { PasswordChecker } from "./password-checker";
-import { encodeLogin, hashToken, isSecretToken, readLogin } from "./secrets";
+import { encodeLogin, findLogins, hashToken, isSecretToken, readLogin } from "./secrets";
 import {
   ActiveSessions,
   isSessionToken,
@@ -123,15 +123,16 @@ export class Authenticator {
     // A login stays in memory while it waits to be checked.
     if (login.name.length + login.password.length > LOGIN_LENGTH_MAX)
       throw unauthenticated(NOT_VALID);
-    const id = await this.authenticate({ token: encodeLogin(login) });
-    const account = this.#node.access.get(id);
+    let account = this.#node.access.get(await this.authenticate({ token: encodeLogin(login) }));
+    // With colons, the encoded login can also be valid for an account with another name.
+    if (account?.name !== login.name) account = await this.#verify([login]);
     if (account?.authMethod.kind !== "password" || account.name !== login.name) {
       throw unauthenticated(NOT_VALID);
     }
     // During a rolling upgrade the client may take its token to a node that reads only logins.
     if (this.#node.status.peerSessionKeys.includes(null)) return encodeLogin(login);
     const expiresMs = this.#clock.wallMs() + SESSION_TTL_MS;
-    return issueSession(this.#cryptography, { id, expiresMs });
+    return issueSession(this.#cryptography, { id: account.id, expiresMs });
   }
 
   /** Remembers `token` if it is a login with the right password. */
@@ -139,7 +140,11 @@ export class Authenticator {
     const login = readLogin(token);
     if (!token || login === null) return;
     // Concurrent checks of one login are shared, because a client may open many connections.
-    const signingIn = this.#signingIn.get(token) ?? this.#verify(login, token);
+    const signingIn =
+      this.#signingIn.get(token) ??
+      this.#verify(findLogins(login, this.#node.access.access.accounts)).then((account) => {
+        if (account !== undefined) this.#remember(token, account);
+      });
     this.#signingIn.set(token, signingIn);
     await signingIn.finally(() => this.#signingIn.delete(token));
   }
@@ -158,15 +163,20 @@ export class Authenticator {
     return session.id;
   }
 
-  async #verify(login: Login, token: string): Promise<void> {
-    const account = this.#node.access.named(login.name);
-    const isCorrect = await this.#passwords.check(login, account).catch((error) => {
-      this.#failures.record(account?.name ?? null, "too many attempts");
-      throw error;
-    });
-    if (account === undefined) this.#failures.record(null, "unknown account");
-    else if (!isCorrect) this.#failures.record(account.name, "wrong password");
-    else this.#remember(token, account);
+  /** Returns the account of the first correct login. Otherwise it logs the first as failed. */
+  async #verify(logins: readonly Login[]): Promise<Principal | undefined> {
+    const accounts = logins.map(({ name }) => this.#node.access.named(name));
+    for (const [at, login] of logins.entries()) {
+      const account = accounts[at];
+      const isCorrect = await this.#passwords.check(login, account).catch((error) => {
+        this.#failures.record(account?.name ?? null, "too many attempts");
+        throw error;
+      });
+      if (isCorrect) return account;
+    }
+    const name = accounts[0]?.name ?? null;
+    this.#failures.record(name, name === null ? "unknown account" : "wrong password");
+    return undefined;
   }
 
   /** Logs a refused token or certificate. `#verify` logs passwords. */
@@ -190,12 +200,15 @@ export class Authenticator {
    */
   #isEarlyLogin(token: Credentials["token"]): boolean {
     const { access } = this.#node;
-    const login = access.isEnabled ? null : readLogin(token);
-    const account = login && access.named(login.name);
-    if (!token || !login || account?.authMethod.kind !== "password") return false;
-    return (
-      this.#verified.get(token) !== account.id && !this.#passwords.isKnownWrong(login, account)
-    );
+    const sent = access.isEnabled ? null : readLogin(token);
+    if (!token || sent === null) return false;
+    if (access.get(this.#verified.get(token) ?? NO_ACCOUNT) !== undefined) return false;
+    return findLogins(sent, access.access.accounts).some((login) => {
+      const account = access.named(login.name);
+      return (
+        account?.authMethod.kind === "password" && !this.#passwords.isKnownWrong(login, account)
+      );
+    });
   }
 
   #findAccount({ certificate, token }: Credentials): Principal | undefined {

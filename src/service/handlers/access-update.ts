@@ -2,7 +2,7 @@
 import { AccessTable } from "../../model/access";
 import { AccessError } from "../../model/access-errors";
 import { findExcessCount, rightsBytes } from "../../model/access-limits";
-import { type Access, type Account, ROOT_ROLE, type Role } from "../../model/account";
+import { type Access, type Account, compareNames, ROOT_ROLE, type Role } from "../../model/account";
 import { asNotApplied, RequestError, refused } from "../../model/errors";
 import { ACCOUNT_PREFIX_BYTES_MAX } from "../../model/limits";
 import type { AccountInfo } from "../../model/service-request";
@@ -81,7 +81,7 @@ export function findRole({ roles = [] }: Access, name: string): Role {
 
 /** Sorts the names of an account's roles, and checks that the roles exist. */
 export function normalizeRoleNames(access: Access, names: readonly string[]): readonly string[] {
-  const unique = [...new Set(names)].sort();
+  const unique = [...new Set(names)].sort(compareNames);
   for (const name of unique) if (name !== ROOT_ROLE) findRole(access, name);
   return unique;
 }

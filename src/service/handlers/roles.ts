@@ -2,6 +2,7 @@
 import { AccessError } from "../../model/access-errors";
 import {
   type Access,
+  compareNames,
   isValidName,
   nameRule,
   type Permission,
@@ -83,7 +84,7 @@ const putRole = (caller: Caller, build: (access: Access) => Role) =>
     if (!isValidName(built.name)) throw invalidRequest(nameRule("a role"));
     const role = { ...built, permissions: built.permissions.toSorted(byKey) };
     const others = access.roles?.filter(({ name }) => name !== role.name) ?? [];
-    const roles = [...others, role].sort((a, b) => (a.name < b.name ? -1 : 1));
+    const roles = [...others, role].sort((a, b) => compareNames(a.name, b.name));
     return [{ ...access, roles }, { role }];
   });
 

@@ -1,6 +1,7 @@
 /** Builds a state from a `StoreImage`. The result depends on nothing but the image. */
 import { isUtf8 } from "../../base/bytes";
 import { AccessTable } from "../../model/access";
+import { accessLevel } from "../../model/account";
 import { IMPORT_LEVEL } from "../../model/levels";
 import { LEASE_TTL_MS_MAX } from "../../model/limits";
 import type { ImageVersion, StoreImage } from "../../model/store-image";
@@ -19,7 +20,7 @@ export function* importImage(
   historyBytesMax = HISTORY_BYTES_MAX,
 ): Generator<void, KvState> {
   const state = new KvState(IDEMPOTENCY_LIMITS);
-  state.raiseLevel(IMPORT_LEVEL);
+  state.raiseLevel(Math.max(IMPORT_LEVEL, accessLevel(image.access)));
   state.lastTimeMs = image.timeMs ?? 0;
   state.currentRevision = image.compactedRevision;
   // etcd may have dropped the deletions of the compacted revision, so a watch cannot start there.

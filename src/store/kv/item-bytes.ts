@@ -17,6 +17,7 @@ import { type ByteSlice, ByteWriter, copyBytes } from "../../codec/byte-writer";
 import type { ValueSlice } from "../../codec/commands";
 import type { Owner } from "../../model/account";
 import { OWNER_LEVEL } from "../../model/levels";
+import { ACCOUNTS_MAX } from "../../model/limits";
 import {
   type Key,
   type KeyValue,
@@ -96,8 +97,19 @@ export function readText(reader: ByteReader): string {
 export function writeOwner(writer: ByteWriter, owner: Owner, level: number): void {
   if (level >= OWNER_LEVEL) writeText(writer, owner ?? "");
 }
-export const readOwner = (reader: ByteReader, level: number): Owner =>
-  level >= OWNER_LEVEL ? readText(reader) || null : null;
+
+/** The records of one owner share its name, because the quota does not count a copy for each. */
+const ownerNames = new Map<string, string>();
+
+export function readOwner(reader: ByteReader, level: number): Owner {
+  const name = level >= OWNER_LEVEL ? readText(reader) : "";
+  if (name === "") return null;
+  const shared = ownerNames.get(name);
+  if (shared !== undefined) return shared;
+  if (ownerNames.size >= ACCOUNTS_MAX) ownerNames.clear();
+  ownerNames.set(name, name);
+  return name;
+}
 
 /** Returns the offset of an item's key, which then ends at the reader's position. */
 export function locateKey(reader: ByteReader): number {

@@ -4,9 +4,10 @@ import { createAccountBuckets, readAccounts } from "../../../src/etcd/snapshot/a
 import { BoltReader } from "../../../src/etcd/snapshot/bolt-reader";
 import type { BoltBuckets } from "../../../src/etcd/snapshot/bolt-writer";
 import { encodeRecord } from "../../../src/etcd/snapshot/database";
-import type { Access, Account } from "../../../src/model/account";
+import { type Access, type Account, compareNames } from "../../../src/model/account";
 import { ACCOUNTS_MAX } from "../../../src/model/limits";
 import { accountId, type Key, revision } from "../../../src/model/types";
+import { UNUSUAL_NAMES } from "../../support/account-names";
 import { bytes } from "../test-calls";
 import { fileOf, importSnapshot, writeBolt, writeSnapshot } from "./files";
 
@@ -15,7 +16,12 @@ const [READ, WRITE] = [0, 1];
 
 const user = (name: string, hash: string, ...roles: string[]) => ({
   key: bytes(name),
-  value: encodeRecord("User", { name: bytes(name), password: bytes(hash), roles, options: null }),
+  value: encodeRecord("User", {
+    name: bytes(name),
+    password: bytes(hash),
+    roles: roles.map(bytes),
+    options: null,
+  }),
 });
 function role(name: string, ...permissions: [type: number, key: string, end: string][]) {
   const keyPermission = permissions.map(([permType, key, end]) => ({
@@ -42,12 +48,12 @@ test("imports users and roles, and lists what it leaves out", () => {
     authRoles: () => [
       role("app", [READ, "a", "b"], [WRITE, "a", "b"], [READ, "k", ""], [WRITE, "x", "\0"]),
       role("backwards", [READ, "z", "a"]),
-      role("team:a", [WRITE, "\0", "\0"]),
+      role("team\xff", [WRITE, "\0", "\0"]),
     ],
     authUsers: () => [
-      user("ann", bcrypt(), "app", "team:a"),
+      user("ann", bcrypt(), "app", "team\xff"),
       user("kube", "", "app"),
-      user("new\nline", bcrypt(), "root"),
+      user("new\nline\xff", bcrypt(), "root"),
       ROOT,
       user("slow", bcrypt(20)),
     ],
@@ -72,8 +78,8 @@ test("imports users and roles, and lists what it leaves out", () => {
     { name: "slow", authMethod: { hash: expect.stringMatching(/^\$2a\$00/) } },
   ]);
   expect(warnings.map((warning) => warning.split(": ")[0])).toEqual([
-    'the role "team:a" is not imported',
-    'the user "new\\nline" is not imported',
+    'the role "team\ufffd" is not imported',
+    'the user "new\\nline\ufffd" is not imported',
     "the user slow is imported without a password",
   ]);
 });
@@ -96,7 +102,10 @@ test("says so if there are users but authentication is off", () => {
 
 const many = Array.from({ length: ACCOUNTS_MAX + 1 }, (_, at) => user(`u${at + 1000}`, ""));
 test.each<[RegExp, BoltBuckets]>([
-  [/no user with the role root/, { ...flag(1), authUsers: () => [user("r t", bcrypt(), "root")] }],
+  [
+    /no user with the role root/,
+    { ...flag(1), authUsers: () => [user("r\xff", bcrypt(), "root")] },
+  ],
   [/whether authentication is on/, flag(3)],
   [/whether authentication is on/, flag(1, "authEnablec")],
   [/whether authentication is on/, {}],
@@ -149,4 +158,27 @@ test("Balsa's own snapshot restores all accounts as they were", () => {
   const image = { compactedRevision: revision(0), leases: [], timeMs: 5, versions: () => [] };
   const { store } = importSnapshot(writeSnapshot({ ...image, access: OWN }));
   expect(store.access.access).toEqual(OWN);
+});
+
+test("every name survives both moves, with the role for its own rights", () => {
+  const names = [...UNUSUAL_NAMES, "..", `x${"😀".repeat(60)}`];
+  const accounts = names.map((name, at) =>
+    account(at + 1, name, { roles: [name], read: ["a" as Key] }),
+  );
+  const roles = names.map((name) => ({ name, permissions: [], cluster: "none" as const }));
+  const moved = read(createAccountBuckets({ ...OWN, isEnabled: false, accounts, roles }));
+  expect(moved.accounts.map(({ name }) => name)).toEqual(names.toSorted(compareNames));
+  for (const { name, roles: held } of moved.accounts) {
+    expect(held).toHaveLength(2);
+    expect(held).toContain(name);
+  }
+});
+
+test("an import has level 6 only if a name needs it", () => {
+  const image = { compactedRevision: revision(0), leases: [], timeMs: 5, versions: () => [] };
+  const levelOf = (name: string) => {
+    const access = { ...OWN, accounts: [account(1, name, { roles: ["root"] })] };
+    return importSnapshot(writeSnapshot({ ...image, access })).store.level;
+  };
+  expect([levelOf("ann"), levelOf("team/ann")]).toEqual([5, 6]);
 });
