@@ -8,6 +8,7 @@ import { hasLazyField } from "../base/sequence";
 import { BodyWriter } from "../base/streams";
 import { Turns } from "../base/turns";
 import { type CallContext, GrpcError, STATUS } from "../grpc/calls";
+import { DEADLINE_EXCEEDED, parseGrpcTimeout } from "../grpc/grpc-fields";
 import { MalformedMessage } from "../grpc/schema";
 import { CHUNK_LENGTH, SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../model/limits";
 import { challengeFor } from "../service/auth/challenge";
@@ -39,6 +40,8 @@ const HTTP_STATUS: Readonly<Record<number, number>> = {
 /** Matches `/v3`, and the prefixes that earlier versions of etcd used. */
 const PREFIX = /^\/v3(alpha|beta)?(?=\/)/;
 
+const METADATA_PREFIX = "grpc-metadata-";
+
 /** HAProxy checks health with OPTIONS unless it is configured otherwise. */
 const PROBE_METHODS: readonly string[] = ["GET", "HEAD", "OPTIONS"];
 
@@ -61,6 +64,14 @@ class Progress {
     this.#writer = writer;
     this.#listener?.(writer.abort);
   }
+}
+
+interface StreamOptions {
+  readonly name: MessageName;
+  readonly client: AbortController;
+  readonly progress: Progress;
+  /** Called when the stream has ended. */
+  readonly release: () => void;
 }
 
 export class Gateway {
@@ -108,7 +119,10 @@ export class Gateway {
   /** Health probes need no account. `/metrics` needs one, as it does in the REST API. */
   async #probe(url: URL, { headers }: Request): Promise<Response | null> {
     if (url.pathname !== "/metrics") return handleProbe(this.service.node, url);
-    const credentials = readCallCredentials({ metadata: new Map(headers), certificateName: null });
+    const credentials = readCallCredentials({
+      metadata: readMetadata(headers),
+      certificateName: null,
+    });
     await this.service.call(credentials, { kind: "inspect" }, { timeoutMs: TIMEOUT_MS_DEFAULT });
     return metricsResponse(this.service, this.metrics);
   }
@@ -121,9 +135,9 @@ export class Gateway {
     const onSent: (() => void)[] = [];
     const progress = new Progress();
     const headers: CallContext = {
-      metadata: new Map(request.headers),
+      metadata: readMetadata(request.headers),
       signal: AbortSignal.any([request.signal, client.signal]),
-      deadlineMs: null,
+      deadlineMs: readDeadline(request.headers, this.service.clock.nowMs()),
       certificateName: null,
       address,
       abort: ({ code, message }) => client.abort(new GrpcError(code, message)),
@@ -139,26 +153,48 @@ export class Gateway {
       use: bodyUseOf(path),
     });
     const context = { ...headers, memory };
+    const stopTimer = this.#abortAtDeadline(context);
     const release = () => {
+      stopTimer();
       for (const callback of onSent) callback();
     };
     try {
       const message = fromJson(method.request, decodeBody(bytes, bytesMax, limits.itemsMax));
       if (method.kind === "streaming") {
         const responses = (call as AnyStreaming)(singleItem(message), context);
-        const body = this.#streamLines(responses, { name: method.response, client, progress });
+        const body = this.#streamLines(responses, {
+          name: method.response,
+          client,
+          progress,
+          release: stopTimer,
+        });
         return new Response(body, { headers: JSON_TYPE });
       }
       const response = await (call as AnyUnary)(message, context);
+      stopTimer();
       if (onSent.length === 0) return json(200, toJson(method.response, response));
       const pieces = toJsonPieces(method.response, response);
       return largeJson(pieces, { progress, release, turns: this.#turns });
     } catch (error) {
       release();
-      throw error;
+      // The request's own timeout can fire just before the timer.
+      if (this.service.clock.nowMs() >= (context.deadlineMs ?? Infinity))
+        context.abort(DEADLINE_EXCEEDED);
+      throw client.signal.reason instanceof GrpcError ? client.signal.reason : error;
     } finally {
       memory?.();
     }
+  }
+
+  /** Returns a function that cancels the timer. */
+  #abortAtDeadline({ abort, deadlineMs }: CallContext): () => void {
+    if (deadlineMs === null) return () => {};
+    const { clock } = this.service;
+    const timer = clock.setTimeout(
+      () => abort(DEADLINE_EXCEEDED),
+      Math.max(0, deadlineMs - clock.nowMs()),
+    );
+    return () => clock.clearTimeout(timer);
   }
 
   /** Stops reading at `bytesMax`, because a chunked body declares no length. */
@@ -170,7 +206,7 @@ export class Gateway {
   /** Writes each response in its own turn of the event loop, so that it becomes its own chunk. */
   #streamLines(
     responses: AsyncIterable<object>,
-    { client, name, progress }: { name: MessageName; client: AbortController; progress: Progress },
+    { client, name, progress, release }: StreamOptions,
   ): ReadableStream<Uint8Array> {
     const iterator = responses[Symbol.asyncIterator]();
     const next = async (): Promise<JsonObject | Uint8Array | null> => {
@@ -196,6 +232,7 @@ export class Gateway {
         await new Promise<void>((resume) => clock.defer(resume));
       },
       release() {
+        release();
         client.abort();
         // A generator that is suspended at a `yield` does not see the signal.
         void iterator.return?.();
@@ -226,6 +263,23 @@ export class Gateway {
       ? new GrpcError(STATUS.INVALID_ARGUMENT, error.message)
       : toGrpcStatus(this.service, error);
   }
+}
+
+/** As in etcd's gateway, the header `Grpc-Metadata-NAME` sets the metadata `NAME`. */
+function readMetadata(headers: Headers): CallContext["metadata"] {
+  const metadata = new Map(headers);
+  for (const [name, value] of headers) {
+    if (name.startsWith(METADATA_PREFIX)) metadata.set(name.slice(METADATA_PREFIX.length), value);
+  }
+  return metadata;
+}
+
+function readDeadline(headers: Headers, nowMs: number): number | null {
+  const text = headers.get("grpc-timeout");
+  if (!text) return null;
+  const timeoutMs = parseGrpcTimeout(text);
+  if (timeoutMs !== null) return nowMs + timeoutMs;
+  throw new GrpcError(STATUS.INVALID_ARGUMENT, `invalid grpc-timeout: ${text}`);
 }
 
 /** Ignores the host: HTTP/1.0 needs none, and Bun then reports only the path. */

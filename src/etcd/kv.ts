@@ -2,7 +2,7 @@
 
 import type { TxnResult } from "../model/command";
 import { bytesToKey } from "../model/key";
-import type { ReadContext } from "../model/request";
+import type { Consistency, ReadContext } from "../model/request";
 import { deleteTxn, setTxn } from "../model/single-key";
 import type { Txn } from "../model/txn";
 import { summarize } from "../model/txn-summary";
@@ -12,7 +12,7 @@ import { bytesToValue, fromEtcdLease, fromEtcdRevision, NO_KEYS, toKeySpan } fro
 import type { Draft, Message } from "./protocol/messages";
 import { assertRange, rangeReadOptions, toRangeResponse } from "./range";
 import { rangeStream } from "./range-pages";
-import { assertPut, fromEtcdTxn, toEtcdResponses } from "./txn";
+import { assertPut, fromEtcdTxn, isSerializable, toEtcdResponses } from "./txn";
 
 export const keyHandlers = {
   "/etcdserverpb.KV/Range": range,
@@ -86,7 +86,7 @@ async function transact(request: Message<"TxnRequest">, call: Call): Promise<Dra
   const txn = fromEtcdTxn(request, call.service.limits.txnOperationsMax);
   const { bytes, readsHistory } = summarize(txn);
   const { release, results, revision, succeeded } = await withErrors(
-    commit(txn, bytes, call),
+    commit(txn, bytes, call, isSerializable(request) ? "stale" : "linearizable"),
     readsHistory ? FUTURE_REVISION : {},
   );
   call.holdUntilSent(release);
@@ -109,10 +109,11 @@ function commit(
   txn: Txn,
   bodyBytes: number,
   call: Call,
+  consistency: Consistency = "linearizable",
 ): Promise<TxnResult & Pick<ReadContext, "release">> {
   const command = { op: "txn", idempotencyKey: null, ...txn } as const;
   return call.send(
-    { kind: "txn", command, resultsBytesMax: RESULTS_BYTES_MAX, needsHistory: true },
+    { kind: "txn", command, resultsBytesMax: RESULTS_BYTES_MAX, needsHistory: true, consistency },
     { bodyBytes },
   );
 }

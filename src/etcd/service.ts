@@ -48,7 +48,7 @@ export function etcdCalls(service: Service, metrics = new CallMetrics()): Calls 
       let code: number = STATUS.OK;
       counts.started++;
       try {
-        if (!isOpen && lacksLeader(service, context)) throw etcdError("noLeader");
+        if (lacksLeader(service, context)) throw etcdError("noLeader");
         // Authenticate once per call, because the session may expire while a campaign waits.
         const caller = isOpen ? {} : service.authenticate(readCallCredentials(context));
         const credentials = caller instanceof Promise ? await caller : caller;
@@ -70,8 +70,9 @@ export function etcdCalls(service: Service, metrics = new CallMetrics()): Calls 
       const startMs = clock.nowMs();
       let code: number | null = null;
       counts.started++;
-      const cleanups = isOpen ? [] : [abortWithoutLeader(service, context)];
+      const cleanups = [abortWithoutLeader(service, context)];
       try {
+        if (lacksLeader(service, context)) throw etcdError("noLeader");
         const credentials = isOpen ? {} : await service.authenticate(readCallCredentials(context));
         cleanups.push(abortWhenAuthIsEnabled(service, credentials, context));
         yield* handler(requests, new Call(service, headers, context, credentials));
@@ -100,16 +101,14 @@ export const isPublicMethod = (path: string): boolean =>
   path === "/etcdserverpb.Auth/AuthStatus" ||
   path.startsWith("/grpc.health.v1.Health/");
 
-/** Refuses an unknown caller before its request is decoded. */
+/** Refuses a call without a known caller or a required leader before its request is decoded. */
 export function admit(service: Service, path: string, headers: CallHeaders): ReturnType<Admit> {
+  // Authentication could wait for a leader, but the client wants to try another node at once.
+  if (lacksLeader(service, headers)) return Promise.reject(etcdError("noLeader"));
   if (!service.node.access.isEnabled || isPublicMethod(path)) return null;
   const caller = service.authenticate(readCallCredentials(headers));
   if (!(caller instanceof Promise)) return null;
-  const admitted = caller.catch((error) => Promise.reject(toGrpcStatus(service, error, headers)));
-  if (!lacksLeader(service, headers)) return admitted;
-  // Authentication would wait for a leader, so the client should try another node at once.
-  admitted.catch(() => {});
-  return Promise.reject(etcdError("noLeader"));
+  return caller.catch((error) => Promise.reject(toGrpcStatus(service, error, headers)));
 }
 
 export function bodyUseOf(path: string | undefined): BodyUse {

@@ -39,6 +39,22 @@ export function fromEtcdTxn(request: Message<"TxnRequest">, operationsMax: numbe
   return txn;
 }
 
+/**
+ * Whether all operations, in both branches and at any depth, are serializable ranges. A transaction
+ * without any range has not asked for stale data, so it stays linearizable.
+ */
+export function isSerializable(request: Message<"TxnRequest">): boolean {
+  let hasRange = false;
+  const allowsStale = ({ request_range, request_txn }: Message<"RequestOp">): boolean => {
+    if (request_range === null) return request_txn !== null && allBranches(request_txn);
+    hasRange = true;
+    return request_range.serializable;
+  };
+  const allBranches = ({ failure, success }: Message<"TxnRequest">): boolean =>
+    success.every(allowsStale) && failure.every(allowsStale);
+  return allBranches(request) && hasRange;
+}
+
 function translateTxn(
   { compare, failure, success }: Message<"TxnRequest">,
   operationsMax: number,

@@ -41,6 +41,11 @@ const statusFields = ({ code, message }: Status): readonly HeaderField[] => [
 ];
 
 export const SUCCESS: Status = { code: STATUS.OK, message: "" };
+/** The status of a call whose `grpc-timeout` has passed. */
+export const DEADLINE_EXCEEDED: Status = {
+  code: STATUS.DEADLINE_EXCEEDED,
+  message: "context deadline exceeded",
+};
 
 /** The header block that precedes the first message of a response. */
 export const RESPONSE_HEADERS: Uint8Array = encodeHeaders(RESPONSE_FIELDS);

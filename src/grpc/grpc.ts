@@ -17,6 +17,7 @@ import {
   type Unary,
 } from "./calls";
 import {
+  DEADLINE_EXCEEDED,
   httpStatus,
   parseGrpcTimeout,
   RESPONSE_HEADERS,
@@ -101,7 +102,6 @@ function errorToStatus(error: unknown, service: GrpcService): Status {
   return new GrpcError(STATUS.UNKNOWN, error instanceof Error ? error.message : String(error));
 }
 
-const DEADLINE_EXCEEDED = { code: STATUS.DEADLINE_EXCEEDED, message: "context deadline exceeded" };
 const CANCELLED = { code: STATUS.CANCELLED, message: "context canceled" };
 
 interface BoundMethod extends MethodSignature {

@@ -74,6 +74,8 @@ export interface TxnRequest {
   readonly resultsBytesMax?: number | undefined;
   /** Waits for `HISTORY_LEVEL` even if the write itself does not need it. */
   readonly needsHistory?: boolean;
+  /** Applies only to a read-only transaction. The default is `linearizable`. */
+  readonly consistency?: Consistency;
 }
 export type TxnResponse = (TxnResult | Rejection) & Pick<ReadContext, "release">;
 

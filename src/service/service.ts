@@ -104,7 +104,7 @@ export class Service {
       const caller = this.#createCaller(account, options, credentials);
       if (isUnread(pending) && isLarge(options))
         await caller.confirmUpload(pending.use ?? "accessesKeys");
-      if (isTxn && this.#mustWait(options)) release = await this.#admit(caller, startMs);
+      if (isTxn && this.#mustWait(pending, options)) release = await this.#admit(caller, startMs);
       const memory = isLarge(options) ? release : undefined;
       const request = isUnread(pending) ? await pending.read(memory) : pending;
       validate(request, this.limits, options.valueBytesMax);
@@ -263,8 +263,11 @@ export class Service {
     return this.#createCaller(account, options, credentials);
   }
 
-  #mustWait(options: CallOptions): boolean {
-    return isLarge(options) || !this.#environment.node.admitsWrites;
+  /** A stale read never waits for writes, which pile up when there is no quorum. */
+  #mustWait(request: object, options: CallOptions): boolean {
+    if (isLarge(options)) return true;
+    if (this.#environment.node.admitsWrites) return false;
+    return !("consistency" in request && request.consistency === "stale");
   }
 
   /** Waits until the node has capacity for the write. Returns a function that releases it. */

@@ -70,8 +70,6 @@ type Find<Response> = (view: ReadView, describe: Describe) => Search<Response>["
 /** Makes a read of leases start again. It never reaches a client. */
 const ENTRY_UNFINISHED = timedOut("an entry is partly applied", null);
 
-const LINEARIZABLE: ReadOptions = { consistency: "linearizable" };
-
 export class StateReader implements Module {
   readonly #options: StateReaderOptions;
   readonly #runner: ReadRunner;
@@ -138,7 +136,8 @@ export class StateReader implements Module {
 
   /** Runs a transaction that only reads. */
   txn(request: TxnRequest, context: Context, done: Done<TxnResponse>): void {
-    this.#read(LINEARIZABLE, context, done, (view) => searchTxn(view, request, null));
+    const { consistency = "linearizable" } = request;
+    this.#read({ consistency }, context, done, (view) => searchTxn(view, request, null));
   }
 
   /** Reads the results of a committed transaction. Those that are unavailable are null. */
