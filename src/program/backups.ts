@@ -1,10 +1,10 @@
 /** Opens the places where backups are stored, to write, list, restore or verify one. */
-import { createHash, randomUUID } from "node:crypto";
-import { rmSync, statSync, writeFileSync } from "node:fs";
-import { open, readdir } from "node:fs/promises";
+import { createHash } from "node:crypto";
+import { statSync } from "node:fs";
+import { readdir } from "node:fs/promises";
 import { isIP } from "node:net";
 import { hostname, tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { basename, join, resolve } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import {
   findAllBackups,
@@ -27,9 +27,11 @@ import {
 } from "../platform/backup-bucket";
 import { BackupDirectory } from "../platform/backup-directory";
 import { backupFile, type DataDirectory } from "../platform/files";
+import { unpack } from "../platform/packing/unpack";
+import { type ScratchFile, writeScratchFile } from "../platform/scratch-file";
 import { IDENTITY_FILE } from "../store/directory/identity";
 import { type RestoreSource, rehearseRestore } from "../store/directory/restore";
-import type { SnapshotSource } from "../store/snapshots/snapshot-loader";
+import { SNAPSHOT_FORMAT } from "../store/snapshots/snapshot-format";
 import { type BackupConfig, readLocation, readS3Access } from "./backup-config";
 import type { Config } from "./config";
 import type { Environment } from "./flags";
@@ -96,7 +98,7 @@ export async function listBackups(
 
 interface DownloadOptions {
   readonly environment: Environment;
-  /** Holds the download. */
+  /** Holds the download, and the unpacked copy. */
   readonly folder: string;
   readonly onProgress: OnProgress;
   readonly warn: Warn;
@@ -108,7 +110,7 @@ type Warn = (message: string) => void;
 /** A backup that is readable until it is closed. */
 export interface OpenedBackup extends RestoreSource, AsyncDisposable {}
 
-function withEtcdFormat(file: SnapshotSource, warn: Warn): RestoreSource {
+function withEtcdFormat(file: ScratchFile, warn: Warn): OpenedBackup {
   const isEtcdFormat = () => {
     try {
       return isBoltFile(file);
@@ -120,10 +122,32 @@ function withEtcdFormat(file: SnapshotSource, warn: Warn): RestoreSource {
   return { ...file, asImage: () => (isEtcdFormat() ? new EtcdSnapshot(file, warn) : null) };
 }
 
-const openFile = (path: string, warn: Warn): OpenedBackup => ({
-  ...withEtcdFormat(backupFile(path), warn),
+const openFile = (path: string): ScratchFile => ({
+  ...backupFile(path),
   async [Symbol.asyncDispose]() {},
 });
+
+const isBackup = (start: Uint8Array): boolean =>
+  Buffer.from(start).indexOf(SNAPSHOT_FORMAT.magic) === 0 ||
+  isBoltFile({ size: () => start.length, read: (at, length) => start.subarray(at, at + length) });
+
+/** A node's snapshot looks like a backup, but lacks the writes in the node's log. */
+function refuseDataDirectory(names: readonly string[]): void {
+  if (!names.some((name) => basename(name) === IDENTITY_FILE)) return;
+  throw new Error("it contains a node's data directory; unpack it and use balsa recover");
+}
+
+async function openContents(file: ScratchFile, options: DownloadOptions): Promise<OpenedBackup> {
+  const { folder, warn } = options;
+  const onProgress = (bytes: number) => options.onProgress("unpacked", bytes, null);
+  try {
+    const checkNames = refuseDataDirectory;
+    return withEtcdFormat(await unpack(file, { checkNames, folder, isBackup, onProgress }), warn);
+  } catch (error) {
+    if (error instanceof StartupError) throw error;
+    throw unreadable(`${file.path} cannot be restored`, error);
+  }
+}
 
 /**
  * Opens a file, an S3 object, or the latest backup in a directory or under an S3 prefix. Throws
@@ -139,16 +163,18 @@ async function openBackup(path: string, options: DownloadOptions): Promise<Opene
     return openBackup(chooseLatest(path, backups).path, options);
   };
   if (typeof location === "string") {
-    return isDirectory(path) ? openLatest() : openFile(path, options.warn);
+    return isDirectory(path) ? openLatest() : openContents(openFile(path), options);
   }
   const access = readS3Access(options.environment);
   if (location.path === "" || location.path.endsWith("/")) return openLatest();
+  let copy: ScratchFile;
   try {
-    return await download(path, (onSize) => downloadObject(location, access, onSize), options);
+    copy = await download(path, (onSize) => downloadObject(location, access, onSize), options);
   } catch (error) {
     if (isMissingObject(error)) return openLatest(error);
     throw unreadable(`${path} cannot be downloaded`, error);
   }
+  return openContents(copy, options);
 }
 
 const unreadable = (what: string, error: unknown): StartupError =>
@@ -187,42 +213,18 @@ function chooseLatest(location: string, backups: readonly LocatedBackup[]): Loca
   );
 }
 
-async function download(
+function download(
   path: string,
   readChunks: (onSize: (bytes: number) => void) => AsyncIterable<Uint8Array>,
-  { folder, onProgress, warn }: DownloadOptions,
-): Promise<OpenedBackup> {
-  const copy = join(folder, `download-${randomUUID()}`);
-  // A container may have no writable temporary folder. The download then stays in memory.
-  const file = await open(copy, "wx+", 0o600).catch(() => null);
-  // Without a name, the copy disappears when it is closed or the process dies.
-  if (file !== null) rmSync(copy);
-  const close = async () => file?.close();
-  const chunks: Uint8Array[] = [];
-  let [bytes, totalBytes] = [0, 0];
-  try {
-    const onSize = (size: number) => {
-      totalBytes = size;
-    };
-    for await (const chunk of readChunks(onSize)) {
-      if (file === null) chunks.push(chunk);
-      else writeFileSync(file.fd, chunk);
-      bytes += chunk.length;
-      onProgress("downloaded", bytes, totalBytes);
-    }
-  } catch (error) {
-    await close();
-    throw error;
-  }
-  const source = file ? backupFile(path, file.fd) : inMemory(path, Buffer.concat(chunks.splice(0)));
-  return { ...withEtcdFormat(source, warn), [Symbol.asyncDispose]: close };
+  { folder, onProgress }: DownloadOptions,
+): Promise<ScratchFile> {
+  let totalBytes = 0;
+  const chunks = readChunks((size) => {
+    totalBytes = size;
+  });
+  const onGrown = (bytes: number) => onProgress("downloaded", bytes, totalBytes);
+  return writeScratchFile(chunks, { folder, onGrown, path });
 }
-
-const inMemory = (path: string, bytes: Uint8Array): SnapshotSource => ({
-  path,
-  size: () => bytes.length,
-  read: (position, length) => new Uint8Array(bytes.subarray(position, position + length)),
-});
 
 /** Opens the backup of `--restore`. Later starts download nothing, so they do not depend on S3. */
 export async function openRestore(
@@ -232,12 +234,12 @@ export async function openRestore(
 ): Promise<OpenedBackup | null> {
   if (path === null) return null;
   const warn: Warn = (message) => logger("warn", message);
-  if (directory.exists(IDENTITY_FILE)) return openFile(path, warn);
+  if (directory.exists(IDENTITY_FILE)) return withEtcdFormat(openFile(path), warn);
   let loggedAtMs = performance.now();
-  const onProgress: OnProgress = (_, bytes, totalBytes) => {
+  const onProgress: OnProgress = (step, bytes, totalBytes) => {
     if (performance.now() - loggedAtMs < PROGRESS_INTERVAL_MS) return;
     loggedAtMs = performance.now();
-    logger("info", "the backup is being downloaded", { bytes, total_bytes: totalBytes });
+    logger("info", `the backup is being ${step}`, { bytes, total_bytes: totalBytes });
   };
   return openBackup(path, { environment: process.env, folder, onProgress, warn });
 }

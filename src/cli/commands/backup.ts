@@ -14,8 +14,12 @@ import { formatSize } from "../format";
 import { createProgress } from "../progress";
 import { type Column, renderTable } from "../table";
 
-/** Reports how many bytes are done. It may throw to abort the work. */
-export type OnProgress = (step: "downloaded" | "verified", bytes: number, total: number) => void;
+/** Reports how many bytes are done, and the total if it is known. It may throw to abort. */
+export type OnProgress = (
+  step: "downloaded" | "unpacked" | "verified",
+  bytes: number,
+  total: number | null,
+) => void;
 
 /** What a restorable backup contains. */
 export interface VerifiedBackup {
@@ -113,8 +117,10 @@ async function verify(context: Context, path: string, verifyBackup: VerifyBackup
   const progress = createProgress(context);
   const found = await verifyBackup(path, (step, bytes, total) => {
     context.signal.throwIfAborted();
-    progress(() => `${step} ${formatSize(bytes)} of ${formatSize(total)}`);
-  });
+    progress(
+      () => `${step} ${formatSize(bytes)}${total === null ? "" : ` of ${formatSize(total)}`}`,
+    );
+  }).finally(() => context.signal.throwIfAborted());
   const { bytes, clusterId, file, hasAuthentication, keys, revision, warnings } = found;
   const contents = `${keys} ${keys === 1 ? "key" : "keys"} at revision ${revision}`;
   const inEtcd = clusterId === null ? ` (${revision + 1} in etcd's API)` : "";

@@ -1,0 +1,159 @@
+/**
+ * Takes a backup out of the compressed files and archives that backup tools store. The first bytes
+ * of a file decide what it is, never its name. Nothing is written under a name from an archive.
+ */
+import { createGunzip, createInflate, createZstdDecompress } from "node:zlib";
+import { escapeControls } from "../../base/control-characters";
+import { type ScratchFile, type SourceFile, writeScratchFile } from "../scratch-file";
+import { CHUNK_BYTES, decompress, type Member } from "./members";
+import { listTar } from "./tar";
+import { listZip } from "./zip";
+
+/** Enough for a compressed file in a compressed archive. */
+export const PACKING_LAYERS_MAX = 3;
+/** Far more than fits into a node's memory. */
+const UNPACKED_BYTES_MAX = 256 * 1024 ** 3;
+/** How much of a file identifies it. */
+const START_BYTES = 512;
+const SHOWN_NAMES_MAX = 5;
+const SHOWN_NAME_LENGTH_MAX = 200;
+const UNKNOWN_FORMAT =
+  "it is neither a backup nor an etcd snapshot; it may be damaged, encrypted, or compressed in " +
+  "an unknown format";
+
+interface Packing {
+  readonly name: string;
+  /** Matches the first bytes in hexadecimal. */
+  readonly start: RegExp;
+  /** Missing for a packing that Balsa only recognizes. */
+  readonly list?: (file: SourceFile) => readonly Member[];
+}
+
+const compressed =
+  (createDecoder: typeof createGunzip) =>
+  (file: SourceFile): readonly Member[] => [
+    { name: "", chunks: () => decompress(file, createDecoder({ chunkSize: CHUNK_BYTES })) },
+  ];
+
+const hex = (text: string): string => Buffer.from(text).toString("hex");
+const startsWith = (...texts: readonly string[]) => new RegExp(`^(${texts.map(hex).join("|")})`);
+
+/** A tar archive starts with a file's name, which could look like anything, so it comes first. */
+const PACKINGS: readonly Packing[] = [
+  { name: "tar", start: new RegExp(`^.{${2 * 257}}${hex("ustar")}`), list: listTar },
+  { name: "gzip", start: /^1f8b/, list: compressed(createGunzip) },
+  { name: "zlib", start: /^78(01|5e|9c|da)/, list: compressed(createInflate) },
+  { name: "zstd", start: /^(28b52ffd|5.2a4d18)/, list: compressed(createZstdDecompress) },
+  { name: "zip", start: /^504b(0304|0506)/, list: listZip },
+  { name: "xz", start: /^fd377a585a00/ },
+  { name: "bzip2", start: startsWith("BZh") },
+  { name: "lz4", start: /^(04224d18|02214c18)/ },
+  { name: "7z", start: /^377abcaf271c/ },
+  { name: "compress", start: /^1f9d/ },
+  { name: "snappy", start: /^ff060000(734e61507059|53327354774f)/ },
+  { name: "age encryption", start: startsWith("age-encryption.org/", "-----BEGIN AGE") },
+  { name: "OpenSSL encryption", start: startsWith("Salted__") },
+  {
+    name: "PGP encryption",
+    start: new RegExp(`^(8c0d04|84..03|85....03|${hex("-----BEGIN PGP")})`),
+  },
+];
+
+function findPacking(start: Uint8Array): Packing | undefined {
+  const text = Buffer.from(start).toString("hex");
+  return PACKINGS.find((packing) => packing.start.test(text));
+}
+
+export interface UnpackOptions {
+  /** Holds the unpacked copy. */
+  readonly folder: string;
+  /** Whether a file that starts with these bytes is a backup. */
+  readonly isBackup: (start: Uint8Array) => boolean;
+  /** Throws if the archive must not be used. */
+  readonly checkNames: (names: readonly string[]) => void;
+  /** It may throw to abort the work. */
+  readonly onProgress: (bytes: number) => void;
+  readonly bytesMax?: number;
+}
+
+/** Returns `file` itself unless it is packed. It takes over the duty to dispose of `file`. */
+export async function unpack(file: ScratchFile, options: UnpackOptions): Promise<ScratchFile> {
+  let current = file;
+  try {
+    for (let layers = 0; ; layers++) {
+      const start = current.read(0, START_BYTES);
+      if (options.isBackup(start)) return current;
+      const packing = findPacking(start);
+      // The loader of backups reports a file that is cut off.
+      if (packing === undefined && start.length < START_BYTES) return current;
+      if (packing === undefined) throw new Error(UNKNOWN_FORMAT);
+      if (layers === PACKING_LAYERS_MAX) throw new Error(`it is packed over ${layers} times`);
+      current = await unpackLayer(current, packing, options);
+    }
+  } catch (error) {
+    await current[Symbol.asyncDispose]();
+    throw error;
+  }
+}
+
+async function unpackLayer(
+  file: ScratchFile,
+  { list, name }: Packing,
+  options: UnpackOptions,
+): Promise<ScratchFile> {
+  if (list === undefined) throw new Error(`Balsa does not read ${name}; unpack the file first`);
+  const { bytesMax = UNPACKED_BYTES_MAX, folder, onProgress } = options;
+  const onGrown = (bytes: number, freeBytes: number) => {
+    // The rest is for the restore itself, and for other users of the disk.
+    const limit = Math.floor(Math.min(bytesMax, freeBytes / 2));
+    if (bytes > limit)
+      throw new Error(`it needs more than the ${limit} bytes allowed in ${folder}`);
+    onProgress(bytes);
+  };
+  try {
+    const member = await chooseMember(list(file), options);
+    if (member.inPlace) return { ...file, ...member.inPlace };
+    const copy = await writeScratchFile(member.chunks(), { folder, onGrown, path: file.path });
+    await file[Symbol.asyncDispose]();
+    return copy;
+  } catch (error) {
+    throw new Error(`${name}: ${error instanceof Error ? error.message : error}`, { cause: error });
+  }
+}
+
+/** An archive may also hold certificates and manifests, and those can be packed too. */
+async function chooseMember(members: readonly Member[], options: UnpackOptions): Promise<Member> {
+  options.checkNames(members.map(({ name }) => name));
+  const backups: Member[] = [];
+  const packed: Member[] = [];
+  for (const member of members) {
+    const start = await readStart(member);
+    if (options.isBackup(start)) backups.push(member);
+    else if (findPacking(start) !== undefined) packed.push(member);
+  }
+  const candidates = backups.length > 0 ? backups : packed;
+  const [chosen] = candidates;
+  if (chosen === undefined) {
+    throw new Error(`it contains no backup and no etcd snapshot${showNames(members)}`);
+  }
+  if (candidates.length === 1) return chosen;
+  throw new Error(`it contains several candidates${showNames(candidates)}; unpack the right one`);
+}
+
+async function readStart(member: Member): Promise<Uint8Array> {
+  let start = Buffer.alloc(0);
+  for await (const chunk of member.chunks()) {
+    start = Buffer.concat([start, chunk.subarray(0, START_BYTES - start.length)]);
+    if (start.length === START_BYTES) break;
+  }
+  return start;
+}
+
+function showNames(members: readonly Member[]): string {
+  const names = members.map(({ name }) => name).filter((name) => name !== "");
+  const shown = names
+    .slice(0, SHOWN_NAMES_MAX)
+    .map((name) => escapeControls(name.slice(0, SHOWN_NAME_LENGTH_MAX)));
+  if (names.length > shown.length) shown.push("…");
+  return shown.length === 0 ? "" : ` (${shown.join(", ")})`;
+}
