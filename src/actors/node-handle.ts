@@ -146,8 +146,7 @@ export class NodeHandle {
       this.parts.reader.catchUp(timeoutMs, (error) =>
         done(error ?? { ...this.access.access, expectedIndex: this.access.index }),
       ),
-    backup: ({ revision = null }, context, done) =>
-      this.parts.downloads.openBackup(revision, context, done),
+    backup: (request, context, done) => this.parts.downloads.openBackup(request, context, done),
     image: (_, context, done) => this.parts.downloads.openImage(context, done),
     hash: (_, { timeoutMs }, done) =>
       this.parts.reader.betweenEntries(this.options.clock.nowMs() + timeoutMs, (error) =>

@@ -147,7 +147,6 @@ export const LeasesQuery = t.Object(
   noExtraProperties,
 );
 export const TimeoutQuery = t.Object({ timeout }, noExtraProperties);
-export const BackupQuery = t.Object({ revision: atRevision, timeout }, noExtraProperties);
 export const ReadQuery = t.Object(
   { consistency, revision: atRevision, timeout },
   noExtraProperties,

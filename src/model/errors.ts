@@ -180,3 +180,7 @@ export class FatalError extends Error {
     super(message, { cause: facts.cause });
   }
 }
+
+/** Whether a read failed because this node could not confirm that its state is current. */
+export const isCutOff = (error: unknown): error is RequestError =>
+  error instanceof RequestError && (error.code === "no_leader" || error.code === "timeout");

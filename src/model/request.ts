@@ -134,6 +134,8 @@ export interface LogPage {
 export interface Backup {
   readonly revision: Revision;
   readonly lastIndex: LogIndex;
+  /** Set for a stale backup whose age is known; see `ReadContext`. */
+  readonly stalenessMs: number | null;
   /** The bytes of a snapshot file. Each chunk is encoded on demand. */
   readonly chunks: Iterator<Uint8Array>;
   /** Must be called at the end, whether or not all chunks were read. */
@@ -204,8 +206,13 @@ export type NodeRequest =
   /** Takes a snapshot on this node, unless nothing was applied since the last one. */
   | { readonly kind: "snapshot" }
   /** Contains everything that was acknowledged before the request, or the keys at `revision`. */
-  | { readonly kind: "backup"; readonly revision?: Revision | null }
-  /** Like `backup`, for writing in etcd's format. */
+  | {
+      readonly kind: "backup";
+      readonly revision?: Revision | null;
+      /** `stale` takes this node's state as it is, which needs no quorum. */
+      readonly consistency?: Consistency;
+    }
+  /** Like `backup`, for writing in etcd's format. It is stale if the node cannot catch up. */
   | { readonly kind: "image" }
   /** This node's committed entries; null starts at the first one that it retains. */
   | { readonly kind: "log"; readonly from: LogIndex | null; readonly limit: number }

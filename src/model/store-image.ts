@@ -28,6 +28,8 @@ export interface StoreImage {
   readonly access: Access;
   /** The cluster time of the Balsa cluster that it was taken from, or null if etcd wrote it. */
   readonly timeMs: number | null;
+  /** Warnings for the operator about what the image lacks. */
+  readonly notes?: readonly string[];
   /** Every version that is readable at `compactedRevision` or later, in the order of revisions. */
   versions(): Iterable<ImageVersion>;
 }

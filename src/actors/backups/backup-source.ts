@@ -1,6 +1,7 @@
 /** Opens backups of this node's state, for downloads and for the schedule. */
 import { configurationAt } from "../../machines/raft/context";
-import type { Backup, Done } from "../../model/request";
+import { isCutOff, timedOut } from "../../model/errors";
+import type { Backup, Consistency, Done } from "../../model/request";
 import type { PinnedImage } from "../../model/store-image";
 import type { Revision } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
@@ -22,9 +23,16 @@ export interface BackupSourceOptions {
   readonly identity: Pick<Identity, "clusterId">;
   readonly limits: { readonly applySliceUnits: number };
   readonly projection: KvReader;
-  readonly reader: Pick<StateReader, "betweenEntries" | "catchUp" | "checkRevision">;
+  readonly reader: Pick<
+    StateReader,
+    "betweenEntries" | "catchUp" | "checkRevision" | "stalenessMs"
+  >;
   readonly time: Pick<ClusterTime, "timeMs">;
 }
+
+type Contents = Omit<Backup, "stalenessMs">;
+
+const STALE_NOTE = "the file was saved without a quorum, so it may lack acknowledged writes";
 
 export class BackupSource {
   readonly #options: BackupSourceOptions;
@@ -35,43 +43,65 @@ export class BackupSource {
 
   /**
    * Opens a backup of the keys at a retained revision. With null, it has every write that was
-   * acknowledged before the call. Fails with the errors of a read.
+   * acknowledged before the call, unless it is stale. Fails with the errors of a read.
    */
-  open(at: Revision | null, timeoutMs: number, done: Done<Backup>): void {
-    const { projection, reader } = this.#options;
-    this.#whenCurrent(timeoutMs, (readError) => {
-      const error = readError ?? reader.checkRevision(at);
-      if (error !== null) done(error);
-      else if (at === null || at === projection.revision) done(this.#openCurrent());
-      else this.#openPast(at, done);
-    });
-  }
-
-  /** Like `open` at the current revision, but leaves the encoding to the caller. */
-  openImage(timeoutMs: number, done: Done<PinnedImage>): void {
-    const { clock, limits, projection, time } = this.#options;
-    this.#whenCurrent(timeoutMs, (error) => {
-      if (error !== null) done(error);
-      else runInSlices(clock, limits.applySliceUnits, projection.openImage(time.timeMs), done);
-    });
-  }
-
-  #whenCurrent(timeoutMs: number, done: Done<null>): void {
-    const { clock, reader } = this.#options;
+  open(
+    at: Revision | null,
+    timeoutMs: number,
+    done: Done<Backup>,
+    consistency: Consistency = "linearizable",
+  ): void {
+    const { clock, projection, reader } = this.#options;
     const dueMs = clock.nowMs() + timeoutMs;
-    reader.catchUp(timeoutMs, (error) =>
-      error === null ? reader.betweenEntries(dueMs, done) : done(error),
-    );
+    const start: Done<null> = (readError) => {
+      const error = readError ?? reader.checkRevision(at);
+      const stalenessMs = consistency === "stale" ? reader.stalenessMs() : null;
+      const finish = (backup: Contents) => done({ ...backup, stalenessMs });
+      if (error !== null) done(error);
+      else if (at === null || at === projection.revision) finish(this.#openCurrent());
+      else this.#openPast(at, finish);
+    };
+    if (consistency === "stale") this.#whenUsable(dueMs, start);
+    else
+      reader.catchUp(timeoutMs, (error) => (error ? done(error) : this.#whenUsable(dueMs, start)));
   }
 
-  #openCurrent(): Backup {
+  /**
+   * Like `open` at the current revision, but leaves the encoding to the caller. Operators of etcd
+   * rescue data from a member without a quorum this way. So a node that cannot catch up in half of
+   * the time returns its own state, with a note.
+   */
+  openImage(timeoutMs: number, done: Done<PinnedImage>): void {
+    const { clock, limits, projection, reader, time } = this.#options;
+    const dueMs = clock.nowMs() + timeoutMs;
+    reader.catchUp(Math.ceil(timeoutMs / 2), (readError) => {
+      if (readError !== null && !isCutOff(readError)) return done(readError);
+      const finish = (image: PinnedImage) =>
+        done(
+          readError === null ? image : { ...image, notes: [STALE_NOTE, ...(image.notes ?? [])] },
+        );
+      this.#whenUsable(dueMs, (error) => {
+        if (error !== null) done(error);
+        else runInSlices(clock, limits.applySliceUnits, projection.openImage(time.timeMs), finish);
+      });
+    });
+  }
+
+  /** An empty backup from a node that has received nothing yet could replace a good one. */
+  #whenUsable(dueMs: number, done: Done<null>): void {
+    const { projection, reader } = this.#options;
+    if (projection.appliedIndex > 0 && !projection.isRestoring) reader.betweenEntries(dueMs, done);
+    else done(timedOut("this node has not received the cluster's data yet", null));
+  }
+
+  #openCurrent(): Contents {
     const view = this.#options.projection.openView();
     const { lastIndex, revision } = view.head;
     const chunks = encodeSnapshot(view, this.#origin());
     return { revision, lastIndex, chunks, release: () => view.release() };
   }
 
-  #openPast(revision: Revision, done: Done<Backup>): void {
+  #openPast(revision: Revision, done: (backup: Contents) => void): void {
     const { clock, limits, projection } = this.#options;
     const view = projection.openPastView(revision);
     const origin = this.#origin();

@@ -4,7 +4,7 @@
  */
 import { RequestError } from "../../model/errors";
 import { ETCD_SNAPSHOTS_MAX } from "../../model/limits";
-import type { Backup, Done, RequestContext } from "../../model/request";
+import type { Backup, Done, RequestContext, RequestOf } from "../../model/request";
 import {
   type Abort,
   type BudgetUsage,
@@ -13,7 +13,6 @@ import {
   withCleanup,
 } from "../../model/shares";
 import type { PinnedImage } from "../../model/store-image";
-import type { Revision } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
 import { every, type Interval, type Module } from "../raft/module";
 import { Budget, type Hold } from "../requests/budget";
@@ -70,10 +69,17 @@ export class Downloads implements Module {
   }
 
   /** See `BackupSource.open`. It can also fail with `overloaded`. */
-  openBackup(at: Revision | null, context: RequestContext, done: Done<Backup>): void {
+  openBackup(request: RequestOf<"backup">, context: RequestContext, done: Done<Backup>): void {
+    const { consistency, revision = null } = request;
     const release = this.#reserve(context, [[this.#memory, BUFFER_BYTES]]);
     if (release instanceof RequestError) done(release);
-    else this.#options.source.open(at, context.timeoutMs, withRelease(release, done));
+    else
+      this.#options.source.open(
+        revision,
+        context.timeoutMs,
+        withRelease(release, done),
+        consistency,
+      );
   }
 
   openImage(context: RequestContext, done: Done<PinnedImage>): void {

@@ -96,6 +96,11 @@ export class StateReader implements Module {
     });
   }
 
+  /** An upper bound on the age of this node's state, or null if it is unknown. */
+  stalenessMs(): number | null {
+    return this.#options.rounds.stalenessMs(this.#options.projection.appliedIndex);
+  }
+
   /** Calls back when no entry is partly applied, which is normally at once. */
   betweenEntries(dueMs: number, done: Done<null>): void {
     const { clock, projection, reads } = this.#options;
@@ -266,15 +271,14 @@ export class StateReader implements Module {
     find: Find<Response>,
     revisionMin = 0,
   ): Search<Response> | RequestError {
-    const { clock, projection, rounds, time } = this.#options;
+    const { clock, projection, time } = this.#options;
     const error = this.checkRevision(options.revision ?? null);
     if (error !== null) return error;
     const view = projection.openRead(time.timeMs);
     const revision = options.revision ?? view.revision;
     view.include(revision);
     const reported = options.revision ?? (Math.max(revision, revisionMin) as Revision);
-    const ageMs =
-      options.consistency === "stale" ? rounds.stalenessMs(projection.appliedIndex) : null;
+    const ageMs = options.consistency === "stale" ? this.stalenessMs() : null;
     const startMs = ageMs === null ? 0 : clock.nowMs();
     const describe: Describe = (release) => {
       const stalenessMs = ageMs === null ? null : ageMs + Math.floor(clock.nowMs() - startMs);

@@ -8,11 +8,11 @@ import type { EntryOutcome, LogPage } from "../../model/request";
 import { findSingleWrite } from "../../model/single-key";
 import { type LogEntry, logIndex } from "../../model/types";
 import type { Service } from "../../service/service";
-import type { Replies } from "../http/replies";
-import { callOptions, readRevision, requestState } from "../http/requests";
+import { type Replies, readMetadata } from "../http/replies";
+import { callOptions, readConsistency, readRevision, requestState } from "../http/requests";
 import { chunkStream, nextTurn } from "../http/streams";
 import { displayKey, keyMember, valueMembers } from "../keys/json";
-import { BackupQuery, LogQuery, TimeoutQuery } from "../request-schemas";
+import { LogQuery, ReadQuery, TimeoutQuery } from "../request-schemas";
 import {
   anyProblems,
   LogAnswer,
@@ -64,16 +64,20 @@ export const storageRoutes = (service: Service, replies: Replies) =>
     .get(
       "/v1/backup",
       async ({ credentials, query }) => {
-        const request = { kind: "backup", revision: readRevision(query) } as const;
+        const consistency = readConsistency(query);
+        const request = { kind: "backup", consistency, revision: readRevision(query) } as const;
         const backup = await service.call(credentials, request, callOptions(query));
         const name = `balsa-${backup.revision}.backup`;
         return replies.body(chunkStream(backup, service.clock), {
           type: "application/octet-stream",
           revision: backup.revision,
-          headers: { "Content-Disposition": `attachment; filename="${name}"` },
+          headers: {
+            ...readMetadata(backup, consistency).headers,
+            "Content-Disposition": `attachment; filename="${name}"`,
+          },
         });
       },
-      { query: BackupQuery, detail: backupDetail },
+      { query: ReadQuery, detail: backupDetail },
     );
 
 /** Written by hand, because a response schema would declare the response as JSON. */
@@ -82,7 +86,8 @@ const backupDetail = {
   description:
     "Returns a file for `--restore`, which creates a new cluster. It contains every write that " +
     "was acknowledged before the request, or the keys as they were at `revision`. `timeout` " +
-    "limits the wait for the first byte.",
+    "limits the wait for the first byte. With `consistency=stale`, it needs no quorum and may " +
+    "lack acknowledged writes.",
   tags: ["Cluster"],
   responses: {
     200: {

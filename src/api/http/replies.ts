@@ -3,6 +3,7 @@
 import { isProvisional } from "../../model/cluster-id";
 import type { NodeSummary } from "../../model/cluster-status";
 import type { RequestError } from "../../model/errors";
+import type { Consistency, ReadContext } from "../../model/request";
 import type { Revision } from "../../model/types";
 import { challengeFor } from "../../service/auth/challenge";
 import type { PublicNodeState } from "../../service/service";
@@ -86,4 +87,13 @@ export class Replies {
     if (term > 0) this.common.set("X-Balsa-Term", `${term}`);
     if (leaderId !== null) this.common.set("X-Balsa-Leader", `${leaderId}`);
   }
+}
+
+/** Returns the response metadata. A stale read also reports its maximum age. */
+export function readMetadata(
+  { revision, stalenessMs }: Pick<ReadContext, "revision" | "stalenessMs">,
+  consistency: Consistency,
+): ReplyMetadata {
+  if (consistency === "linearizable") return { revision };
+  return { revision, headers: { "X-Balsa-Staleness-Ms": `${stalenessMs ?? "unknown"}` } };
 }

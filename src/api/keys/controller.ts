@@ -4,7 +4,7 @@ import type { Clock } from "../../actors/runtime/clock";
 import type { TxnResult } from "../../model/command";
 import { invalidRequest, RequestError } from "../../model/errors";
 import { HISTORY_ITEMS_DEFAULT, LIST_BYTES_MAX, LIST_ITEMS_MAX } from "../../model/limits";
-import type { Consistency, RangeResponse, ReadContext, TxnRequest } from "../../model/request";
+import type { RangeResponse, ReadContext, TxnRequest } from "../../model/request";
 import type { RequestLimits } from "../../model/request-limits";
 import type { Release } from "../../model/shares";
 import { ALWAYS, deleteTxn, setTxn } from "../../model/single-key";
@@ -15,7 +15,7 @@ import type { CallOptions, Credentials, Service } from "../../service/service";
 import { keyFromText } from "../../service/validation";
 import type { KeyAndValue } from "../http/bodies";
 import { keyNotFound } from "../http/problem";
-import type { Replies, ReplyMetadata } from "../http/replies";
+import { type Replies, type ReplyMetadata, readMetadata } from "../http/replies";
 import {
   hasTag,
   readCondition,
@@ -78,7 +78,7 @@ export class KeyController {
     const found = await this.service.call(credentials, range, readOptions(query, request));
     const { release } = found;
     const item = found.items.at(0);
-    const metadata = replyMetadata(found, consistency);
+    const metadata = readMetadata(found, consistency);
     if (item === undefined) return this.replies.problem(keyNotFound(params.key), request, metadata);
     if (!withETag) return this.json([keyValueJson(item)], metadata, release);
 
@@ -133,7 +133,7 @@ export class KeyController {
     const countsAll = query.count ?? false;
     const page = await read({ ...remaining, selection, ...size, countsAll }, pageRevision);
     const texts = listJson(page, query, this.service.node.status.hasHistory);
-    return this.json(texts, replyMetadata(page, consistency), page.release);
+    return this.json(texts, readMetadata(page, consistency), page.release);
   }
 
   async history(
@@ -155,7 +155,7 @@ export class KeyController {
       },
       readOptions(query, request),
     );
-    return this.json(historyJson(key, page), replyMetadata(page, consistency), page.release);
+    return this.json(historyJson(key, page), readMetadata(page, consistency), page.release);
   }
 
   async compact(credentials: Credentials, at: Revision, options: CallOptions): Promise<Response> {
@@ -238,15 +238,6 @@ export function assertSucceeded({ modRevision, succeeded }: TxnResult): void {
 /** The revision is compacted, or a stale read found that this node has not reached it. */
 const isUnreadableRevision = (error: unknown): boolean =>
   error instanceof RequestError && (error.code === "compacted" || error.code === "invalid_request");
-
-/** Returns the response metadata. A stale read also reports its maximum age. */
-function replyMetadata(
-  { revision, stalenessMs }: ReadContext,
-  consistency: Consistency,
-): ReplyMetadata {
-  if (consistency === "linearizable") return { revision };
-  return { revision, headers: { "X-Balsa-Staleness-Ms": `${stalenessMs ?? "unknown"}` } };
-}
 
 /** Serializes a page of keys incrementally. */
 function* listJson(

@@ -5,7 +5,7 @@ import { open as openFile, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { escapeControls } from "../../base/control-characters";
-import type { Backup } from "../../client/index";
+import { type Backup, isClientError } from "../../client/index";
 import { readPositive } from "../arguments";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
@@ -31,7 +31,7 @@ export interface VerifiedBackup {
   readonly revision: number;
   readonly keys: number;
   readonly hasAuthentication: boolean;
-  /** What an import from etcd would change or leave out. */
+  /** What a move from or to etcd would change or leave out. */
   readonly warnings: readonly string[];
 }
 
@@ -48,6 +48,11 @@ interface BackupEntry {
   readonly wallMs: number;
 }
 
+interface Wanted {
+  readonly revision: number | undefined;
+  readonly consistency: "stale" | undefined;
+}
+
 /** `list` and `verify` are not subcommands, because alone they name a file to write. */
 export function addBackup(
   program: CommandUnknownOpts,
@@ -62,12 +67,14 @@ export function addBackup(
     .argument("[backup]", "after list or verify: a file, a directory or an s3:// URL")
     .option("--force", "overwrite an existing file")
     .option("--revision <revision>", "back up the keys as they were at this revision", readPositive)
-    .action((file, path, { force, revision }) =>
+    .option("--stale", "save one node's state without a quorum; it may lack the latest writes")
+    .action((file, path, { force, revision, stale }) =>
       run(async (context) => {
         const isAction = file === "list" || file === "verify";
         if (path !== undefined) {
           if (!isAction) throw new UsageError("specify only one file");
           if (force || revision) throw new UsageError(`${file} takes no --force and no --revision`);
+          if (stale) throw new UsageError(`${file} takes no --stale`);
           if (file === "list") return list(context, path, stored.listBackups);
           return verify(context, path, stored.verifyBackup);
         }
@@ -75,12 +82,13 @@ export function addBackup(
           const hint = `to ${file} backups, run balsa backup ${file} <directory or s3:// URL>`;
           context.terminal.printError(`warning: "${file}" is taken as the file to write; ${hint}`);
         }
-        if (file === "-") return stream(context, revision);
+        const wanted = { revision, consistency: stale && ("stale" as const) };
+        if (file === "-") return stream(context, wanted);
         if (file.startsWith("s3://")) {
           throw new UsageError("this command writes a local file; serve --backup-to uploads to S3");
         }
         assertReplaceable(file, force === true);
-        return save(context, file, revision);
+        return save(context, file, wanted);
       }),
     );
   withExamples(backup, [
@@ -135,15 +143,28 @@ async function verify(context: Context, path: string, verifyBackup: VerifyBackup
 }
 
 /** `--timeout` limits the whole download. Without it, a backup may take as long as it needs. */
-const open = ({ client, signal, timeoutMs }: Context, revision: number | undefined) =>
-  client.backup({ revision, signal, timeoutMs });
+async function open(context: Context, wanted: Wanted): Promise<Backup> {
+  const { client, signal, terminal, timeoutMs } = context;
+  const backup = await client.backup({ ...wanted, signal, timeoutMs }).catch((error: unknown) => {
+    if (!wanted.consistency && isClientError(error) && error.code === "no_leader") {
+      terminal.printError("without a quorum, --stale saves the state of one node");
+    }
+    throw error;
+  });
+  const ageMs = backup.staleness_ms;
+  if (ageMs !== undefined) {
+    const age = ageMs === "unknown" ? "of unknown age" : `at most ${ageMs} ms out of date`;
+    terminal.printError(`warning: this backup may be stale; the node's data is ${age}`);
+  }
+  return backup;
+}
 
-async function stream(context: Context, at: number | undefined): Promise<undefined> {
+async function stream(context: Context, wanted: Wanted): Promise<undefined> {
   const { terminal } = context;
   if (terminal.isInteractive) {
     throw new UsageError("a backup is binary: specify a file, or redirect standard output");
   }
-  await copy(context, await open(context, at), (chunk) => terminal.write(chunk));
+  await copy(context, await open(context, wanted), (chunk) => terminal.write(chunk));
 }
 
 /** Never replaces a device or pipe, which would turn `/dev/null` into a regular file. */
@@ -169,9 +190,9 @@ function assertReplaceable(file: string, isForced: boolean): void {
  * replaces a good one. A backup contains all keys and values, so only its owner may read it,
  * regardless of the permissions of the file that it replaces.
  */
-async function save(context: Context, file: string, at: number | undefined): Promise<undefined> {
+async function save(context: Context, file: string, wanted: Wanted): Promise<undefined> {
   context.trapStopSignals();
-  const backup = await open(context, at);
+  const backup = await open(context, wanted);
   // The name is unique, because another backup to the same file may be running.
   const partial = `${file}.${randomUUID()}.partial`;
   const handle = await openFile(partial, "wx", 0o600);
@@ -186,8 +207,8 @@ async function save(context: Context, file: string, at: number | undefined): Pro
     await rm(partial, { force: true });
     throw error;
   }
-  const { revision } = backup;
-  const result = { file, bytes, revision };
+  const { revision, staleness_ms } = backup;
+  const result = { file, bytes, revision, staleness_ms };
   return printResult(
     context,
     result,

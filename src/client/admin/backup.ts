@@ -14,6 +14,8 @@ import type { Backup } from "../model/results";
 export interface BackupOptions extends CallOptions {
   /** Backs up the keys as they were at this retained revision. */
   readonly revision?: number | undefined;
+  /** `stale` needs no quorum, and may lack acknowledged writes. */
+  readonly consistency?: "linearizable" | "stale" | undefined;
 }
 
 /**
@@ -21,10 +23,11 @@ export interface BackupOptions extends CallOptions {
  */
 export async function openBackup(calls: Calls, options: BackupOptions): Promise<Backup> {
   const at = options.revision === undefined ? "" : `&revision=${options.revision}`;
+  const stale = options.consistency === "stale" ? "&consistency=stale" : "";
   const startedAtMs = calls.runtime.nowMs();
   const send = (attempt: Attempt) =>
     openStream(attempt, {
-      path: `/v1/backup?timeout=${attempt.timeout}${at}`,
+      path: `/v1/backup?timeout=${attempt.timeout}${at}${stale}`,
       type: "application/octet-stream",
       numberHeader: "x-balsa-revision",
     });
@@ -40,7 +43,8 @@ export async function openBackup(calls: Calls, options: BackupOptions): Promise<
   const { stream } = new Download(calls, data, options, endsAtMs, ended);
   // A stream that has failed or has a reader needs no cancellation, and rejects it.
   const cancel = () => stream.cancel().catch(() => {});
-  return { revision: data.number, stream, [Symbol.asyncDispose]: cancel };
+  const age = data.staleness === null ? {} : { staleness_ms: data.staleness };
+  return { revision: data.number, ...age, stream, [Symbol.asyncDispose]: cancel };
 }
 
 /** The part of a stream's reader that is used; its types differ between runtimes. */

@@ -94,7 +94,7 @@ const RULES = {
     rejected: POSITIONS,
   },
   compact: { rejected: SELECTORS },
-  backup: { own: ["revision"], rejected: [...SELECTORS, ...POSITIONS] },
+  backup: { own: ["consistency", "revision"], rejected: [...SELECTORS, ...POSITIONS] },
   lease: { own: ["ttlMs", "onEvent"], rejected: ["lease"] },
   register: { own: ["ttlMs", "onEvent"], rejected: [...CONDITIONS, "lease"] },
   "registration.set": { rejected: [...CONDITIONS, "lease"] },

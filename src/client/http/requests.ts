@@ -1,9 +1,10 @@
 /** Builds HTTP requests and parses their responses. */
 
 import { isObject, shape } from "../model/checks";
+import type { Staleness } from "../model/results";
 import type { Attempt, Reply } from "./call";
 import { invalidRequestError } from "./error-mapping";
-import { UnexpectedServerError } from "./exchange";
+import { parseStaleness, UnexpectedServerError } from "./exchange";
 import type { HttpResponse } from "./transport";
 
 export interface ApiRequest {
@@ -82,6 +83,7 @@ export interface OpenedStream {
   readonly endpoint: string;
   /** The value of the `numberHeader` header. */
   readonly number: number;
+  readonly staleness: Staleness;
   readonly body: ReadableStream<Uint8Array<ArrayBuffer>>;
 }
 export const streamShape = shape<OpenedStream>(isObject);
@@ -111,5 +113,6 @@ export async function openStream(
       response.status,
     );
   }
-  return { data: body && { endpoint, number, body }, error: null, response };
+  const staleness = parseStaleness(response);
+  return { data: body && { endpoint, number, staleness, body }, error: null, response };
 }

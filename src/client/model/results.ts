@@ -45,6 +45,8 @@ export interface WatchedRevision<Value = StoredValue> extends WatchProgress {
 /** The whole store, consistent at one revision. Disposing of it cancels an unread download. */
 export interface Backup extends AsyncDisposable {
   readonly revision: number;
+  /** The maximum age of a backup that was requested as `stale`. */
+  readonly staleness_ms?: number | "unknown";
   /** The backup file. The stream fails if the node does. */
   readonly stream: ReadableStream<Uint8Array<ArrayBuffer>>;
 }

@@ -82,6 +82,10 @@ export class BoltReader {
     }
   }
 
+  get bucketNames(): readonly string[] {
+    return [...this.#buckets.keys()];
+  }
+
   has(bucket: string): boolean {
     return this.#buckets.has(bucket);
   }

@@ -1,7 +1,8 @@
 /** The handler of `etcdctl snapshot save`. It does one slice of work per turn of the event loop. */
 import { runSlice } from "../../base/sliced";
 import { nextTurn } from "../../base/turns";
-import type { RequestError } from "../../model/errors";
+import { GrpcError, STATUS } from "../../grpc/calls";
+import { isCutOff, type RequestError } from "../../model/errors";
 import { ETCD_SNAPSHOT_STALL_MS } from "../../model/limits";
 import type { Call } from "../calls";
 import { etcdError, toEtcdError } from "../errors";
@@ -10,11 +11,18 @@ import { planSnapshot } from "./snapshot-writer";
 
 const SLICE_UNITS = 1000;
 
+/** `etcdctl` would retry `UNAVAILABLE` for minutes without showing the cause. */
+function failWithoutRetry(error: unknown): never {
+  if (!isCutOff(error)) throw error;
+  const cause = "this member has no quorum, and either no data or no permission for this user";
+  throw new GrpcError(STATUS.FAILED_PRECONDITION, `etcdserver: ${cause}`);
+}
+
 export async function* streamSnapshot(call: Call): AsyncGenerator<Draft<"SnapshotResponse">> {
   const { context, headers, service } = call;
   const { signal } = context;
   const { clock } = service;
-  const image = await call.send({ kind: "image" });
+  const image = await call.send({ kind: "image" }).catch(failWithoutRetry);
   let stallTimer: unknown;
   const release = () => {
     clock.clearTimeout(stallTimer);

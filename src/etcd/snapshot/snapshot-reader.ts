@@ -33,8 +33,13 @@ import {
   SCHEDULED_COMPACTION,
   SIZE_UNIT_BYTES,
 } from "./database";
+import { listAccountLosses, listSkipped } from "./losses";
 
-const KNOWN_VERSION = /^3\.[45]\.\d+$/;
+/**
+ * The records that Balsa reads are the same in all of these. Source: `schemaChanges` in
+ * `server/storage/schema/schema.go` of etcd-io/etcd. A new cluster starts at an old version.
+ */
+const KNOWN_FORMAT = /^(2\.\d|3\.[0-7])\.\d+$/;
 /** Leaves room below 2^53 for later revisions. */
 const REVISION_MAX = 2 ** 52 + 2 ** 50;
 const HASHED_CHUNK_BYTES = 4 * 1024 * 1024;
@@ -71,9 +76,10 @@ export class EtcdSnapshot implements ImageFile {
       const own = readBalsaBucket(database);
       return {
         compactedRevision: fromEtcdRevision(compacted),
-        leases: readLeases(database),
+        leases: readLeases(database, this.warn),
         access: own?.access ?? readAccounts(database, this.warn),
         timeMs: own?.timeMs ?? null,
+        notes: own ? [...own.notes, ...listAccountLosses(own.access)] : listSkipped(database),
         versions: () => this.#readVersions(database, compacted),
       };
     } catch (error) {
@@ -89,7 +95,7 @@ export class EtcdSnapshot implements ImageFile {
     }
     const database = new BoltReader(this.file);
     if (!this.#hasHash && size % SIZE_UNIT_BYTES !== 0) damaged("its SHA-256 is incomplete");
-    checkVersion(database);
+    checkFormat(database);
     if (!this.#hasHash) {
       this.warn(
         "the file has no SHA-256, so damaged values cannot be detected; a copied database also " +
@@ -149,21 +155,25 @@ export class EtcdSnapshot implements ImageFile {
   }
 }
 
-/** A database that no server has opened since `snapshot restore` may state no version. */
-function checkVersion(database: BoltReader): void {
+/**
+ * Since 3.6, etcd states the format in `storageVersion`, which can be empty during a migration. An
+ * earlier file has only the version that its cluster negotiated, or none before its first start.
+ */
+function checkFormat(database: BoltReader): void {
   if (!database.has("key") || !database.has("meta")) {
     throw new UnsupportedFile("it is a bbolt database, but not one of etcd");
   }
   const stated = [
     database.get("meta", "storageVersion"),
     database.get("cluster", "clusterVersion"),
-  ];
-  for (const bytes of stated) {
-    const version = bytes && readLatin1(bytes, 0, Math.min(bytes.length, SHOWN_LENGTH));
-    if (version === null || KNOWN_VERSION.test(version)) continue;
-    const found = `it is from etcd ${escapeControls(version)}`;
-    throw new UnsupportedFile(`${found}, and Balsa reads snapshots of etcd 3.4 and 3.5`);
-  }
+  ].find((bytes) => bytes?.length);
+  if (!stated) return;
+  const version = readLatin1(stated, 0, Math.min(stated.length, SHOWN_LENGTH));
+  if (KNOWN_FORMAT.test(version)) return;
+  throw new UnsupportedFile(
+    `it has the format of etcd ${escapeControls(version)}, and Balsa reads those up to 3.7; ` +
+      "upgrade Balsa, or downgrade etcd and save a new snapshot",
+  );
 }
 
 function readCompactions(database: BoltReader): readonly number[] {
@@ -178,18 +188,21 @@ function checkRevision(main: number): number {
   throw new UnsupportedFile(`its revision ${main} is above the limit of ${REVISION_MAX}`);
 }
 
-function readLeases(database: BoltReader): readonly ImageLease[] {
+function readLeases(database: BoltReader, warn: (message: string) => void): readonly ImageLease[] {
   const leases: ImageLease[] = [];
+  let changed = 0;
   for (const { key, value } of database.entries("lease")) {
     const { ID, TTL } = decodeRecord("Lease", value);
     const id = fromEtcdLease(ID);
     if (id === NO_LEASE || compareBytes(key, encodeU64(id)) !== 0)
       damaged("a lease has a wrong ID");
     const ttlMs = Math.min(Math.max(TTL * 1000, LEASE_TTL_MS_MIN), LEASE_TTL_MS_MAX);
+    if (ttlMs !== TTL * 1000) changed++;
     if (leases.push({ id, ttlMs }) > LEASES_MAX) {
       throw new UnsupportedFile(`it has more leases than the limit of ${LEASES_MAX}`);
     }
   }
+  if (changed > 0) warn(`leases whose TTL is raised or lowered to Balsa's limit: ${changed}`);
   return leases;
 }
 

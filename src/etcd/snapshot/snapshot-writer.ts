@@ -1,4 +1,4 @@
-/** Writes a `StoreImage` as a snapshot that etcd 3.4 and 3.5 can restore. */
+/** Writes a `StoreImage` as a snapshot in the format of etcd 3.4 and 3.5. */
 import { freeBuffer, latin1Bytes } from "../../base/bytes";
 import { createSha256 } from "../../base/sha256";
 import type { Sliced } from "../../base/sliced";

@@ -2,6 +2,7 @@
  * Takes a backup out of the compressed files and archives that backup tools store. The first bytes
  * of a file decide what it is, never its name. Nothing is written under a name from an archive.
  */
+import type { Transform } from "node:stream";
 import { createGunzip, createInflate, createZstdDecompress } from "node:zlib";
 import { escapeControls } from "../../base/control-characters";
 import { type ScratchFile, type SourceFile, writeScratchFile } from "../scratch-file";
@@ -30,7 +31,7 @@ interface Packing {
 }
 
 const compressed =
-  (createDecoder: typeof createGunzip) =>
+  (createDecoder: (options: { chunkSize: number }) => Transform) =>
   (file: SourceFile): readonly Member[] => [
     { name: "", chunks: () => decompress(file, createDecoder({ chunkSize: CHUNK_BYTES })) },
   ];

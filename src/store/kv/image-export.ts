@@ -3,11 +3,12 @@
  * holds a few numbers for each key that is older than the history.
  */
 import { type Sliced, sortInSlices } from "../../base/sliced";
+import { textOfKey } from "../../model/key";
 import { HISTORY_LEVEL } from "../../model/levels";
 import type { ImageVersion, PinnedImage } from "../../model/store-image";
 import { type LeaseId, leaseId, NO_LEASE, revision } from "../../model/types";
 import { ChangeReader } from "./change-reader";
-import { NO_DEADLINE } from "./item-bytes";
+import { type ItemFields, NO_DEADLINE } from "./item-bytes";
 import { NO_SLOT, type Slot } from "./item-memory";
 import type { KvState } from "./kv-state";
 import type { Lease } from "./leases";
@@ -26,14 +27,17 @@ export function* exportImage(state: KvState, nowMs: number): Sliced<PinnedImage>
   const events = state.events.range(new ChangeReader(() => state).find(revision(base + 1)));
   const granted = state.leases.all();
   const ttlLeases = new TtlLeases(Math.max(nowMs, lastTimeMs));
-  for (const lease of granted) yield ttlLeases.avoid(lease);
+  for (const lease of granted) yield ttlLeases.addGranted(lease);
+  const losses = new KeyLosses();
 
   const older: Slot[] = [];
   for (const run of versions.runs()) {
     for (const id of run) {
       const [first, last] = [versions.at(id, base), versions.at(id, currentRevision)];
       if (first !== NO_SLOT && !versions.open(first).isTombstone) older.push(first);
-      if (last !== NO_SLOT) ttlLeases.resolve(versions.open(last).deadlineMs);
+      if (last === NO_SLOT) continue;
+      const item = versions.open(last);
+      if (!item.isTombstone) losses.count(item, ttlLeases.resolve(item));
     }
     yield run.length;
   }
@@ -53,7 +57,7 @@ export function* exportImage(state: KvState, nowMs: number): Sliced<PinnedImage>
     const item = versions.open(slot);
     const { createRevision, modRevision, version } = item;
     const value = item.isTombstone ? null : item.bytes.subarray(item.valueStart, item.valueEnd);
-    const lease = item.lease || (isCurrent ? ttlLeases.resolve(item.deadlineMs) : NO_LEASE);
+    const lease = isCurrent ? ttlLeases.resolve(item) : item.lease;
     return { key: item.key(), value, createRevision, modRevision, version, lease };
   };
   return {
@@ -62,6 +66,7 @@ export function* exportImage(state: KvState, nowMs: number): Sliced<PinnedImage>
     leases,
     access: access.access,
     timeMs: lastTimeMs,
+    notes: losses.describe(),
     *versions() {
       for (const slot of sorted) yield readVersion(slot);
       for (const slot of events) yield readVersion(slot);
@@ -73,27 +78,63 @@ export function* exportImage(state: KvState, nowMs: number): Sliced<PinnedImage>
 /** An image has no TTLs of keys. Keys that expire in the same second share a lease instead. */
 class TtlLeases {
   readonly #idsByTtlMs = new Map<number, LeaseId>();
-  readonly #taken = new Set<LeaseId>();
+  readonly #grantedTtlsMs = new Map<LeaseId, number>();
   #nextId = FIRST_TTL_LEASE;
 
   constructor(private readonly nowMs: number) {}
 
   /** Returns its cost in the units of `Sliced`. */
-  avoid({ id }: Lease): number {
-    if (id >= FIRST_TTL_LEASE) this.#taken.add(id);
+  addGranted({ id, ttlMs }: Lease): number {
+    this.#grantedTtlsMs.set(id, ttlMs);
     return 1;
   }
 
-  resolve(deadlineMs: number): LeaseId {
-    if (deadlineMs === NO_DEADLINE) return NO_LEASE;
+  /** A key with both a TTL and a lease keeps the one that would end first without renewals. */
+  resolve({ deadlineMs, lease }: ItemFields): LeaseId {
+    if (deadlineMs === NO_DEADLINE) return lease;
     const ttlMs = 1000 * Math.max(1, Math.ceil((deadlineMs - this.nowMs) / 1000));
+    if (ttlMs > (this.#grantedTtlsMs.get(lease) ?? Infinity)) return lease;
     let id = this.#idsByTtlMs.get(ttlMs);
-    while (id === undefined || this.#taken.has(id)) id = leaseId(this.#nextId++);
+    while (id === undefined || this.#grantedTtlsMs.has(id)) id = leaseId(this.#nextId++);
     this.#idsByTtlMs.set(ttlMs, id);
     return id;
   }
 
   all() {
     return Array.from(this.#idsByTtlMs, ([ttlMs, id]) => ({ id, ttlMs }));
+  }
+}
+
+const LOSSES = {
+  ttl: "keys with both a TTL and a lease that keep only the lease",
+  lease: "keys with both a TTL and a lease that keep only the TTL",
+  type: "JSON values and counters that become text",
+} as const;
+const EXAMPLES_MAX = 10;
+const EXAMPLE_LENGTH_MAX = 80;
+
+/** Counts the keys that lose something in an image, and names the first ones. */
+class KeyLosses {
+  readonly #found = new Map<keyof typeof LOSSES, { count: number; examples: string[] }>();
+
+  count(item: ItemFields, exportedLease: LeaseId): void {
+    if (item.kind === "json") this.#add("type", item);
+    if (item.lease === NO_LEASE || item.deadlineMs === NO_DEADLINE) return;
+    this.#add(exportedLease === item.lease ? "ttl" : "lease", item);
+  }
+
+  describe(): readonly string[] {
+    return Array.from(this.#found, ([loss, { count, examples }]) => {
+      const more = count > examples.length ? ` and ${count - examples.length} more` : "";
+      return `${LOSSES[loss]}: ${examples.join(", ")}${more}`;
+    });
+  }
+
+  #add(loss: keyof typeof LOSSES, item: ItemFields): void {
+    const found = this.#found.get(loss) ?? { count: 0, examples: [] };
+    this.#found.set(loss, found);
+    if (++found.count > EXAMPLES_MAX) return;
+    const key = item.key();
+    found.examples.push(JSON.stringify((textOfKey(key) ?? key).slice(0, EXAMPLE_LENGTH_MAX)));
   }
 }

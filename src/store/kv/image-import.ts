@@ -19,6 +19,7 @@ export function* importImage(
   warn: (message: string) => void,
   historyBytesMax = HISTORY_BYTES_MAX,
 ): Generator<void, KvState> {
+  for (const note of image.notes ?? []) warn(note);
   const state = new KvState(IDEMPOTENCY_LIMITS);
   state.raiseLevel(Math.max(IMPORT_LEVEL, accessLevel(image.access)));
   state.lastTimeMs = image.timeMs ?? 0;

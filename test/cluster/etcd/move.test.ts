@@ -207,6 +207,71 @@ test.skipIf(!isPossible)(
 );
 
 test.skipIf(!isPossible)(
+  "the guide's check holds for a compressed snapshot that ends in a compacted deletion",
+  async () => {
+    await using cleanup = new AsyncDisposableStack();
+    const [file, source] = [join(folder, "compacted.db"), new Etcd()];
+    const [from = 0] = source.ports;
+    cleanup.defer(() => source.stop());
+    await source.start();
+    for (const command of ["put a 1", "put b 2", "del b", "compact --physical 4"]) {
+      await etcdctl(from, ...command.split(" "));
+    }
+    const count = async (port: number, ...more: readonly string[]) => {
+      const flags = ["--from-key", "--keys-only", "--limit", "1", "-w", "json", ...more];
+      return JSON.parse(await etcdctl(port, "get", "", ...flags));
+    };
+    const before = await count(from);
+    await etcdctl(from, "snapshot", "save", file);
+    await Bun.write(`${file}.gz`, Bun.gzipSync(await Bun.file(file).bytes()));
+
+    const { cluster, port, ready } = restoreBalsa(`${file}.gz`, 1);
+    cleanup.defer(() => cluster.dispose());
+    await ready;
+    await etcdctl(port, "put", "later", "3");
+    const after = await count(port, "--rev", `${before.header.revision}`);
+    expect([before.header.revision, before.count, after.count]).toEqual([4, 1, 1]);
+  },
+  TEST_MS_MAX,
+);
+
+test.skipIf(!isPossible)(
+  "the last node of three saves its state for an administrator, also after a restart",
+  async () => {
+    await using cleanup = new AsyncDisposableStack();
+    const [file, ports] = [join(folder, "rescued.db"), [freePort(), freePort(), freePort()]];
+    const [port = 0] = ports;
+    const cluster = new Cluster({ flagsOf: (id) => ["--etcd", `127.0.0.1:${ports[id - 1]}`] });
+    cleanup.defer(() => cluster.dispose());
+    cluster.start();
+    await cluster.writable();
+    await addUsers(port);
+    for (const key of ["a", "b"]) await etcdctl(port, ...ROOT, "put", key, "1");
+    await etcdctl(port, ...ROOT, "get", "b");
+    for (const node of cluster.nodes.slice(1)) await node.kill();
+
+    const rescue = async () => {
+      await etcdctl(port, ...ROOT, "snapshot", "save", file);
+      const { out } = await balsa([], ["backup", "verify", file]);
+      expect(out).toContain("warning: the file was saved without a quorum");
+      return out;
+    };
+    expect(await rescue()).toMatch(/ 3 keys .* with authentication on/);
+    const denied = await tryEtcdctl(port, "--user", "ann:hers", "snapshot", "save", file);
+    expect(denied.err).toContain("no permission for this user");
+
+    await cluster.nodes[0]?.kill();
+    cluster.nodes[0]?.start();
+    await eventually("the port", EVENT_MS_MAX, async () =>
+      (await fetch(`http://127.0.0.1:${port}/livez`)).ok ? true : null,
+    );
+    // The node may not know that its last entry was committed.
+    expect(await rescue()).toMatch(/ [23] keys .* with authentication on/);
+  },
+  TEST_MS_MAX,
+);
+
+test.skipIf(!isPossible)(
   "Balsa's TTLs and accounts move to etcd, and return from a backup job",
   async () => {
     await using cleanup = new AsyncDisposableStack();

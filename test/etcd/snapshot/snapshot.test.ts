@@ -4,7 +4,12 @@ import { runToEnd } from "../../../src/base/sliced";
 import { encode } from "../../../src/etcd/protocol/binary";
 import { BoltReader } from "../../../src/etcd/snapshot/bolt-reader";
 import type { BoltBuckets } from "../../../src/etcd/snapshot/bolt-writer";
-import { encodeRevision, HASH_BYTES } from "../../../src/etcd/snapshot/database";
+import {
+  encodeRecord,
+  encodeRevision,
+  encodeU64,
+  HASH_BYTES,
+} from "../../../src/etcd/snapshot/database";
 import { EtcdSnapshot } from "../../../src/etcd/snapshot/snapshot-reader";
 import { planSnapshot } from "../../../src/etcd/snapshot/snapshot-writer";
 import { finalId } from "../../../src/model/cluster-id";
@@ -124,6 +129,38 @@ describe("a snapshot of Balsa", () => {
     expect(moved.leases.size).toBe(2);
   });
 
+  test("keeps a key's TTL or its lease, whichever ends first, and lists what is lost", () => {
+    const { log, put, store } = createStore();
+    const lease = leaseId(7);
+    log.command({ op: "grant", lease, ttlMs: 60_000, ...ONCE });
+    put("early", { lease, ttlMs: 30_000 });
+    put("late", { lease, ttlMs: 90_000 });
+    for (let at = 10; at < 22; at++) log.set(`n${at}`, { kind: "json", json: "1" });
+    const { store: moved, warnings } = importSnapshot(save(store, log.timeMs));
+    const [early, late] = readKeys(moved).map((item) => moved.leases.get(item.lease));
+    expect([early?.ttlMs, late?.id]).toEqual([30_000, lease]);
+    expect(warnings).toEqual([
+      expect.stringMatching(/only the TTL: "early"$/),
+      expect.stringMatching(/only the lease: "late"$/),
+      expect.stringMatching(/become text: "n10", .*"n19" and 2 more$/),
+    ]);
+  });
+
+  test("lists what etcd cannot express of the accounts", async () => {
+    const { enableAuth, service } = testEtcd();
+    const token = await enableAuth({ ann: { cluster: "operate", write: ["a" as Key] } });
+    const image = await service.call({ token }, { kind: "image" }, { timeoutMs: 1000 });
+    const { warnings } = importSnapshot(writeSnapshot(image));
+    image.release();
+    expect(warnings.map((warning) => warning.replace("after a move to etcd, ", ""))).toEqual([
+      'the account "ann" needs a new password',
+      'the account "ann" loses the right operate',
+      'the account "ann" can also delete the keys that it may write but not read',
+      'the account "admin" is left out, because it has a token',
+      "no administrator can sign in",
+    ]);
+  });
+
   test("is streamed in bounded messages that count down to the hash", async () => {
     const { calls, put } = testEtcd();
     await put("a", "x".repeat(1_000_000));
@@ -234,13 +271,49 @@ describe("a database of etcd", () => {
     expect(warnings.at(-1)).toContain("of the history are imported");
   });
 
-  const version = (name: string) => ({
-    cluster: () => [{ key: bytes("clusterVersion"), value: bytes(name) }],
+  const entry = (key: string, value = "") => ({ key: bytes(key), value: bytes(value) });
+  const version = (cluster: string, storage?: string) => ({
+    cluster: () => [entry("clusterVersion", cluster)],
+    meta: () => [
+      entry("confState", '{"voters":[1]}'),
+      ...(storage === undefined ? [] : [entry("storageVersion", storage)]),
+    ],
   });
+
+  test.each<[string, string | undefined]>([
+    ["3.0.0", undefined],
+    ["3.3.0", undefined],
+    ["3.6.0", undefined],
+    ["3.5.0", ""],
+    ["3.6.0", "3.6.0"],
+    ["3.7.0", "3.7.0"],
+    ["3.8.0", "3.7.0"],
+  ])("is read with cluster version %p and storage version %p", (cluster, storage) => {
+    const { store } = importSnapshot(database([record(2, 0, "a")], version(cluster, storage)));
+    expect(store).toMatchObject({ revision: 1, size: 1 });
+  });
+
+  test("skips the deletion that recent versions keep at the compacted revision", () => {
+    const records = [record(2, 0, "a"), record(5, 0, "gone", null)];
+    const { store } = importSnapshot(database(records, compactedAt(5)));
+    expect(store).toMatchObject({ revision: 4, compactedRevision: 4, size: 1 });
+  });
+
+  test("lists alarms, unknown buckets and changed TTLs", () => {
+    const lease = { key: encodeU64(7), value: encodeRecord("Lease", { ID: 7n, TTL: 1 }) };
+    const more = { alarm: () => [entry("x")], quota: () => [entry("x")], lease: () => [lease] };
+    expect(importSnapshot(database([], more)).warnings.slice(1)).toEqual([
+      "leases whose TTL is raised or lowered to Balsa's limit: 1",
+      expect.stringContaining("active alarm"),
+      'the unknown bucket "quota" is not imported',
+    ]);
+  });
+
   const huge = { value: new Uint8Array(17 * 2 ** 20) };
   test.each<[RegExp, () => Buffer]>([
-    [/from etcd 3.6.0, and Balsa reads/, () => database([], version("3.6.0"))],
-    [/from etcd 3.3.0/, () => database([], version("3.3.0"))],
+    [/format of etcd 3.8.0, and Balsa reads/, () => database([], version("3.6.0", "3.8.0"))],
+    [/format of etcd 3.10.0/, () => database([], version("3.7.0", "3.10.0"))],
+    [/format of etcd 4.0.0/, () => database([], version("4.0.0"))],
     [/not one of etcd/, () => writeBolt({ other: () => [] })],
     [/"k+…" has \d+ bytes/, () => database([record(2, 0, "k".repeat(KEY_BYTES_MAX + 1))])],
     [/"a" has a value of \d+ bytes/, () => database([record(2, 0, "a", huge)])],
