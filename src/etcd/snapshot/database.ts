@@ -1,4 +1,4 @@
-/** What etcd 3.4 and 3.5 store in their bbolt file, and how a snapshot wraps that file. */
+/** What etcd 3.4 to 3.7 store in their bbolt file, and how a snapshot wraps that file. */
 import { Protobuf } from "../../grpc/protobuf";
 import { viewOf } from "./bolt-format";
 import { damaged } from "./bolt-reader";
