@@ -1,17 +1,26 @@
 /** Requests to S3, against a server in this process. */
 import { afterEach, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { BackupBucket, PART_BYTES } from "../../src/platform/backup-bucket";
 import { readS3Access } from "../../src/program/backup-config";
 import { verifyBackup } from "../../src/program/backups";
+import { projectRoot } from "../architecture/source";
 import { foldOf, snapshotOf } from "../store/snapshots/snapshot-rig";
+import { credentialsOf } from "../support/certificates";
+import { runProgram } from "../support/run-program";
 
 const servers: Bun.Server<undefined>[] = [];
 afterEach(() => Promise.all(servers.splice(0).map((server) => server.stop(true))));
 
-function serve(respond: (request: Request, url: URL) => Response | Promise<Response>) {
+function serve(
+  respond: (request: Request, url: URL) => Response | Promise<Response>,
+  tls?: Bun.TLSOptions,
+) {
   const fetch = (request: Request) => respond(request, new URL(request.url));
-  const server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch });
+  const server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch, ...(tls && { tls }) });
   servers.push(server);
   const variables = {
     S3_ENDPOINT: server.url.origin,
@@ -128,6 +137,22 @@ test("an interrupted response names its cause, and a listing is repeated", async
   expect(requests).toBe(3);
   const verified = verifyBackup("s3://b/x", { ...variables, ...endpoint }, () => {});
   await expect(verified).rejects.toThrow(message);
+});
+
+test("a private CA is trusted in the way that the error advises", async () => {
+  const { ca, cert, key } = credentialsOf({ hosts: ["127.0.0.1"] });
+  const name = "p/balsa-aa-01-000001-20260301T000000Z-r8-i9.backup";
+  const { open, variables } = serve(() => listing([name]), { cert, key });
+  await expect(open().list("")).rejects.toThrow("set NODE_EXTRA_CA_CERTS");
+  const folder = mkdtempSync(join(tmpdir(), "balsa-ca-"));
+  try {
+    const env = { ...variables, NODE_EXTRA_CA_CERTS: join(folder, "ca.crt") };
+    writeFileSync(env.NODE_EXTRA_CA_CERTS, ca);
+    const command = [process.execPath, "src/balsa.ts", "backup", "list", "s3://b/p"];
+    expect((await runProgram(command, { cwd: projectRoot, env })).stdout).toContain(name);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
 });
 
 test("verifies the latest backup under a prefix, without a temporary folder", async () => {
