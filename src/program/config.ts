@@ -62,6 +62,8 @@ export interface Config extends TlsConfig, TuningConfig {
   readonly dataDirectory: string;
   /** The backup to restore on the first start, or null for an empty cluster. */
   readonly restoreFile: string | null;
+  /** Whether the command is `balsa restore`. Unlike the flag, it is never ignored. */
+  readonly mustRestore: boolean;
   /** null if this node takes no scheduled backups. */
   readonly backups: BackupConfig | null;
   /** Whether the level stays as it is until `balsa upgrade finish`. */
@@ -77,12 +79,7 @@ export interface Config extends TlsConfig, TuningConfig {
 }
 
 /** A named node gets its ID from its data directory or from the cluster. */
-export type NamedConfig = Omit<Config, "nodeId"> &
-  FoundingConfig & {
-    readonly naming: Naming;
-    /** Whether the command is `balsa restore`. Unlike the flag, it is never ignored. */
-    readonly mustRestore: boolean;
-  };
+export type NamedConfig = Omit<Config, "nodeId"> & FoundingConfig & { readonly naming: Naming };
 
 /** The action that a command line requests. */
 export type Invocation =
@@ -161,7 +158,9 @@ export function readInvocation(args: readonly string[], environment: Environment
   addEnvironment(given, flags, environment);
   if (isRecovery) return { kind: "recover", command: readRecovery(given) };
   const naming = readNaming(given);
-  if (naming === null) return { kind: "run", config: Object.freeze(readConfig(given)) };
+  if (naming === null) {
+    return { kind: "run", config: Object.freeze({ ...readConfig(given), mustRestore }) };
+  }
   const settings = { ...readSettings(given, naming.name), ...readFounding(given) };
   const config = { ...settings, naming, mustRestore, founders: null };
   return { kind: "runNamed", config: Object.freeze(config) };
@@ -173,7 +172,7 @@ type FlagValues = ReadonlyMap<string, string>;
 const valueOrDefault = (given: FlagValues, name: string): string =>
   given.get(name) ?? FLAGS.find((known) => known.name === name)?.fallback ?? "";
 
-function readConfig(given: FlagValues): Config {
+function readConfig(given: FlagValues): Omit<Config, "mustRestore"> {
   const idText = given.get("id");
   if (idText === undefined) {
     throw badFlag("--id is missing: pass this node's id, such as --id 1");
@@ -189,7 +188,7 @@ function readConfig(given: FlagValues): Config {
 function readSettings(
   given: FlagValues,
   id: NodeId | string,
-): Omit<Config, "nodeId" | "naming" | "founders"> {
+): Omit<Config, "nodeId" | "naming" | "founders" | "mustRestore"> {
   const api = readAddress("--api", valueOrDefault(given, "api"));
   const advertiseApi = optional(given, "advertise-api", readReachable);
   return {

@@ -56,6 +56,7 @@ describe("a command line", () => {
       quotaBytes: null,
       requestLimits: { txnOperationsMax: 128, requestBytesMax: 1.5 * 1024 * 1024 },
       restoreFile: null,
+      mustRestore: false,
       backups: null,
       naming: null,
       upgradesManually: false,
