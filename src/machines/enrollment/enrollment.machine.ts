@@ -125,6 +125,7 @@ const enrollmentSetup = setup({
     hasObjection: ({ context }) => context.objection !== null,
     wouldIgnoreRestore: ({ context }) =>
       context.mustFound &&
+      !context.damage &&
       context.formerCluster === null &&
       findSponsor(context.survey, context) !== null,
     isNameTaken: ({ context }) => findFormerSelf(context.survey, context) !== null,

@@ -4,7 +4,11 @@ import { Enrollment } from "../../../src/actors/enrollment/enrollment.actor";
 import { inquire, serveInquiries } from "../../../src/actors/links/inquiries";
 import { defaultLinkLimits } from "../../../src/actors/links/link-environment";
 import { SimulatedDisk } from "../../../src/simulation/disk";
-import { IDENTITY_FILE, writeIdentity } from "../../../src/store/directory/identity";
+import {
+  IDENTITY_FILE,
+  missingIdentity,
+  writeIdentity,
+} from "../../../src/store/directory/identity";
 import { FakeClock } from "../../support/fake-clock";
 import { recordingLogger } from "../../support/recording-logger";
 import { MemoryNetwork } from "../links/memory-network";
@@ -155,6 +159,16 @@ test.each([
   const { startPeer, within } = applying(rules);
   startPeer();
   expect(within(5000)).toEqual(expected);
+});
+
+test("a node that `balsa restore` has started replaces itself if its identity is corrupt", () => {
+  const { enrollment, files, startPeer, within } = applying({ mustFound: true });
+  writeIdentity(files, identityIn("c"));
+  within(1000);
+  files.open(IDENTITY_FILE, { create: false }).write(0, new Uint8Array(4));
+  enrollment.onNodeFailed(missingIdentity(IDENTITY_FILE));
+  startPeer();
+  expect(within(5000).slice(-2)).toEqual(joined(3));
 });
 
 test("a pinned node rejects the data of another cluster", () => {
