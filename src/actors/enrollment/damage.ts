@@ -51,7 +51,8 @@ export function prepareReplacement(
   };
   try {
     if (!files.exists(IDENTITY_FILE)) return null;
-    if (error.code === "copied") markRolledBack(files);
+    const isOutdated = error.code === "copied";
+    if (isOutdated) markRolledBack(files);
     const count = recentReplacements(files, wallMs).length;
     if (count >= SELF_REPLACEMENTS_MAX) {
       return decline(
@@ -61,7 +62,7 @@ export function prepareReplacement(
     }
     const clusterId = readClusterId(files);
     prepareDamageRecord(files);
-    return { clusterId, cause: `${error.code}: ${error.message}` };
+    return { clusterId, cause: `${error.code}: ${error.message}`, isOutdated };
   } catch (failure) {
     return decline(`its data directory cannot be used: ${failure}`);
   }

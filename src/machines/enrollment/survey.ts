@@ -36,6 +36,8 @@ export interface Damage {
   /** Null if the identity itself is unreadable. */
   readonly clusterId: ClusterId | null;
   readonly cause: string;
+  /** Whether the data is readable, but a peer has seen a later state of this node. */
+  readonly isOutdated: boolean;
 }
 
 /** What a node that is not a member knows about itself. */
@@ -212,10 +214,12 @@ function describeSurvey(survey: Survey, applicant: Applicant): string {
     );
   }
   if (applicant.damage) {
-    return (
-      "it keeps its files until a healthy majority admits it again; if no node has intact data, " +
-      `restore a backup${listed}`
-    );
+    // Clones of the disks make the originals look outdated, although these have all writes.
+    const lastResort = applicant.damage.isOutdated
+      ? "if none is left, stop any copies of these nodes, and run `balsa recover` on the node " +
+        "with the latest log"
+      : "if no node has intact data, restore a backup";
+    return `it keeps its files until a healthy majority admits it again; ${lastResort}${listed}`;
   }
   if (formerCluster === null && pinnedCluster !== null) {
     return `no peer is a member of cluster ${pinnedCluster}, which --cluster-id requires${listed}`;

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import {
   DAMAGE_PERIOD_MS,
+  markRolledBack,
   ROLLBACK_FILE,
   SELF_REPLACEMENTS_MAX,
 } from "../../../src/store/directory/damage-records";
@@ -161,6 +162,19 @@ test("a node whose snapshots are all corrupt replaces itself", () => {
   stage.settle(three);
   expect(stage.hasLogged(c, "snapshot_corrupted")).toBe(true);
   expect(filesOf(c, "removed-snapshot-")).toHaveLength(2);
+});
+
+test("nodes that are all marked as rolled back advise a recovery instead of a restore", () => {
+  const { a, stage, three } = founded("1");
+  for (const node of three) stage.kill(node);
+  for (const node of three) {
+    stage.expectDamage(node);
+    markRolledBack(node.disk.mount(stage.cluster.clock));
+    stage.boot(node);
+  }
+  stage.run(1_000);
+  expect(stage.hasLogged(a, "`balsa recover` on the node with the latest log")).toBe(true);
+  expect(stage.hasLogged(a, "restore a backup")).toBe(false);
 });
 
 test("a node that lists only itself exits", () => {
