@@ -226,22 +226,30 @@ function download(
   return writeScratchFile(chunks, { folder, onGrown, path });
 }
 
-/** Opens the backup of `--restore`. Later starts download nothing, so they do not depend on S3. */
+/**
+ * Opens the backup of `--restore`. Later starts download nothing, so they do not depend on S3. Only
+ * `balsa restore` tries to, so that the store can reject a backup that it has not restored.
+ */
 export async function openRestore(
-  { dataDirectory: folder, restoreFile: path }: Pick<Config, "dataDirectory" | "restoreFile">,
+  config: Pick<Config, "dataDirectory" | "mustRestore" | "restoreFile">,
   directory: DataDirectory,
   logger: Logger,
 ): Promise<OpenedBackup | null> {
+  const { dataDirectory: folder, mustRestore, restoreFile: path } = config;
   if (path === null) return null;
   const warn: Warn = (message) => logger("warn", message);
-  if (directory.exists(IDENTITY_FILE)) return withEtcdFormat(openFile(path), warn);
+  const hasData = directory.exists(IDENTITY_FILE);
+  const openLazily = () => withEtcdFormat(openFile(path), warn);
+  if (hasData && !mustRestore) return openLazily();
   let loggedAtMs = performance.now();
   const onProgress: OnProgress = (step, bytes, totalBytes) => {
     if (performance.now() - loggedAtMs < PROGRESS_INTERVAL_MS) return;
     loggedAtMs = performance.now();
     logger("info", `the backup is being ${step}`, { bytes, total_bytes: totalBytes });
   };
-  return openBackup(path, { environment: process.env, folder, onProgress, warn });
+  const opened = openBackup(path, { environment: process.env, folder, onProgress, warn });
+  // A node must still restart after the backup that it has restored is gone.
+  return hasData && !isDirectory(path) ? opened.catch(openLazily) : opened;
 }
 
 /** Restores a backup in memory. Throws if a node could not restore it. */
