@@ -40,7 +40,7 @@ export class BackupBucket implements BackupTarget {
       const [next] = readElements(xml, "NextContinuationToken");
       // The newest backups are listed last, so a partial listing would hide them.
       if (!next || next === token) {
-        const detail = `${this.location} is listed only in part: the service must support ListObjectsV2`;
+        const detail = `${this.location} is listed only in part: ListObjectsV2 is required`;
         throw new S3Error("IncompleteListing", detail);
       }
       token = next;
