@@ -122,7 +122,7 @@ test.skipIf(!hasBrowser)(
         await signIn(adminToken);
 
         await button(page, "New account").click();
-        await field(page, "Name").fill("no spaces");
+        await field(page, "Name").fill("..");
         await field(page, "Token lifetime").fill("90d");
         await page.getByLabel("Read prefixes").fill("config/\njobs/\n");
         await button(page, "Add").click();
@@ -164,6 +164,10 @@ test.skipIf(!hasBrowser)(
           permissions: [{ access: "read", start: "a", end: "m" }],
         });
         await waitForElement(page, ".roles >> text=from a to m");
+        const name = `<i>${"x".repeat(300)}</i>\n`;
+        await clientWith(adminToken).accounts.add({ name, certificate: true });
+        const shown = page.locator(".accounts b", { hasText: "<i>" });
+        expect(await shown.textContent()).toBe(JSON.stringify(name));
         await expectUsable(page);
 
         await button(page, "Sign out").click();
