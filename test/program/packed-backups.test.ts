@@ -71,6 +71,18 @@ describe("a compressed file", () => {
     [/packed over 3 times/, gzipSync(gzipSync(gzipSync(gzipSync(backup))))],
   ])("is refused: %p", (cause, bytes) => expect(verify(bytes)).rejects.toThrow(cause));
 
+  test("is restored from S3", async () => {
+    const fetch = () => new Response(gzipSync(snapshot));
+    await using server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch });
+    const environment = {
+      S3_ENDPOINT: server.url.origin,
+      S3_ACCESS_KEY_ID: "test",
+      S3_SECRET_ACCESS_KEY: "test",
+    };
+    const found = await verifyBackup("s3://bucket/etcd.db.gz", environment, () => {});
+    expect(found).toMatchObject(expected);
+  });
+
   test("stops at the size limit, and leaves nothing behind", async () => {
     const folder = mkdtempSync(join(root, "scratch-"));
     let [closed, largest] = [0, 0];
