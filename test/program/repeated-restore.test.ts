@@ -30,7 +30,7 @@ async function isRefused(restoreFile: string, mustRestore: boolean): Promise<boo
   return isAnotherBackup(backup ?? expect.unreachable(), restored.info.checksum);
 }
 
-test("the command refuses a location with another latest backup, and the flag does not", async () => {
+test("only the command refuses a location with another latest backup", async () => {
   const location = locationOf("other", other.bytes);
   expect(await isRefused(location, true)).toBe(true);
   expect(await isRefused(location, false)).toBe(false);
