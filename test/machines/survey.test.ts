@@ -53,6 +53,16 @@ function conclude(formerCluster: string | null, ...replies: ((name: string) => o
   return rules.describeObstacle(...args);
 }
 
+test("a damaged node at a new address replaces its own record, but not that of a successor", () => {
+  const survey = surveyOf([
+    empty(),
+    having(memberOf("a", 1, { diskId: "d", peerAddress: "old:1" })),
+  ]);
+  const successorOf = (diskId: string) =>
+    rules.findSuccessor(survey, { ...APPLICANT, formerCluster: "x", damage: { diskId } });
+  expect([successorOf("d"), successorOf("earlier")?.id]).toEqual([null, 1]);
+});
+
 const NOT_ALL_EMPTY = "a new cluster is founded only when all peers answer that they are empty";
 const asFounder = configurationOf(memberOf("a", 1, { diskId: "a" }), ...OTHERS);
 

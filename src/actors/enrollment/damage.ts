@@ -5,7 +5,7 @@
 import type { Damage } from "../../machines/enrollment/survey";
 import type { Naming } from "../../model/enrollment";
 import { FatalError, StartupError } from "../../model/errors";
-import type { ClusterId, NodeId } from "../../model/types";
+import type { NodeId } from "../../model/types";
 import {
   markRolledBack,
   prepareDamageRecord,
@@ -13,7 +13,7 @@ import {
   recentReplacements,
   SELF_REPLACEMENTS_MAX,
 } from "../../store/directory/damage-records";
-import { IDENTITY_FILE, readIdentity } from "../../store/directory/identity";
+import { IDENTITY_FILE, readIdentity, type StoredIdentity } from "../../store/directory/identity";
 import type { FileSystem } from "../../store/ports";
 import type { Logger } from "../runtime/logger";
 
@@ -60,9 +60,9 @@ export function prepareReplacement(
           `the disk, or delete ${files.describe("damage-*")} to allow further attempts`,
       );
     }
-    const clusterId = readClusterId(files);
+    const { clusterId = null, diskId } = readIntactIdentity(files) ?? {};
     prepareDamageRecord(files);
-    return { clusterId, cause: `${error.code}: ${error.message}`, isOutdated };
+    return { clusterId, diskId, cause: `${error.code}: ${error.message}`, isOutdated };
   } catch (failure) {
     return decline(`its data directory cannot be used: ${failure}`);
   }
@@ -77,9 +77,9 @@ export function readUsableNodeId(files: FileSystem): NodeId {
   throw new StartupError("copied", message);
 }
 
-function readClusterId(files: FileSystem): ClusterId | null {
+function readIntactIdentity(files: FileSystem): StoredIdentity | null {
   try {
-    return readIdentity(files).clusterId;
+    return readIdentity(files);
   } catch (error) {
     if (isDamage(error)) return null;
     throw error;

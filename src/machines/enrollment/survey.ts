@@ -35,6 +35,8 @@ export type Survey = readonly Answer[];
 export interface Damage {
   /** Null if the identity itself is unreadable. */
   readonly clusterId: ClusterId | null;
+  /** The ID of the damaged directory, if its identity is readable. */
+  readonly diskId?: DiskId | undefined;
   readonly cause: string;
   /** Whether the data is readable, but a peer has seen a later state of this node. */
   readonly isOutdated: boolean;
@@ -136,6 +138,8 @@ export function findSuccessor(survey: Survey, applicant: Applicant): Member | nu
   const { formerCluster, naming } = applicant;
   if (formerCluster === null) return null;
   const namesake = findFormerSelf(survey, applicant);
+  // A damaged node whose address has changed finds its own record.
+  if (namesake?.diskId === applicant.damage?.diskId) return null;
   // The address may be a host name that now leads to the other machine.
   const answersItself = survey.some(
     ({ name, reply }) => name === naming.name && reply.kind !== "failed",

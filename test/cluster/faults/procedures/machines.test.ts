@@ -1,0 +1,108 @@
+/**
+ * Follows machines.md from the installation to the loss of two machines. A machine is a folder
+ * that stands for its root directory, and the test takes the place of scp, sudo and systemd.
+ */
+import { expect, test } from "bun:test";
+import { readFileSync, writeFileSync } from "node:fs";
+import { projectRoot } from "../../../architecture/source";
+import { readPage } from "../../../support/markdown";
+import { Operator, section } from "./operator";
+
+const UNIT = readPage("deploy/systemd/balsa.service");
+const INSTALL = section("machines.md#Install each machine");
+const REPLACE = section("machines.md#Replace a machine");
+
+const unitSetting = (name: string) => new RegExp(`^${name}=(.+)$`, "m").exec(UNIT)?.[1] ?? "";
+
+class Machine {
+  readonly endpoint: string;
+  readonly #root: string;
+
+  constructor(
+    readonly operator: Operator,
+    readonly name: string,
+    readonly host: string,
+  ) {
+    this.endpoint = `https://${host}:8080`;
+    this.#root = operator.path(`machine-${name}`);
+  }
+
+  #confine(text: string): string {
+    return text.replace(/\/(etc|usr|var)\//g, `${this.#root}$&`);
+  }
+
+  /** Runs a script as the machine's administrator. */
+  async run(script: string): Promise<void> {
+    for (const line of script.trim().split("\n")) {
+      if (/^systemctl (start|enable --now) balsa/.test(line)) this.#start();
+      else if (line === "systemctl stop balsa") await this.operator.stop(this.name, "SIGTERM");
+      else if (!/^(useradd|journalctl) /.test(line)) {
+        const command = this.#confine(line.replace(/^sudo -u balsa | -g balsa/, ""));
+        await this.operator.run(`cd ${this.#root}/root; ${command}`);
+      }
+    }
+  }
+
+  #start(): void {
+    const setup = `set -a; ${unitSetting("Environment")}; . ${unitSetting("EnvironmentFile")}`;
+    this.operator.start(this.name, this.#confine(unitSetting("ExecStart")), this.#confine(setup));
+  }
+
+  /** Installs a new machine. `edit` adapts the page's settings. */
+  async install(edit = (settings: string) => settings): Promise<void> {
+    const { host, name, operator } = this;
+    const folders = ["root", "etc/systemd/system", "usr/local/bin", "var/lib/balsa"];
+    await operator.run(`rm -rf ${this.#root}; mkdir ${this.#root}; cd ${this.#root}
+      mkdir -p ${folders.join(" ")}`);
+    const copy = INSTALL.command("scp ").replaceAll("node-a", `node-${name}`);
+    await operator.run(copy.replace("scp", "cp").replace("10.0.0.1:", `${this.#root}/root`));
+    await this.run(INSTALL.block("useradd"));
+    const settings = INSTALL.block("BALSA_NAME=")
+      .replace("NAME=a", `NAME=${name}`)
+      .replace("API=10.0.0.1", `API=${host}`);
+    const path = this.#confine("/etc/balsa/balsa.env");
+    const edited = readFileSync(path, "utf8") + edit(settings);
+    writeFileSync(path, this.#confine(operator.localize(edited)));
+    await this.run(INSTALL.block("systemctl enable"));
+  }
+}
+
+test(
+  "three machines survive a lost disk, a new address and the loss of two machines",
+  () =>
+    Operator.run(async (operator) => {
+      const prepare = section("machines.md#Prepare the files");
+      await operator.run(`ln -s ${projectRoot}/deploy deploy`);
+      await operator.run(`${prepare.command("balsa certs")}\n${prepare.command("openssl")}`);
+      const secret = (name: string) => readFileSync(operator.path(`certs/${name}`), "utf8").trim();
+      operator.clientOptions = { ca: secret("ca.crt"), token: `admin:${secret("admin-password")}` };
+      const a = new Machine(operator, "a", "10.0.0.1");
+      const b = new Machine(operator, "b", "10.0.0.2");
+      const c = new Machine(operator, "c", "10.0.0.3");
+      const expectData = async ({ endpoint }: Machine) => {
+        await operator.settled(endpoint, "abc");
+        expect((await operator.client(endpoint).get("greeting"))?.value).toBe("hello");
+      };
+      for (const machine of [a, b, c]) await machine.install();
+      await operator.settled(a.endpoint, "abc");
+      await operator.run(section("machines.md#Connect").block("export"));
+
+      await operator.stop("b");
+      await b.install();
+      await expectData(b);
+
+      await operator.stop("c");
+      await operator.run(REPLACE.command("balsa certs"));
+      const moved = new Machine(operator, "c", "10.0.0.9");
+      const withNewAddress = (settings: string) => settings.replace("c=10.0.0.3", "c=10.0.0.9");
+      await moved.install(withNewAddress);
+      await expectData(moved);
+      await operator.run(REPLACE.command("curl"));
+
+      await operator.stop("ab");
+      await moved.run(REPLACE.block("balsa recover"));
+      for (const machine of [a, b]) await machine.install(withNewAddress);
+      await expectData(a);
+    }),
+  600_000,
+);

@@ -1,0 +1,148 @@
+/**
+ * Runs the commands of the manual in a shell, in a temporary folder. Only their addresses change:
+ * 10.0.x.y becomes the loopback address 127.0.x.y, and each port a free one.
+ */
+import {
+  closeSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type ClientOptions, createClient } from "../../../../src/client/index";
+import { projectRoot } from "../../../architecture/source";
+import { readPage } from "../../../support/markdown";
+import { EVENT_MS_MAX } from "../../../support/timeouts";
+import { eventually, pause } from "../../harness/deadline";
+import { cleanEnvironment } from "../../harness/node-process";
+import { freePort } from "../../harness/ports";
+
+const POLL_MS = 200;
+
+/** The code in a section of a page, such as `recovery.md#Lost majority`. */
+export function section(reference: string) {
+  const [page, heading] = reference.split("#");
+  const parts = readPage(`docs/${page}`)
+    .replaceAll("\\\n", "")
+    .split(/^#{2,} /m);
+  const text = parts.find((part) => part.startsWith(`${heading}\n`)) ?? "";
+  const fence = /^ *```\w*\n(.*?)^ *```$/gms;
+  const blocks = [...text.matchAll(fence)].map(([, code = ""]) => code);
+  const spans = [...text.replace(fence, "").matchAll(/`([^`]+)`/g)].map(([, code = ""]) => code);
+  const lines = blocks.flatMap((code) =>
+    code.split("\n").map((line) => line.replace(/^ *\$ /, "")),
+  );
+  const finder = (candidates: readonly string[]) => (part: string) => {
+    const found = candidates.find((code) => code.includes(part));
+    if (found === undefined) throw new Error(`${reference} has no code with "${part}"`);
+    return found;
+  };
+  return { block: finder(blocks), command: finder([...lines, ...spans]) };
+}
+
+export class Operator {
+  readonly folder = mkdtempSync(join(tmpdir(), "balsa-procedure-"));
+  /** Environment variables for later commands. */
+  readonly variables: Record<string, string> = {};
+  clientOptions: Partial<ClientOptions> = {};
+  readonly #ports = new Map<string, number>();
+  readonly #processes = new Map<string, Bun.Subprocess>();
+
+  constructor() {
+    mkdirSync(this.path("dist"));
+    const script = `#!/bin/sh\nexec "${process.execPath}" "${projectRoot}/src/balsa.ts" "$@"\n`;
+    writeFileSync(this.path("dist/balsa"), script, { mode: 0o755 });
+  }
+
+  path(name: string): string {
+    return join(this.folder, name);
+  }
+
+  localize(text: string): string {
+    return text.replace(/\b10\.0\./g, "127.0.").replace(/:([89]\d{3})\b/g, (_, port: string) => {
+      const local = this.#ports.get(port) ?? freePort();
+      this.#ports.set(port, local);
+      return `:${local}`;
+    });
+  }
+
+  #spawn<Output extends number | "pipe">(script: string, output: Output) {
+    const variables = Object.entries(this.variables).map(([key, text]) => [
+      key,
+      this.localize(text),
+    ]);
+    const PATH = `${this.path("dist")}:${process.env.PATH}`;
+    const env = { ...cleanEnvironment(), ...Object.fromEntries(variables), PATH, no_proxy: "*" };
+    const command = ["sh", "-ec", this.localize(script)];
+    return Bun.spawn(command, { cwd: this.folder, env, stdout: output, stderr: output });
+  }
+
+  /** Returns the standard output. Throws if the script exits with another code. */
+  async run(script: string, expectedCode = 0): Promise<string> {
+    const child = this.#spawn(script, "pipe");
+    const [out, err] = await Promise.all([child.stdout.text(), child.stderr.text()]);
+    const code = await child.exited;
+    if (code !== expectedCode) throw new Error(`${script} exited with ${code}:\n${out}${err}`);
+    return out;
+  }
+
+  /** Starts a node in the background. `setup` runs first, in the same shell. */
+  start(name: string, command: string, setup = ""): void {
+    const log = openSync(this.path(`${name}.log`), "w");
+    this.#processes.set(name, this.#spawn(`${setup}\nexec ${command}`, log));
+    closeSync(log);
+  }
+
+  /** Each letter of `names` is a node. */
+  async stop(names: Iterable<string>, signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
+    const children = [...names].map((name) => this.#processes.get(name));
+    for (const child of children) child?.kill(signal);
+    await Promise.all(children.map((child) => child?.exited));
+  }
+
+  /** The output of the node's latest start. */
+  log(name: string): string {
+    return readFileSync(this.path(`${name}.log`), "utf8");
+  }
+
+  logs(name: string, text: string): Promise<true> {
+    const hasText = () => this.log(name).includes(text) || null;
+    return eventually(`${name} to log "${text}"`, EVENT_MS_MAX, hasText);
+  }
+
+  client(...endpoints: readonly string[]) {
+    const local = endpoints.map((endpoint) => this.localize(endpoint));
+    return createClient({ timeoutMs: EVENT_MS_MAX, ...this.clientOptions, endpoints: local });
+  }
+
+  /** Waits until the node at `endpoint` reports exactly these healthy voters, by name or ID. */
+  settled(endpoint: string, names: string) {
+    return eventually(`${endpoint} to report the voters ${names}`, EVENT_MS_MAX, async () => {
+      await pause(POLL_MS);
+      const view = await this.client(endpoint).members.list({ timeoutMs: 2_000 });
+      const voters = view.members.map(({ healthy, id, name, state }) =>
+        healthy && state === "voter" ? (name ?? id) : "?",
+      );
+      return view.committed && view.leader_id && voters.sort().join("") === names ? view : null;
+    });
+  }
+
+  /** Runs `play`, prints the logs if it fails, and removes all processes and files. */
+  static async run(play: (operator: Operator) => Promise<void>): Promise<void> {
+    const operator = new Operator();
+    const names = () => [...operator.#processes.keys()];
+    try {
+      await play(operator);
+    } catch (error) {
+      for (const name of names()) console.error(`--- ${name}\n${operator.log(name).slice(-2_000)}`);
+      throw error;
+    } finally {
+      await operator.stop(names());
+      rmSync(operator.folder, { recursive: true });
+    }
+  }
+}

@@ -1,0 +1,153 @@
+/** The disaster procedures of recovery.md, membership.md and backup.md, with their own commands. */
+import { expect, test } from "bun:test";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { EVENT_MS_MAX } from "../../../support/timeouts";
+import { eventually } from "../../harness/deadline";
+import { Operator, section } from "./operator";
+
+const procedure = (title: string, play: (operator: Operator) => Promise<void>) =>
+  test(title, () => Operator.run(play), 400_000);
+
+const SERVE = section("membership.md#Named nodes").command("balsa serve");
+const LOST_MAJORITY = section("recovery.md#Lost majority");
+const hostOf = (name: string) => "abc".indexOf(name) + 1;
+const apiOf = (name: string) => `10.0.0.${hostOf(name)}:8080`;
+
+function start(operator: Operator, names: string, flags = "", serve = SERVE): void {
+  for (const name of names) {
+    const own = `--api ${apiOf(name)} --data data/${name} ${flags}`;
+    operator.start(name, `${serve.replace("--name a", `--name ${name}`)} ${own}`);
+  }
+}
+
+/** Founds a cluster whose node b has a key, and returns its ID. */
+async function found(operator: Operator): Promise<string> {
+  start(operator, "abc");
+  const { cluster_id } = await operator.settled(apiOf("b"), "abc");
+  await operator.client(apiOf("b")).set("key", "kept");
+  await read(operator, apiOf("b"));
+  return cluster_id;
+}
+
+const read = async (operator: Operator, endpoint: string, key = "key") =>
+  (await operator.client(endpoint).get(key))?.value;
+
+procedure("lost majority, with pinned nodes, backups and a running client", async (operator) => {
+  const oldId = await found(operator);
+  const client = operator.client(apiOf("a"), apiOf("b"));
+  await client.get("key");
+  await operator.run(`balsa snapshot --endpoints ${apiOf("b")}`);
+  await operator.stop("ac");
+  await operator.run("rm -r data/a");
+  const rescue = section("backup.md#Without a quorum").command("balsa backup");
+  await operator.run(rescue.replace(/\S+$/, apiOf("b")));
+  expect(await operator.run("balsa backup verify rescue.backup")).toContain("1 key");
+  await operator.stop("b");
+
+  const preview = await operator.run(LOST_MAJORITY.command("balsa recover --data"), 2);
+  expect(preview).toContain(`node b of cluster ${oldId}`);
+  const output = await operator.run(LOST_MAJORITY.command("data/b --yes"));
+  const [, newId = ""] = /the cluster ID is now (\w+)/.exec(output) ?? [];
+  // Node c starts with its old data, against the page's advice.
+  start(operator, "abc", `--cluster-id ${oldId} --backup-to "$PWD/backups"`);
+  expect((await operator.settled(apiOf("a"), "abc")).cluster_id).toBe(newId);
+  expect(await read(operator, apiOf("a"))).toBe("kept");
+  await expect(client.get("key")).rejects.toMatchObject({ code: "wrong_cluster" });
+  await client.set("key", "later");
+  expect(client.clusterId).toBe(newId);
+
+  const isBackup = (name: string) => name.endsWith(".backup");
+  const findBackup = () => readdirSync(operator.path("backups")).find(isBackup) ?? null;
+  expect(await eventually("a backup", EVENT_MS_MAX, findBackup)).toContain(newId.slice(0, 16));
+  expect(await operator.run("balsa backup verify backups --json")).toContain(newId);
+
+  // "Scaling down" in membership.md describes how to read the files that c has set aside.
+  await operator.stop("abc");
+  await operator.run(`mkdir copy; cd data/c
+    for file in removed-*; do cp "$file" "../../copy/\${file#removed-}"; done`);
+  await operator.run("balsa recover --data copy --peer 10.0.0.9:9080 --yes --force");
+  operator.start(
+    "x",
+    "balsa serve --name c --peers c=10.0.0.9:9080 --api 10.0.0.9:8080 --data copy",
+  );
+  await operator.settled("10.0.0.9:8080", "c");
+});
+
+procedure("new addresses, also for a damaged node", async (operator) => {
+  await found(operator);
+  await operator.stop("abc");
+  const path = operator.path("data/c/hard-state.balsa");
+  writeFileSync(path, readFileSync(path).fill(0xff, 16));
+
+  const command = section("recovery.md#New addresses").command("balsa serve");
+  for (const name of "abc") {
+    const own = command.replace(/(--name |data\/)b\b/g, `$1${name}`);
+    operator.start(name, own.replace("2:8080", `${hostOf(name)}:8080`));
+  }
+  await operator.logs("c", "has replaced itself");
+  await operator.settled("10.0.9.3:8080", "abc");
+  expect(await read(operator, "10.0.9.3:8080")).toBe("kept");
+});
+
+procedure("rival clusters", async (operator) => {
+  await found(operator);
+  await operator.stop("b");
+  await operator.run(`${LOST_MAJORITY.command("data/b --yes")} --force`);
+  start(operator, "b");
+  await operator.logs("a", "rival cluster: b at");
+  await operator.logs("b", "rival cluster: a at");
+  await operator.client(apiOf("b")).set("key", "rival");
+
+  const steps = section("recovery.md#Rival clusters");
+  await operator.run(steps.command("balsa backup"));
+  expect(await operator.run("balsa backup verify rival.backup")).toContain("1 key");
+  await operator.stop("b", "SIGTERM");
+  await operator.run(steps.command("mv "));
+  start(operator, "b");
+  await operator.settled(apiOf("b"), "abc");
+  expect(await read(operator, apiOf("b"))).toBe("kept");
+});
+
+procedure("undoing a mistake, and a backup of the revision before it", async (operator) => {
+  start(operator, "a", "", SERVE.replace(/,b=\S+/, ""));
+  await operator.settled(apiOf("a"), "a");
+  operator.variables.BALSA_ENDPOINTS = apiOf("a");
+  const client = operator.client(apiOf("a"));
+  // The page's mistake is revision 42.
+  let revision = 0;
+  while (revision < 41) ({ revision } = await client.set("config/theme", "dark"));
+  await client.delete("config/theme");
+
+  await operator.run(section("backup.md#An earlier revision").command("balsa backup"));
+  const steps = section("backup.md#Undoing a mistake");
+  expect(await operator.run(steps.command("balsa history"))).toMatch(/42 .*\(deleted\)/);
+  const rollback = steps.command("balsa rollback --prefix");
+  const [, options] = /add (--from-revision.*)/.exec(await operator.run(`${rollback} 2>&1`)) ?? [];
+  expect(await read(operator, apiOf("a"), "config/theme")).toBeUndefined();
+  await operator.run(`${rollback} ${options}`);
+  expect(await read(operator, apiOf("a"), "config/theme")).toBe("dark");
+
+  await operator.run("mv before.backup balsa.backup");
+  const verified = await operator.run(section("backup.md#Verifying a backup").command("verify"));
+  expect(verified).toContain("revision 41");
+});
+
+procedure("replacing a lost node that has an ID", async (operator) => {
+  const cluster = [1, 2, 3].map((id) => `${id}=127.0.0.1:908${id}`).join();
+  for (const id of "123") {
+    operator.start(id, `balsa serve --id ${id} --cluster ${cluster} --api 127.0.0.1:808${id}`);
+  }
+  await operator.settled("127.0.0.1:8081", "123");
+  await operator.client("127.0.0.1:8081").set("key", "kept");
+  await operator.stop("3");
+  await operator.client("127.0.0.1:8081").set("other", "written");
+
+  const adding = section("membership.md#Adding a node");
+  await operator.run(adding.command("curl -X POST"));
+  operator.start("4", adding.command("balsa serve"));
+  await operator.settled("127.0.0.1:8084", "124?");
+  const remove = section("membership.md#Removing a node").command("curl");
+  await operator.run(remove.replace("members/1", "members/3"));
+  await operator.settled("127.0.0.1:8084", "124");
+  expect(await read(operator, "127.0.0.1:8084")).toBe("kept");
+});
