@@ -14,6 +14,7 @@ import { Downloads } from "./backups/downloads";
 import { EffectRunner, Outbox } from "./dispatch/effect-runner";
 import { Inbox } from "./dispatch/inbox";
 import { Departures } from "./enrollment/departures";
+import { FlagCheck } from "./enrollment/flag-check";
 import { RivalCheck } from "./enrollment/rival-check";
 import { announce, Roster } from "./enrollment/roster";
 import { DiskMonitor } from "./health/disk-monitor";
@@ -79,6 +80,7 @@ interface ClusterParts {
   readonly levels: Levels;
   readonly view: ClusterView;
   readonly diskMonitor: DiskMonitor;
+  readonly flagCheck: FlagCheck;
   readonly membership: Membership;
   readonly revisionTimes: RevisionTimes;
 }
@@ -182,6 +184,7 @@ export function assembleNode(
       upgradesManually: options.limits.upgradesManually,
       version: options.version,
       backupWriter: options.backups?.writer,
+      sharedFlags: cluster.flagCheck.sharedFlags,
       naming: announce(options.naming ?? null),
     },
     {
@@ -214,6 +217,7 @@ function listModules(options: NodeSettings, parts: CoreParts, events: NodeEvents
     parts.installer,
     parts.requests,
     parts.membership,
+    parts.flagCheck,
     parts.roster,
     parts.departures,
     parts.rivalCheck,
@@ -299,6 +303,14 @@ function clusterParts(options: NodeSettings, host: RaftHost, events: NodeEvents)
     revisionTimes: new RevisionTimes({ clock, file, host, logger, projection, time }),
     lag: new ReplicationLag({ clock, electionTimeoutMs, host, limits, projection }),
     diskMonitor: new DiskMonitor({ clock, host, limits, log, logger }),
+    flagCheck: new FlagCheck({
+      apiAddress: options.apiAddress,
+      backups: options.backups ?? null,
+      clusterToken: options.naming ? (options.clusterToken ?? "") : null,
+      host,
+      logger,
+      view,
+    }),
   };
 }
 

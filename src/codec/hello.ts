@@ -34,6 +34,7 @@ export const HELLO_TEXT_MAX = 512;
 const REFUSAL_DETAIL_MAX = 2_048;
 
 const address = text(HELLO_TEXT_MAX);
+const shortText = text(64);
 
 const naming: FieldType<Hello["naming"]> = optional(
   object({ name: nodeName, listed: list(nodeName) }),
@@ -62,6 +63,7 @@ const helloType = object<Hello>({
   naming: { ...appended(naming, undefined), write: naming.write },
   backupWriter: appended(orNull(text(HELLO_TEXT_MAX)), undefined),
   hasLostEntries: appended(boolean, undefined),
+  sharedFlags: appended(list(object({ flag: shortText, hash: shortText })), undefined),
 });
 
 const REFUSAL_CODES: readonly RefusalCode[] = [

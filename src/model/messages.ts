@@ -210,6 +210,8 @@ export interface Hello {
   readonly backupWriter?: string | null | undefined;
   /** Whether the sender knows that its log has lost entries. Absent from earlier releases. */
   readonly hasLostEntries?: boolean | undefined;
+  /** Hashes of the flags that should be equal on all nodes. Absent from earlier releases. */
+  readonly sharedFlags?: readonly { readonly flag: string; readonly hash: string }[] | undefined;
 }
 
 /** The reason for refusing a connection. These codes appear in logs and in the status. */

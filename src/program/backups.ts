@@ -4,7 +4,7 @@ import { statSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { isIP } from "node:net";
 import { hostname, tmpdir } from "node:os";
-import { basename, join, resolve } from "node:path";
+import { basename, join, resolve, sep } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import {
   findAllBackups,
@@ -46,7 +46,9 @@ export function openSchedule(config: Config, environment: Environment): BackupSc
     typeof to === "string"
       ? new BackupDirectory(resolve(to))
       : new BackupBucket(to, readS3Access(environment));
-  return { target, intervalMs, keep, writer: deriveWriter(config, hostname()) };
+  const isInDataDirectory =
+    typeof to === "string" && (resolve(to) + sep).startsWith(resolve(config.dataDirectory) + sep);
+  return { target, intervalMs, keep, isInDataDirectory, writer: deriveWriter(config, hostname()) };
 }
 
 /** The default host name of a container, which changes whenever it is recreated. */

@@ -61,6 +61,37 @@ describe("missing backups", () => {
   });
 });
 
+describe("a cluster that is behind its own backup", () => {
+  function behind() {
+    const rig = scheduled();
+    for (const text of "ab") rig.change(text);
+    const ahead = rig.store.backups.map(({ name }) => name);
+    rig.kit.wipe(1);
+    rig.kit.boot(1);
+    rig.kit.run(2000);
+    return { ...rig, ahead };
+  }
+
+  test("names that backup, also after a restart, until its series is moved away", () => {
+    const { ahead, kit, store } = behind();
+    const expected = `has lost writes that are in its backup ${ahead[0]}`;
+    expect(problemsOf(kit.leader())).toContain(expected);
+    kit.kill(1);
+    kit.boot(1);
+    kit.run(2000);
+    expect(problemsOf(kit.leader())).toContain(expected);
+    for (const name of ahead) store.files.delete(name);
+    kit.run(INTERVAL_MS + 500);
+    expect(problemsOf(kit.leader())).toBe("");
+  });
+
+  test("stops reporting once all its retained backups are ahead", () => {
+    const { change, kit } = behind();
+    for (const text of "cdefg") change(text);
+    expect(problemsOf(kit.leader())).toBe("");
+  });
+});
+
 describe("a cloned disk", () => {
   test("does not delete the backups of the original", () => {
     const { change, kit, revisions, store } = scheduled();

@@ -19,6 +19,7 @@ describe("handshake messages", () => {
       protocolVersion: 9,
       backupWriter: "5e0c91d7",
       hasLostEntries: false,
+      sharedFlags: [{ flag: "backup-keep", hash: "a4ayc_80" }],
     });
     const longer = foreign.pack([...foreign.unpack(encodeHello(hello)), "news", { of: 9 }]);
     expect(decodeHello(longer)).toEqual(hello);

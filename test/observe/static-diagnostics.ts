@@ -85,6 +85,7 @@ export const healthyDiagnostics = (change: Partial<Diagnostics> = {}): Diagnosti
   },
   quota: null,
   backupProblems: [],
+  flagProblems: [],
   alarms: [],
   comparison: null,
   rivals: [],

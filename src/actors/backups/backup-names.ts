@@ -112,6 +112,16 @@ export function findFork<Backup extends StoredBackup>(
   return null;
 }
 
+/**
+ * Returns the backup whose successor lacks some of its writes, in one cluster's backups, newest
+ * first. There is none once that backup is moved away, or retention has deleted such successors.
+ */
+export const findUndone = (backups: readonly StoredBackup[]): StoredBackup | null =>
+  backups.find((backup, position) => {
+    const next = backups[position - 1];
+    return next !== undefined && next.series !== backup.series && isBehind(next, backup);
+  }) ?? null;
+
 export interface ListedBackup extends StoredBackup {
   /** The first 16 digits of the cluster's ID. */
   readonly cluster: string;

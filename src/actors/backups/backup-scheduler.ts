@@ -26,6 +26,7 @@ import {
   findBackups,
   findExpired,
   findFork,
+  findUndone,
   isBehind,
   isForeign,
   namePrefix,
@@ -43,6 +44,8 @@ export interface BackupSchedule {
   readonly keep: number;
   /** Identifies where this node runs. It survives restarts, but is not copied with the disk. */
   readonly writer: string;
+  /** Whether the target is lost together with the data. */
+  readonly isInDataDirectory?: boolean;
 }
 
 export interface BackupSchedulerOptions {
@@ -84,6 +87,8 @@ export class BackupScheduler implements Module {
   #inherited: ReadonlySet<string> | null = null;
   /** The newest backup that a node outside the cluster has stored since then. */
   #intruding: string | null = null;
+  /** A backup of this cluster with writes that the cluster has lost. */
+  #undone: string | null = null;
 
   constructor(options: BackupSchedulerOptions) {
     this.#options = options;
@@ -133,6 +138,7 @@ export class BackupScheduler implements Module {
     if (ageMs > Math.max(2 * schedule.intervalMs, OVERDUE_MS_MIN)) {
       return `changes have had no backup for ${duration(ageMs)}: raise --backup-every`;
     }
+    if (this.#undone !== null) return describeLostWrites(this.#undone);
     return this.#intruding && describeIntruder(this.#intruding);
   }
 
@@ -153,6 +159,7 @@ export class BackupScheduler implements Module {
       this.#failure = null;
       this.#inherited = null;
       this.#intruding = null;
+      this.#undone = null;
       this.#dueMs = Number.NEGATIVE_INFINITY;
       return;
     }
@@ -193,6 +200,7 @@ export class BackupScheduler implements Module {
     const prefix = namePrefix(view.clusterId);
     const names = await run.list(prefix);
     this.#detectIntruder(names);
+    this.#detectLostWrites(names);
     const newest = findBackups(this.#selectOwn(names))[0] ?? null;
     this.#newest = newest;
     const backup = await new Promise<Backup | RequestError>((resolve) =>
@@ -214,13 +222,10 @@ export class BackupScheduler implements Module {
       backup.release();
     }
     this.#newest = stored;
-    for (const name of findExpired(
-      this.#selectOwn(await run.list(prefix)),
-      stored,
-      schedule.keep,
-    )) {
-      await run.remove(name);
-    }
+    const own = this.#selectOwn(await run.list(prefix));
+    const expired = findExpired(own, stored, schedule.keep);
+    for (const name of expired) await run.remove(name);
+    this.#detectLostWrites(own.filter((name) => !expired.includes(name)));
     return schedule.intervalMs;
   }
 
@@ -240,6 +245,15 @@ export class BackupScheduler implements Module {
     this.#intruding = intruding;
   }
 
+  /** No peer notices if all disks are rolled back, so the backups are the only evidence. */
+  #detectLostWrites(names: readonly string[]): void {
+    const undone = findUndone(findBackups(this.#selectOwn(names)))?.name ?? null;
+    if (undone !== null && undone !== this.#undone) {
+      this.#options.logger("warn", describeLostWrites(undone));
+    }
+    this.#undone = undone;
+  }
+
   /** A backup from the future was named by a wrong clock, and must not delay the next one. */
   #waitMsAfter(newest: StoredBackup): number {
     const { clock, schedule } = this.#options;
@@ -251,6 +265,10 @@ export class BackupScheduler implements Module {
 /** Even an idle cluster must store such a backup, or a clone's would pass for its latest. */
 const revealsFork = (names: readonly string[], { name }: StoredBackup): boolean =>
   findFork(findBackups(names)) === null && findFork(findBackups([...names, name])) !== null;
+
+const describeLostWrites = (name: string): string =>
+  `this cluster has lost writes that are in its backup ${name}, as after a rollback of its ` +
+  "disks: restore that backup, or move the backups of its series away";
 
 const describeIntruder = (name: string): string =>
   `a node outside this cluster, probably on a cloned disk, has stored the backup ${name}: ` +

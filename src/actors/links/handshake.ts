@@ -31,6 +31,7 @@ interface Introduction extends AdvertisedInfo {
   readonly upgradesManually?: boolean;
   readonly naming?: Hello["naming"];
   readonly backupWriter?: string | undefined;
+  readonly sharedFlags?: Hello["sharedFlags"];
 }
 
 interface HandshakeState {
@@ -90,6 +91,7 @@ export class Handshake {
       ...(this.#introduction.naming && { naming: this.#introduction.naming }),
       backupWriter: this.#introduction.backupWriter ?? null,
       hasLostEntries: lostEntries !== null,
+      ...(this.#introduction.sharedFlags && { sharedFlags: this.#introduction.sharedFlags }),
     };
   }
 

@@ -58,6 +58,8 @@ export interface Diagnostics {
   readonly store: { readonly keys: number; readonly revision: Revision };
   /** Why scheduled backups are missing or at risk. */
   readonly backupProblems: readonly string[];
+  /** Flags that are risky, or differ from those of other members. */
+  readonly flagProblems: readonly string[];
 }
 
 /** Status that comes from the node's handle rather than its modules. */
@@ -109,5 +111,6 @@ export function collectDiagnostics(
     needsAccounts: projection.access.isEnabled,
     store: { keys: projection.size, revision: projection.revision },
     backupProblems: parts.backupMonitor.problems(),
+    flagProblems: parts.flagCheck.problems(),
   };
 }

@@ -74,7 +74,8 @@ export function explain(evidence: HealthInputs): HealthReport {
     ...explainBudgets(evidence),
     ...explainMembership(evidence),
     ...explainCertificates(evidence),
-    ...explainBackups(evidence),
+    ...explainProblems("backups", evidence.diagnostics.backupProblems),
+    ...explainProblems("flags", evidence.diagnostics.flagProblems),
     ...explainAccess(evidence),
     // Last, because a past event is less severe than a current problem.
     ...(evidence.damage ?? []),
@@ -238,10 +239,8 @@ const explainCertificates = ({ certificates, diagnostics }: HealthInputs): reado
     };
   });
 
-function explainBackups({ diagnostics: { backupProblems } }: HealthInputs): readonly HealthCheck[] {
-  if (backupProblems.length === 0) return [];
-  return [{ about: "backups", ok: false, says: backupProblems.join("; "), numbers: {} }];
-}
+const explainProblems = (about: string, problems: readonly string[]): readonly HealthCheck[] =>
+  problems.length === 0 ? [] : [{ about, ok: false, says: problems.join("; "), numbers: {} }];
 
 interface LeaderFact extends HealthCheck {
   readonly id: NodeId | null;

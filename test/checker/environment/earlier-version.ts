@@ -76,6 +76,7 @@ const announcing = (transport: Transport, fields: Partial<Hello>): Transport => 
         ...handlers.hello(),
         backupWriter: undefined,
         hasLostEntries: undefined,
+        sharedFlags: undefined,
         ...fields,
       }),
     }),
