@@ -9,6 +9,7 @@ import type { LogIndex, NodeId } from "../model/types";
 import { scaleLimits } from "./limits";
 import { describeForgottenEntries } from "./links/forgotten-entries";
 import { describeNoLeader } from "./members/no-leader";
+import { namingLogger } from "./members/node-names";
 import { NodeHandle } from "./node-handle";
 import type { NodeOptions, NodeSettings } from "./node-options";
 import { assembleNode, type NodeParts } from "./node-parts";
@@ -38,6 +39,8 @@ export class NodeActor {
   constructor({ recovered, watch, ...options }: NodeOptions) {
     this.#options = {
       ...options,
+      // The parts can log while they are assembled, before `raft` is set.
+      logger: namingLogger(options.logger, () => this.raft?.configuration),
       limits: scaleLimits(options.limits, options.timing.electionTimeoutMs),
       history: options.history ?? defaultHistory,
       watch: watch ?? null,

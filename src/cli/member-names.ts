@@ -1,4 +1,5 @@
 /** Lets commands show members by name, and accept a name wherever they accept an ID. */
+import { escapeControls } from "../base/control-characters";
 import { isNodeName } from "../model/enrollment";
 import { readPositive } from "./arguments";
 import type { Context } from "./context";
@@ -19,6 +20,12 @@ export async function findMemberId(
   if (found !== undefined) return found.id;
   throw new UsageError(`no member is named ${member}: \`balsa members\` lists the names and ids`);
 }
+
+/** Returns the name of a node for a sentence, or its ID if it has none. */
+export const nodeLabel = (
+  nodes: readonly { readonly id: number; readonly name?: string }[],
+  id: number,
+): string => escapeControls(nodes.find((node) => node.id === id)?.name ?? `${id}`);
 
 /** Returns the `NAME` column, or none if no member has a name. */
 export const nameColumn = <Row extends { readonly name?: string }>(

@@ -26,7 +26,7 @@ export function readFounding(given: ReadonlyMap<string, string>): FoundingConfig
   const pinned = given.get("cluster-id")?.toLowerCase();
   const abandoned = given.get("new-cluster-after")?.toLowerCase().split(",") ?? [];
   if (pinned !== undefined && !/^[0-9a-f]{32}$/.test(pinned)) {
-    throw badFlag(`--cluster-id ${pinned} is not the 32 hex digits that \`balsa status\` shows`);
+    throw badFlag(`--cluster-id ${pinned} is not the 32 hex digits of \`balsa status --json\``);
   }
   const abandonedClusters = abandoned.map((text) => {
     const [, start] = /^([0-9a-f]{16})(?:[0-9a-f]{16})?$/.exec(text.trim()) ?? [];

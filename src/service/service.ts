@@ -224,7 +224,7 @@ export class Service {
 
   /** Returns the error for the client. An unexpected one may contain secrets, so it is logged. */
   toClientError(error: unknown): RequestError {
-    if (error instanceof RequestError) return error;
+    if (error instanceof RequestError) return this.node.status.nameNodesIn(error);
     crashIfAssertionFailed(error);
     this.#onInternalError(error);
     return new RequestError("internal", {

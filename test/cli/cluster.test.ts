@@ -4,7 +4,7 @@ import { compacted } from "../../src/model/errors";
 import { TestCli } from "./command-line";
 
 /** Reports a fixed status, so that the table has every kind of cell and does not change. */
-function cliWithStatus() {
+function cliWithStatus(leader = {}) {
   const cli = new TestCli();
   const common = { voter: true, snapshotIndex: null, installing: null };
   const own = { id: 1, apiAddress: "127.0.0.1:8081", peerAddress: "127.0.0.1:9081", healthy: true };
@@ -17,7 +17,7 @@ function cliWithStatus() {
     quorum: { voters: 2, needed: 2, reachable: 1 },
     nodes: [
       { ...common, ...own, ...known, lastContactMs: 0 },
-      { ...common, ...other, ...unknown, lastContactMs: null },
+      { ...common, ...other, ...unknown, ...leader, lastContactMs: null },
     ],
   });
   return cli;
@@ -37,6 +37,11 @@ describe("status", () => {
     const { code, out } = await cliWithStatus().run(["status"], { columns: 80 });
     expect(code).toBe(0);
     expect(out).toBe(table);
+  });
+
+  test("names the leader", async () => {
+    const { out } = await cliWithStatus({ name: "kv-1" }).run(["status"]);
+    expect(out).toStartWith("Node kv-1 leads in term 3");
   });
 
   test("prints the same text with and without colour", async () => {

@@ -1,6 +1,7 @@
 /** Diagnoses refer to named nodes by name. */
 import { expect, test } from "bun:test";
-import { withNodeNames } from "../../src/actors/members/node-names";
+import { errorWithNodeNames, withNodeNames } from "../../src/actors/members/node-names";
+import { invalidRequest, noLeader } from "../../src/model/errors";
 import { explain } from "../../src/observe/why/why";
 import { founded } from "../simulation/names/stage";
 import { evidence } from "./evidence";
@@ -14,13 +15,16 @@ test.each([
   ["forwarded to node 1, 12 in progress", "forwarded to node a, 12 in progress"],
   ["node 1-eu and node 12.kv are behind node 1.", "node 1-eu and node 12.kv are behind node a."],
   ["nodes 2 and 1-eu", "nodes 2 and 1-eu"],
+  ["node 1 is now named a", "node 1 is now named a"],
+  ["node 1 has the name a, and node 12 leads", "node 1 has the name a, and node kv-1 leads"],
+  ["removed a (node 1): it is absent", "removed a (node 1): it is absent"],
   ["node 7 was removed", "node 7 was removed"],
   [`node 12 refuses: ${FOREIGN}`, `node kv-1 refuses: ${FOREIGN}`],
 ])("%s", (message, expected) => {
   expect(withNodeNames(message, { voters, learners: [], removed: [] })).toBe(expected);
 });
 
-test("the diagnosis and the readiness of a node without a quorum contain no IDs", () => {
+test("the diagnosis, the readiness and the log of a node without a quorum contain no IDs", () => {
   const { a, b, c, stage } = founded("1");
   for (const node of [b, c]) node.kill();
   stage.run(5_000);
@@ -30,4 +34,14 @@ test("the diagnosis and the readiness of a node without a quorum contain no IDs"
   expect(report.name).toBe("a");
   expect(report.summary).toContain("node b unreachable");
   expect(JSON.stringify(report)).not.toMatch(/node \d/);
+  expect(stage.hasLogged(a, "node b unreachable")).toBe(true);
+  expect(stage.hasLogged(a, `node ${b.id} unreachable`)).toBe(false);
+});
+
+test("errors about the cluster have names, and others keep the text that they quote", () => {
+  const configuration = { voters, learners: [], removed: [] };
+  const named = errorWithNodeNames(noLeader("node 12 unreachable"), configuration);
+  expect([named.code, named.facts]).toEqual(["no_leader", noLeader("node kv-1 unreachable").facts]);
+  const quoting = invalidRequest('the key "node 1" is too long');
+  expect(errorWithNodeNames(quoting, configuration)).toBe(quoting);
 });

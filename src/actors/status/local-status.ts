@@ -4,11 +4,12 @@ import type { Metric } from "../../base/metric";
 import { configurationAt } from "../../machines/raft/context";
 import type { Alarm } from "../../model/alarm";
 import type { NodeSummary, StorageUsage } from "../../model/cluster-status";
+import type { RequestError } from "../../model/errors";
 import { HISTORY_LEVEL } from "../../model/levels";
 import type { BudgetUsage } from "../../model/shares";
 import { type Address, membersOf, type Revision } from "../../model/types";
 import { describeNoLeader } from "../members/no-leader";
-import { withNodeNames } from "../members/node-names";
+import { errorWithNodeNames, withNodeNames } from "../members/node-names";
 import { getReachability, quorumAmong } from "../members/peer-reachability";
 import type { NodeSettings } from "../node-options";
 import type { NodeParts } from "../node-parts";
@@ -123,6 +124,11 @@ export class LocalStatus {
   /** The budgets of this node, each with its holders. */
   budgets(): readonly BudgetUsage[] {
     return listBudgets(this.#parts);
+  }
+
+  /** Replaces the IDs of named nodes in an error for a client. */
+  nameNodesIn(error: RequestError): RequestError {
+    return errorWithNodeNames(error, this.#parts.host.configuration);
   }
 
   /** Returns why the node is not ready, or null if it is. A short election does not count. */

@@ -19,7 +19,8 @@ export function addClusterCommands(program: CommandUnknownOpts, run: Run): void 
         const node = member === undefined ? null : await findMemberId(context, member);
         const { client, signal } = context;
         const result = await client.transferLeadership(node, { signal });
-        return printResult(context, result, () => `node ${result.leader_id} leads\n`);
+        const leader = typeof member === "string" ? member : result.leader_id;
+        return printResult(context, result, () => `node ${leader} leads\n`);
       }),
     );
   withExamples(transfer, ["balsa transfer", "balsa transfer 3"]);

@@ -79,7 +79,7 @@ function addPromoteMoveRemove(members: CommandUnknownOpts, run: Run): void {
         if (!member.healthy) {
           const advice = "start it there, or move it back, before you change other members";
           terminal.printError(
-            `balsa: warning: node ${id} cannot be reached at ${peerAddress}: ${advice}`,
+            `balsa: warning: node ${idOrName} cannot be reached at ${peerAddress}: ${advice}`,
           );
         }
         return printMember(context, member);
@@ -100,7 +100,7 @@ function addPromoteMoveRemove(members: CommandUnknownOpts, run: Run): void {
         const pendingNote = isPending
           ? "; it takes effect once a quorum of the remaining nodes responds"
           : "";
-        return printResult(context, result, () => `node ${id} is removed${pendingNote}\n`);
+        return printResult(context, result, () => `node ${member} is removed${pendingNote}\n`);
       }),
     );
 }
@@ -127,7 +127,7 @@ const printMember = (context: Context, member: MemberAnswer): Promise<undefined>
   printResult(
     context,
     member,
-    () => `node ${member.id} at ${member.peer_address}: ${describeState(member)}\n`,
+    () => `node ${member.name ?? member.id} at ${member.peer_address}: ${describeState(member)}\n`,
   );
 
 function describeState({ state, stays_learner }: MemberAnswer): string {

@@ -7,7 +7,7 @@ import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { errorToJson } from "../failure";
 import { formatAge, hangingIndent } from "../format";
-import { nameColumn } from "../member-names";
+import { nameColumn, nodeLabel } from "../member-names";
 import { type Column, renderTable } from "../table";
 import type { Paint } from "../terminal";
 import { describeVersions } from "../versions";
@@ -90,7 +90,7 @@ function renderStatus(status: StatusAnswer, output: Pick<Context, "paint" | "ter
   const leaderText =
     leader === null
       ? paint(["bold", "red"], `No leader in term ${term}`)
-      : `${paint("bold", `Node ${leader.id} leads`)} in term ${term}`;
+      : `${paint("bold", `Node ${nodeLabel(nodes, leader.id)} leads`)} in term ${term}`;
   const { needed, reachable, voters: all } = quorum;
   const hasQuorum = reachable >= needed;
   const voters = `${reachable} of ${all} voters reachable, ${needed} needed`;
@@ -119,20 +119,22 @@ function describeRivals({ rivals = [] }: StatusAnswer, paint: Paint): string {
 const describeBackups = ({ backup_problems: problems = [] }: StatusAnswer, paint: Paint): string =>
   problems.map((problem) => `\n${paint("red", `Warning: ${escapeControls(problem)}`)}\n`).join("");
 
-function describeQuota({ quota }: StatusAnswer, paint: Paint): string {
+function describeQuota({ nodes, quota }: StatusAnswer, paint: Paint): string {
   if (quota === undefined || quota.state === "ok") return "";
+  const node = nodeLabel(nodes, quota.node_id);
   const warning =
     quota.state === "full"
-      ? `The memory quota of node ${quota.node_id} is exhausted: writes that add data are rejected.`
-      : `The data uses over 80 % of the memory quota of node ${quota.node_id}.`;
+      ? `The memory quota of node ${node} is exhausted: writes that add data are rejected.`
+      : `The data uses over 80 % of the memory quota of node ${node}.`;
   return `\n${paint("red", warning)}\nDelete keys or give the nodes more memory.\n`;
 }
 
 /** During an upgrade, lists the nodes on the older version and notes that rollback is possible. */
 function describeUpgrade(status: StatusAnswer): string {
   const { level, level_held_back_by: older = [], level_held_manually_by: manual = [] } = status;
+  const olderNodes = older.map((id) => nodeLabel(status.nodes, id)).join(", ");
   if (manual.length > 0) {
-    const first = older.length === 0 ? "" : `upgrade these nodes: ${older.join(", ")}. Then `;
+    const first = older.length === 0 ? "" : `upgrade these nodes: ${olderNodes}. Then `;
     return (
       `\nTo complete the upgrade, ${first}run balsa upgrade finish.\n` +
       "Until then you can go back to the older version.\n"
@@ -141,7 +143,7 @@ function describeUpgrade(status: StatusAnswer): string {
   if (level === undefined || older.length === 0) return "";
   const features = level === 0 ? "Transactions and history begin" : "The upgrade is complete";
   return (
-    `\n${features} once these nodes are upgraded: ${older.join(", ")}.\n` +
+    `\n${features} once these nodes are upgraded: ${olderNodes}.\n` +
     "Until then you can go back to the older version.\n"
   );
 }

@@ -41,7 +41,7 @@ namedTest("a cluster with IDs switches to names, and then replaces a lost disk",
   expect(await balsa("status", ...at)).toMatch(/NODE +NAME.*\n +1 +a /);
   const { machines } = await (await fetch(`${nodes.urlOf("c")}/v1/inspect`)).json();
   expect(machines.at(-1)).toMatchObject({ chart: "enrollment", state: "member.active" });
-  expect(await balsa("members", "remove", "c", ...at)).toBe("node 4 is removed\n");
+  expect(await balsa("members", "remove", "c", ...at)).toBe("node c is removed\n");
   expect(await nodes.node("c").exitCode(EVENT_MS_MAX)).toBe(0);
 
   await nodes.stop("b");
