@@ -1,19 +1,24 @@
 /** Builds the images that the kubelet needs, without a registry and outside the machine's store. */
-import { writeFileSync } from "node:fs";
+import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { $ } from "bun";
 import { projectRoot } from "../architecture/source";
+import { checkOutVersion } from "../cluster/harness/earlier-version";
+import { RELEASES } from "../released/releases";
 
 export const IMAGE_REPOSITORY = "localhost/balsa";
 export const PAUSE_IMAGE = "localhost/pause:1";
-export const ARCHIVES = ["balsa.tar", "pause.tar"] as const;
+export const ARCHIVES = ["balsa.tar", "released.tar", "pause.tar"] as const;
+/** The last release, and where its chart is copied to. */
+export const RELEASE = RELEASES.at(-1) ?? "";
+export const RELEASED_CHART = "released-chart";
 
 const PAUSE_CONTAINERFILE = `FROM scratch
 COPY busybox /busybox
 ENTRYPOINT ["/busybox", "sleep", "2147483647"]
 `;
 
-/** Writes `ARCHIVES` to `folder`. */
+/** Writes `ARCHIVES` and `RELEASED_CHART` to `folder`. */
 export async function buildImages(folder: string): Promise<void> {
   const store = ["--root", join(folder, "images"), "--runroot", join(folder, "images-run")];
   const build = async (file: string, context: string, image: string, archive: string) => {
@@ -22,16 +27,23 @@ export async function buildImages(folder: string): Promise<void> {
     await $`${buildah} build ${flags} ${context}`.quiet();
     await $`${buildah} push ${image} docker-archive:${join(folder, archive)}:${image}`.quiet();
   };
-  await $`${process.execPath} scripts/build-rootfs.ts`.cwd(projectRoot).quiet();
-  const chart = await Bun.file(join(projectRoot, "deploy/helm/balsa/Chart.yaml")).text();
-  const { appVersion } = Bun.YAML.parse(chart) as { appVersion: string };
-  const [file, rootfs] = [
-    join(projectRoot, "deploy/Containerfile"),
-    join(projectRoot, "dist/rootfs"),
-  ];
-  await build(file, rootfs, `${IMAGE_REPOSITORY}:${appVersion}`, ARCHIVES[0]);
+  const buildBalsa = async (root: string, archive: string) => {
+    await $`${process.execPath} scripts/build-rootfs.ts`.cwd(root).quiet();
+    const chart = await Bun.file(join(root, "deploy/helm/balsa/Chart.yaml")).text();
+    const { appVersion } = Bun.YAML.parse(chart) as { appVersion: string };
+    const [file, rootfs] = [join(root, "deploy/Containerfile"), join(root, "dist/rootfs")];
+    await build(file, rootfs, `${IMAGE_REPOSITORY}:${appVersion}`, archive);
+  };
+  await buildBalsa(projectRoot, ARCHIVES[0]);
+  const released = checkOutVersion(RELEASE);
+  try {
+    await buildBalsa(released, ARCHIVES[1]);
+    cpSync(join(released, "deploy/helm/balsa"), join(folder, RELEASED_CHART), { recursive: true });
+  } finally {
+    rmSync(released, { recursive: true });
+  }
   const pause = join(folder, "pause/Containerfile");
   await $`mkdir ${dirname(pause)} && cp ${Bun.which("busybox")} ${dirname(pause)}`;
   writeFileSync(pause, PAUSE_CONTAINERFILE);
-  await build(pause, dirname(pause), PAUSE_IMAGE, ARCHIVES[1]);
+  await build(pause, dirname(pause), PAUSE_IMAGE, ARCHIVES[2]);
 }

@@ -1,10 +1,11 @@
 /** Operates the shipped image and chart under load, by `helm` and `kubectl` alone. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { LEVEL_MAX } from "../../src/model/levels";
 import { disableDnsCache } from "../../src/net/dns";
 import { readPage } from "../support/markdown";
-import { IMAGE_REPOSITORY } from "./images";
-import { OneNodeCluster, STEP_MS_MAX, untilPasses } from "./one-node";
+import { IMAGE_REPOSITORY, RELEASED_CHART } from "./images";
+import { OneNodeCluster, S3, STEP_MS_MAX, untilPasses } from "./one-node";
 import { Traffic } from "./traffic";
 
 interface Pod {
@@ -25,7 +26,10 @@ const CHART = "deploy/helm/balsa";
 /** Five pods share one small node. */
 const ONE_NODE = "antiAffinity=preferred,resources.requests.cpu=50m";
 const VALUES = `image.repository=${IMAGE_REPOSITORY},${ONE_NODE}`;
-const BACKUPS = "backup.to=/backups,backup.existingClaim=backups,backup.every=10s";
+const VOLUME_BACKUPS = "backup.to=/backups,backup.existingClaim=backups";
+/** The value of `backup.to` in the manual. */
+const BACKUP = "s3://bucket/balsa";
+const PAGE = readPage("docs/kubernetes.md");
 const DOMAIN = "balsa-peers.default.svc.cluster.local";
 const hosts = (count: number) => Array.from({ length: count }, (_, at) => `balsa-${at}.${DOMAIN}`);
 const urls = (count: number) => hosts(count).map((host) => `https://${host}:8080`);
@@ -46,17 +50,26 @@ const members = async (): Promise<Member[]> =>
   JSON.parse(await kubectl("exec balsa-0 -- balsa members --json")).members;
 const secret = async (name: string, key: string) =>
   atob(JSON.parse(await kubectl(`get secret ${name} -o json`)).data[key]);
-const install = (...settings: string[]) =>
-  cluster.helm("install", "balsa", CHART, "--set", [VALUES, ...settings].join());
+const status = async () => JSON.parse(await kubectl("exec balsa-0 -- balsa status --json"));
+const secrets = () => kubectl("get secret balsa-tls balsa-auth -o jsonpath={.items[*].data}");
+const install = (chart: string, settings: string) =>
+  cluster.helm("install", "balsa", chart, "--set", `${VALUES},${settings}`);
 const uninstall = () => cluster.helm("uninstall", "balsa", "--cascade=foreground", "--wait");
 const upgrade = (setting: string) =>
   cluster.helm("upgrade", "balsa", CHART, "--reuse-values", "--set", setting);
 
 /** Returns the shell blocks under a heading of the manual's page. */
 function commandsOf(heading: string): string[] {
-  const sections = readPage("docs/kubernetes.md").split(/^#{2,3} /m);
+  const sections = PAGE.split(/^#{2,3} /m);
   const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? "";
   return [...section.matchAll(/```sh\n(.*?)```/gs)].map(([, script]) => script);
+}
+
+/** Runs the command in the page's text that starts with `start`. */
+function runInline(start: string): Promise<string> {
+  const command = PAGE.split("`").find((text) => text.startsWith(start));
+  if (command === undefined) throw new Error(`the page has no command ${start}`);
+  return cluster.shell(command);
 }
 
 /** Waits until exactly the first `count` pods are the members, all of them healthy voters. */
@@ -69,34 +82,86 @@ async function settle(count: number): Promise<void> {
   });
 }
 
+/** Creates an account in a new cluster, and writes with it. */
+async function startTraffic(): Promise<void> {
+  await settle(3);
+  const ca = await secret("balsa-tls", "ca.crt");
+  const token = await kubectl("exec balsa-0 -- balsa auth add load --read load/ --write load/");
+  traffic = new Traffic(urls(5), { ca, token });
+}
+
+async function expectAllWrites(count: number): Promise<void> {
+  for (const url of urls(count)) expect(await traffic.missingAt(url)).toEqual([]);
+}
+
+const expectLog = (text: string) =>
+  untilPasses(async () => expect(await kubectl("logs balsa-0")).toContain(text));
+
 let hasFailed = false;
 
-/** Declares a step after which `count` pods must form the one cluster, with all its writes. */
-function step(name: string, count: number, act: () => Promise<unknown>): void {
+/** Declares a test that continues from the previous one. */
+function stage(name: string, act: () => Promise<unknown>): void {
   const run = async () => {
     if (hasFailed) throw new Error("an earlier step has failed");
     hasFailed = true;
     await act();
-    await settle(count);
-    const { length } = traffic.acknowledged;
-    await untilPasses(async () => expect(traffic.acknowledged.length).toBeGreaterThan(length + 20));
-    for (const url of urls(count)) expect(await traffic.missingAt(url)).toEqual([]);
-    expect(traffic.clusterIds.size).toBe(1);
-    const containers = (await pods()).flatMap(({ status }) => status.containerStatuses);
-    expect(containers.filter(({ restartCount }) => restartCount > 0)).toEqual([]);
-    console.log(`${name}: ${traffic.summarize()}`);
     hasFailed = false;
   };
   test(name, run, 3 * STEP_MS_MAX);
 }
 
-step("install", 3, async () => {
-  await install();
-  await settle(3);
-  const ca = await secret("balsa-tls", "ca.crt");
-  const token = await kubectl("exec balsa-0 -- balsa auth add load --read load/ --write load/");
-  traffic = new Traffic(urls(5), { ca, token });
+/** Declares a stage after which `count` pods must form the one cluster, with all its writes. */
+function step(name: string, count: number, act: () => Promise<unknown>): void {
+  stage(name, async () => {
+    await act();
+    await settle(count);
+    const { length } = traffic.acknowledged;
+    await untilPasses(async () => expect(traffic.acknowledged.length).toBeGreaterThan(length + 20));
+    await expectAllWrites(count);
+    expect(traffic.clusterIds.size).toBe(1);
+    const containers = (await pods()).flatMap(({ status }) => status.containerStatuses);
+    expect(containers.filter(({ restartCount }) => restartCount > 0)).toEqual([]);
+    console.log(`${name}: ${traffic.summarize()}`);
+  });
+}
 
+step("last release: install its chart and image", 3, async () => {
+  const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
+  const metadata = { name: "backups" };
+  const claim = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata, spec };
+  await cluster.api.kubectl("create -f -", claim);
+  await install(join(cluster.folder, RELEASED_CHART), VOLUME_BACKUPS);
+  await startTraffic();
+  expect((await status()).level).toBeLessThan(LEVEL_MAX);
+});
+
+step("last release: upgrade with unchanged values", 3, async () => {
+  const before = await secrets();
+  await cluster.helm("upgrade", "balsa", CHART, "--reuse-values");
+  await settle(3);
+  await untilPasses(async () => expect((await status()).level).toBe(LEVEL_MAX));
+  expect(await secrets()).toBe(before);
+  expect(await kubectl("exec balsa-0 -- balsa backup verify /backups")).toContain("revision");
+
+  const [protect] = readPage("docs/upgrades.md").match(/^kubectl patch secret .*/m) ?? [""];
+  await cluster.shell(protect);
+  await cluster.helm("upgrade", "balsa", CHART, "--reuse-values");
+  const isImmutable = "get secret balsa-tls balsa-auth -o jsonpath={.items[*].immutable}";
+  expect(await kubectl(isImmutable)).toBe("true true");
+});
+
+stage("last release: delete everything", async () => {
+  await traffic.stop();
+  await uninstall();
+  await runInline("kubectl delete pvc,secret");
+  expect(await kubectl("get pvc,secret -o name")).toBe("persistentvolumeclaim/backups");
+});
+
+step("install", 3, async () => {
+  await install(CHART, "admissionPolicy.enabled=true");
+  await startTraffic();
+
+  const ca = await secret("balsa-tls", "ca.crt");
   const service = "https://balsa.default.svc.cluster.local:8080";
   const statusOf = async (path: string, headers = {}) =>
     (await fetch(`${service}${path}`, { tls: { ca }, headers })).status;
@@ -108,19 +173,22 @@ step("install", 3, async () => {
   await untilPasses(async () => expect(await kubectl(allowed)).toBe("1"));
 });
 
-step("rolling update", 3, async () => {
+step("rolling update to a pinned ID and backups in S3 with a private CA", 3, async () => {
   const before = (await pods()).map(({ metadata }) => metadata.uid);
-  const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
-  const claim = {
-    apiVersion: "v1",
-    kind: "PersistentVolumeClaim",
-    metadata: { name: "backups" },
-    spec,
-  };
-  await cluster.api.kubectl("create -f -", claim);
-  await upgrade(`${BACKUPS},etcd.enabled=true,extraArgs={--log-format=json}`);
+  await kubectl(`create secret generic s3-ca --from-file=ca.crt=${await cluster.startS3()}`);
+  const settings = [
+    `clusterId=${(await status()).cluster_id}`,
+    "backup.caSecret=s3-ca,backup.every=10s,etcd.enabled=true,extraArgs={--log-format=json}",
+  ];
+  const [enable, verify] = commandsOf("Backups");
+  const filled = enable
+    .replace(/(\w+)=…/g, "$1=$$$1")
+    .replace("--from-literal", "--from-literal=S3_ENDPOINT=$S3_ENDPOINT $&");
+  await cluster.shell(`${filled.trim()} --set '${settings.join()}'`, S3);
   await settle(3);
   expect((await pods()).filter(({ metadata }) => before.includes(metadata.uid))).toEqual([]);
+  const output = await untilPasses(() => cluster.shell(verify, { BACKUP }));
+  expect(output).toMatch(/CLUSTER.*\d+ keys/s);
 });
 
 step("refuse changes that would lose the quorum or the Secrets", 3, async () => {
@@ -128,7 +196,6 @@ step("refuse changes that would lose the quorum or the Secrets", 3, async () => 
   await expect(upgrade("fullnameOverride=other")).rejects.toThrow("renaming balsa to other");
   await expect(upgrade("stopped=true,recover.pod=balsa-0")).rejects.toThrow("has not stopped");
 
-  const secrets = () => kubectl("get secret balsa-tls balsa-auth -o jsonpath={.items[*].data}");
   const before = await secrets();
   const render = `helm template balsa ${CHART} --set ${VALUES} -s templates/secrets.yaml`;
   await expect(cluster.shell(`${render} | kubectl apply -f -`)).rejects.toThrow("immutable");
@@ -141,7 +208,21 @@ step("refuse changes that would lose the quorum or the Secrets", 3, async () => 
     cluster.helm("upgrade", "balsa", CHART, "--reuse-values", "--dry-run=server", "--set", setting);
   await rehearse("skipChecksInRevision=3");
   await expect(rehearse("skipChecksInRevision=2")).rejects.toThrow("balsa-0 is not ready");
+  const uids = async () => (await pods()).map(({ metadata }) => metadata.uid);
+  const running = await untilPasses(async () => {
+    expect(await kubectl("get statefulset balsa -o jsonpath={.status.readyReplicas}")).toBe("2");
+    expect(await uids()).toHaveLength(3);
+    return uids();
+  });
+  const manifest = `helm template balsa ${CHART} --set ${VALUES} -s templates/statefulset.yaml`;
+  for (const command of ["helm rollback balsa 1", `${manifest} | kubectl apply -f -`]) {
+    await expect(cluster.shell(command)).rejects.toThrow("only 2 of 3 pods are ready");
+  }
+  expect(await uids()).toEqual(running);
   await kubectl("uncordon worker");
+  await settle(3);
+  // The refused rollback has already changed the other objects.
+  await cluster.helm("rollback", "balsa", "2");
 });
 
 test(
@@ -158,7 +239,7 @@ test(
 
 step("delete a pod with its volume", 3, async () => {
   const before = (await members()).map(({ id }) => id);
-  await kubectl("delete pvc/data-balsa-1 pod/balsa-1");
+  await runInline("kubectl delete pvc/");
   await untilPasses(async () =>
     expect((await members()).filter(({ id }) => !before.includes(id))).toHaveLength(1),
   );
@@ -176,51 +257,62 @@ step("restart all pods with new addresses", 5, async () => {
 });
 
 step("uninstall and install again", 5, async () => {
+  await cluster.shell("helm get values balsa -o yaml > installed.yaml");
   await uninstall();
-  await install(BACKUPS, "replicas=5");
+  await cluster.shell(`helm install balsa ${CHART} -f installed.yaml`);
 });
 
-test(
-  "restore a scheduled backup on empty volumes",
-  async () => {
-    if (hasFailed) throw new Error("an earlier step has failed");
-    await traffic.stop();
-    const last = "exec balsa-0 -- balsa set last write --json";
-    const { revision } = JSON.parse(await kubectl(last));
-    const volume = await kubectl("get pvc backups -o jsonpath={.spec.volumeName}");
-    const folder = await kubectl(`get pv ${volume} -o jsonpath={.spec.local.path}`);
-    const isComplete = (name: string) => new RegExp(`-r${revision}-i\\d+\\.backup$`).test(name);
-    await untilPasses(async () => expect(readdirSync(folder).filter(isComplete)).not.toEqual([]));
+stage("disaster: restore a scheduled backup on empty volumes", async () => {
+  await traffic.stop();
+  const { revision } = JSON.parse(await kubectl("exec balsa-0 -- balsa set last write --json"));
+  const list = `exec balsa-0 -- balsa backup list ${BACKUP}`;
+  await untilPasses(async () => expect(await kubectl(list)).toContain(`-r${revision}-i`));
+  const { cluster_id: earlier } = await status();
 
-    const [save, remove, createSecrets, restore] = commandsOf("Restore a backup");
-    await cluster.shell(save);
-    await cluster.shell(remove);
-    await kubectl("delete secret balsa-auth balsa-tls");
-    await cluster.shell(createSecrets);
-    // Three pods leave enough unused volumes for the recovery.
-    await cluster.shell("sed -i /^replicas:/d balsa-values.yaml");
-    await cluster.shell(restore, { BACKUP: "/backups" });
-    await settle(3);
-    for (const url of urls(3)) expect(await traffic.missingAt(url)).toEqual([]);
-  },
-  3 * STEP_MS_MAX,
-);
+  const [save, remove, createSecrets, restore] = commandsOf("Restore a backup");
+  await cluster.shell(save);
+  await cluster.shell(remove);
+  await kubectl("delete secret balsa-auth balsa-tls");
+  await cluster.shell(createSecrets);
+  // The page's recovery assumes three pods.
+  await cluster.shell("sed -i /^replicas:/d balsa-values.yaml");
+  await cluster.shell(restore, { BACKUP });
+  await settle(3);
+  await expectAllWrites(3);
+  expect(await kubectl("exec balsa-2 -- balsa get last")).toBe("write");
+  expect((await status()).cluster_id).not.toBe(earlier);
+});
 
-test(
-  "recover from one volume",
-  async () => {
-    if (hasFailed) throw new Error("an earlier step has failed");
-    await kubectl("exec balsa-0 -- balsa set after restore");
-    const [stop, preview, recover, start] = commandsOf("Recover from one volume");
-    await cluster.shell(stop);
-    expect(await cluster.shell(preview)).toContain("nothing was changed");
-    await expect(upgrade("recover.mode=confirm")).rejects.toThrow("Delete the claim data-balsa-1");
-    expect(await cluster.shell(recover)).toContain("done:");
-    await expect(upgrade("stopped=false")).rejects.toThrow("recover.pod needs stopped=true");
-    await cluster.shell(start);
-    await settle(3);
-    for (const url of urls(3)) expect(await traffic.missingAt(url)).toEqual([]);
-    expect(await kubectl("exec balsa-2 -- balsa get after")).toBe("restore");
-  },
-  3 * STEP_MS_MAX,
-);
+stage("disaster: recover a pinned cluster from one volume", async () => {
+  await kubectl("exec balsa-0 -- balsa set after restore");
+  const { cluster_id: pinned } = await status();
+  const [stop, preview, recover, start] = commandsOf("Recover from one volume");
+  await cluster.shell(stop);
+  await upgrade(`clusterId=${pinned}`);
+  expect(await cluster.shell(preview)).toContain("nothing was changed");
+  await expect(upgrade("recover.mode=confirm")).rejects.toThrow("Delete the claim data-balsa-1");
+  expect(await cluster.shell(recover)).toContain("done:");
+  await expect(upgrade("stopped=false")).rejects.toThrow("recover.pod needs stopped=true");
+  await cluster.shell(start);
+  await settle(3);
+  await expectAllWrites(3);
+  expect(await kubectl("exec balsa-2 -- balsa get after")).toBe("restore");
+});
+
+stage("disaster: wait after the loss of all volumes, and start empty on request", async () => {
+  const { cluster_id: lost } = await status();
+  const list = `exec balsa-0 -- balsa backup list ${BACKUP}`;
+  await untilPasses(async () => expect(await kubectl(list)).toContain(lost.slice(0, 16)));
+  await upgrade("stopped=true");
+  await kubectl("delete pvc -l app.kubernetes.io/instance=balsa");
+  await upgrade(`stopped=false,clusterId=${lost}`);
+  await expectLog(`--cluster-id is ${lost}`);
+  await upgrade("clusterId=");
+  await expectLog(`--new-cluster-after ${lost.slice(0, 16)}`);
+
+  const [startEmpty] = commandsOf("Start again without the data");
+  await cluster.shell(startEmpty, { EARLIER: lost.slice(0, 16) });
+  await settle(3);
+  expect((await status()).cluster_id).not.toBe(lost);
+  expect(await kubectl("exec balsa-0 -- balsa list")).toBe("");
+});

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { $ } from "bun";
 import { projectRoot } from "../architecture/source";
 import { Kubernetes } from "../cluster/etcd/kubernetes";
+import { credentialsOf } from "../support/certificates";
 import { until } from "../support/until";
 import { serveClusterDns } from "./cluster-dns";
 import { ARCHIVES, PAUSE_IMAGE } from "./images";
@@ -15,8 +16,14 @@ const POLL_MS = 1_000;
 
 const NODE = "worker";
 const NODE_ADDRESS = "10.89.0.1";
+/** The variables that give access to the server of `startS3`. */
+export const S3 = {
+  S3_ENDPOINT: `https://${NODE_ADDRESS}:9000`,
+  S3_ACCESS_KEY_ID: "balsa-test",
+  S3_SECRET_ACCESS_KEY: "balsa-test-secret",
+};
 /** Each claim gets a volume that was never used. */
-const VOLUMES = 12;
+const VOLUMES = 28;
 const CONTROLLERS = [
   ...["statefulset", "endpointslice", "disruption", "garbagecollector"],
   ...["persistentvolume-binder", "pvc-protection", "pv-protection"],
@@ -62,6 +69,27 @@ export class OneNodeCluster {
     await untilPasses(() => this.api.kubectl(`wait --for=condition=Ready node/${NODE}`));
     // The controller that would remove this taint is not running.
     await this.api.kubectl(`taint node ${NODE} node.kubernetes.io/not-ready-`);
+  }
+
+  /** Starts an S3 server with a bucket named `bucket`. Returns the file of its private CA. */
+  async startS3(): Promise<string> {
+    const { ca, cert, key } = credentialsOf({ hosts: [NODE_ADDRESS] });
+    for (const path of ["s3/bucket", "s3-tls"]) mkdirSync(this.#path(path), { recursive: true });
+    this.#write("s3-tls/public.crt", cert);
+    this.#write("s3-tls/private.key", key);
+    this.#spawn(
+      "minio",
+      ...["env", "MINIO_BROWSER=off", "MINIO_UPDATE=off"],
+      `MINIO_ROOT_USER=${S3.S3_ACCESS_KEY_ID}`,
+      `MINIO_ROOT_PASSWORD=${S3.S3_SECRET_ACCESS_KEY}`,
+      ...["minio", "server", this.#path("s3"), "--certs-dir", this.#path("s3-tls")],
+      ...["--address", new URL(S3.S3_ENDPOINT).host],
+    );
+    await untilPasses(async () => {
+      const response = await fetch(`${S3.S3_ENDPOINT}/minio/health/cluster`, { tls: { ca } });
+      if (!response.ok) throw new Error(`the S3 server returns ${response.status}`);
+    });
+    return this.#write("s3-ca.crt", ca);
   }
 
   /** Runs `helm` in the root of the repository, and returns its output. */

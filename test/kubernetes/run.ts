@@ -7,8 +7,9 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmdirSync, rmSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { projectRoot } from "../architecture/source";
+import { hasVersion } from "../cluster/harness/earlier-version";
 import { hasPrograms, requires } from "../support/requirements";
-import { buildImages } from "./images";
+import { buildImages, RELEASE } from "./images";
 
 const DEBIAN = {
   buildah: "buildah",
@@ -23,6 +24,7 @@ const CONDA = {
   helm: "kubernetes-helm",
   kubectl: "kubernetes-client",
   kubelet: "kubernetes-server",
+  minio: "minio-server",
 };
 
 /** Removes the empty control groups that runc has left behind, which are named by container ID. */
@@ -40,7 +42,7 @@ function removeControlGroups(containerdLog: string): void {
 
 const isEquipped = [hasPrograms(DEBIAN), hasPrograms(CONDA, "conda-forge")].every(Boolean);
 const isRoot = requires(process.getuid?.() === 0, "a kubelet needs root");
-if (!isEquipped || !isRoot) process.exit(2);
+if (!isEquipped || !isRoot || !hasVersion(RELEASE)) process.exit(2);
 
 const folder = mkdtempSync(join(tmpdir(), "balsa-kubelet-"));
 try {

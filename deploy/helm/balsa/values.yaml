@@ -16,7 +16,7 @@ fullnameOverride: ""
 # Three nodes tolerate one failure, and five tolerate two. Change it with `helm upgrade`.
 replicas: 3
 
-# The ID that `balsa status` shows. With it, pods with empty volumes never found a new cluster.
+# `cluster_id` from `balsa status --json`. With it, pods with empty volumes never found a new cluster.
 clusterId: ""
 # Founds a cluster although backup.to has backups of the cluster with this ID, which the pods log.
 newClusterAfter: ""
@@ -33,6 +33,11 @@ recover:
 
 # The chart refuses upgrades that can lose the quorum. This skips the checks in one Helm revision.
 skipChecksInRevision: 0
+
+# Lets Kubernetes itself refuse such changes, also from `helm rollback`, Argo CD and kubectl.
+# It needs Kubernetes 1.30, and the right to create ValidatingAdmissionPolicies and their bindings.
+admissionPolicy:
+  enabled: false
 
 # A node derives its memory quota from the memory limit.
 resources:

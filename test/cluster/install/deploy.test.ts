@@ -35,7 +35,7 @@ describe.skipIf(!hasPrograms({ helm: "kubernetes-helm" }, "conda-forge"))("the c
     );
     const objects = Bun.YAML.parse(text);
     const find = (kind: string) => objects.find((object) => object.kind === kind);
-    return { find, container: find("StatefulSet").spec.template.spec.containers[0] };
+    return { find, objects, container: find("StatefulSet").spec.template.spec.containers[0] };
   };
 
   test("passes only known flags and renders the alert rules, with every option on", () => {
@@ -64,6 +64,19 @@ describe.skipIf(!hasPrograms({ helm: "kubernetes-helm" }, "conda-forge"))("the c
     const { container } = render(["clusterId=ab12,newClusterAfter=cd34"]);
     const flags = readFlags(container.args.slice(1), FLAGS);
     expect([flags.get("cluster-id"), flags.get("new-cluster-after")]).toEqual(["ab12", "cd34"]);
+  });
+
+  test("puts every object in the namespace that the names of the peers contain", () => {
+    const all = "monitoring.enabled=true,serviceAccount.create=true,stopped=true,recover.pod=kv-0";
+    const rules = "monitoring.rules=deploy/monitoring/alerts.yaml";
+    const { objects } = render([all], "--namespace=123", "--set-file", rules);
+    expect(new Set(objects.map(({ metadata }) => metadata.namespace))).toEqual(new Set(["123"]));
+  });
+
+  test("gives a renamed cluster a job that the alerts select", () => {
+    const { spec } = render(["fullnameOverride=db,monitoring.enabled=true"]).find("ServiceMonitor");
+    const relabeling = { action: "replace", replacement: "db-balsa-peers", targetLabel: "job" };
+    expect(spec.endpoints[0].relabelings).toContainEqual(relabeling);
   });
 
   const renderFile = (values: object) => {
@@ -128,7 +141,13 @@ describe.skipIf(!hasPrograms({ helm: "kubernetes-helm" }, "conda-forge"))("the c
 
   test("renders without the values that --reuse-values omits after an earlier release", () => {
     const added = ["nameOverride", "fullnameOverride", "stopped", "recover", "serviceAccount"];
-    const unset = [...added, "skipChecksInRevision", "extraVolumes", "extraVolumeMounts"];
+    const unset = [
+      ...added,
+      "admissionPolicy",
+      "skipChecksInRevision",
+      "extraVolumes",
+      "extraVolumeMounts",
+    ];
     const { find } = render(unset.map((name) => `${name}=null`));
     expect(find("StatefulSet")).toEqual(render([]).find("StatefulSet"));
   });

@@ -1,6 +1,6 @@
 {{- /*
 Refuses changes that would lose the quorum or the data. The checks read the cluster, so they pass
-in `helm template`. The override names one revision, so that `--reuse-values` cannot carry it over.
+in `helm template`; see admission-policy.yaml. The override names one revision, so that `--reuse-values` cannot carry it over.
 */}}
 {{- if ne (int .Values.skipChecksInRevision) (int .Release.Revision) }}
 {{- $override := printf "To proceed anyway, add --set skipChecksInRevision=%d" (int .Release.Revision) }}
@@ -20,13 +20,22 @@ in `helm template`. The override names one revision, so that `--reuse-values` ca
 {{- end }}
 {{- end }}
 
-{{- /* A stopped or uninstalled cluster has only its volumes to show its size. */}}
-{{- $hasMoreVolumes := and (eq $running 0) (lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-%d" $name $replicas)) }}
-{{- if and (lt $replicas 3) (or (gt $running $replicas) $hasMoreVolumes) }}
+{{- /* The list of peers gives the size of a stopped cluster too. An uninstalled one has only its volumes. */}}
+{{- $size := 0 }}
+{{- range dig "spec" "template" "spec" "containers" list $current }}
+{{- if eq .name "balsa" }}
+{{- range .args }}{{ if hasPrefix "--peers=" . }}{{ $size = len (splitList "," .) }}{{ end }}{{ end }}
+{{- end }}
+{{- end }}
+{{- $hasMoreVolumes := and (not $current) (lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-%d" $name $replicas)) }}
+{{- if and (lt $replicas 3) (or (gt $size $replicas) $hasMoreVolumes) }}
 {{- fail (printf "scaling down to %d can lose the quorum, because members are not removed automatically below three. Remove them with `balsa members remove` first. %s" $replicas $override) }}
 {{- end }}
-{{- if gt (sub $running $replicas) 2 }}
-{{- fail (printf "scaling from %d to %d can lose the quorum. Scale down by at most two pods at a time. %s" $running $replicas $override) }}
+{{- if gt (sub $size $replicas) 2 }}
+{{- fail (printf "scaling from %d to %d can lose the quorum. Scale down by at most two pods at a time. %s" $size $replicas $override) }}
+{{- end }}
+{{- if and (gt $size $replicas) (eq $running 0) }}
+{{- fail (printf "scaling down a stopped cluster can lose the quorum, because it removes no members. Start it first. %s" $override) }}
 {{- end }}
 
 {{- /*

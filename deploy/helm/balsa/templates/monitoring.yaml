@@ -6,6 +6,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ include "balsa.name" . }}-metrics-user
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "balsa.labels" . | nindent 4 }}
 stringData:
   username: metrics
@@ -15,6 +16,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: {{ include "balsa.name" . | quote }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- merge (include "balsa.textMap" .Values.monitoring.labels | fromYaml) (include "balsa.labels" . | fromYaml) | toYaml | nindent 4 }}
 spec:
   selector:
@@ -27,6 +29,10 @@ spec:
       # A pod's address changes with every restart, and its name does not.
       relabelings:
         - { action: replace, sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance }
+        {{- if not (contains "balsa" (include "balsa.name" .)) }}
+        # The alerts select the jobs whose names contain balsa.
+        - { action: replace, replacement: {{ include "balsa.name" . }}-balsa-peers, targetLabel: job }
+        {{- end }}
       {{- if .Values.tls.enabled }}
       tlsConfig:
         serverName: {{ include "balsa.host" . }}
@@ -45,6 +51,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: {{ include "balsa.name" $ | quote }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- merge (include "balsa.textMap" $.Values.monitoring.labels | fromYaml) (include "balsa.labels" $ | fromYaml) | toYaml | nindent 4 }}
 spec:
   groups: {{- required "monitoring.rules must be the contents of a rule file: use --set-file" (fromYaml .).groups | toYaml | nindent 4 }}

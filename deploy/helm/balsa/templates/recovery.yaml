@@ -8,6 +8,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ printf "%s-%s" . $mode | quote }}
+  namespace: {{ quote $.Release.Namespace }}
   # Without the name label, the Services and the disruption budget do not select this pod.
   labels: {{- omit (include "balsa.labels" $ | fromYaml) "app.kubernetes.io/name" | toYaml | nindent 4 }}
 spec:

@@ -20,6 +20,7 @@ kind: Secret
 type: kubernetes.io/tls
 metadata:
   name: {{ include "balsa.tlsSecret" . | quote }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "balsa.labels" . | nindent 4 }}
   annotations:
     helm.sh/resource-policy: keep
@@ -50,6 +51,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ include "balsa.authSecret" . | quote }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "balsa.labels" . | nindent 4 }}
   annotations:
     helm.sh/resource-policy: keep

@@ -3,6 +3,7 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ include "balsa.serviceAccount" . | quote }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "balsa.labels" . | nindent 4 }}
   {{- with .Values.serviceAccount.annotations }}
   annotations: {{- include "balsa.textMap" . | nindent 4 }}

@@ -3,6 +3,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "balsa.name" . | quote }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "balsa.labels" . | nindent 4 }}
   {{- with .Values.service.annotations }}
   annotations: {{- include "balsa.textMap" . | nindent 4 }}
@@ -21,6 +22,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "balsa.name" . }}-peers
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "balsa.labels" . | nindent 4 }}
     app.kubernetes.io/component: peers
 spec:

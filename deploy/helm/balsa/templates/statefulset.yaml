@@ -7,6 +7,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ include "balsa.name" . | quote }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "balsa.labels" . | nindent 4 }}
 spec:
   replicas: {{ if .Values.stopped }}0{{ else }}{{ int .Values.replicas }}{{ end }}
