@@ -80,7 +80,7 @@ function playRound(stage: Stage, random: Seeded): void {
 }
 
 /**
- * Rolls a node back to a copy from `restarts` starts ago. Without any, only the leader can tell.
+ * Rolls a node back to a copy from `restarts` starts ago. With 0, only the leader detects it.
  * Simulated starts with the same incarnation look alike, so the other peers need two.
  */
 export function rollBack(stage: Stage, victim: SimulatedNode, restarts: 0 | 2): void {
