@@ -3,12 +3,12 @@ import { RequestError, type RequestErrorCode } from "../../model/errors";
 import { type Configuration, membersOf } from "../../model/types";
 import type { Logger } from "../runtime/logger";
 
-/**
- * The first alternative skips a refused handshake, which quotes the IDs of another cluster. The
- * lookahead skips a name that starts with digits, such as `1-eu`, and statements about the ID.
- */
-const MENTION =
-  /node \d+ belongs to cluster \w+, node \d+|\b(?:nodes (?:\d+, )*\d+ and|node) \d+(?![.-]*\w|\)| is already a member| (?:has the name|is named|is now named) )/g;
+/** A refused handshake quotes the IDs of another cluster, so it is matched whole and skipped. */
+const FOREIGN = /node \d+ belongs to cluster \w+, node \d+/;
+const IDS = /\b(?:nodes (?:\d+, )*\d+ and|node) \d+/;
+/** What follows the digits of a name such as `1-eu`, or an ID in a statement about that ID. */
+const KEEPS_DIGITS = /[.-]*\w|\)| is already a member| (?:has the name|is named|is now named) /;
+const MENTION = new RegExp(`${FOREIGN.source}|${IDS.source}(?!${KEEPS_DIGITS.source})`, "g");
 
 /** Replaces "node 5" with "node c", and "nodes 1 and 5" with "nodes a and c". */
 export function withNodeNames(message: string, configuration: Configuration): string {

@@ -36,10 +36,10 @@ describe.skipIf(!hasPrograms(PROGRAMS, "conda-forge"))("the chart's checks", () 
   }
 
   /** Applies the StatefulSet as Argo CD does. */
-  const apply = (values: string, flags = "") =>
-    shell(
-      `helm template ${CHART},${values} -s templates/statefulset.yaml | kubectl apply ${flags} -f -`,
-    );
+  const apply = (values: string, flags = "") => {
+    const render = `helm template ${CHART},${values} -s templates/statefulset.yaml`;
+    return shell(`${render} | kubectl apply ${flags} -f -`);
+  };
   const rehearse = (values: string) => apply(values, "--dry-run=server");
   const setStatus = (readyReplicas: number, currentReplicas: number, updateRevision = "1") => {
     const counts = { replicas: 7, readyReplicas, currentReplicas };
