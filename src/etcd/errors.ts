@@ -116,6 +116,21 @@ export function toEtcdError(error: RequestError): GrpcError {
   );
 }
 
+export const isDenial = ({ code }: RequestError): boolean =>
+  code === "forbidden" || code === "unauthenticated";
+
+/**
+ * Returns the `cancel_reason` of a watch. For a denial, etcd sends the text of a gRPC error in Go,
+ * and its client compares the whole text to decide whether to log in again.
+ */
+export function toCancelReason(error: RequestError): string {
+  const { code, message } = toEtcdError(error);
+  if (code === STATUS.PERMISSION_DENIED)
+    return `rpc error: code = PermissionDenied desc = ${message}`;
+  if (code === STATUS.UNAUTHENTICATED) return `rpc error: code = Unauthenticated desc = ${message}`;
+  return message;
+}
+
 /** Resolves to null if the lease or lock entry does not exist. */
 export const nullIfMissing = <Response>(response: Promise<Response>): Promise<Response | null> =>
   response.catch((error: unknown) => {

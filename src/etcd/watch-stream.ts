@@ -9,7 +9,7 @@ import { isEmptySpan, type KeySpan } from "../model/txn";
 import { type Revision, revision } from "../model/types";
 import type { WatchMessage } from "../model/watch";
 import type { Call } from "./calls";
-import { etcdError, toEtcdError } from "./errors";
+import { etcdError, isDenial, toCancelReason, toEtcdError } from "./errors";
 import { fromEtcdRevision, type Headers, toEtcdRevision } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
 import {
@@ -36,7 +36,9 @@ const UNREAD_MS = 250;
 /** An unread event is held both as a message and encoded. */
 const BUFFER_COPIES = 2;
 /** The watch ID of a response that concerns no watch, or all watches. */
-const NO_ID = -1;
+const NO_ID = -1n;
+/** A stream remembers this many compacted watches that its client has not canceled. */
+export const COMPACTED_IDS_MAX = 1_000;
 
 /** A queued response to which further revisions of a watch can be added. */
 interface Batch {
@@ -47,7 +49,9 @@ interface Batch {
 export class WatchStream {
   readonly #call: Call;
   readonly #headers: Headers;
-  readonly #watches = new Map<number, WatchedKeys>();
+  readonly #watches = new Map<bigint, WatchedKeys>();
+  /** As in etcd, the ID of a compacted watch stays in use until the client cancels it. */
+  readonly #compactedIds = new Set<bigint>();
   readonly #queue: WatchResponse[] = [];
   /** Bytes of events queued since the queue was last empty. */
   #queuedBytes = 0;
@@ -168,7 +172,10 @@ export class WatchStream {
 
   async #create(request: Message<"WatchCreateRequest">): Promise<void> {
     const refusal =
-      this.#validationError(request) ?? (await this.#authorizationError(watchedSpan(request)));
+      request.start_revision < 0
+        ? etcdError("compacted").message
+        : ((await this.#authorizationError(watchedSpan(request))) ??
+          this.#validationError(request));
     if (this.#isClosed) return;
     if (refusal !== null) {
       this.#send({ watch_id: NO_ID, created: true, canceled: true, cancel_reason: refusal });
@@ -181,8 +188,8 @@ export class WatchStream {
     const from = start > 0 ? fromEtcdRevision(Math.max(2, start)) : revisionAfter(current);
     const watched = new WatchedKeys(id, request, from);
     this.#watches.set(id, watched);
-    // After a disconnect, a client resumes after the revision in this header. It must therefore not
-    // be later than the first change that the client has yet to receive.
+    // etcd sends the current revision here. After a disconnect, the npm client `etcd3` resumes after
+    // this revision, so it would lose the past changes that it has yet to receive.
     this.#send({ watch_id: id, created: true }, revision(Math.min(current, from - 1)));
     if (this.#awaitingProgress.size > 0) this.#awaitingProgress.add(watched);
     this.#start(watched);
@@ -190,11 +197,13 @@ export class WatchStream {
 
   /** Returns why the request is invalid, or null if it is valid. */
   #validationError(request: Message<"WatchCreateRequest">): string | null {
-    if (request.start_revision < 0) return etcdError("compacted").message;
-    if (request.watch_id !== 0 && this.#watches.has(request.watch_id)) {
-      return "mvcc: duplicate watch ID provided on the WatchStream";
-    }
-    return isEmptySpan(watchedSpan(request)) ? "mvcc: watcher range is empty" : null;
+    if (isEmptySpan(watchedSpan(request))) return "mvcc: watcher range is empty";
+    const isDuplicate = request.watch_id !== 0n && this.#isInUse(request.watch_id);
+    return isDuplicate ? "mvcc: duplicate watch ID provided on the WatchStream" : null;
+  }
+
+  #isInUse(id: bigint): boolean {
+    return this.#watches.has(id) || this.#compactedIds.has(id);
   }
 
   /**
@@ -210,8 +219,7 @@ export class WatchStream {
       return null;
     } catch (error) {
       const failure = service.toClientError(error);
-      const isDenied = failure.code === "forbidden" || failure.code === "unauthenticated";
-      return isDenied ? toEtcdError(failure).message : null;
+      return isDenial(failure) ? toCancelReason(failure) : null;
     }
   }
 
@@ -219,9 +227,9 @@ export class WatchStream {
     return { timeoutMs: this.#call.service.node.status.readTimeoutMs(START_TIMEOUT_MS) };
   }
 
-  #freeId(): number {
+  #freeId(): bigint {
     do this.#lastId++;
-    while (this.#watches.has(this.#lastId));
+    while (this.#isInUse(this.#lastId));
     return this.#lastId;
   }
 
@@ -262,8 +270,7 @@ export class WatchStream {
       this.#fail(etcdError("stopped"));
     } else {
       this.#remove(watched);
-      const { message } = toEtcdError(error);
-      this.#send({ watch_id: watched.id, canceled: true, cancel_reason: message });
+      this.#send({ watch_id: watched.id, canceled: true, cancel_reason: toCancelReason(error) });
     }
   }
 
@@ -320,6 +327,11 @@ export class WatchStream {
 
   #endCompacted(watched: WatchedKeys, oldest = revision(0)): void {
     this.#remove(watched);
+    this.#compactedIds.add(watched.id);
+    for (const id of this.#compactedIds) {
+      if (this.#compactedIds.size <= COMPACTED_IDS_MAX) break;
+      this.#compactedIds.delete(id);
+    }
     const header = this.#headers.withoutRevision();
     this.#send({
       header,
@@ -329,10 +341,10 @@ export class WatchStream {
     });
   }
 
-  #cancel(id: number): void {
+  #cancel(id: bigint): void {
     const watched = this.#watches.get(id);
-    if (watched === undefined) return;
-    this.#remove(watched);
+    if (watched !== undefined) this.#remove(watched);
+    else if (!this.#compactedIds.delete(id)) return;
     this.#send({ watch_id: id, canceled: true });
   }
 

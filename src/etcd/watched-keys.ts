@@ -39,7 +39,7 @@ export class WatchedKeys {
   #toSkip = 0;
 
   constructor(
-    readonly id: number,
+    readonly id: bigint,
     readonly request: Message<"WatchCreateRequest">,
     next: Revision,
   ) {

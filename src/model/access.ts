@@ -13,7 +13,7 @@ import {
   type Role,
 } from "./account";
 import { ALL_KEYS, combineRights, covers, type EffectiveRights, intersect } from "./rights";
-import type { KeySpan } from "./txn";
+import type { KeySpan, Txn } from "./txn";
 import type { TxnSummary } from "./txn-summary";
 import { type AccountId, accountId, type Key, type LogIndex, logIndex, NO_ACCOUNT } from "./types";
 
@@ -151,6 +151,19 @@ export function mayUseLease(
 /** Whether the account's rights to this key let it use a lease that the key is attached to. */
 export const mayUseKey = (account: Principal, owner: Owner, key: Key): boolean =>
   (owner === null ? mayChange : mayWrite)(account, { key, end: null });
+
+/**
+ * Whether the transaction is only a put with etcd's `ignore_value` or `ignore_lease` of a writable
+ * key. As in etcd, that needs no read access, although it fails if the key is absent.
+ */
+export function mayPutPartially(rights: EffectiveRights, txn: Txn): boolean {
+  const { compares, failure, success } = txn;
+  const [put] = success;
+  if (compares.length > 0 || failure.length > 0 || success.length > 1) return false;
+  if (put?.op !== "put" || put.wantsPrevious) return false;
+  const isPartial = put.value === null || put.lease === null;
+  return isPartial && mayWrite(rights, { key: put.key, end: null });
+}
 
 /** Checks the keys of all branches, because the choice of a branch reveals something too. */
 export const mayTransact = (

@@ -63,6 +63,8 @@ export const LARGE_FRAME_LEVEL = LEVEL_6;
 export const WRITE_ORDER_LEVEL = LEVEL_6;
 /** The operation move. */
 export const MOVE_LEVEL = LEVEL_6;
+/** A put that keeps the value or the lease of its key needs no read access. */
+export const PARTIAL_PUT_RIGHTS_LEVEL = LEVEL_6;
 /** Removing an account frees its empty leases and sessions. */
 export const REMOVED_OWNER_LEVEL = LEVEL_6;
 /** The name of an account or role can be any text. */

@@ -1,5 +1,5 @@
 /** The rules for every kind of request. A kind without a row does not compile. */
-import { hasClusterRight, mayRead, mayTransact } from "./access";
+import { hasClusterRight, mayPutPartially, mayRead, mayTransact } from "./access";
 import { accessLevel } from "./account";
 import type { Command, TxnCommand, TxnResult } from "./command";
 import type { Outcome } from "./errors";
@@ -115,7 +115,8 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
   // Keys
   txn: {
     ...COMMAND,
-    right: (rights, { command }) => mayTransact(rights, summarize(command)),
+    right: (rights, { command }) =>
+      mayTransact(rights, summarize(command)) || mayPutPartially(rights, command),
     // Only the log can place a read between two writes.
     isRead: ({ command }) =>
       !command.isSingleKey && command.after === undefined && summarize(command).isReadOnly,

@@ -53,7 +53,7 @@ const REQUESTS: Partial<Record<MethodPath, object>> = {
 interface CallResponse {
   readonly cancel_reason?: string;
   readonly created?: boolean;
-  readonly watch_id?: number;
+  readonly watch_id?: bigint;
 }
 
 /** With `isUnaware`, calls go to a follower that has not applied the accounts yet. */
@@ -85,7 +85,7 @@ async function guarded(users: Readonly<Record<string, Partial<Rights>>>, isUnawa
         const responses = begin(stream(), context) as AsyncIterable<CallResponse>;
         for await (const { cancel_reason: reason, created, watch_id } of responses) {
           // Go's client reports why a watch is rejected only if it is never created.
-          return reason && created && watch_id === -1 ? reason : "passes";
+          return reason && created && watch_id === -1n ? reason : "passes";
         }
       }
       return "passes";
@@ -132,8 +132,32 @@ test("cancels an idle watch when its account is removed", async () => {
   const next = responses?.next();
   await Bun.sleep(1);
   await node.removeAccount("ann");
-  const cancel_reason = "etcdserver: permission denied";
+  const cancel_reason = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
   expect((await next)?.value).toMatchObject({ canceled: true, cancel_reason });
+});
+
+test("denies a watch with etcd's reason", async () => {
+  const { calls, signIn } = await guarded({ ann: {} });
+  async function* requests() {
+    yield complete("WatchRequest", { create_request: app });
+  }
+  const watch = calls["/etcdserverpb.Watch/Watch"]?.(requests(), await signIn("ann"));
+  const cancel_reason = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
+  expect(await Array.fromAsync(watch ?? [])).toMatchObject([{ watch_id: -1n, cancel_reason }]);
+});
+
+test("a put that keeps the value or the lease needs only write access", async () => {
+  const { calls, signIn } = await guarded({ ann: { write: ["app/"] as Key[] } });
+  const context = await signIn("ann");
+  const put = (request: object) =>
+    calls["/etcdserverpb.KV/Put"]?.(complete("PutRequest", { key: app.key, ...request }), context);
+  await expect(put({ ignore_value: true })).rejects.toThrow("key not found");
+  await put({});
+  for (const flag of [{ ignore_value: true }, { ignore_lease: true }]) {
+    expect((await put(flag))?.prev_kv).toBeNull();
+    await expect(put({ ...flag, prev_kv: true })).rejects.toThrow("permission denied");
+    await expect(put({ ...flag, key: Buffer.from("other") })).rejects.toThrow("permission denied");
+  }
 });
 
 test("a user signs in and has the account's rights until it is removed", async () => {

@@ -100,7 +100,7 @@ test("a watch that gives way is canceled, and its stream keeps the others", asyn
   other.send(FRAME.DATA, 0, 1, create);
   await until(() => holders("watches").length === 2);
   expect((await hog.answers(1, "WatchResponse")).messages.at(-1)).toMatchObject({
-    watch_id: 1,
+    watch_id: 1n,
     canceled: true,
     cancel_reason: "etcdserver: too many requests",
   });

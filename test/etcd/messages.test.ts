@@ -76,7 +76,7 @@ describe("protobuf", () => {
     expect(decode("LeaseRevokeRequest", Buffer.from(`${unknown}0807`, "hex"))).toEqual({ ID: 7n });
     expect(decode("WatchResponse", new Uint8Array(0))).toEqual({
       header: null,
-      watch_id: 0,
+      watch_id: 0n,
       created: false,
       canceled: false,
       compact_revision: 0,
@@ -110,7 +110,7 @@ describe("protobuf", () => {
   });
   test("refuses messages that are nested too deeply", () => {
     const lengthOf = ({ length }: Uint8Array) =>
-      length === 0 ? [0] : encode("WatchCancelRequest", { watch_id: length }).subarray(1);
+      length === 0 ? [0] : encode("WatchCancelRequest", { watch_id: BigInt(length) }).subarray(1);
     let message = new Uint8Array(0);
     for (let depth = 0; depth < DEPTH_MAX; depth += 2) {
       const operation = [0x22, ...lengthOf(message), ...message];
@@ -135,7 +135,7 @@ describe("the gateway's JSON", () => {
       { type: "PUT", kv },
       { type: "DELETE", kv: {} },
     ] as const;
-    expect(toJson("WatchResponse", { watch_id: 0, created: false, events, header: {} })).toEqual({
+    expect(toJson("WatchResponse", { watch_id: 0n, created: false, events, header: {} })).toEqual({
       header: {},
       events: [{ kv: { key: "YQ==", mod_revision: "2" } }, { type: "DELETE", kv: {} }],
     });

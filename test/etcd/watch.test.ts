@@ -1,6 +1,7 @@
 /** etcd's Watch service: the content and order of the responses on a stream. */
 import { afterEach, describe, expect, test } from "bun:test";
 import type { Draft } from "../../src/etcd/protocol/messages";
+import { COMPACTED_IDS_MAX } from "../../src/etcd/watch-stream";
 import { WatchedKeys } from "../../src/etcd/watched-keys";
 import { type Key, revision } from "../../src/model/types";
 import type { WatchSink } from "../../src/model/watch";
@@ -86,7 +87,7 @@ describe("a watch", () => {
     const stream = streamOn(world);
     await stream.create({ key: bytes("a"), prev_kv: true });
     expect(await stream.next()).toMatchObject({
-      watch_id: 0,
+      watch_id: 0n,
       created: true,
       header: { revision: 2 },
     });
@@ -152,13 +153,48 @@ describe("a watch", () => {
     await world.call("/etcdserverpb.KV/Compact", { revision: 3 });
     const stream = streamOn(world);
     await stream.create({ key: bytes("a"), start_revision: 2 });
-    expect(await stream.next()).toMatchObject({ watch_id: 0, created: true });
+    expect(await stream.next()).toMatchObject({ watch_id: 0n, created: true });
     const end = await stream.next();
-    expect(end).toMatchObject({ watch_id: 0, canceled: true, compact_revision: 3 });
+    expect(end).toMatchObject({ watch_id: 0n, canceled: true, compact_revision: 3 });
     expect([end.header?.revision, end.cancel_reason]).toEqual([0, undefined]);
     await stream.create({ key: bytes("a"), start_revision: 3 });
-    expect(await stream.next()).toMatchObject({ watch_id: 1, created: true });
+    expect(await stream.next()).toMatchObject({ watch_id: 1n, created: true });
     expect(await stream.nextEvent()).toBe("1 at 3: PUT a=2 c2 m3 v2");
+  });
+
+  test("that was compacted keeps its ID until the client cancels it", async () => {
+    const world = testEtcd();
+    for (const value of ["1", "2", "3"]) await world.put("a", value);
+    await world.call("/etcdserverpb.KV/Compact", { revision: 4 });
+    const stream = streamOn(world);
+    for (let id = 1; id <= COMPACTED_IDS_MAX + 1; id++) {
+      await stream.create({ key: bytes("a"), start_revision: 2, watch_id: BigInt(id) });
+      await stream.next();
+      expect((await stream.next()).compact_revision).toBe(4);
+    }
+    await stream.create({ key: bytes("a"), watch_id: 2n });
+    expect((await stream.next()).cancel_reason).toContain("duplicate watch ID");
+    // The stream has forgotten the first ID, and responds only once for the second.
+    for (const watch_id of [1n, 2n, 2n]) await stream.send({ cancel_request: { watch_id } });
+    expect(await stream.next()).toMatchObject({ watch_id: 2n, canceled: true });
+    await stream.create({ key: bytes("a"), watch_id: 2n });
+    expect(await stream.next()).toMatchObject({ watch_id: 2n, created: true });
+  });
+
+  test("keeps all 64 bits of its ID", async () => {
+    const world = testEtcd();
+    const stream = streamOn(world);
+    const ids = [2n ** 53n, 2n ** 53n + 1n, 2n ** 63n - 1n, -(2n ** 63n)];
+    for (const watch_id of ids) {
+      await stream.create({ key: bytes(`${watch_id}`), watch_id });
+      expect(await stream.next()).toMatchObject({ watch_id, created: true });
+    }
+    for (const watch_id of ids) {
+      await world.put(`${watch_id}`);
+      expect((await stream.next()).watch_id).toBe(watch_id);
+      await stream.send({ cancel_request: { watch_id } });
+      expect(await stream.next()).toMatchObject({ watch_id, canceled: true });
+    }
   });
 
   test("receives nothing before its start revision", async () => {
@@ -183,11 +219,11 @@ describe("a watch", () => {
   test("is cancelled on request, and rejected if invalid", async () => {
     const world = testEtcd();
     const stream = streamOn(world);
-    await stream.create({ key: bytes("a"), watch_id: 7 });
-    expect(await stream.next()).toMatchObject({ watch_id: 7, created: true });
-    await stream.create({ key: bytes("a"), watch_id: 7 });
+    await stream.create({ key: bytes("a"), watch_id: 7n });
+    expect(await stream.next()).toMatchObject({ watch_id: 7n, created: true });
+    await stream.create({ key: bytes("a"), watch_id: 7n });
     const twice = "mvcc: duplicate watch ID provided on the WatchStream";
-    const refused = { watch_id: -1, created: true, canceled: true };
+    const refused = { watch_id: -1n, created: true, canceled: true };
     expect(await stream.next()).toMatchObject({ ...refused, cancel_reason: twice });
     await stream.create({ key: bytes("b"), range_end: bytes("a") });
     const nowhere = "mvcc: watcher range is empty";
@@ -195,8 +231,8 @@ describe("a watch", () => {
     await stream.create({ key: bytes("a"), start_revision: -1 });
     const compacted = "etcdserver: mvcc: required revision has been compacted";
     expect(await stream.next()).toMatchObject({ ...refused, cancel_reason: compacted });
-    await stream.send({ cancel_request: { watch_id: 7 } });
-    expect(await stream.next()).toMatchObject({ watch_id: 7, canceled: true });
+    await stream.send({ cancel_request: { watch_id: 7n } });
+    expect(await stream.next()).toMatchObject({ watch_id: 7n, canceled: true });
     expect(world.node.watchCount).toBe(0);
   });
 });
@@ -291,7 +327,7 @@ test("a watch survives a half-close, and ends when the client disconnects", asyn
 
 test("a fragmented revision is sent once, even if the watch restarts in the middle", () => {
   const request = complete("WatchCreateRequest", { key: bytes("k"), fragment: true });
-  const watched = new WatchedKeys(0, request, revision(5));
+  const watched = new WatchedKeys(0n, request, revision(5));
   const parts = (["ab", "cd", "e"] as const).map((keys) => ({
     kind: "changes" as const,
     revision: revision(5),

@@ -12,14 +12,14 @@ import { FrameClient, framed, put, setting, settle, uint32 } from "./frame-clien
 const PUT = "KV/Put";
 const WATCH = "Watch/Watch";
 const watchOf = (id: number) =>
-  encode("WatchRequest", { create_request: { key: Buffer.from("k"), watch_id: id } });
+  encode("WatchRequest", { create_request: { key: Buffer.from("k"), watch_id: BigInt(id) } });
 
 /** Responds to a put with the length of its value, and to a watch request with its ID. */
 const echo: Calls = {
   "/etcdserverpb.KV/Put": async ({ value }) => ({ header: { revision: value.length } }),
   "/etcdserverpb.Watch/Watch": async function* (requests) {
     for await (const { create_request } of requests) {
-      yield { watch_id: create_request?.watch_id ?? -1, created: true };
+      yield { watch_id: create_request?.watch_id ?? -1n, created: true };
     }
   },
 };
@@ -199,12 +199,12 @@ describe("a streaming call", () => {
     expect(await client.frameNames()).toEqual(["SETTINGS 0", "WINDOW_UPDATE 0", "SETTINGS 0"]);
     client.send(FRAME.DATA, 0, 1, Buffer.concat([framed(watchOf(4)), framed(watchOf(5))]));
     expect((await client.answers(1, "WatchResponse")).messages).toMatchObject([
-      { watch_id: 4 },
-      { watch_id: 5 },
+      { watch_id: 4n },
+      { watch_id: 5n },
     ]);
     client.send(FRAME.DATA, FLAG.END_STREAM, 1, framed(watchOf(6)));
     expect(await client.answers(1, "WatchResponse")).toMatchObject({
-      messages: [{ watch_id: 6 }],
+      messages: [{ watch_id: 6n }],
       status: STATUS.OK,
     });
   });

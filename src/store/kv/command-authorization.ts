@@ -13,13 +13,14 @@ import type { Principal } from "../../model/access";
 import {
   hasClusterRight,
   mayChange,
+  mayPutPartially,
   mayShareLease,
   mayTransact,
   mayUseLease,
   mayWrite,
   OPERATOR,
 } from "../../model/access";
-import { SINGLE_KEY_RIGHTS_LEVEL } from "../../model/levels";
+import { PARTIAL_PUT_RIGHTS_LEVEL, SINGLE_KEY_RIGHTS_LEVEL } from "../../model/levels";
 import { spanOfPrefix } from "../../model/txn";
 import { summarize } from "../../model/txn-summary";
 import { type AccountId, type Key, type LeaseId, NO_ACCOUNT } from "../../model/types";
@@ -48,7 +49,10 @@ export function isAllowed(
       const summary = summarize(
         state.level >= SINGLE_KEY_RIGHTS_LEVEL ? fromLongForm(command) : command,
       );
-      if (!mayTransact(account, summary)) return false;
+      const hasRights =
+        mayTransact(account, summary) ||
+        (state.level >= PARTIAL_PUT_RIGHTS_LEVEL && mayPutPartially(account, command));
+      if (!hasRights) return false;
       return summary.leases.length === 0 || mayUseAll(state, account, summary.leases);
     }
     case "revoke":

@@ -18,7 +18,7 @@ const calls: Calls = {
   "/etcdserverpb.KV/Range": async ({ limit }) => ({ kvs: [{ value: new Uint8Array(limit) }] }),
   "/etcdserverpb.Watch/Watch": async function* (requests) {
     for await (const { create_request } of requests) {
-      yield { watch_id: create_request?.watch_id ?? -1, created: true };
+      yield { watch_id: create_request?.watch_id ?? -1n, created: true };
     }
   },
 };

@@ -3,7 +3,12 @@ import { describe, expect, test } from "bun:test";
 import type { Account, Rights } from "../../../src/model/account";
 import type { Command } from "../../../src/model/command";
 import { textToKey } from "../../../src/model/key";
-import { HISTORY_LEVEL, OWNER_LEVEL, REMOVED_OWNER_LEVEL } from "../../../src/model/levels";
+import {
+  HISTORY_LEVEL,
+  OWNER_LEVEL,
+  PARTIAL_PUT_RIGHTS_LEVEL,
+  REMOVED_OWNER_LEVEL,
+} from "../../../src/model/levels";
 import { ALWAYS, IF_ABSENT, setTxn } from "../../../src/model/single-key";
 import { accountId, leaseId, NO_LEASE } from "../../../src/model/types";
 import { IDEMPOTENCY_LIMITS } from "../../../src/store/kv/idempotency";
@@ -115,6 +120,35 @@ describe("a lease", () => {
     for (const key of ["w/1", "w/2"]) expect(as(writeOnly, attach(key)).kind).toBe("txn");
     expect(as(writeOnly, set("w/3", null, LEASE, IF_ABSENT))).toMatchObject(FORBIDDEN);
     expect(as(writeOnly, attach("a/1"))).toMatchObject(FORBIDDEN);
+  });
+
+  test("accepts a put that keeps the value from a write-only account from level 6 on", () => {
+    const { as, raise } = cluster();
+    const key = textToKey("w/1");
+    const put = { op: "put", key, value: null, lease: LEASE, wantsPrevious: false } as const;
+    const txn = {
+      op: "txn",
+      idempotencyKey: null,
+      compares: [],
+      success: [put],
+      failure: [],
+    } as const;
+    as(writeOnly, grant());
+    as(writeOnly, set("w/1", null));
+    expect(as(writeOnly, txn)).toMatchObject(FORBIDDEN);
+    raise(PARTIAL_PUT_RIGHTS_LEVEL);
+    expect(as(writeOnly, txn)).toMatchObject({ changes: 1 });
+    const compare = { key, end: null, target: "version", relation: "equal", operand: 2 } as const;
+    const remove = { op: "delete", key, end: null, wantsPrevious: false } as const;
+    as(unrelated, grant(null, leaseId(1)));
+    for (const more of [
+      { compares: [compare] },
+      { failure: [remove] },
+      { success: [put, { ...remove, key: textToKey("a/1") }] },
+      { success: [{ ...put, lease: leaseId(1) }] },
+    ]) {
+      expect(as(writeOnly, { ...txn, ...more })).toMatchObject(FORBIDDEN);
+    }
   });
 });
 
