@@ -1,12 +1,13 @@
 /** Handlers of etcd's KV service. Every read becomes a range, and every write a transaction. */
 
 import type { TxnResult } from "../model/command";
+import { RequestError } from "../model/errors";
 import { bytesToKey } from "../model/key";
 import type { Consistency, ReadContext } from "../model/request";
 import { deleteTxn, setTxn } from "../model/single-key";
 import type { Txn } from "../model/txn";
 import { summarize } from "../model/txn-summary";
-import type { Call, Handlers } from "./calls";
+import { type Call, type Handlers, timeLeftMs } from "./calls";
 import { etcdError, withErrors } from "./errors";
 import { bytesToValue, fromEtcdLease, fromEtcdRevision, NO_KEYS, toKeySpan } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
@@ -59,12 +60,25 @@ async function put(request: Message<"PutRequest">, call: Call): Promise<Draft<"P
   assertPut(request);
   const { ignore_lease, ignore_value, key, lease, prev_kv, value } = request;
   if (ignore_lease || ignore_value || prev_kv) {
-    const { header, responses } = await transactOne({ request_put: request }, call);
+    const { header, responses } = await transactOne({ request_put: request }, call).catch(
+      async (error: unknown) => {
+        // Outside a transaction, etcd reports a missing lease before a missing key.
+        const isKeyMissing = error instanceof RequestError && error.code === "key_not_found";
+        if (isKeyMissing && lease !== 0n) await assertLeaseExists(lease, call);
+        throw error;
+      },
+    );
     return { header, prev_kv: responses?.[0]?.response_put?.prev_kv };
   }
   const txn = setTxn(bytesToKey(key), bytesToValue(value), undefined, fromEtcdLease(lease));
   const { revision } = await commit(txn, key.length + value.length, call);
   return { header: call.headers.at(revision) };
+}
+
+async function assertLeaseExists(id: bigint, call: Call): Promise<void> {
+  const query = { lease: fromEtcdLease(id), keysMax: 0, consistency: "linearizable" } as const;
+  const { release } = await call.send({ kind: "lease", ...query });
+  release?.();
 }
 
 async function deleteRange(
@@ -124,13 +138,18 @@ async function compact(
   call: Call,
 ): Promise<Draft<"CompactionResponse">> {
   const revision = fromEtcdRevision(Math.max(1, request.revision));
+  const command = { op: "compact", idempotencyKey: null, revision } as const;
+  // The read below needs no right, and its error must not come before a denial.
+  const { context, credentials, service } = call;
+  const timeoutMs = timeLeftMs(service, context);
+  await service.authorize(credentials, { kind: "compact", command }, { timeoutMs });
+  if (request.revision < 0) throw etcdError("compacted");
   if (revision > 0) {
     // Unlike Balsa, etcd refuses to repeat a compaction: the previous revision must still exist.
     const previous = { ...NO_KEYS, revision: fromEtcdRevision(request.revision - 1) };
     const read = call.send({ kind: "range", consistency: "linearizable", ...previous });
     await withErrors(read, FUTURE_REVISION);
   }
-  const command = { op: "compact", idempotencyKey: null, revision } as const;
   const compacted = await withErrors(call.send({ kind: "compact", command }), FUTURE_REVISION);
   return { header: call.headers.at(compacted.revision) };
 }

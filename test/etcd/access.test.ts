@@ -160,6 +160,13 @@ test("a put that keeps the value or the lease needs only write access", async ()
   }
 });
 
+test("denies a compaction before it checks the revision", async () => {
+  const { calls, signIn } = await guarded({ ann: {} });
+  const request = complete("CompactionRequest", { revision: 1_000 });
+  const compacted = calls["/etcdserverpb.KV/Compact"]?.(request, await signIn("ann"));
+  await expect(compacted).rejects.toThrow("permission denied");
+});
+
 test("a user signs in and has the account's rights until it is removed", async () => {
   const prefixes = ["app/"] as Key[];
   const { call, calls, refusal, signIn } = await guarded({

@@ -164,3 +164,16 @@ describe("a delete", () => {
     expect(kvTexts((await range("a")).kvs)).toEqual(["a=new c7 m7 v1"]);
   });
 });
+
+test("a put that keeps the value reports a missing lease before a missing key", async () => {
+  const { call, refusal } = testEtcd();
+  const put = { key: bytes("a"), ignore_value: true, lease: 7n };
+  expect(await refusal("/etcdserverpb.KV/Put", put)).toEndWith("requested lease not found");
+  await call("/etcdserverpb.Lease/LeaseGrant", { ID: 7n, TTL: 60 });
+  expect(await refusal("/etcdserverpb.KV/Put", put)).toEndWith("key not found");
+});
+
+test("a negative revision counts as compacted", async () => {
+  const error = await testEtcd().refusal("/etcdserverpb.KV/Compact", { revision: -1 });
+  expect(error).toEndWith("required revision has been compacted");
+});
