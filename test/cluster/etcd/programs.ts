@@ -13,7 +13,11 @@ export class Etcd {
   readonly #folder = mkdtempSync(join(tmpdir(), "balsa-etcd-"));
   readonly #members: Bun.Subprocess[] = [];
 
-  constructor(size = 1) {
+  /** `command` is the program, with any further flags. */
+  constructor(
+    size = 1,
+    private readonly command: readonly string[] = ["etcd"],
+  ) {
     this.ports = Array.from({ length: size }, freePort);
   }
 
@@ -35,7 +39,9 @@ export class Etcd {
         ...["--listen-client-urls", client, "--advertise-client-urls", client],
         ...["--listen-peer-urls", peer],
       ];
-      this.#members.push(Bun.spawn(["etcd", ...flags], { stdio: ["ignore", "ignore", "ignore"] }));
+      this.#members.push(
+        Bun.spawn([...this.command, ...flags], { stdio: ["ignore", "ignore", "ignore"] }),
+      );
     }
     await eventually("etcd to be healthy", EVENT_MS_MAX, async () => {
       const health = await Promise.all(this.ports.map((port) => fetch(`${urlAt(port)}/health`)));
