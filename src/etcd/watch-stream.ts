@@ -188,8 +188,8 @@ export class WatchStream {
     const from = start > 0 ? fromEtcdRevision(Math.max(2, start)) : revisionAfter(current);
     const watched = new WatchedKeys(id, request, from);
     this.#watches.set(id, watched);
-    // etcd sends the current revision here. After a disconnect, the npm client `etcd3` resumes after
-    // this revision, so it would lose the past changes that it has yet to receive.
+    // etcd sends the current revision here. After a disconnect, the npm client `etcd3` resumes
+    // after this revision, so it would lose the past changes that it has yet to receive.
     this.#send({ watch_id: id, created: true }, revision(Math.min(current, from - 1)));
     if (this.#awaitingProgress.size > 0) this.#awaitingProgress.add(watched);
     this.#start(watched);

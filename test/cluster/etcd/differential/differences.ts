@@ -10,7 +10,7 @@ export interface Span {
 /** One request, and the replies of both servers. */
 export interface Exchange {
   readonly caller: string;
-  /** `events` are the later responses of one watch, and `progress` responds to a progress request. */
+  /** `events` are the later responses of one watch, and `progress` those to progress requests. */
   readonly method: Method | "events" | "progress";
   readonly request: Request;
   readonly etcd: Reply;

@@ -29,8 +29,8 @@ export const ALL_KEYS = { key: bytes("\0"), range_end: bytes("\0") };
 const READ = { request_range: { key: bytes("a") } };
 
 /**
- * Requests that are not drawn at random, because they are large or rare, or because their difference
- * could leave the servers in different states. They run on an empty store.
+ * Requests that are not drawn at random, because they are large or rare, or because their
+ * difference could leave the servers in different states. They run on an empty store.
  */
 export const FIXED_CALLS: readonly Call[] = [
   ["Compact", { revision: 1 }],
