@@ -83,7 +83,7 @@ describe.skipIf(!hasEtcd)("compared with etcd 3.5", () => {
     "a wrong revision": [
       "Txn",
       "Txn",
-      (reply) => ({ ...reply, header: reply.header && { ...reply.header, revision: "1" } }),
+      (reply) => (reply.header ? { ...reply, header: { ...reply.header, revision: "1" } } : reply),
     ],
     "another error text": [
       "AuthEnable",
