@@ -1,6 +1,6 @@
 /** Opens the places where backups are stored, to write, list, restore or verify one. */
 import { createHash } from "node:crypto";
-import { statSync } from "node:fs";
+import { type Stats, statSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { isIP } from "node:net";
 import { hostname, tmpdir } from "node:os";
@@ -129,9 +129,12 @@ const openFile = (path: string): ScratchFile => ({
   async [Symbol.asyncDispose]() {},
 });
 
-const isBackup = (start: Uint8Array): boolean =>
-  Buffer.from(start).indexOf(SNAPSHOT_FORMAT.magic) === 0 ||
-  isBoltFile({ size: () => start.length, read: (at, length) => start.subarray(at, at + length) });
+function isBackup(start: Uint8Array): boolean {
+  if (Buffer.from(start).indexOf(SNAPSHOT_FORMAT.magic) === 0) return true;
+  // Compression can leave bbolt's magic number in place, but not the page number 0 before it.
+  const read = (at: number, length: number) => start.subarray(at, at + length);
+  return start[0] === 0 && isBoltFile({ size: () => start.length, read });
+}
 
 /** A node's snapshot looks like a backup, but lacks the writes in the node's log. */
 function refuseDataDirectory(names: readonly string[]): void {
@@ -165,7 +168,11 @@ async function openBackup(path: string, options: DownloadOptions): Promise<Opene
     return openBackup(chooseLatest(path, backups).path, options);
   };
   if (typeof location === "string") {
-    return isDirectory(path) ? openLatest() : openContents(openFile(path), options);
+    const stats = readStats(path);
+    if (stats?.isFIFO()) {
+      throw new StartupError("data_unreadable", `${path} is a pipe; save it to a file first`);
+    }
+    return stats?.isDirectory() ? openLatest() : openContents(openFile(path), options);
   }
   const access = readS3Access(options.environment);
   if (location.path === "" || location.path.endsWith("/")) return openLatest();
@@ -182,12 +189,12 @@ async function openBackup(path: string, options: DownloadOptions): Promise<Opene
 const unreadable = (what: string, error: unknown): StartupError =>
   new StartupError("data_unreadable", `${what}: ${error instanceof Error ? error.message : error}`);
 
-function isDirectory(path: string): boolean {
+function readStats(path: string): Stats | null {
   try {
-    return statSync(path).isDirectory();
+    return statSync(path);
   } catch {
     // The loader of backups reports why the file cannot be read.
-    return false;
+    return null;
   }
 }
 
@@ -251,7 +258,7 @@ export async function openRestore(
   };
   const opened = openBackup(path, { environment: process.env, folder, onProgress, warn });
   // A node must still restart after the backup that it has restored is gone.
-  return hasData && !isDirectory(path) ? opened.catch(openLazily) : opened;
+  return hasData && !readStats(path)?.isDirectory() ? opened.catch(openLazily) : opened;
 }
 
 /** Restores a backup in memory. Throws if a node could not restore it. */

@@ -1,6 +1,7 @@
 /** Backups and etcd snapshots in compressed files and archives. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { deflateSync, gzipSync, zstdCompressSync } from "node:zlib";
@@ -57,6 +58,23 @@ describe("a compressed file", () => {
     ["three layers", (bytes) => gzipSync(gzipSync(gzipSync(bytes)))],
   ])("is restored: %s", async (_, compress) => {
     for (const file of [backup, snapshot]) expect(await verify(compress(file))).toEqual(expected);
+  });
+
+  test("is restored if it has bbolt's magic number where a snapshot does", async () => {
+    // zstd copies data that it cannot compress, so a real file can have the magic number there.
+    const skippableFrame = Buffer.from(snapshot.subarray(0, 32));
+    skippableFrame.writeUInt32LE(0x184d2a50, 0);
+    skippableFrame.writeUInt32LE(24, 4);
+    const file = Buffer.concat([skippableFrame, zstdCompressSync(snapshot)]);
+    expect(await verify(file)).toEqual(expected);
+  });
+
+  test("in a pipe is not called damaged", async () => {
+    const path = join(root, "pipe");
+    expect(Bun.spawnSync(["mkfifo", path]).exitCode).toBe(0);
+    // Without a writer, opening the pipe would block.
+    await using _writer = await open(path, "r+");
+    await expect(verifyBackup(path, {}, () => {})).rejects.toThrow("is a pipe; save it to a file");
   });
 
   test.each<[RegExp, Uint8Array]>([
@@ -133,6 +151,12 @@ describe.skipIf(!hasPrograms({ tar: "tar", zip: "zip" }))("an archive", () => {
   ])("is refused: %p", (cause, command, contents) =>
     expect(verify(pack(command, contents))).rejects.toThrow(cause),
   );
+
+  test.each(["gnu", "pax"])("with a sparse file in the format %s names the cause", (format) => {
+    const command = `truncate -s 8M db && tar cSf ../archive.out --format=${format} .`;
+    const archive = pack(command, { db: snapshot, older: backup });
+    return expect(verify(archive)).rejects.toThrow("tar: it contains a sparse file; unpack");
+  });
 
   test("with too many entries is refused", () => {
     const entry = pack("tar cf ../archive.out a", { a: Buffer.alloc(0) }).subarray(0, 512);

@@ -13,6 +13,9 @@ const FIELDS = {
 const REGULAR_TYPES = ["", "0", "7"];
 /** Entries that describe the next one: pax attributes, and GNU's long name. */
 const [PAX, LONG_NAME] = ["x", "L"];
+/** A sparse file is stored without its holes. It has this type, or pax attributes. */
+const SPARSE = "S";
+const SPARSE_ATTRIBUTE = /^\d+ GNU\.sparse\./m;
 const ATTRIBUTES_BYTES_MAX = 64 * 1024;
 
 export function listTar(file: SourceFile): readonly Member[] {
@@ -24,6 +27,7 @@ export function listTar(file: SourceFile): readonly Member[] {
     checkEntryCount(count);
     checkHeader(header);
     const type = readText(header.subarray(...FIELDS.type));
+    if (type === SPARSE) refuseSparseFile();
     const size = next.size === undefined ? readSize(header) : Number(next.size);
     const data = sliceOf(file, at + BLOCK_BYTES, size);
     at += BLOCK_BYTES * (1 + Math.ceil(size / BLOCK_BYTES));
@@ -34,12 +38,18 @@ export function listTar(file: SourceFile): readonly Member[] {
     next = {};
     if (type !== PAX && type !== LONG_NAME) continue;
     const text = readText(data.read(0, ATTRIBUTES_BYTES_MAX));
+    if (type === PAX && SPARSE_ATTRIBUTE.test(text)) refuseSparseFile();
     next =
       type === PAX
         ? { name: /^\d+ path=(.*)$/m.exec(text)?.[1], size: /^\d+ size=(\d+)$/m.exec(text)?.[1] }
         : { name: text };
   }
   return members;
+}
+
+/** The file may be etcd's database. Skipping it could select an older snapshot beside it. */
+function refuseSparseFile(): never {
+  throw new Error("it contains a sparse file; unpack it first");
 }
 
 const readText = (bytes: Uint8Array): string =>
