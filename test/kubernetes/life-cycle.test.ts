@@ -94,8 +94,9 @@ async function expectAllWrites(count: number): Promise<void> {
   for (const url of urls(count)) expect(await traffic.missingAt(url)).toEqual([]);
 }
 
+/** Reads the pod that a rollout replaces first, even if no pod is ready. */
 const expectLog = (text: string) =>
-  untilPasses(async () => expect(await kubectl("logs balsa-0")).toContain(text));
+  untilPasses(async () => expect(await kubectl("logs balsa-2")).toContain(text));
 
 let hasFailed = false;
 

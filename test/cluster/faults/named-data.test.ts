@@ -14,7 +14,8 @@ async function mountLate(nodes: NamedNodes): Promise<void> {
   cpSync(join(nodes.folder, "z"), join(nodes.folder, "a"), { recursive: true });
   nodes.start("b", "ab");
   expect(await nodes.node("a").exitCode(EVENT_MS_MAX)).toBe(2);
-  expect(nodes.node("a").log()).toContain("was empty when this node started");
+  // The node notices the data while it waits, or at the latest when it is about to found a cluster.
+  expect(nodes.node("a").log()).toMatch(/belongs to z, not to a|was empty when this node started/);
   const identityOf = (name: string) => readFileSync(join(nodes.folder, name, "identity.balsa"));
   expect(identityOf("a")).toEqual(identityOf("z"));
 }
