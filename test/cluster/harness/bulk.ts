@@ -74,7 +74,9 @@ export async function digestOf(cluster: Cluster, node: NodeProcess) {
   let keys = 0;
   let revision = 0;
   await readAll(cluster, node, (page) => {
-    hash.update(JSON.stringify(page.items));
+    // A remaining TTL depends on the moment of the read. The state hash covers the expiry times.
+    const items = page.items.map((item) => ({ ...item, expires_in_ms: "expires_in_ms" in item }));
+    hash.update(JSON.stringify(items));
     keys += page.items.length;
     revision = page.revision;
   });
