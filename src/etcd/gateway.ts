@@ -8,7 +8,7 @@ import { hasLazyField } from "../base/sequence";
 import { BodyWriter } from "../base/streams";
 import { Turns } from "../base/turns";
 import { type CallContext, GrpcError, STATUS } from "../grpc/calls";
-import { DEADLINE_EXCEEDED, parseGrpcTimeout } from "../grpc/grpc-fields";
+import { DEADLINE_EXCEEDED, parseGrpcTimeout } from "../grpc/deadline";
 import { MalformedMessage } from "../grpc/schema";
 import { CHUNK_LENGTH, SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../model/limits";
 import { challengeFor } from "../service/auth/challenge";

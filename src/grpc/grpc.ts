@@ -16,15 +16,8 @@ import {
   type Streaming,
   type Unary,
 } from "./calls";
-import {
-  DEADLINE_EXCEEDED,
-  httpStatus,
-  parseGrpcTimeout,
-  RESPONSE_HEADERS,
-  SUCCESS,
-  statusOnly,
-  trailers,
-} from "./grpc-fields";
+import { DEADLINE_EXCEEDED, parseGrpcTimeout } from "./deadline";
+import { httpStatus, RESPONSE_HEADERS, SUCCESS, statusOnly, trailers } from "./grpc-fields";
 import { DEFAULT_WINDOW, ERROR } from "./h2/frames";
 import type { RequestFields } from "./h2/request-fields";
 import type { Http2Stream, StreamHandler } from "./h2/stream";
