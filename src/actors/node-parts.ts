@@ -298,7 +298,7 @@ function clusterParts(options: NodeSettings, host: RaftHost, events: NodeEvents)
     view,
     membership,
     rounds: new RoundClock(clock),
-    timings: new RequestTimings(clock, logger),
+    timings: new RequestTimings(clock, logger, options.watch?.timings),
     time,
     revisionTimes: new RevisionTimes({ clock, file, host, logger, projection, time }),
     lag: new ReplicationLag({ clock, electionTimeoutMs, host, limits, projection }),

@@ -40,6 +40,7 @@ import { txnRoutes } from "./keys/txn-routes";
 import { healthRoutes } from "./monitoring/health-routes";
 import { HttpMetrics } from "./monitoring/http-metrics";
 import { inspectionRoutes } from "./monitoring/inspection-routes";
+import { recordRoutes } from "./monitoring/record-routes";
 import { usageRoutes } from "./monitoring/usage-routes";
 import { openApiRoutes } from "./openapi";
 import { watchRoutes } from "./watches/routes";
@@ -189,6 +190,7 @@ export function createApi(service: Service, options: ApiOptions) {
     .use(accessRoutes(service, replies))
     .use(storageRoutes(service, replies))
     .use(inspectionRoutes(monitor, service, replies))
+    .use(recordRoutes(monitor, service, replies))
     .use(usageRoutes(service, replies))
     .use(dashboardRoutes(addresses, replies, options.staticFiles))
     .use(healthRoutes(service, replies));

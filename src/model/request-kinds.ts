@@ -247,6 +247,7 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
   log: { ...READ, right: canReadEverything },
   hash: { ...READ, right: canReadEverything },
   defragment: { ...READ, right: canOperate },
+  settings: { ...READ, right: canOperate },
   inspect: { ...READ, right: canReadTotals },
   // Their responses contain only the keys and accounts that the caller may see.
   usage: { ...READ, right: canReadTotals },

@@ -138,6 +138,8 @@ export type ServiceRequest =
     }
   /** Checks the right to see metrics and diagnostics, which the front end then reads itself. */
   | { readonly kind: "inspect" }
+  /** Checks the right to see the node's flags, which the front end then reads itself. */
+  | { readonly kind: "settings" }
   /** The budgets of this node, each with its `limit` largest holders. */
   | { readonly kind: "budgets"; readonly limit: number }
   /** Only checks the right, because there is nothing to defragment. */
@@ -198,6 +200,7 @@ interface OwnResponses {
   addMember: { readonly member: MemberStatus; readonly isSettled: boolean };
   updateMember: MemberStatus;
   inspect: null;
+  settings: null;
   usage: UsageReport;
   budgets: BudgetReport;
   defragment: null;

@@ -54,7 +54,8 @@ interface TrackOptions<Context, Event> {
   readonly chart: string | null;
   readonly describer: MachineDescriber<Context, Event>;
   nowMs(): number;
-  record(fields: TransitionFields): Transition;
+  /** Returns null if the machine flaps. */
+  record(fields: TransitionFields): Transition | null;
 }
 
 export class MachineTracker<Context, Event> {
@@ -63,8 +64,9 @@ export class MachineTracker<Context, Event> {
   /** Path of the current state. */
   #path = "";
   #sinceMs = 0;
-  /** The last recorded transition and the context after it. */
-  #last: { readonly transition: Transition; readonly context: Context } | null = null;
+  /** The last significant change and the context after it. `seq` is null while it flaps. */
+  #last: { readonly to: string; readonly seq: number | null; readonly context: Context } | null =
+    null;
 
   constructor(options: TrackOptions<Context, Event>) {
     this.#options = options;
@@ -94,7 +96,7 @@ export class MachineTracker<Context, Event> {
     const to = describer.displayPath?.(path) ?? path;
     if (!isChanged && to === this.#path) return null;
     const [last, after] = [this.#last, state.context];
-    const from = last?.transition.to ?? null;
+    const from = last?.to ?? null;
     const timeInStateMs = this.inStateMs;
     const change = { from, to, cause, before: before?.context ?? null, after, timeInStateMs };
     this.#path = to;
@@ -107,13 +109,13 @@ export class MachineTracker<Context, Event> {
       describer.reason(change),
     ];
     const transition = record({ machine, from, event, to, index, reason });
-    this.#last = { transition, context: after };
+    this.#last = { to, seq: transition?.seq ?? null, context: after };
     return transition;
   }
 
   /** Records that the machine has stopped. */
   end(event: string, reason: string): void {
-    const from = this.#last?.transition.to ?? null;
+    const from = this.#last?.to ?? null;
     const { machine, record, describer } = this.#options;
     const index = this.#state && describer.index(this.#state.context);
     if (from !== null) record({ machine, from, event, to: null, index, reason });
@@ -121,13 +123,13 @@ export class MachineTracker<Context, Event> {
 
   describe(): JsonFields {
     const { chart, machine, describer } = this.#options;
-    const transition = this.#last?.transition;
+    const last = this.#last;
     return {
       machine,
       chart,
       state: this.#path,
       in_state_ms: Math.round(this.inStateMs),
-      seq: transition?.to === this.#path ? transition.seq : null,
+      seq: last?.to === this.#path ? last.seq : null,
       context: this.#state === null ? {} : describer.facts(this.#state.context),
     };
   }

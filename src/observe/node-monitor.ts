@@ -21,6 +21,7 @@ import { DeletedFiles } from "./deleted-files";
 import { summarizeRecovery } from "./describers/recovery";
 import { Journal } from "./journal";
 import { LiveSampler } from "./live";
+import { LoadHistory } from "./load-history";
 import type { JsonFields } from "./machine-tracker";
 import { MessageCounts } from "./message-counts";
 import { type ExitEvent, Recorder } from "./recorder";
@@ -29,11 +30,21 @@ import { SelfReplacements } from "./self-replacements";
 import { StallDetector } from "./stall-detector";
 import { RecentTransitions, TransitionCursor, type TransitionFilter } from "./transitions";
 import { type Subscription, Watchers } from "./watchers";
-import type { HealthInputs } from "./why/evidence";
+import type { HealthInputs, ProgressInputs } from "./why/evidence";
 import { describeExposure, type Reachability } from "./why/exposure";
 import { explain, type HealthReport } from "./why/why";
 
+/** A flag of the node. */
+export interface Setting {
+  readonly name: string;
+  /** Null if it is a secret. A default can be a description, such as `none`. */
+  readonly value: string | null;
+  readonly isDefault: boolean;
+}
+
 export interface NodeMonitorOptions {
+  /** The version and the flags of the program. Absent in a simulated node. */
+  readonly program?: { readonly version: string; readonly settings: readonly Setting[] };
   /** Absent if the node has no client ports. */
   readonly reach?: Reachability;
   readonly identity: Identity;
@@ -67,6 +78,7 @@ export class NodeMonitor {
   readonly #watchers: Watchers;
   readonly #stallDetector: StallDetector;
   readonly #live: LiveSampler;
+  readonly #load: LoadHistory;
   readonly #replacements: SelfReplacements;
   readonly #deletedFiles: DeletedFiles;
   /** Public because the metrics report their expiry. */
@@ -84,11 +96,13 @@ export class NodeMonitor {
     this.#journal = journal;
     const found = journal?.takeLoaded() ?? [];
     for (const transition of found) this.#recent.add(transition);
+    this.#load = new LoadHistory(clock, this.requests);
     this.#recorder = new Recorder({
       node: identity.nodeId,
       recovery: summarizeRecovery(identity, recovered, found),
       recent: this.#recent,
       clock,
+      timings: this.#load,
       onTransition: (transition) => {
         const { event, from, index, machine, reason, term, to } = transition;
         const what = `${machine}: ${from ?? "new"} → ${to ?? "gone"}`;
@@ -98,7 +112,14 @@ export class NodeMonitor {
       },
     });
     this.watch = this.#recorder;
-    this.#stallDetector = new StallDetector({ clock, diagnostics: getDiagnostics });
+    this.#stallDetector = new StallDetector({
+      clock,
+      diagnostics: getDiagnostics,
+      onSample: (diagnostics, anomaly) => {
+        this.#recorder.sample(this.#progress(diagnostics), anomaly);
+        this.#load.sample(diagnostics.context.commitIndex);
+      },
+    });
     this.#live = new LiveSampler({
       clock,
       diagnostics: getDiagnostics,
@@ -183,6 +204,17 @@ export class NodeMonitor {
     return this.#live.now();
   }
 
+  /** Returns the last hour of load and the last slow requests. */
+  load(): JsonFields {
+    const { context, id } = this.#options.diagnostics();
+    return { node: id, ...this.#load.describe(context.commitIndex) };
+  }
+
+  settings() {
+    const { identity, program } = this.#options;
+    return { node: identity.nodeId, version: null, settings: [], ...program };
+  }
+
   followLive(onAvailable: () => void): Subscription {
     return this.#watchers.add(() => this.#live.follow(), onAvailable);
   }
@@ -209,17 +241,23 @@ export class NodeMonitor {
   #evidence(): HealthInputs {
     const { diagnostics: getDiagnostics, reach } = this.#options;
     const diagnostics = getDiagnostics();
-    const { inStateMs, path } = this.#recorder.raftState;
     return {
-      diagnostics,
-      state: path,
-      inStateMs,
+      ...this.#progress(diagnostics),
       certificates: this.certificates,
       lastElection: this.#recorder.lastElection,
       clockAnomaly: this.#stallDetector.clockAnomaly,
       damage: this.#replacements.explain(),
       deletedFiles: this.#deletedFiles.explain(),
       exposure: reach ? describeExposure(reach, diagnostics.needsAccounts) : null,
+    };
+  }
+
+  #progress(diagnostics: Diagnostics): ProgressInputs {
+    const { inStateMs, path } = this.#recorder.raftState;
+    return {
+      diagnostics,
+      state: path,
+      inStateMs,
       stalledForMs: (what) => this.#stallDetector.stalledForMs(what, diagnostics.nowMs),
     };
   }

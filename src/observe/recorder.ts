@@ -3,7 +3,7 @@
  * a few comparisons.
  */
 import type { Clock } from "../actors/runtime/clock";
-import type { Cause, MachineWatch, RaftState } from "../actors/runtime/machine-watch";
+import type { Cause, MachineWatch, RaftState, TimingWatch } from "../actors/runtime/machine-watch";
 import type { EnrollmentContext, EnrollmentEvent } from "../machines/enrollment/enrollment.machine";
 import type { AcceptanceContext, AcceptanceEvent } from "../machines/links/acceptance.machine";
 import type { ConnectionContext, ConnectionEvent } from "../machines/links/connection.machine";
@@ -11,6 +11,7 @@ import type { Progress } from "../machines/raft/progress";
 import type { RaftContext, RaftEvent } from "../machines/raft/types";
 import type { SnapshotterContext, SnapshotterEvent } from "../machines/snapshots/snapshotter-setup";
 import type { NodeId, Term } from "../model/types";
+import { Conditions } from "./conditions";
 import { enrollmentDescriber } from "./describers/enrollment";
 import { acceptanceDescriber, connectionDescriber } from "./describers/links";
 import { membershipDescriber, membershipState, raftDescriber } from "./describers/raft";
@@ -18,6 +19,7 @@ import { type RecoveryContext, recoveryDescriber, recoveryState } from "./descri
 import { replicatorDescriber, whyReplicatorEnded } from "./describers/replicator";
 import { snapshotterDescriber } from "./describers/snapshotter";
 import { type Election, Elections } from "./elections";
+import { FlapDamper } from "./flap-damper";
 import {
   type JsonFields,
   type MachineDescriber,
@@ -25,7 +27,12 @@ import {
   MachineTracker,
   type TransitionFields,
 } from "./machine-tracker";
+import type { ClockAnomaly } from "./stall-detector";
 import type { RecentTransitions, Transition } from "./transitions";
+import type { ProgressInputs } from "./why/evidence";
+
+/** The machines that can flap. Roles, members and snapshots are always recorded. */
+const DAMPED = /^(link|acceptance|replicator|writes|disk|process|commits)\b/;
 
 export interface RecorderOptions {
   readonly node: NodeId;
@@ -34,12 +41,17 @@ export interface RecorderOptions {
   /** May contain transitions of earlier runs. Sequence numbers continue after them. */
   readonly recent: RecentTransitions;
   readonly clock: Pick<Clock, "nowMs" | "wallMs">;
+  readonly timings?: TimingWatch;
   /** Called synchronously during the step, so it must be fast and must not throw. */
   onTransition(transition: Transition): void;
 }
 
 export class Recorder implements MachineWatch {
+  readonly timings: TimingWatch | undefined;
   readonly #options: RecorderOptions;
+  readonly #nowMs = (): number => this.#options.clock.nowMs();
+  readonly #damper = new FlapDamper(this.#nowMs, (fields) => this.#write(fields));
+  readonly #conditions = new Conditions(this.#nowMs, (fields) => this.#record(fields));
   readonly #elections: Elections;
   readonly #raft = this.#createTracker("raft", "raft", raftDescriber);
   readonly #membership = this.#createTracker("membership", null, membershipDescriber);
@@ -59,6 +71,7 @@ export class Recorder implements MachineWatch {
   constructor(options: RecorderOptions) {
     const { clock, recovery } = options;
     this.#options = options;
+    this.timings = options.timings;
     this.#term = recovery.term;
     this.#elections = new Elections(clock, recovery.term);
     const value = recoveryState(recovery.lostUpTo);
@@ -88,6 +101,13 @@ export class Recorder implements MachineWatch {
     return tracks.filter(({ state }) => state !== null).map((track) => track.describe());
   }
 
+  /** Records the conditions that only periodic samples reveal. */
+  sample(inputs: ProgressInputs, anomaly: ClockAnomaly | null): void {
+    if (anomaly !== null) this.#conditions.onClockAnomaly(anomaly);
+    this.#conditions.sample(inputs);
+    this.#damper.settle();
+  }
+
   /** Records how the node stopped, so that the next run can report it. */
   end(event: ExitEvent, reason: string): void {
     const { state } = this.#raft;
@@ -104,6 +124,7 @@ export class Recorder implements MachineWatch {
     if (recoveryState(context.lostEntries) !== this.#recovery.path)
       this.#trackRecovery(context, cause);
     this.#trackProgress(context, cause);
+    this.#conditions.onRaftStep(context);
     return transition?.reason ?? null;
   }
 
@@ -172,6 +193,7 @@ export class Recorder implements MachineWatch {
     // One batch can both append and commit a configuration change.
     const isChanged = context.configurations.at(-1)?.index !== known?.at(-1)?.index;
     this.#membership.observe({ value, context }, cause, isChanged);
+    if (value === "settled") this.#conditions.onMembersSettled(context);
   }
 
   #trackRecovery({ lostEntries, log }: RaftContext, cause: Cause<RaftEvent>): void {
@@ -185,12 +207,16 @@ export class Recorder implements MachineWatch {
     chart: string | null,
     describer: MachineDescriber<Context, Event>,
   ) {
-    const nowMs = () => this.#options.clock.nowMs();
+    const nowMs = this.#nowMs;
     const record = (fields: TransitionFields) => this.#record(fields);
     return new MachineTracker<Context, Event>({ machine, chart, describer, nowMs, record });
   }
 
-  #record({ machine, from, event, to, index, reason }: TransitionFields): Transition {
+  #record(fields: TransitionFields): Transition | null {
+    return DAMPED.test(fields.machine) ? this.#damper.record(fields) : this.#write(fields);
+  }
+
+  #write({ machine, from, event, to, index, reason }: TransitionFields): Transition {
     const { clock, node, onTransition, recent } = this.#options;
     const transition: Transition = {
       seq: recent.lastSeq + 1,

@@ -26,17 +26,27 @@ export class RequestCounter {
   failed = 0;
   /** Latency histogram. */
   readonly #latencies = new Float64Array(BUCKETS);
+  /** The failed requests by error code. */
+  readonly #failures = new Map<string, number>();
 
-  observe(seconds: number, hasFailed: boolean): void {
+  /** `failure` is one of `FAILURES`, or null. */
+  observe(seconds: number, failure: string | null): void {
     this.total += 1;
-    if (hasFailed) this.failed += 1;
+    if (failure !== null) {
+      this.failed += 1;
+      this.#failures.set(failure, (this.#failures.get(failure) ?? 0) + 1);
+    }
     const bucket = bucketIndex(seconds * 1e6);
     this.#latencies[bucket] = (this.#latencies[bucket] ?? 0) + 1;
   }
 
   /** Returns a copy of the counters, for comparison with a later reading. */
   read() {
-    return { total: this.total, latencies: this.#latencies.slice() };
+    return {
+      total: this.total,
+      latencies: this.#latencies.slice(),
+      failures: new Map(this.#failures),
+    };
   }
 }
 
@@ -59,7 +69,8 @@ export class RequestMetrics implements RequestCounters {
       this.#byKind.set(kind, series);
     }
     series.observe(code, seconds);
-    if (rate !== null) this[rate].observe(seconds, code !== "ok" && FAILURES.has(code));
+    if (rate !== null)
+      this[rate].observe(seconds, code !== "ok" && FAILURES.has(code) ? code : null);
   }
 
   metrics(): readonly Metric[] {
@@ -95,10 +106,18 @@ export function percentiles(before: Float64Array | undefined, after: Float64Arra
       left -= count;
       return left <= 0;
     });
-    return total === 0 ? null : Number((bucketMidpoint(bucket) / 1e3).toPrecision(3));
+    return total === 0 ? null : bucketMs(bucket);
   };
   return { p50_ms: at(0.5), p90_ms: at(0.9), p99_ms: at(0.99) };
 }
+
+/** The highest latency in ms between two readings, or null if there were no requests. */
+export function slowestMs(before: Float64Array, after: Float64Array): number | null {
+  const bucket = after.findLastIndex((count, at) => count !== before[at]);
+  return bucket < 0 ? null : bucketMs(bucket);
+}
+
+const bucketMs = (bucket: number): number => Number((bucketMidpoint(bucket) / 1e3).toPrecision(3));
 
 /** The highest set bit selects the power of two, and the next two bits select its bucket. */
 function bucketIndex(us: number): number {

@@ -3,6 +3,7 @@
  * process pauses and wall clock jumps.
  */
 import type { Clock } from "../actors/runtime/clock";
+import { duration } from "../actors/runtime/phrases";
 import type { Diagnostics } from "../actors/status/diagnostics";
 import { Histogram } from "../base/histogram";
 import type { NodeId } from "../model/types";
@@ -23,6 +24,10 @@ export interface ClockAnomaly {
   readonly atMs: number;
 }
 
+export const describeJump = (amountMs: number): string =>
+  `the wall clock of this node was set ${amountMs < 0 ? "back" : "forward"} by ` +
+  duration(Math.abs(amountMs));
+
 interface LastAdvance {
   readonly value: number;
   readonly sinceMs: number;
@@ -34,6 +39,8 @@ export type TrackedIndex = "durable" | "commit" | `match/${number}`;
 export interface StallDetectorOptions {
   readonly clock: Clock;
   diagnostics(): Diagnostics;
+  /** Called after each sample, with the anomaly that it has found, if any. */
+  onSample?(diagnostics: Diagnostics, anomaly: ClockAnomaly | null): void;
 }
 
 export class StallDetector {
@@ -70,7 +77,8 @@ export class StallDetector {
 
   sample(): void {
     const diagnostics = this.#options.diagnostics();
-    this.#checkClocks(diagnostics);
+    const anomaly = this.#checkClocks(diagnostics);
+    this.#anomaly = anomaly ?? this.#anomaly;
     const { context, disk, nowMs } = diagnostics;
     this.#trackIndex("durable", disk.durableIndex, {
       nowMs,
@@ -80,6 +88,7 @@ export class StallDetector {
     const isCommitPending = leadership !== null && commitIndex < log.lastIndex;
     this.#trackIndex("commit", commitIndex, { nowMs, isPending: isCommitPending });
     for (const { id } of diagnostics.peers) this.#trackMatchIndex(id, diagnostics);
+    this.#options.onSample?.(diagnostics, anomaly);
   }
 
   #trackMatchIndex(peer: NodeId, { context, nowMs }: Diagnostics): void {
@@ -99,17 +108,16 @@ export class StallDetector {
     else if (advance?.value !== value) this.#lastAdvances.set(index, { value, sinceMs: now.nowMs });
   }
 
-  #checkClocks({ nowMs, wallMs }: Diagnostics): void {
+  #checkClocks({ nowMs, wallMs }: Diagnostics): ClockAnomaly | null {
     const last = this.#last;
     this.#last = { nowMs, wallMs };
-    if (last === null) return;
+    if (last === null) return null;
     const passedMs = nowMs - last.nowMs;
     const lateMs = passedMs - STALL_SAMPLE_MS;
     this.loopDelays.observe(Math.max(0, lateMs) / 1_000);
     const jumpMs = wallMs - last.wallMs - passedMs;
-    if (lateMs >= STALL_MS_MIN) this.#anomaly = { kind: "paused", amountMs: lateMs, atMs: nowMs };
-    else if (Math.abs(jumpMs) >= WALL_JUMP_MS_MIN) {
-      this.#anomaly = { kind: "jumped", amountMs: jumpMs, atMs: nowMs };
-    }
+    if (lateMs >= STALL_MS_MIN) return { kind: "paused", amountMs: lateMs, atMs: nowMs };
+    if (Math.abs(jumpMs) < WALL_JUMP_MS_MIN) return null;
+    return { kind: "jumped", amountMs: jumpMs, atMs: nowMs };
   }
 }

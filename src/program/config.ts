@@ -5,6 +5,7 @@ import { formatAddress, type HostAndPort, parseHostAndPort } from "../base/addre
 import type { Naming } from "../model/enrollment";
 import type { Address, Member, NodeId } from "../model/types";
 import { LOG_FORMATS, type LogFormat } from "../observe/log-lines";
+import type { Setting } from "../observe/node-monitor";
 import { BACKUP_FLAGS, type BackupConfig, readBackups } from "./backup-config";
 import {
   addEnvironment,
@@ -35,6 +36,7 @@ import {
   readNaming,
   SINGLE_NODE_ADDRESS,
 } from "./naming-config";
+import { showSettings } from "./shown-settings";
 import { readTls, TLS_FLAGS, type TlsConfig } from "./tls-config";
 import { readTuning, TUNING_FLAGS, type TuningConfig } from "./tuning-config";
 
@@ -76,6 +78,8 @@ export interface Config extends TlsConfig, TuningConfig {
   readonly disablesAccounts: boolean;
   /** The path of the audit log, or null for none. */
   readonly auditLog: string | null;
+  /** All flags as operators may see them, without secrets. */
+  readonly settings: readonly Setting[];
 }
 
 /** A named node gets its ID from its data directory or from the cluster. */
@@ -210,6 +214,7 @@ function readSettings(
     auditLog: given.get("audit-log") ?? null,
     initialAccounts: readInitialAccounts(given),
     disablesAccounts: readYes(given, "disable-accounts"),
+    settings: showSettings(FLAGS, given),
   };
 }
 

@@ -227,6 +227,7 @@ function createEnvironment(
     createObserver: (input) =>
       new NodeMonitor({
         ...{ ...input, clock, files, logger },
+        program: { version: VERSION, settings: config.settings },
         reach: clientReachability(config),
         certificates: Object.values(certificates).filter((one) => one !== null),
       }),

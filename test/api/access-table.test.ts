@@ -58,6 +58,8 @@ const TABLE: Readonly<Record<string, Sample>> = {
   "GET /v1/inspect": { needs: "totals" },
   "GET /v1/inspect/transitions": { needs: "totals" },
   "GET /v1/inspect/live": { needs: "totals" },
+  "GET /v1/inspect/load": { needs: "totals" },
+  "GET /v1/inspect/settings": { needs: "operate" },
   "GET /v1/inspect/chart": { needs: "totals" },
   "GET /v1/why": { needs: "totals" },
   "GET /v1/usage": { needs: "totals" },

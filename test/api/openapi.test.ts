@@ -90,6 +90,8 @@ describe("the OpenAPI document", () => {
       "get /v1/inspect",
       "get /v1/inspect/chart",
       "get /v1/inspect/live",
+      "get /v1/inspect/load",
+      "get /v1/inspect/settings",
       "get /v1/inspect/transitions",
       "get /v1/kv",
       "get /v1/kv/{key}",

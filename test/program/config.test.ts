@@ -52,6 +52,7 @@ describe("a command line", () => {
       dataDirectory: "data/2",
       electionTimeoutMs: 500,
       snapshotIntervalMs: 300_000,
+      settings: expect.any(Array),
       snapshotEntries: 100_000,
       quotaBytes: null,
       requestLimits: { txnOperationsMax: 128, requestBytesMax: 1.5 * 1024 * 1024 },

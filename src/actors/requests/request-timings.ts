@@ -5,7 +5,8 @@
 import { Histogram } from "../../base/histogram";
 import type { LogIndex } from "../../model/types";
 import type { Clock } from "../runtime/clock";
-import type { LogFacts, Logger } from "../runtime/logger";
+import type { Logger } from "../runtime/logger";
+import type { Phases, TimingWatch } from "../runtime/machine-watch";
 
 /** A read or write that takes this long is logged. */
 export const SLOW_REQUEST_MS = 500;
@@ -50,6 +51,7 @@ export class RequestTimings {
   readonly commits = new Histogram();
   readonly #clock: Clock;
   readonly #logger: Logger;
+  readonly #watch: TimingWatch | undefined;
   /** This leader's batches that are not committed yet, oldest first. */
   #uncommitted: Batch[] = [];
   readonly #slowLogs = {
@@ -57,15 +59,20 @@ export class RequestTimings {
     write: { nextMs: Number.NEGATIVE_INFINITY, suppressed: 0 },
   };
 
-  constructor(clock: Clock, logger: Logger) {
+  constructor(clock: Clock, logger: Logger, watch?: TimingWatch) {
     this.#clock = clock;
     this.#logger = logger;
+    this.#watch = watch;
   }
 
   /** Returns a function to call when the sync that starts now completes. */
   startSync(): () => void {
     const startMs = this.#clock.nowMs();
-    return () => this.syncs.observe((this.#clock.nowMs() - startMs) / 1_000);
+    return () => {
+      const seconds = (this.#clock.nowMs() - startMs) / 1_000;
+      this.syncs.observe(seconds);
+      this.#watch?.onSynced(seconds);
+    };
   }
 
   /** This leader has appended a batch that ends at `lastIndex`. */
@@ -102,16 +109,18 @@ export class RequestTimings {
     this.#uncommitted = [];
   }
 
-  /** Logs the request if it was slow. `result` is `ok` or an error code. */
+  /** Records and logs the request if it was slow. `result` is `ok` or an error code. */
   onCompleted(kind: "read" | "write", request: TimedRequest, result: string): void {
     const nowMs = this.#clock.nowMs();
     if (nowMs - request.startMs < SLOW_REQUEST_MS) return;
+    const phases = splitTime(request, nowMs);
+    this.#watch?.onSlowRequest(kind, result, phases);
     const log = this.#slowLogs[kind];
     if (nowMs < log.nextMs) {
       log.suppressed++;
       return;
     }
-    const facts = { result, ...splitTime(request, nowMs), suppressed: log.suppressed };
+    const facts = { result, ...phases, suppressed: log.suppressed };
     this.#slowLogs[kind] = { nextMs: nowMs + SLOW_LOG_INTERVAL_MS, suppressed: 0 };
     this.#logger("warn", `slow ${kind}`, facts);
   }
@@ -121,7 +130,7 @@ export class RequestTimings {
  * Splits a request's time into parts that add up to the total. The sync overlaps with replication,
  * so only the wait after it counts as replication. A stage that never ended gets the rest.
  */
-function splitTime({ stages, startMs }: TimedRequest, endMs: number): LogFacts {
+function splitTime({ stages, startMs }: TimedRequest, endMs: number): Phases {
   const elapsedAt = (atMs = NOT_YET) => Math.round(Math.min(atMs, endMs) - startMs);
   const total = elapsedAt(endMs);
   const sent = elapsedAt(stages?.sentMs);

@@ -24,7 +24,18 @@ type SnapshotterState = SnapshotFrom<typeof snapshotterMachine>;
 type ConnectionSnapshot = SnapshotFrom<typeof connectionMachine>;
 type AcceptanceSnapshot = SnapshotFrom<typeof acceptanceMachine>;
 
+/** The parts of a request's time, as the log and the API name them. They add up to `total_ms`. */
+export type Phases = { readonly total_ms: number } & Readonly<Record<string, number>>;
+
+/** Receives the durations that the node measures. */
+export interface TimingWatch {
+  onSynced(seconds: number): void;
+  /** `result` is `ok` or an error code. */
+  onSlowRequest(kind: "read" | "write", result: string, phases: Phases): void;
+}
+
 export interface MachineWatch {
+  readonly timings?: TimingWatch | undefined;
   /**
    * Returns a human-readable reason if the machine entered another state, and null otherwise. The
    * context also contains each peer's replication progress.

@@ -151,6 +151,72 @@ export const LiveAnswer = named(
   },
 );
 
+const durations = {
+  total: Count,
+  p50_ms: Percentile,
+  p90_ms: Percentile,
+  p99_ms: Percentile,
+  max_ms: Percentile,
+};
+const IntervalRequests = named(
+  "IntervalRequests",
+  "The reads or writes of keys that completed on a node in one interval.",
+  {
+    ...durations,
+    failed: Type.Integer({ description: "How many of them the cluster could not serve." }),
+    errors: Type.Record(Type.String(), Type.Number(), { description: "`failed` by error code." }),
+  },
+);
+const LoadInterval = named(
+  "LoadInterval",
+  "A node's load in the interval that ends at this time.",
+  {
+    ...times,
+    interval_ms: Millis,
+    entries: Type.Integer({ description: "By how much the commit index advanced." }),
+    writes: IntervalRequests,
+    reads: IntervalRequests,
+    syncs: responseObject(durations),
+  },
+);
+const Phase = (waitedFor: string) =>
+  Type.Optional(Type.Number({ description: `The wait for ${waitedFor}, in ms.` }));
+const SlowRequest = named(
+  "SlowRequest",
+  "The slowest read or write of an interval, which completed at this time.",
+  {
+    ...times,
+    kind: OneOf(["read", "write"] as const),
+    result: Type.String({ description: "`ok` or an error code." }),
+    total_ms: Millis,
+    queue_ms: Type.Number({ description: "The wait for a leader or an earlier batch, in ms." }),
+    sync_ms: Phase("this node's disk"),
+    replication_ms: Phase("a quorum"),
+    apply_ms: Phase("this node to apply the log"),
+    leader_ms: Phase("the leader, to which the write was forwarded"),
+    count: Type.Integer({ description: "The slow requests of this kind in the same interval." }),
+  },
+);
+export const LoadAnswer = named("LoadAnswer", "A node's recent load and slow requests.", {
+  node: Count,
+  ...times,
+  intervals: Type.Array(LoadInterval, { description: "Oldest first. The last can be shorter." }),
+  slow_requests: Type.Array(SlowRequest, { description: "Oldest first." }),
+  slow_requests_total: Type.Integer({ description: "Since the node started." }),
+});
+
+export const SettingsAnswer = named("SettingsAnswer", "A node's flags, without secrets.", {
+  node: Count,
+  version: OrNull(Type.String()),
+  settings: Type.Array(
+    responseObject({
+      name: Type.String({ examples: ["election-timeout"] }),
+      value: OrNull(Type.String({ description: "Null for a secret." })),
+      is_default: Type.Boolean(),
+    }),
+  ),
+});
+
 const says = Type.String({ description: "One sentence." });
 export const WhyAnswer = named("WhyAnswer", "A node's diagnosis of itself and its cluster.", {
   node: Count,

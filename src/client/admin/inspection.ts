@@ -10,6 +10,8 @@ import type {
   ChartAnswer,
   InspectAnswer,
   LiveAnswer,
+  LoadAnswer,
+  SettingsAnswer,
   TransitionsAnswer,
   UsageAnswer,
   WhyAnswer,
@@ -19,6 +21,8 @@ import {
   isChartAnswer,
   isInspectAnswer,
   isLiveAnswer,
+  isLoadAnswer,
+  isSettingsAnswer,
   isTransitionsAnswer,
   isUsageAnswer,
   isWhyAnswer,
@@ -55,7 +59,17 @@ export interface UsageOptions extends BudgetsOptions {
 /** Inspects the node that responds. Every method can throw a `ClientError`. */
 export class Inspection {
   static {
-    const names = ["machines", "transitions", "chart", "live", "why", "usage", "budgets"] as const;
+    const names = [
+      "machines",
+      "transitions",
+      "chart",
+      "live",
+      "load",
+      "settings",
+      "why",
+      "usage",
+      "budgets",
+    ] as const;
     traceCalls(Inspection.prototype, names, ({ calls }) => [calls], "inspection.");
   }
 
@@ -132,6 +146,26 @@ export class Inspection {
     return cancellable(this.calls, "inspection.followLive", options, (calls, bounded) =>
       readWithReconnect(calls, bounded, { read: readSamples, buildRequest }),
     );
+  }
+
+  /**
+   * Returns the node's load in the last hour, in intervals of 5 s, and its last slow requests.
+   *
+   * @example
+   * const { intervals } = await client.inspection.load();
+   */
+  load(options: CallOptions = {}): Promise<LoadAnswer> {
+    return this.read("load", isLoadAnswer, { path: "/v1/inspect/load" }, options);
+  }
+
+  /**
+   * Returns the node's version and flags, without secrets. It needs the `operate` right.
+   *
+   * @example
+   * const { settings } = await client.inspection.settings();
+   */
+  settings(options: CallOptions = {}): Promise<SettingsAnswer> {
+    return this.read("settings", isSettingsAnswer, { path: "/v1/inspect/settings" }, options);
   }
 
   /**

@@ -1218,6 +1218,166 @@ export const isLiveAnswer: is.Shape<LiveAnswer> = is.shape(
   }),
 );
 
+/** The reads or writes of keys that completed on a node in one interval. */
+export interface IntervalRequests {
+  total: number;
+  /** In ms; null if there was no request. */
+  p50_ms: number | null;
+  /** In ms; null if there was no request. */
+  p90_ms: number | null;
+  /** In ms; null if there was no request. */
+  p99_ms: number | null;
+  /** In ms; null if there was no request. */
+  max_ms: number | null;
+  /** How many of them the cluster could not serve. */
+  failed: number;
+  /** `failed` by error code. */
+  errors: Record<string, number>;
+}
+export const isIntervalRequests: is.Shape<IntervalRequests> = is.shape(
+  is.object({
+    total: is.number,
+    p50_ms: is.anyOf(is.number, is.equal(null)),
+    p90_ms: is.anyOf(is.number, is.equal(null)),
+    p99_ms: is.anyOf(is.number, is.equal(null)),
+    max_ms: is.anyOf(is.number, is.equal(null)),
+    failed: is.number,
+    errors: is.object({}),
+  }),
+);
+
+/** A node's load in the interval that ends at this time. */
+export interface LoadInterval {
+  /** In ms, from an arbitrary start. */
+  monotonic_ms: number;
+  /** In ms since the epoch. */
+  wall_ms: number;
+  /** In ms. */
+  interval_ms: number;
+  /** By how much the commit index advanced. */
+  entries: number;
+  writes: IntervalRequests;
+  reads: IntervalRequests;
+  syncs: {
+    total: number;
+    /** In ms; null if there was no request. */
+    p50_ms: number | null;
+    /** In ms; null if there was no request. */
+    p90_ms: number | null;
+    /** In ms; null if there was no request. */
+    p99_ms: number | null;
+    /** In ms; null if there was no request. */
+    max_ms: number | null;
+  };
+}
+export const isLoadInterval: is.Shape<LoadInterval> = is.shape(
+  is.object({
+    monotonic_ms: is.number,
+    wall_ms: is.number,
+    interval_ms: is.number,
+    entries: is.number,
+    writes: isIntervalRequests,
+    reads: isIntervalRequests,
+    syncs: is.object({
+      total: is.number,
+      p50_ms: is.anyOf(is.number, is.equal(null)),
+      p90_ms: is.anyOf(is.number, is.equal(null)),
+      p99_ms: is.anyOf(is.number, is.equal(null)),
+      max_ms: is.anyOf(is.number, is.equal(null)),
+    }),
+  }),
+);
+
+/** The slowest read or write of an interval, which completed at this time. */
+export interface SlowRequest {
+  /** In ms, from an arbitrary start. */
+  monotonic_ms: number;
+  /** In ms since the epoch. */
+  wall_ms: number;
+  kind: "read" | "write";
+  /** `ok` or an error code. */
+  result: string;
+  /** In ms. */
+  total_ms: number;
+  /** The wait for a leader or an earlier batch, in ms. */
+  queue_ms: number;
+  /** The wait for this node's disk, in ms. */
+  sync_ms?: number;
+  /** The wait for a quorum, in ms. */
+  replication_ms?: number;
+  /** The wait for this node to apply the log, in ms. */
+  apply_ms?: number;
+  /** The wait for the leader, to which the write was forwarded, in ms. */
+  leader_ms?: number;
+  /** The slow requests of this kind in the same interval. */
+  count: number;
+}
+export const isSlowRequest: is.Shape<SlowRequest> = is.shape(
+  is.object({
+    monotonic_ms: is.number,
+    wall_ms: is.number,
+    kind: is.string,
+    result: is.string,
+    total_ms: is.number,
+    queue_ms: is.number,
+    sync_ms: is.optional(is.number),
+    replication_ms: is.optional(is.number),
+    apply_ms: is.optional(is.number),
+    leader_ms: is.optional(is.number),
+    count: is.number,
+  }),
+);
+
+/** A node's recent load and slow requests. */
+export interface LoadAnswer {
+  node: number;
+  /** In ms, from an arbitrary start. */
+  monotonic_ms: number;
+  /** In ms since the epoch. */
+  wall_ms: number;
+  /** Oldest first. The last can be shorter. */
+  intervals: LoadInterval[];
+  /** Oldest first. */
+  slow_requests: SlowRequest[];
+  /** Since the node started. */
+  slow_requests_total: number;
+}
+export const isLoadAnswer: is.Shape<LoadAnswer> = is.shape(
+  is.object({
+    node: is.number,
+    monotonic_ms: is.number,
+    wall_ms: is.number,
+    intervals: is.listOf(isLoadInterval),
+    slow_requests: is.listOf(isSlowRequest),
+    slow_requests_total: is.number,
+  }),
+);
+
+/** A node's flags, without secrets. */
+export interface SettingsAnswer {
+  node: number;
+  version: string | null;
+  settings: {
+    name: string;
+    /** Null for a secret. */
+    value: string | null;
+    is_default: boolean;
+  }[];
+}
+export const isSettingsAnswer: is.Shape<SettingsAnswer> = is.shape(
+  is.object({
+    node: is.number,
+    version: is.anyOf(is.string, is.equal(null)),
+    settings: is.listOf(
+      is.object({
+        name: is.string,
+        value: is.anyOf(is.string, is.equal(null)),
+        is_default: is.boolean,
+      }),
+    ),
+  }),
+);
+
 /** A change of a machine's state, as its node reports it. */
 export interface Transition {
   seq: number;

@@ -6,11 +6,17 @@ import type { ShownBudget } from "../../model/usage";
 import type { Election } from "../elections";
 import type { ClockAnomaly, TrackedIndex } from "../stall-detector";
 
-export interface HealthInputs {
+/** What is needed to explain the state of writes and of the disk. */
+export interface ProgressInputs {
   readonly diagnostics: Diagnostics;
   /** The path of the Raft chart's state. */
   readonly state: string;
   readonly inStateMs: number;
+  /** Returns how long the index has not advanced although entries are pending. */
+  stalledForMs(what: TrackedIndex): number;
+}
+
+export interface HealthInputs extends ProgressInputs {
   readonly lastElection: Election | null;
   readonly clockAnomaly: ClockAnomaly | null;
   /** The certificates that the node presents. */
@@ -23,8 +29,6 @@ export interface HealthInputs {
   readonly deletedFiles?: readonly HealthCheck[];
   /** The holders of the budgets, as far as the caller may see them. */
   readonly shownBudgets?: readonly ShownBudget[];
-  /** Returns how long the index has not advanced although entries are pending. */
-  stalledForMs(what: TrackedIndex): number;
 }
 
 /** One finding, as a sentence and as numbers. */

@@ -10,26 +10,23 @@ import {
   unreachableMessage,
 } from "../../actors/members/peer-reachability";
 import {
-  DISK_FULL,
-  DISK_ON_RESERVE,
   duration,
   formatNodes,
   leaderMessage,
   noLeaderMessage,
   quotaMessage,
-  slowDiskMessage,
 } from "../../actors/runtime/phrases";
 import { describeExpiry, isExpiring } from "../../base/certificates";
 import { configurationOf, isConfigurationPending } from "../../machines/raft/context";
-import { successorsWithFreeSpace } from "../../machines/raft/full-disks";
 import { membersOf, type NodeId } from "../../model/types";
 import type { Election } from "../elections";
 import { outermost } from "../machine-tracker";
-import type { ClockAnomaly } from "../stall-detector";
+import { type ClockAnomaly, describeJump } from "../stall-detector";
 import { explainBudgets } from "./budgets";
+import { explainDisk } from "./disk";
 import type { HealthCheck, HealthInputs } from "./evidence";
 import { explainFollowers, type FollowerFact } from "./followers";
-import { explainWrites, INDEX_STALL_MS_MIN, type WritesFact } from "./writes";
+import { explainWrites, type WritesFact } from "./writes";
 
 export interface HealthReport {
   /** Absent if the node runs without `--name`. */
@@ -133,28 +130,6 @@ function explainState({ diagnostics }: HealthInputs): HealthCheck {
   return { about: "state", ok: (comparison?.groups.length ?? 1) === 1, says, numbers };
 }
 
-function explainDisk(evidence: HealthInputs): HealthCheck {
-  const { disk } = evidence.diagnostics;
-  const leadershipNote = explainRetainedLeadership(evidence);
-  const numbers = { last_log_index: disk.lastIndex, durable_index: disk.durableIndex };
-  const stalledMs = evidence.stalledForMs("durable");
-  const says = disk.isFull
-    ? `${DISK_FULL}${leadershipNote}`
-    : !disk.hasFreeSpace
-      ? `${DISK_ON_RESERVE}${leadershipNote}`
-      : stalledMs >= INDEX_STALL_MS_MIN
-        ? `the disk of this node has not completed a write for ${duration(stalledMs)}`
-        : disk.slowSyncMs !== null
-          ? slowDiskMessage(disk.slowSyncMs)
-          : null;
-  return {
-    about: "disk",
-    ok: says === null,
-    says: says ?? "the disk has free space and is responsive",
-    numbers,
-  };
-}
-
 function explainMemory({ diagnostics: { quota } }: HealthInputs): readonly HealthCheck[] {
   if (quota === null) return [];
   const numbers = {
@@ -163,14 +138,6 @@ function explainMemory({ diagnostics: { quota } }: HealthInputs): readonly Healt
     history_bytes: quota.historyBytes,
   };
   return [{ about: "memory", ok: quota.state === "ok", says: quotaMessage(quota), numbers }];
-}
-
-/** Explains why a leader with a full disk has not transferred leadership. */
-function explainRetainedLeadership({ diagnostics, state }: HealthInputs): string {
-  if (state !== "leader.serving" || diagnostics.disk.hasFreeSpace) return "";
-  return successorsWithFreeSpace(diagnostics.context).length > 0
-    ? "; it will soon transfer leadership"
-    : "; it remains the leader because no voter with free space could replace it";
 }
 
 function explainClock({ clockAnomaly, diagnostics }: HealthInputs): HealthCheck {
@@ -191,8 +158,7 @@ const describeClock = ({ amountMs, kind }: ClockAnomaly, agoMs: number): string 
   kind === "paused"
     ? `this node stalled for ${duration(amountMs)} and resumed ${duration(agoMs)} ago: ` +
       "its process was paused, or its machine was too busy"
-    : `the wall clock of this node was set ${amountMs < 0 ? "back" : "forward"} by ` +
-      `${duration(Math.abs(amountMs))}, ${duration(agoMs)} ago; only timestamps and the ` +
+    : `${describeJump(amountMs)}, ${duration(agoMs)} ago; only timestamps and the ` +
       "expiry of tokens and certificates depend on it";
 
 /** Reports peer connectivity on a non-leader. A leader reports its followers instead. */

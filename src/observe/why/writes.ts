@@ -10,7 +10,7 @@ import {
   stallMessage,
   transferMessage,
 } from "../../actors/runtime/phrases";
-import type { HealthCheck, HealthInputs } from "./evidence";
+import type { HealthCheck, ProgressInputs } from "./evidence";
 
 export type WritesCode =
   | "flowing"
@@ -36,7 +36,7 @@ export interface WritesFact extends HealthCheck {
 /** A shorter stall is normal for a busy disk. */
 export const INDEX_STALL_MS_MIN = 1_000;
 
-export function explainWrites(evidence: HealthInputs): WritesFact {
+export function explainWrites(evidence: ProgressInputs): WritesFact {
   const { disk, context, writes } = evidence.diagnostics;
   const [code, says] = describe(evidence);
   return {
@@ -56,7 +56,7 @@ export function explainWrites(evidence: HealthInputs): WritesFact {
   };
 }
 
-function describe(evidence: HealthInputs): readonly [WritesCode, string] {
+function describe(evidence: ProgressInputs): readonly [WritesCode, string] {
   return (
     describeRejection(evidence) ??
     describeUnavailableLeader(evidence) ??
@@ -69,7 +69,7 @@ function describe(evidence: HealthInputs): readonly [WritesCode, string] {
 type Diagnosis = readonly [WritesCode, string] | null;
 
 /** Conditions under which this node rejects or queues writes on arrival. */
-function describeRejection({ diagnostics, state }: HealthInputs): Diagnosis {
+function describeRejection({ diagnostics, state }: ProgressInputs): Diagnosis {
   const { disk, isStopping, writes } = diagnostics;
   if (isStopping) return ["shutting_down", "this node is shutting down and accepts no writes"];
   // Non-leaders forward writes to the leader or wait for the next one.
@@ -91,7 +91,7 @@ function describeRejection({ diagnostics, state }: HealthInputs): Diagnosis {
   return null;
 }
 
-function describeAlarms({ diagnostics: { alarms } }: HealthInputs): Diagnosis {
+function describeAlarms({ diagnostics: { alarms } }: ProgressInputs): Diagnosis {
   if (alarms.length === 0) return null;
   const effect = alarms.some(({ kind }) => kind === "corrupt")
     ? "CORRUPT alarm: writes and deletes are rejected"
@@ -100,7 +100,7 @@ function describeAlarms({ diagnostics: { alarms } }: HealthInputs): Diagnosis {
 }
 
 /** Conditions under which no leader can commit writes. */
-function describeUnavailableLeader({ inStateMs, diagnostics, state }: HealthInputs): Diagnosis {
+function describeUnavailableLeader({ inStateMs, diagnostics, state }: ProgressInputs): Diagnosis {
   const { context, disk, id, leaderId, peers, quorum, uptimeMs } = diagnostics;
   if (state === "leader.transferring") {
     const to = context.leadership?.transferTo;
@@ -128,7 +128,7 @@ function describeUnavailableLeader({ inStateMs, diagnostics, state }: HealthInpu
 }
 
 /** Conditions under which the leader has appended writes that are not being committed. */
-function describeUncommitted({ diagnostics, stalledForMs }: HealthInputs): Diagnosis {
+function describeUncommitted({ diagnostics, stalledForMs }: ProgressInputs): Diagnosis {
   const { context, disk, id, leaderId } = diagnostics;
   if (leaderId !== id) return null;
   const uncommitted = disk.lastIndex - context.commitIndex;
@@ -142,7 +142,7 @@ function describeUncommitted({ diagnostics, stalledForMs }: HealthInputs): Diagn
 }
 
 /** Any other stall, which this node has observed itself or the leader has reported. */
-function describeStall({ diagnostics }: HealthInputs): Diagnosis {
+function describeStall({ diagnostics }: ProgressInputs): Diagnosis {
   const { appliedIndex, context, id, leaderId, stalledMs } = diagnostics;
   if (stalledMs < INDEX_STALL_MS_MIN) return null;
   const says = stallMessage(stalledMs);
@@ -153,7 +153,7 @@ function describeStall({ diagnostics }: HealthInputs): Diagnosis {
   return ["not_committed", `${says}: nothing has committed after entry ${appliedIndex}${advice}`];
 }
 
-function describeHealthy({ diagnostics }: HealthInputs): string {
+function describeHealthy({ diagnostics }: ProgressInputs): string {
   const { id, leaderId, writes } = diagnostics;
   const route =
     leaderId === id ? "writes are accepted" : `writes are forwarded to node ${leaderId}`;

@@ -41,5 +41,6 @@ export const HANDLERS: Handlers = {
   log: passToNode<"log">,
   hash: passToNode<"hash">,
   inspect: async () => null,
+  settings: async () => null,
   defragment: async () => null,
 };
