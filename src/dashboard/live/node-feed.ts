@@ -1,7 +1,14 @@
 /** Receives one node's live stream, and reloads its state machines after each transition. */
 import { batch, signal } from "@preact/signals";
-import type { Client, InspectAnswer, LiveAnswer, Transition } from "../../client/index";
+import type {
+  Client,
+  InspectAnswer,
+  LiveAnswer,
+  LoadInterval,
+  Transition,
+} from "../../client/index";
 import { type Flow, flowsBetween } from "../view/links";
+import { withAnswer } from "../view/load-history";
 import type { Outage } from "../view/transitions";
 import { attempt, createPageClient } from "./clients";
 import type { SharedStreams } from "./live-streams";
@@ -13,6 +20,9 @@ const OUTAGES_KEPT_MAX = 50;
 /** Number of past transitions that are loaded when the page opens. */
 const INITIAL_TRANSITIONS = 300;
 const INSPECT_TIMEOUT_MS = 2_000;
+/** The history replaces the live samples of the plots, which are kept for five minutes. */
+const HISTORY_RELOAD_MS = 240_000;
+const HISTORY_TIMEOUT_MS = 10_000;
 /** The API's maximum page size. */
 const TRANSITIONS_PER_PAGE = 1_000;
 
@@ -26,6 +36,8 @@ export class NodeFeed {
   /** Sorted by sequence number. */
   readonly transitions = signal<readonly Transition[]>([]);
   readonly flows = signal<readonly Flow[]>([]);
+  /** The last hour of load, on the page's clock. */
+  readonly loadHistory = signal<readonly LoadInterval[]>([]);
   /** Periods in which the node did not respond. */
   readonly outages = signal<readonly Outage[]>([]);
   /** When the last frame arrived, by the page's monotonic clock. */
@@ -37,6 +49,7 @@ export class NodeFeed {
   /** The sequence number of the next transition to fetch. */
   private nextSeq = 1;
   private isCatchingUp = false;
+  private historyDueMs = 0;
 
   constructor(
     readonly id: number,
@@ -58,6 +71,7 @@ export class NodeFeed {
     // It may have been closed in the meantime.
     if (this.connection.peek() !== "connecting") return;
     if (!isLoaded) return this.markLost();
+    this.historyDueMs = 0;
     this.stopListening();
     this.stopListening = this.streams.listen({ kind: "live", origin: this.origin }, (live) => {
       if (live === null) this.markLost();
@@ -113,6 +127,14 @@ export class NodeFeed {
     this.isCatchingUp = false;
   }
 
+  /** Keeps what it has if the request fails, as it does on a node of an earlier release. */
+  private async reloadHistory(): Promise<void> {
+    this.historyDueMs = performance.now() + HISTORY_RELOAD_MS;
+    const found = await attempt(this.client(HISTORY_TIMEOUT_MS).inspection.load());
+    if (found instanceof Error) return;
+    this.loadHistory.value = withAnswer(this.loadHistory.peek(), found, Date.now());
+  }
+
   private markLost(): void {
     if (this.connection.peek() === "off") return;
     this.lostAtMs = performance.now();
@@ -153,5 +175,6 @@ export class NodeFeed {
       this.lastFrameAtMs.value = performance.now();
     });
     void this.catchUp(live.last_seq);
+    if (performance.now() >= this.historyDueMs) void this.reloadHistory();
   }
 }

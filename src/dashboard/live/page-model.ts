@@ -4,6 +4,7 @@ import ELK from "elkjs/lib/elk-api";
 import type { ChartAnswer, KeyValue } from "../../client/index";
 import { type Arrow, buildArrows, type ChartShapes, chartShapes, layoutInput } from "../view/chart";
 import { aggregateLoad, type LoadColumns, withLoad } from "../view/load";
+import { fillFromHistory, mergeIntervals } from "../view/load-history";
 import { findLeader } from "../view/node-view";
 import { parseRoute, type Route } from "../view/route";
 import type { TtlEdit } from "../view/ttl";
@@ -35,8 +36,13 @@ export class PageModel {
   /** Drafts by key. The draft of a new key is stored under the empty string. */
   readonly drafts = new Map<string, StoredDraft>();
 
-  /** The plotted samples, one per clock tick. */
+  /** The live samples, one per clock tick. */
   readonly load = signal<LoadColumns>({ times: [], loads: [] });
+  /** The live samples, and the nodes' history where there are none. */
+  readonly plottedLoad = computed(() => fillFromHistory(this.load.value, this.loadHistory.value));
+  private readonly loadHistory = computed(() =>
+    mergeIntervals(this.cluster.feeds.value.map((feed) => feed.loadHistory.value)),
+  );
 
   readonly leader = computed(() => findLeader(this.cluster.nodes.value));
   /** The node that is shown in detail. */

@@ -2,7 +2,7 @@
 import type { LiveAnswer } from "../../client/index";
 
 /** The load at one moment; null where no node reports a value. */
-export interface Load {
+export interface PlottedLoad {
   readonly writesPerSecond: number | null;
   readonly readsPerSecond: number | null;
   /** Latencies are those of the slowest node, because percentiles cannot be merged. */
@@ -10,6 +10,10 @@ export interface Load {
   readonly writeP99Ms: number | null;
   readonly readP50Ms: number | null;
   readonly readP99Ms: number | null;
+}
+
+/** The current load. */
+export interface Load extends PlottedLoad {
   readonly syncsPerSecond: number | null;
   readonly inFlight: number;
   /** Failed requests since the nodes started. */
@@ -42,7 +46,7 @@ function sumKnown(values: readonly (number | null)[]): number | null {
   return known.length === 0 ? null : known.reduce((sum, value) => sum + value, 0);
 }
 
-function maxKnown(values: readonly (number | null)[]): number | null {
+export function maxKnown(values: readonly (number | null)[]): number | null {
   const known = withoutNulls(values);
   return known.length === 0 ? null : Math.max(...known);
 }
@@ -51,10 +55,10 @@ function maxKnown(values: readonly (number | null)[]): number | null {
 export const SAMPLES_MAX = 600;
 
 /** Samples in the columnar form that the plots need. */
-export interface LoadColumns {
+export interface LoadColumns<Row = Load> {
   /** **Units**: s since the epoch. */
   readonly times: readonly number[];
-  readonly loads: readonly Load[];
+  readonly loads: readonly Row[];
 }
 
 /** Appends a sample, and drops the oldest beyond `SAMPLES_MAX`. */
