@@ -1,25 +1,13 @@
-/** Lists a node's state machines and draws the statechart of the selected one. */
-import { useSignal } from "@preact/signals";
+/** The live state machines of a node. */
 import { useEffect } from "preact/hooks";
-import type { InspectAnswer, Transition } from "../../client/index";
-import type { DrawnChart } from "../live/page-model";
-import { activeStates, arrowTaken } from "../view/chart";
-import { formatDuration } from "../view/formats";
-import { formatStep, kindOf } from "../view/transitions";
-import { ChartFigure, ChartTable } from "./chart-figure";
-import { Choice } from "./choice";
 import { usePage } from "./page-context";
-import { Panel } from "./panel";
+import { Statecharts } from "./statecharts";
 
-type Machine = InspectAnswer["machines"][number];
-
-/** Delay before a failed chart request is retried. */
-const RETRY_MS = 2_000;
 /** Contexts can change without a transition, so they are reloaded at this interval. */
 const REFRESH_MS = 2_000;
 
 export function ChartPanel() {
-  const { machine: chosen, shownFeed, shownNode } = usePage();
+  const { chosenNode, cluster, layouts, machine, shownFeed, shownNode } = usePage();
   const node = shownNode.value;
   const feed = shownFeed.value;
   useEffect(() => {
@@ -27,18 +15,15 @@ export function ChartPanel() {
     return () => clearInterval(timer);
   }, [feed]);
   const machines = feed?.inspection.value?.machines ?? [];
-  const machine = machines.find((one) => one.machine === chosen.value) ?? null;
-  // A follower has no replicators. Their chart is then shown without an active state.
-  const name = machine?.machine ?? chosen.value;
-  const drawn = useChart(machine?.chart ?? name.split("/", 1)[0] ?? name);
-  const last = feed?.transitions.value.findLast((one) => one.machine === name) ?? null;
-  const state = machines.length > 0 ? describeState(machine) : "unknown";
   return (
-    <Panel
-      id="chart"
-      title="Statecharts"
-      note={`${name} on node ${node?.id ?? "?"}: ${state}`}
-      tools={<NodeChoice />}
+    <Statecharts
+      nodeIds={cluster.nodes.value.map(({ id }) => id)}
+      nodeId={node?.id ?? null}
+      onChooseNode={(id) => (chosenNode.value = id)}
+      machines={machines}
+      transitions={feed?.transitions.value ?? []}
+      chosen={machine}
+      draw={(name) => layouts.draw(name)}
     >
       {node?.connectivity === "lost" && (
         <p class="aside">
@@ -46,158 +31,6 @@ export function ChartPanel() {
           {machines.length > 0 && " These are its last known states."}
         </p>
       )}
-      <div class="chart-columns">
-        {machines.length > 0 && <MachineList machines={machines} />}
-        <div class="chart-column">
-          {drawn === null ? (
-            <p class="empty chart-empty">Drawing the chart…</p>
-          ) : (
-            <ChartView drawn={drawn} machine={machine} last={last} name={name} />
-          )}
-        </div>
-      </div>
-    </Panel>
+    </Statecharts>
   );
-}
-
-const describeState = (machine: Machine | null): string =>
-  machine === null ? "not running" : `${machine.state} for ${formatDuration(machine.in_state_ms)}`;
-
-interface ChartViewProps {
-  readonly drawn: DrawnChart;
-  readonly machine: Machine | null;
-  readonly last: Transition | null;
-  readonly name: string;
-}
-
-function ChartView({ drawn, last, machine, name }: ChartViewProps) {
-  const taken = last === null ? null : arrowTaken(drawn.arrows, last);
-  return (
-    <>
-      <figure>
-        <ChartFigure
-          shapes={drawn.shapes}
-          highlighted={activeStates(machine?.state ?? null)}
-          taken={taken?.id ?? null}
-          takenSeq={last?.seq ?? 0}
-          label={`The chart of ${name}: ${describeState(machine)}`}
-        />
-        {last !== null && (
-          <figcaption class="chart-last">
-            <span class="last-step">{formatStep(last)}</span>
-            <span class="last-event">{last.event}</span>
-            <span>{last.reason}</span>
-          </figcaption>
-        )}
-      </figure>
-      <ChartTable transitions={drawn.chart.transitions} />
-    </>
-  );
-}
-
-/** Returns the named chart, or the previous one until the layout is ready. */
-function useChart(name: string): DrawnChart | null {
-  const { layouts } = usePage();
-  const drawn = useSignal<DrawnChart | null>(null);
-  useEffect(() => {
-    let isCurrent = true;
-    let retry: ReturnType<typeof setTimeout> | undefined;
-    const draw = async () => {
-      const done = await layouts.draw(name);
-      if (!isCurrent) return;
-      if (done !== null) drawn.value = done;
-      else retry = setTimeout(draw, RETRY_MS);
-    };
-    void draw();
-    return () => {
-      isCurrent = false;
-      clearTimeout(retry);
-    };
-  }, [name]);
-  return drawn.value;
-}
-
-/** Selects the node whose machines are shown. */
-function NodeChoice() {
-  const { chosenNode, cluster, shownNode } = usePage();
-  return (
-    <Choice
-      label="Node"
-      options={cluster.nodes.value.map(({ id }) => ({ value: id, title: `Node ${id}` }))}
-      chosen={shownNode.value?.id ?? 0}
-      onChoose={(id) => {
-        chosenNode.value = id;
-      }}
-    />
-  );
-}
-
-/** The state machines of a node; a click shows the chart of one. */
-function MachineList({ machines }: { machines: readonly Machine[] }) {
-  const { machine: shown } = usePage();
-  return (
-    <section class="machines" aria-label="Machines">
-      {inReadingOrder(machines).map((machine) => (
-        <button
-          key={machine.machine}
-          type="button"
-          class="machine"
-          disabled={machine.chart === null}
-          aria-pressed={shown.value === machine.machine}
-          onClick={() => {
-            shown.value = machine.machine;
-          }}
-        >
-          <span class="machine-name">{machine.machine}</span>
-          <span class="machine-since">{formatDuration(machine.in_state_ms)}</span>
-          <span class="machine-state">{machine.state}</span>
-          <span class="machine-detail">{formatContext(machine)}</span>
-        </button>
-      ))}
-    </section>
-  );
-}
-
-const ORDER: readonly string[] = [
-  "raft",
-  "replicator",
-  "link",
-  "acceptance",
-  "compaction",
-  "membership",
-  "recovery",
-  "enrollment",
-];
-
-/** Sorts by `ORDER`, then by name. */
-function inReadingOrder(machines: readonly Machine[]): readonly Machine[] {
-  const rank = ({ machine }: Machine) => ORDER.indexOf(kindOf(machine));
-  return machines.toSorted(
-    (one, other) => rank(one) - rank(other) || one.machine.localeCompare(other.machine),
-  );
-}
-
-/** The fields of a context that are shown, and their titles. */
-const CONTEXT_LABELS: Readonly<Record<string, string>> = {
-  voted_for: "voted for",
-  votes: "votes",
-  transfer_to: "transfers to",
-  match_index: "match",
-  next_index: "next",
-  in_flight: "in flight",
-  failures: "failures",
-  reason: "",
-  last_snapshot_index: "snapshot",
-  start: "start",
-};
-
-function formatContext({ context }: Machine): string {
-  return Object.entries(CONTEXT_LABELS)
-    .flatMap(([field, title]) => {
-      const value = context[field];
-      const isDisplayable =
-        typeof value === "number" || typeof value === "string" || Array.isArray(value);
-      return isDisplayable && value !== 0 ? [`${title} ${String(value)}`.trim()] : [];
-    })
-    .join(" · ");
 }

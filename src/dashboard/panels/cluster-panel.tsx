@@ -1,27 +1,19 @@
 /** Shows the nodes, the links between them, and actions for the selected node. */
 import { useSignal } from "@preact/signals";
-import { useRef } from "preact/hooks";
 import { mayOperate } from "../../client/admin/own-rights";
 import type { ClientError, SnapshotAnswer } from "../../client/index";
 import { attempt } from "../live/clients";
-import { formatBytes, formatCount, formatRate } from "../view/formats";
-import {
-  type Curve,
-  curveBetween,
-  type Flow,
-  type FlowKind,
-  layOutRing,
-  type NodePosition,
-} from "../view/links";
+import type { ClusterFeed } from "../live/cluster-feed";
+import { formatBytes, formatCount } from "../view/formats";
 import { type NodeView, roleTitle } from "../view/node-view";
+import { ClusterFigure, type LinkState } from "./cluster-figure";
 import { Confirmation } from "./confirmation";
 import { Outcome } from "./outcome";
 import { usePage } from "./page-context";
 import { Panel } from "./panel";
-import { useSize } from "./use-size";
 
 export function ClusterPanel() {
-  const { cluster, shownNode } = usePage();
+  const { chosenNode, cluster, shownNode } = usePage();
   const quorum = cluster.status.value?.quorum;
   const note = cluster.isUnreachable.value
     ? "no node responds"
@@ -30,7 +22,12 @@ export function ClusterPanel() {
   const rights = cluster.rights.value;
   return (
     <Panel id="cluster" title="Cluster" note={note}>
-      <ClusterFigure />
+      <ClusterFigure
+        nodes={cluster.nodes.value}
+        linkState={(from, to) => linkState(cluster, from, to)}
+        shownId={node?.id ?? null}
+        onChoose={(id) => (chosenNode.value = id)}
+      />
       {node !== null && (
         <>
           <p class="node-standing">
@@ -57,144 +54,16 @@ const describeNode = ({ address, connectivity, role, state, term }: NodeView): s
     address ?? "address unknown",
   ].join(" · ");
 
-interface Link {
-  readonly from: NodePosition;
-  readonly to: NodePosition;
-  readonly flow: Flow | null;
-  /** Why the link is down; null if it is open. */
-  readonly fault: string | null;
-}
-
-/** The size in CSS pixels that is used until the figure has been measured. */
-const INITIAL_SIZE = { width: 520, height: 340 };
-
-/** Draws the cluster: nodes on a ring, and the messages between them. */
-function ClusterFigure() {
-  const { cluster, leader } = usePage();
-  const box = useRef<HTMLDivElement>(null);
-  const measured = useSize(box);
-  const size = measured.width > 0 ? measured : INITIAL_SIZE;
-  const nodes = cluster.nodes.value;
-  const positions = layOutRing(nodes.map(({ id }) => id));
-  const links = useLinks(positions);
-  return (
-    <div class="cluster-figure" ref={box}>
-      <svg viewBox={`0 0 ${size.width} ${size.height}`} aria-hidden="true">
-        {links.map((link) => (
-          <LinkLine
-            key={`${link.from.id}-${link.to.id}`}
-            link={link}
-            bow={curveBetween(link.from, link.to, size)}
-            isMain={link.from.id === leader.value?.id}
-          />
-        ))}
-      </svg>
-      {positions.map((position) => {
-        const node = nodes.find(({ id }) => id === position.id);
-        return node && <NodeCard key={position.id} node={node} place={position} />;
-      })}
-      <ul class="unseen">
-        {links.map(({ fault, flow, from, to }) => (
-          <li key={`${from.id}-${to.id}`}>
-            Node {from.id} to node {to.id}:{" "}
-            {fault ?? `${formatRate(flow?.perSecond ?? 0)} messages/s`}
-          </li>
-        ))}
-      </ul>
-    </div>
-  );
-}
-
-/** The links in both directions between each two nodes, as the sender reports them. */
-function useLinks(positions: readonly NodePosition[]): readonly Link[] {
-  const { cluster } = usePage();
+/** The state of a link, as its sender reports it. */
+function linkState(cluster: ClusterFeed, from: number, to: number): LinkState {
   const isUp = (id: number) =>
     cluster.nodes.value.some((node) => node.id === id && node.connectivity !== "lost");
-  return positions.flatMap((from) => {
-    const feed = cluster.feedOf(from.id);
-    const isFresh = feed !== null && cluster.isFresh(feed);
-    const peers = isFresh ? feed.live.value?.peers : undefined;
-    return positions
-      .filter(({ id }) => id !== from.id)
-      .map((to) => {
-        const peer = peers?.find(({ id }) => id === to.id);
-        const isOpen = peer === undefined ? isUp(from.id) && isUp(to.id) : peer.link === "open";
-        const fault = isOpen && peer?.healthy !== false ? null : (peer?.reason ?? "no response");
-        const flow = feed?.flows.value.find((one) => one.to === to.id) ?? null;
-        return { from, to, flow, fault };
-      });
-  });
-}
-
-const KIND_TITLES: Readonly<Record<FlowKind, string>> = {
-  votes: "votes",
-  snapshot: "snapshot",
-  append: "AppendEntries",
-  quiet: "",
-};
-
-function LinkLine({ bow, isMain, link }: { link: Link; bow: Curve; isMain: boolean }) {
-  const { fault, flow } = link;
-  const kind = fault !== null ? "broken" : (flow?.kind ?? "quiet");
-  const isFlowing = fault === null && flow !== null && flow.perSecond > 0;
-  return (
-    <g class="link" data-kind={kind}>
-      <path class="link-line" d={bow.path} />
-      {isFlowing && (
-        <path class="link-flow" data-pace={animationSpeed(flow.perSecond)} d={bow.path} />
-      )}
-      {isMain && isFlowing && (
-        <text class="link-rate" x={bow.label.x} y={bow.label.y} text-anchor={bow.label.anchor}>
-          {formatRate(flow.perSecond)}/s {KIND_TITLES[flow.kind]}
-        </text>
-      )}
-    </g>
-  );
-}
-
-/** Maps a message rate to one of three animation speeds. */
-const animationSpeed = (perSecond: number): "slow" | "steady" | "busy" =>
-  perSecond < 5 ? "slow" : perSecond < 200 ? "steady" : "busy";
-
-/** A node in the figure, with its role. A click selects it. */
-function NodeCard({ node, place: position }: { node: NodeView; place: NodePosition }) {
-  const { chosenNode, leader, shownNode } = usePage();
-  const isShown = shownNode.value?.id === node.id;
-  const isHighlighted = leader.value?.id === node.id;
-  const { log, connectivity, role, state, term } = node;
-  const isLost = connectivity === "lost";
-  return (
-    <button
-      type="button"
-      class="node"
-      data-node={node.id}
-      data-role={isLost ? "lost" : role}
-      data-presence={connectivity}
-      data-lit={String(isHighlighted)}
-      aria-pressed={isShown}
-      style={{ left: `${position.x * 100}%`, top: `${position.y * 100}%` }}
-      onClick={() => {
-        chosenNode.value = node.id;
-      }}
-    >
-      <span class="node-name" title={node.name}>
-        Node {node.id}
-        {node.name && ` · ${node.name}`}
-      </span>
-      <span class="node-role">
-        {isLost ? "No response" : roleTitle(role, state)}
-        {!node.voter && !isLost && ", learner"}
-      </span>
-      <span class="node-facts">
-        <span>
-          term <b>{term ?? "–"}</b>
-        </span>
-        <span>
-          commit <b>{formatCount(log?.commitIndex ?? null)}</b>
-        </span>
-      </span>
-    </button>
-  );
+  const feed = cluster.feedOf(from);
+  const peers = feed !== null && cluster.isFresh(feed) ? feed.live.value?.peers : undefined;
+  const peer = peers?.find(({ id }) => id === to);
+  const isOpen = peer === undefined ? isUp(from) && isUp(to) : peer.link === "open";
+  const fault = isOpen && peer?.healthy !== false ? null : (peer?.reason ?? "no response");
+  return { flow: feed?.flows.value.find((one) => one.to === to) ?? null, fault };
 }
 
 /** Allows for a large snapshot; the query sets the same limit on the node. */

@@ -40,6 +40,8 @@ interface PlotProps<Row> {
   readonly current: Row | undefined;
   /** The time of a vertical line. */
   readonly markedMs?: number;
+  /** Default: the local time zone. */
+  readonly timeZone?: string;
   readonly series: readonly Series<Row>[];
   readonly toText: (value: number | null) => string;
 }
@@ -115,7 +117,8 @@ function plotOptions<Row>(
   width: number,
   probe: HTMLElement,
 ): uPlot.Options {
-  const { series, toText } = props.current;
+  const { series, timeZone, toText } = props.current;
+  const timeOfDay = (seconds: number) => formatClockTime(seconds * 1_000, timeZone).slice(0, 8);
   const font = `11px ${getComputedStyle(document.body).fontFamily}`;
   const axis = {
     font,
@@ -168,8 +171,6 @@ const lonePoints: uPlot.Series.Points.Filter = (plot, series) => {
     (at) => values[at] != null && values[at - 1] == null && values[at + 1] == null,
   );
 };
-
-const timeOfDay = (seconds: number): string => formatClockTime(seconds * 1_000).slice(0, 8);
 
 /** Adds transparency to a computed colour, which has the form `rgb(…)`. */
 const withOpacity = (colour: string): string =>

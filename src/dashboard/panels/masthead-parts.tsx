@@ -1,4 +1,4 @@
-/** The parts of the page header that the dashboard and the playground share. */
+/** The parts of the page header that all pages share. */
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import { Choice } from "./choice";
@@ -23,8 +23,17 @@ const themes = [
   { value: "dark", title: "Dark" },
 ] as const;
 
+/** Returns null where the browser denies storage, as it does in a sandboxed frame. */
+function findStorage(): Storage | null {
+  try {
+    return localStorage;
+  } catch {
+    return null;
+  }
+}
+
 const storedTheme = (): Theme => {
-  const theme = localStorage.getItem(THEME_KEY);
+  const theme = findStorage()?.getItem(THEME_KEY);
   return theme === "light" || theme === "dark" ? theme : "auto";
 };
 
@@ -35,7 +44,7 @@ export function ThemeSelector() {
   }, [theme.value]);
   const choose = (chosen: Theme) => {
     theme.value = chosen;
-    localStorage.setItem(THEME_KEY, chosen);
+    findStorage()?.setItem(THEME_KEY, chosen);
   };
   return <Choice label="Theme" options={themes} chosen={theme.value} onChoose={choose} />;
 }

@@ -4,11 +4,12 @@ import { useEffect } from "preact/hooks";
 import { token } from "../live/session";
 import { truncate } from "../view/formats";
 import { VIEWS } from "../view/route";
-import { headline, sentence, withoutAges } from "../view/sentences";
+import { headline, withoutAges } from "../view/sentences";
 import { AccountsPanel } from "./accounts-panel";
 import { ChangesPanel } from "./changes-panel";
 import { ChartPanel } from "./chart-panel";
 import { ClusterPanel } from "./cluster-panel";
+import { Findings } from "./findings";
 import { KeysPanel } from "./keys-panel";
 import { LoadPanel } from "./load-panel";
 import { LocksPanels } from "./locks-panel";
@@ -168,7 +169,6 @@ function Diagnosis() {
   const { cluster } = usePage();
   const isOpen = useSignal(false);
   const why = cluster.why.value;
-  const node = why?.node ?? null;
   const { condition, says } = headline(why, !cluster.isUnreachable.value, cluster.nodes.value);
   return (
     <section class="why" data-condition={condition} aria-label="Diagnosis">
@@ -188,20 +188,7 @@ function Diagnosis() {
           }}
         >
           <summary>Details</summary>
-          <ul class="facts">
-            {why.facts.map(({ about, ok, says }) => (
-              <li key={about} data-ok={String(ok)}>
-                <span class="fact-about">{about.replace("/", " ")}</span>
-                <span>{sentence(says, node)}</span>
-              </li>
-            ))}
-            {why.last_election !== null && (
-              <li data-ok="true">
-                <span class="fact-about">last election</span>
-                <span>{sentence(why.last_election.says, node)}</span>
-              </li>
-            )}
-          </ul>
+          <Findings why={why} />
           <p class="reported-by">Reported by node {why.node}.</p>
         </details>
       )}

@@ -22,11 +22,12 @@ interface RecordedLoadProps {
   readonly shown: Interval;
   /** The moment that is marked, and whose values the legends show. */
   readonly atMs: number;
+  readonly timeZone: string;
 }
 
-export function RecordedLoadPanel({ answers, atMs, shown }: RecordedLoadProps) {
+export function RecordedLoadPanel({ answers, atMs, shown, timeZone }: RecordedLoadProps) {
   const columns = useMemo(() => mergeIntervals(answers.map((one) => one.intervals)), [answers]);
-  const plot = { columns, shown, markedMs: atMs, current: loadAt(columns, atMs) };
+  const plot = { columns, shown, timeZone, markedMs: atMs, current: loadAt(columns, atMs) };
   const slowest = { ...plot, unit: "of the slowest node", toText: formatDuration };
   return (
     <Panel id="load" title="Load" note="client requests to all nodes, averaged over 5 s">

@@ -46,11 +46,14 @@ const timeFormat = (timeZone?: string) =>
     ...(timeZone !== undefined && { timeZone }),
   });
 /** Cached, because creating a formatter is slow. */
-const localTime = timeFormat();
+const timeFormats = new Map<string | undefined, Intl.DateTimeFormat>();
 
 /** Formats a time as `14:03:27.512`, by default in the local time zone. */
-export const formatClockTime = (wallMs: number, timeZone?: string): string =>
-  (timeZone === undefined ? localTime : timeFormat(timeZone)).format(wallMs);
+export function formatClockTime(wallMs: number, timeZone?: string): string {
+  const format = timeFormats.get(timeZone) ?? timeFormat(timeZone);
+  timeFormats.set(timeZone, format);
+  return format.format(wallMs);
+}
 
 /** Truncates text to `length` characters, including the ellipsis. */
 export const truncate = (text: string, length: number): string =>

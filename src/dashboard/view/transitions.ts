@@ -9,7 +9,10 @@ export const MERGED_MAX = 1_500;
  * Sorts by wall-clock time, the newest last. Transitions of one node keep their order, also if its
  * clock was set back.
  */
-export function mergeTransitions(nodes: readonly (readonly Transition[])[]): readonly Transition[] {
+export function mergeTransitions(
+  nodes: readonly (readonly Transition[])[],
+  max: number = MERGED_MAX,
+): readonly Transition[] {
   const timed = nodes.flatMap((transitions) => {
     let latest = Number.NEGATIVE_INFINITY;
     return transitions.map((transition) => {
@@ -23,7 +26,7 @@ export function mergeTransitions(nodes: readonly (readonly Transition[])[]): rea
       one.transition.node - other.transition.node ||
       one.transition.seq - other.transition.seq,
   );
-  return timed.slice(-MERGED_MAX).map(({ transition }) => transition);
+  return timed.slice(-max).map(({ transition }) => transition);
 }
 
 /** Returns the kind of a machine, such as `replicator` for `replicator/2`. */
@@ -62,6 +65,8 @@ export interface RoleSpan extends Interval {
   readonly role: Role | "lost" | "deposed";
   /** The term at the start of the span. */
   readonly term: number;
+  /** Replaces the usual label of the role. */
+  readonly label?: string;
 }
 
 /** Information about a node from sources other than its own transitions. */
@@ -140,7 +145,8 @@ const linkLossMs = (last: Transition, toMs: number, others: readonly Transition[
     ({ from, machine, to }) => machine === `link/${last.node}` && isOpen(from) && !isOpen(to),
   )?.wall_ms ?? toMs;
 
-const isOpen = (state: string | null): boolean => state?.split(".", 1)[0] === "open";
+/** Whether the state of a link is `open` or one of its substates. */
+export const isOpen = (state: string | null): boolean => state?.split(".", 1)[0] === "open";
 
 /** Returns when another node first saw a leader of a later term, or else the span's end. */
 function successionMs({ fromMs, term, toMs }: RoleSpan, others: readonly Transition[]): number {
@@ -166,7 +172,8 @@ function mergeAdjacent(spans: readonly RoleSpan[]): readonly RoleSpan[] {
   return merged;
 }
 
-function clip<Span extends Interval>(span: Span, shown: Interval): readonly Span[] {
+/** Returns the part of a span within `shown`, if there is one. */
+export function clip<Span extends Interval>(span: Span, shown: Interval): readonly Span[] {
   const fromMs = Math.max(span.fromMs, shown.fromMs);
   const toMs = Math.min(span.toMs, shown.toMs);
   return toMs > fromMs ? [{ ...span, fromMs, toMs }] : [];
