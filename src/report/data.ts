@@ -6,7 +6,9 @@
 import type {
   InspectAnswer,
   LiveAnswer,
+  LoadAnswer,
   MembersAnswer,
+  SettingsAnswer,
   StatusAnswer,
   Transition,
   WhyAnswer,
@@ -15,7 +17,7 @@ import type {
 export interface ReportData {
   /** The version of the program that wrote the report. */
   readonly version: string;
-  /** The time window, in ms since the epoch. It ends at `created_ms` unless the user chose an end. */
+  /** The time window, in ms since the epoch. It does not end after `created_ms`. */
   readonly from_ms: number;
   readonly to_ms: number;
   readonly created_ms: number;
@@ -66,6 +68,9 @@ export interface NodeRecords {
   readonly why: WhyAnswer | null;
   readonly live: LiveAnswer | null;
   readonly machines: InspectAnswer | null;
+  /** The load and the slow requests of the last hour of the node's current run. */
+  readonly load: LoadAnswer | null;
+  readonly settings: SettingsAnswer | null;
   /** The parts that are missing or incomplete, such as a damaged journal or a refused request. */
   readonly omissions: readonly Omission[];
 }
