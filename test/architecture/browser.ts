@@ -9,6 +9,7 @@ import { isReference } from "./purity";
 import { type Rule, type Source, type Violation, violationAt, walk } from "./source";
 
 export const PAGE = "src/dashboard/";
+const REPORT_PAGE = "src/report/page/";
 
 /** Imports that may be bundled into the page. */
 const PACKAGES = new Set([
@@ -97,13 +98,15 @@ function namesAmiss(source: Source): readonly Violation[] {
   });
 }
 
-/** The page imports only browser code, and only the playground imports the page. */
+/** The page imports only browser code, and only other pages import the page. */
 export const pageIsIsolated: Rule = (source) => {
-  if (!source.path.startsWith("src/") || source.path.startsWith(PLAYGROUND)) return [];
+  const isOtherPage = [PLAYGROUND, REPORT_PAGE].some((page) => source.path.startsWith(page));
+  if (!source.path.startsWith("src/") || isOtherPage) return [];
+  const isOfPage = (target: string) => target.startsWith(PAGE) || target.startsWith(REPORT_PAGE);
   const arrows = importsOf(source);
   if (!source.path.startsWith(PAGE)) {
     return arrows
-      .filter(({ specifier, target }) => target?.startsWith(PAGE) || PACKAGES.has(specifier))
+      .filter(({ specifier, target }) => isOfPage(target ?? "") || PACKAGES.has(specifier))
       .map(({ node }) => violationAt(source, node, "is for the page alone, which is bundled"));
   }
   const forbidden = arrows.flatMap((arrow) => {
