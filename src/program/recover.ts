@@ -5,6 +5,8 @@
  */
 import { withNodeNames } from "../actors/members/node-names";
 import { AssertionError, assert } from "../base/assert";
+import { MalformedError } from "../codec/byte-reader";
+import type { StoredCommand } from "../codec/commands";
 import { decodeStoredEntryCommand, encodeEntry } from "../codec/entries";
 import { REMOVED_MAX } from "../machines/raft/change-members";
 import { currentClusterId, isProvisional, recoveredId } from "../model/cluster-id";
@@ -15,6 +17,7 @@ import {
   type ClusterId,
   type Configuration,
   indexPlus,
+  type LogEntry,
   type LogIndex,
   membersOf,
   type NodeId,
@@ -210,13 +213,23 @@ function findFinalState({ identity, projection, recovered, store }: OpenedStore)
   for (const { index } of recovered.entries) {
     if (index <= projection.appliedIndex) continue;
     const [entry] = store.read(index, index, Number.POSITIVE_INFINITY);
-    const command = entry?.kind === "command" ? decodeStoredEntryCommand(entry) : null;
+    const command = entry === undefined ? null : readCommand(entry);
     const isRestoring = clusterId !== null && isProvisional(clusterId);
     if (command?.op === "finishRestore" && isRestoring) clusterId = command.clusterId;
     if (command?.op === "raiseLevel") level = Math.max(level, command.level);
     if (level >= RECOVERED_ID_LEVEL && !isRestoring) break;
   }
   return { clusterId: currentClusterId(identity.clusterId, clusterId), level };
+}
+
+/** A command that this release cannot decode does not prevent a recovery. */
+function readCommand(entry: LogEntry): StoredCommand | null {
+  try {
+    return entry.kind === "command" ? decodeStoredEntryCommand(entry) : null;
+  } catch (error) {
+    if (error instanceof MalformedError) return null;
+    throw error;
+  }
 }
 
 const describeClusterId = (level: number): readonly string[] => [

@@ -63,6 +63,7 @@ describe("the client bundle", () => {
         "src/model/errors.ts",
         "src/base/json/parts.ts",
         "src/model/limits.ts",
+        "src/model/lineage.ts",
         "src/model/session.ts",
         "node_modules/eventsource-parser",
       ]),

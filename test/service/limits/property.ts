@@ -37,14 +37,14 @@ const OTHER_REQUESTS: Record<string, (random: SeededRandom, id: number) => Other
     return [`/v1/locks/${name}`, { ttl: "1h", value }, name.length <= 1009 && value.length <= MiB];
   },
   account(random, id) {
-    const name = `a${id}-`.padEnd(around(random, 64), "n");
+    const name = `a${id}-`.padEnd(around(random, 1024), "n");
     const [count, bytes] = [around(random, 100), around(random, 1024)];
     // The log stores each byte of "é" as two.
     const prefixes = times(
       count,
       (at) => `${1000 + at}${"é".repeat(500)}${"p".repeat(bytes - 1004)}`,
     );
-    const isWithin = name.length <= 64 && count <= 100 && bytes <= 1024;
+    const isWithin = name.length <= 1024 && count <= 100 && bytes <= 1024;
     return ["/v1/auth/accounts", { name, read: prefixes, write: prefixes }, isWithin];
   },
 };
