@@ -1,23 +1,12 @@
 /** Shows the names of nodes in diagnostic messages, which are composed with node IDs. */
 import { RequestError, type RequestErrorCode } from "../../model/errors";
+import { replaceNodeIds } from "../../model/node-mentions";
 import { type Configuration, membersOf } from "../../model/types";
 import type { Logger } from "../runtime/logger";
 
-/** A refused handshake quotes the IDs of another cluster, so it is matched whole and skipped. */
-const FOREIGN = /node \d+ belongs to cluster \w+, node \d+/;
-const IDS = /\b(?:nodes (?:\d+, )*\d+ and|node) \d+/;
-/** What follows the digits of a name such as `1-eu`, or an ID in a statement about that ID. */
-const KEEPS_DIGITS = /[.-]*\w|\)| is already a member| (?:has the name|is named|is now named) /;
-const MENTION = new RegExp(`${FOREIGN.source}|${IDS.source}(?!${KEEPS_DIGITS.source})`, "g");
-
 /** Replaces "node 5" with "node c", and "nodes 1 and 5" with "nodes a and c". */
-export function withNodeNames(message: string, configuration: Configuration): string {
-  const nameOf = (id: string) =>
-    membersOf(configuration).find((member) => member.id === Number(id))?.name ?? id;
-  return message.replace(MENTION, (mention) =>
-    mention.includes("cluster") ? mention : mention.replace(/\d+/g, nameOf),
-  );
-}
+export const withNodeNames = (message: string, configuration: Configuration): string =>
+  replaceNodeIds(message, (id) => membersOf(configuration).find((each) => each.id === id)?.name);
 
 /** The facts of a log line that are phrases. The others are data, and keep their IDs. */
 const PHRASE_FACTS: readonly string[] = ["cause", "detail"];

@@ -1,8 +1,11 @@
 /**
  * Status messages and formatting helpers shared by logs, `GET /v1/why`, errors and the dashboard.
  */
+import { duration } from "../../base/wording";
 import type { QuotaStatus } from "../../model/cluster-status";
 import type { NodeId, Term } from "../../model/types";
+
+export { duration, formatCount, formatList, formatNodes } from "../../base/wording";
 
 /** Example: "node 2 is the leader of term 3". `own` is this node's id. */
 export const leaderMessage = (leader: NodeId | null, own: NodeId, term: Term): string =>
@@ -39,37 +42,6 @@ export function formatBytes(bytes: number): string {
   const power = Math.min(Math.floor(Math.log2(Math.max(1, bytes)) / 10), BYTE_UNITS.length - 1);
   return `${Number((bytes / 1024 ** power).toFixed(1))} ${BYTE_UNITS[power]}`;
 }
-
-const SECOND_MS = 1_000;
-const MINUTE_MS = 60 * SECOND_MS;
-const HOUR_MS = 60 * MINUTE_MS;
-
-/** Formats a rounded duration, such as "612 ms", "14 s", "3 min" or "5 h". */
-export function duration(ms: number): string {
-  if (ms < SECOND_MS) return `${Math.round(ms)} ms`;
-  if (ms < 10 * SECOND_MS) return `${Number((ms / SECOND_MS).toFixed(1))} s`;
-  if (ms < 2 * MINUTE_MS) return `${Math.round(ms / SECOND_MS)} s`;
-  if (ms < 2 * HOUR_MS) return `${Math.round(ms / MINUTE_MS)} min`;
-  return `${Math.round(ms / HOUR_MS)} h`;
-}
-
-/** Formats a list as "1", "1 and 2" or "1, 2 and 3". */
-export function formatList(words: readonly (string | number)[]): string {
-  const last = words.at(-1);
-  if (last === undefined) return "none";
-  return words.length === 1 ? `${last}` : `${words.slice(0, -1).join(", ")} and ${last}`;
-}
-
-/** Formats node ids as "no node", "node 1" or "nodes 1 and 2". */
-export const formatNodes = (ids: Iterable<number>): string => {
-  const sorted = [...ids].sort((a, b) => a - b);
-  if (sorted.length === 0) return "no node";
-  return `${sorted.length === 1 ? "node" : "nodes"} ${formatList(sorted)}`;
-};
-
-/** Formats a count with its noun, such as "1 entry" or "2 entries". */
-export const formatCount = (count: number, one: string, more: string): string =>
-  `${count} ${count === 1 ? one : more}`;
 
 export const stallMessage = (stalledMs: number): string =>
   `writes have made no progress for ${duration(stalledMs)}`;

@@ -1,0 +1,32 @@
+/** Formats durations, lists and counts for use in sentences. */
+
+const SECOND_MS = 1_000;
+const MINUTE_MS = 60 * SECOND_MS;
+const HOUR_MS = 60 * MINUTE_MS;
+
+/** Formats a rounded duration, such as "612 ms", "14 s", "3 min" or "5 h". */
+export function duration(ms: number): string {
+  if (ms < SECOND_MS) return `${Math.round(ms)} ms`;
+  if (ms < 10 * SECOND_MS) return `${Number((ms / SECOND_MS).toFixed(1))} s`;
+  if (ms < 2 * MINUTE_MS) return `${Math.round(ms / SECOND_MS)} s`;
+  if (ms < 2 * HOUR_MS) return `${Math.round(ms / MINUTE_MS)} min`;
+  return `${Math.round(ms / HOUR_MS)} h`;
+}
+
+/** Formats a list as "1", "1 and 2" or "1, 2 and 3". */
+export function formatList(words: readonly (string | number)[]): string {
+  const last = words.at(-1);
+  if (last === undefined) return "none";
+  return words.length === 1 ? `${last}` : `${words.slice(0, -1).join(", ")} and ${last}`;
+}
+
+/** Formats node ids as "no node", "node 1" or "nodes 1 and 2". */
+export const formatNodes = (ids: Iterable<number>): string => {
+  const sorted = [...ids].sort((a, b) => a - b);
+  if (sorted.length === 0) return "no node";
+  return `${sorted.length === 1 ? "node" : "nodes"} ${formatList(sorted)}`;
+};
+
+/** Formats a count with its noun, such as "1 entry" or "2 entries". */
+export const formatCount = (count: number, one: string, more: string): string =>
+  `${count} ${count === 1 ? one : more}`;

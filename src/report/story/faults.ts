@@ -1,0 +1,42 @@
+/** What can cause an incident. */
+import type { Moment, Period } from "./moments";
+
+export type FaultKind =
+  /** The process ended without a record of its exit. */
+  | "killed"
+  | "shutdown"
+  /** The node stopped itself after an error. */
+  | "failed"
+  /** The process exited, and its journal is not available. */
+  | "exited"
+  /** The node stopped responding, and its journal is not available. */
+  | "silent"
+  | "frozen"
+  | "cut_off"
+  | "refused"
+  | "slow_disk"
+  | "disk_full"
+  | "quota_full"
+  | "alarm"
+  | "overload"
+  | "unstable"
+  | "disk_replaced"
+  | "membership"
+  | "transfer"
+  /** The records show an election or an outage, but no cause. */
+  | "unexplained";
+
+export interface Fault extends Period {
+  readonly kind: FaultKind;
+  readonly nodes: readonly number[];
+  /** The bounds of `fromMs`, if it is uncertain. */
+  readonly start?: Moment;
+  /** A short clause, such as "node 2 was frozen". */
+  readonly title: string;
+  /** Sentences without capitals and periods, in which nodes have their IDs. */
+  readonly sentences: readonly string[];
+  /** What happened at the end of the fault. It follows the sentences on its effects. */
+  readonly ending?: string;
+  /** What the records cannot tell about it. */
+  readonly caveat?: string;
+}

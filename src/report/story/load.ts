@@ -1,0 +1,45 @@
+/** What the nodes' clients experienced, according to the recorded load. */
+import { duration, formatCount, formatList } from "../../base/wording";
+import type { ReportData } from "../data";
+import { overlaps, type Period } from "./moments";
+
+/** A write that takes this long is worth a mention. */
+const SLOW_WRITE_MS_MIN = 100;
+
+/** Sums the writes of the intervals that overlap a period. Returns null if none is recorded. */
+export function writesIn({ nodes }: ReportData, period: Period) {
+  const intervals = nodes
+    .flatMap(({ load }) => load?.intervals ?? [])
+    .filter(({ interval_ms, wall_ms }) =>
+      overlaps({ fromMs: wall_ms - interval_ms, toMs: wall_ms }, period),
+    );
+  if (intervals.length === 0) return null;
+  const slowMs = nodes
+    .flatMap(({ load }) => load?.slow_requests ?? [])
+    .filter(
+      ({ kind, total_ms, wall_ms }) =>
+        kind === "write" && overlaps({ fromMs: wall_ms - total_ms, toMs: wall_ms }, period),
+    )
+    .map(({ total_ms }) => total_ms);
+  const failing = intervals.filter(({ writes }) => writes.failed > 0);
+  return {
+    total: intervals.reduce((sum, { writes }) => sum + writes.total, 0),
+    failed: failing.reduce((sum, { writes }) => sum + writes.failed, 0),
+    codes: [...new Set(failing.flatMap(({ writes }) => Object.keys(writes.errors)))].sort(),
+    slowestMs: Math.max(0, ...slowMs),
+  };
+}
+
+/** Returns a sentence on the writes around a period, or none if the load is not recorded. */
+export function describeWrites(data: ReportData, period: Period): readonly string[] {
+  const writes = writesIn(data, period);
+  if (writes === null || writes.total === 0) return [];
+  const { codes, failed, slowestMs, total } = writes;
+  const failures = failed === 0 ? "none failed" : `${failed} failed (${formatList(codes)})`;
+  const slowest =
+    slowestMs < SLOW_WRITE_MS_MIN ? "" : `, and the slowest took ${duration(slowestMs)}`;
+  return [
+    `of the ${formatCount(total, "write", "writes")} that the nodes recorded around ` +
+      `that time, ${failures}${slowest}`,
+  ];
+}

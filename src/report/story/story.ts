@@ -1,0 +1,257 @@
+/**
+ * Derives the story of an incident report from its records. It is a pure function of the data.
+ *
+ * The journals show when processes were absent (`absences.ts`), and when each leader could commit
+ * (`leaders.ts`). The gaps between leaders and the recorded blocks are the outages (`outages.ts`),
+ * and each is attributed to a fault (`incidents.ts`). A cause is named only if a record supports
+ * it. Otherwise the story describes the symptom, and a caveat says what is missing.
+ */
+
+import { formatCount } from "../../base/wording";
+import { replaceNodeIds } from "../../model/node-mentions";
+import type { ReportData } from "../data";
+import { findCaveats } from "./caveats";
+import { findReplacements } from "./conditions";
+import type { FaultKind } from "./faults";
+import { asSeenBy, type FaultWithEffects, findIncidents } from "./incidents";
+import type { Tenure } from "./leaders";
+import { describeWrites, writesIn } from "./load";
+import { cover, formatTime, NEVER_MS, overlaps, type Period } from "./moments";
+import { describeOutage, EFFECTS, formatOutageLength, measure, type Outage } from "./outages";
+import { Records } from "./records";
+
+export interface Story {
+  /** A summary, followed by the `text` of the most serious incidents. Times are in UTC. */
+  readonly sentences: readonly string[];
+  /** Every incident in the window, oldest first. */
+  readonly incidents: readonly Incident[];
+  /** What the records cannot tell. */
+  readonly caveats: readonly string[];
+}
+
+export interface Incident {
+  readonly kind: FaultKind;
+  /** The nodes concerned. The first is the one that failed. */
+  readonly nodes: readonly number[];
+  readonly from_ms: number;
+  /** Null if it had not ended by the end of the records. */
+  readonly to_ms: number | null;
+  readonly title: string;
+  readonly text: string;
+  readonly outages: readonly Outage[];
+}
+
+const INCIDENTS_TOLD_MAX = 6;
+const TITLES_IN_SUMMARY_MAX = 3;
+const ELECTIONS_TOLD_MAX = 2;
+
+export function writeStory(data: ReportData): Story {
+  const records = new Records(data);
+  const window = { fromMs: data.from_ms, toMs: data.to_ms };
+  const { incidents: all, tenures } = findIncidents(records);
+  const found = all
+    .filter((each) => overlaps(periodOf(each), window))
+    .sort((a, b) => a.fault.fromMs - b.fault.fromMs);
+  const nameOf = namesOf(records);
+  const capitalize = (text: string): string => {
+    const named = replaceNodeIds(text, nameOf);
+    return named.charAt(0).toUpperCase() + named.slice(1);
+  };
+  const write = (clauses: readonly string[]): string =>
+    clauses.map((clause) => `${capitalize(clause)}.`).join(" ");
+  const incidents = found.map((each): Incident => {
+    const { kind, nodes, title } = each.fault;
+    const { fromMs, toMs } = periodOf(each);
+    return {
+      ...{
+        kind,
+        nodes,
+        from_ms: Math.round(fromMs),
+        to_ms: toMs === NEVER_MS ? null : Math.round(toMs),
+      },
+      title: capitalize(title),
+      text: write(describeIncident(each, records)),
+      outages: each.interruptions.map((interruption) => measure(interruption, records)),
+    };
+  });
+  const told = mostSerious(incidents);
+  const untold = incidents.length - told.length;
+  const summary =
+    found.length === 0
+      ? describeQuiet(records, tenures, window)
+      : summarize(
+          found,
+          incidents.flatMap(({ outages }) => outages),
+        );
+  const caveats = [
+    ...found
+      .filter((_, at) => told.some((each) => each === incidents[at]))
+      .flatMap((each) => caveatsOf(each, data)),
+    ...findCaveats(records),
+  ];
+  return {
+    sentences: [
+      write([...summary, ...describeSilence(records)]),
+      ...told.map(({ text }) => text),
+      ...(untold > 0
+        ? [
+            write([
+              `the records show ${formatCount(untold, "lesser incident", "lesser incidents")} ` +
+                "besides",
+            ]),
+          ]
+        : []),
+    ],
+    incidents,
+    caveats: [...new Set(caveats)].map((caveat) => write([caveat])),
+  };
+}
+
+const periodOf = ({ fault, interruptions }: FaultWithEffects): Period =>
+  cover([fault, ...interruptions]);
+
+/** A replaced member has the name of its successor. */
+function namesOf(records: Records): (id: number) => string | null | undefined {
+  const names = new Map(records.data.nodes.map(({ id, name }) => [id, name]));
+  for (const { newId, oldId } of [...findReplacements(records)].reverse()) {
+    names.set(oldId, names.get(oldId) ?? names.get(newId) ?? null);
+  }
+  return (id) => names.get(id);
+}
+
+const sum = (outages: readonly Outage[], field: "estimate_ms" | "min_ms" | "max_ms"): number =>
+  outages.reduce((total, outage) => total + outage[field], 0);
+
+/** Keeps the incidents with the longest outages, and otherwise the latest, in their order. */
+function mostSerious(incidents: readonly Incident[]): readonly Incident[] {
+  const ranked = [...incidents].sort(
+    (a, b) =>
+      sum(b.outages, "estimate_ms") - sum(a.outages, "estimate_ms") || b.from_ms - a.from_ms,
+  );
+  return incidents.filter((incident) => ranked.indexOf(incident) < INCIDENTS_TOLD_MAX);
+}
+
+function summarize(
+  found: readonly FaultWithEffects[],
+  outages: readonly Outage[],
+): readonly string[] {
+  const titles = found.map(({ fault }) => fault.title);
+  const causes =
+    titles.length <= TITLES_IN_SUMMARY_MAX
+      ? titles.join("; then ")
+      : `the records show ${titles.length} incidents`;
+  const effects = (["all", "additions"] as const).flatMap((scope) => {
+    const own = outages.filter((outage) => outage.scope === scope);
+    if (own.length === 0) return [];
+    const length = formatOutageLength({
+      estimate_ms: sum(own, "estimate_ms"),
+      min_ms: sum(own, "min_ms"),
+      max_ms: sum(own, "max_ms"),
+    });
+    const times = own.length === 1 ? "for" : `${own.length} times, for a total of`;
+    const ongoing = own.some(({ to_ms }) => to_ms === null)
+      ? ", and had not recovered by the end of the records"
+      : "";
+    return [`${EFFECTS[scope]} ${times} ${length}${ongoing}`];
+  });
+  const isUnstable = found.some(({ fault }) => fault.kind === "unstable");
+  const none = isUnstable
+    ? "the records cannot tell whether writes were unavailable"
+    : "the records show no outage of writes";
+  return [causes, ...(effects.length > 0 ? effects : [none])];
+}
+
+function describeQuiet(
+  records: Records,
+  tenures: readonly Tenure[],
+  window: Period,
+): readonly string[] {
+  if (records.ids.every((id) => records.runs(id).length === 0)) {
+    return ["no node supplied records, so this report cannot tell what happened"];
+  }
+  const quiet =
+    `the records show no incident between ${formatTime(window.fromMs)} and ` +
+    `${formatTime(window.toMs)} UTC`;
+  const tenure = tenures.findLast((each) => overlaps(each, window));
+  if (tenure === undefined) return [quiet, "they show no leader in that time"];
+  const since = tenure.fromMs < window.fromMs ? "throughout" : `from ${formatTime(tenure.fromMs)}`;
+  const writes = describeWrites(records.data, window).map((clause) =>
+    clause.replace("around", "in"),
+  );
+  return [quiet, `node ${tenure.leader} was the leader ${since}`, ...writes];
+}
+
+function describeSilence({ data, endMs }: Records): readonly string[] {
+  if (endMs === 0 || data.nodes.some(({ responded }) => responded)) return [];
+  return [
+    `no node responded, and the journals end at ${formatTime(endMs)}, so nothing later is known`,
+  ];
+}
+
+function describeIncident(incident: FaultWithEffects, records: Records): readonly string[] {
+  const { fault, interruptions } = incident;
+  const effects = interruptions.flatMap((interruption) => {
+    const { blocked, elected, toMs } = interruption;
+    const unelected =
+      blocked === null && toMs === NEVER_MS ? ["the records show no later leader"] : [];
+    return [
+      ...describeElections(elected),
+      ...unelected,
+      describeOutage(measure(interruption, records), interruption),
+    ];
+  });
+  const isAboutWrites = fault.kind === "slow_disk" || fault.kind === "overload";
+  const affected = isAboutWrites ? [periodOf(incident)] : interruptions;
+  const writes = affected.length > 0 ? describeWrites(records.data, cover(affected)) : [];
+  return [...fault.sentences, ...effects, ...writes, ...(fault.ending ? [fault.ending] : [])];
+}
+
+function describeElections(elected: readonly Tenure[]): readonly string[] {
+  const told = elected.length > ELECTIONS_TOLD_MAX ? elected.slice(-1) : elected;
+  const skipped = elected.slice(0, -told.length).map(({ term }) => term);
+  const failed =
+    skipped.length > 0 ? [`the leaders of ${skipped.length} terms could not commit`] : [];
+  return [...failed, ...told.map(describeElection)];
+}
+
+function describeElection({ campaign, leader, term, won }: Tenure): string {
+  if (won === null) return `node ${leader} was elected in term ${term}`;
+  const votes = /with .*/.exec(won.reason)?.[0];
+  const elected = `node ${leader} was elected in term ${term}${votes ? ` ${votes}` : ""}`;
+  if (campaign === null) return elected;
+  if (campaign.event === "TimeoutNow")
+    return `${elected}, because leadership was transferred to it`;
+  if (campaign.from === "follower.disconnected")
+    return `${elected}, because it had lost its connections to the leader`;
+  if (campaign.reason.startsWith("had "))
+    return `${elected}, because it ${campaign.reason.replace("had no", "had had no")}`;
+  if (campaign.from === null) return `${elected}, because it is the only voter`;
+  return `${elected}, because ${asSeenBy(leader, campaign.reason)}`;
+}
+
+function caveatsOf(
+  { fault, interruptions }: FaultWithEffects,
+  data: ReportData,
+): readonly string[] {
+  const ofLoad = interruptions.map((interruption) => {
+    const writes = writesIn(data, interruption);
+    const at = formatTime(interruption.fromMs);
+    if (writes === null)
+      return (
+        `the load at ${at} is not recorded, so the records cannot tell how many writes ` +
+        "were affected"
+      );
+    return writes.total === 0
+      ? `no node recorded a write around ${at}, so that outage may not have affected any client`
+      : null;
+  });
+  const hasElection =
+    interruptions.some(({ elected }) => elected.length > 0) && fault.kind !== "transfer";
+  const ofClients =
+    "an outage is the time in which the cluster could not commit: a client of the " +
+    "failed node may have waited longer, and requests that reached no running node are " +
+    "not counted";
+  return [fault.caveat, hasElection ? ofClients : null, ...ofLoad].filter(
+    (each) => typeof each === "string",
+  );
+}
