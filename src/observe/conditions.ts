@@ -24,6 +24,15 @@ const WAITING: ReadonlySet<string> = new Set<WritesCode>([
   "not_committed",
 ]);
 
+/** The quota counts as full for this long after it has rejected a write. */
+export const REJECTION_HOLD_MS = 2_000;
+const QUOTA_REJECTS = "the memory quota is nearly full, and has rejected writes that did not fit";
+
+export interface ConditionInputs extends ProgressInputs {
+  /** How many writes through this node have failed with `out_of_space`. */
+  readonly spaceRejections: number;
+}
+
 export class Conditions {
   readonly #states = { writes: "flowing", disk: "ok" };
   /** The ID under which each name was last a member. */
@@ -34,6 +43,9 @@ export class Conditions {
   #committedMs = 0;
   /** Whether writes have begun to wait since the last commit, and still do. */
   #isWaiting = false;
+  /** The previous sample's count, or null if its diagnosis already explained any rejections. */
+  #spaceRejections: number | null = null;
+  #rejectedMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     private readonly nowMs: () => number,
@@ -41,11 +53,11 @@ export class Conditions {
   ) {}
 
   /** Records the conditions that have changed since the previous sample. */
-  sample(inputs: ProgressInputs): void {
+  sample(inputs: ConditionInputs): void {
     const { context, disk } = inputs.diagnostics;
     const { says, state } = diagnoseDisk(inputs);
     this.#enter("disk", state, says, disk.durableIndex);
-    const writes = explainWrites(inputs);
+    const writes = this.#diagnoseWrites(inputs);
     if (this.#enter("writes", writes.code, writes.says, context.commitIndex)) {
       this.#isWaiting = WAITING.has(writes.code);
     }
@@ -92,6 +104,18 @@ export class Conditions {
         reason: replacedReason(name, oldId, id),
       });
     }
+  }
+
+  /** The quota rejects large writes, and those of large holders, before it is reported as full. */
+  #diagnoseWrites(inputs: ConditionInputs): { code: WritesCode; says: string } {
+    const { nowMs, quota } = inputs.diagnostics;
+    const writes = explainWrites(inputs);
+    const before = this.#spaceRejections;
+    this.#spaceRejections = writes.ok ? inputs.spaceRejections : null;
+    if (!writes.ok || quota?.state !== "warning") this.#rejectedMs = Number.NEGATIVE_INFINITY;
+    else if (before !== null && inputs.spaceRejections > before) this.#rejectedMs = nowMs;
+    const isRejecting = nowMs - this.#rejectedMs < REJECTION_HOLD_MS;
+    return isRejecting ? { code: "quota_full", says: QUOTA_REJECTS } : writes;
   }
 
   /** Returns whether the state has changed. */

@@ -116,7 +116,8 @@ export class NodeMonitor {
       clock,
       diagnostics: getDiagnostics,
       onSample: (diagnostics, anomaly) => {
-        this.#recorder.sample(this.#progress(diagnostics), anomaly);
+        const spaceRejections = this.requests.writes.failedWith("out_of_space");
+        this.#recorder.sample({ ...this.#progress(diagnostics), spaceRejections }, anomaly);
         this.#load.sample(diagnostics.context.commitIndex);
       },
     });

@@ -11,7 +11,7 @@ import type { Progress } from "../machines/raft/progress";
 import type { RaftContext, RaftEvent } from "../machines/raft/types";
 import type { SnapshotterContext, SnapshotterEvent } from "../machines/snapshots/snapshotter-setup";
 import type { NodeId, Term } from "../model/types";
-import { Conditions } from "./conditions";
+import { type ConditionInputs, Conditions } from "./conditions";
 import { enrollmentDescriber } from "./describers/enrollment";
 import { acceptanceDescriber, connectionDescriber } from "./describers/links";
 import { membershipDescriber, membershipState, raftDescriber } from "./describers/raft";
@@ -29,7 +29,6 @@ import {
 } from "./machine-tracker";
 import type { ClockAnomaly } from "./stall-detector";
 import type { RecentTransitions, Transition } from "./transitions";
-import type { ProgressInputs } from "./why/evidence";
 
 /** The machines that can flap. Roles, members and snapshots are always recorded. */
 const DAMPED = /^(link|acceptance|replicator|writes|disk|process|commits)\b/;
@@ -102,7 +101,7 @@ export class Recorder implements MachineWatch {
   }
 
   /** Records the conditions that only periodic samples reveal. */
-  sample(inputs: ProgressInputs, anomaly: ClockAnomaly | null): void {
+  sample(inputs: ConditionInputs, anomaly: ClockAnomaly | null): void {
     if (anomaly !== null) this.#conditions.onClockAnomaly(anomaly);
     this.#conditions.sample(inputs);
     this.#damper.settle();

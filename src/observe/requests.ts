@@ -40,6 +40,10 @@ export class RequestCounter {
     this.#latencies[bucket] = (this.#latencies[bucket] ?? 0) + 1;
   }
 
+  failedWith(code: RequestErrorCode): number {
+    return this.#failures.get(code) ?? 0;
+  }
+
   /** Returns a copy of the counters, for comparison with a later reading. */
   read() {
     return {

@@ -102,9 +102,11 @@ export function fillFromHistory(
   live: LoadColumns<PlottedLoad>,
   history: LoadColumns<PlottedLoad>,
 ): LoadColumns<PlottedLoad> {
-  const sampled = new Set(live.times.map((time) => stepAt(time * 1_000)));
+  // The first frame of a node has no rates, and would interrupt the line.
+  const samples = toPoints(live).filter(({ load }) => load.writesPerSecond !== null);
+  const sampled = new Set(samples.map(({ time }) => stepAt(time * 1_000)));
   const missing = toPoints(history).filter(({ time }) => !sampled.has(stepAt(time * 1_000)));
-  const points = [...missing, ...toPoints(live)].sort((one, other) => one.time - other.time);
+  const points = [...missing, ...samples].sort((one, other) => one.time - other.time);
   return { times: points.map(({ time }) => time), loads: points.map(({ load }) => load) };
 }
 
