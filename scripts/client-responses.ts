@@ -6,6 +6,7 @@
 import { join } from "node:path";
 import { KindGuard, type TSchema } from "@sinclair/typebox";
 import * as accounts from "../src/api/accounts/schemas";
+import * as log from "../src/api/cluster/log-schemas";
 import * as coordination from "../src/api/coordination/schemas";
 import * as history from "../src/api/keys/history-schemas";
 import * as txn from "../src/api/keys/txn-schemas";
@@ -159,7 +160,7 @@ function comment(text: string | undefined): string {
 /** The content of `src/client/model/responses.ts`. */
 export function generateResponses(): string {
   const declarations = new Declarations();
-  for (const module of [common, history, txn, coordination, accounts, monitoring, usage]) {
+  for (const module of [common, history, log, txn, coordination, accounts, monitoring, usage]) {
     for (const schema of Object.values<unknown>(module)) {
       if (KindGuard.IsSchema(schema) && schemaTypeName(schema) !== undefined)
         declarations.generateCode(schema);

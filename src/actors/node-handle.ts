@@ -14,10 +14,10 @@ import {
   timedOut,
 } from "../model/errors";
 import { LEVEL_MAX } from "../model/levels";
+import type { LogPage, LogQuery } from "../model/log";
 import type {
   CommandRequest,
   Done,
-  LogPage,
   RequestContext,
   RequestKind,
   RequestOf,
@@ -28,13 +28,13 @@ import type {
 } from "../model/request";
 import { getRequestRules, REQUEST_KINDS } from "../model/request-kinds";
 import type { Holder, Release } from "../model/shares";
-import { type LogIndex, NO_ACCOUNT, revision, type SnapshotInfo } from "../model/types";
+import { NO_ACCOUNT, revision, type SnapshotInfo } from "../model/types";
 import type { Watch, WatchRequest, WatchSink } from "../model/watch";
 import type { NodeSettings } from "./node-options";
 import type { NodeParts } from "./node-parts";
 import { formatNodes } from "./runtime/phrases";
+import { LogSearch } from "./state/log-search";
 import { LocalStatus } from "./status/local-status";
-import { logPage } from "./status/node-facts";
 import type { StreamBudgets } from "./watches/stream-budgets";
 
 type Options = Pick<
@@ -152,7 +152,7 @@ export class NodeHandle {
       this.parts.reader.betweenEntries(this.options.clock.nowMs() + timeoutMs, (error) =>
         done(error ?? this.options.projection.contentHash),
       ),
-    log: ({ from, limit }, _, done) => done(this.#logPage(from, limit)),
+    log: (query, _, done) => done(this.#logPage(query)),
     snapshot: (_, { timeoutMs }, done) => this.#snapshot(timeoutMs, done),
     finishUpgrade: (_, context, done) => this.#finishUpgrade(context, done),
     clusterStatus: (_, { timeoutMs }, done) =>
@@ -247,12 +247,12 @@ export class NodeHandle {
     else this.parts.reads.awaitApplied(index, timeoutMs, then);
   }
 
-  #logPage(from: LogIndex | null, limit: number): LogPage | RequestError {
-    const { log, limits } = this.options;
-    const { baseIndex } = this.parts.host.context.log;
-    const { appliedIndex: lastIndex, outcomes } = this.parts.applier;
-    const pageBytes = limits.readPageBytes;
-    return logPage({ log, outcomes, baseIndex, from, limit, lastIndex, pageBytes });
+  #logPage(query: LogQuery): LogPage | RequestError {
+    const { limits, log, projection } = this.options;
+    const { applier, host, revisionTimes: times } = this.parts;
+    const { appliedIndex: lastIndex, outcomes } = applier;
+    const sources = { log, shape: host.context.log, outcomes, projection, times, lastIndex };
+    return new LogSearch({ ...sources, pageBytes: limits.readPageBytes }, query).run();
   }
 
   #startWatch(request: WatchRequest, sink: WatchSink): Watch | RequestError {

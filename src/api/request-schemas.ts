@@ -216,8 +216,18 @@ export const WatchQuery = t.Object(
 export const LogQuery = t.Object(
   {
     timeout,
-    from: from("an index", "The first index to return. Default: the oldest one in the log."),
+    from: from("an index", "The index to start at. Default: the oldest, or the newest in reverse."),
     limit: limit(LOG_ITEMS_MAX, LOG_ITEMS_DEFAULT),
+    reverse: flag("reverse", "Reads from newer to older entries."),
+    key: t.Optional(t.String({ description: "Only entries that write this key." })),
+    prefix: t.Optional(t.String({ description: "Only entries that write keys with this prefix." })),
+    account: t.Optional(t.String({ description: "Only entries that this account sent." })),
+    revision: t.Optional(
+      wholeNumberText({
+        error: REVISION_RULE,
+        description: "Only the entry that created this revision.",
+      }),
+    ),
   },
   noExtraProperties,
 );

@@ -13,7 +13,6 @@ import {
 } from "@sinclair/typebox";
 import { QUOTA_STATES } from "../model/cluster-status";
 import { OUTCOMES } from "../model/errors";
-import { NO_EFFECT_REASONS } from "../model/request";
 import { ROLES } from "../model/types";
 
 export const noExtraProperties = { additionalProperties: false } as const;
@@ -188,34 +187,6 @@ export const CompactAnswer = named(
   { compacted_revision: OldestRevision, ...decision },
   { examples: [{ compacted_revision: 900, revision: 1200, term: 1, index: 1300 }] },
 );
-const NoEffect = OneOf([...NO_EFFECT_REASONS, null], {
-  [ADDED_LATER]: true,
-  description: "Why an entry changed nothing; null unless `took_effect` is false.",
-});
-const LogItem = named("LogItem", "A committed entry, with its value as it was stored.", {
-  index: Count,
-  term: Count,
-  command: Type.String({
-    description: "Such as `SET name`.",
-    examples: ["SET name", "DELETE name", "NOOP", "CONFIG"],
-  }),
-  key: OrNull(Type.String()),
-  key_encoding: KeyEncoding,
-  value: JsonValue,
-  encoding: Encoding,
-  took_effect: OrNull(
-    Type.Boolean({
-      description: "False if the entry changed nothing; null if that is unknown.",
-    }),
-    { [ADDED_LATER]: true },
-  ),
-  reason: NoEffect,
-});
-export const LogAnswer = named("LogPage", "A page of committed entries.", {
-  items: Type.Array(LogItem),
-  next_from: Count,
-  commit_index: Count,
-});
 const Version = OrNull(Type.String(), {
   [ADDED_LATER]: true,
   description: "The version and commit of its build; null if it has never reported them.",

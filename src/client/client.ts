@@ -272,12 +272,16 @@ export class Client extends Namespace {
    * Returns committed entries from one node's Raft log. A `schema` validates the values of `SET`s.
    *
    * @example
-   * const { items } = await client.log({ limit: 20 });
+   * const { items } = await client.log({ prefix: "users/", reverse: true, limit: 20 });
    */
   async log(options: LogOptions & SchemaOption<unknown> = {}): Promise<LogPage> {
     this.calls.checkOptions("log", options);
-    const { from, limit } = options;
-    const send = jsonRequest({ path: "/v1/log", query: { from, limit } });
+    const { account, from, key, limit, prefix, reverse, revision } = options;
+    if ([account, key, prefix].some((text) => text !== undefined && !text.isWellFormed?.())) {
+      throw invalidRequestError("key, prefix and account must be well-formed strings");
+    }
+    const query = { from, limit, reverse: reverse || undefined, key, prefix, account, revision };
+    const send = jsonRequest({ path: "/v1/log", query });
     const { data } = await this.calls.run({ retryPolicy: "read", shape: isLogPage, send }, options);
     // Older nodes omit `took_effect` and `reason`.
     const items = data.items.map(({ reason = null, took_effect = null, ...item }) => ({

@@ -135,6 +135,12 @@ export const LOG_ITEMS_MAX = 1_000;
 export const LOG_ITEMS_DEFAULT = 100;
 /** Maximum total size of the commands on a page of the log. */
 export const LOG_BYTES_MAX = 4 * 1024 * 1024;
+/** A page of the log ends once this many entries, operations and changes have been examined. */
+export const LOG_SEARCH_ITEMS_MAX = 4_096;
+/** The most operations, branches and changed keys that are listed for one entry. */
+export const LOG_SUMMARY_ITEMS_MAX = 20;
+/** No further changed key is listed for an entry once they have this total size. */
+export const LOG_SUMMARY_BYTES_MAX = 16 * 1024;
 
 export const TRANSITIONS_ITEMS_MAX = 1_000;
 export const TRANSITIONS_ITEMS_DEFAULT = 100;

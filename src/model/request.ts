@@ -21,6 +21,7 @@ import type {
 } from "./command";
 import type { RequestError } from "./errors";
 import type { LeaseKeyFilter, LeaseRange, LeaseStatus } from "./lease";
+import type { LogPage, LogQuery } from "./log";
 import type { KeyRange } from "./rights";
 import type { Release, Requester } from "./shares";
 import type { PinnedImage } from "./store-image";
@@ -30,7 +31,6 @@ import type {
   Key,
   KeyValue,
   LeaseId,
-  LogEntry,
   LogIndex,
   MembershipChange,
   NodeId,
@@ -101,33 +101,6 @@ export interface HistoryResponse extends ReadContext {
   /** `wallMs` is the approximate time of a change, or null if this node does not know it. */
   readonly changes: readonly (KeyChange & { readonly wallMs: number | null })[];
   readonly more: boolean;
-}
-
-/** Why a committed command changed nothing. */
-export const NO_EFFECT_REASONS = [
-  /** Its condition did not hold. */
-  "precondition_failed",
-  /** It deletes a key that did not exist. */
-  "key_not_found",
-  /** An earlier entry has the same idempotency key and the same request. */
-  "repeated",
-  /** An earlier entry has the same idempotency key and another request. */
-  "idempotency_mismatch",
-  /** The transaction changed nothing. */
-  "no_change",
-  "refused",
-] as const;
-export type NoEffectReason = (typeof NO_EFFECT_REASONS)[number];
-/** What a committed entry did. */
-export type EntryOutcome = "effective" | NoEffectReason;
-
-export interface LogPage {
-  /** The first index that was requested. */
-  readonly from: LogIndex;
-  readonly entries: readonly LogEntry[];
-  /** What each entry did; null where this node does not know. */
-  readonly outcomes: readonly (EntryOutcome | null)[];
-  readonly commitIndex: LogIndex;
 }
 
 /** A consistent copy of the state at one revision. */
@@ -215,7 +188,7 @@ export type NodeRequest =
   /** Like `backup`, for writing in etcd's format. It is stale if the node cannot catch up. */
   | { readonly kind: "image" }
   /** This node's committed entries; null starts at the first one that it retains. */
-  | { readonly kind: "log"; readonly from: LogIndex | null; readonly limit: number }
+  | ({ readonly kind: "log" } & LogQuery)
   /** Hash of keys, leases and cached results. Equal on all nodes that applied the same writes. */
   | { readonly kind: "hash" };
 

@@ -26,6 +26,7 @@ function applying(limits: Partial<NodeLimits> = {}, entriesPerRead = 100, broken
     clock,
     limits: { ...defaultLimits, ...limits },
     log: {
+      baseIndex: logIndex(0),
       read: (first, last) => {
         const count = Math.min(entriesPerRead, last - first + 1);
         return Array.from({ length: count }, (_, offset) =>

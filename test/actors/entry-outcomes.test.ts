@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { EntryOutcomes, OUTCOMES_KEPT } from "../../src/actors/state/applier";
+import { EntryOutcomes, OUTCOME_CHUNK_ENTRIES } from "../../src/actors/state/entry-outcomes";
 import { encodeCommand } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
 import { logIndex, revision, term } from "../../src/model/types";
@@ -31,13 +31,13 @@ const absentAt = (index: number) =>
 
 /** Applies the writes in order and returns their recorded outcomes. */
 function outcomesOf(writes: readonly Write[]) {
-  const outcomes = new EntryOutcomes();
+  const outcomes = new EntryOutcomes({ baseIndex: logIndex(0) });
   const projection = new KvProjection();
   return writes.map((write, place) => {
     const at = { index: logIndex(place + 1), term: term(1), timeMs: 0 };
     const draft = { kind: "command", command: encodeCommand(toCommand(commandOf(write))) } as const;
-    outcomes.note(at.index, projection.apply(encodeEntry(draft, at)));
-    return outcomes.at(at.index);
+    outcomes.note(at.index, projection.apply(encodeEntry(draft, at)), projection.revision);
+    return outcomes.at(at.index)?.outcome;
   });
 }
 
@@ -80,21 +80,25 @@ describe("the outcomes of entries", () => {
     ]);
   });
 
-  test("are unknown for entries covered by a snapshot", () => {
-    const outcomes = new EntryOutcomes();
-    expect(outcomes.at(logIndex(1))).toBe("effective");
-    outcomes.note(logIndex(4), absentAt(4));
+  test("are unknown for entries that a snapshot covers or that are not applied yet", () => {
+    const outcomes = new EntryOutcomes({ baseIndex: logIndex(0) });
+    outcomes.note(logIndex(4), absentAt(4), revision(1));
     outcomes.resetAfter(logIndex(5));
-    const results = [4, 5, 6].map((index) => outcomes.at(logIndex(index)));
-    expect(results).toEqual([null, null, "effective"]);
+    outcomes.note(logIndex(6), absentAt(6), revision(1));
+    const results = [4, 5, 6, 7].map((index) => outcomes.at(logIndex(index))?.outcome);
+    expect(results).toEqual([undefined, undefined, "key_not_found", undefined]);
   });
 
-  test("are retained back to the oldest remembered entry without effect", () => {
-    const outcomes = new EntryOutcomes();
-    for (let count = 1; count <= OUTCOMES_KEPT + 1; count++) {
-      outcomes.note(logIndex(2 * count), absentAt(2 * count));
+  test("are freed once the log no longer has their entries", () => {
+    const size = OUTCOME_CHUNK_ENTRIES;
+    const log = { baseIndex: logIndex(0) };
+    const outcomes = new EntryOutcomes(log);
+    for (let index = 1; index <= 3 * size + 1; index++) {
+      if (index === 3 * size) log.baseIndex = logIndex(2 * size - 1);
+      outcomes.note(logIndex(index), absentAt(index), revision(index));
     }
-    const results = [2, 3, 4, 5].map((index) => outcomes.at(logIndex(index)));
-    expect(results).toEqual([null, "effective", "key_not_found", "effective"]);
+    const results = [size, size + 1, 3 * size + 1].map((at) => outcomes.at(logIndex(at))?.revision);
+    expect(results).toEqual([undefined, size + 1, 3 * size + 1]);
+    expect(outcomes.findRevision(revision(2 * size))).toBe(2 * size);
   });
 });

@@ -1,7 +1,9 @@
 /** The committed log and the status of the cluster. */
 import { describe, expect, test } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
-import { LogAnswer, StatusAnswer } from "../../src/api/schemas";
+import { LogAnswer } from "../../src/api/cluster/log-schemas";
+import { StatusAnswer } from "../../src/api/schemas";
+import { nameRule } from "../../src/model/account";
 import { invalidRequest, testApi } from "./test-api";
 
 describe("GET /v1/log", () => {
@@ -15,7 +17,7 @@ describe("GET /v1/log", () => {
     await send("DELETE", "/v1/kv/name");
     const response = await send("GET", "/v1/log");
     const at = (index: number) => ({ index, term: node.term, took_effect: true, reason: null });
-    expect(response.json()).toEqual({
+    expect(response.json()).toMatchObject({
       items: [
         { ...at(1), term: 1, command: "CONFIG", key: null, value: null },
         { ...at(2), command: "NOOP", key: null, value: null },
@@ -102,6 +104,10 @@ describe("GET /v1/log", () => {
     "from=x": FROM,
     "from=1.5": FROM,
     "from=9007199254740992": FROM,
+    "key=a&prefix=a": "specify either key or prefix",
+    "account=": nameRule("an account"),
+    "revision=0": "revision must be an integer, 1 or more",
+    "reverse=1": "reverse must be true or false",
     "limit=0": LIMIT,
     "limit=1001": LIMIT,
     "timeout=61s": "timeout must be from 1ms to 60s, such as 500ms or 2s",

@@ -169,7 +169,7 @@ describe.each(["entries", "a snapshot"])("when a follower catches up from %s", (
     kit.until(() => follower.running.projection.appliedIndex >= appliedIndex);
     expect(follower.running.log.baseIndex === appliedIndex).toBe(source === "a snapshot");
     // The outcome of a missed entry may be unknown, but never wrong.
-    expect(inspect(follower).applier.outcomes.at(failed)).not.toBe("effective");
+    expect(inspect(follower).applier.outcomes.at(failed)?.outcome).not.toBe("effective");
     kit.run(200);
     situation.after?.(stage);
     expect(seen).toEqual(situation.expected);

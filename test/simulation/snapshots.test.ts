@@ -57,7 +57,11 @@ describe("snapshots", () => {
     const pages = [];
     const request = { kind: "log", from: lastIndex, limit: 3 } as const;
     only.running?.actor.handle.execute(request, trusted(0), (page) => pages.push(page));
-    expect(pages[0].outcomes).toEqual([null, "key_not_found", "effective"]);
+    expect(pages[0].items.map(({ outcome }) => outcome)).toEqual([
+      null,
+      "key_not_found",
+      "effective",
+    ]);
   });
 
   test("are restored when a node restarts", () => {

@@ -1,8 +1,8 @@
 import { assert } from "../../base/assert";
 import { MalformedError } from "../../codec/byte-reader";
+import type { AccessTable } from "../../model/access";
 import type { CommandResult } from "../../model/command";
 import { FatalError } from "../../model/errors";
-import type { EntryOutcome } from "../../model/request";
 import {
   indexPlus,
   type LogEntry,
@@ -14,6 +14,7 @@ import { type KvProjection, UNFINISHED } from "../../store/kv/kv-projection";
 import type { LogStore } from "../../store/ports";
 import type { Module } from "../raft/module";
 import type { Clock } from "../runtime/clock";
+import { EntryOutcomes } from "./entry-outcomes";
 
 export const defaultApplierLimits = {
   /** Entries that are applied before other work gets a turn. */
@@ -30,7 +31,7 @@ export type ApplierLimits = Readonly<typeof defaultApplierLimits>;
 export interface ApplierOptions {
   readonly clock: Clock;
   readonly limits: ApplierLimits;
-  readonly log: Pick<LogStore, "read">;
+  readonly log: Pick<LogStore, "baseIndex" | "read">;
   readonly projection: KvProjection;
   /** The commit index that was recovered from disk. */
   readonly committedAtStart: LogIndex;
@@ -48,10 +49,12 @@ export interface ApplierOptions {
  * them.
  */
 export class Applier implements Module {
-  readonly outcomes = new EntryOutcomes();
+  readonly outcomes: EntryOutcomes;
   /** Called when the accounts have changed. */
   readonly accessListeners = new Set<() => void>();
   readonly #options: ApplierOptions;
+  /** The accounts when they last changed. */
+  #access: AccessTable;
   #appliedIndex = logIndex(0);
   #commitIndex = logIndex(0);
   /** The entry after `appliedIndex`, if it is partly applied. */
@@ -61,6 +64,8 @@ export class Applier implements Module {
 
   constructor(options: ApplierOptions) {
     this.#options = options;
+    this.#access = options.projection.access;
+    this.outcomes = new EntryOutcomes(options.log);
     // Entries in the recovered snapshot are already applied.
     this.#appliedIndex = options.projection.appliedIndex;
     this.#commitIndex = this.#appliedIndex;
@@ -91,7 +96,7 @@ export class Applier implements Module {
     this.#appliedIndex = projection.appliedIndex;
     this.#commitIndex = logIndex(Math.max(this.#commitIndex, this.#appliedIndex));
     this.outcomes.resetAfter(this.#appliedIndex);
-    this.#notifyAccessListeners();
+    this.#onAccessChanged();
     onApplied();
   }
 
@@ -145,19 +150,16 @@ export class Applier implements Module {
     this.#unfinished = result === UNFINISHED ? entry : null;
     if (result === UNFINISHED) return true;
     this.#appliedIndex = entry.index;
-    // Most entries are sets that take effect.
-    const isEffectiveSet = result?.kind === "set" && result.index === entry.index;
-    if (result !== null && !isEffectiveSet) this.#recordOutcome(entry.index, result);
+    this.outcomes.note(entry.index, result, projection.revision);
+    if (result?.kind === "accessChanged") this.#onAccessChanged();
     onEntryApplied(entry, result);
     return true;
   }
 
-  #recordOutcome(index: LogIndex, result: CommandResult): void {
-    this.outcomes.note(index, result);
-    if (result.kind === "accessChanged") this.#notifyAccessListeners();
-  }
-
-  #notifyAccessListeners(): void {
+  #onAccessChanged(): void {
+    const { access } = this.#options.projection;
+    this.outcomes.noteAccounts(this.#access, access);
+    this.#access = access;
     for (const listener of this.accessListeners) listener();
   }
 }
@@ -167,61 +169,3 @@ const undecodableEntryError = ({ index }: LogEntry, cause: MalformedError) =>
     nextStep: "keep the data directory and report this; a newer version may have written it",
     cause,
   });
-
-/** Maximum number of outcomes retained for entries that had no effect. */
-export const OUTCOMES_KEPT = 2 ** 16;
-
-/** Records the outcomes of the entries that this node has applied since it started. */
-export class EntryOutcomes {
-  /** Outcomes other than `effective`, which is the default. */
-  readonly #noEffectOutcomes = new Map<LogIndex, EntryOutcome>();
-  /** Outcomes before this index are unknown. */
-  #firstIndex = logIndex(1);
-
-  /** Discards all outcomes after loading a snapshot that ends at `index`. */
-  resetAfter(index: LogIndex): void {
-    this.#noEffectOutcomes.clear();
-    this.#firstIndex = indexPlus(index, 1);
-  }
-
-  note(index: LogIndex, result: CommandResult): void {
-    const outcome = outcomeAt(index, result);
-    if (outcome !== "effective") this.#noEffectOutcomes.set(index, outcome);
-    if (this.#noEffectOutcomes.size <= OUTCOMES_KEPT) return;
-    const [oldest = index] = this.#noEffectOutcomes.keys();
-    this.#noEffectOutcomes.delete(oldest);
-    this.#firstIndex = indexPlus(oldest, 1);
-  }
-
-  /** Returns an applied entry's outcome, or null if it predates the start or was evicted. */
-  at(index: LogIndex): EntryOutcome | null {
-    return index < this.#firstIndex ? null : (this.#noEffectOutcomes.get(index) ?? "effective");
-  }
-}
-
-function outcomeAt(index: LogIndex, result: CommandResult): EntryOutcome {
-  // A retried request returns its cached result, which carries the original entry's index.
-  if (result.index !== index) return "repeated";
-  switch (result.kind) {
-    case "set":
-    case "compacted":
-    case "levelRaised":
-    case "sessionOpened":
-    case "alarmSet":
-    case "granted":
-    case "renewed":
-    case "revoked":
-    case "accessChanged":
-      return "effective";
-    case "txn":
-      return result.changes > 0 ? "effective" : "no_change";
-    case "refused":
-      return "refused";
-    case "deleted":
-      return result.deleted ? "effective" : "key_not_found";
-    case "preconditionFailed":
-      return "precondition_failed";
-    case "idempotencyMismatch":
-      return "idempotency_mismatch";
-  }
-}

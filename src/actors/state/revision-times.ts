@@ -19,6 +19,8 @@ import type { Logger } from "../runtime/logger";
 const RESOLUTION_MS = 1000;
 /** At this number of spans, the older ones are dropped or merged. It covers over two hours. */
 export const REVISION_SPANS_MAX = 8192;
+/** The most differences between the two clocks that are kept. Each outage adds one. */
+const OFFSETS_MAX = 1024;
 
 export interface RevisionTimesOptions {
   readonly clock: Clock;
@@ -42,6 +44,8 @@ export class RevisionTimes implements Module {
   readonly #interval: Interval;
   /** Ordered by revision. There may be gaps between them. */
   #spans: Span[] = [];
+  /** Wall time minus cluster time from an index on, for entries that created no revision. */
+  readonly #offsets: { readonly index: number; readonly offsetMs: number }[] = [];
   /** The position of the first span that differs from the file, if any. */
   #unsavedFrom: number | null = null;
   #needsRewrite = false;
@@ -79,14 +83,39 @@ export class RevisionTimes implements Module {
 
   /** Returns the time of a revision in ms since the epoch, or null if it is unknown. */
   wallMsOf(revision: Revision): number | null {
+    const span = this.#spans[this.#countSpans(({ last }) => last < revision)];
+    return span !== undefined && span.first <= revision ? span.wallMs : null;
+  }
+
+  /**
+   * Returns the time of an entry that has no known revision, or null if an outage of unknown length
+   * may lie between it and the nearest known time. `termStartMs` returns the cluster time at which
+   * the entry's term had begun.
+   */
+  wallMsOfEntry({ index, timeMs }: Entry, termStartMs: () => number): number | null {
+    const recorded = this.#offsets.findLast((offset) => offset.index <= index);
+    if (recorded !== undefined) return timeMs + recorded.offsetMs;
+    const { clock, time } = this.#options;
+    const count = this.#countSpans(({ clusterMs }) => clusterMs <= timeMs);
+    const [before, after] = [this.#spans[count - 1], this.#spans[count]];
+    // A new cluster starts at the wall time.
+    const offsetMs = before === undefined ? 0 : before.wallMs - before.clusterMs;
+    const nextOffsetMs = after ? after.wallMs - after.clusterMs : clock.wallMs() - time.estimateMs;
+    if (Math.abs(nextOffsetMs - offsetMs) < RESOLUTION_MS) return timeMs + offsetMs;
+    const isInSpan = before !== undefined && timeMs - before.clusterMs < RESOLUTION_MS;
+    return isInSpan && termStartMs() < before.clusterMs ? timeMs + offsetMs : null;
+  }
+
+  /** Returns the number of leading spans for which `isBefore` holds. */
+  #countSpans(isBefore: (span: Span) => boolean): number {
     let [low, high] = [0, this.#spans.length];
     while (low < high) {
       const middle = (low + high) >> 1;
-      if ((this.#spans[middle]?.last ?? revision) < revision) low = middle + 1;
+      const span = this.#spans[middle];
+      if (span !== undefined && isBefore(span)) low = middle + 1;
       else high = middle;
     }
-    const span = this.#spans[low];
-    return span !== undefined && span.first <= revision ? span.wallMs : null;
+    return low;
   }
 
   /** Returns the newest revision that is known to have been written by this cluster time, or 0. */
@@ -111,7 +140,10 @@ export class RevisionTimes implements Module {
       this.#bound = { revision, clusterMs: entry.timeMs };
       this.#needsBound = false;
     }
-    if (revision <= this.#revision) return;
+    if (revision <= this.#revision) {
+      this.#noteOffset(entry);
+      return;
+    }
     this.#revision = revision;
     if (revision <= (this.#spans.at(-1)?.last ?? 0)) {
       if (this.#isRecovered(entry)) return;
@@ -132,6 +164,14 @@ export class RevisionTimes implements Module {
     if (this.#spans.length >= REVISION_SPANS_MAX) this.#shrink();
     // After a crash, this span dates the entries that follow it.
     this.#save();
+  }
+
+  #noteOffset(entry: Entry): void {
+    const wallMs = this.#isRecovered(entry) ? null : this.#toWallMs(entry, undefined);
+    if (wallMs === null) return;
+    const offsetMs = wallMs - entry.timeMs;
+    if (Math.abs(offsetMs - (this.#offsets.at(-1)?.offsetMs ?? Infinity)) < RESOLUTION_MS) return;
+    if (this.#offsets.push({ index: entry.index, offsetMs }) > OFFSETS_MAX) this.#offsets.shift();
   }
 
   #isRecovered({ index, term }: Entry): boolean {

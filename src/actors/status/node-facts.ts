@@ -1,45 +1,14 @@
-/** Builds log pages and metrics. */
+/** Builds the metrics of a node. */
 
 import { histogram } from "../../base/histogram";
 import { counter, gauge, type Metric } from "../../base/metric";
 import type { ClusterStatus, QuotaStatus } from "../../model/cluster-status";
-import { compacted, type RequestError } from "../../model/errors";
 import type { NodeReport } from "../../model/messages";
-import type { LogPage } from "../../model/request";
-import type { LogEntry, LogIndex, NodeId, Revision } from "../../model/types";
-import { indexPlus, logIndex } from "../../model/types";
+import type { LogIndex, NodeId, Revision } from "../../model/types";
 import type { LogStore } from "../../store/ports";
 import type { Comparison } from "../health/state-comparison";
 import type { LinkStatus } from "../links/transport";
 import type { RequestTimings } from "../requests/request-timings";
-import type { EntryOutcomes } from "../state/applier";
-
-export interface LogPageOptions {
-  readonly log: LogStore;
-  readonly outcomes: EntryOutcomes;
-  /** The first index to return, or null for the oldest retained entry. */
-  readonly from: LogIndex | null;
-  readonly limit: number;
-  /** Entries up to here are compacted. */
-  readonly baseIndex: LogIndex;
-  /** The last index that may be returned. Uncommitted entries are never shown. */
-  readonly lastIndex: LogIndex;
-  readonly pageBytes: number;
-}
-
-/** Returns up to `limit` committed entries and about `pageBytes`, or a `compacted` error. */
-export function logPage(options: LogPageOptions): LogPage | RequestError {
-  const { baseIndex, lastIndex, limit, log, pageBytes } = options;
-  const first = indexPlus(baseIndex, 1);
-  const from = options.from ?? first;
-  if (from < first) return compacted(`the log of this node begins at index ${first}`);
-  const last = logIndex(Math.min(lastIndex, indexPlus(from, limit - 1)));
-  const entries: readonly LogEntry[] = last < from ? [] : log.read(from, last, pageBytes);
-  const outcomes = entries.map(({ index, kind }) =>
-    kind === "command" ? options.outcomes.at(index) : "effective",
-  );
-  return { from, entries, outcomes, commitIndex: lastIndex };
-}
 
 export interface MetricSources {
   readonly report: NodeReport;

@@ -1,26 +1,21 @@
 /** Routes for a node's committed log, snapshots and backups. */
 
 import { Elysia } from "elysia";
-import { decodeEntryCommand } from "../../codec/entries";
-import type { Command } from "../../model/command";
-import { LOG_BYTES_MAX, LOG_ITEMS_DEFAULT } from "../../model/limits";
-import type { EntryOutcome, LogPage } from "../../model/request";
-import { findSingleWrite } from "../../model/single-key";
-import { type LogEntry, logIndex } from "../../model/types";
+import { isValidName, nameRule } from "../../model/account";
+import { invalidRequest } from "../../model/errors";
+import { LOG_ITEMS_DEFAULT } from "../../model/limits";
+import type { LogQuery as Query } from "../../model/log";
+import { spanOfPrefix } from "../../model/txn";
+import { logIndex } from "../../model/types";
 import type { Service } from "../../service/service";
+import { keyFromText, prefixFromText } from "../../service/validation";
 import { type Replies, readMetadata } from "../http/replies";
 import { callOptions, readConsistency, readRevision, requestState } from "../http/requests";
 import { chunkStream, nextTurn } from "../http/streams";
-import { displayKey, keyMember, valueMembers } from "../keys/json";
 import { LogQuery, ReadQuery, TimeoutQuery } from "../request-schemas";
-import {
-  anyProblems,
-  LogAnswer,
-  Problem,
-  readProblems,
-  responseJson,
-  SnapshotAnswer,
-} from "../schemas";
+import { anyProblems, Problem, readProblems, responseJson, SnapshotAnswer } from "../schemas";
+import { logJson } from "./log-json";
+import { LogAnswer } from "./log-schemas";
 
 export const storageRoutes = (service: Service, replies: Replies) =>
   new Elysia({ normalize: false })
@@ -31,8 +26,7 @@ export const storageRoutes = (service: Service, replies: Replies) =>
         const options = callOptions(query);
         // A page can be 4 MiB, so let other work run first.
         await nextTurn(service.clock);
-        const from = query.from === undefined ? null : logIndex(query.from);
-        const request = { kind: "log", from, limit: query.limit ?? LOG_ITEMS_DEFAULT } as const;
+        const request = { kind: "log", ...readLogQuery(query) } as const;
         return replies.json(logJson(await service.call(credentials, request, options)));
       },
       {
@@ -100,65 +94,20 @@ const backupDetail = {
   },
 };
 
-function logJson({ commitIndex, entries: found, from, outcomes }: LogPage): string {
-  const entries = withinBytes(found);
-  const next = (entries.at(-1)?.index ?? from - 1) + 1;
-  const items = entries.map((entry, at) => entryJson(entry, outcomes[at] ?? null));
-  return `{"items":[${items.join(",")}],"next_from":${next},"commit_index":${commitIndex}}`;
-}
-
-/** Returns the leading entries that fit on a page, and always at least one. */
-function withinBytes(entries: readonly LogEntry[]): readonly LogEntry[] {
-  let bytes = 0;
-  const end = entries.findIndex(({ record }, at) => {
-    bytes += record.byteLength;
-    return at > 0 && bytes > LOG_BYTES_MAX;
-  });
-  return end < 0 ? entries : entries.slice(0, end);
-}
-
-function entryJson(entry: LogEntry, outcome: EntryOutcome | null): string {
-  const position = `"index":${entry.index},"term":${entry.term}`;
-  return `{${position},${contentMembers(entry)},${outcomeMembers(outcome)}}`;
-}
-
-function contentMembers(entry: LogEntry): string {
-  switch (entry.kind) {
-    case "noop":
-      return '"command":"NOOP","key":null,"value":null';
-    case "configuration":
-      return '"command":"CONFIG","key":null,"value":null';
-    case "command":
-      return commandMembers(decodeEntryCommand(entry));
+/** Throws `invalid_request`. */
+function readLogQuery(query: (typeof LogQuery)["static"]): Query {
+  const { account, from, key, limit = LOG_ITEMS_DEFAULT, prefix, reverse } = query;
+  if (key !== undefined && prefix !== undefined) {
+    throw invalidRequest("specify either key or prefix");
   }
+  if (account !== undefined && !isValidName(account)) throw invalidRequest(nameRule("an account"));
+  const ofPrefix = prefix === undefined ? undefined : spanOfPrefix(prefixFromText(prefix));
+  return {
+    from: from === undefined ? null : logIndex(from),
+    limit,
+    isReverse: reverse,
+    keys: key === undefined ? ofPrefix : { key: keyFromText(key), end: null },
+    account,
+    revision: readRevision(query) ?? undefined,
+  };
 }
-
-function outcomeMembers(outcome: EntryOutcome | null): string {
-  if (outcome === null) return '"took_effect":null,"reason":null';
-  if (outcome === "effective") return '"took_effect":true,"reason":null';
-  return `"took_effect":false,"reason":"${outcome}"`;
-}
-
-function commandMembers(command: Command): string {
-  const write = command.op === "txn" ? findSingleWrite(command) : null;
-  if (write === null) return `"command":"${COMMAND_NAMES[command.op]}","key":null,"value":null`;
-  const value = write.op === "put" ? write.value : null;
-  const name = JSON.stringify(`${value === null ? "DELETE" : "SET"} ${displayKey(write.key)}`);
-  const members = value === null ? '"value":null' : valueMembers(value);
-  return `"command":${name},${keyMember(write.key)},${members}`;
-}
-
-const COMMAND_NAMES = {
-  txn: "TXN",
-  compact: "COMPACT",
-  raiseLevel: "LEVEL",
-  finishRestore: "RESTORE",
-  evictResults: "EVICT RESULTS",
-  openSession: "OPEN SESSION",
-  grant: "GRANT LEASE",
-  renew: "RENEW LEASES",
-  revoke: "REVOKE LEASES",
-  expireKeys: "EXPIRE KEYS",
-  access: "ACCOUNTS",
-  alarm: "ALARM",
-} as const;

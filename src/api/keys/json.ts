@@ -165,8 +165,8 @@ export const changeJson = (key: Key, item: KeyValue | null, at: Revision): strin
     ? `{"type":"delete",${keyMember(key)},"mod_revision":${at}}`
     : `{"type":"set",${keyValueJson(item).slice(1)}`;
 
-/** The time is approximate, so it has no fraction of a second. */
-const timeMember = (wallMs: number | null): string =>
+/** Serializes `time` after a comma. It is approximate, so it has no fraction of a second. */
+export const timeMember = (wallMs: number | null): string =>
   wallMs === null ? "" : `,"time":"${new Date(wallMs).toISOString().slice(0, -5)}Z"`;
 
 /** Serializes a page of a key's history incrementally. */

@@ -1,47 +1,125 @@
 /** The `log` command, which prints committed entries of the Raft log. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import type { LogItem, LogPage } from "../../client/index";
+import type { LogItem, LogOptions, LogPage } from "../../client/index";
+import {
+  canSearch,
+  describeAccount,
+  describeEntry,
+  describeGaps,
+  isExhausted,
+  searchLog,
+} from "../../client/overview/log-entries";
 import { readPositive } from "../arguments";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
+import { UsageError } from "../exit-codes";
+import { escapeControls, hangingIndent } from "../format";
 import { type Column, renderTable } from "../table";
 import { formatValueCell } from "../values";
 
 const ENTRIES_DEFAULT = 20;
+/** Longer commands and values are cut, because they would widen every row. */
+const COMMAND_LENGTH_MAX = 200;
+const VALUE_LENGTH_MAX = 80;
+
+type Search = LogOptions & { readonly limit: number };
 
 export function addLog(program: CommandUnknownOpts, run: Run): void {
   const log = program
     .command("log")
     .description("show a node's committed log entries (default: the most recent)")
+    .option("--key <key>", "only entries that write this key")
+    .option("--prefix <prefix>", "only entries that write a key with this prefix")
+    .option("--account <name>", "only entries that this account sent")
+    .option("--revision <revision>", "only the entry that created this revision", readPositive)
     .option("--from <index>", "the index of the first entry", readPositive)
+    .option("--before <index>", "only entries before this index", readPositive)
     .option(
       "--limit <count>",
       `at most this many, up to 1000 (default: ${ENTRIES_DEFAULT})`,
       readPositive,
     )
-    .action(({ from, limit }) =>
+    .action(({ account, before, from, key, limit = ENTRIES_DEFAULT, prefix, revision }) =>
       run(async (context) => {
-        const page = await readLogPage(context, from ?? null, limit ?? ENTRIES_DEFAULT);
-        return printResult(context, page, () => renderTable(page.items, COLUMNS, context));
+        if (key !== undefined && prefix !== undefined) {
+          throw new UsageError("specify either --key or --prefix");
+        }
+        if (from !== undefined && before !== undefined) {
+          throw new UsageError("specify either --from or --before");
+        }
+        if (before === 1) throw new UsageError("--before must be 2 or more");
+        const filters = { account, key, prefix, revision };
+        const start = before === undefined ? from : before - 1;
+        const { signal } = context;
+        const search = { ...filters, from: start, limit, reverse: from === undefined, signal };
+        const isFiltered = Object.values(filters).some((value) => value !== undefined);
+        return isFiltered ? printMatches(context, search) : printEntries(context, search);
       }),
     );
   withExamples(log, [
     "balsa log",
+    "balsa log --key users/42",
+    "balsa log --prefix jobs/ --account worker",
     "balsa log --from 1 --limit 100",
     "balsa log --json | jq .items",
   ]);
 }
 
-/** Without `from`, reads the first entry to find the log's bounds, and then the last page. */
-async function readLogPage(
-  { client, signal }: Context,
-  from: number | null,
-  limit: number,
-): Promise<LogPage> {
-  if (from !== null) return client.log({ from, limit, signal });
-  const { commit_index, items } = await client.log({ limit: 1, signal });
-  const first = items[0]?.index ?? commit_index + 1;
-  return client.log({ from: Math.max(first, commit_index - limit + 1), limit, signal });
+/** Reads forwards, which nodes of every release can do. */
+async function printEntries(context: Context, search: Search): Promise<undefined> {
+  const { client, signal } = context;
+  let { from, limit } = search;
+  if (search.reverse) {
+    const { commit_index, items } = await client.log({ limit: 1, signal });
+    const last = Math.min(from ?? commit_index, commit_index);
+    const first = Math.min(items[0]?.index ?? commit_index + 1, from ?? Infinity);
+    const start = Math.max(first, last - limit + 1);
+    if (from !== undefined) limit = Math.min(limit, Math.max(1, last - start + 1));
+    from = start;
+  }
+  const page = await searchLog(client, { from, limit, signal });
+  await printResult(context, page, () => formatEntries(context, page));
+  if (!canSearch(page)) printNotes(context, [`${OLDER_NODE}, so its entries have no details.`]);
+}
+
+const OLDER_NODE = "The node runs an earlier release";
+
+async function printMatches(context: Context, search: Search): Promise<undefined> {
+  const { client, signal } = context;
+  if (!canSearch(await client.log({ limit: 1, signal }))) {
+    throw new UsageError(`${OLDER_NODE}, which cannot filter its log. Use an upgraded node.`);
+  }
+  const found = await searchLog(client, search);
+  const page = search.reverse ? { ...found, items: found.items.toReversed() } : found;
+  await printResult(context, page, () =>
+    page.items.length === 0 ? "no matching entries\n" : formatEntries(context, page),
+  );
+  const next = search.reverse ? `--before ${page.next_from + 1}` : `--from ${page.next_from}`;
+  const rest = isExhausted(page, search) ? [] : [`${next} continues the search.`];
+  printNotes(context, [...describeGaps(page, search), ...rest]);
+}
+
+function printNotes({ paint, terminal }: Context, notes: readonly string[]): void {
+  for (const note of notes) terminal.printError(paint("dim", note));
+}
+
+/** A pipe gets one line per entry. A terminal cuts long rows, so it gets the details below them. */
+function formatEntries(context: Context, page: LogPage): string {
+  const { items } = page;
+  const { terminal } = context;
+  if (!canSearch(page)) return renderTable(items, [...POSITION, ...CONTENT], context);
+  const facts = items.some(describeAccount) ? [...FACTS, ACCOUNT] : FACTS;
+  if (!terminal.isInteractive) {
+    return renderTable(items, [...POSITION, ...CONTENT, ...facts, DETAILS], context);
+  }
+  const [heading, ...rows] = renderTable(items, [...POSITION, ...facts, ...CONTENT], context).split(
+    "\n",
+  );
+  const lines = items.map((item, at) => {
+    const details = escapeControls(describeEntry(item));
+    return `${rows[at]}\n${details && hangingIndent(" ".repeat(7), details, terminal)}`;
+  });
+  return `${heading}\n${lines.join("")}`;
 }
 
 /** Labels for entries that had no effect. */
@@ -54,17 +132,37 @@ const NO_EFFECT: Readonly<Record<NonNullable<LogItem["reason"]>, string>> = {
   idempotency_mismatch: "idempotency key used before",
 };
 
+const cut = (text: string, length: number): string =>
+  text.length > length ? `${text.slice(0, length - 1).toWellFormed()}…` : text;
+
 function formatCommand({ command, reason, took_effect }: LogItem): string {
-  if (took_effect === null) return `${command} (effect unknown)`;
-  return reason === null ? command : `${command} (${NO_EFFECT[reason]})`;
+  const shown = cut(command, COMMAND_LENGTH_MAX);
+  if (took_effect === null) return `${shown} (effect unknown)`;
+  return reason === null ? shown : `${shown} (${NO_EFFECT[reason]})`;
 }
 
-const COLUMNS: readonly Column<LogItem>[] = [
+const POSITION: readonly Column<LogItem>[] = [
   { heading: "INDEX", cell: ({ index }) => `${index}`, isNumber: true },
   { heading: "TERM", cell: ({ term }) => `${term}`, isNumber: true },
+];
+const CONTENT: readonly Column<LogItem>[] = [
   { heading: "COMMAND", cell: formatCommand },
   {
     heading: "VALUE",
-    cell: ({ command, value }) => (command.startsWith("SET ") ? formatValueCell(value) : ""),
+    cell: ({ command, value }) =>
+      command.startsWith("SET ") ? cut(formatValueCell(value), VALUE_LENGTH_MAX) : "",
   },
 ];
+const FACTS: readonly Column<LogItem>[] = [
+  {
+    heading: "REVISION",
+    cell: ({ revision, took_effect }) => `${revision ?? (took_effect === null ? "unknown" : "-")}`,
+    isNumber: true,
+  },
+  { heading: "TIME", cell: ({ time }) => time ?? "unknown" },
+];
+const ACCOUNT: Column<LogItem> = {
+  heading: "ACCOUNT",
+  cell: (item) => describeAccount(item) ?? "-",
+};
+const DETAILS: Column<LogItem> = { heading: "DETAILS", cell: describeEntry };

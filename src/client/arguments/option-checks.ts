@@ -88,7 +88,10 @@ const RULES = {
   history: { own: ["before", "limit", "schema"], rejected: ["prefix", ...POSITIONS] },
   list: LIST,
   page: { ...LIST, own: [...(LIST.own ?? []), "count"] },
-  log: { own: ["from", "limit", "schema"], rejected: [...SELECTORS, ...POSITIONS] },
+  log: {
+    own: [...SELECTORS, "account", "revision", "reverse", "from", "limit", "schema"],
+    rejected: POSITIONS,
+  },
   watch: {
     own: [...SELECTORS, "initial", "from", "previous", "progress", "onLost", "onEvent", "schema"],
     rejected: POSITIONS,

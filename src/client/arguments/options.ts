@@ -114,7 +114,17 @@ export interface HistoryOptions extends CallOptions {
 }
 
 export interface LogOptions extends CallOptions {
-  /** The first log index to return. Default: the oldest retained. */
+  /** Reads from newer to older entries. */
+  readonly reverse?: boolean | undefined;
+  /** Only entries that write this key. With a filter, a page can be empty before the log ends. */
+  readonly key?: string | undefined;
+  /** Only entries that write a key with this prefix. */
+  readonly prefix?: string | undefined;
+  /** Only entries that this account sent. */
+  readonly account?: string | undefined;
+  /** Only the entry that created this revision. */
+  readonly revision?: number | undefined;
+  /** The log index to start at. Default: the oldest retained, or the newest with `reverse`. */
   readonly from?: number | undefined;
   /** The page size, up to 1,000. Default: 100. */
   readonly limit?: number | undefined;

@@ -119,51 +119,6 @@ export const isListAnswer: is.Shape<ListAnswer> = is.shape(
   }),
 );
 
-/** A committed entry, with its value as it was stored. */
-export interface LogItem<Value = StoredValue> {
-  index: number;
-  term: number;
-  /** Such as `SET name`. */
-  command: string;
-  key: string | null;
-  /** Present if `key` is base64-encoded bytes. */
-  key_encoding?: "base64";
-  value: Value;
-  /** False if the entry changed nothing; null if that is unknown. */
-  took_effect: boolean | null;
-  /** Why an entry changed nothing; null unless `took_effect` is false. */
-  reason:
-    | "precondition_failed"
-    | "key_not_found"
-    | "repeated"
-    | "idempotency_mismatch"
-    | "no_change"
-    | "refused"
-    | null;
-}
-export const isLogItem: is.Shape<LogItem> = is.shape(
-  is.objectWithValue({
-    index: is.number,
-    term: is.number,
-    command: is.string,
-    key: is.anyOf(is.string, is.equal(null)),
-    key_encoding: is.optional(is.string),
-    value: is.present,
-    took_effect: is.optional(is.anyOf(is.boolean, is.equal(null))),
-    reason: is.optional(is.anyOf(is.string, is.equal(null))),
-  }),
-);
-
-/** A page of committed entries. */
-export interface LogPage<Value = StoredValue> {
-  items: readonly LogItem<Value>[];
-  next_from: number;
-  commit_index: number;
-}
-export const isLogPage: is.Shape<LogPage> = is.shape(
-  is.object({ items: is.listOf(isLogItem), next_from: is.number, commit_index: is.number }),
-);
-
 /** A member of the cluster. */
 export interface MemberAnswer {
   id: number;
@@ -534,6 +489,159 @@ export const isWatchEvent: is.Shape<WatchEvent> = is.shape(
     revision: is.number,
     events: is.listOf(isWatchedChange),
     more: is.optional(is.boolean),
+  }),
+);
+
+/** A condition or an operation of an entry. */
+export interface LogOperation {
+  op:
+    | "check"
+    | "get"
+    | "set"
+    | "delete"
+    | "increment"
+    | "touch"
+    | "move"
+    | "expire"
+    | "grant"
+    | "renew"
+    | "revoke";
+  /** The key, or the first key of a range. */
+  key?: string;
+  /** Present if `key` is base64-encoded bytes. */
+  key_encoding?: "base64";
+  /** True if `key` is a prefix. */
+  is_prefix?: boolean;
+  /** The exclusive end of a range that is not a prefix. It is empty if there is none. */
+  end?: string;
+  /** Present if `end` is base64-encoded bytes. */
+  end_encoding?: "base64";
+  /** The prefix that `move` gives its keys. */
+  to?: string;
+  /** Present if `to` is base64-encoded bytes. */
+  to_encoding?: "base64";
+  /** What `increment` adds. */
+  by?: number;
+  ttl_ms?: number;
+  /** A lease ID, as a decimal string. */
+  lease?: string;
+  /** Such as `then`, or `then.else` if nested. Absent if no condition guards it. */
+  branch?: string;
+  /** Whether it was executed; null if that is unknown. */
+  ran: boolean | null;
+}
+export const isLogOperation: is.Shape<LogOperation> = is.shape(
+  is.object({
+    op: is.string,
+    key: is.optional(is.string),
+    key_encoding: is.optional(is.string),
+    is_prefix: is.optional(is.boolean),
+    end: is.optional(is.string),
+    end_encoding: is.optional(is.string),
+    to: is.optional(is.string),
+    to_encoding: is.optional(is.string),
+    by: is.optional(is.number),
+    ttl_ms: is.optional(is.number),
+    lease: is.optional(is.string),
+    branch: is.optional(is.string),
+    ran: is.anyOf(is.boolean, is.equal(null)),
+  }),
+);
+
+/** A key that an entry has set or deleted. */
+export interface LogChange {
+  type: "set" | "delete";
+  /** 1 byte to 1 MiB of well-formed UTF-8. */
+  key: string;
+  /** Present if `key` is base64-encoded bytes. */
+  key_encoding?: "base64";
+}
+export const isLogChange: is.Shape<LogChange> = is.shape(
+  is.object({ type: is.string, key: is.string, key_encoding: is.optional(is.string) }),
+);
+
+/** A committed entry, with its value as it was stored. */
+export interface LogItem<Value = StoredValue> {
+  index: number;
+  term: number;
+  /** Such as `SET name`. */
+  command: string;
+  key: string | null;
+  /** Present if `key` is base64-encoded bytes. */
+  key_encoding?: "base64";
+  value: Value;
+  /** False if the entry changed nothing; null if that is unknown. */
+  took_effect: boolean | null;
+  /** Why an entry changed nothing; null unless `took_effect` is false. */
+  reason:
+    | "precondition_failed"
+    | "key_not_found"
+    | "repeated"
+    | "idempotency_mismatch"
+    | "no_change"
+    | "refused"
+    | null;
+  /** The revision that it created, if the node knows it. */
+  revision?: number;
+  /** The approximate time in ISO 8601, if the node knows it. */
+  time?: string;
+  /** The name of the account that sent it. */
+  account?: string;
+  /** Replaces `account` if the name is no longer known. */
+  account_id?: number;
+  /** A description for people, such as the reason for a refusal. */
+  detail?: string;
+  /** The branches that ran, outermost first. */
+  branches?: string[];
+  /** Up to 20 of its operations. */
+  operations?: LogOperation[];
+  operation_count?: number;
+  /** Up to 20 of its changes. Absent if they are unknown. */
+  changes?: LogChange[];
+  /** The number of changed keys, if it is known. */
+  change_count?: number;
+}
+export const isLogItem: is.Shape<LogItem> = is.shape(
+  is.objectWithValue({
+    index: is.number,
+    term: is.number,
+    command: is.string,
+    key: is.anyOf(is.string, is.equal(null)),
+    key_encoding: is.optional(is.string),
+    value: is.present,
+    took_effect: is.optional(is.anyOf(is.boolean, is.equal(null))),
+    reason: is.optional(is.anyOf(is.string, is.equal(null))),
+    revision: is.optional(is.number),
+    time: is.optional(is.string),
+    account: is.optional(is.string),
+    account_id: is.optional(is.number),
+    detail: is.optional(is.string),
+    branches: is.optional(is.listOf(is.string)),
+    operations: is.optional(is.listOf(isLogOperation)),
+    operation_count: is.optional(is.number),
+    changes: is.optional(is.listOf(isLogChange)),
+    change_count: is.optional(is.number),
+  }),
+);
+
+/** A page of committed entries. */
+export interface LogPage<Value = StoredValue> {
+  items: readonly LogItem<Value>[];
+  /** Pass it as `from` to continue in the same direction. */
+  next_from: number;
+  commit_index: number;
+  /** The oldest entry in this node's log. */
+  first_index?: number;
+  /** The number of skipped entries for which the node could not decide a filter. */
+  unchecked?: number;
+}
+export const isLogPage: is.Shape<LogPage> = is.shape(
+  is.object({
+    items: is.listOf(isLogItem),
+    next_from: is.number,
+    commit_index: is.number,
+    first_index: is.optional(is.number),
+    unchecked: is.optional(is.number),
   }),
 );
 

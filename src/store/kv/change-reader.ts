@@ -57,6 +57,11 @@ export class ChangeReader {
     return versions.open(events.at(position)).key();
   }
 
+  isDeleteAt(position: number): boolean {
+    const { events, versions } = this.#state();
+    return versions.open(events.at(position)).isTombstone;
+  }
+
   /** Returns the total size of the keys and values that `read` would return. */
   byteLengthAt(position: number, { wantsPrevious }: ReadOptions): number {
     const { events, versions } = this.#state();

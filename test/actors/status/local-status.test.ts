@@ -4,7 +4,6 @@ import { explainNoLeader } from "../../../src/actors/members/no-leader";
 import { unreachableMessage } from "../../../src/actors/members/peer-reachability";
 import { formatBytes } from "../../../src/actors/runtime/phrases";
 import { LocalStatus } from "../../../src/actors/status/local-status";
-import { logPage } from "../../../src/actors/status/node-facts";
 import { HISTORY_LEVEL } from "../../../src/model/levels";
 import { simulate } from "../../../src/simulation";
 import { overriding } from "../../../src/simulation/overriding";
@@ -62,27 +61,6 @@ test("history, the vote, forming and the read timeout change at their exact boun
     statusOver(node, { roster: { unformedFounders: () => ids } }).isForming;
   expect([null, []].map(isForming)).toEqual([false, true]);
   expect([1499, 1501].map((ms) => statusOver(node, {}).readTimeoutMs(ms))).toEqual([1500, 1501]);
-});
-
-test("a log page has the retained and committed entries from its start, up to its limit", () => {
-  const entries = [4, 5, 6, 7, 8].map((index) => ({ index, kind: index % 2 ? "noop" : "command" }));
-  const read = (from: number, last: number) => {
-    if (last < from) throw new Error("an empty range cannot be read");
-    return entries.filter(({ index }) => index >= from && index <= last);
-  };
-  const sources = { log: { read }, outcomes: { at: String }, baseIndex: 3, lastIndex: 7 };
-  for (const limit of [1, 2, 4, 5]) {
-    expect(logPage({ ...sources, from: 3, limit }).code).toBe("compacted");
-    for (const from of [null, 4, 5, 7, 8, 9]) {
-      const shown = entries
-        .filter(({ index }) => index >= (from ?? 4) && index <= 7)
-        .slice(0, limit);
-      expect(logPage({ ...sources, from, limit })).toEqual({
-        ...{ from: from ?? 4, entries: shown, commitIndex: 7 },
-        outcomes: shown.map(({ index, kind }) => (kind === "noop" ? "effective" : `${index}`)),
-      });
-    }
-  }
 });
 
 test("a size has the largest unit that it reaches", () => {

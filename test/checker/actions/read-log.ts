@@ -1,5 +1,6 @@
 import { RequestError } from "../../../src/model/errors";
-import type { Done, LogPage } from "../../../src/model/request";
+import type { LogPage } from "../../../src/model/log";
+import type { Done } from "../../../src/model/request";
 import { indexPlus, logIndex } from "../../../src/model/types";
 import { extendChain } from "../../../src/simulation/log-tracker";
 import { trusted } from "../../../src/simulation/pending-request";
@@ -40,14 +41,14 @@ export const readLog: ActionKind<Params> = {
       cluster.violate(NAME, `node ${target.id} reports a wrong first log index`);
     }
     if (page === "compacted") return;
-    const { commitIndex, entries, outcomes } = page;
+    const { commitIndex, items: entries } = page;
     const isMissing = from <= commitIndex && entries.length === 0;
     if (isMissing || entries.length > limit || commitIndex > globalState.committedIndex) {
       cluster.violate(NAME, `node ${target.id} returns ${entries.length} entries from ${from}`);
     }
-    entries.forEach((entry, position) => {
+    entries.forEach(({ entry, outcome }, position) => {
       const index = indexPlus(from, position);
-      run.order.onOutcome(index, outcomes[position] ?? null);
+      run.order.onOutcome(index, outcome);
       const before = globalState.committedChain(indexPlus(index, -1)) ?? Number.NaN;
       if (entry.index === index && extendChain(before, entry) === globalState.committedChain(index))
         return;

@@ -5,7 +5,7 @@
  */
 
 import type { Command, CommandResult } from "../../../src/model/command";
-import type { EntryOutcome } from "../../../src/model/request";
+import type { EntryOutcome } from "../../../src/model/log";
 import type { OperationResult, Txn } from "../../../src/model/txn";
 import type { KeyValue, LogEntry, LogIndex } from "../../../src/model/types";
 import { logIndex } from "../../../src/model/types";
