@@ -89,7 +89,7 @@ export interface ChangedKey {
   readonly isDelete: boolean;
 }
 
-/** An entry with all that this node knows about it. Its lists are cut to `LOG_SUMMARY_ITEMS_MAX`. */
+/** An entry and what this node knows about it. Its lists are cut to `LOG_SUMMARY_ITEMS_MAX`. */
 export interface LogItem {
   readonly entry: LogEntry;
   readonly command: Command | null;

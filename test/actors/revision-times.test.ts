@@ -56,6 +56,21 @@ test("survives a crash, and dates replayed entries by the time before it", () =>
   expect(after.of(1, 2, 3, 4, 5)).toEqual([50_100, 55_000, 55_000, 901_000, null]);
 });
 
+test("dates an entry without a revision, unless an outage may precede it", () => {
+  const before = start();
+  before.apply(1, 100, 50_100);
+  before.apply(2, 5000, 55_000);
+  const { apply, times } = start(4);
+  apply(5, 9000, 909_000);
+  const timeOf = (index: number, timeMs: number, termStartMs = 0) =>
+    times.wallMsOfEntry({ index: logIndex(index), term: term(1), timeMs }, () => termStartMs);
+  expect([timeOf(2, 3000), timeOf(3, 5200)]).toEqual([53_000, 55_200]);
+  expect([timeOf(3, 5200, 5100), timeOf(4, 8000)]).toEqual([null, null]);
+  // This entry follows another outage, and leaves the revision as it is.
+  apply(5, 9100, 2_000_000);
+  expect(timeOf(5, 9100)).toBe(2_000_000);
+});
+
 test("keeps the records before a damaged one", () => {
   const before = start();
   for (const at of [1, 2, 3]) before.apply(at, at * 2000, at * 2000);

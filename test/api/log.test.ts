@@ -31,6 +31,7 @@ describe("an entry of the log", () => {
   test("has its operations, changes, revision and time", async () => {
     const { last, node, run } = logApi();
     await run([set("old")]);
+    const startMs = Date.parse((await last()).time);
     node.run(5_000);
     const { revision } = await run([{ increment: "n", by: 2 }, { delete: "old" }, { get: "x" }]);
     const item = await last();
@@ -40,13 +41,15 @@ describe("an entry of the log", () => {
       { type: "delete", key: "old" },
     ]);
     expect(describeEntry(item)).toBe("increment n by 2, delete old, get x");
-    expect(Math.abs(Date.parse(item.time) - node.clock.wallMs())).toBeLessThan(2_000);
+    expect(Date.parse(item.time) - startMs).toBeWithin(5_000, 6_001);
   });
 
   test("names the branches that ran, also nested ones", async () => {
     const { indexes, last, txn } = logApi();
     const nested = (exists: boolean, key: string) => ({
-      txn: { if: [{ key: "b", exists }], then: [set(`${key}1`)], else: [set(`${key}0`)] },
+      if: [{ key: "b", exists }],
+      then: [set(`${key}1`)],
+      else: [set(`${key}0`)],
     });
     const { index } = await txn({
       if: [{ key: "a", exists: true }],

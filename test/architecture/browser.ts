@@ -30,6 +30,7 @@ const FOLDERS: Readonly<Record<string, readonly string[]>> = {
 const CLIENT = new Set([
   "src/client/index",
   "src/client/overview/find-queues",
+  "src/client/overview/log-entries",
   "src/client/overview/queue-status",
 ]);
 

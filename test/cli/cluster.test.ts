@@ -129,7 +129,9 @@ describe("log", () => {
     const { items } = (await cli.json(["log"])).out;
     expect(items.length).toBe(20);
     expect(items[0].index).toBe(11);
-    expect((await cli.run(["log", "--from", "1", "--limit", "1"])).out).toMatch(/CONFIG .* voters 1\n$/);
+    expect((await cli.run(["log", "--from", "1", "--limit", "1"])).out).toMatch(
+      /CONFIG .* voters 1\n$/,
+    );
   });
 
   test("marks writes that had no effect or whose effect is unknown", async () => {

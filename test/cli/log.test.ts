@@ -12,7 +12,7 @@ test("one command says who deleted a key, and when", async () => {
   const environment = { BALSA_TOKEN: token };
   await cli.run(["delete", "--prefix", "users/"], { environment });
   await cli.run(["set", "users/10", "x"], { environment });
-  const { err, out } = await cli.run(["log", "--key", "users/1"], { environment });
+  const { err, out } = await cli.run(["log", "users/1"], { environment });
   expect(out.split("\n").map((line) => line.trim().split(/ {2,}/).slice(2))).toEqual([
     ["COMMAND", "VALUE", "REVISION", "TIME", "ACCOUNT", "DETAILS"],
     ["SET users/1", '"x"', "1", expect.stringMatching(/Z$/), "-"],
@@ -39,7 +39,7 @@ test("a search says when the log does not reach back far enough", async () => {
   const cli = new TestCli();
   await cli.run(["set", "old", "x"]);
   await cli.node.truncateLog();
-  expect(await cli.run(["log", "--key", "old"])).toMatchObject({
+  expect(await cli.run(["log", "old"])).toMatchObject({
     code: 0,
     out: "no matching entries\n",
     err: expect.stringContaining("The log reaches back only to index"),
@@ -60,6 +60,6 @@ test.each([undefined, 100])("keys cannot control the output, with %p columns", a
 
 test("contradictory options are refused", async () => {
   const cli = new TestCli();
-  expect((await cli.run(["log", "--key", "a", "--prefix", "b"])).code).toBe(2);
+  expect((await cli.run(["log", "a", "--prefix", "b"])).code).toBe(2);
   expect((await cli.run(["log", "--from", "2", "--before", "3"])).code).toBe(2);
 });

@@ -127,7 +127,7 @@ export class LogSearch {
     }
   }
 
-  /** The log reads forwards, so a window that exceeds the byte limit is retried at a smaller size. */
+  /** The log reads forwards, so a window above the byte limit is retried at a smaller size. */
   *#backwards(first: number, last: number): Generator<LogEntry> {
     for (let [next, size] = [last, 1]; next >= first; ) {
       const start = Math.max(first, next - size + 1);
@@ -234,7 +234,7 @@ export class LogSearch {
     return end - start === result.changes ? { start, end } : null;
   }
 
-  /** Lists the first changes of an entry. If the one at `hit` is not among them, it starts there. */
+  /** Lists the first changes of an entry. If they lack the one at `hit`, the list starts there. */
   #listChanges(result: EntryResult | null, hit: number | null): ChangedKey[] | null {
     if (result?.changes === 0) return [];
     const range = this.#findChanges(result);

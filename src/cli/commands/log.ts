@@ -14,6 +14,7 @@ import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
 import { escapeControls, hangingIndent } from "../format";
+import { keyOrPrefix, prefixOption } from "../prefix-option";
 import { type Column, renderTable } from "../table";
 import { formatValueCell } from "../values";
 
@@ -28,8 +29,8 @@ export function addLog(program: CommandUnknownOpts, run: Run): void {
   const log = program
     .command("log")
     .description("show a node's committed log entries (default: the most recent)")
-    .option("--key <key>", "only entries that write this key")
-    .option("--prefix <prefix>", "only entries that write a key with this prefix")
+    .argument("[key]", "only entries that write this key")
+    .addOption(prefixOption("only entries that write a key with this prefix"))
     .option("--account <name>", "only entries that this account sent")
     .option("--revision <revision>", "only the entry that created this revision", readPositive)
     .option("--from <index>", "the index of the first entry", readPositive)
@@ -39,16 +40,18 @@ export function addLog(program: CommandUnknownOpts, run: Run): void {
       `at most this many, up to 1000 (default: ${ENTRIES_DEFAULT})`,
       readPositive,
     )
-    .action(({ account, before, from, key, limit = ENTRIES_DEFAULT, prefix, revision }) =>
+    .action((key, { account, before, from, limit = ENTRIES_DEFAULT, prefix, revision }) =>
       run(async (context) => {
-        if (key !== undefined && prefix !== undefined) {
-          throw new UsageError("specify either --key or --prefix");
-        }
         if (from !== undefined && before !== undefined) {
           throw new UsageError("specify either --from or --before");
         }
         if (before === 1) throw new UsageError("--before must be 2 or more");
-        const filters = { account, key, prefix, revision };
+        const keys = key === undefined && prefix === undefined ? null : keyOrPrefix(key, prefix);
+        const filters = {
+          account,
+          revision,
+          ...(keys && { [keys.isPrefix ? "prefix" : "key"]: keys.text }),
+        };
         const start = before === undefined ? from : before - 1;
         const { signal } = context;
         const search = { ...filters, from: start, limit, reverse: from === undefined, signal };
@@ -58,7 +61,7 @@ export function addLog(program: CommandUnknownOpts, run: Run): void {
     );
   withExamples(log, [
     "balsa log",
-    "balsa log --key users/42",
+    "balsa log users/42",
     "balsa log --prefix jobs/ --account worker",
     "balsa log --from 1 --limit 100",
     "balsa log --json | jq .items",

@@ -3,6 +3,8 @@ import { useSignal } from "@preact/signals";
 import type { KeyChange, KeyValue } from "../../client/index";
 import { listChanges } from "../live/listings";
 import { formatCount } from "../view/formats";
+import { mayReadLog } from "../view/rights";
+import { entryHash } from "../view/route";
 import { formatPreview } from "../view/values";
 import { KeyComparison } from "./key-comparison";
 import { usePage } from "./page-context";
@@ -81,5 +83,16 @@ const ChangeLine = ({ change, onRestore }: ChangeLineProps) => (
         Edit
       </button>
     )}
+    <EntryLink revision={change.mod_revision} />
   </li>
 );
+
+function EntryLink({ revision }: { revision: number }) {
+  const rights = usePage().cluster.rights.value;
+  if (rights === null || !mayReadLog(rights)) return null;
+  return (
+    <a href={entryHash(revision)} aria-label={`Log entry of revision ${revision}`}>
+      Log entry
+    </a>
+  );
+}

@@ -1,25 +1,13 @@
 /** The progress of each node's log, and the entries of the chosen node. */
 import { useSignal } from "@preact/signals";
-import { useEffect, useRef } from "preact/hooks";
-import { mayOperate, mayRead } from "../../client/admin/own-rights";
-import type { LogItem } from "../../client/index";
-import { attempt } from "../live/clients";
-import { nowMs } from "../live/clock";
-import { escapeInvisible, formatCount, truncate } from "../view/formats";
-import {
-  effectNote,
-  entriesBehind,
-  type LogBar,
-  type LogRange,
-  logBar,
-  logScale,
-} from "../view/log";
+import { formatCount } from "../view/formats";
+import { entriesBehind, type LogBar, type LogRange, logBar, logScale } from "../view/log";
 import type { NodeView } from "../view/node-view";
-import { formatPreview } from "../view/values";
+import { mayReadLog } from "../view/rights";
 import { Choice } from "./choice";
+import { LogEntries } from "./log-entries";
 import { usePage } from "./page-context";
 import { Panel } from "./panel";
-import { useIsVisible } from "./use-is-visible";
 
 const RANGES = [
   { value: "all", title: "Whole log" },
@@ -135,134 +123,9 @@ const Legend = () => (
 function NodeEntries({ node: { id, connectivity } }: { node: NodeView }) {
   const rights = usePage().cluster.rights.value;
   if (rights === null) return null;
-  if (!mayOperate(rights) || !mayRead(rights, "")) {
+  if (!mayReadLog(rights)) {
     return <p class="empty">This account is not allowed to read log entries.</p>;
   }
   if (connectivity !== "live") return <p class="empty">The page is not connected to node {id}.</p>;
   return <LogEntries key={id} id={id} />;
-}
-
-const COMMAND_LENGTH = 120;
-const ENTRIES_PER_PAGE = 50;
-const VALUE_LENGTH = 60;
-/** How often the entries are read again. */
-const REFRESH_MS = 1_000;
-const REFRESH_UNSEEN_MS = 5_000;
-
-/** The committed log entries of one node, page by page. */
-function LogEntries({ id }: { id: number }) {
-  const element = useRef<HTMLElement>(null);
-  const isVisible = useIsVisible(element);
-  /** The first index of the page, or null to follow the end of the log. */
-  const from = useSignal<number | null>(null);
-  const firstIndex = useFirstIndex(id);
-  const items = useEntries({ id, from: from.value, firstIndex, isVisible }).toReversed();
-  const first = items.at(-1)?.index ?? 1;
-  return (
-    <section class="entries" ref={element} aria-label={`Entries of node ${id}`}>
-      <header class="entries-head">
-        <h3>Entries of node {id}</h3>
-        <span class="panel-tools">
-          <button
-            type="button"
-            disabled={first <= firstIndex}
-            onClick={() => {
-              from.value = Math.max(firstIndex, first - ENTRIES_PER_PAGE);
-            }}
-          >
-            Older
-          </button>
-          <button
-            type="button"
-            disabled={from.value === null}
-            onClick={() => {
-              from.value = null;
-            }}
-          >
-            Newest
-          </button>
-        </span>
-      </header>
-      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: Justification: it scrolls. */}
-      <section class="scroll entries-scroll" tabIndex={0} aria-label="Entries, newest first">
-        <table>
-          <thead>
-            <tr>
-              <th scope="col" class="number">
-                Index
-              </th>
-              <th scope="col" class="number">
-                Term
-              </th>
-              <th scope="col">Command</th>
-              <th scope="col">Value</th>
-            </tr>
-          </thead>
-          <tbody>
-            {items.map((item) => (
-              <Entry key={item.index} item={item} />
-            ))}
-          </tbody>
-        </table>
-      </section>
-      {firstIndex > 1 && first === firstIndex && (
-        <p class="aside">The snapshot contains the entries before {formatCount(firstIndex)}.</p>
-      )}
-    </section>
-  );
-}
-
-function Entry({ item }: { item: LogItem }) {
-  const { command, index, key, term, took_effect } = item;
-  const note = effectNote(item);
-  const isInternal = key === null;
-  return (
-    <tr class={isInternal || took_effect === false ? "entry-own" : undefined}>
-      <td class="number">{formatCount(index)}</td>
-      <td class="number">{term}</td>
-      <td class="mono">
-        {truncate(escapeInvisible(command), COMMAND_LENGTH)}
-        {note !== null && <span class="entry-note">{note}</span>}
-      </td>
-      <td class="mono entry-value">{isInternal ? "" : formatPreview(item, VALUE_LENGTH)}</td>
-    </tr>
-  );
-}
-
-/** The first entry that the node still has. */
-function useFirstIndex(id: number): number {
-  const { cluster } = usePage();
-  return (cluster.feedOf(id)?.live.value?.log.base_index ?? 0) + 1;
-}
-
-interface EntriesQuery {
-  readonly id: number;
-  /** The first index of the page; null for the last page. */
-  readonly from: number | null;
-  readonly firstIndex: number;
-  readonly isVisible: boolean;
-}
-
-/** A page of the log; the last page is read again when the log has grown. */
-function useEntries({ firstIndex, from, id, isVisible }: EntriesQuery): readonly LogItem[] {
-  const { cluster } = usePage();
-  const items = useSignal<readonly LogItem[]>([]);
-  const node = cluster.nodes.value.find((one) => one.id === id);
-  const commitIndex = node?.log?.commitIndex ?? 0;
-  const feed = cluster.feedOf(id);
-  const origin = feed?.origin ?? null;
-  const startIndex = Math.max(firstIndex, from ?? commitIndex - ENTRIES_PER_PAGE + 1);
-  const everyMs = isVisible ? REFRESH_MS : REFRESH_UNSEEN_MS;
-  const tick = from === null ? Math.floor(nowMs.value / everyMs) : 0;
-  const lastQuery = useRef("");
-  useEffect(() => {
-    const query = `${origin} ${startIndex} ${commitIndex}`;
-    if (node?.connectivity !== "live" || feed === null || lastQuery.current === query) return;
-    lastQuery.current = query;
-    void attempt(feed.client().log({ from: startIndex, limit: ENTRIES_PER_PAGE })).then((page) => {
-      // The read fails if the log was compacted meanwhile. The next refresh uses the new start.
-      if (!(page instanceof Error) && lastQuery.current === query) items.value = page.items;
-    });
-  }, [origin, from, tick, node?.connectivity]);
-  return items.value;
 }

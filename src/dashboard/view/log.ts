@@ -65,3 +65,15 @@ export function effectNote({ reason, took_effect }: Pick<LogItem, "reason" | "to
   if (took_effect === true) return null;
   return reason ? REASONS[reason] : "effect unknown";
 }
+
+const entryTime = new Intl.DateTimeFormat("en-GB", {
+  day: "numeric",
+  month: "short",
+  hour: "2-digit",
+  minute: "2-digit",
+  second: "2-digit",
+});
+
+/** Formats the time of an entry as `2 Mar, 09:15:04` in the local time zone. */
+export const formatEntryTime = (wallMs: number | null): string =>
+  wallMs === null ? "unknown" : entryTime.format(wallMs);

@@ -14,17 +14,24 @@ export interface Route {
   readonly view: (typeof VIEWS)[number]["id"];
   /** The key in the editor: empty for a new one, null for none. */
   readonly key: string | null;
+  /** The revision whose entry the log shows. */
+  readonly revision?: number;
 }
 
 /** Returns the URL fragment that opens `key` in the editor, or the key list if it is null. */
 export const keyHash = (key: string | null): string =>
   key === null ? "#keys" : `#keys/${encodeURIComponent(key)}`;
 
+/** Returns the URL fragment that shows the log entry of a revision. */
+export const entryHash = (revision: number): string => `#cluster/revision/${revision}`;
+
 /** Parses a URL fragment. Returns null if it is not a view, such as the target of a skip link. */
 export function parseRoute(hash: string): Route | null {
   const [, name, key] = /^#([a-z]+)(?:\/(.*))?$/.exec(hash) ?? [];
   const view = VIEWS.find(({ id }) => id === name)?.id;
   if (view === undefined) return null;
+  const revision = view === "cluster" && /^revision\/([1-9]\d{0,15})$/.exec(key ?? "")?.[1];
+  if (revision) return { view, key: null, revision: Number(revision) };
   return { view, key: view === "keys" && key !== undefined ? tryDecode(key) : null };
 }
 

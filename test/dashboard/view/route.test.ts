@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { keyHash, parseRoute } from "../../../src/dashboard/view/route";
+import { entryHash, keyHash, parseRoute } from "../../../src/dashboard/view/route";
 
 test("a URL fragment encodes a view and any key", () => {
   expect(parseRoute("#statecharts")).toEqual({ view: "statecharts", key: null });
@@ -15,4 +15,9 @@ test("ignores a key with an invalid percent escape", () => {
 test("ignores a URL fragment that is not a view", () => {
   for (const hash of ["", "#", "#main", "#keysmith", "#cluster?"])
     expect(parseRoute(hash)).toBeNull();
+});
+
+test("a fragment can select the log entry of a revision", () => {
+  expect(parseRoute(entryHash(42))).toEqual({ view: "cluster", key: null, revision: 42 });
+  expect(parseRoute("#cluster/revision/0x1")).toEqual({ view: "cluster", key: null });
 });
