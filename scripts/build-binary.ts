@@ -6,7 +6,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { allPageFiles } from "../src/program/static-files";
+import { allPageFiles, reportFiles } from "../src/program/static-files";
 import { sourceCommit } from "./source-commit";
 
 const root = join(import.meta.dir, "..");
@@ -14,7 +14,8 @@ const targets = process.argv.slice(2);
 const folder = mkdtempSync(join(tmpdir(), "balsa-binary-"));
 try {
   const files: string[] = [];
-  for (const [name, bytes] of await allPageFiles()) {
+  const pages = [...(await allPageFiles()), ...Object.entries(await reportFiles())];
+  for (const [name, bytes] of pages) {
     // Bun bundles `.js` and `.css` files, but embeds files with unknown extensions unchanged.
     files.push(join(folder, `${name}.embedded`));
     writeFileSync(files.at(-1) ?? "", bytes);

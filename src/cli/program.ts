@@ -25,6 +25,7 @@ import { addMembers } from "./commands/members";
 import { addDev, addNodeCommands, type NodeProgram } from "./commands/node";
 import { addPlayground } from "./commands/playground";
 import { addQueue } from "./commands/queue";
+import { addReport } from "./commands/report";
 import { addRollback } from "./commands/rollback";
 import { addStatus, addWhy } from "./commands/status";
 import { addIncrement, addTouch } from "./commands/touch-increment";
@@ -88,6 +89,7 @@ export async function runCommandLine(
     return runWith(work, isConfigured ? undefined : await dependencies.findNodes?.());
   };
   addClientCommands(program, run);
+  addReport(program, run, { version: dependencies.version, loadTools: node.loadReportTools });
   addBackup(program, run, node);
   addNodeCommands(program, node, {
     args,

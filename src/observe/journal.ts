@@ -14,11 +14,15 @@ import type { File, FileSystem } from "../store/ports";
 import type { Transition } from "./transitions";
 
 /** Size limit of a segment, which holds about as many transitions as are kept in memory. */
-const JOURNAL_SEGMENT_BYTES_MAX = 512 * 1024;
+export const JOURNAL_SEGMENT_BYTES_MAX = 512 * 1024;
 /** The current segment and the previous one. */
 const SEGMENTS_KEPT = 2;
 const NAME = /^journal-\d{1,15}$/;
 const segmentNumber = (name: string): number => Number(name.slice("journal-".length));
+
+/** Selects the segments from the files of a data directory, oldest first. */
+export const segmentNames = (files: readonly string[]): readonly string[] =>
+  files.filter((name) => NAME.test(name)).sort((a, b) => segmentNumber(a) - segmentNumber(b));
 
 interface JournalOptions {
   /** The node's data directory, which the caller has already locked. */
@@ -116,10 +120,8 @@ export class Journal {
     this.#end = SEGMENT_HEAD.length;
   }
 
-  /** The names of all segments, oldest first. */
   #segments(): readonly string[] {
-    const names = this.#options.files.list().filter((name) => NAME.test(name));
-    return names.sort((a, b) => segmentNumber(a) - segmentNumber(b));
+    return segmentNames(this.#options.files.list());
   }
 
   #disableOnError(work: () => void): void {
@@ -156,7 +158,7 @@ export function encodeTransition(transition: Transition): Uint8Array {
  * Returns the transitions before the first damaged record, and the offset at which they end.
  * Returns null if the file is not a segment of this format version.
  */
-function readSegment(bytes: Uint8Array, path: string) {
+export function readSegment(bytes: Uint8Array, path: string) {
   try {
     if (!hasPreamble(bytes, FORMAT, path)) return null;
   } catch {

@@ -57,6 +57,7 @@ export function runBalsa(args: readonly string[], inheritance: Inheritance): Pro
       },
       controlDev: async (...request) => (await import("./dev")).controlDev(...request),
       servePlayground: async (port) => (await import("./playground")).servePlayground(port),
+      loadReportTools: () => import("./report"),
       run: async (args) => {
         handOver();
         // Imported lazily, so that client commands start quickly.

@@ -1,7 +1,7 @@
 /**
- * Builds the dashboard and the playground, and finds the files of Swagger UI, in the package, in
- * the binary or in an application's bundle. A page is built for its first request. The bundler
- * reads its sources as text, so none of its code runs in this process.
+ * Builds the dashboard, the playground and the report's page, and finds the files of Swagger UI, in
+ * the package, in the binary or in an application's bundle. A page is built for its first request.
+ * The bundler reads its sources as text, so none of its code runs in this process.
  */
 import { existsSync } from "node:fs";
 import { join, parse } from "node:path";
@@ -16,6 +16,7 @@ import {
 } from "../api/dashboard/assets";
 
 const HASH_LENGTH = 16;
+const LAYOUT_WORKER = "elkjs/lib/elk-worker.min.js";
 
 const compress = promisify(gzip);
 const inPage = (file: string): string => join(import.meta.dir, "../dashboard", file);
@@ -92,7 +93,7 @@ async function embeddedFiles(): Promise<PageFiles> {
 /** Bundles the dashboard from its sources. */
 export async function pageFiles(): Promise<PageFiles> {
   // Resolved first, because throwing after a bundle has started would leave its promise unhandled.
-  const workerPath = resolvePackageFile("elkjs/lib/elk-worker.min.js");
+  const workerPath = resolvePackageFile(LAYOUT_WORKER);
   const [script, style, streams, worker, icon] = await Promise.all([
     compile(inPage("page.tsx")),
     compile(inPage("page.css")),
@@ -108,6 +109,21 @@ export async function pageFiles(): Promise<PageFiles> {
     "icon.svg": icon,
   };
 }
+
+/** Returns the files of the report's page, under the names that the binary looks for. */
+export async function reportFiles() {
+  const read = (name: string, source: string): Promise<Bytes> =>
+    findEmbeddedFile(name)?.bytes() ?? compile(join(import.meta.dir, "../report/page", source));
+  const [script, style] = await Promise.all([
+    read("report.js", "page.tsx"),
+    read("report.css", "page.css"),
+  ]);
+  return { "report.js": script, "report.css": style };
+}
+
+/** Returns the web worker that lays out statecharts. */
+export const layoutWorkerFile = (): Promise<Bytes> =>
+  findEmbeddedFile("layout.js")?.bytes() ?? compile(resolvePackageFile(LAYOUT_WORKER));
 
 const PLAYGROUND_DOCUMENT = "index.html";
 /** An attribute of the playground's HTML that names a source file or a file of a package. */

@@ -41,7 +41,7 @@ export const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   ],
   assembly: ["service", "observe", ...CORE],
   cli: ["report", "client"],
-  report: ["dashboard", "client", "actors/runtime/phrases", "actors/members/node-names"],
+  report: ["dashboard", "client"],
   dashboard: ["client"],
   client: [],
   api: ["service", "observe", "codec", ...NODE],

@@ -82,6 +82,7 @@ export class TestCli {
           verifyBackup: (path, onProgress) => verifyBackup(path, environment, onProgress),
           runDev: async () => 0,
           servePlayground,
+          loadReportTools: () => import("../../src/program/report"),
           controlDev: async (...order) => `done: ${order.join(" ")}`,
           run: async (given) => {
             this.started.push(given);

@@ -1,8 +1,4 @@
 /** The `backup`, `backup list` and `backup verify` commands. */
-import { randomUUID } from "node:crypto";
-import { existsSync, statSync } from "node:fs";
-import { open as openFile, rename, rm } from "node:fs/promises";
-import { dirname } from "node:path";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { escapeControls } from "../../base/control-characters";
 import { type Backup, isClientError } from "../../client/index";
@@ -11,6 +7,7 @@ import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
 import { formatSize } from "../format";
+import { assertReplaceable, writeAtomically } from "../output-file";
 import { createProgress } from "../progress";
 import { type Column, renderTable } from "../table";
 
@@ -167,46 +164,10 @@ async function stream(context: Context, wanted: Wanted): Promise<undefined> {
   await copy(context, await open(context, wanted), (chunk) => terminal.write(chunk));
 }
 
-/** Never replaces a device or pipe, which would turn `/dev/null` into a regular file. */
-function assertReplaceable(file: string, isForced: boolean): void {
-  const found = statSync(file, { throwIfNoEntry: false });
-  if (found === undefined) {
-    const folder = dirname(file);
-    if (!existsSync(folder))
-      throw new UsageError(`the folder ${folder} does not exist: create it first`);
-    return;
-  }
-  if (!found.isFile()) {
-    throw new UsageError(
-      `${file} is not a regular file: specify one, or write to standard output with -`,
-    );
-  }
-  if (isForced) return;
-  throw new UsageError(`${file} exists: choose another file, or replace it with --force`);
-}
-
-/**
- * Writes to a temporary file and renames it after fsync, so that an incomplete backup never
- * replaces a good one. A backup contains all keys and values, so only its owner may read it,
- * regardless of the permissions of the file that it replaces.
- */
 async function save(context: Context, file: string, wanted: Wanted): Promise<undefined> {
   context.trapStopSignals();
   const backup = await open(context, wanted);
-  // The name is unique, because another backup to the same file may be running.
-  const partial = `${file}.${randomUUID()}.partial`;
-  const handle = await openFile(partial, "wx", 0o600);
-  let bytes: number;
-  try {
-    bytes = await copy(context, backup, (chunk) => handle.writeFile(chunk));
-    await handle.sync();
-    await handle.close();
-    await rename(partial, file);
-  } catch (error) {
-    await handle.close();
-    await rm(partial, { force: true });
-    throw error;
-  }
+  const bytes = await writeAtomically(file, (write) => copy(context, backup, write));
   const { revision, staleness_ms } = backup;
   const result = { file, bytes, revision, staleness_ms };
   return printResult(

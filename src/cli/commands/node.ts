@@ -7,6 +7,7 @@ import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
 import type { ListBackups, VerifyBackup } from "./backup";
 import type { PlaygroundServer } from "./playground";
+import type { ReportTools } from "./report";
 
 /** A flag of the node program, listed here for help and completion. */
 export interface NodeFlag {
@@ -28,6 +29,8 @@ export interface NodeProgram {
   readonly controlDev: (data: string, action: string, node: string) => Promise<string>;
   /** Serves the playground on the loopback interface until the process is stopped. */
   readonly servePlayground: (port: number) => Promise<PlaygroundServer>;
+  /** Loads the parts of `report` that need the node's code. */
+  readonly loadReportTools: () => Promise<ReportTools>;
   readonly listBackups: ListBackups;
   readonly verifyBackup: VerifyBackup;
   readonly serveFlags: readonly NodeFlag[];

@@ -102,14 +102,20 @@ interface RecordFile {
  * Reads the payload of a file with a single record. Throws `MalformedError` if the file is corrupt,
  * and the errors of `hasPreamble`.
  */
-export function readRecordFile(
-  fileSystem: FileSystem,
-  { format, name, subject }: RecordFile,
-): Uint8Array {
-  const file = fileSystem.open(name, { create: false });
+export function readRecordFile(fileSystem: FileSystem, record: RecordFile): Uint8Array {
+  const file = fileSystem.open(record.name, { create: false });
   const bytes = file.read(0, file.size());
   file.close();
-  if (!hasPreamble(bytes, format, fileSystem.describe(name))) {
+  return recordPayload(bytes, record, fileSystem.describe(record.name));
+}
+
+/** Like `readRecordFile`, for a file that has already been read. */
+export function recordPayload(
+  bytes: Uint8Array,
+  { format, subject }: RecordFile,
+  path: string,
+): Uint8Array {
+  if (!hasPreamble(bytes, format, path)) {
     throw new MalformedError(subject, "no preamble");
   }
   if (new ByteReader("log", bytes).checkRecord(PREAMBLE_BYTES) !== "intact") {

@@ -17,7 +17,13 @@ import {
   nodeId,
 } from "../../model/types";
 import type { FileSystem, Identity } from "../ports";
-import { encodePreamble, REPLACE_THIS_NODE, readRecordFile, replaceFile } from "./data-files";
+import {
+  encodePreamble,
+  REPLACE_THIS_NODE,
+  readRecordFile,
+  recordPayload,
+  replaceFile,
+} from "./data-files";
 
 const FORMAT = { magic: "BALSAIDN", version: 1 } as const;
 export const IDENTITY_FILE = "identity.balsa";
@@ -67,6 +73,10 @@ export const recordAddressChange = (
 /** Omits trailing nulls, as earlier versions did. */
 const trimTrailingNulls = (fields: readonly Field[]): readonly Field[] =>
   fields.slice(0, fields.findLastIndex((field) => field !== null) + 1);
+
+/** Decodes the whole file, for tools that do not open the directory. Throws if it is damaged. */
+export const decodeIdentityFile = (bytes: Uint8Array, path: string): StoredIdentity =>
+  decodeIdentity(recordPayload(bytes, FILE, path));
 
 /** Throws `FatalError` `identity_corrupted`. */
 export function readIdentity(fileSystem: FileSystem): StoredIdentity {

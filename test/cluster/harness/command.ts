@@ -20,10 +20,11 @@ export const spawnBalsa = (
   nodes: readonly NodeProcess[],
   args: readonly string[],
   stdin: Uint8Array | "ignore" = "ignore",
+  variables: Readonly<Record<string, string>> = {},
 ) =>
   Bun.spawn([process.execPath, "src/balsa.ts", ...args], {
     cwd: projectRoot,
-    env: environmentOf(nodes),
+    env: { ...environmentOf(nodes), ...variables },
     stdin,
     stdout: "pipe",
     stderr: "pipe",
@@ -34,8 +35,9 @@ export async function balsa(
   nodes: readonly NodeProcess[],
   args: readonly string[],
   stdin?: Uint8Array,
+  variables?: Readonly<Record<string, string>>,
 ): Promise<CommandOutput> {
-  const child = spawnBalsa(nodes, args, stdin);
+  const child = spawnBalsa(nodes, args, stdin, variables);
   const [bytes, err, code] = await Promise.all([
     new Response(child.stdout).bytes(),
     new Response(child.stderr).text(),

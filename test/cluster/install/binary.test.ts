@@ -19,6 +19,7 @@ import { eventually, pause } from "../harness/deadline";
 import { cleanEnvironment } from "../harness/node-process";
 import { expectPlaygroundAt, withPlaygroundCommand } from "../harness/playground-files";
 import { freePort } from "../harness/ports";
+import { expectReport } from "../harness/report-command";
 
 const USER = 12_345;
 /** Several times the idle timeout of a node that is low on file descriptors. */
@@ -96,6 +97,7 @@ test.skipIf(!canIsolate)(
     for (const path of [...files, "/openapi/bundle.js"])
       expect((await send(path)).status).toBe(200);
     await expectPlaygroundAt(`http://${api}/playground`);
+    await expectReport(join(root, "balsa"), root, api);
     const [pid = ""] = Bun.spawnSync(["pgrep", "-P", `${outer.pid}`])
       .stdout.toString()
       .split("\n");

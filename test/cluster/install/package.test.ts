@@ -12,6 +12,7 @@ import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually } from "../harness/deadline";
 import { expectPlaygroundAt, withPlaygroundCommand } from "../harness/playground-files";
 import { freeDevPort } from "../harness/ports";
+import { expectReport } from "../harness/report-command";
 import { environment, pack, run } from "./without-bun";
 
 const folder = mkdtempSync(join(tmpdir(), "balsa-install-"));
@@ -96,6 +97,7 @@ for (const [name, find] of sources) {
         await eventually("the dashboard", EVENT_MS_MAX, () => /dashboard http/.exec(output));
         await runPrograms(app, endpoints);
         await expectPlaygroundAt(`http://${endpoints[0]}/playground`);
+        await expectReport(balsa, app, endpoints.join());
         const send = (...args: readonly string[]) =>
           run(app, balsa, "--endpoints", endpoints.join(), ...args);
         const { leader } = JSON.parse(await send("status", "--json"));

@@ -1,0 +1,155 @@
+/** Derives from the transitions what a node was doing at any moment. */
+import type { InspectAnswer, Transition } from "../../client/index";
+import type { NodeView } from "../../dashboard/view/node-view";
+import {
+  clip,
+  type Interval,
+  isOpen,
+  kindOf,
+  type RoleSpan,
+  roleSpans,
+} from "../../dashboard/view/transitions";
+import { FLAPPING, pausedMs } from "../../model/conditions";
+import type { NodeRecords } from "../data";
+import { isExit, isStart, type Run, splitRuns } from "../runs";
+
+type Machine = InspectAnswer["machines"][number];
+
+export interface NodeHistory {
+  readonly records: NodeRecords;
+  readonly runs: readonly Run[];
+  /** They cover the whole window. */
+  readonly spans: readonly RoleSpan[];
+}
+
+/** `all` are the transitions of all nodes, oldest first. */
+export function nodeHistory(
+  records: NodeRecords,
+  all: readonly Transition[],
+  window: Interval,
+): NodeHistory {
+  const { id, live, responded, transitions } = records;
+  const others = all.filter(({ node }) => node !== id);
+  const unreachable = unreachablePeriods(id, others, window.toMs);
+  const recordedUntilMs = responded ? window.toMs : presumedEndMs(transitions, unreachable);
+  const recorded = { fromMs: window.fromMs, toMs: Math.min(window.toMs, recordedUntilMs) };
+  const stops = transitions.flatMap((one, at) =>
+    isExit(one) ? [{ fromMs: one.wall_ms, toMs: transitions[at + 1]?.wall_ms ?? window.toMs }] : [],
+  );
+  const pauses = transitions.flatMap((one) => {
+    const lengthMs = pausedMs(one);
+    return lengthMs === null ? [] : [{ fromMs: one.wall_ms - lengthMs, toMs: one.wall_ms }];
+  });
+  const as = (role: RoleSpan["role"], label: string) => (interval: Interval) =>
+    clip({ ...interval, role, label, term: 0 }, window);
+  // Each layer covers those before it.
+  const layers = [
+    ...as("unknown", "no records")(window),
+    ...unreachable.flatMap(as("lost", "unreachable")),
+    ...roleSpans(transitions, [], recorded, { others, state: live?.state ?? null }),
+    ...pauses.flatMap(as("lost", "paused")),
+    ...stops.flatMap(as("lost", "stopped")),
+  ];
+  return { records, runs: splitRuns(transitions), spans: layers.reduce(cover, []) };
+}
+
+/** A node that is gone kept its last role until its peers lost it, if they recorded that. */
+function presumedEndMs(transitions: readonly Transition[], unreachable: readonly Interval[]) {
+  const lastMs = transitions.at(-1)?.wall_ms ?? 0;
+  return Math.max(lastMs, unreachable.find(({ toMs }) => toMs > lastMs)?.fromMs ?? lastMs);
+}
+
+function cover(spans: readonly RoleSpan[], top: RoleSpan): readonly RoleSpan[] {
+  const before = { fromMs: Number.NEGATIVE_INFINITY, toMs: top.fromMs };
+  const after = { fromMs: top.toMs, toMs: Number.POSITIVE_INFINITY };
+  return [
+    ...spans.flatMap((span) => clip(span, before)),
+    top,
+    ...spans.flatMap((span) => clip(span, after)),
+  ];
+}
+
+/** The periods from the failure of the last recorded link to a node until one opened again. */
+function unreachablePeriods(id: number, others: readonly Transition[], endMs: number): Interval[] {
+  const periods: Interval[] = [];
+  const connected = new Set<number>();
+  let fromMs: number | null = null;
+  for (const one of others) {
+    if (isStart(one)) connected.delete(one.node);
+    if (one.machine !== `link/${id}`) continue;
+    if (isOpen(one.to) || one.to === FLAPPING) {
+      connected.add(one.node);
+      if (fromMs !== null) periods.push({ fromMs, toMs: one.wall_ms });
+      fromMs = null;
+      continue;
+    }
+    connected.delete(one.node);
+    // A peer that shuts down closes its links too.
+    const hasFailed = isOpen(one.from) && one.to !== null && !one.to.startsWith("stop");
+    if (hasFailed && connected.size === 0) fromMs ??= one.wall_ms;
+  }
+  return fromMs === null ? periods : [...periods, { fromMs, toMs: endMs }];
+}
+
+export const spanAt = ({ spans }: NodeHistory, atMs: number): RoleSpan | undefined =>
+  spans.findLast(({ fromMs }) => fromMs <= atMs);
+
+/** The node's transitions up to a moment, in the run that had started by then. */
+export const transitionsUntil = (history: NodeHistory, atMs: number): readonly Transition[] =>
+  runAt(history, atMs)?.filter(({ wall_ms }) => wall_ms <= atMs) ?? [];
+
+const runAt = ({ runs }: NodeHistory, atMs: number): Run | undefined =>
+  runs.findLast(([first]) => first.wall_ms <= atMs);
+
+/** The machines without an entry have no statechart. */
+const CHARTS: ReadonlyMap<string, string> = new Map([
+  ["link", "connection"],
+  ...["raft", "replicator", "acceptance", "compaction", "enrollment"].map(
+    (kind) => [kind, kind] as const,
+  ),
+]);
+
+/** The recorded state of each machine at a moment. Empty if the node had stopped. */
+export function machinesAt(history: NodeHistory, atMs: number): readonly Machine[] {
+  const run = runAt(history, atMs);
+  if (run === undefined || run.some((one) => isExit(one) && one.wall_ms <= atMs)) return [];
+  const states = new Map<string, { state: string | null; sinceMs: number }>();
+  // The start of the run may no longer be retained. A machine was then in the state that it left
+  // next, or is still in.
+  const current = run === history.runs.at(-1) ? history.records.machines : null;
+  for (const { in_state_ms, machine, state } of current?.machines ?? []) {
+    const sinceMs = (current?.wall_ms ?? 0) - in_state_ms;
+    if (sinceMs <= atMs) states.set(machine, { state, sinceMs });
+  }
+  for (const { from, machine } of run.toReversed()) {
+    states.set(machine, { state: from, sinceMs: run[0].wall_ms });
+  }
+  for (const { machine, to, wall_ms } of run) {
+    if (wall_ms <= atMs) states.set(machine, { state: to, sinceMs: wall_ms });
+  }
+  return [...states].flatMap(([machine, { sinceMs, state }]) => {
+    if (state === null || state === "closed" || state === "stopped") return [];
+    const chart = CHARTS.get(kindOf(machine)) ?? null;
+    return [{ machine, chart, state, in_state_ms: atMs - sinceMs, seq: null, context: {} }];
+  });
+}
+
+/** Describes a node at a moment for the cluster's figure. */
+export function nodeAt(history: NodeHistory, atMs: number): NodeView {
+  const { address, id, name } = history.records;
+  const role = spanAt(history, atMs)?.role ?? "unknown";
+  const raft = machinesAt(history, atMs).find(({ machine }) => machine === "raft");
+  return {
+    id,
+    ...(name !== null && { name }),
+    address,
+    connectivity: role === "lost" ? "lost" : "live",
+    role: role === "lost" ? "unknown" : role === "deposed" ? "leader" : role,
+    state: role === "unknown" ? null : (raft?.state ?? null),
+    term: transitionsUntil(history, atMs).at(-1)?.term ?? null,
+    // The transitions do not say who was a learner.
+    voter: true,
+    isHealthy: role !== "lost",
+    log: null,
+  };
+}

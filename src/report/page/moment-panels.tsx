@@ -1,0 +1,102 @@
+/** The dashboard's panels, showing the moment that the user has chosen. */
+import { useMemo } from "preact/hooks";
+import { ClusterFigure, type LinkState } from "../../dashboard/panels/cluster-figure";
+import { Panel } from "../../dashboard/panels/panel";
+import { RecordedLoadPanel } from "../../dashboard/panels/recorded-load-panel";
+import { Statecharts } from "../../dashboard/panels/statecharts";
+import { Timeline } from "../../dashboard/panels/timeline";
+import { formatClockTime } from "../../dashboard/view/formats";
+import { clip, isOpen } from "../../dashboard/view/transitions";
+import { machinesAt, type NodeHistory, nodeAt, spanAt, transitionsUntil } from "./history";
+import { TIME_ZONE, timeTicks } from "./intervals";
+import type { ReportModel } from "./report-model";
+
+export function PastTimeline({ model }: { model: ReportModel }) {
+  const shown = model.shown.value;
+  const lanes = useMemo(
+    () =>
+      model.histories.map(({ records, spans }) => ({
+        id: records.id,
+        spans: spans.flatMap((span) => clip(span, shown)),
+      })),
+    [shown],
+  );
+  return (
+    <Timeline
+      transitions={model.transitions}
+      lanes={lanes}
+      shown={shown}
+      ticks={timeTicks(shown)}
+      cursor={{ atMs: model.atMs.value, onMove: (atMs) => model.moveTo(atMs) }}
+      timeZone={TIME_ZONE}
+    />
+  );
+}
+
+/** Whether the node's own records describe it at this moment. */
+function isRecorded(history: NodeHistory, atMs: number): boolean {
+  const role = spanAt(history, atMs)?.role ?? "unknown";
+  return role !== "lost" && role !== "unknown";
+}
+
+export function PastCluster({ model }: { model: ReportModel }) {
+  const { chosenNode, histories } = model;
+  const atMs = model.atMs.value;
+  const machinesById = new Map(
+    histories
+      .filter((history) => isRecorded(history, atMs))
+      .map((history) => [history.records.id, machinesAt(history, atMs)]),
+  );
+  const linkState = (from: number, to: number): LinkState | null => {
+    const link = machinesById.get(from)?.find(({ machine }) => machine === `link/${to}`);
+    return link ? { flow: null, fault: isOpen(link.state) ? null : link.state } : null;
+  };
+  return (
+    <Panel id="cluster" title="Cluster" note={`at ${formatClockTime(atMs, TIME_ZONE)}`}>
+      <ClusterFigure
+        nodes={histories.map((history) => nodeAt(history, atMs))}
+        linkState={linkState}
+        shownId={chosenNode.value}
+        onChoose={(id) => (chosenNode.value = id)}
+      />
+    </Panel>
+  );
+}
+
+export function PastLoad({ model }: { model: ReportModel }) {
+  const answers = useMemo(() => model.content.data.nodes.flatMap(({ load }) => load ?? []), []);
+  return (
+    <RecordedLoadPanel
+      answers={answers}
+      shown={model.shown.value}
+      atMs={model.atMs.value}
+      timeZone={TIME_ZONE}
+    />
+  );
+}
+
+export function PastStatecharts({ model }: { model: ReportModel }) {
+  const history = model.shownHistory.value;
+  const atMs = model.atMs.value;
+  if (history === undefined) return null;
+  const { id } = history.records;
+  const machines = machinesAt(history, atMs);
+  return (
+    <Statecharts
+      nodeIds={model.histories.map(({ records }) => records.id)}
+      nodeId={id}
+      onChooseNode={(chosen) => (model.chosenNode.value = chosen)}
+      machines={machines}
+      transitions={transitionsUntil(history, atMs)}
+      chosen={model.machine}
+      draw={(name) => model.draw(name)}
+    >
+      {!isRecorded(history, atMs) && (
+        <p class="aside">
+          The report has no records of node {id} at this moment.
+          {machines.length > 0 && " These are its last known states."}
+        </p>
+      )}
+    </Statecharts>
+  );
+}
