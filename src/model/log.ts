@@ -113,7 +113,7 @@ export interface LogPage {
   /** The oldest entry in the log. */
   readonly firstIndex: LogIndex;
   readonly commitIndex: LogIndex;
-  /** The number of skipped entries that may match, because this node lacks the facts to tell. */
+  /** The number of skipped entries for which this node could not decide a filter. */
   readonly unchecked: number;
 }
 

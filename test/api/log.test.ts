@@ -4,6 +4,7 @@ import { Value } from "@sinclair/typebox/value";
 import { LogAnswer } from "../../src/api/cluster/log-schemas";
 import { describeEntry } from "../../src/client/overview/log-entries";
 import { LOG_SEARCH_ITEMS_MAX, LOG_SUMMARY_ITEMS_MAX } from "../../src/model/limits";
+import { testEtcd } from "../etcd/test-calls";
 import { bearer, guardedApi } from "./accounts";
 import { testApi } from "./test-api";
 
@@ -87,6 +88,16 @@ describe("an entry of the log", () => {
     expect(describeEntry(await last("key=a"))).toBe("expire lease 7; deleted a");
     expect(describeEntry(await last("key=b"))).toBe("revoke lease 8; deleted b");
     expect(describeEntry(await last("key=c"))).toBe("expire c");
+  });
+
+  test("describes the writes of etcd's API", async () => {
+    const { last, node } = logApi();
+    const { call } = testEtcd({ node });
+    const [a, b, c] = ["a", "b", "c"].map((text) => new TextEncoder().encode(text));
+    await call("/etcdserverpb.KV/Put", { key: b, value: a, prev_kv: true });
+    expect((await last("key=b")).changes).toEqual([{ type: "set", key: "b" }]);
+    await call("/etcdserverpb.KV/DeleteRange", { key: a, range_end: c });
+    expect(describeEntry(await last("key=b"))).toBe("delete a up to c; deleted b");
   });
 
   test("gives the reason for a refusal, and no revision", async () => {

@@ -1,5 +1,6 @@
 /** The details and filters of `balsa log`. */
 import { expect, test } from "bun:test";
+import { fakeResponse } from "../client/fake-network";
 import { TestCli } from "./command-line";
 
 const txn = (cli: TestCli, then: readonly object[]) =>
@@ -56,6 +57,22 @@ test.each([undefined, 100])("keys cannot control the output, with %p columns", a
   const { out } = await cli.run(["log", "--limit", "1"], { columns });
   expect(out).toContain('set "a\\u001b[2J\\n\\u202e", set "b, delete c", set base64:/w==\n');
   expect(out.split("\n")).toHaveLength(columns === undefined ? 3 : 4);
+});
+
+test("a node of an earlier release lists its entries, and cannot filter them", async () => {
+  const cli = new TestCli();
+  const items = [{ index: 1, term: 1, command: "TXN", key: null, value: null }];
+  const page = () => fakeResponse(200, { items, next_from: 2, commit_index: 1 });
+  const endpoint = "http://old:1";
+  cli.network.script(endpoint, page, page, page);
+  expect(await cli.run(["log", "--endpoints", endpoint])).toMatchObject({
+    out: "INDEX  TERM  COMMAND               VALUE\n    1     1  TXN (effect unknown)\n",
+    err: expect.stringContaining("earlier release"),
+  });
+  expect(await cli.run(["log", "a", "--endpoints", endpoint])).toMatchObject({
+    code: 2,
+    err: expect.stringContaining("cannot filter"),
+  });
 });
 
 test("contradictory options are refused", async () => {
