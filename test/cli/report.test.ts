@@ -159,7 +159,7 @@ describe("data directories", () => {
     expect(out).toContain("journal-9 is damaged from byte");
   });
 
-  test("joins a directory with the node's own records, and keeps those of an old disk", async () => {
+  test("joins the node's own records with those of a copy and of an old disk", async () => {
     const recent = [1, 2].map((seq) => transition(1, seq, NOW_MS - 100 + seq));
     const paths = [directory(recent.slice(0, 1)), directory([old(1), old(2)])];
     const cli = cluster({ transitions: recent }, {}, {});

@@ -2,10 +2,9 @@
 import { type CommandUnknownOpts, InvalidArgumentError } from "@commander-js/extra-typings";
 import { escapeControls } from "../../base/control-characters";
 import { parseDurationMs } from "../../base/durations";
-import { collect, type DirectoryReading } from "../../report/collect/collect";
+import type { DirectoryReading } from "../../report/collect/collect";
 import type { ReportData } from "../../report/data";
 import type { PageContent } from "../../report/page-content";
-import { writeStory } from "../../report/story/story";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
@@ -48,7 +47,12 @@ export function addReport(program: CommandUnknownOpts, run: Run, own: ReportProg
         if (file !== "-") assertReplaceable(file, force === true);
         else if (terminal.isInteractive) throw new UsageError("redirect the page to a file");
         const window = resolveWindow(wallMs(), since, until);
-        const tools = await own.loadTools();
+        // Imported lazily, so that the other commands start quickly.
+        const [tools, { collect }, { writeStory }] = await Promise.all([
+          own.loadTools(),
+          import("../../report/collect/collect"),
+          import("../../report/story/story"),
+        ]);
         const { data, errors } = await collect({
           ...{ ...window, createClientFor, signal, wallMs },
           version: own.version,
