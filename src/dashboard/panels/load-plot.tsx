@@ -135,7 +135,9 @@ function plotOptions<Row>(
     hooks: { draw: [(plot) => drawMark(plot, props.current.markedMs, probe)] },
     scales: {
       x: { range: () => [props.current.shown.fromMs / 1_000, props.current.shown.toMs / 1_000] },
-      y: { range: (_plot, _min, max) => [0, Math.max(TOP_MIN, (max ?? 0) * 1.15)] },
+      y: {
+        range: (plot) => [0, Math.max(TOP_MIN, highestDrawn(plot, props.current.shown) * 1.15)],
+      },
     },
     axes: [
       { ...axis, size: AXIS_HEIGHT, space: 80, values: (_plot, splits) => splits.map(timeOfDay) },
@@ -153,6 +155,16 @@ function plotOptions<Row>(
       })),
     ],
   };
+}
+
+/** Includes the sample on each side of `shown`, because the lines to them are partly visible. */
+function highestDrawn({ data }: uPlot, { fromMs, toMs }: Interval): number {
+  const [times = [], ...series] = data.map((column) =>
+    Array.from<number | null | undefined>(column),
+  );
+  const isDrawn = (_: unknown, at: number) =>
+    (times[at + 1] ?? Infinity) * 1_000 > fromMs && (times[at - 1] ?? 0) * 1_000 < toMs;
+  return Math.max(0, ...series.flatMap((values) => values.filter(isDrawn).map((one) => one ?? 0)));
 }
 
 function drawMark(plot: uPlot, markedMs: number | undefined, probe: HTMLElement): void {
