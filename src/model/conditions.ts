@@ -9,6 +9,12 @@ export const FLAPPING = "flapping";
 /** The states of the machine `disk`. */
 export type DiskState = "ok" | "slow" | "stalled" | "reserve" | "full";
 
+/** The quota counts as full for this long after it has rejected a write. */
+export const REJECTION_HOLD_MS = 2_000;
+/** The reason of `quota_full` on a node that has only seen such rejections. */
+export const QUOTA_REJECTS =
+  "the memory quota is nearly full, and has rejected writes that did not fit";
+
 interface Recorded {
   readonly machine: string;
   readonly event: string;

@@ -6,7 +6,13 @@
 import { configurationOf } from "../machines/raft/context";
 import { termAt } from "../machines/raft/log-shape";
 import type { RaftContext } from "../machines/raft/types";
-import { commitGapReason, pausedReason, replacedReason } from "../model/conditions";
+import {
+  commitGapReason,
+  pausedReason,
+  QUOTA_REJECTS,
+  REJECTION_HOLD_MS,
+  replacedReason,
+} from "../model/conditions";
 import { type LogIndex, membersOf, type NodeId, type Term } from "../model/types";
 import type { TransitionFields } from "./machine-tracker";
 import { type ClockAnomaly, describeJump } from "./stall-detector";
@@ -23,10 +29,6 @@ const WAITING: ReadonlySet<string> = new Set<WritesCode>([
   "not_durable",
   "not_committed",
 ]);
-
-/** The quota counts as full for this long after it has rejected a write. */
-export const REJECTION_HOLD_MS = 2_000;
-const QUOTA_REJECTS = "the memory quota is nearly full, and has rejected writes that did not fit";
 
 export interface ConditionInputs extends ProgressInputs {
   /** How many writes through this node have failed with `out_of_space`. */

@@ -1,9 +1,9 @@
 /** The transitions that record blocked writes, the disk, pauses, commit gaps and replacements. */
 import { expect, test } from "bun:test";
 import type { Diagnostics } from "../../src/actors/status/diagnostics";
-import { commitGapMs, pausedMs, replacedId } from "../../src/model/conditions";
+import { commitGapMs, pausedMs, REJECTION_HOLD_MS, replacedId } from "../../src/model/conditions";
 import { logIndex, nodeId } from "../../src/model/types";
-import { Conditions, REJECTION_HOLD_MS } from "../../src/observe/conditions";
+import { Conditions } from "../../src/observe/conditions";
 import { FLAP_BURST, FLAP_REFILL_MS } from "../../src/observe/flap-damper";
 import { STALL_SAMPLE_MS } from "../../src/observe/stall-detector";
 import { TRANSITIONS_MAX } from "../../src/observe/transitions";

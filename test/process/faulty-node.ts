@@ -2,11 +2,13 @@
  * A node that injects a fault on SIGUSR2. The first argument selects what fails: every data sync of
  * the log, an invariant of the applied state, a key's value in memory, or the next value written.
  * With `slow-sync`, syncs of the log are slow until the next signal. With `hung-sync`, they hang.
+ * With `partition`, nothing passes between the node and its peers until the next signal.
  */
 
 import { assert } from "../../src/base/assert";
 import { main } from "../../src/main";
 import { textToKey } from "../../src/model/key";
+import { bunTcp } from "../../src/net/tcp";
 import { DataDirectory } from "../../src/platform/files";
 import { KvProjection } from "../../src/store/kv/kv-projection";
 import { KvState } from "../../src/store/kv/kv-state";
@@ -20,10 +22,11 @@ const SLOW_SYNC_MS = 700;
 const [fault, ...args] = process.argv.slice(2);
 let isFailing = false;
 let present: KvProjection | null = null;
-const hungSyncs: (() => void)[] = [];
+/** The syncs and the traffic that wait for the next signal. */
+const held: (() => void)[] = [];
 process.on("SIGUSR2", () => {
-  isFailing = (fault !== "slow-sync" && fault !== "hung-sync") || !isFailing;
-  for (const complete of hungSyncs.splice(0)) complete();
+  isFailing = !["slow-sync", "hung-sync", "partition"].includes(fault) || !isFailing;
+  for (const complete of held.splice(0)) complete();
   if (fault !== "memory" || present === null) return;
   const memory = memoryOf(present, textToKey(SPOILED_KEY));
   assert(memory !== null, "the key was set");
@@ -40,11 +43,27 @@ DataDirectory.prototype.open = function failing(name, options) {
     startDataSync((error) => {
       if (!isFailing) done(error);
       else if (fault === "slow-sync") setTimeout(done, SLOW_SYNC_MS, error);
-      else if (fault === "hung-sync") hungSyncs.push(() => done(error));
+      else if (fault === "hung-sync") held.push(() => done(error));
       else done(new Error("EIO: i/o error"));
     });
   return file;
 };
+
+if (fault === "partition") {
+  // The class of peer streams is private. A dial without an address returns one without a socket.
+  const ignore = () => {};
+  const handlers = { onOpen: ignore, onData: ignore, onDrain: ignore, onClose: ignore };
+  const streams = Object.getPrototypeOf(bunTcp.dial("", handlers));
+  for (const method of ["write", "received", "lost"]) {
+    const original = streams[method];
+    streams[method] = function holding(argument: Uint8Array | string) {
+      if (!isFailing) return original.call(this, argument);
+      const copy = typeof argument === "string" ? argument : Uint8Array.from(argument);
+      held.push(() => original.call(this, copy));
+      return copy.length;
+    };
+  }
+}
 
 const { apply } = KvProjection.prototype;
 KvProjection.prototype.apply = function failing(entry) {

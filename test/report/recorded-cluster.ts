@@ -1,4 +1,5 @@
 /** A simulated cluster under a steady writer, whose records can be collected as a report's data. */
+import { drainMicrotasks } from "bun:jsc";
 import type { Transition } from "../../src/client/index";
 import { NodeMonitor } from "../../src/observe/node-monitor";
 import { transitionJson } from "../../src/observe/transitions";
@@ -40,6 +41,8 @@ export class RecordedCluster {
         return monitor.watch;
       },
     });
+    // A named node enrolls with promises.
+    if (options.named) this.sim.cluster.runMicrotasks = drainMicrotasks;
     const [first] = this.sim.nodes;
     this.#epochMs = first.wallMs - first.wallOffsetMs - this.sim.nowMs;
     this.sim.leader();

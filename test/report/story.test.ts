@@ -1,6 +1,11 @@
 /** The story of a report, compared with the faults that were injected into a simulated cluster. */
-import { test } from "bun:test";
-import { playIncident } from "./seeded-incidents";
+import { expect, test } from "bun:test";
+import { FLAP_BURST } from "../../src/observe/flap-damper";
+import { type Story, writeStory } from "../../src/report/story/story";
+import { RecordedCluster } from "./recorded-cluster";
+import { expectOutageInBounds, playIncident } from "./seeded-incidents";
+
+const kindsIn = ({ incidents }: Story) => incidents.map(({ kind }) => kind);
 
 test.each([
   ["kill", 0],
@@ -8,3 +13,145 @@ test.each([
   ["freeze", 0],
   ["partition", 1],
 ] as const)("names a %s and bounds its outage (seed %d)", (name, seed) => playIncident(name, seed));
+
+test("reports a quiet cluster, and does not mistake missing records for one", () => {
+  const cluster = new RecordedCluster();
+  const { id } = cluster.sim.leader();
+  const { incidents, sentences } = writeStory(cluster.collect());
+  expect(incidents).toEqual([]);
+  expect(sentences.join()).toContain(`Node ${id} was the leader throughout.`);
+  const story = writeStory(cluster.collect({ unreachable: cluster.sim.nodes }));
+  expect(story.sentences[0]).toContain("cannot tell what happened");
+  expect(story.caveats).toHaveLength(3);
+});
+
+test("tells several incidents in order, and leaves out those before the window", () => {
+  const cluster = new RecordedCluster();
+  const { sim } = cluster;
+  const first = sim.leader();
+  sim.kill(first);
+  cluster.write(600);
+  sim.boot(first);
+  cluster.write(600);
+  const middleMs = cluster.nowMs;
+  const second = sim.leader();
+  sim.transfer(first).wait();
+  cluster.write(200);
+  const story = writeStory(cluster.collect());
+  expect(kindsIn(story)).toEqual(["killed", "transfer"]);
+  expect(story.sentences[0]).toContain("Writes were unavailable 2 times");
+  expect(story.sentences[1]).toMatch(`Node ${second.id} was elected in term 2 by nodes`);
+  expect(story.sentences[1]).toContain("because it had lost its connections to the leader");
+  expect(story.sentences[2]).toContain("because leadership was transferred to it");
+  expect(kindsIn(writeStory({ ...cluster.collect(), from_ms: middleMs }))).toEqual(["transfer"]);
+});
+
+test("does not claim an outage of the cluster from the records of a minority", () => {
+  const cluster = new RecordedCluster();
+  const { sim } = cluster;
+  const leader = sim.leader();
+  sim.isolate(leader);
+  cluster.write(4_400);
+  const story = writeStory(cluster.collect({ unreachable: sim.others(leader) }));
+  expect(story.sentences[0]).toContain("may have kept a quorum");
+  expectOutageInBounds(story, cluster);
+});
+
+test("reports an outage that has not ended", () => {
+  const cluster = new RecordedCluster();
+  const { sim } = cluster;
+  for (const node of sim.others(sim.leader())) sim.kill(node);
+  cluster.write(1_000);
+  const story = writeStory(cluster.collect());
+  expect(story.sentences[0]).toContain("had not recovered");
+  expect(story.sentences.join()).toContain("so there was no quorum");
+  expectOutageInBounds(story, cluster);
+});
+
+test("bounds the outage of a single node, whose crash no peer has seen", () => {
+  const cluster = new RecordedCluster({ nodes: 1 });
+  cluster.sim.kill(1);
+  cluster.write(1_500);
+  cluster.sim.boot(1);
+  cluster.write(3_000);
+  const story = writeStory(cluster.collect());
+  expect(story.incidents).toMatchObject([
+    { kind: "killed", outages: [{ to_ms: expect.any(Number) }] },
+  ]);
+  expectOutageInBounds(story, cluster);
+});
+
+test("stays short and true after more elections than the replicators record", () => {
+  const cluster = new RecordedCluster();
+  for (let count = 0; count < FLAP_BURST; count++) {
+    cluster.sim.transfer(null).wait();
+    cluster.write(40);
+  }
+  cluster.write(1_000);
+  const story = writeStory(cluster.collect());
+  expect(new Set(kindsIn(story))).toEqual(new Set(["transfer"]));
+  expect(story.sentences.length).toBeLessThanOrEqual(8);
+  expectOutageInBounds(story, cluster);
+});
+
+test("does not mistake a gap in the records for a crash", () => {
+  const data = new RecordedCluster().collect();
+  const nodes = data.nodes.map((node) => ({
+    ...node,
+    transitions: node.transitions.filter(({ seq }) => seq !== 4),
+  }));
+  const story = writeStory({ ...data, nodes, from_ms: 0 });
+  expect(story.incidents).toEqual([]);
+  expect(story.caveats.join()).toContain("have a gap");
+});
+
+test("blames the disks, not the network, when the followers' syncs hang", () => {
+  const cluster = new RecordedCluster();
+  const followers = cluster.sim.others(cluster.sim.leader());
+  for (const { disk } of followers) disk.syncDelayMs = () => 3_000;
+  cluster.write(2_800);
+  for (const { disk } of followers) disk.syncDelayMs = () => 0;
+  cluster.write(1_200);
+  const story = writeStory(cluster.collect());
+  expect(kindsIn(story)).toEqual(["slow_disk"]);
+  expect(story.incidents[0].outages).toHaveLength(1);
+  expectOutageInBounds(story, cluster);
+});
+
+test("names a full quota", () => {
+  const cluster = new RecordedCluster({ limitsOf: () => ({ quotaBytes: 100_000 }) });
+  cluster.value = "x".repeat(4_000);
+  cluster.write(3_000);
+  const story = writeStory(cluster.collect());
+  expect(kindsIn(story)).toEqual(["quota_full"]);
+  expect(story.incidents[0].outages).toMatchObject([{ scope: "additions", to_ms: null }]);
+  expectOutageInBounds(story, cluster);
+});
+
+test("names full disks", () => {
+  const cluster = new RecordedCluster();
+  for (const { disk } of cluster.sim.nodes) disk.capacityBytes = disk.usedBytes;
+  cluster.value = "x".repeat(20_000);
+  cluster.write(3_000);
+  const story = writeStory(cluster.collect());
+  expect(kindsIn(story)).toEqual(["disk_full"]);
+  expectOutageInBounds(story, cluster);
+});
+
+test("names a replaced disk, and calls nodes by their names", () => {
+  const cluster = new RecordedCluster({ named: true });
+  const { sim } = cluster;
+  const leader = sim.leader();
+  sim.wipe(leader);
+  cluster.write(1_000);
+  sim.boot(leader);
+  cluster.write(2_000);
+  sim.until(() => leader.running !== null);
+  cluster.write(1_000);
+  const story = writeStory(cluster.collect());
+  expect(kindsIn(story)).toEqual(["disk_replaced"]);
+  expect(story.incidents[0].title).toBe(
+    `The leader, node ${leader.name}, stopped and came back with an empty disk`,
+  );
+  expectOutageInBounds(story, cluster);
+});

@@ -32,6 +32,8 @@ export interface Absence extends Period {
   readonly record: Transition | null;
   /** The record of the next start, if there is one. */
   readonly restart: Transition | null;
+  /** True if no peer's records show the node running before. */
+  readonly isUndated?: boolean;
 }
 
 /** A period in which `node` had no link to `peer`. */
@@ -140,6 +142,8 @@ function findExits(records: Records, node: number, links: readonly LostLink[]): 
   return runs.flatMap((run, at): readonly Absence[] => {
     if (run.toMs === NEVER_MS) return [];
     const next = runs[at + 1];
+    // The records have a gap, which may hide anything.
+    if (run.exit === null && next?.start === null) return [];
     const shared = { node, restart: next?.start ?? null, toMs: next?.fromMs ?? NEVER_MS };
     if (run.exit !== null) {
       const kind = run.exit.event === "failed" ? "failed" : "shutdown";
@@ -204,7 +208,7 @@ function timeOfCrash(
 
 /** Returns when a follower last heard from its leader. */
 export function lastContact({ left }: Pick<Span, "left">): Moment {
-  if (left === null || left.to === FLAPPING) return NEVER;
+  if (left === null) return NEVER;
   if (left.event !== "after leaderLease") return around(left.wall_ms, CLOSE_MS_MAX);
   // The leader may have worked until its next heartbeat, which is a third of the timeout at most.
   const timeoutMs = durationIn(left);
@@ -264,6 +268,7 @@ function findUnrecorded(
         toMs: restart?.wall_ms ?? toMs,
         record: null,
         restart,
+        isUndated: !group.some((link) => link.wasOpen || hasOpened(link.node, link.fromMs)),
       },
     ];
   });
@@ -281,7 +286,7 @@ const TITLES: Readonly<Record<Absence["kind"], string>> = {
 /** Describes an absence. `subject` names the node and its role. */
 export function describeAbsence(absence: Absence, subject: string) {
   const { fromMs, kind, node, record, restart, start, toMs } = absence;
-  const event = `${subject} ${TITLES[kind]} ${formatMoment(start)}`;
+  const title = `${subject} ${absence.isUndated ? "was unreachable" : TITLES[kind]}`;
   const details: Readonly<Record<Absence["kind"], string>> = {
     killed: ": its journal has no record of a shutdown",
     shutdown: "",
@@ -312,8 +317,12 @@ export function describeAbsence(absence: Absence, subject: string) {
   const caveat = caveats[kind];
   return {
     ...{ kind, nodes: [node], fromMs, toMs, start },
-    title: `${subject} ${TITLES[kind]}`,
-    sentences: [event + details[kind]],
+    title,
+    sentences: [
+      absence.isUndated
+        ? `${title} from ${formatTime(fromMs)} or earlier`
+        : `${title} ${formatMoment(start)}${details[kind]}`,
+    ],
     ...(kind !== "frozen" && { ending }),
     ...(caveat && { caveat }),
   };

@@ -47,6 +47,13 @@ function aboutJournal(
     ...(isTruncated
       ? [`the records of node ${id} before ${formatTime(first.fromMs)} are no longer retained`]
       : []),
+    ...records
+      .runs(id)
+      .flatMap(({ fromMs, start }, at) =>
+        at > 0 && start === null && fromMs > records.data.from_ms
+          ? [`the records of node ${id} have a gap that ends at ${formatTime(fromMs)}`]
+          : [],
+      ),
     ...omissions
       .filter(({ part }) => part === "transitions")
       .map(({ reason }) => `the timeline of node ${id} is incomplete: ${reason}`),

@@ -1,7 +1,7 @@
 /** Finds the faults that nodes record about their disks, their writes and the membership. */
 import { duration, formatNodes } from "../../base/wording";
 import type { Transition } from "../../client/index";
-import { FLAPPING, replacedId } from "../../model/conditions";
+import { FLAPPING, QUOTA_REJECTS, replacedId } from "../../model/conditions";
 import type { Fault, FaultKind } from "./faults";
 import { quorumOf } from "./leaders";
 import {
@@ -38,11 +38,37 @@ const disksOf = (nodes: readonly number[], state: string): string =>
 const formatPeriod = (period: Period): string =>
   `from ${formatTime(period.fromMs)} ${formatLength(period)}`;
 
+/** A node reports a slow disk after this many slow syncs in a row. */
+const SLOW_SYNCS_MIN = 5;
+
+/** A node is slow to notice that its disk has recovered, so its load dates the end better. */
+function slowPeriod(
+  { data }: Records,
+  { first, fromMs, node, toMs }: Span,
+  syncMs: number,
+): Period {
+  const noticeMs = (first.to === "slow" ? SLOW_SYNCS_MIN : 1) * durationIn(first);
+  const intervals = data.nodes.find(({ id }) => id === node)?.load?.intervals ?? [];
+  const later = intervals.filter(
+    ({ interval_ms, wall_ms }) => wall_ms > fromMs && wall_ms - interval_ms < toMs,
+  );
+  const last = later.findLast(({ syncs }) => (syncs.max_ms ?? 0) >= syncMs / 2);
+  const hasRecovered =
+    last !== undefined &&
+    syncMs > 0 &&
+    later.some(({ syncs, wall_ms }) => wall_ms > last.wall_ms && syncs.total > 0);
+  return {
+    fromMs: fromMs - noticeMs,
+    toMs: hasRecovered ? Math.max(fromMs, last.wall_ms - last.interval_ms / 2) : toMs,
+  };
+}
+
 export function findDiskFaults(records: Records): readonly Fault[] {
   const slow = episodes(records, "disk", ["slow", "stalled"]).map((spans): Fault => {
-    const [nodes, period] = [nodesOf(spans), cover(spans)];
+    const nodes = nodesOf(spans);
     const inside = spans.flatMap((span) => span.inside);
     const syncMs = Math.max(0, ...inside.filter(({ to }) => to === "slow").map(durationIn));
+    const period = cover(spans.map((span) => slowPeriod(records, span, syncMs)));
     const title = disksOf(nodes, syncMs > 0 ? "slow" : "stalled");
     const voters = records.votersAt(period.fromMs);
     const others = voters.filter((id) => !nodes.includes(id));
@@ -55,8 +81,7 @@ export function findDiskFaults(records: Records): readonly Fault[] {
       ...{ kind: "slow_disk", nodes, title, ...period },
       sentences: [`${title} ${formatPeriod(period)}: ${detail}, and ${effect}`],
       caveat:
-        "a node needs several syncs to notice that its disk is slow or fast again, so " +
-        "these times are late",
+        "the start and the end of a period of slow syncs are known only to within a few seconds",
     };
   });
   const full = episodes(records, "disk", ["reserve", "full"]).map((spans): Fault => {
@@ -89,12 +114,18 @@ export function rejectionOf({ before, blocked, fromMs, toMs }: Interruption): Fa
     title,
     fromMs,
     toMs,
-    sentences: [`${title} at ${formatTime(fromMs)}`],
+    sentences: [`${title} at ${formatTime(fromMs)}, while node ${before.leader} was the leader`],
+    ...(blocked?.first.reason === QUOTA_REJECTS && {
+      caveat:
+        "the quota began by rejecting writes that did not fit, so smaller ones may have succeeded",
+    }),
+    ...(blocked?.left?.to === "flowing" && {
+      ending: `writes were accepted again at ${formatTime(toMs)}`,
+    }),
   };
 }
 
 const FLAPPING_SUBJECTS: Readonly<Record<string, string>> = {
-  raft: "the Raft state",
   writes: "the ability to accept writes",
   disk: "the disk's condition",
 };

@@ -3,6 +3,7 @@
  * record single commits, so these times are derived from elections, timeouts and exits.
  */
 import type { Transition } from "../../client/index";
+import { commitGapMs } from "../../model/conditions";
 import { type Absence, CLOSE_MS_MAX, lastContact } from "./absences";
 import {
   around,
@@ -52,10 +53,11 @@ export function findTenures(records: Records, absences: readonly Absence[]): rea
     if (leader === null) continue;
     const own = led.find(({ first }) => first.term === term);
     const followers = followed.filter(({ first }) => first.term === term);
-    const start = own ? firstCommit(records, own) : firstContact(raft, term, followers);
+    const start = own ? firstCommit(records, own, followers) : firstContact(raft, term, followers);
     const resigned = own ? resignation(own) : null;
     const next = tenures[0]?.start.latestMs ?? NEVER_MS;
     const exits = absences
+      .filter(({ toMs }) => toMs > start.atMs)
       .filter(
         ({ kind, node, start: { latestMs } }) =>
           node === leader && kind !== "frozen" && latestMs >= (own?.fromMs ?? start.earliestMs),
@@ -80,7 +82,11 @@ export function findTenures(records: Records, absences: readonly Absence[]): rea
 }
 
 /** Without a record of its first commit, a leader commits when a quorum has accepted an entry. */
-function firstCommit(records: Records, { first, run, toMs }: Span): Moment {
+function firstCommit(
+  records: Records,
+  { first, run, toMs }: Span,
+  followers: readonly Span[],
+): Moment {
   const voters = records.votersAt(first.wall_ms);
   const accepted = voters.flatMap((voter) => {
     if (voter === first.node) return [around(first.wall_ms)];
@@ -91,12 +97,16 @@ function firstCommit(records: Records, { first, run, toMs }: Span): Moment {
         each.to === "replicate" &&
         peerOf(each) === voter,
     );
-    return reply ? [around(reply.wall_ms)] : [];
+    // The replies to a leader are not recorded while its replicator flaps.
+    const contact = reply ?? followers.find(({ node }) => node === voter)?.first;
+    return contact ? [around(contact.wall_ms)] : [];
   });
   const resumed = run.transitions.find(
     ({ machine, term }) => machine === "commits" && term === first.term,
   );
-  if (resumed !== undefined) return around(resumed.wall_ms);
+  // The first leader of a run records only later gaps.
+  if (resumed && resumed.wall_ms - (commitGapMs(resumed) ?? 0) <= first.wall_ms)
+    return around(resumed.wall_ms);
   const atMs = Math.min(nth(accepted, quorumOf(voters)).atMs, toMs, records.endMs);
   return { atMs, earliestMs: first.wall_ms, latestMs: atMs + FIRST_COMMIT_MS_MAX };
 }
@@ -175,6 +185,8 @@ interface Ending {
 
 /** A leader commits until it resigns, exits or loses its quorum, whichever comes first. */
 function lastCommit({ exit, lostQuorum, nextMs, resigned }: Ending): Moment {
+  const isTransfer = resigned?.to?.startsWith("leader.") && resigned.wall_ms <= lostQuorum.atMs;
+  if (resigned !== null && isTransfer) return around(resigned.wall_ms);
   const causes = [exit, lostQuorum.atMs === NEVER_MS ? NEVER : lostQuorum];
   if (resigned?.event === "progress.stalled") {
     causes.push(around(resigned.wall_ms - durationIn(resigned), 1_000, 1_000));

@@ -6,6 +6,18 @@ import { overlaps, type Period } from "./moments";
 /** A write that takes this long is worth a mention. */
 const SLOW_WRITE_MS_MIN = 100;
 
+/** In a busy cluster, commits are this close to each other on average. */
+const BUSY_COMMIT_INTERVAL_MS = 150;
+
+/** Whether a node saw frequent commits around a time. False if its load is not recorded. */
+export function wasBusy({ nodes }: ReportData, node: number, atMs: number): boolean {
+  const intervals = nodes.find(({ id }) => id === node)?.load?.intervals ?? [];
+  const at = intervals.findIndex(({ wall_ms }) => wall_ms >= atMs);
+  return [intervals[at - 1], intervals[at]].some(
+    (each) => each !== undefined && each.entries * BUSY_COMMIT_INTERVAL_MS >= each.interval_ms,
+  );
+}
+
 /** Sums the writes of the intervals that overlap a period. Returns null if none is recorded. */
 export function writesIn({ nodes }: ReportData, period: Period) {
   const intervals = nodes

@@ -62,6 +62,8 @@ export function groupOverlapping<Item extends Period>(
 /** Formats the time of day in UTC, such as "14:03:27". */
 export const formatTime = (atMs: number): string => new Date(atMs).toISOString().slice(11, 19);
 
+export const formatDate = (atMs: number): string => new Date(atMs).toISOString().slice(0, 10);
+
 /** Formats a time as "at 14:03:27", or as a range if it is very uncertain. */
 export function formatMoment({ atMs, earliestMs, latestMs }: Moment): string {
   const widthMs = latestMs - earliestMs;
@@ -75,4 +77,4 @@ export function formatMoment({ atMs, earliestMs, latestMs }: Moment): string {
 export const formatLength = ({ fromMs, toMs }: Period): string =>
   toMs === NEVER_MS
     ? "until the end of the records"
-    : `for ${duration(Math.max(0, toMs - fromMs))}`;
+    : `for about ${duration(Math.max(0, toMs - fromMs))}`;

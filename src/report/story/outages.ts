@@ -1,8 +1,9 @@
 /** Finds the periods in which the cluster could not commit writes, and bounds their length. */
 import { duration, formatNodes } from "../../base/wording";
-import { FLAPPING } from "../../model/conditions";
+import { commitGapMs, QUOTA_REJECTS, REJECTION_HOLD_MS } from "../../model/conditions";
 import { type Absence, SAMPLE_MS } from "./absences";
 import { quorumOf, type Tenure } from "./leaders";
+import { wasBusy } from "./load";
 import {
   around,
   formatTime,
@@ -30,6 +31,8 @@ export interface Interruption extends Period {
   readonly blocked: Span | null;
   /** Voters without records that could have formed a quorum of their own. */
   readonly unseen: readonly number[];
+  /** The voters that were absent, if the others were too few for a quorum. */
+  readonly missing: readonly number[];
 }
 
 export interface Outage {
@@ -47,17 +50,17 @@ const REJECTING: readonly string[] = ["quota_full", "disk_full", "alarm"];
 const STALLED: readonly string[] = ["not_durable", "not_committed", "apply_stalled"];
 /** A node reports a stall once it has lasted this long. */
 const STALL_MS_MIN = 1_000;
+const UNNOTICED_MS_MAX = 1_000;
 
 export function findInterruptions(
   records: Records,
   tenures: readonly Tenure[],
   absences: readonly Absence[],
 ): readonly Interruption[] {
-  const flapping = records.ids.flatMap((id) => records.spans(id, "raft", (to) => to === FLAPPING));
   const found = tenures.flatMap((before, at): readonly Interruption[] => {
     const between = (start: Moment, end: Moment): Interruption => ({
       ...{ start, end, fromMs: start.atMs, toMs: Math.max(start.atMs, end.atMs), before },
-      ...{ scope: "all", elected: [], blocked: null, unseen: [] },
+      ...{ scope: "all", elected: [], blocked: null, unseen: [], missing: [] },
     });
     const pauses = absences
       .filter((each) => each.kind === "frozen" && each.node === before.leader)
@@ -72,14 +75,9 @@ export function findInterruptions(
     );
     if (before.stop.atMs === NEVER_MS) return [...pauses, ...blocks];
     const next = tenures[at + 1];
-    const gap = between(before.stop, next?.start ?? NEVER);
-    // Elections are not recorded on a node whose role flaps.
-    const isSuccessor = next?.term === before.term + 1 && next.won?.from !== FLAPPING;
-    const isHidden = ({ node }: Span): boolean => node === before.leader || !isSuccessor;
-    if (flapping.some((span) => overlaps(span, gap) && isHidden(span)))
-      return [...pauses, ...blocks];
-    const unseen = unseenQuorum(records, gap, absences);
-    return [...pauses, ...blocks, { ...gap, elected: next ? [next] : [], unseen }];
+    const gap = between(withLastCommit(records, before.stop, next), next?.start ?? NEVER);
+    const voters = findQuorums(records, gap, absences);
+    return [...pauses, ...blocks, { ...gap, elected: next ? [next] : [], ...voters }];
   });
   const total = groupOverlapping(
     found.filter(({ scope }) => scope === "all"),
@@ -90,11 +88,38 @@ export function findInterruptions(
   );
 }
 
-/** Only the leader's view counts, if it is available: a follower's can be stale. */
+/**
+ * A leader can stop working well before its peers notice, for example while the system frees its
+ * memory. The last commit that its successor saw shows this, unless the cluster was just idle.
+ */
+function withLastCommit(records: Records, stop: Moment, next: Tenure | undefined): Moment {
+  if (next === undefined || next.campaign?.event === "TimeoutNow") return stop;
+  const resumed = records
+    .of(next.leader, "commits")
+    .find(({ wall_ms }) => wall_ms === next.start.atMs);
+  if (resumed === undefined) return stop;
+  const lastMs = resumed.wall_ms - (commitGapMs(resumed) ?? 0);
+  if (lastMs > stop.atMs || lastMs < stop.atMs - UNNOTICED_MS_MAX) return stop;
+  const atMs = wasBusy(records.data, next.leader, lastMs) ? lastMs : stop.atMs;
+  return { ...stop, atMs, earliestMs: Math.min(stop.earliestMs, lastMs) };
+}
+
+/**
+ * A follower's view can be stale, so it counts only if the leader's is not available, or if the
+ * follower has itself seen rejections.
+ */
 function blockedSpans(records: Records, tenure: Tenure, code: string): readonly Span[] {
-  const witnesses = tenure.won === null ? records.ids : [tenure.leader];
-  const spans = witnesses.flatMap((id) => records.spans(id, "writes", (state) => state === code));
-  return groupOverlapping(spans.filter((span) => overlaps(span, tenure))).map(([first]) => first);
+  const spans = records.ids
+    .flatMap((id) => records.spans(id, "writes", (state) => state === code))
+    .filter((span) => overlaps(span, tenure))
+    .filter(
+      ({ first, node }) =>
+        tenure.won === null || node === tenure.leader || first.reason === QUOTA_REJECTS,
+    );
+  return groupOverlapping(spans).map((group) => {
+    const { left, toMs } = group.reduce((a, b) => (b.toMs > a.toMs ? b : a));
+    return { ...group[0], left, toMs };
+  });
 }
 
 /** Conditions are sampled, so each record is late by up to one interval. */
@@ -106,26 +131,37 @@ function boundBlock(records: Records, { first, left, node }: Span, tenure: Tenur
   const resumed = records
     .of(node, "commits")
     .find(({ seq }) => isStall && seq > first.seq && seq < (left?.seq ?? NEVER_MS));
-  const end = resumed ? around(resumed.wall_ms) : left ? sampled(left.wall_ms) : NEVER;
+  const recorded = resumed ? around(resumed.wall_ms) : left ? sampled(left.wall_ms) : NEVER;
+  const heldMs = first.to === "quota_full" ? REJECTION_HOLD_MS : 0;
+  const end = {
+    atMs: recorded.atMs - (first.reason === QUOTA_REJECTS ? heldMs / 2 : 0),
+    earliestMs: recorded.earliestMs - heldMs,
+    latestMs: recorded.latestMs,
+  };
   return {
     start: nth([sampled(first.wall_ms - waitedMs), tenure.start], 2),
     end: nth([end, tenure.stop], 1),
   };
 }
 
-function unseenQuorum(
+/** Checks which voters can have formed a quorum in the middle of a gap between two leaders. */
+function findQuorums(
   records: Records,
   gap: Period,
   absences: readonly Absence[],
-): readonly number[] {
+): Pick<Interruption, "missing" | "unseen"> {
   const voters = records.votersAt(gap.fromMs);
   const middleMs = (gap.fromMs + Math.min(gap.toMs, records.endMs)) / 2;
-  const isDown = (id: number): boolean =>
+  const missing = voters.filter((id) =>
     absences.some(
       (each) => each.node === id && each.kind !== "silent" && overlaps(each, instant(middleMs)),
-    );
-  const unseen = voters.filter((id) => !records.runAt(id, middleMs) && !isDown(id));
-  return unseen.length >= quorumOf(voters) ? unseen : [];
+    ),
+  );
+  const unseen = voters.filter((id) => !records.runAt(id, middleMs) && !missing.includes(id));
+  return {
+    missing: voters.length - missing.length < quorumOf(voters) ? missing : [],
+    unseen: unseen.length >= quorumOf(voters) ? unseen : [],
+  };
 }
 
 function merge(group: readonly [Interruption, ...Interruption[]]): Interruption {
@@ -160,6 +196,9 @@ export function measure({ end, scope, start, unseen }: Interruption, records: Re
   };
 }
 
+/** Bounds that are further apart than this make an estimate misleading. */
+const VAGUE_MS_MIN = 3_000;
+
 /** Formats a length, such as "about 1.2 s (between 900 ms and 1.5 s)". */
 export function formatOutageLength({
   estimate_ms,
@@ -167,6 +206,7 @@ export function formatOutageLength({
   min_ms,
 }: Pick<Outage, "estimate_ms" | "max_ms" | "min_ms">): string {
   const [min, max] = [duration(min_ms), duration(max_ms)];
+  if (max_ms - min_ms > Math.max(VAGUE_MS_MIN, estimate_ms)) return `between ${min} and ${max}`;
   const bounds = min_ms === 0 ? `at most ${max}` : `between ${min} and ${max}`;
   return `about ${duration(estimate_ms)}${min === max ? "" : ` (${bounds})`}`;
 }

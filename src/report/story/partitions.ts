@@ -1,6 +1,5 @@
 /** Finds nodes that were running but could not reach each other. */
 import { formatNodes } from "../../base/wording";
-import { FLAPPING } from "../../model/conditions";
 import { type Absence, CLOSE_MS_MAX, type LostLink, lastContact } from "./absences";
 import type { Fault } from "./faults";
 import type { Tenure } from "./leaders";
@@ -83,8 +82,7 @@ function brokenLinks({ links, records }: Contacts): readonly Break[] {
 
 /** Finds nodes that campaigned while the others had a leader. Links need seconds to time out. */
 function unheardLeaders({ records, tenures }: Contacts): readonly Break[] {
-  const hasNoLeader = (state: string): boolean =>
-    state !== FLAPPING && !/^(leader|follower\.leased)/.test(state);
+  const hasNoLeader = (state: string): boolean => !/^(leader|follower\.leased)/.test(state);
   return records.ids.flatMap((node) =>
     records.spans(node, "raft", hasNoLeader).flatMap(({ first, inside, toMs }) => {
       const campaignMs = inside.find(({ to }) => to === "preCandidate")?.wall_ms;

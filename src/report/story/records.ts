@@ -2,6 +2,7 @@
 import { parseDurationMs } from "../../base/durations";
 import type { Transition } from "../../client/index";
 import type { NodeRecords, ReportData } from "../data";
+import { isExit, isStart, splitRuns } from "../runs";
 import { NEVER_MS, type Period } from "./moments";
 
 /** The transitions of one process, from its start to its exit. */
@@ -48,7 +49,7 @@ export class Records {
         ...each,
         wall_ms: each.wall_ms - (offsetMs ?? 0),
       }));
-      this.#runs.set(node.id, splitRuns(transitions, node.responded));
+      this.#runs.set(node.id, readRuns(transitions, node.responded));
     }
     const lastMs = this.ids.map((id) => this.runs(id).at(-1)?.transitions.at(-1)?.wall_ms ?? 0);
     this.endMs = Math.max(...lastMs, nodes.some((node) => node.responded) ? created_ms : 0);
@@ -119,20 +120,14 @@ export class Records {
   }
 }
 
-const isStart = ({ from, machine }: Transition): boolean => machine === "recovery" && from === null;
-
 /** A run without a recorded exit is known to last until its last transition. */
-function splitRuns(transitions: readonly Transition[], isRunning: boolean): readonly Run[] {
-  const groups: Transition[][] = [];
-  for (const transition of transitions) {
-    if (isStart(transition) || groups.length === 0) groups.push([]);
-    groups.at(-1)?.push(transition);
-  }
+function readRuns(transitions: readonly Transition[], isRunning: boolean): readonly Run[] {
+  const groups = splitRuns(transitions);
   return groups.map((group, at) => ({
     transitions: group,
     start: group.find(isStart) ?? null,
-    exit: group.find(({ machine, to }) => machine === "recovery" && to === null) ?? null,
-    fromMs: group[0]?.wall_ms ?? 0,
+    exit: group.find(isExit) ?? null,
+    fromMs: group[0].wall_ms,
     toMs: isRunning && at === groups.length - 1 ? NEVER_MS : (group.at(-1)?.wall_ms ?? 0),
   }));
 }

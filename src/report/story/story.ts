@@ -7,7 +7,7 @@
  * it. Otherwise the story describes the symptom, and a caveat says what is missing.
  */
 
-import { formatCount } from "../../base/wording";
+import { duration, formatCount, formatNodes } from "../../base/wording";
 import { replaceNodeIds } from "../../model/node-mentions";
 import type { ReportData } from "../data";
 import { findCaveats } from "./caveats";
@@ -16,7 +16,7 @@ import type { FaultKind } from "./faults";
 import { asSeenBy, type FaultWithEffects, findIncidents } from "./incidents";
 import type { Tenure } from "./leaders";
 import { describeWrites, writesIn } from "./load";
-import { cover, formatTime, NEVER_MS, overlaps, type Period } from "./moments";
+import { cover, formatDate, formatTime, NEVER_MS, overlaps, type Period } from "./moments";
 import { describeOutage, EFFECTS, formatOutageLength, measure, type Outage } from "./outages";
 import { Records } from "./records";
 
@@ -80,6 +80,7 @@ export function writeStory(data: ReportData): Story {
     found.length === 0
       ? describeQuiet(records, tenures, window)
       : summarize(
+          data,
           found,
           incidents.flatMap(({ outages }) => outages),
         );
@@ -131,14 +132,17 @@ function mostSerious(incidents: readonly Incident[]): readonly Incident[] {
   return incidents.filter((incident) => ranked.indexOf(incident) < INCIDENTS_TOLD_MAX);
 }
 
+const affectsLatency = (kind: FaultKind): boolean => kind === "slow_disk" || kind === "overload";
+
 function summarize(
+  data: ReportData,
   found: readonly FaultWithEffects[],
   outages: readonly Outage[],
 ): readonly string[] {
   const titles = found.map(({ fault }) => fault.title);
   const causes =
     titles.length <= TITLES_IN_SUMMARY_MAX
-      ? titles.join("; then ")
+      ? titles.join("; ")
       : `the records show ${titles.length} incidents`;
   const effects = (["all", "additions"] as const).flatMap((scope) => {
     const own = outages.filter((outage) => outage.scope === scope);
@@ -158,7 +162,24 @@ function summarize(
   const none = isUnstable
     ? "the records cannot tell whether writes were unavailable"
     : "the records show no outage of writes";
-  return [causes, ...(effects.length > 0 ? effects : [none])];
+  const strained = found.filter(({ fault }) => affectsLatency(fault.kind));
+  const slowestMs = Math.max(
+    0,
+    ...strained.map(({ fault }) => writesIn(data, fault)?.slowestMs ?? 0),
+  );
+  const delays = slowestMs > 0 ? [`writes were delayed by up to ${duration(slowestMs)}`] : [];
+  const unseen = new Set(
+    found.flatMap(({ interruptions }) => interruptions.flatMap((each) => each.unseen)),
+  );
+  const doubt =
+    `this holds only for the nodes with records: ${formatNodes(unseen)} may have kept ` +
+    "a quorum";
+  return [
+    causes,
+    ...(effects.length > 0 ? effects : [none]),
+    ...delays,
+    ...(unseen.size > 0 ? [doubt] : []),
+  ];
 }
 
 function describeQuiet(
@@ -191,19 +212,28 @@ function describeSilence({ data, endMs }: Records): readonly string[] {
 function describeIncident(incident: FaultWithEffects, records: Records): readonly string[] {
   const { fault, interruptions } = incident;
   const effects = interruptions.flatMap((interruption) => {
-    const { blocked, elected, toMs } = interruption;
+    const { blocked, elected, missing, toMs } = interruption;
+    const absent = `${formatNodes(missing)} ${missing.length === 1 ? "was" : "were"} not running`;
     const unelected =
       blocked === null && toMs === NEVER_MS ? ["the records show no later leader"] : [];
     return [
+      ...(missing.length > 0 ? [`${absent}, so there was no quorum`] : []),
       ...describeElections(elected),
       ...unelected,
       describeOutage(measure(interruption, records), interruption),
     ];
   });
-  const isAboutWrites = fault.kind === "slow_disk" || fault.kind === "overload";
-  const affected = isAboutWrites ? [periodOf(incident)] : interruptions;
+  const affected = affectsLatency(fault.kind) ? [periodOf(incident)] : interruptions;
   const writes = affected.length > 0 ? describeWrites(records.data, cover(affected)) : [];
-  return [...fault.sentences, ...effects, ...writes, ...(fault.ending ? [fault.ending] : [])];
+  const date = formatDate(fault.fromMs);
+  const began = date === formatDate(records.data.to_ms) ? [] : [`this began on ${date}`];
+  return [
+    ...fault.sentences,
+    ...began,
+    ...effects,
+    ...writes,
+    ...(fault.ending ? [fault.ending] : []),
+  ];
 }
 
 function describeElections(elected: readonly Tenure[]): readonly string[] {
@@ -216,15 +246,18 @@ function describeElections(elected: readonly Tenure[]): readonly string[] {
 
 function describeElection({ campaign, leader, term, won }: Tenure): string {
   if (won === null) return `node ${leader} was elected in term ${term}`;
-  const votes = /with .*/.exec(won.reason)?.[0];
-  const elected = `node ${leader} was elected in term ${term}${votes ? ` ${votes}` : ""}`;
+  const votes = /votes \((.*)\)/.exec(won.reason)?.[1];
+  const elected = `node ${leader} was elected in term ${term}${votes ? ` by ${votes}` : ""}`;
   if (campaign === null) return elected;
   if (campaign.event === "TimeoutNow")
     return `${elected}, because leadership was transferred to it`;
   if (campaign.from === "follower.disconnected")
     return `${elected}, because it had lost its connections to the leader`;
   if (campaign.reason.startsWith("had "))
-    return `${elected}, because it ${campaign.reason.replace("had no", "had had no")}`;
+    return (
+      `${elected}, because it ` +
+      `${campaign.reason.replace("had no contact with", "had not heard from")}`
+    );
   if (campaign.from === null) return `${elected}, because it is the only voter`;
   return `${elected}, because ${asSeenBy(leader, campaign.reason)}`;
 }

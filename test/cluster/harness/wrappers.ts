@@ -8,6 +8,6 @@ export const bash = (script: string): readonly string[] => ["bash", "-c", script
 
 /** Injects `fault` when the node receives SIGUSR2. */
 export const faulty = (
-  fault: "sync" | "slow-sync" | "hung-sync" | "assertion" | "memory" | "state",
+  fault: "sync" | "slow-sync" | "hung-sync" | "partition" | "assertion" | "memory" | "state",
 ): readonly string[] =>
   bash(`exec "$1" ${join(projectRoot, "test/process/faulty-node.ts")} ${fault} "\${@:3}"`);

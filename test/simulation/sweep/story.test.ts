@@ -1,0 +1,9 @@
+/** The story of an incident report, for more faults and seeds than the quick tests play. */
+import { describe, test } from "bun:test";
+import { FAULTS, playIncident } from "../../report/seeded-incidents";
+
+const SEEDS = [0, 1, 2, 3, 4, 5];
+
+describe.each(Object.keys(FAULTS) as (keyof typeof FAULTS)[])("%s", (name) => {
+  test.each(SEEDS)("the story is true (seed %d)", (seed) => playIncident(name, seed));
+});
