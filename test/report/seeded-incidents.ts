@@ -54,12 +54,12 @@ const WRITER_ERROR_MS = 2 * WRITE_INTERVAL_MS + 20;
 /** Checks that the longest outage that the writer saw lies within the bounds of the story. */
 export function expectOutageInBounds(story: Story, { longestGapMs }: RecordedCluster): void {
   const outages = story.incidents.flatMap(({ outages }) => outages);
-  const told = `the writer waited for ${longestGapMs} ms: ${story.sentences.join("\n")}`;
+  const text = `the writer waited for ${longestGapMs} ms: ${story.sentences.join("\n")}`;
   const [minMs, maxMs] = (["min_ms", "max_ms"] as const).map((bound) =>
     Math.max(0, ...outages.map((outage) => outage[bound])),
   );
-  expect(minMs, told).toBeLessThanOrEqual(longestGapMs + WRITER_ERROR_MS);
-  expect(maxMs, told).toBeGreaterThanOrEqual(longestGapMs - WRITER_ERROR_MS);
+  expect(minMs, text).toBeLessThanOrEqual(longestGapMs + WRITER_ERROR_MS);
+  expect(maxMs, text).toBeGreaterThanOrEqual(longestGapMs - WRITER_ERROR_MS);
 }
 
 /** The seed determines the size of the cluster, its clocks, the victims and the duration. */
@@ -80,13 +80,13 @@ export function playIncident(name: keyof typeof FAULTS, seed: number): void {
   cluster.write(random.pick([1_800, 2_600, 5_000]));
 
   const check = (story: Story, kinds: readonly FaultKind[]): void => {
-    const told = story.sentences.join("\n");
+    const text = story.sentences.join("\n");
     for (const { kind, nodes } of story.incidents) {
       if (kind === "unexplained" && kinds.includes(kind)) continue;
-      expect(kinds, told).toContain(kind);
+      expect(kinds, text).toContain(kind);
       expect(
         victims.map(({ id }) => id),
-        told,
+        text,
       ).toContain(nodes[0]);
     }
     expectOutageInBounds(story, cluster);

@@ -21,11 +21,11 @@ test("reports a quiet cluster, and does not mistake missing records for one", ()
   expect(incidents).toEqual([]);
   expect(sentences.join()).toContain(`Node ${id} was the leader throughout.`);
   const story = writeStory(cluster.collect({ unreachable: cluster.sim.nodes }));
-  expect(story.sentences[0]).toContain("cannot tell what happened");
+  expect(story.sentences[0]).toContain("cannot show what happened");
   expect(story.caveats).toHaveLength(3);
 });
 
-test("tells several incidents in order, and leaves out those before the window", () => {
+test("describes several incidents in order, and leaves out those before the window", () => {
   const cluster = new RecordedCluster();
   const { sim } = cluster;
   const first = sim.leader();

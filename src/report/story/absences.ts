@@ -301,10 +301,10 @@ export function describeAbsence(absence: Absence, subject: string) {
       `system log of node ${node}`,
     exited:
       `without the journal of node ${node} from ${formatTime(fromMs)}, the records ` +
-      "cannot tell for certain whether it was killed, failed or was shut down",
-    silent: `the records cannot tell whether node ${node} was frozen, cut off or without power`,
+      "do not show for certain whether it was killed, failed or was shut down",
+    silent: `the records do not show whether node ${node} was frozen, cut off or without power`,
     frozen:
-      `the records cannot tell whether node ${node} was suspended, starved of CPU or ` +
+      `the records do not show whether node ${node} was suspended, starved of CPU or ` +
       "blocked in its own work",
   };
   const isDated = start.latestMs - start.earliestMs < Math.max(toMs - fromMs, 1_000);

@@ -1,5 +1,6 @@
-/** What the records as a whole cannot tell. */
+/** What the records as a whole do not show. */
 import { duration, formatNodes } from "../../base/wording";
+import { FLAPPING } from "../../model/conditions";
 import type { NodeRecords } from "../data";
 import { formatTime } from "./moments";
 import type { Records } from "./records";
@@ -54,6 +55,14 @@ function aboutJournal(
           ? [`the records of node ${id} have a gap that ends at ${formatTime(fromMs)}`]
           : [],
       ),
+    ...(records
+      .of(id, "link")
+      .some(({ to, wall_ms }) => to === FLAPPING && wall_ms >= records.data.from_ms)
+      ? [
+          `a link of node ${id} changed too often to be recorded, so stops and partitions ` +
+            "may be missing or misdated",
+        ]
+      : []),
     ...omissions
       .filter(({ part }) => part === "transitions")
       .map(({ reason }) => `the timeline of node ${id} is incomplete: ${reason}`),

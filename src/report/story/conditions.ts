@@ -258,7 +258,7 @@ export function describeReplacement(
     sentences: stop?.sentences ?? [],
     ending: replaced,
     caveat:
-      `the records cannot tell whether the disk of node ${newId} was replaced, erased or ` +
+      `the records do not show whether the disk of node ${newId} was replaced, erased or ` +
       "discarded as " +
       `damaged${stop?.kind === "exited" ? lostJournal : ""}`,
   };

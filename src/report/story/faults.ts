@@ -37,6 +37,6 @@ export interface Fault extends Period {
   readonly sentences: readonly string[];
   /** What happened at the end of the fault. It follows the sentences on its effects. */
   readonly ending?: string;
-  /** What the records cannot tell about it. */
+  /** What the records do not show about it. */
   readonly caveat?: string;
 }

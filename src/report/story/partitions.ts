@@ -149,7 +149,7 @@ function describeBreaks(breaks: readonly Break[], tenures: readonly Tenure[]): r
       ending: `node ${id} had reconnected by ${formatTime(period.toMs)}`,
     }),
     caveat:
-      "the records cannot tell where the network failed, and nodes reconnect up to 3 s " +
+      "the records do not show where the network failed, and nodes reconnect up to 3 s " +
       "after it has recovered",
   };
   return [

@@ -25,7 +25,7 @@ export interface Story {
   readonly sentences: readonly string[];
   /** Every incident in the window, oldest first. */
   readonly incidents: readonly Incident[];
-  /** What the records cannot tell. */
+  /** What the records do not show. */
   readonly caveats: readonly string[];
 }
 
@@ -41,9 +41,9 @@ export interface Incident {
   readonly outages: readonly Outage[];
 }
 
-const INCIDENTS_TOLD_MAX = 6;
+const INCIDENTS_SHOWN_MAX = 6;
 const TITLES_IN_SUMMARY_MAX = 3;
-const ELECTIONS_TOLD_MAX = 2;
+const ELECTIONS_SHOWN_MAX = 2;
 
 export function writeStory(data: ReportData): Story {
   const records = new Records(data);
@@ -74,8 +74,8 @@ export function writeStory(data: ReportData): Story {
       outages: each.interruptions.map((interruption) => measure(interruption, records)),
     };
   });
-  const told = mostSerious(incidents);
-  const untold = incidents.length - told.length;
+  const shown = mostSerious(incidents);
+  const omitted = incidents.length - shown.length;
   const summary =
     found.length === 0
       ? describeQuiet(records, tenures, window)
@@ -86,18 +86,18 @@ export function writeStory(data: ReportData): Story {
         );
   const caveats = [
     ...found
-      .filter((_, at) => told.some((each) => each === incidents[at]))
+      .filter((_, at) => shown.some((each) => each === incidents[at]))
       .flatMap((each) => caveatsOf(each, data)),
     ...findCaveats(records),
   ];
   return {
     sentences: [
       write([...summary, ...describeSilence(records)]),
-      ...told.map(({ text }) => text),
-      ...(untold > 0
+      ...shown.map(({ text }) => text),
+      ...(omitted > 0
         ? [
             write([
-              `the records show ${formatCount(untold, "lesser incident", "lesser incidents")} ` +
+              `the records show ${formatCount(omitted, "lesser incident", "lesser incidents")} ` +
                 "besides",
             ]),
           ]
@@ -129,7 +129,7 @@ function mostSerious(incidents: readonly Incident[]): readonly Incident[] {
     (a, b) =>
       sum(b.outages, "estimate_ms") - sum(a.outages, "estimate_ms") || b.from_ms - a.from_ms,
   );
-  return incidents.filter((incident) => ranked.indexOf(incident) < INCIDENTS_TOLD_MAX);
+  return incidents.filter((incident) => ranked.indexOf(incident) < INCIDENTS_SHOWN_MAX);
 }
 
 const affectsLatency = (kind: FaultKind): boolean => kind === "slow_disk" || kind === "overload";
@@ -160,7 +160,7 @@ function summarize(
   });
   const isUnstable = found.some(({ fault }) => fault.kind === "unstable");
   const none = isUnstable
-    ? "the records cannot tell whether writes were unavailable"
+    ? "the records do not show whether writes were unavailable"
     : "the records show no outage of writes";
   const strained = found.filter(({ fault }) => affectsLatency(fault.kind));
   const slowestMs = Math.max(
@@ -188,7 +188,7 @@ function describeQuiet(
   window: Period,
 ): readonly string[] {
   if (records.ids.every((id) => records.runs(id).length === 0)) {
-    return ["no node supplied records, so this report cannot tell what happened"];
+    return ["no node supplied records, so this report cannot show what happened"];
   }
   const quiet =
     `the records show no incident between ${formatTime(window.fromMs)} and ` +
@@ -237,11 +237,11 @@ function describeIncident(incident: FaultWithEffects, records: Records): readonl
 }
 
 function describeElections(elected: readonly Tenure[]): readonly string[] {
-  const told = elected.length > ELECTIONS_TOLD_MAX ? elected.slice(-1) : elected;
-  const skipped = elected.slice(0, -told.length).map(({ term }) => term);
+  const shown = elected.length > ELECTIONS_SHOWN_MAX ? elected.slice(-1) : elected;
+  const skipped = elected.slice(0, -shown.length).map(({ term }) => term);
   const failed =
     skipped.length > 0 ? [`the leaders of ${skipped.length} terms could not commit`] : [];
-  return [...failed, ...told.map(describeElection)];
+  return [...failed, ...shown.map(describeElection)];
 }
 
 function describeElection({ campaign, leader, term, won }: Tenure): string {
@@ -271,7 +271,7 @@ function caveatsOf(
     const at = formatTime(interruption.fromMs);
     if (writes === null)
       return (
-        `the load at ${at} is not recorded, so the records cannot tell how many writes ` +
+        `the load at ${at} is not recorded, so the records do not show how many writes ` +
         "were affected"
       );
     return writes.total === 0

@@ -114,15 +114,15 @@ async function play(
     const account = { leader, title, outageMs, failures, slowestMs, story };
     writeFileSync(file.replace(/html$/, "json"), JSON.stringify(account, null, 2));
 
-    const told = story.sentences.join("\n");
+    const whole = story.sentences.join("\n");
     const named = story.incidents.filter(
       (each) => each.kind === kind || !NOISE.includes(each.kind),
     );
     expect(
       named.map((each) => each.kind),
-      told,
+      whole,
     ).toEqual([kind]);
-    expect(named[0].title, told).toContain(title);
+    expect(named[0].title, whole).toContain(title);
     check(named[0], writer);
   });
 }
