@@ -114,6 +114,15 @@ describe("running nodes", () => {
     expect(cli.network.now).toBeLessThan(2 * REQUEST_TIMEOUT_MS_DEFAULT);
   });
 
+  test("reads the journals after it has waited for a silent node", async () => {
+    const transitions = [transition(2, 1, NOW_MS - 5_000)];
+    const cli = cluster("frozen", { transitions }, {});
+    void cli.network
+      .passes(REQUEST_TIMEOUT_MS_DEFAULT / 2)
+      .then(() => transitions.push(transition(2, 2, NOW_MS)));
+    expect((await report(cli)).data.nodes[1]?.transitions).toHaveLength(2);
+  });
+
   test("takes no records from another cluster", async () => {
     const { data } = await report(cluster({}, { cluster: "other" }, {}));
     const failure = "it belongs to another cluster, other";

@@ -17,7 +17,7 @@ export interface ClockSample {
 }
 
 export interface NodeClock extends ClockOffset {
-  /** The node's time when the offset was measured. */
+  /** The node's time when its records were read. */
   readonly anchor: Timestamp;
 }
 
@@ -28,15 +28,15 @@ export const STEP_MS_MIN = 100;
  * Uses the sample with the shortest round trip. An offset that the round trip could explain is not
  * applied, because it would reorder the records of nodes whose clocks are synchronized.
  */
-export function measureClock(first: ClockSample, ...others: readonly ClockSample[]): NodeClock {
+export function measureClock(first: ClockSample, ...others: readonly ClockSample[]): ClockOffset {
   const roundTripMs = ({ receivedMs, sentMs }: ClockSample) => Math.abs(receivedMs - sentMs);
   const best = others.reduce((a, b) => (roundTripMs(b) < roundTripMs(a) ? b : a), first);
   const offsetMs = Math.round(best.time.wall_ms - (best.sentMs + best.receivedMs) / 2);
   // Timestamps are whole milliseconds.
   const errorMs = Math.ceil(roundTripMs(best) / 2) + 1;
   return Math.abs(offsetMs) > errorMs
-    ? { offset_ms: offsetMs, uncertainty_ms: errorMs, anchor: best.time }
-    : { offset_ms: 0, uncertainty_ms: errorMs + Math.abs(offsetMs), anchor: best.time };
+    ? { offset_ms: offsetMs, uncertainty_ms: errorMs }
+    : { offset_ms: 0, uncertainty_ms: errorMs + Math.abs(offsetMs) };
 }
 
 type Alignment = Pick<NodeClock, "anchor" | "offset_ms">;

@@ -4,11 +4,13 @@ import type { FailedSource, NodeRecords, Omission, ReportData } from "../data";
 import { splitRuns } from "../runs";
 import { align, alignTransitions } from "./clock";
 import {
+  type Contact,
+  contactNode,
   type FailedReading,
   type Network,
   type NodeReading,
   type Responses,
-  readNode,
+  readRecords,
 } from "./read-node";
 import { redact } from "./redact";
 
@@ -55,7 +57,10 @@ interface Sources {
 }
 
 export async function collect(options: CollectOptions): Promise<Collected> {
-  const { failures, responses } = await readCluster(options);
+  const { contacts, failures } = await findNodes(options);
+  // The search may wait for silent nodes. The records are read after it and all at once, because a
+  // journal that ended earlier than the others would hide how its node recovered.
+  const responses = await Promise.all(contacts.map((contact) => readRecords(contact, options)));
   const clusterId = [...responses, ...options.directories].find((one) => one.clusterId)?.clusterId;
   const isForeign = (source: NodeReading | DirectoryReading) =>
     source.clusterId !== null && source.clusterId !== clusterId;
@@ -110,18 +115,20 @@ const toFailedSource = ({ endpoint, error }: FailedReading): FailedSource => ({
 const isAt = (address: string | null, endpoint: string): boolean =>
   address !== null && endpoint.endsWith(`//${address}`);
 
-/** Reads the endpoints, and then the members that they name and that have not responded yet. */
-async function readCluster(options: CollectOptions) {
-  const responses: NodeReading[] = [];
+/** Contacts the endpoints, and then the members that they name and that have not responded yet. */
+async function findNodes(options: CollectOptions) {
+  const contacts: Contact[] = [];
   const failures: FailedReading[] = [];
   const tried = new Set<string>();
   for (let next = [...new Set(options.endpoints)]; next.length > 0; ) {
     for (const endpoint of next) tried.add(endpoint);
-    for (const result of await Promise.all(next.map((endpoint) => readNode(endpoint, options)))) {
+    for (const result of await Promise.all(
+      next.map((endpoint) => contactNode(endpoint, options)),
+    )) {
       if ("error" in result) failures.push(result);
-      else responses.push(result);
+      else contacts.push(result);
     }
-    const ofCluster = responses.filter(({ clusterId }) => clusterId === responses[0]?.clusterId);
+    const ofCluster = contacts.filter(({ clusterId }) => clusterId === contacts[0]?.clusterId);
     const isRead = (id: number) => ofCluster.some((one) => one.id === id && !one.isMixed);
     const announced = ofCluster.flatMap(({ endpoint, status }) =>
       (status?.nodes ?? [])
@@ -130,7 +137,7 @@ async function readCluster(options: CollectOptions) {
     );
     next = [...new Set(announced)].filter((endpoint) => !tried.has(endpoint));
   }
-  return { responses, failures };
+  return { contacts, failures };
 }
 
 /** Without a membership, the other members are those to which a node last had links. */
