@@ -114,6 +114,7 @@ const LABEL_WIDTH = 66;
 const AXIS_HEIGHT = 22;
 const BAND = { top: 6, height: 18 };
 const MARKS_TOP = 34;
+const MARK_SPACING = 6;
 /** The space that the label of a tick needs. */
 const TICK_WIDTH = 70;
 /** The space that the label of a band needs. **Units**: CSS pixels. */
@@ -155,7 +156,7 @@ function TimelineFigure(props: TimelineFigureProps) {
               right={timeToX(span.toMs)}
             />
           ))}
-          {ofLane(marked, lane).map((one) => (
+          {withoutHidden(ofLane(marked, lane), timeToX, pointedAt).map((one) => (
             <Mark
               key={`${one.seq}-${one.wall_ms}`}
               x={timeToX(one.wall_ms)}
@@ -189,6 +190,19 @@ function TimelineFigure(props: TimelineFigureProps) {
 
 const ofLane = (transitions: readonly Transition[], { id }: Lane): readonly Transition[] =>
   transitions.filter(({ node }) => node === id);
+
+/** Omits a mark that a later one of the same shape would cover. A report can have thousands. */
+function withoutHidden(
+  transitions: readonly Transition[],
+  timeToX: (atMs: number) => number,
+  pointedAt: Transition | null,
+): readonly Transition[] {
+  const slotOf = (one: Transition) =>
+    one === pointedAt
+      ? "pointed"
+      : `${shapeOf(one)} ${Math.round(timeToX(one.wall_ms) / MARK_SPACING)}`;
+  return [...new Map(transitions.map((one) => [slotOf(one), one])).values()];
+}
 
 const describeLanes = (lanes: readonly Lane[], marked: readonly Transition[]): string =>
   lanes
@@ -249,9 +263,11 @@ const SHAPES: Readonly<Record<string, string>> = {
   condition: "M-5-3-3-5 0-2 3-5 5-3 2 0 5 3 3 5 0 2-3 5-5 3-2 0Z",
 };
 
+const shapeOf = ({ machine }: Transition): string =>
+  Object.hasOwn(SHAPES, kindOf(machine)) ? kindOf(machine) : "condition";
+
 function Mark({ isPointedAt, onPoint, transition, x }: MarkProps) {
-  const own = kindOf(transition.machine);
-  const kind = Object.hasOwn(SHAPES, own) ? own : "condition";
+  const kind = shapeOf(transition);
   return (
     <path
       class="mark-at"

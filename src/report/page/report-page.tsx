@@ -60,17 +60,17 @@ function StoryPanel({ model }: { model: ReportModel }) {
         ))}
       </div>
       {story.incidents.length > 0 && (
-        <div class="panel-foot">
+        <ul class="incidents">
           {story.incidents.map((incident) => (
-            <button
-              key={`${incident.title}-${incident.from_ms}`}
-              type="button"
-              onClick={() => model.focus(incident)}
-            >
-              Go to {formatClockTime(incident.from_ms, TIME_ZONE).slice(0, 8)}: {incident.title}
-            </button>
+            <li key={`${incident.title}-${incident.from_ms}`}>
+              <button type="button" onClick={() => model.focus(incident)}>
+                Go to {formatClockTime(incident.from_ms, TIME_ZONE).slice(0, 8)}: {incident.title}
+              </button>
+              {/* The story describes only the most serious incidents. */}
+              {!story.sentences.includes(incident.text) && <p>{incident.text}</p>}
+            </li>
           ))}
-        </div>
+        </ul>
       )}
       {story.caveats.length > 0 && (
         <div class="caveats">
