@@ -25,6 +25,34 @@ test("reports a quiet cluster, and does not mistake missing records for one", ()
   expect(story.caveats).toHaveLength(3);
 });
 
+test("reports no incident only for the time that the records cover, with dates", () => {
+  const data = new RecordedCluster().collect();
+  const dayMs = 86_400_000;
+  const format = (atMs: number) => new Date(atMs).toISOString().slice(0, 19).replace("T", " ");
+  const begin = format(Math.min(...data.nodes.map(({ transitions }) => transitions[0].wall_ms)));
+  const from_ms = data.to_ms - 7 * dayMs;
+  expect(writeStory({ ...data, from_ms }).sentences[0]).toContain(
+    `no incident between ${begin} and ${format(data.to_ms)} UTC. There are no earlier records.`,
+  );
+  expect(writeStory({ ...data, from_ms, to_ms: from_ms + dayMs }).sentences).toEqual([
+    `The records do not cover the time between ${format(from_ms)} and ` +
+      `${format(from_ms + dayMs)} UTC. They begin at ${begin}.`,
+  ]);
+});
+
+test("names the kill of a leader that was removed afterwards", () => {
+  const cluster = new RecordedCluster();
+  const { sim } = cluster;
+  const leader = sim.leader();
+  sim.kill(leader);
+  cluster.write(1_000);
+  sim.removeMember(leader).wait();
+  cluster.write(2_000);
+  const story = writeStory(cluster.collect());
+  expect(story.incidents[0]).toMatchObject({ kind: "killed", nodes: [leader.id] });
+  expect(story.incidents[0].text).toContain("did not return before it was removed");
+});
+
 test("describes several incidents in order, and leaves out those before the window", () => {
   const cluster = new RecordedCluster();
   const { sim } = cluster;

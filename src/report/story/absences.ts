@@ -60,9 +60,11 @@ const SILENCE_MS_MAX = 3_000 + PING_INTERVAL_MS;
 /** A pause is measured from the first periodic sample that it delayed. */
 export const SAMPLE_MS = 500;
 
+const isInUse = (state: string): boolean => state !== "stopping" && state !== "stopped";
+
 export function findLostLinks(records: Records): readonly LostLink[] {
   const isDown = (state: string): boolean =>
-    !["open", "stopping", "stopped", FLAPPING].includes(state);
+    isInUse(state) && state !== "open" && state !== FLAPPING;
   return records.ids.flatMap((node) =>
     [...new Set(records.of(node, "link").map(peerOf))].flatMap((peer) =>
       records.spans(node, `link/${peer}`, isDown).map(({ first, inside, toMs }) => {
@@ -136,6 +138,12 @@ const findPauses = (records: Records, node: number): readonly Absence[] =>
       return { node, kind: "frozen", start, record, restart: null, ...period };
     });
 
+/** Returns when the last link to a node ended. Its peers stop dialing it once it is removed. */
+function lastDialedMs(records: Records, node: number): number {
+  const spans = records.ids.flatMap((peer) => records.spans(peer, `link/${node}`, isInUse));
+  return Math.min(records.endMs, Math.max(0, ...spans.map(({ toMs }) => toMs)));
+}
+
 /** Finds the end of each run that the node's journal has. */
 function findExits(records: Records, node: number, links: readonly LostLink[]): readonly Absence[] {
   const runs = records.runs(node);
@@ -150,11 +158,12 @@ function findExits(records: Records, node: number, links: readonly LostLink[]): 
       const start = around(run.exit.wall_ms, CLOSE_MS_MAX);
       return [{ ...shared, kind, start, fromMs: start.atMs, record: run.exit }];
     }
+    const untilMs = next?.fromMs ?? lastDialedMs(records, node);
     const lost = links.filter(
       ({ fromMs, toMs }) =>
         toMs > run.toMs &&
         fromMs < shared.toMs + PING_INTERVAL_MS * 2 &&
-        toMs >= Math.min(shared.toMs, records.endMs) - CLOSE_MS_MAX,
+        toMs >= untilMs - CLOSE_MS_MAX,
     );
     // Without a later start, the journal may belong to a process that is still running.
     if (next === undefined && lost.length === 0) return [];

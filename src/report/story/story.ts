@@ -190,23 +190,35 @@ function describeQuiet(
   if (records.ids.every((id) => records.runs(id).length === 0)) {
     return ["no node supplied records, so this report cannot show what happened"];
   }
-  const quiet =
-    `the records show no incident between ${formatTime(window.fromMs)} and ` +
-    `${formatTime(window.toMs)} UTC`;
+  const format = (atMs: number): string => formatInWindow(atMs, records.data);
+  const between = ({ fromMs, toMs }: Period): string =>
+    `between ${format(fromMs)} and ${format(toMs)} UTC`;
+  const beginMs = Math.min(...records.ids.map((id) => records.runs(id)[0]?.fromMs ?? NEVER_MS));
+  const begin = window.fromMs < beginMs ? [`they begin at ${format(beginMs)}`] : [];
+  const fromMs = Math.max(window.fromMs, beginMs);
+  const toMs = Math.min(window.toMs, records.endMs);
+  if (fromMs > toMs) return [`the records do not cover the time ${between(window)}`, ...begin];
+  const quiet = [`the records show no incident ${between({ fromMs, toMs })}`];
+  if (window.fromMs < beginMs) quiet.push("there are no earlier records");
   const tenure = tenures.findLast((each) => overlaps(each, window));
-  if (tenure === undefined) return [quiet, "they show no leader in that time"];
-  const since = tenure.fromMs < window.fromMs ? "throughout" : `from ${formatTime(tenure.fromMs)}`;
+  if (tenure === undefined) return [...quiet, "the records show no leader in that time"];
+  const since = tenure.fromMs < window.fromMs ? "throughout" : `from ${format(tenure.fromMs)}`;
   const writes = describeWrites(records.data, window).map((clause) =>
     clause.replace("around", "in"),
   );
-  return [quiet, `node ${tenure.leader} was the leader ${since}`, ...writes];
+  return [...quiet, `node ${tenure.leader} was the leader ${since}`, ...writes];
 }
 
 function describeSilence({ data, endMs }: Records): readonly string[] {
   if (endMs === 0 || data.nodes.some(({ responded }) => responded)) return [];
-  return [
-    `no node responded, and the journals end at ${formatTime(endMs)}, so nothing later is known`,
-  ];
+  const end = formatInWindow(endMs, data);
+  return [`no node responded, and the journals end at ${end}, so nothing later is known`];
+}
+
+/** Adds the date, unless the time and the window are on the day on which the report was written. */
+function formatInWindow(atMs: number, { created_ms, from_ms }: ReportData): string {
+  const isSameDay = [atMs, from_ms].every((each) => formatDate(each) === formatDate(created_ms));
+  return isSameDay ? formatTime(atMs) : `${formatDate(atMs)} ${formatTime(atMs)}`;
 }
 
 function describeIncident(incident: FaultWithEffects, records: Records): readonly string[] {
