@@ -118,20 +118,18 @@ describe("log", () => {
   test("prints the last entries, or those from an index", async () => {
     const cli = await grown();
     const { out } = await cli.run(["log", "--limit", "2"]);
-    expect(out.replace(/\S+Z$/gm, "(time)")).toBe(
+    expect(out).toBe(
       [
-        "INDEX  TERM  COMMAND  VALUE  REVISION  TIME                  DETAILS",
-        '   29     1  SET k28  "28"         28  (time)',
-        '   30     1  SET k29  "29"         29  (time)',
+        "INDEX  TERM  COMMAND  VALUE",
+        '   29     1  SET k28  "28"',
+        '   30     1  SET k29  "29"',
         "",
       ].join("\n"),
     );
     const { items } = (await cli.json(["log"])).out;
     expect(items.length).toBe(20);
     expect(items[0].index).toBe(11);
-    expect((await cli.run(["log", "--from", "1", "--limit", "1"])).out).toMatch(
-      /CONFIG .* voters 1\n$/,
-    );
+    expect((await cli.run(["log", "--from", "1", "--limit", "1"])).out).toEndWith("CONFIG\n");
   });
 
   test("marks writes that had no effect or whose effect is unknown", async () => {
@@ -144,7 +142,7 @@ describe("log", () => {
       return out
         .split("\n")
         .slice(2, -1)
-        .map((line) => line.slice("INDEX  TERM  ".length, out.indexOf("REVISION")).trimEnd());
+        .map((line) => line.slice("INDEX  TERM  ".length));
     };
     expect(await commands()).toEqual([
       'SET a                     "1"',

@@ -23,6 +23,23 @@ test("one command says who deleted a key, and when", async () => {
   expect(err).toBe("");
 });
 
+test("a pipe gets whole keys and values, and further columns only with --wide", async () => {
+  const cli = new TestCli();
+  const [key, value] = ["k".repeat(300), "v".repeat(300)];
+  await cli.run(["set", key, value]);
+  await cli.run(["delete", "--prefix", "k"]);
+  const rows = async (...args: string[]) => {
+    const { out } = await cli.run(["log", "--limit", "2", ...args]);
+    return out.split("\n", 3).map((line) => line.trim().split(/ {2,}/).slice(2));
+  };
+  expect(await rows()).toEqual([
+    ["COMMAND", "VALUE"],
+    [`SET ${key}`, `"${value}"`],
+    ["TXN", expect.stringMatching(/^delete prefix k; deleted k+/)],
+  ]);
+  expect((await rows("--wide"))[0]).toEqual(["COMMAND", "VALUE", "REVISION", "TIME", "DETAILS"]);
+});
+
 test("a search reads several pages, and says how to continue", async () => {
   const cli = new TestCli({ limits: { readPageBytes: 100 } });
   for (const key of ["a/1", "a/2", "b", "a/3", "b", "b"]) await cli.run(["set", key, "x"]);
@@ -65,7 +82,7 @@ test("a node of an earlier release lists its entries, and cannot filter them", a
   const page = () => fakeResponse(200, { items, next_from: 2, commit_index: 1 });
   const endpoint = "http://old:1";
   cli.network.script(endpoint, page, page, page);
-  expect(await cli.run(["log", "--endpoints", endpoint])).toMatchObject({
+  expect(await cli.run(["log", "--wide", "--endpoints", endpoint])).toMatchObject({
     out: "INDEX  TERM  COMMAND               VALUE\n    1     1  TXN (effect unknown)\n",
     err: expect.stringContaining("earlier release"),
   });

@@ -19,7 +19,7 @@ import { type Column, renderTable } from "../table";
 import { formatValueCell } from "../values";
 
 const ENTRIES_DEFAULT = 20;
-/** Longer commands and values are cut, because they would widen every row. */
+/** Where more columns follow, longer commands and values are cut, as they widen every row. */
 const COMMAND_LENGTH_MAX = 200;
 const VALUE_LENGTH_MAX = 80;
 
@@ -40,7 +40,8 @@ export function addLog(program: CommandUnknownOpts, run: Run): void {
       `at most this many, up to 1000 (default: ${ENTRIES_DEFAULT})`,
       readPositive,
     )
-    .action((key, { account, before, from, limit = ENTRIES_DEFAULT, prefix, revision }) =>
+    .option("--wide", "in a pipe, also print the revision, time, account and details")
+    .action((key, { account, before, from, limit = ENTRIES_DEFAULT, prefix, revision, wide }) =>
       run(async (context) => {
         if (from !== undefined && before !== undefined) {
           throw new UsageError("specify either --from or --before");
@@ -56,7 +57,7 @@ export function addLog(program: CommandUnknownOpts, run: Run): void {
         const { signal } = context;
         const search = { ...filters, from: start, limit, reverse: from === undefined, signal };
         const isFiltered = Object.values(filters).some((value) => value !== undefined);
-        return isFiltered ? printMatches(context, search) : printEntries(context, search);
+        return isFiltered ? printMatches(context, search) : printEntries(context, search, wide);
       }),
     );
   withExamples(log, [
@@ -69,7 +70,7 @@ export function addLog(program: CommandUnknownOpts, run: Run): void {
 }
 
 /** Reads forwards, which nodes of every release can do. */
-async function printEntries(context: Context, search: Search): Promise<undefined> {
+async function printEntries(context: Context, search: Search, isWide = false): Promise<undefined> {
   const { client, signal } = context;
   let { from, limit } = search;
   if (search.reverse) {
@@ -81,8 +82,15 @@ async function printEntries(context: Context, search: Search): Promise<undefined
     from = start;
   }
   const page = await searchLog(client, { from, limit, signal });
-  await printResult(context, page, () => formatEntries(context, page));
-  if (!canSearch(page)) printNotes(context, [`${OLDER_NODE}, so its entries have no details.`]);
+  const wantsDetails = isWide || context.terminal.isInteractive;
+  await printResult(context, page, () =>
+    wantsDetails && canSearch(page)
+      ? formatEntries(context, page)
+      : renderTable(page.items, STABLE_COLUMNS, context),
+  );
+  if (wantsDetails && !canSearch(page)) {
+    printNotes(context, [`${OLDER_NODE}, so its entries have no details.`]);
+  }
 }
 
 const OLDER_NODE = "The node runs an earlier release";
@@ -110,7 +118,6 @@ function printNotes({ paint, terminal }: Context, notes: readonly string[]): voi
 function formatEntries(context: Context, page: LogPage): string {
   const { items } = page;
   const { terminal } = context;
-  if (!canSearch(page)) return renderTable(items, [...POSITION, ...CONTENT], context);
   const facts = items.some(describeAccount) ? [...FACTS, ACCOUNT] : FACTS;
   if (!terminal.isInteractive) {
     return renderTable(items, [...POSITION, ...CONTENT, ...facts, DETAILS], context);
@@ -138,23 +145,34 @@ const NO_EFFECT: Readonly<Record<NonNullable<LogItem["reason"]>, string>> = {
 const cut = (text: string, length: number): string =>
   text.length > length ? `${text.slice(0, length - 1).toWellFormed()}…` : text;
 
-function formatCommand({ command, reason, took_effect }: LogItem): string {
-  const shown = cut(command, COMMAND_LENGTH_MAX);
+function formatCommand({ command, reason, took_effect }: LogItem, shown = command): string {
   if (took_effect === null) return `${shown} (effect unknown)`;
   return reason === null ? shown : `${shown} (${NO_EFFECT[reason]})`;
 }
+
+const formatValue = ({ command, value }: LogItem): string =>
+  command.startsWith("SET ") ? formatValueCell(value) : "";
 
 const POSITION: readonly Column<LogItem>[] = [
   { heading: "INDEX", cell: ({ index }) => `${index}`, isNumber: true },
   { heading: "TERM", cell: ({ term }) => `${term}`, isNumber: true },
 ];
-const CONTENT: readonly Column<LogItem>[] = [
-  { heading: "COMMAND", cell: formatCommand },
+/** Scripts read these: nothing is cut, and the line of a set ends with its value. */
+const STABLE_COLUMNS: readonly Column<LogItem>[] = [
+  ...POSITION,
+  { heading: "COMMAND", cell: (item) => formatCommand(item) },
   {
     heading: "VALUE",
-    cell: ({ command, value }) =>
-      command.startsWith("SET ") ? cut(formatValueCell(value), VALUE_LENGTH_MAX) : "",
+    cell: (item) =>
+      item.key === null && item.operation_count ? describeEntry(item) : formatValue(item),
   },
+];
+const CONTENT: readonly Column<LogItem>[] = [
+  {
+    heading: "COMMAND",
+    cell: (item) => formatCommand(item, cut(item.command, COMMAND_LENGTH_MAX)),
+  },
+  { heading: "VALUE", cell: (item) => cut(formatValue(item), VALUE_LENGTH_MAX) },
 ];
 const FACTS: readonly Column<LogItem>[] = [
   {
