@@ -1,5 +1,9 @@
 import { describe, expect, test } from "bun:test";
-import { EntryOutcomes, OUTCOME_CHUNK_ENTRIES } from "../../src/actors/state/entry-outcomes";
+import {
+  EntryOutcomes,
+  OUTCOME_CHUNK_ENTRIES,
+  OUTCOMES_KEPT_MAX,
+} from "../../src/actors/state/entry-outcomes";
 import { encodeCommand } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
 import { logIndex, revision, term } from "../../src/model/types";
@@ -87,6 +91,16 @@ describe("the outcomes of entries", () => {
     outcomes.note(logIndex(6), absentAt(6), revision(1));
     const results = [4, 5, 6, 7].map((index) => outcomes.at(logIndex(index))?.outcome);
     expect(results).toEqual([undefined, undefined, "key_not_found", undefined]);
+  });
+
+  test("are bounded while no snapshot shortens the log", () => {
+    const outcomes = new EntryOutcomes({ baseIndex: logIndex(0) });
+    const last = OUTCOMES_KEPT_MAX + 2 * OUTCOME_CHUNK_ENTRIES;
+    for (let index = 1; index <= last; index++)
+      outcomes.note(logIndex(index), null, revision(index));
+    const first = last - OUTCOMES_KEPT_MAX + 1;
+    const results = [first - 1, first, last].map((at) => outcomes.at(logIndex(at))?.revision);
+    expect(results).toEqual([undefined, first, last]);
   });
 
   test("are freed once the log no longer has their entries", () => {

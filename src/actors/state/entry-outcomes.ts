@@ -1,6 +1,7 @@
 /**
  * Remembers the results of the entries that this node has applied since it started, for as long as
- * they are in the log. The log itself holds only commands. This is not replicated state.
+ * they are in the log and among the newest `OUTCOMES_KEPT_MAX`. The log itself holds only commands.
+ * This is not replicated state.
  */
 import type { AccessTable } from "../../model/access";
 import type { CommandResult } from "../../model/command";
@@ -17,6 +18,8 @@ import type { LogStore } from "../../store/ports";
 
 /** Results are allocated and freed for this many consecutive entries at a time. */
 export const OUTCOME_CHUNK_ENTRIES = 1024;
+/** Bounds the memory while no snapshot shortens the log. A result takes 13 bytes and its path. */
+export const OUTCOMES_KEPT_MAX = 1024 * OUTCOME_CHUNK_ENTRIES;
 
 const OUTCOMES: readonly EntryOutcome[] = ["effective", ...NO_EFFECT_REASONS];
 
@@ -74,7 +77,7 @@ export class EntryOutcomes {
   /** Keeps the names of the accounts that were removed or got a new ID with a new secret. */
   noteAccounts(before: AccessTable, after: AccessTable): void {
     for (const [id, { index }] of this.#formerNames) {
-      if (index > this.#log.baseIndex) break;
+      if (index > this.#log.baseIndex && index >= this.firstIndex) break;
       this.#formerNames.delete(id);
     }
     const kept = new Set(after.access.accounts.map(({ id }) => id));
@@ -87,7 +90,7 @@ export class EntryOutcomes {
     return this.#formerNames.get(id)?.name ?? null;
   }
 
-  /** Returns null for an entry that this node has not applied since it started. */
+  /** Returns null for an entry that this node has not applied since it started, or has evicted. */
   at(index: LogIndex): EntryResult | null {
     const chunk = this.#chunks[Math.floor((index - this.firstIndex) / OUTCOME_CHUNK_ENTRIES)];
     if (chunk === undefined || index > this.#lastIndex) return null;
@@ -114,9 +117,10 @@ export class EntryOutcomes {
   }
 
   #addChunk(index: LogIndex): Chunk {
-    const isCompacted = ({ firstIndex }: Chunk) =>
-      firstIndex + OUTCOME_CHUNK_ENTRIES - 1 <= this.#log.baseIndex;
-    while (this.#chunks[0] !== undefined && isCompacted(this.#chunks[0])) this.#chunks.shift();
+    const isObsolete = ({ firstIndex }: Chunk) =>
+      firstIndex + OUTCOME_CHUNK_ENTRIES - 1 <= this.#log.baseIndex ||
+      index - firstIndex >= OUTCOMES_KEPT_MAX;
+    while (this.#chunks[0] !== undefined && isObsolete(this.#chunks[0])) this.#chunks.shift();
     this.#newest = new Chunk(index);
     this.#chunks.push(this.#newest);
     return this.#newest;
