@@ -3,6 +3,7 @@
  * gaps between commits and replaced members. Every run starts healthy, and a healthy node records
  * nothing. The reasons contain no keys.
  */
+import { remainingQuotaBytes } from "../actors/writes/memory-quota";
 import { configurationOf } from "../machines/raft/context";
 import { termAt } from "../machines/raft/log-shape";
 import type { RaftContext } from "../machines/raft/types";
@@ -17,7 +18,7 @@ import { type LogIndex, membersOf, type NodeId, type Term } from "../model/types
 import type { TransitionFields } from "./machine-tracker";
 import { type ClockAnomaly, describeJump } from "./stall-detector";
 import { diagnoseDisk } from "./why/disk";
-import type { ProgressInputs } from "./why/evidence";
+import type { ProgressInputs, QuotaRejection } from "./why/evidence";
 import { explainWrites, type WritesCode } from "./why/writes";
 
 /** The conditions under which writes wait for a commit instead of being rejected. */
@@ -47,12 +48,16 @@ export class Conditions {
   #isWaiting = false;
   /** The previous sample's count, or null if its diagnosis already explained any rejections. */
   #spaceRejections: number | null = null;
-  #rejectedMs = Number.NEGATIVE_INFINITY;
+  #quotaRejection: QuotaRejection | null = null;
 
   constructor(
     private readonly nowMs: () => number,
     private readonly record: (fields: TransitionFields) => void,
   ) {}
+
+  get quotaRejection(): QuotaRejection | null {
+    return this.#quotaRejection;
+  }
 
   /** Records the conditions that have changed since the previous sample. */
   sample(inputs: ConditionInputs): void {
@@ -114,9 +119,12 @@ export class Conditions {
     const writes = explainWrites(inputs);
     const before = this.#spaceRejections;
     this.#spaceRejections = writes.ok ? inputs.spaceRejections : null;
-    if (!writes.ok || quota?.state !== "warning") this.#rejectedMs = Number.NEGATIVE_INFINITY;
-    else if (before !== null && inputs.spaceRejections > before) this.#rejectedMs = nowMs;
-    const isRejecting = nowMs - this.#rejectedMs < REJECTION_HOLD_MS;
+    if (!writes.ok || quota === null || remainingQuotaBytes(quota) === null) {
+      this.#quotaRejection = null;
+    } else if (before !== null && inputs.spaceRejections > before) {
+      this.#quotaRejection = { atMs: nowMs, dataBytes: quota.dataBytes };
+    }
+    const isRejecting = nowMs - (this.#quotaRejection?.atMs ?? -Infinity) < REJECTION_HOLD_MS;
     return isRejecting ? { code: "quota_full", says: QUOTA_REJECTS } : writes;
   }
 

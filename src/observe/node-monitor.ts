@@ -246,6 +246,7 @@ export class NodeMonitor {
       ...this.#progress(diagnostics),
       certificates: this.certificates,
       lastElection: this.#recorder.lastElection,
+      quotaRejection: this.#recorder.quotaRejection,
       clockAnomaly: this.#stallDetector.clockAnomaly,
       damage: this.#replacements.explain(),
       deletedFiles: this.#deletedFiles.explain(),

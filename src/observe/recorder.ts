@@ -29,6 +29,7 @@ import {
 } from "./machine-tracker";
 import type { ClockAnomaly } from "./stall-detector";
 import type { RecentTransitions, Transition } from "./transitions";
+import type { QuotaRejection } from "./why/evidence";
 
 /** The machines that can flap. Roles, members and snapshots are always recorded. */
 const DAMPED = /^(link|acceptance|replicator|writes|disk|process|commits)\b/;
@@ -98,6 +99,10 @@ export class Recorder implements MachineWatch {
       this.#enrollment,
     ];
     return tracks.filter(({ state }) => state !== null).map((track) => track.describe());
+  }
+
+  get quotaRejection(): QuotaRejection | null {
+    return this.#conditions.quotaRejection;
   }
 
   /** Records the conditions that only periodic samples reveal. */

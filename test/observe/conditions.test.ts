@@ -7,6 +7,7 @@ import { Conditions } from "../../src/observe/conditions";
 import { FLAP_BURST, FLAP_REFILL_MS } from "../../src/observe/flap-damper";
 import { STALL_SAMPLE_MS } from "../../src/observe/stall-detector";
 import { TRANSITIONS_MAX } from "../../src/observe/transitions";
+import { QUOTA_REJECTION_REPORT_MS } from "../../src/observe/why/writes";
 import { followerContext, healthyDiagnostics, stubMonitor } from "./static-diagnostics";
 import { WatchedCluster } from "./watched-cluster";
 
@@ -56,10 +57,47 @@ test.each([
   expect(steps(machine)).toEqual([`${healthy} ${state}`, `${state} ${healthy}`]);
 });
 
+const MIB = 1024 * 1024;
+const quotaWith = (state: "ok" | "warning", dataMib: number, quotaMib = 10) => ({
+  quota: {
+    state,
+    nodeId: nodeId(1),
+    quotaBytes: quotaMib * MIB,
+    dataBytes: dataMib * MIB,
+    historyBytes: 0,
+  },
+});
+
+test.each([quotaWith("warning", 9), quotaWith("ok", 3.3, 4)])(
+  "why reports a quota that rejects large writes: %j",
+  (nearlyFull) => {
+    const { monitor, run } = sampledNode();
+    const rejectAndRun = (ms: number) => {
+      monitor.requests.count("txn", "out_of_space", 0.001, "writes");
+      run(ms, nearlyFull);
+    };
+    run(1_000, nearlyFull);
+    expect(monitor.why().why.writes).toMatchObject({
+      code: "flowing",
+      says: expect.stringContaining("rejects those that add more than 512 KiB"),
+    });
+    rejectAndRun(10_000);
+    expect(monitor.why().why).toMatchObject({
+      ok: false,
+      writes: { code: "quota_full", ok: false },
+    });
+    run(QUOTA_REJECTION_REPORT_MS, nearlyFull);
+    expect(monitor.why().why.writes.code).toBe("flowing");
+    rejectAndRun(1_000);
+    run(1, { quota: { ...nearlyFull.quota, dataBytes: nearlyFull.quota.dataBytes - 1024 } });
+    expect(monitor.why().why.writes.code).toBe("flowing");
+  },
+);
+
 test("a quota that rejects large writes counts as full, until shortly after the last one", () => {
   const { monitor, run, steps } = sampledNode();
   const reject = () => monitor.requests.count("txn", "out_of_space", 0.001, "writes");
-  const nearlyFull = { quota: { state: "warning" } };
+  const nearlyFull = quotaWith("warning", 8.6);
   run(5_000, nearlyFull);
   expect(steps("writes")).toEqual([]);
   for (let count = 0; count < 10; count++) {

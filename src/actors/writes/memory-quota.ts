@@ -63,6 +63,13 @@ const SHARES = {
   heldMin: 0.01,
 } as const;
 
+/** Returns how much one write may add, or null while the quota is far from rejecting a large one. */
+export function remainingQuotaBytes(status: QuotaStatus | null): number | null {
+  if (status === null) return null;
+  const freeBytes = Math.max(0, Math.floor(SHARES.data * status.quotaBytes - status.dataBytes));
+  return status.state !== "ok" || freeBytes < TXN_BYTES_MAX ? freeBytes : null;
+}
+
 /** `wait`: the write may fit once earlier writes are applied or the history is compacted. */
 export type QuotaDecision = "accept" | "wait" | RequestError;
 

@@ -6,12 +6,19 @@ import type { ShownBudget } from "../../model/usage";
 import type { Election } from "../elections";
 import type { ClockAnomaly, TrackedIndex } from "../stall-detector";
 
+/** When the quota was last seen to reject a write through this node, and the data's size then. */
+export interface QuotaRejection {
+  readonly atMs: number;
+  readonly dataBytes: number;
+}
+
 /** What is needed to explain the state of writes and of the disk. */
 export interface ProgressInputs {
   readonly diagnostics: Diagnostics;
   /** The path of the Raft chart's state. */
   readonly state: string;
   readonly inStateMs: number;
+  readonly quotaRejection?: QuotaRejection | null;
   /** Returns how long the index has not advanced although entries are pending. */
   stalledForMs(what: TrackedIndex): number;
 }

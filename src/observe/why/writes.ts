@@ -4,12 +4,15 @@ import { unreachableMessage } from "../../actors/members/peer-reachability";
 import {
   DISK_FULL,
   duration,
+  formatBytes,
   formatCount,
   QUORUM_LOW_ON_SPACE,
   QUOTA_FULL,
   stallMessage,
   transferMessage,
 } from "../../actors/runtime/phrases";
+import { remainingQuotaBytes } from "../../actors/writes/memory-quota";
+import { QUOTA_REJECTS } from "../../model/conditions";
 import type { HealthCheck, ProgressInputs } from "./evidence";
 
 export type WritesCode =
@@ -35,6 +38,8 @@ export interface WritesFact extends HealthCheck {
 
 /** A shorter stall is normal for a busy disk. */
 export const INDEX_STALL_MS_MIN = 1_000;
+/** How long a write that the quota rejected is reported, unless the data shrinks. */
+export const QUOTA_REJECTION_REPORT_MS = 60_000;
 
 export function explainWrites(evidence: ProgressInputs): WritesFact {
   const { disk, context, writes } = evidence.diagnostics;
@@ -62,7 +67,8 @@ function describe(evidence: ProgressInputs): readonly [WritesCode, string] {
     describeUnavailableLeader(evidence) ??
     describeAlarms(evidence) ??
     describeUncommitted(evidence) ??
-    describeStall(evidence) ?? ["flowing", describeHealthy(evidence)]
+    describeStall(evidence) ??
+    describeQuotaRejection(evidence) ?? ["flowing", describeHealthy(evidence)]
   );
 }
 
@@ -153,9 +159,22 @@ function describeStall({ diagnostics }: ProgressInputs): Diagnosis {
   return ["not_committed", `${says}: nothing has committed after entry ${appliedIndex}${advice}`];
 }
 
+/** A write that is large for the quota is rejected before the quota counts as full. */
+function describeQuotaRejection({ diagnostics, quotaRejection }: ProgressInputs): Diagnosis {
+  const { nowMs, quota } = diagnostics;
+  const freeBytes = remainingQuotaBytes(quota);
+  if (!quotaRejection || quota === null || freeBytes === null) return null;
+  const isRecent = nowMs - quotaRejection.atMs <= QUOTA_REJECTION_REPORT_MS;
+  if (!isRecent || quota.dataBytes < quotaRejection.dataBytes) return null;
+  return ["quota_full", `${QUOTA_REJECTS}: ${formatBytes(freeBytes)} remain, deletes still work`];
+}
+
 function describeHealthy({ diagnostics }: ProgressInputs): string {
-  const { id, leaderId, writes } = diagnostics;
+  const { id, leaderId, quota, writes } = diagnostics;
   const route =
     leaderId === id ? "writes are accepted" : `writes are forwarded to node ${leaderId}`;
-  return writes.inFlight === 0 ? route : `${route}, ${writes.inFlight} in progress`;
+  const says = writes.inFlight === 0 ? route : `${route}, ${writes.inFlight} in progress`;
+  const freeBytes = remainingQuotaBytes(quota);
+  if (freeBytes === null) return says;
+  return `${says}, but the memory quota rejects those that add more than ${formatBytes(freeBytes)}`;
 }
