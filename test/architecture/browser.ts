@@ -41,6 +41,7 @@ const SHARED_FUNCTIONS = new Set([
   "src/base/json/parts",
   "src/base/durations",
   "src/client/admin/own-rights",
+  "src/model/node-mentions",
 ]);
 const BROWSER_NAMES = new Set([
   "Date",

@@ -1,4 +1,5 @@
 /** State shared by all panels: the cluster, and the user's selections and drafts. */
+
 import { computed, effect, type Signal, signal, untracked } from "@preact/signals";
 import ELK from "elkjs/lib/elk-api";
 import type { ChartAnswer, KeyValue } from "../../client/index";
@@ -13,6 +14,7 @@ import { attempt } from "./clients";
 import { startClock, wallMs } from "./clock";
 import { ClusterFeed } from "./cluster-feed";
 import { sharedStreams } from "./live-streams";
+import { learnNames } from "./node-names";
 import { token } from "./session";
 
 /** Unsaved edits of one key. They survive navigation to other keys and views. */
@@ -68,6 +70,7 @@ export class PageModel {
       const leader = this.leader.value;
       if (leader !== null) this.lastLeader.value = leader.id;
     });
+    effect(() => learnNames(this.cluster.status.value?.nodes ?? []));
     // Drafts contain values that the next account may not be allowed to read.
     token.subscribe(() => this.drafts.clear());
     effect(() => this.sampleLoad(wallMs.value));

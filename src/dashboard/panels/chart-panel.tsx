@@ -1,5 +1,7 @@
 /** The live state machines of a node. */
+
 import { useEffect } from "preact/hooks";
+import { nodeName } from "../live/node-names";
 import { usePage } from "./page-context";
 import { Statecharts } from "./statecharts";
 
@@ -27,7 +29,7 @@ export function ChartPanel() {
     >
       {node?.connectivity === "lost" && (
         <p class="aside">
-          Node {node.id} does not respond.
+          Node {nodeName(node.id)} does not respond.
           {machines.length > 0 && " These are its last known states."}
         </p>
       )}

@@ -1,5 +1,7 @@
 /** Draws the nodes and their links, for the dashboard and the incident report. */
+
 import { useRef } from "preact/hooks";
+import { nodeName } from "../live/node-names";
 import { formatCount, formatRate } from "../view/formats";
 import {
   type Curve,
@@ -78,7 +80,7 @@ export function ClusterFigure({ linkState, nodes, onChoose, shownId }: ClusterFi
       <ul class="unseen">
         {links.map(({ fault, flow, from, to }) => (
           <li key={`${from.id}-${to.id}`}>
-            Node {from.id} to node {to.id}:{" "}
+            Node {nodeName(from.id)} to node {nodeName(to.id)}:{" "}
             {fault ?? (flow === null ? "open" : `${formatRate(flow.perSecond)} messages/s`)}
           </li>
         ))}
@@ -142,8 +144,8 @@ function NodeCard({ isHighlighted, isShown, node, onChoose, position }: NodeCard
       onClick={() => onChoose(node.id)}
     >
       <span class="node-name" title={node.name}>
-        Node {node.id}
-        {node.name && ` · ${node.name}`}
+        Node {node.name ?? node.id}
+        {node.name && ` · ID ${node.id}`}
       </span>
       <span class="node-role">
         {isLost ? "No response" : roleTitle(role, state)}

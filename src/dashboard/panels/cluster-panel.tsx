@@ -1,9 +1,11 @@
 /** Shows the nodes, the links between them, and actions for the selected node. */
+
 import { useSignal } from "@preact/signals";
 import { mayOperate } from "../../client/admin/own-rights";
 import type { ClientError, SnapshotAnswer } from "../../client/index";
 import { attempt } from "../live/clients";
 import type { ClusterFeed } from "../live/cluster-feed";
+import { nodeName } from "../live/node-names";
 import { formatBytes, formatCount } from "../view/formats";
 import { type NodeView, roleTitle } from "../view/node-view";
 import { ClusterFigure, type LinkState } from "./cluster-figure";
@@ -31,7 +33,7 @@ export function ClusterPanel() {
       {node !== null && (
         <>
           <p class="node-standing">
-            <b>Node {node.id}</b> {describeNode(node)}
+            <b>Node {nodeName(node.id)}</b> {describeNode(node)}
           </p>
           {rights === null || mayOperate(rights) ? (
             <NodeActions node={node} />
@@ -92,14 +94,14 @@ function NodeActions({ node }: { node: NodeView }) {
     const client = cluster.feedOf(node.id)?.client(SNAPSHOT_TIMEOUT_MS);
     if (client === undefined) return;
     const describe = ({ bytes: length, index }: SnapshotAnswer) =>
-      `Node ${node.id} has a snapshot up to index ${formatCount(index)}, ${formatBytes(length)}.`;
+      `Node ${nodeName(node.id)} has a snapshot up to index ${formatCount(index)}, ${formatBytes(length)}.`;
     outcome.value = await attempt(client.snapshot().then(describe));
   };
   const transfer = async (to: string) => {
     const options = { timeoutMs: TRANSFER_TIMEOUT_MS };
     const call = cluster.client().transferLeadership(to === "" ? null : Number(to), options);
     outcome.value = await attempt(
-      call.then(({ leader_id: id }) => `Node ${id} is the leader now.`),
+      call.then(({ leader_id: id }) => `Node ${nodeName(id)} is the leader now.`),
     );
   };
   return (
@@ -124,7 +126,7 @@ function NodeActions({ node }: { node: NodeView }) {
       </button>
       {pendingAction.value === "snapshot" && (
         <Confirmation
-          title={`Take a snapshot on node ${node.id}?`}
+          title={`Take a snapshot on node ${nodeName(node.id)}?`}
           description={SNAPSHOT_DESCRIPTION}
           confirmLabel="Take snapshot"
           onDone={done}
@@ -133,7 +135,7 @@ function NodeActions({ node }: { node: NodeView }) {
       )}
       {pendingAction.value === "transfer" && (
         <Confirmation
-          title={`Transfer leadership from node ${leader.value?.id ?? "?"}?`}
+          title={`Transfer leadership from node ${leader.value ? nodeName(leader.value.id) : "?"}?`}
           description={TRANSFER_DESCRIPTION}
           confirmLabel="Transfer"
           choices={successors(voters)}
@@ -150,6 +152,6 @@ const successors = (voters: readonly NodeView[]) => ({
   label: "To",
   options: [
     { value: "", title: "the best voter" },
-    ...voters.map(({ id }) => ({ value: `${id}`, title: `node ${id}` })),
+    ...voters.map(({ id }) => ({ value: `${id}`, title: `node ${nodeName(id)}` })),
   ],
 });

@@ -7,13 +7,13 @@ export const Findings = ({ why }: { why: WhyAnswer }) => (
     {why.facts.map(({ about, ok, says }) => (
       <li key={about} data-ok={String(ok)}>
         <span class="fact-about">{about.replace("/", " ")}</span>
-        <span>{sentence(says, why.node)}</span>
+        <span>{sentence(says, why.name ?? why.node)}</span>
       </li>
     ))}
     {why.last_election !== null && (
       <li data-ok="true">
         <span class="fact-about">last election</span>
-        <span>{sentence(why.last_election.says, why.node)}</span>
+        <span>{sentence(why.last_election.says, why.name ?? why.node)}</span>
       </li>
     )}
   </ul>

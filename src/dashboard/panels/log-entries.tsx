@@ -1,4 +1,5 @@
 /** The committed log entries of one node, page by page, with filters. */
+
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import type { Client, LogItem, LogOptions, LogPage } from "../../client/index";
@@ -11,6 +12,7 @@ import {
   searchLog,
 } from "../../client/overview/log-entries";
 import { nowMs } from "../live/clock";
+import { nodeName } from "../live/node-names";
 import { escapeInvisible, formatCount, truncate } from "../view/formats";
 import { effectNote, formatEntryTime } from "../view/log";
 import { formatPreview } from "../view/values";
@@ -59,11 +61,16 @@ export function LogEntries({ id }: { id: number }) {
     if (revision !== undefined) element.current?.focus();
   }, [revision, page === undefined]);
   return (
-    <section class="entries" ref={element} tabIndex={-1} aria-label={`Entries of node ${id}`}>
+    <section
+      class="entries"
+      ref={element}
+      tabIndex={-1}
+      aria-label={`Entries of node ${nodeName(id)}`}
+    >
       <header class="entries-head">
         <h3>
           {revision === undefined ? "Entries" : `Revision ${formatCount(revision)} in the log`} of
-          node {id}
+          node {nodeName(id)}
         </h3>
         <FilterForm
           isFiltered={filters !== null}

@@ -1,5 +1,7 @@
 /** The progress of each node's log, and the entries of the chosen node. */
+
 import { useSignal } from "@preact/signals";
+import { nodeName } from "../live/node-names";
 import { formatCount } from "../view/formats";
 import { entriesBehind, type LogBar, type LogRange, logBar, logScale } from "../view/log";
 import type { NodeView } from "../view/node-view";
@@ -72,7 +74,7 @@ function Bar({ bar, behind, node }: BarProps) {
   const { id, log, connectivity } = node;
   return (
     <div class="log-row" data-presence={connectivity}>
-      <span class="log-name">Node {id}</span>
+      <span class="log-name">Node {nodeName(id)}</span>
       {bar === null || log === null ? (
         <span class="log-numbers">no data</span>
       ) : (
@@ -126,6 +128,7 @@ function NodeEntries({ node: { id, connectivity } }: { node: NodeView }) {
   if (!mayReadLog(rights)) {
     return <p class="empty">This account is not allowed to read log entries.</p>;
   }
-  if (connectivity !== "live") return <p class="empty">The page is not connected to node {id}.</p>;
+  if (connectivity !== "live")
+    return <p class="empty">The page is not connected to node {nodeName(id)}.</p>;
   return <LogEntries key={id} id={id} />;
 }

@@ -1,6 +1,8 @@
 /** The top-level layout of the dashboard. */
+
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
+import { nodeName } from "../live/node-names";
 import { token } from "../live/session";
 import { truncate } from "../view/formats";
 import { VIEWS } from "../view/route";
@@ -92,7 +94,7 @@ function Masthead() {
   const currentLeader = leader.value;
   const isKnown = status !== null && !cluster.isSignedOut.value && !cluster.isUnreachable.value;
   useEffect(() => {
-    const state = currentLeader === null ? "No leader" : `Node ${currentLeader.id} leads`;
+    const state = currentLeader === null ? "No leader" : `Node ${nodeName(currentLeader.id)} leads`;
     document.title = isKnown ? `${state} · Balsa` : "Balsa";
   }, [currentLeader?.id, isKnown]);
   return (
@@ -136,14 +138,14 @@ function Notices() {
     ({ id, connectivity }) => id === home && connectivity === "indirect",
   );
   const hasFailedOver = home !== null && gateway !== null && gateway !== home && !isHomeUp;
-  const joined = newMembers.value.map(({ id }) => id);
+  const joined = newMembers.value.map(({ id }) => nodeName(id));
   const { condition, says } = headline(cluster.why.value, !isUnreachable.value);
   return (
     <div class="notices" role="status" aria-live="assertive">
       {hasFailedOver && !isUnreachable.value && (
         <p class="notice" data-notice="elsewhere">
-          <strong>Node {home}, which served this page, does not respond.</strong> The page now uses
-          node {gateway}.
+          <strong>Node {nodeName(home)}, which served this page, does not respond.</strong> The page
+          now uses node {nodeName(gateway)}.
         </p>
       )}
       {/* The cluster view shows this in its headline. */}
@@ -189,7 +191,7 @@ function Diagnosis() {
         >
           <summary>Details</summary>
           <Findings why={why} />
-          <p class="reported-by">Reported by node {why.node}.</p>
+          <p class="reported-by">Reported by node {nodeName(why.node)}.</p>
         </details>
       )}
     </section>

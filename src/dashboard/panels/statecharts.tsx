@@ -4,6 +4,7 @@ import { type Signal, useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 import type { InspectAnswer, Transition } from "../../client/index";
+import { namedReason, nodeName } from "../live/node-names";
 import type { DrawnChart } from "../live/page-model";
 import { activeStates, arrowTaken } from "../view/chart";
 import { formatDuration } from "../view/formats";
@@ -41,12 +42,12 @@ export function Statecharts(props: StatechartsProps) {
   const drawn = useChart(machine?.chart ?? kindOf(name), draw);
   const last = transitions.findLast((one) => one.machine === name) ?? null;
   const state = machines.length > 0 ? describeState(machine) : "unknown";
-  const options = nodeIds.map((id) => ({ value: id, title: `Node ${id}` }));
+  const options = nodeIds.map((id) => ({ value: id, title: `Node ${nodeName(id)}` }));
   return (
     <Panel
       id="chart"
       title="Statecharts"
-      note={`${name} on node ${nodeId ?? "?"}: ${state}`}
+      note={`${name} on node ${nodeId === null ? "?" : nodeName(nodeId)}: ${state}`}
       tools={<Choice label="Node" options={options} chosen={nodeId ?? 0} onChoose={onChooseNode} />}
     >
       {children}
@@ -90,7 +91,7 @@ function ChartView({ drawn, last, machine, name }: ChartViewProps) {
           <figcaption class="chart-last">
             <span class="last-step">{formatStep(last)}</span>
             <span class="last-event">{last.event}</span>
-            <span>{last.reason}</span>
+            <span>{namedReason(last)}</span>
           </figcaption>
         )}
       </figure>

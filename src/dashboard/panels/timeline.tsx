@@ -1,9 +1,11 @@
 /** The transitions of all nodes by wall-clock time, for the dashboard and the incident report. */
+
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useCallback, useMemo, useRef } from "preact/hooks";
 import type { Transition } from "../../client/index";
-import { formatClockTime } from "../view/formats";
+import { namedReason, nodeName } from "../live/node-names";
+import { formatClockTime, truncate } from "../view/formats";
 import {
   filterByMachine,
   formatStep,
@@ -110,14 +112,15 @@ function MachineKinds({ chosen, kinds, onChoose }: MachineKindsProps) {
 }
 
 const LANE_HEIGHT = 48;
-const LABEL_WIDTH = 66;
+/** Longer labels of lanes are cut. */
+const LANE_LABEL_LENGTH_MAX = 22;
 const AXIS_HEIGHT = 22;
 const BAND = { top: 6, height: 18 };
 const MARKS_TOP = 34;
 const MARK_SPACING = 6;
 /** The space that the label of a tick needs. */
 const TICK_WIDTH = 70;
-/** The space that the label of a band needs. **Units**: CSS pixels. */
+/** The space that the label of a band or a lane needs. **Units**: CSS pixels. */
 const labelWidth = (label: string): number => 16 + 6.5 * label.length;
 
 interface TimelineFigureProps extends TimelineProps {
@@ -131,12 +134,12 @@ function TimelineFigure(props: TimelineFigureProps) {
   const box = useRef<HTMLDivElement>(null);
   const width = useSize(box).width || 800;
   const height = lanes.length * LANE_HEIGHT + AXIS_HEIGHT;
-  const timeToX = (atMs: number) =>
-    LABEL_WIDTH + positionInInterval(atMs, shown) * (width - LABEL_WIDTH);
+  const leftX = Math.max(66, ...lanes.map((lane) => labelWidth(laneLabel(lane))));
+  const timeToX = (atMs: number) => leftX + positionInInterval(atMs, shown) * (width - leftX);
   const moveCursor = ({ buttons, clientX }: PointerEvent) => {
     if (buttons !== 1 || box.current === null) return;
-    const x = clientX - box.current.getBoundingClientRect().left - LABEL_WIDTH;
-    const share = Math.min(1, Math.max(0, x / (width - LABEL_WIDTH)));
+    const x = clientX - box.current.getBoundingClientRect().left - leftX;
+    const share = Math.min(1, Math.max(0, x / (width - leftX)));
     cursor?.onMove(shown.fromMs + share * (shown.toMs - shown.fromMs));
   };
   const marked = useMemo(() => within(transitions, shown), [transitions, shown]);
@@ -146,7 +149,7 @@ function TimelineFigure(props: TimelineFigureProps) {
       lanes.map((lane, at) => (
         <g key={lane.id} transform={`translate(0 ${at * LANE_HEIGHT})`}>
           <text class="lane-name" x="0" y={BAND.top + 13}>
-            Node {lane.id}
+            {laneLabel(lane)}
           </text>
           {lane.spans.map((span) => (
             <Band
@@ -167,9 +170,9 @@ function TimelineFigure(props: TimelineFigureProps) {
           ))}
         </g>
       )),
-    [lanes, marked, pointedAt, width],
+    [lanes, leftX, marked, pointedAt, width],
   );
-  const tickStep = Math.ceil((ticks.length * TICK_WIDTH) / (width - LABEL_WIDTH));
+  const tickStep = Math.ceil((ticks.length * TICK_WIDTH) / (width - leftX));
   return (
     <div ref={box} class="timeline-box" onPointerDown={moveCursor} onPointerMove={moveCursor}>
       <svg class="timeline" viewBox={`0 0 ${width} ${height}`} style={{ height }} role="img">
@@ -187,6 +190,8 @@ function TimelineFigure(props: TimelineFigureProps) {
     </div>
   );
 }
+
+const laneLabel = ({ id }: Lane): string => truncate(`Node ${nodeName(id)}`, LANE_LABEL_LENGTH_MAX);
 
 const ofLane = (transitions: readonly Transition[], { id }: Lane): readonly Transition[] =>
   transitions.filter(({ node }) => node === id);
@@ -209,7 +214,7 @@ const describeLanes = (lanes: readonly Lane[], marked: readonly Transition[]): s
     .map((lane) => {
       const role = lane.spans.at(-1)?.role ?? "unknown";
       const count = ofLane(marked, lane).length;
-      return `Node ${lane.id}: ${role} at the end, ${count} transitions in view`;
+      return `Node ${nodeName(lane.id)}: ${role} at the end, ${count} transitions in view`;
     })
     .join("; ");
 
@@ -325,11 +330,11 @@ function TransitionList({ onPoint, pointedAt, timeZone, transitions }: Transitio
             onPointerLeave={() => onPoint(null)}
           >
             <time class="mono">{formatClockTime(one.wall_ms, timeZone)}</time>
-            <span class="transition-node">node {one.node}</span>
+            <span class="transition-node">node {nodeName(one.node)}</span>
             <span class="transition-machine">{one.machine}</span>
             <span class="transition-step">{formatStep(one)}</span>
             <span class="transition-event mono">{one.event}</span>
-            <span class="transition-reason">{one.reason}</span>
+            <span class="transition-reason">{namedReason(one)}</span>
           </li>
         ))}
       </ol>

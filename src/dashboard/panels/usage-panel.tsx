@@ -6,6 +6,7 @@ import { formatName } from "../../base/control-characters";
 import type { BudgetUsage, OwnerUsage, PrefixUsage, UsageAnswer } from "../../client/index";
 import { nowMs } from "../live/clock";
 import type { NodeFeed } from "../live/node-feed";
+import { nodeName } from "../live/node-names";
 import { formatBytes, formatCount, formatNameList, keyTitle, truncate } from "../view/formats";
 import { describeReadLimit } from "../view/rights";
 import { usePage } from "./page-context";
@@ -186,11 +187,11 @@ function BudgetsPanel({ feed }: { feed: NodeFeed }) {
   const turn = Math.floor(nowMs.value / BUDGETS_REFRESH_MS);
   const reading = useRead("budgets", turn, () => feed.client().inspection.budgets());
   return (
-    <Panel id={`budgets-${feed.id}`} title={`Budgets of node ${feed.id}`}>
+    <Panel id={`budgets-${feed.id}`} title={`Budgets of node ${nodeName(feed.id)}`}>
       <ReadStatus subject="the budgets" reading={reading} />
       {reading.body && (
         <Table
-          label={`List of the budgets of node ${feed.id}`}
+          label={`List of the budgets of node ${nodeName(feed.id)}`}
           headings={["Budget", "Used", "Limit", "Held by"]}
           numbers={2}
         >

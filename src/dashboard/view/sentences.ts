@@ -18,7 +18,7 @@ export function headline(
   if (why === null) return { condition: "unknown", says: "Connecting…" };
   const election = why.leader.ok ? describeElection(nodes, why.leader.id) : null;
   if (election !== null) return election;
-  const says = sentence(why.summary, why.node);
+  const says = sentence(why.summary, why.name ?? why.node);
   if (why.ok) return { condition: "well", says };
   return why.leader.ok && why.writes.ok
     ? { condition: "degraded", says: `Reads and writes work. ${says}` }
@@ -35,17 +35,17 @@ function describeElection(nodes: readonly NodeView[], lastLeader: number | null)
       (leader === null || (term ?? 0) > (leader.term ?? 0)),
   );
   if (candidate !== undefined) {
-    const { id, state, term } = candidate;
+    const { id, name, state, term } = candidate;
     const activity =
       state === "preCandidate"
         ? "has no leader and is requesting pre-votes"
         : `is requesting votes in term ${term}`;
-    return { condition: "down", says: `Election: node ${id} ${activity}.` };
+    return { condition: "down", says: `Election: node ${name ?? id} ${activity}.` };
   }
-  const isLost = nodes.some(({ id, connectivity }) => id === lastLeader && connectivity === "lost");
-  if (leader !== null || !isLost) return null;
+  const lost = nodes.find(({ id, connectivity }) => id === lastLeader && connectivity === "lost");
+  if (leader !== null || lost === undefined) return null;
   // The other nodes may still reach a leader that this page cannot.
-  const says = `Node ${lastLeader}, the leader, does not respond. `;
+  const says = `Node ${lost.name ?? lost.id}, the leader, does not respond. `;
   const next = "If the other nodes cannot reach it either, they will elect a new leader.";
   return { condition: "degraded", says: says + next };
 }
@@ -57,7 +57,7 @@ const NO_BREAK_SPACE = "\u00a0";
  * Starts with a capital letter, and names the node in place of "this node". Keeps a number and its
  * unit on one line.
  */
-export function sentence(says: string, node: number | null): string {
+export function sentence(says: string, node: string | number | null): string {
   const named = node === null ? says : says.replaceAll(/\bthis node\b/g, `node ${node}`);
   const whole = named.replaceAll(AGE, `$1${NO_BREAK_SPACE}$2`);
   return whole.charAt(0).toUpperCase() + whole.slice(1);

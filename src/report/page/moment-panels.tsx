@@ -1,5 +1,7 @@
 /** The dashboard's panels, showing the moment that the user has chosen. */
+
 import { useMemo } from "preact/hooks";
+import { nodeName } from "../../dashboard/live/node-names";
 import { ClusterFigure, type LinkState } from "../../dashboard/panels/cluster-figure";
 import { Panel } from "../../dashboard/panels/panel";
 import { RecordedLoadPanel } from "../../dashboard/panels/recorded-load-panel";
@@ -93,7 +95,7 @@ export function PastStatecharts({ model }: { model: ReportModel }) {
     >
       {!isRecorded(history, atMs) && (
         <p class="aside">
-          The report has no records of node {id} at this moment.
+          The report has no records of node {nodeName(id)} at this moment.
           {machines.length > 0 && " These are its last known states."}
         </p>
       )}

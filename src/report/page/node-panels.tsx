@@ -8,7 +8,8 @@ import { sentence } from "../../dashboard/view/sentences";
 import type { NodeRecords, ReportData } from "../data";
 import { formatDateTime, TIME_ZONE } from "./intervals";
 
-const nodeTitle = ({ id, name }: NodeRecords): string => `Node ${id}${name ? ` · ${name}` : ""}`;
+const nodeTitle = ({ id, name }: NodeRecords): string =>
+  name === null ? `Node ${id}` : `Node ${name} · ID ${id}`;
 
 const NODE_HEADINGS = ["Node", "Member", "Address", "Version", "Clock", "Records"];
 
@@ -83,7 +84,7 @@ export function DiagnosisPanel({ data }: { data: ReportData }) {
             node.why && (
               <article key={node.id}>
                 <h3>
-                  {nodeTitle(node)} reports: {sentence(node.why.summary, node.id)}
+                  {nodeTitle(node)} reports: {sentence(node.why.summary, node.name ?? node.id)}
                 </h3>
                 <Findings why={node.why} />
               </article>

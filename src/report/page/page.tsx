@@ -1,5 +1,7 @@
 /** Starts the page of a report. */
+
 import { render } from "preact";
+import { learnNames } from "../../dashboard/live/node-names";
 import { ReportModel } from "./report-model";
 import { ReportPage } from "./report-page";
 
@@ -10,6 +12,7 @@ function findElement(id: string): HTMLElement {
 }
 
 const content = JSON.parse(findElement("content").textContent);
+learnNames(content.data.nodes);
 const model = new ReportModel(content, findElement("layout-worker").textContent);
 // The plots are canvases, to which the print style sheet cannot give light colours.
 addEventListener("beforeprint", () => {

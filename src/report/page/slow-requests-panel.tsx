@@ -1,4 +1,5 @@
 /** The slow requests in a report's window, and where they waited. */
+import { nodeName } from "../../dashboard/live/node-names";
 import { Panel } from "../../dashboard/panels/panel";
 import { Table } from "../../dashboard/panels/table";
 import { formatClockTime, formatCount, formatDuration } from "../../dashboard/view/formats";
@@ -31,7 +32,7 @@ export function SlowRequestsPanel({ model }: { model: ReportModel }) {
           {requests.map((request) => (
             <tr key={`${request.node}-${request.kind}-${request.wall_ms}`}>
               <td class="mono">{formatClockTime(request.wall_ms, TIME_ZONE)}</td>
-              <td class="number">{request.node}</td>
+              <td class="number">{nodeName(request.node)}</td>
               <td class="number">
                 {formatCount(request.count)} {request.kind}
                 {request.count > 1 && "s"}

@@ -1,4 +1,5 @@
 /** The control that moves through time. */
+import { nodeName } from "../../dashboard/live/node-names";
 import { formatClockTime, formatDuration } from "../../dashboard/view/formats";
 import { spanAt } from "./history";
 import { TIME_ZONE } from "./intervals";
@@ -64,6 +65,6 @@ const describeRoles = ({ histories }: ReportModel, atMs: number): string =>
   histories
     .map((history) => {
       const span = spanAt(history, atMs);
-      return `Node ${history.records.id}: ${span?.label ?? span?.role ?? "unknown"}`;
+      return `Node ${nodeName(history.records.id)}: ${span?.label ?? span?.role ?? "unknown"}`;
     })
     .join(", ");

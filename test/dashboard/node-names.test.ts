@@ -1,0 +1,16 @@
+import { expect, test } from "bun:test";
+import type { Transition } from "../../src/client/index";
+import { learnNames, namedReason, nodeName } from "../../src/dashboard/live/node-names";
+
+test("calls nodes by name, and tells a replaced node from its successor", () => {
+  learnNames([{ id: 71, name: "a" }, { id: 72, name: "b" }, { id: 73 }]);
+  learnNames([
+    { id: 71, name: "a" },
+    { id: 74, name: "b" },
+  ]);
+  expect([71, 72, 73, 74].map(nodeName)).toEqual(["a", "b (ID 72)", "73", "b"]);
+  const reasonOf = (machine: string) =>
+    namedReason({ machine, reason: "votes of nodes 71 and 74" } as Transition);
+  expect(reasonOf("raft")).toBe("votes of nodes a and b");
+  expect(reasonOf("member/74")).toBe("votes of nodes 71 and 74");
+});
