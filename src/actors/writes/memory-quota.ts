@@ -63,7 +63,7 @@ const SHARES = {
   heldMin: 0.01,
 } as const;
 
-/** Returns how much one write may add, or null while the quota is far from rejecting a large one. */
+/** Returns how much one write may add, or null while the quota has ample free space. */
 export function remainingQuotaBytes(status: QuotaStatus | null): number | null {
   if (status === null) return null;
   const freeBytes = Math.max(0, Math.floor(SHARES.data * status.quotaBytes - status.dataBytes));

@@ -94,7 +94,8 @@ function NodeActions({ node }: { node: NodeView }) {
     const client = cluster.feedOf(node.id)?.client(SNAPSHOT_TIMEOUT_MS);
     if (client === undefined) return;
     const describe = ({ bytes: length, index }: SnapshotAnswer) =>
-      `Node ${nodeName(node.id)} has a snapshot up to index ${formatCount(index)}, ${formatBytes(length)}.`;
+      `Node ${nodeName(node.id)} has a snapshot up to index ${formatCount(index)}, ` +
+      `${formatBytes(length)}.`;
     outcome.value = await attempt(client.snapshot().then(describe));
   };
   const transfer = async (to: string) => {
