@@ -1,6 +1,6 @@
 /** The `log` command, which prints committed entries of the Raft log. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import type { LogItem, LogOptions, LogPage } from "../../client/index";
+import type { Client, LogItem, LogOptions, LogPage } from "../../client/index";
 import {
   canSearch,
   describeAccount,
@@ -95,12 +95,28 @@ async function printEntries(context: Context, search: Search, isWide = false): P
 
 const OLDER_NODE = "The node runs an earlier release";
 
-async function printMatches(context: Context, search: Search): Promise<undefined> {
-  const { client, signal } = context;
-  if (!canSearch(await client.log({ limit: 1, signal }))) {
+/** Returns a client that can filter the log. During an upgrade, only some endpoints can. */
+async function findSearchable({ client, createClientFor, signal }: Context): Promise<Client> {
+  if (canSearch(await client.log({ limit: 1, signal }))) return client;
+  const found = new AbortController();
+  const probe = async (endpoint: string): Promise<Client> => {
+    const single = createClientFor(endpoint);
+    const page = await single.log({ limit: 1, signal: AbortSignal.any([signal, found.signal]) });
+    if (canSearch(page) && single.clusterId === client.clusterId) return single;
+    throw new Error(`${endpoint} cannot search this cluster's log`);
+  };
+  try {
+    return await Promise.any(client.endpoints.map(probe));
+  } catch {
+    signal.throwIfAborted();
     throw new UsageError(`${OLDER_NODE}, which cannot filter its log. Use an upgraded node.`);
+  } finally {
+    found.abort();
   }
-  const found = await searchLog(client, search);
+}
+
+async function printMatches(context: Context, search: Search): Promise<undefined> {
+  const found = await searchLog(await findSearchable(context), search);
   const page = search.reverse ? { ...found, items: found.items.toReversed() } : found;
   await printResult(context, page, () =>
     page.items.length === 0 ? "no matching entries\n" : formatEntries(context, page),
