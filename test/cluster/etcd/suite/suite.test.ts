@@ -22,6 +22,7 @@ const SKIPPED: readonly (readonly [pattern: RegExp, reason: string])[] = [
   [/Migrate/, "there is no data of etcd's second version"],
   [/Alarm/, "it fills a quota of a few pages on disk, and the quota here applies to memory"],
   [/GetFormat/, "it compares the number of etcd's own test cluster"],
+  [/CtlV3Version/, "it checks the version of etcdctl, which may be newer than the tests"],
   [/ReachLimit/, "the number of streams is no setting"],
 ];
 
