@@ -21,6 +21,15 @@ interface Recorded {
   readonly reason: string;
 }
 
+export const isQuotaRejecting = ({ reason }: Recorded): boolean => reason.startsWith(QUOTA_REJECTS);
+
+export const withQuotaUsage = (reason: string, used: string, quota: string): string =>
+  `${reason}; the data uses ${used} of ${quota}`;
+
+/** The use of the quota at this transition, such as "3.8 MiB of 4 MiB", or null if it has none. */
+export const quotaUsageIn = ({ reason }: Recorded): string | null =>
+  /; the data uses ([\d.]+ \w+ of [\d.]+ \w+)$/.exec(reason)?.[1] ?? null;
+
 export const pausedReason = (ms: number): string =>
   `this node stalled for ${Math.round(ms)} ms: its process was paused, or its machine was too busy`;
 

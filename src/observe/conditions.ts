@@ -3,6 +3,7 @@
  * gaps between commits and replaced members. Every run starts healthy, and a healthy node records
  * nothing. The reasons contain no keys.
  */
+import { formatBytes } from "../actors/runtime/phrases";
 import { remainingQuotaBytes } from "../actors/writes/memory-quota";
 import { configurationOf } from "../machines/raft/context";
 import { termAt } from "../machines/raft/log-shape";
@@ -13,6 +14,7 @@ import {
   QUOTA_REJECTS,
   REJECTION_HOLD_MS,
   replacedReason,
+  withQuotaUsage,
 } from "../model/conditions";
 import { type LogIndex, membersOf, type NodeId, type Term } from "../model/types";
 import type { TransitionFields } from "./machine-tracker";
@@ -61,11 +63,16 @@ export class Conditions {
 
   /** Records the conditions that have changed since the previous sample. */
   sample(inputs: ConditionInputs): void {
-    const { context, disk } = inputs.diagnostics;
+    const { context, disk, quota } = inputs.diagnostics;
     const { says, state } = diagnoseDisk(inputs);
     this.#enter("disk", state, says, disk.durableIndex);
     const writes = this.#diagnoseWrites(inputs);
-    if (this.#enter("writes", writes.code, writes.says, context.commitIndex)) {
+    const isAboutQuota = writes.code === "quota_full" || this.#states.writes === "quota_full";
+    const reason =
+      isAboutQuota && quota !== null
+        ? withQuotaUsage(writes.says, formatBytes(quota.dataBytes), formatBytes(quota.quotaBytes))
+        : writes.says;
+    if (this.#enter("writes", writes.code, reason, context.commitIndex)) {
       this.#isWaiting = WAITING.has(writes.code);
     }
   }

@@ -60,12 +60,15 @@ export class Elections {
     };
   }
 
-  /** The initial lack of a leader after a restart is not reported as the cause of an election. */
+  /**
+   * A node that did not vote learned of the election afterwards, so its own lack of a leader was
+   * not the cause. A vote changes no state on a node that has never had a leader.
+   */
   #describeCause({ currentTerm, votedFor }: RaftContext): string {
     if (currentTerm === this.#startTerm) return "; its election began before this node started";
-    const isLate = this.last === null && votedFor === null;
-    return this.#cause === null || isLate
-      ? "; this node did not take part in the election"
+    if (votedFor === null) return "; this node did not vote in that election";
+    return this.#cause === null
+      ? `; this node voted for node ${votedFor}`
       : `, because ${withSubject(this.#cause)}`;
   }
 }

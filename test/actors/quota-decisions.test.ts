@@ -82,9 +82,11 @@ test("each change of the state is logged once, with the first of the smallest vo
     clock.advance(2000);
   }
   expect(take()).toEqual([
-    "warn: the data uses 80 % of the memory quota (78.1 KiB of 97.7 KiB on node 1): " +
+    "warn: the data uses 80 % of the memory quota (78.1 KiB of 97.7 KiB; " +
+      "all nodes apply the smallest quota, that of node 1): " +
       "delete keys or give the nodes more memory",
-    "info: the data uses 0 % of the memory quota (0 bytes of 97.7 KiB on node 1)",
+    "info: the data uses 0 % of the memory quota (0 bytes of 97.7 KiB; " +
+      "all nodes apply the smallest quota, that of node 1)",
   ]);
 });
 

@@ -97,7 +97,11 @@ test("`balsa status` warns from 80 % on", async () => {
 
 test.each([
   ["ok", /^all is well/, "flowing"],
-  ["warning", /^the data uses 85 % of the memory quota \(85 MiB of 100 MiB on node 2\)/, "flowing"],
+  [
+    "warning",
+    /^the data uses 85 % of the memory quota \(85 MiB of 100 MiB; .* that of node 2\)/,
+    "flowing",
+  ],
   ["full", /^the memory quota is exhausted/, "quota_full"],
 ])("the diagnosis, which the dashboard shows, reports the state %s", (state, summary, code) => {
   const quota = { state, quotaBytes: 100 << 20, nodeId: 2, dataBytes: 85 << 20, historyBytes: 0 };

@@ -1,7 +1,13 @@
 /** The transitions that record blocked writes, the disk, pauses, commit gaps and replacements. */
 import { expect, test } from "bun:test";
 import type { Diagnostics } from "../../src/actors/status/diagnostics";
-import { commitGapMs, pausedMs, REJECTION_HOLD_MS, replacedId } from "../../src/model/conditions";
+import {
+  commitGapMs,
+  pausedMs,
+  quotaUsageIn,
+  REJECTION_HOLD_MS,
+  replacedId,
+} from "../../src/model/conditions";
 import { logIndex, nodeId } from "../../src/model/types";
 import { Conditions } from "../../src/observe/conditions";
 import { FLAP_BURST, FLAP_REFILL_MS } from "../../src/observe/flap-damper";
@@ -112,6 +118,18 @@ test("a quota that rejects large writes counts as full, until shortly after the 
   reject();
   run(1_000, nearlyFull);
   expect(steps("writes").slice(2)).toEqual(["flowing disk_full", "disk_full flowing"]);
+});
+
+test("records the use of the quota when it fills and when it is freed", () => {
+  const { recorded, run } = sampledNode();
+  run(1_000, { quota: { ...quotaWith("warning", 9.5).quota, state: "full" } });
+  run(1_000, quotaWith("ok", 1));
+  run(1_000, { ...quotaWith("ok", 1), leaderId: null });
+  expect(recorded("writes").map(quotaUsageIn)).toEqual([
+    "9.5 MiB of 10 MiB",
+    "1 MiB of 10 MiB",
+    null,
+  ]);
 });
 
 test("records a pause with its length, and a jump of the wall clock", () => {

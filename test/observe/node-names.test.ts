@@ -19,6 +19,7 @@ test.each([
   ["node 1 has the name a, and node 12 leads", "node 1 has the name a, and node kv-1 leads"],
   ["removed a (node 1): it is absent", "removed a (node 1): it is absent"],
   ["2 votes (nodes 1 and 12)", "2 votes (nodes a and kv-1)"],
+  ["1 of 3 voters (node 1)", "1 of 3 voters (node a)"],
   ["(8 MiB on node 1)", "(8 MiB on node a)"],
   ["node 7 was removed", "node 7 was removed"],
   [`node 12 refuses: ${FOREIGN}`, `node kv-1 refuses: ${FOREIGN}`],

@@ -43,7 +43,7 @@ test("records the transitions from startup through a failover", () => {
     return says;
   };
   const leads = "node 1 was elected in term 2";
-  expect(lastAfterRestart()).toBe(`${leads}; this node did not take part in the election`);
+  expect(lastAfterRestart()).toBe(`${leads}; this node did not vote in that election`);
   expect(lastAfterRestart()).toBe(`${leads}; its election began before this node started`);
 });
 
@@ -91,6 +91,25 @@ test("records a leadership transfer, a partitioned leader and membership changes
   const members = cluster.transitions(fourth, "membership").map(({ reason }) => reason);
   expect(members.join("\n")).toMatch(
     /voters: nodes 1, 2 and 3; learners: node 4 .*voters: nodes 1, 2, 3 and 4 \(entry \d+, not c/s,
+  );
+});
+
+test("reports a vote in the first election, and no cause for an election that it missed", () => {
+  const cluster = new WatchedCluster({ seed: 1, nodes: 3 });
+  const { sim } = cluster;
+  const first = sim.leader();
+  sim.run(500);
+  expect(cluster.why(first).lastElection?.says).toContain("votes (nodes 1 and 2)");
+  expect(cluster.why(1).lastElection?.says).toBe(
+    "node 2 was elected in term 1; this node voted for node 2",
+  );
+  sim.isolate(first);
+  const second = sim.leader({ except: [first] });
+  sim.run(5_000);
+  sim.heal();
+  sim.run(4_000);
+  expect(cluster.why(first).lastElection?.says).toBe(
+    `node ${second.id} was elected in term 2; this node did not vote in that election`,
   );
 });
 

@@ -1,5 +1,6 @@
 /** The story of a report, compared with the faults that were injected into a simulated cluster. */
 import { expect, test } from "bun:test";
+import type { LoadAnswer } from "../../src/client/index";
 import { FLAP_BURST } from "../../src/observe/flap-damper";
 import { type Story, writeStory } from "../../src/report/story/story";
 import { RecordedCluster } from "./recorded-cluster";
@@ -85,6 +86,36 @@ test("does not claim an outage of the cluster from the records of a minority", (
   expectOutageInBounds(story, cluster);
 });
 
+test("counts the writes through a node that was cut off until it had reconnected", () => {
+  const cluster = new RecordedCluster();
+  const { sim } = cluster;
+  const leader = sim.leader();
+  const cutMs = cluster.nowMs;
+  sim.isolate(leader);
+  cluster.write(3_000);
+  sim.heal();
+  cluster.write(2_000);
+  const interval = (endMs: number, failed: number) => ({
+    ...{ wall_ms: cutMs + endMs, interval_ms: 2_000, entries: 0 },
+    writes: { total: 10, failed, errors: failed > 0 ? { no_leader: failed } : {} },
+  });
+  const slow = { kind: "write", result: "no_leader", count: 9, total_ms: 4_000, leader_ms: 10 };
+  const load = {
+    intervals: [interval(2_000, 0), interval(4_000, 3), interval(8_000, 4), interval(11_000, 5)],
+    slow_requests: [{ ...slow, wall_ms: cutMs + 6_500 }],
+  } as unknown as LoadAnswer;
+  const data = cluster.collect();
+  const nodes = data.nodes.map((node) => (node.id === leader.id ? { ...node, load } : node));
+  const { caveats, sentences } = writeStory({ ...data, nodes });
+  expect(sentences[0]).toMatch(
+    new RegExp(`Writes through node ${leader.id} waited or failed for about [34]`),
+  );
+  expect(sentences[1]).toMatch(
+    /Of the 30 writes .* 7 failed \(no_leader\), and the slowest took 4 s/,
+  );
+  expect(caveats.join()).toMatch(/counts each write once.*the result of its slowest one/);
+});
+
 test("reports an outage that has not ended", () => {
   const cluster = new RecordedCluster();
   const { sim } = cluster;
@@ -143,6 +174,10 @@ test("blames the disks, not the network, when the followers' syncs hang", () => 
   const story = writeStory(cluster.collect());
   expect(kindsIn(story)).toEqual(["slow_disk"]);
   expect(story.incidents[0].outages).toHaveLength(1);
+  expect(story.incidents[0].text).toMatch(
+    /The timeline shows this only from [\d:]+, after waiting/,
+  );
+  expect(story.caveats.join()).toContain("the shortest and the longest time");
   expectOutageInBounds(story, cluster);
 });
 
@@ -153,6 +188,8 @@ test("names a full quota", () => {
   const story = writeStory(cluster.collect());
   expect(kindsIn(story)).toEqual(["quota_full"]);
   expect(story.incidents[0].outages).toMatchObject([{ scope: "additions", to_ms: null }]);
+  expect(story.incidents[0].text).toMatch(/the data used [\d.]+ KiB of 97.7 KiB.*not disk space/);
+  expect(story.caveats.join()).toContain("which keys filled or freed the quota");
   expectOutageInBounds(story, cluster);
 });
 

@@ -30,8 +30,9 @@ export const QUOTA_FULL = "the memory quota is exhausted";
 /** Describes the use of the memory quota, and the next step if it is running out. */
 export function quotaMessage({ dataBytes, nodeId, quotaBytes, state }: QuotaStatus): string {
   const percent = Math.floor((100 * dataBytes) / quotaBytes);
-  const sizes = `${formatBytes(dataBytes)} of ${formatBytes(quotaBytes)} on node ${nodeId}`;
-  const usage = `the data uses ${percent} % of the memory quota (${sizes})`;
+  const sizes = `${formatBytes(dataBytes)} of ${formatBytes(quotaBytes)}`;
+  const source = `all nodes apply the smallest quota, that of node ${nodeId}`;
+  const usage = `the data uses ${percent} % of the memory quota (${sizes}; ${source})`;
   return state === "ok" ? usage : `${usage}: delete keys or give the nodes more memory`;
 }
 

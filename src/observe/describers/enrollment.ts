@@ -7,11 +7,12 @@ import type { MachineDescriber } from "../machine-tracker";
 
 const REASONS: Readonly<Record<string, string>> = {
   "outside.asking": "this node is not a member, so it asks its peers",
-  "outside.agreeing": "all peers are empty, and must agree on the founders",
+  "outside.agreeing": "all peers are empty, and must agree on the initial members",
   "outside.joining": "a cluster exists, and this node's name is new",
   "outside.replacing": "a member has this node's name, but another disk",
-  "member.forming": "this founder has not received an entry yet",
-  "member.checking": "this founder checks that its cluster can still form",
+  "member.forming":
+    "this node is an initial member of a new cluster, and waits for its first entry",
+  "member.checking": "this node checks that enough initial members remain to start the cluster",
   "member.active": "this node is a member",
 };
 

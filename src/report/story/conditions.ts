@@ -1,7 +1,7 @@
 /** Finds the faults that nodes record about their disks, their writes and the membership. */
 import { duration, formatNodes } from "../../base/wording";
 import type { Transition } from "../../client/index";
-import { FLAPPING, QUOTA_REJECTS, replacedId } from "../../model/conditions";
+import { FLAPPING, isQuotaRejecting, quotaUsageIn, replacedId } from "../../model/conditions";
 import type { Fault, FaultKind } from "./faults";
 import { quorumOf } from "./leaders";
 import {
@@ -77,11 +77,23 @@ export function findDiskFaults(records: Records): readonly Fault[] {
         ? `${formatNodes(others)} could form a quorum without ${nodes.length === 1 ? "it" : "them"}`
         : "every write had to wait for such a disk";
     const detail = syncMs > 0 ? `syncs took about ${duration(syncMs)}` : "syncs did not complete";
+    const [{ first }] = spans;
+    const delay =
+      first.to === "slow"
+        ? `${SLOW_SYNCS_MIN} slow syncs in a row`
+        : `waiting ${duration(durationIn(first))} for a sync`;
+    const noticed = formatTime(first.wall_ms);
     return {
       ...{ kind: "slow_disk", nodes, title, ...period },
-      sentences: [`${title} ${formatPeriod(period)}: ${detail}, and ${effect}`],
+      sentences: [
+        `${title} ${formatPeriod(period)}: ${detail}, and ${effect}`,
+        ...(noticed === formatTime(period.fromMs)
+          ? []
+          : [`the timeline shows this only from ${noticed}, after ${delay}`]),
+      ],
       caveat:
-        "the start and the end of a period of slow syncs are known only to within a few seconds",
+        "a node reports a slow disk and its recovery only after several syncs, so the start " +
+        "and the end are estimated to within a few seconds",
     };
   });
   const full = episodes(records, "disk", ["reserve", "full"]).map((spans): Fault => {
@@ -107,22 +119,33 @@ const REJECTIONS: Readonly<Record<string, readonly [FaultKind, string]>> = {
 /** Returns the condition under which a leader rejected writes, or null if it did not. */
 export function rejectionOf({ before, blocked, fromMs, toMs }: Interruption): Fault | null {
   const [kind, title] = REJECTIONS[blocked?.first.to ?? ""] ?? [];
-  if (kind === undefined || title === undefined) return null;
+  if (blocked === null || kind === undefined || title === undefined) return null;
+  const { first, left } = blocked;
+  const began = `${title} at ${formatTime(fromMs)}, while node ${before.leader} was the leader`;
+  const isQuota = kind === "quota_full";
+  const smaller = isQuotaRejecting(first)
+    ? "; it began by rejecting writes that did not fit, so smaller ones may have succeeded"
+    : "";
   return {
-    kind,
-    nodes: [before.leader],
-    title,
-    fromMs,
-    toMs,
-    sentences: [`${title} at ${formatTime(fromMs)}, while node ${before.leader} was the leader`],
-    ...(blocked?.first.reason === QUOTA_REJECTS && {
-      caveat:
-        "the quota began by rejecting writes that did not fit, so smaller ones may have succeeded",
+    ...{ kind, nodes: [before.leader], title, fromMs, toMs },
+    sentences: [
+      began + describeUsage(first),
+      ...(isQuota
+        ? ["the quota limits memory, not disk space, but its error is also out_of_space"]
+        : []),
+    ],
+    ...(isQuota && {
+      caveat: `the records do not show which keys filled or freed the quota${smaller}`,
     }),
-    ...(blocked?.left?.to === "flowing" && {
-      ending: `writes were accepted again at ${formatTime(toMs)}`,
+    ...(left?.to === "flowing" && {
+      ending: `writes were accepted again at ${formatTime(toMs)}${describeUsage(left)}`,
     }),
   };
+}
+
+function describeUsage(record: Transition): string {
+  const usage = quotaUsageIn(record);
+  return usage === null ? "" : `: the data used ${usage}`;
 }
 
 const FLAPPING_SUBJECTS: Readonly<Record<string, string>> = {

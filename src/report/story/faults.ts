@@ -35,6 +35,8 @@ export interface Fault extends Period {
   readonly title: string;
   /** Sentences without capitals and periods, in which nodes have their IDs. */
   readonly sentences: readonly string[];
+  /** An effect on the clients of one node, which is not an outage of the cluster. */
+  readonly localEffect?: string;
   /** What happened at the end of the fault. It follows the sentences on its effects. */
   readonly ending?: string;
   /** What the records do not show about it. */

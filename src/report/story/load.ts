@@ -1,7 +1,8 @@
 /** What the nodes' clients experienced, according to the recorded load. */
 import { duration, formatCount, formatList } from "../../base/wording";
+import type { SlowRequest } from "../../client/index";
 import type { ReportData } from "../data";
-import { overlaps, type Period } from "./moments";
+import { cover, instant, overlaps, type Period } from "./moments";
 
 /** A write that takes this long is worth a mention. */
 const SLOW_WRITE_MS_MIN = 100;
@@ -18,27 +19,50 @@ export function wasBusy({ nodes }: ReportData, node: number, atMs: number): bool
   );
 }
 
-/** Sums the writes of the intervals that overlap a period. Returns null if none is recorded. */
-export function writesIn({ nodes }: ReportData, period: Period) {
-  const intervals = nodes
-    .flatMap(({ load }) => load?.intervals ?? [])
-    .filter(({ interval_ms, wall_ms }) =>
-      overlaps({ fromMs: wall_ms - interval_ms, toMs: wall_ms }, period),
-    );
-  if (intervals.length === 0) return null;
-  const slowMs = nodes
+/** Returns the slowest write of each interval, if it was in progress during a period. */
+const slowWritesIn = ({ nodes }: ReportData, period: Period): readonly SlowRequest[] =>
+  nodes
     .flatMap(({ load }) => load?.slow_requests ?? [])
     .filter(
       ({ kind, total_ms, wall_ms }) =>
         kind === "write" && overlaps({ fromMs: wall_ms - total_ms, toMs: wall_ms }, period),
-    )
-    .map(({ total_ms }) => total_ms);
+    );
+
+/** Explains why the counts of slow requests do not add up to those of the story. */
+export function findSlowWriteCaveats(data: ReportData, period: Period): readonly string[] {
+  const slow = slowWritesIn(data, period);
+  const hasMixedGroup = slow.some(({ count, result }) => count > 1 && result !== "ok");
+  const hasForwarded = slow.some(({ leader_ms }) => typeof leader_ms === "number");
+  return [
+    ...(hasForwarded
+      ? [
+          "the story counts each write once, but both the follower and the leader count a " +
+            "forwarded write among their slow requests",
+        ]
+      : []),
+    ...(hasMixedGroup
+      ? ["a group of slow requests has the result of its slowest one; others may have succeeded"]
+      : []),
+  ];
+}
+
+/** Sums the writes of the intervals that overlap a period. Returns null if none is recorded. */
+export function writesIn(data: ReportData, period: Period) {
+  const slow = slowWritesIn(data, period);
+  // A write is counted when it ends, which can be well after the period.
+  const counted = cover([period, ...slow.map(({ wall_ms }) => instant(wall_ms))]);
+  const intervals = data.nodes
+    .flatMap(({ load }) => load?.intervals ?? [])
+    .filter(({ interval_ms, wall_ms }) =>
+      overlaps({ fromMs: wall_ms - interval_ms, toMs: wall_ms }, counted),
+    );
+  if (intervals.length === 0) return null;
   const failing = intervals.filter(({ writes }) => writes.failed > 0);
   return {
     total: intervals.reduce((sum, { writes }) => sum + writes.total, 0),
     failed: failing.reduce((sum, { writes }) => sum + writes.failed, 0),
     codes: [...new Set(failing.flatMap(({ writes }) => Object.keys(writes.errors)))].sort(),
-    slowestMs: Math.max(0, ...slowMs),
+    slowestMs: Math.max(0, ...slow.map(({ total_ms }) => total_ms)),
   };
 }
 

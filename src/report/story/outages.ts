@@ -1,6 +1,6 @@
 /** Finds the periods in which the cluster could not commit writes, and bounds their length. */
 import { duration, formatNodes } from "../../base/wording";
-import { commitGapMs, QUOTA_REJECTS, REJECTION_HOLD_MS } from "../../model/conditions";
+import { commitGapMs, isQuotaRejecting, REJECTION_HOLD_MS } from "../../model/conditions";
 import { type Absence, SAMPLE_MS } from "./absences";
 import { quorumOf, type Tenure } from "./leaders";
 import { wasBusy } from "./load";
@@ -113,8 +113,7 @@ function blockedSpans(records: Records, tenure: Tenure, code: string): readonly 
     .flatMap((id) => records.spans(id, "writes", (state) => state === code))
     .filter((span) => overlaps(span, tenure))
     .filter(
-      ({ first, node }) =>
-        tenure.won === null || node === tenure.leader || first.reason === QUOTA_REJECTS,
+      ({ first, node }) => tenure.won === null || node === tenure.leader || isQuotaRejecting(first),
     );
   return groupOverlapping(spans).map((group) => {
     const { left, toMs } = group.reduce((a, b) => (b.toMs > a.toMs ? b : a));
@@ -134,7 +133,7 @@ function boundBlock(records: Records, { first, left, node }: Span, tenure: Tenur
   const recorded = resumed ? around(resumed.wall_ms) : left ? sampled(left.wall_ms) : NEVER;
   const heldMs = first.to === "quota_full" ? REJECTION_HOLD_MS : 0;
   const end = {
-    atMs: recorded.atMs - (first.reason === QUOTA_REJECTS ? heldMs / 2 : 0),
+    atMs: recorded.atMs - (isQuotaRejecting(first) ? heldMs / 2 : 0),
     earliestMs: recorded.earliestMs - heldMs,
     latestMs: recorded.latestMs,
   };

@@ -5,6 +5,7 @@ import type { Fault } from "./faults";
 import type { Tenure } from "./leaders";
 import {
   around,
+  ascending,
   cover,
   formatLength,
   formatMoment,
@@ -138,6 +139,8 @@ function describeBreaks(breaks: readonly Break[], tenures: readonly Tenure[]): r
     wasLeader && own.every(({ isFromLeader }) => isFromLeader)
       ? "the majority"
       : formatNodes(peers);
+  // A node that has lost only some of its links can still forward writes.
+  const [longest] = isolations.toSorted((a, b) => ascending(b.toMs - b.fromMs, a.toMs - a.fromMs));
   const fault: Fault = {
     ...{ kind: "cut_off", nodes: [id, ...peers], start, ...period },
     title: `${subject} was cut off from ${others}`,
@@ -145,6 +148,9 @@ function describeBreaks(breaks: readonly Break[], tenures: readonly Tenure[]): r
       `${subject} was cut off from ${others} ${formatMoment(start)}: the nodes kept ` +
         `running, but had no contact ${formatLength(period)}`,
     ],
+    ...(longest && {
+      localEffect: `writes through node ${id} waited or failed ${formatLength(longest)}`,
+    }),
     ...(period.toMs !== NEVER_MS && {
       ending: `node ${id} had reconnected by ${formatTime(period.toMs)}`,
     }),

@@ -15,7 +15,7 @@ import { findReplacements } from "./conditions";
 import type { FaultKind } from "./faults";
 import { asSeenBy, type FaultWithEffects, findIncidents } from "./incidents";
 import type { Tenure } from "./leaders";
-import { describeWrites, writesIn } from "./load";
+import { describeWrites, findSlowWriteCaveats, writesIn } from "./load";
 import { cover, formatDate, formatTime, NEVER_MS, overlaps, type Period } from "./moments";
 import { describeOutage, EFFECTS, formatOutageLength, measure, type Outage } from "./outages";
 import { Records } from "./records";
@@ -134,16 +134,22 @@ function mostSerious(incidents: readonly Incident[]): readonly Incident[] {
 
 const affectsLatency = (kind: FaultKind): boolean => kind === "slow_disk" || kind === "overload";
 
+/** Returns the time in which writes were affected. A node that keeps running holds its own. */
+function affectedPeriod(incident: FaultWithEffects): Period | null {
+  const { fault, interruptions } = incident;
+  if (affectsLatency(fault.kind) || fault.kind === "cut_off" || fault.kind === "frozen")
+    return periodOf(incident);
+  return interruptions.length > 0 ? cover(interruptions) : null;
+}
+
 function summarize(
   data: ReportData,
   found: readonly FaultWithEffects[],
   outages: readonly Outage[],
 ): readonly string[] {
   const titles = found.map(({ fault }) => fault.title);
-  const causes =
-    titles.length <= TITLES_IN_SUMMARY_MAX
-      ? titles.join("; ")
-      : `the records show ${titles.length} incidents`;
+  const isBrief = titles.length <= TITLES_IN_SUMMARY_MAX;
+  const causes = isBrief ? titles.join("; ") : `the records show ${titles.length} incidents`;
   const effects = (["all", "additions"] as const).flatMap((scope) => {
     const own = outages.filter((outage) => outage.scope === scope);
     if (own.length === 0) return [];
@@ -177,6 +183,7 @@ function summarize(
   return [
     causes,
     ...(effects.length > 0 ? effects : [none]),
+    ...(isBrief ? found.flatMap(({ fault }) => fault.localEffect ?? []) : []),
     ...delays,
     ...(unseen.size > 0 ? [doubt] : []),
   ];
@@ -235,14 +242,15 @@ function describeIncident(incident: FaultWithEffects, records: Records): readonl
       describeOutage(measure(interruption, records), interruption),
     ];
   });
-  const affected = affectsLatency(fault.kind) ? [periodOf(incident)] : interruptions;
-  const writes = affected.length > 0 ? describeWrites(records.data, cover(affected)) : [];
+  const affected = affectedPeriod(incident);
+  const writes = affected ? describeWrites(records.data, affected) : [];
   const date = formatDate(fault.fromMs);
   const began = date === formatDate(records.data.to_ms) ? [] : [`this began on ${date}`];
   return [
     ...fault.sentences,
     ...began,
     ...effects,
+    ...(fault.localEffect ? [fault.localEffect] : []),
     ...writes,
     ...(fault.ending ? [fault.ending] : []),
   ];
@@ -274,10 +282,8 @@ function describeElection({ campaign, leader, term, won }: Tenure): string {
   return `${elected}, because ${asSeenBy(leader, campaign.reason)}`;
 }
 
-function caveatsOf(
-  { fault, interruptions }: FaultWithEffects,
-  data: ReportData,
-): readonly string[] {
+function caveatsOf(incident: FaultWithEffects, data: ReportData): readonly string[] {
+  const { fault, interruptions } = incident;
   const ofLoad = interruptions.map((interruption) => {
     const writes = writesIn(data, interruption);
     const at = formatTime(interruption.fromMs);
@@ -296,7 +302,15 @@ function caveatsOf(
     "an outage is the time in which the cluster could not commit: a client of the " +
     "failed node may have waited longer, and requests that reached no running node are " +
     "not counted";
-  return [fault.caveat, hasElection ? ofClients : null, ...ofLoad].filter(
-    (each) => typeof each === "string",
-  );
+  const ofBounds =
+    "nodes notice the start and the end of an outage with a delay, so its length is an " +
+    "estimate: the range gives the shortest and the longest time that the records allow";
+  const affected = affectedPeriod(incident);
+  return [
+    fault.caveat,
+    interruptions.length > 0 ? ofBounds : null,
+    hasElection ? ofClients : null,
+    ...ofLoad,
+    ...(affected ? findSlowWriteCaveats(data, affected) : []),
+  ].filter((each) => typeof each === "string");
 }
