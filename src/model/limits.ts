@@ -152,3 +152,5 @@ export const TRANSITIONS_ITEMS_DEFAULT = 100;
 export const IDLE_TIMEOUT_SECONDS = 90;
 /** How long a browser may cache a CORS preflight response. */
 export const PREFLIGHT_AGE_SECONDS = 600;
+/** A read or write that takes this long is logged and recorded as slow. */
+export const SLOW_REQUEST_MS = 500;

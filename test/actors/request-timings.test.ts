@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
-import { SLOW_LOG_INTERVAL_MS, SLOW_REQUEST_MS } from "../../src/actors/requests/request-timings";
+import { SLOW_LOG_INTERVAL_MS } from "../../src/actors/requests/request-timings";
 import type { CommandResult } from "../../src/model/command";
+import { SLOW_REQUEST_MS } from "../../src/model/limits";
 import { logIndex, nodeId } from "../../src/model/types";
 import { TERM, writing } from "./writing-world";
 

@@ -1,10 +1,23 @@
 /** Tests of the roles and states that a report's page shows for a moment. */
 import { expect, test } from "bun:test";
 import type { Transition } from "../../src/client";
-import { pausedReason } from "../../src/model/conditions";
-import type { NodeRecords } from "../../src/report/data";
-import { machinesAt, nodeHistory } from "../../src/report/page/history";
-import { centredOn, timeTicks } from "../../src/report/page/intervals";
+import { pausedReason, replacedReason } from "../../src/model/conditions";
+import type { NodeRecords, ReportData } from "../../src/report/data";
+import {
+  isMember,
+  isRecorded,
+  machinesAt,
+  nodeHistory,
+  withFormerMembers,
+} from "../../src/report/page/history";
+import {
+  centredOn,
+  evidenceMs,
+  slowRequestsOf,
+  timeTicks,
+  withRecovery,
+} from "../../src/report/page/intervals";
+import type { Incident } from "../../src/report/story/story";
 import { transition } from "../client/scripted-stream";
 
 type Step = readonly [atMs: number, machine: string, from: string | null, to: string | null];
@@ -82,4 +95,62 @@ test("keeps a zoomed interval within the window, and labels it in UTC", () => {
   expect(centredOn(1, Number.POSITIVE_INFINITY, window)).toEqual(window);
   expect(timeTicks(window).at(-1)).toEqual({ atMs: 60_000, label: "00:01:00" });
   expect(timeTicks({ fromMs: 0, toMs: 1.8e12 }).length).toBeLessThan(10);
+});
+
+test("distinguishes a pre-candidate from a candidate", () => {
+  const own = journal(1, ...started(0, "preCandidate"), [40, "raft", "preCandidate", "candidate"]);
+  expect(bands(historyOf(own, true))).toEqual(["0 pre-candidate", "40 candidate"]);
+});
+
+test("shows a replaced leader from the records of its peers, and its successor only later", () => {
+  const all = [
+    transition(2, 1, 10, { to: "follower.leased", reason: "node 1 is the leader of term 1" }),
+    transition(2, 2, 40, { machine: "link/1", from: "open", to: "backoff" }),
+    transition(2, 3, 45, { to: "follower.disconnected" }),
+    transition(2, 4, 70, {
+      machine: "member/4",
+      event: "replaced",
+      reason: replacedReason("c", 1, 4),
+    }),
+  ];
+  const successor = { ...historyOf([], true).records, id: 4, name: "c" };
+  const histories = withFormerMembers([successor], all).map((records) =>
+    nodeHistory(records, all, { fromMs: 0, toMs: 100 }),
+  );
+  expect(histories.map(({ records }) => `${records.name} ${records.id}`)).toEqual(["c 1", "c 4"]);
+  expect(histories.map(bands)).toEqual([
+    ["0 no records", "10 leader, according to its peers", "40 unreachable", "70 replaced"],
+    ["0 not a member yet", "70 no records"],
+  ]);
+  expect(histories.map((history) => isMember(history, 20))).toEqual([true, false]);
+  expect(histories.map((history) => isMember(history, 80))).toEqual([false, true]);
+  expect(histories.map((history) => isRecorded(history, 20))).toEqual([false, false]);
+});
+
+test("moves to the evidence of an incident, and shows the recovery of a disk", () => {
+  const window = { fromMs: 0, toMs: 100 };
+  const incident: Incident = {
+    kind: "killed",
+    nodes: [1],
+    from_ms: 10,
+    to_ms: 40,
+    title: "",
+    text: "",
+    outages: [],
+  };
+  const disk = (slowMs: number) =>
+    journal(1, [slowMs, "disk", "ok", "slow"], [70, "disk", "slow", "ok"]);
+  expect([15, 35].map((atMs) => evidenceMs(incident, window, disk(atMs)))).toEqual([30, 35]);
+  expect(evidenceMs({ ...incident, to_ms: null }, window, disk(50))).toBe(50);
+  expect(withRecovery({ fromMs: 10, toMs: 40 }, disk(15))).toEqual({ fromMs: 10, toMs: 70 });
+  expect(withRecovery({ fromMs: 10, toMs: 40 }, disk(50))).toEqual({ fromMs: 10, toMs: 40 });
+});
+
+test("lists the slow requests of a load interval that began before the window", () => {
+  const intervals = [40, 60].map((wall_ms) => ({ wall_ms, interval_ms: 20 }));
+  const slow_requests = [30, 45, 55, 110].map((wall_ms) => ({ wall_ms }));
+  const data = { from_ms: 50, to_ms: 100, nodes: [{ id: 1, load: { intervals, slow_requests } }] };
+  expect(slowRequestsOf(data as unknown as ReportData).map(({ wall_ms }) => wall_ms)).toEqual([
+    55, 45,
+  ]);
 });

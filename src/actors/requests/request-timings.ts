@@ -3,14 +3,13 @@
  * The stages are timed once per batch, so a single request only costs a comparison.
  */
 import { Histogram } from "../../base/histogram";
+import { SLOW_REQUEST_MS } from "../../model/limits";
 import type { LogIndex } from "../../model/types";
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";
 import type { Phases, TimingWatch } from "../runtime/machine-watch";
 
-/** A read or write that takes this long is logged. */
-export const SLOW_REQUEST_MS = 500;
-/** The minimum interval between two such lines of one kind. */
+/** The minimum interval between two log lines about slow requests of one kind. */
 export const SLOW_LOG_INTERVAL_MS = 5_000;
 
 const NOT_YET = Number.POSITIVE_INFINITY;

@@ -31,3 +31,16 @@ const withNodeNames = (text: string): string => replaceNodeIds(text, nodeName);
 /** The reasons of enrollments and replacements are about the IDs themselves. */
 export const namedReason = ({ machine, reason }: Transition): string =>
   machine === "enrollment" || machine.startsWith("member/") ? reason : withNodeNames(reason);
+
+const PEER_MACHINES: ReadonlyMap<string, string> = new Map([
+  ["link", "link to"],
+  ["acceptance", "link from"],
+  ["replicator", "replicator to"],
+]);
+
+/** Returns `link from b` for `acceptance/2`. */
+export function machineTitle(machine: string): string {
+  const [, kind = "", peer] = /^(\w+)\/(\d+)$/.exec(machine) ?? [];
+  const title = PEER_MACHINES.get(kind);
+  return title === undefined ? machine : `${title} ${nodeName(Number(peer))}`;
+}

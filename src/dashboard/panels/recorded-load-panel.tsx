@@ -2,7 +2,7 @@
 import { useMemo } from "preact/hooks";
 import type { LoadAnswer } from "../../client/index";
 import { formatDuration, formatRate } from "../view/formats";
-import { loadAt, mergeIntervals, type RecordedLoad } from "../view/load-history";
+import { loadAt, type RecordedLoad, toStaircase } from "../view/load-history";
 import type { Interval } from "../view/transitions";
 import { LATENCY, Plot, type Series, THROUGHPUT } from "./load-plot";
 import { Panel } from "./panel";
@@ -26,11 +26,15 @@ interface RecordedLoadProps {
 }
 
 export function RecordedLoadPanel({ answers, atMs, shown, timeZone }: RecordedLoadProps) {
-  const columns = useMemo(() => mergeIntervals(answers.map((one) => one.intervals)), [answers]);
+  const columns = useMemo(() => toStaircase(answers.map((one) => one.intervals)), [answers]);
   const plot = { columns, shown, timeZone, markedMs: atMs, current: loadAt(columns, atMs) };
   const slowest = { ...plot, unit: "of the slowest node", toText: formatDuration };
   return (
-    <Panel id="load" title="Load" note="client requests to all nodes, averaged over 5 s">
+    <Panel
+      id="load"
+      title="Load"
+      note="of all nodes, in 5 s averages: a change can show up to 5 s early or late"
+    >
       {columns.times.length === 0 ? (
         <p>No node has supplied its load for this period.</p>
       ) : (

@@ -4,7 +4,7 @@ import { type Signal, useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 import type { InspectAnswer, Transition } from "../../client/index";
-import { namedReason, nodeName } from "../live/node-names";
+import { machineTitle, namedReason, nodeName } from "../live/node-names";
 import type { DrawnChart } from "../live/page-model";
 import { activeStates, arrowTaken } from "../view/chart";
 import { formatDuration } from "../view/formats";
@@ -47,7 +47,7 @@ export function Statecharts(props: StatechartsProps) {
     <Panel
       id="chart"
       title="Statecharts"
-      note={`${name} on node ${nodeId === null ? "?" : nodeName(nodeId)}: ${state}`}
+      note={`${machineTitle(name)} on node ${nodeId === null ? "?" : nodeName(nodeId)}: ${state}`}
       tools={<Choice label="Node" options={options} chosen={nodeId ?? 0} onChoose={onChooseNode} />}
     >
       {children}
@@ -136,7 +136,7 @@ function MachineList({ chosen, machines }: Pick<StatechartsProps, "chosen" | "ma
             chosen.value = machine.machine;
           }}
         >
-          <span class="machine-name">{machine.machine}</span>
+          <span class="machine-name">{machineTitle(machine.machine)}</span>
           <span class="machine-since">{formatDuration(machine.in_state_ms)}</span>
           <span class="machine-state">{machine.state}</span>
           <span class="machine-detail">{formatContext(machine)}</span>

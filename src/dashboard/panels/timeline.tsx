@@ -4,13 +4,16 @@ import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useCallback, useMemo, useRef } from "preact/hooks";
 import type { Transition } from "../../client/index";
-import { namedReason, nodeName } from "../live/node-names";
+import { machineTitle, namedReason, nodeName } from "../live/node-names";
 import { formatClockTime, truncate } from "../view/formats";
 import {
+  clip,
   filterByMachine,
+  formatEvent,
   formatStep,
   type Interval,
   kindOf,
+  kindTitle,
   positionInInterval,
   type RoleSpan,
   within,
@@ -31,6 +34,8 @@ interface TimelineProps {
   readonly ticks: readonly { readonly atMs: number; readonly label: string }[];
   /** A moment that the user can move. The list of transitions ends there. */
   readonly cursor?: { readonly atMs: number; readonly onMove: (atMs: number) => void };
+  /** The periods that are shaded. */
+  readonly incidents?: readonly Interval[];
   /** Default: the local time zone. */
   readonly timeZone?: string;
   /** Further controls in the panel's header. */
@@ -80,7 +85,7 @@ export function Timeline(props: TimelineProps) {
         pointedAt={pointedAt.value}
         onPoint={onPoint}
       />
-      <TimelineLegend />
+      <TimelineLegend hasIncidents={Boolean(props.incidents?.length)} />
       {list}
     </Panel>
   );
@@ -103,7 +108,7 @@ function MachineKinds({ chosen, kinds, onChoose }: MachineKindsProps) {
         <option value="">all machines</option>
         {kinds.map((kind) => (
           <option key={kind} value={kind}>
-            {kind}
+            {kindTitle(kind)}
           </option>
         ))}
       </select>
@@ -130,7 +135,7 @@ interface TimelineFigureProps extends TimelineProps {
 
 /** A lane for each node: its role as a band, every transition as a mark. */
 function TimelineFigure(props: TimelineFigureProps) {
-  const { cursor, lanes, onPoint, pointedAt, shown, ticks, transitions } = props;
+  const { cursor, incidents = [], lanes, onPoint, pointedAt, shown, ticks, transitions } = props;
   const box = useRef<HTMLDivElement>(null);
   const width = useSize(box).width || 800;
   const height = lanes.length * LANE_HEIGHT + AXIS_HEIGHT;
@@ -177,6 +182,17 @@ function TimelineFigure(props: TimelineFigureProps) {
     <div ref={box} class="timeline-box" onPointerDown={moveCursor} onPointerMove={moveCursor}>
       <svg class="timeline" viewBox={`0 0 ${width} ${height}`} style={{ height }} role="img">
         <title>{describeLanes(lanes, marked)}</title>
+        {incidents
+          .flatMap((incident) => clip(incident, shown))
+          .map(({ fromMs, toMs }) => (
+            <rect
+              key={`${fromMs}-${toMs}`}
+              class="incident-shade"
+              x={timeToX(fromMs)}
+              width={Math.max(1.5, timeToX(toMs) - timeToX(fromMs))}
+              height={height - AXIS_HEIGHT}
+            />
+          ))}
         {ticks
           .filter((_, at) => (ticks.length - 1 - at) % tickStep === 0)
           .map(({ atMs, label }) => (
@@ -287,7 +303,7 @@ function Mark({ isPointedAt, onPoint, transition, x }: MarkProps) {
 }
 
 /** The legend of the shapes. */
-function TimelineLegend() {
+function TimelineLegend({ hasIncidents }: { hasIncidents: boolean }) {
   return (
     <ul class="legend" aria-hidden="true">
       {Object.entries(SHAPES).map(([kind, shape]) => (
@@ -295,9 +311,17 @@ function TimelineLegend() {
           <svg viewBox="-7 -7 14 14" aria-hidden="true">
             <path class="mark-at" data-kind={kind} d={shape} />
           </svg>
-          {kind}
+          {kindTitle(kind)}
         </li>
       ))}
+      {hasIncidents && (
+        <li>
+          <svg viewBox="0 0 14 14" aria-hidden="true">
+            <rect class="incident-shade" width="14" height="14" />
+          </svg>
+          incident
+        </li>
+      )}
     </ul>
   );
 }
@@ -331,9 +355,9 @@ function TransitionList({ onPoint, pointedAt, timeZone, transitions }: Transitio
           >
             <time class="mono">{formatClockTime(one.wall_ms, timeZone)}</time>
             <span class="transition-node">node {nodeName(one.node)}</span>
-            <span class="transition-machine">{one.machine}</span>
+            <span class="transition-machine">{machineTitle(one.machine)}</span>
             <span class="transition-step">{formatStep(one)}</span>
-            <span class="transition-event mono">{one.event}</span>
+            <span class="transition-event mono">{formatEvent(one)}</span>
             <span class="transition-reason">{namedReason(one)}</span>
           </li>
         ))}

@@ -113,6 +113,44 @@ export function fillFromHistory(
 const toPoints = ({ loads, times }: LoadColumns<PlottedLoad>) =>
   loads.map((load, at) => ({ load, time: times[at] ?? 0 }));
 
-/** Returns the load of the step that contains a time, if there is one. */
-export const loadAt = <Row>({ loads, times }: LoadColumns<Row>, wallMs: number): Row | undefined =>
-  loads[times.findIndex((time) => stepAt(time * 1_000) === stepAt(wallMs))];
+/** Boundaries of intervals that are closer than this count as one. */
+const BOUNDARY_GAP_MS_MIN = 50;
+/** The nodes are read at slightly different times, which must not look like a drop at the end. */
+const READ_SPREAD_MS = 1_000;
+
+/**
+ * Merges the intervals of several nodes into a staircase that changes only where an interval begins
+ * or ends. Common steps and sloped lines would show a failure before its interval had begun.
+ */
+export function toStaircase(
+  nodes: readonly (readonly LoadInterval[])[],
+): LoadColumns<RecordedLoad> {
+  const boundaries = nodes
+    .flat()
+    .flatMap(({ interval_ms, wall_ms }) => [wall_ms - interval_ms, wall_ms])
+    .sort((one, other) => one - other)
+    .filter((atMs, at, all) => atMs - (all[at - 1] ?? -Infinity) >= BOUNDARY_GAP_MS_MIN);
+  const stairs = boundaries.flatMap((fromMs, at) => {
+    const toMs = boundaries[at + 1];
+    if (toMs === undefined) return [];
+    const middleMs = (fromMs + toMs) / 2;
+    const overlaps = nodes.map((intervals) => {
+      const interval = intervals.find(
+        ({ wall_ms }, index) =>
+          wall_ms + (index === intervals.length - 1 ? READ_SPREAD_MS : 0) > middleMs,
+      );
+      const hasBegun = interval && interval.wall_ms - interval.interval_ms <= middleMs;
+      return hasBegun ? [{ interval, ms: toMs - fromMs }] : [];
+    });
+    const load = loadOfStep(overlaps);
+    return [fromMs, toMs - 1].map((atMs) => ({ load, time: atMs / 1_000 }));
+  });
+  return { times: stairs.map(({ time }) => time), loads: stairs.map(({ load }) => load) };
+}
+
+/** Returns the load of a staircase at a time. Its last stair extends for one step. */
+export function loadAt<Row>({ loads, times }: LoadColumns<Row>, wallMs: number): Row | undefined {
+  const at = times.findLastIndex((time) => time <= wallMs / 1_000);
+  const hasEnded = wallMs > (times.at(-1) ?? 0) * 1_000 + STEP_MS;
+  return hasEnded ? undefined : loads[at];
+}

@@ -42,8 +42,21 @@ export const filterByMachine = (
     : transitions.filter((one) => one.machine === machine || kindOf(one.machine) === machine);
 
 /** Formats a transition as `follower.awaiting → preCandidate`. */
-export const formatStep = ({ from, to }: Transition): string =>
-  from === null ? `start → ${to}` : to === null ? `${from} → end` : `${from} → ${to}`;
+export function formatStep({ event, from, to }: Transition): string {
+  if (from !== to) return `${from ?? "start"} → ${to ?? "end"}`;
+  // `process` and `commits` have only this state, and record events such as `paused`.
+  return to === "running" ? event : `still ${to}`;
+}
+
+/** Spells out the name of a timer, as in `after election timeout`. */
+export function formatEvent({ event }: Transition): string {
+  if (event === "after failoverTurn") return "after its wait to campaign";
+  if (!event.startsWith("after ")) return event;
+  return event.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
+}
+
+/** The title of a kind of machine. */
+export const kindTitle = (kind: string): string => (kind === "acceptance" ? "incoming link" : kind);
 
 /** An inclusive range of wall clock time. */
 export interface Interval {
@@ -93,7 +106,13 @@ export function roleSpans(
     const next = changes[at + 1];
     const toMs = next?.wall_ms ?? shown.toMs;
     if (change.machine !== "raft" || change.to === null) return [];
-    const span = { fromMs: change.wall_ms, toMs, role: parseRole(change.to), term: change.term };
+    const span: RoleSpan = {
+      fromMs: change.wall_ms,
+      toMs,
+      role: parseRole(change.to),
+      term: change.term,
+      ...(change.to === "preCandidate" && { label: "pre-candidate" }),
+    };
     const hasCrashed = next?.machine === "recovery" && next.from === null;
     const mayEndInOutage = next === undefined || hasCrashed || span.role === "leader";
     const lastAlive = hasCrashed ? transitions[transitions.indexOf(next) - 1] : undefined;
@@ -129,7 +148,7 @@ function findRoleChanges(
 
 const split = (span: RoleSpan, atMs: number, role: RoleSpan["role"]): RoleSpan[] => [
   { ...span, toMs: atMs },
-  { ...span, fromMs: atMs, role },
+  { fromMs: atMs, toMs: span.toMs, role, term: span.term },
 ];
 
 /** Returns the start of the outage that lasted until the end of `span`, or else that end. */
@@ -165,7 +184,10 @@ function mergeAdjacent(spans: readonly RoleSpan[]): readonly RoleSpan[] {
   for (const span of spans) {
     const before = merged.at(-1);
     const continues =
-      before?.role === span.role && before.term === span.term && before.toMs === span.fromMs;
+      before?.role === span.role &&
+      before.label === span.label &&
+      before.term === span.term &&
+      before.toMs === span.fromMs;
     if (continues) merged[merged.length - 1] = { ...before, toMs: span.toMs };
     else merged.push(span);
   }

@@ -9,7 +9,7 @@ import {
   type RoleSpan,
   roleSpans,
 } from "../../dashboard/view/transitions";
-import { FLAPPING, pausedMs } from "../../model/conditions";
+import { FLAPPING, pausedMs, replacedId } from "../../model/conditions";
 import type { NodeRecords } from "../data";
 import { isExit, isStart, type Run, splitRuns } from "../runs";
 
@@ -21,6 +21,43 @@ export interface NodeHistory {
   /** They cover the whole window. */
   readonly spans: readonly RoleSpan[];
 }
+
+const PRESUMED_LEADER = "leader, according to its peers";
+const NOT_JOINED = "not a member yet";
+const REPLACED = "replaced";
+
+/** Adds the replaced members whose records were lost with their disks. Sorted by ID. */
+export function withFormerMembers(
+  nodes: readonly NodeRecords[],
+  all: readonly Transition[],
+): readonly NodeRecords[] {
+  const byId = new Map(nodes.map((records) => [records.id, records]));
+  // Newest first, so that a name passes along a chain of replacements.
+  for (const one of all.toReversed()) {
+    const id = replacedId(one);
+    if (id === null || byId.has(id)) continue;
+    const name = byId.get(Number(one.machine.split("/")[1]))?.name ?? null;
+    byId.set(id, { ...NO_RECORDS, id, name });
+  }
+  return [...byId.values()].sort((a, b) => a.id - b.id);
+}
+
+const NO_RECORDS: Omit<NodeRecords, "id" | "name"> = {
+  address: null,
+  version: null,
+  responded: false,
+  failure: null,
+  directories: [],
+  clock: null,
+  transitions: [],
+  status: null,
+  why: null,
+  live: null,
+  machines: null,
+  load: null,
+  settings: null,
+  omissions: [],
+};
 
 /** `all` are the transitions of all nodes, oldest first. */
 export function nodeHistory(
@@ -42,15 +79,44 @@ export function nodeHistory(
   });
   const as = (role: RoleSpan["role"], label: string) => (interval: Interval) =>
     clip({ ...interval, role, label, term: 0 }, window);
+  const replacements = all.filter((one) => replacedId(one) !== null);
+  const joinedMs = replacements.find(({ machine }) => machine === `member/${id}`)?.wall_ms;
+  const replacedMs = replacements.find((one) => replacedId(one) === id)?.wall_ms;
   // Each layer covers those before it.
   const layers = [
     ...as("unknown", "no records")(window),
+    ...as("unknown", NOT_JOINED)({ fromMs: window.fromMs, toMs: joinedMs ?? window.fromMs }),
+    ...presumedTenures(id, others).flatMap((span) => clip(span, window)),
     ...unreachable.flatMap(as("lost", "unreachable")),
     ...roleSpans(transitions, [], recorded, { others, state: live?.state ?? null }),
     ...pauses.flatMap(as("lost", "paused")),
     ...stops.flatMap(as("lost", "stopped")),
+    ...as("unknown", REPLACED)({ fromMs: replacedMs ?? window.toMs, toMs: window.toMs }),
   ];
   return { records, runs: splitRuns(transitions), spans: layers.reduce(cover, []) };
+}
+
+/** The periods in which another node followed this one, with one span for those that overlap. */
+function presumedTenures(id: number, others: readonly Transition[]): readonly RoleSpan[] {
+  const runs = [...new Set(others.map(({ node }) => node))].flatMap((peer) =>
+    splitRuns(others.filter(({ node }) => node === peer)),
+  );
+  const followed = runs.flatMap((run) =>
+    run
+      .filter(({ machine }) => machine === "raft")
+      .flatMap(({ reason, term, to, wall_ms }, at, changes): RoleSpan[] => {
+        if (to !== "follower.leased" || !reason.startsWith(`node ${id} is the leader`)) return [];
+        const toMs = (changes[at + 1] ?? run.at(-1))?.wall_ms ?? wall_ms;
+        return [{ fromMs: wall_ms, toMs, role: "leader", term, label: PRESUMED_LEADER }];
+      }),
+  );
+  const tenures: RoleSpan[] = [];
+  for (const span of followed.sort((a, b) => a.fromMs - b.fromMs)) {
+    const last = tenures.at(-1);
+    if (last?.term !== span.term || last.toMs < span.fromMs) tenures.push(span);
+    else tenures[tenures.length - 1] = { ...last, toMs: Math.max(last.toMs, span.toMs) };
+  }
+  return tenures;
 }
 
 /** A node that is gone kept its last role until its peers lost it, if they recorded that. */
@@ -93,6 +159,18 @@ function unreachablePeriods(id: number, others: readonly Transition[], endMs: nu
 
 export const spanAt = ({ spans }: NodeHistory, atMs: number): RoleSpan | undefined =>
   spans.findLast(({ fromMs }) => fromMs <= atMs);
+
+/** Whether the node's own records describe it at this moment. */
+export function isRecorded(history: NodeHistory, atMs: number): boolean {
+  const { label, role = "unknown" } = spanAt(history, atMs) ?? {};
+  return role !== "lost" && role !== "unknown" && label !== PRESUMED_LEADER;
+}
+
+/** False before a node has replaced a member, and after it has been replaced. */
+export function isMember(history: NodeHistory, atMs: number): boolean {
+  const label = spanAt(history, atMs)?.label;
+  return label !== NOT_JOINED && label !== REPLACED;
+}
 
 /** The node's transitions up to a moment, in the run that had started by then. */
 export const transitionsUntil = (history: NodeHistory, atMs: number): readonly Transition[] =>
@@ -137,7 +215,8 @@ export function machinesAt(history: NodeHistory, atMs: number): readonly Machine
 /** Describes a node at a moment for the cluster's figure. */
 export function nodeAt(history: NodeHistory, atMs: number): NodeView {
   const { address, id, name } = history.records;
-  const role = spanAt(history, atMs)?.role ?? "unknown";
+  const span = spanAt(history, atMs);
+  const role = span?.role ?? "unknown";
   const raft = machinesAt(history, atMs).find(({ machine }) => machine === "raft");
   return {
     id,
@@ -146,7 +225,10 @@ export function nodeAt(history: NodeHistory, atMs: number): NodeView {
     connectivity: role === "lost" ? "lost" : "live",
     role: role === "lost" ? "unknown" : role === "deposed" ? "leader" : role,
     state: role === "unknown" ? null : (raft?.state ?? null),
-    term: transitionsUntil(history, atMs).at(-1)?.term ?? null,
+    term:
+      span?.label === PRESUMED_LEADER
+        ? span.term
+        : (transitionsUntil(history, atMs).at(-1)?.term ?? null),
     // The transitions do not say who was a learner.
     voter: true,
     isHealthy: role !== "lost",

@@ -1,4 +1,5 @@
 /** Chooses the intervals of time that a report's page shows, and formats times in UTC. */
+import type { SlowRequest, Transition } from "../../client/index";
 import { formatClockTime } from "../../dashboard/view/formats";
 import type { Interval } from "../../dashboard/view/transitions";
 import type { ReportData } from "../data";
@@ -44,6 +45,54 @@ export function incidentInterval(
     fromMs: Math.max(window.fromMs, from_ms),
     toMs: Math.min(window.toMs, Math.max(window.fromMs, to_ms ?? from_ms, ...ends)),
   };
+}
+
+/** Extends an interval until the disks have recovered, which a node records with a delay. */
+export function withRecovery(interval: Interval, transitions: readonly Transition[]): Interval {
+  const disks = transitions.filter(({ machine }) => machine === "disk");
+  const recoveries = disks
+    .filter(({ wall_ms }) => wall_ms >= interval.fromMs && wall_ms <= interval.toMs)
+    .filter(({ to }) => to !== "ok")
+    .flatMap(
+      (fault) =>
+        disks.find(
+          ({ node, to, wall_ms }) => node === fault.node && to === "ok" && wall_ms > fault.wall_ms,
+        )?.wall_ms ?? [],
+    );
+  return { ...interval, toMs: Math.max(interval.toMs, ...recoveries) };
+}
+
+/** Nodes record a fault only after a timeout, so the start of an incident looks healthy. */
+const EVIDENCE_SHARE = 2 / 3;
+
+/** Returns a moment at which the records show an incident. */
+export function evidenceMs(
+  incident: Incident,
+  window: Interval,
+  transitions: readonly Transition[],
+): number {
+  const { fromMs, toMs } = incidentInterval(incident, window);
+  const share = incident.to_ms === null ? 1 : EVIDENCE_SHARE;
+  const firstMs = transitions.find(({ wall_ms }) => wall_ms >= fromMs)?.wall_ms ?? fromMs;
+  const latestMs = incident.to_ms === null ? window.toMs : toMs;
+  return Math.max(fromMs + share * (toMs - fromMs), Math.min(firstMs, latestMs));
+}
+
+/** Returns the slow requests of the window, and of the load interval in which the window begins. */
+export function slowRequestsOf({
+  from_ms,
+  nodes,
+  to_ms,
+}: ReportData): readonly (SlowRequest & { node: number })[] {
+  return nodes
+    .flatMap(({ id, load }) => {
+      const first = load?.intervals.find(({ wall_ms }) => wall_ms > from_ms);
+      const fromMs = Math.min(from_ms, first ? first.wall_ms - first.interval_ms : from_ms);
+      return (load?.slow_requests ?? [])
+        .filter(({ wall_ms }) => wall_ms >= fromMs && wall_ms <= to_ms)
+        .map((request) => ({ ...request, node: id }));
+    })
+    .sort((a, b) => b.wall_ms - a.wall_ms);
 }
 
 const TICKS_MAX = 8;

@@ -9,7 +9,7 @@ import { Statecharts } from "../../dashboard/panels/statecharts";
 import { Timeline } from "../../dashboard/panels/timeline";
 import { formatClockTime } from "../../dashboard/view/formats";
 import { clip, isOpen } from "../../dashboard/view/transitions";
-import { machinesAt, type NodeHistory, nodeAt, spanAt, transitionsUntil } from "./history";
+import { isMember, isRecorded, machinesAt, nodeAt, transitionsUntil } from "./history";
 import { TIME_ZONE, timeTicks } from "./intervals";
 import type { ReportModel } from "./report-model";
 
@@ -28,17 +28,12 @@ export function PastTimeline({ model }: { model: ReportModel }) {
       transitions={model.transitions}
       lanes={lanes}
       shown={shown}
+      incidents={model.incidents}
       ticks={timeTicks(shown)}
       cursor={{ atMs: model.atMs.value, onMove: (atMs) => model.moveTo(atMs) }}
       timeZone={TIME_ZONE}
     />
   );
-}
-
-/** Whether the node's own records describe it at this moment. */
-function isRecorded(history: NodeHistory, atMs: number): boolean {
-  const role = spanAt(history, atMs)?.role ?? "unknown";
-  return role !== "lost" && role !== "unknown";
 }
 
 export function PastCluster({ model }: { model: ReportModel }) {
@@ -51,12 +46,21 @@ export function PastCluster({ model }: { model: ReportModel }) {
   );
   const linkState = (from: number, to: number): LinkState | null => {
     const link = machinesById.get(from)?.find(({ machine }) => machine === `link/${to}`);
-    return link ? { flow: null, fault: isOpen(link.state) ? null : link.state } : null;
+    if (link === undefined) return null;
+    if (!isOpen(link.state)) return { flow: null, fault: link.state };
+    // A link stays open until its silence times out.
+    const isSilent = model.lostLinks.some(
+      ({ fromMs, node, peer, toMs }) =>
+        node === from && peer === to && fromMs <= atMs && atMs < toMs,
+    );
+    return { flow: null, fault: isSilent ? "silent" : null };
   };
   return (
     <Panel id="cluster" title="Cluster" note={`at ${formatClockTime(atMs, TIME_ZONE)}`}>
       <ClusterFigure
-        nodes={histories.map((history) => nodeAt(history, atMs))}
+        nodes={histories
+          .filter((history) => isMember(history, atMs))
+          .map((history) => nodeAt(history, atMs))}
         linkState={linkState}
         shownId={chosenNode.value}
         onChoose={(id) => (chosenNode.value = id)}

@@ -12,8 +12,8 @@ function findElement(id: string): HTMLElement {
 }
 
 const content = JSON.parse(findElement("content").textContent);
-learnNames(content.data.nodes);
 const model = new ReportModel(content, findElement("layout-worker").textContent);
+learnNames(model.histories.map(({ records }) => records));
 // The plots are canvases, to which the print style sheet cannot give light colours.
 addEventListener("beforeprint", () => {
   const { dataset } = document.documentElement;

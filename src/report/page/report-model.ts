@@ -6,9 +6,18 @@ import type { DrawnChart } from "../../dashboard/live/page-model";
 import { buildArrows, chartShapes, layoutInput } from "../../dashboard/view/chart";
 import { type Interval, mergeTransitions, within } from "../../dashboard/view/transitions";
 import type { PageContent } from "../page-content";
+import { findLostLinks, type LostLink } from "../story/absences";
+import { Records } from "../story/records";
 import type { Incident } from "../story/story";
-import { type NodeHistory, nodeHistory } from "./history";
-import { around, centredOn, incidentInterval, recordedWindow } from "./intervals";
+import { type NodeHistory, nodeHistory, withFormerMembers } from "./history";
+import {
+  around,
+  centredOn,
+  evidenceMs,
+  incidentInterval,
+  recordedWindow,
+  withRecovery,
+} from "./intervals";
 
 export class ReportModel {
   /** The part of the report's window that has records. */
@@ -16,6 +25,9 @@ export class ReportModel {
   readonly histories: readonly NodeHistory[];
   /** The transitions of all nodes in the window, oldest first. */
   readonly transitions: readonly Transition[];
+  /** The periods of the incidents. One that has not ended lasts until the end of the window. */
+  readonly incidents: readonly Interval[];
+  readonly lostLinks: readonly LostLink[];
   /** The interval that the timeline, the plots and the slider cover. */
   readonly shown: Signal<Interval>;
   /** The moment whose roles and states are displayed. It is always within `shown`. */
@@ -41,9 +53,15 @@ export class ReportModel {
     );
     this.window = recordedWindow(data);
     this.transitions = within(all, this.window);
-    this.histories = data.nodes.map((records) => nodeHistory(records, all, this.window));
+    this.histories = withFormerMembers(data.nodes, all).map((records) =>
+      nodeHistory(records, all, this.window),
+    );
+    this.lostLinks = findLostLinks(new Records(data));
+    this.incidents = story.incidents.map((incident) =>
+      incidentInterval({ ...incident, to_ms: incident.to_ms ?? this.window.toMs }, this.window),
+    );
     const times = story.incidents
-      .map((incident) => incidentInterval(incident, this.window))
+      .map((incident) => withRecovery(incidentInterval(incident, this.window), this.transitions))
       .flatMap(({ fromMs, toMs }) => [fromMs, toMs]);
     const incidents = { fromMs: Math.min(...times), toMs: Math.max(...times) };
     this.shown = signal(times.length === 0 ? this.window : around(incidents, this.window));
@@ -68,12 +86,12 @@ export class ReportModel {
     this.shown.value = centredOn(this.atMs.value, factor * (toMs - fromMs), this.window);
   }
 
-  /** Shows an incident with some margin, and moves to its start. */
+  /** Shows an incident with some margin, and moves to a moment at which the records show it. */
   focus(incident: Incident): void {
-    const interval = incidentInterval(incident, this.window);
+    const interval = withRecovery(incidentInterval(incident, this.window), this.transitions);
     batch(() => {
       this.shown.value = around(interval, this.window);
-      this.moveTo(interval.fromMs);
+      this.moveTo(evidenceMs(incident, this.window, this.transitions));
     });
   }
 

@@ -64,7 +64,8 @@ function StoryPanel({ model }: { model: ReportModel }) {
           {story.incidents.map((incident) => (
             <li key={`${incident.title}-${incident.from_ms}`}>
               <button type="button" onClick={() => model.focus(incident)}>
-                Go to {formatClockTime(incident.from_ms, TIME_ZONE).slice(0, 8)}: {incident.title}
+                Go to the incident of {formatClockTime(incident.from_ms, TIME_ZONE).slice(0, 8)}:{" "}
+                {incident.title}
               </button>
               {/* The story describes only the most serious incidents. */}
               {!story.sentences.includes(incident.text) && <p>{incident.text}</p>}

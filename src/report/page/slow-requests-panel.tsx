@@ -3,30 +3,38 @@ import { nodeName } from "../../dashboard/live/node-names";
 import { Panel } from "../../dashboard/panels/panel";
 import { Table } from "../../dashboard/panels/table";
 import { formatClockTime, formatCount, formatDuration } from "../../dashboard/view/formats";
-import { TIME_ZONE } from "./intervals";
+import { SLOW_REQUEST_MS } from "../../model/limits";
+import { slowRequestsOf, TIME_ZONE } from "./intervals";
 import type { ReportModel } from "./report-model";
 
 const PHASES = [
   ["total_ms", "Total"],
   ["queue_ms", "Queue"],
-  ["sync_ms", "Disk"],
-  ["replication_ms", "Quorum"],
+  ["sync_ms", "Own disk"],
+  ["replication_ms", "Followers"],
   ["apply_ms", "Apply"],
   ["leader_ms", "Leader"],
 ] as const;
-const HEADINGS = ["Ended", "Node", "Requests", ...PHASES.map(([, title]) => title), "Result"];
+const HEADINGS = [
+  "Ended",
+  "Node",
+  "Requests",
+  ...PHASES.map(([, title]) => title),
+  "Result of the slowest",
+];
 
 export function SlowRequestsPanel({ model }: { model: ReportModel }) {
-  const { from_ms, nodes, to_ms } = model.content.data;
-  if (nodes.every(({ load }) => load === null)) return null;
-  const requests = nodes
-    .flatMap(({ id, load }) => load?.slow_requests.map((one) => ({ ...one, node: id })) ?? [])
-    .filter(({ wall_ms }) => wall_ms >= from_ms && wall_ms <= to_ms)
-    .sort((a, b) => b.wall_ms - a.wall_ms);
+  const { data } = model.content;
+  if (data.nodes.every(({ load }) => load === null)) return null;
+  const requests = slowRequestsOf(data);
+  const threshold = formatDuration(SLOW_REQUEST_MS);
+  const note = `${threshold} or longer: the slowest of each group, and what it waited for`;
   return (
-    <Panel id="slow" title="Slow requests" note="the slowest of each group, and what it waited for">
+    <Panel id="slow" title="Slow requests" note={note}>
       {requests.length === 0 ? (
-        <p class="empty">The nodes that responded have no record of a slow request.</p>
+        <p class="empty">
+          The nodes that responded have no record of a request that took {threshold} or longer.
+        </p>
       ) : (
         <Table label="Slow requests, newest first" headings={HEADINGS} numbers={PHASES.length + 2}>
           {requests.map((request) => (
@@ -46,6 +54,12 @@ export function SlowRequestsPanel({ model }: { model: ReportModel }) {
             </tr>
           ))}
         </Table>
+      )}
+      {requests.length > 0 && (
+        <p class="aside">
+          “Followers” is the wait for a quorum, which includes the network and the followers’ disks.
+          The Disk plot shows the slowest disk. “Leader” is the wait for a write that was forwarded.
+        </p>
       )}
     </Panel>
   );

@@ -45,7 +45,10 @@ export function TimeControl({ model }: { model: ReportModel }) {
         <button type="button" aria-label="Show more time" onClick={() => model.zoom(ZOOM_FACTOR)}>
           −
         </button>
-        <span class="time-length">{formatDuration(toMs - fromMs)}</span>
+        <span class="time-length">
+          {formatDuration(toMs - fromMs)} of{" "}
+          {formatDuration(model.window.toMs - model.window.fromMs)}
+        </span>
         <button
           type="button"
           aria-label="Show less time"

@@ -94,7 +94,9 @@ test.skipIf(!hasBrowser)(
             .last()
             .click();
           const moment = await page.locator(".moment").getAttribute("datetime");
-          expect(Date.parse(moment ?? "")).toBe(Math.round(story.incidents.at(-1)?.from_ms ?? 0));
+          expect(Date.parse(moment ?? "")).toBeGreaterThan(story.incidents.at(-1)?.from_ms ?? NaN);
+          expect(await roleOf(page, leader)).toBe("lost");
+          expect(await page.locator(".timeline .incident-shade").count()).toBeGreaterThan(0);
           expect([consoleErrors, [...hosts].filter(Boolean)]).toEqual([[], []]);
 
           // The policy must block the request, although the node would respond to it.

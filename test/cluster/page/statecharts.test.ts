@@ -16,8 +16,8 @@ const shotsDirectory = process.env.BALSA_CHART_SCREENSHOTS;
 const MACHINES = {
   enrollment: "member.active",
   replicator: "probe",
-  link: "open",
-  acceptance: "open",
+  "link to": "open",
+  "link from": "open",
   compaction: "idle",
   raft: "leader.serving",
 } as const;

@@ -5,6 +5,7 @@ import {
   HISTORY_MS,
   loadAt,
   mergeIntervals,
+  toStaircase,
   withAnswer,
 } from "../../../src/dashboard/view/load-history";
 
@@ -26,8 +27,20 @@ test("adds the rates of nodes whose intervals are not aligned, and takes the slo
   ]);
   expect(merged.times).toEqual([2.5, 7.5]);
   expect(rates(merged)).toEqual([110, 70]);
-  expect(loadAt(merged, 9_999)).toMatchObject({ writeP99Ms: 9, failedPerSecond: 2 });
-  expect(loadAt(merged, 10_000)).toBeUndefined();
+  expect(merged.loads[1]).toMatchObject({ writeP99Ms: 9, failedPerSecond: 2 });
+});
+
+test("a staircase shows failures only within the intervals that counted them", () => {
+  const failing = { total: 10, failed: 10 };
+  const stairs = toStaircase([
+    [interval(7_000), interval(12_000, failing), interval(17_001)],
+    [interval(8_000), interval(13_000, failing), interval(30_000)],
+  ]);
+  const times = [1_000, 6_999, 7_000, 8_000, 12_500, 13_000, 20_000, 30_000, 36_000];
+  const failures = times.map((atMs) => loadAt(stairs, atMs)?.failedPerSecond);
+  expect(failures).toEqual([undefined, 0, 2, 4, 2, 0, null, 0, undefined]);
+  const readLater = toStaircase([[interval(5_000, failing)], [interval(5_300, failing)]]);
+  expect(loadAt(readLater, 5_200)?.failedPerSecond).toBe(4);
 });
 
 test("a time without records is a gap, and an idle time is zero", () => {

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import {
   filterByMachine,
+  formatEvent,
   formatStep,
   MERGED_MAX,
   mergeTransitions,
@@ -48,4 +49,15 @@ test("names the start and the end of a machine", () => {
   expect(formatStep(moved(1, 1))).toBe("follower.awaiting → preCandidate");
   expect(formatStep(moved(1, 1, { from: null, to: "open" }))).toBe("start → open");
   expect(formatStep(moved(1, 1, { from: "open", to: null }))).toBe("open → end");
+});
+
+test("spells out timers and transitions that keep their state", () => {
+  const kept = (state: string) => moved(1, 1, { from: state, to: state, event: "resumed" });
+  expect([kept("running"), kept("backoff")].map(formatStep)).toEqual(["resumed", "still backoff"]);
+  const events = ["after electionTimeout", "after failoverTurn", "AppendEntries"];
+  expect(events.map((event) => formatEvent(moved(1, 1, { event })))).toEqual([
+    "after election timeout",
+    "after its wait to campaign",
+    "AppendEntries",
+  ]);
 });
