@@ -64,7 +64,7 @@ function StoryPanel({ model }: { model: ReportModel }) {
           {story.incidents.map((incident) => (
             <li key={`${incident.title}-${incident.from_ms}`}>
               <button type="button" onClick={() => model.focus(incident)}>
-                Go to the incident of {formatClockTime(incident.from_ms, TIME_ZONE).slice(0, 8)}:{" "}
+                Go to incident at {formatClockTime(incident.from_ms, TIME_ZONE).slice(0, 8)}:{" "}
                 {incident.title}
               </button>
               {/* The story describes only the most serious incidents. */}
