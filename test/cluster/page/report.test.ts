@@ -87,6 +87,8 @@ test.skipIf(!hasBrowser)(
           await rewindToLeader(page, leader);
           expect(await roleOf(page, successor)).toBe("follower");
           await waitForElement(page, '.state[data-lit="true"][data-state="follower"]');
+          // Stepping back can shift the slider's range to before the election.
+          await page.getByRole("button", { name: "All", exact: true }).click();
           await page.getByRole("slider").press("End");
           expect(await roleOf(page, successor)).toBe("leader");
           await page
