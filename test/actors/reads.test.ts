@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { defaultLimits, type NodeLimits } from "../../src/actors/limits";
 import { Reads } from "../../src/actors/requests/reads";
-import { type LogIndex, logIndex } from "../../src/model/types";
+import { type LogIndex, logIndex, type NodeId } from "../../src/model/types";
 import { describeResult, LEADER, OTHER, waitingWorld } from "./waiting-world";
 
 const TICK_MS = 10;
@@ -82,6 +82,49 @@ describe("reads on a leader", () => {
     expect(ends).toEqual([logIndex(3), logIndex(3)]);
     apply(9);
     expect(ends).toEqual([logIndex(3), logIndex(3), logIndex(5)]);
+  });
+});
+
+describe("a full batch of reads", () => {
+  /** Two reads make a full batch. `arrive` submits the reads of one turn. */
+  function batching(route: "here" | NodeId) {
+    const queue = reading({ fullRoundReads: 2 });
+    queue.world.route = route;
+    const arrive = (count: number) => {
+      for (let read = 0; read < count; read++) queue.submitRead();
+      queue.world.clock.settle();
+    };
+    return { ...queue, arrive };
+  }
+
+  test("overlaps one other round, and is confirmed only by its own", () => {
+    const { apply, arrive, ends, reads, rounds, world } = batching("here");
+    apply(9);
+    for (const count of [2, 3, 4]) arrive(count);
+    expect(rounds).toEqual([1, 2]);
+    reads.onConfirmed(1, logIndex(5));
+    expect(ends).toEqual([5, 5].map(logIndex));
+    reads.onConfirmed(2, logIndex(6));
+    expect(ends).toEqual([5, 5, 6, 6, 6].map(logIndex));
+    world.clock.settle();
+    expect(rounds).toEqual([1, 2, 3]);
+  });
+
+  test("is not formed by reads of separate turns", () => {
+    const { arrive, rounds } = batching("here");
+    for (const count of [1, 1, 1, 1]) arrive(count);
+    expect(rounds).toEqual([1]);
+  });
+
+  test("is retried on a new leader, as is the round before it", () => {
+    const { arrive, confirm, ends, reads, world } = batching(LEADER);
+    for (const count of [2, 2]) arrive(count);
+    world.route = OTHER;
+    reads.onRoleChanged();
+    world.clock.settle();
+    expect(world.sentRequests.map(({ to }) => to)).toEqual([LEADER, LEADER, OTHER]);
+    confirm(0);
+    expect(ends).toEqual(Array(4).fill(0));
   });
 });
 

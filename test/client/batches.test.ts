@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { defaultReadLimits } from "../../src/actors/requests/reads";
 import { type ClientOptions, createClient, JsonText } from "../../src/client";
 import { BATCH_OPERATIONS_MAX, BATCH_RECHECK_MS } from "../../src/client/model/limits";
 import { noLeader } from "../../src/model/errors";
@@ -69,6 +70,21 @@ describe("gathering", () => {
       { item: null, staleness_ms: expect.any(Number) },
     ]);
     expect(routes()).toEqual(Array(3).fill("a POST /v1/batch"));
+  });
+
+  test("splits many reads in two only if they closely follow others", async () => {
+    const { all, client, network, routes } = setUp();
+    const requestsOf = async (count: number, call = (key: string) => client.get(key)) => {
+      await all(Array.from({ length: count }, (_, at) => call(`key-${at}`)));
+      return routes().length;
+    };
+    const full = defaultReadLimits.fullRoundReads;
+    expect(await requestsOf(2 * full)).toBe(1);
+    expect(await requestsOf(2 * full)).toBe(2);
+    expect(await requestsOf(2 * full - 1)).toBe(1);
+    expect(await requestsOf(2 * full, (key) => client.set(key, 1))).toBe(1);
+    network.stop(10);
+    expect(await requestsOf(2 * full)).toBe(1);
   });
 
   test("a busy client gathers until the end of the turn", async () => {

@@ -28,6 +28,8 @@ export const defaultReadLimits = {
   readIndexTimeoutMs: 500,
   /** How long a leader waits for the fastest majority before it sends a round to all peers. */
   readRoundWidenMs: 3,
+  /** This many reads that arrive in one turn are worth a round of their own: see `#isRoundDue`. */
+  fullRoundReads: 24,
 };
 export type ReadLimits = Readonly<typeof defaultReadLimits>;
 
@@ -43,14 +45,16 @@ export interface ReadRequest extends QueuedRequest<LogIndex> {
 
 /** How far the timeout of a request for a read index grows, as a multiple of the first one. */
 const BACKOFF_FACTOR_MAX = 8;
+const ROUNDS_IN_FLIGHT_MAX = 2;
 
 /** The reads that one response will confirm. */
 interface Round {
-  readonly read: number;
   /** The node that must confirm the round: this node or the presumed leader. */
   readonly target: "here" | NodeId;
   readonly reads: ReadonlySet<Pending<ReadRequest>>;
   readonly stages: Stages;
+  /** Null unless this node leads. */
+  readonly widenTimer: unknown;
 }
 
 /** Who has the reads in flight. It is taken only while the queue is full, once per turn. */
@@ -73,14 +77,14 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
   /** Holds the memory of large responses until they are sent. Slow readers never delay writes. */
   readonly responses: Admission;
   readonly #options: ReadsOptions;
-  /** Only one round is in flight at a time, so rounds grow with the load. */
-  #round: Round | null = null;
+  /** The rounds in flight, by number. */
+  readonly #rounds = new Map<number, Round>();
+  /** The reads that were left waiting by the last flush. */
+  #heldBack = 0;
   /** Reads that wait for this node to apply a committed index. They are served in this order. */
   readonly #confirmed = new Map<Pending<ReadRequest>, LogIndex>();
   #lastRead = 0;
   #census: Census | null = null;
-  /** Runs while a round of this leader is in flight. */
-  #widenTimer: unknown = null;
   /** How long the last request for a read index took. */
   #lastWait: { readonly leader: NodeId; readonly ms: number } | null = null;
 
@@ -147,21 +151,21 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
   override stop(): void {
     super.stop();
     this.responses.stop();
-    this.#cancelWidenTimer();
+    for (const read of this.#rounds.keys()) this.#endRound(read);
   }
 
-  /** Retries the current round on a new leader, because the former one may never respond. */
+  /** Retries the rounds in flight on a new leader, because the former one may never respond. */
   override onRoleChanged(): void {
     const route = this.parts.route();
-    const target = this.#round?.target ?? "here";
-    if (this.#round !== null && target !== "here" && route !== null && route !== target) {
-      this.onDeclined(this.#round.read);
+    for (const [read, { target }] of this.#rounds) {
+      if (target !== "here" && route !== null && route !== target) this.onDeclined(read);
     }
     this.flushSoon();
   }
 
   onConfirmed(read: number, readIndex: LogIndex): void {
-    if (this.#round?.read === read) this.#round.stages.confirmedMs = this.parts.clock.nowMs();
+    const round = this.#rounds.get(read);
+    if (round !== undefined) round.stages.confirmedMs = this.parts.clock.nowMs();
     const isApplied = readIndex <= this.#readableIndex;
     for (const pending of this.#endRound(read)) {
       if (isApplied || this.#canReadAhead(pending, readIndex)) this.settle(pending, readIndex);
@@ -205,9 +209,9 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
     if (!this.#isRoundDue()) return;
     const { clock, host, limits } = this.#options;
     const widen = () => host.step({ type: "readRound.overdue" });
-    this.#widenTimer = clock.setTimeout(widen, limits.readRoundWidenMs);
+    const widenTimer = clock.setTimeout(widen, limits.readRoundWidenMs);
     // The machine eventually calls `onConfirmed` or `onDeclined` for this round.
-    host.step({ type: "client.readRequested", read: this.#beginRound("here") });
+    host.step({ type: "client.readRequested", read: this.#beginRound("here", widenTimer) });
   }
 
   /** Requests one read index for all waiting reads. */
@@ -223,7 +227,7 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
     };
     const timeoutMs = this.#timeoutMsFor(leader);
     const isSent = this.parts.requests.send(leader, { type: "readIndex" }, { timeoutMs, end });
-    if (isSent) this.#beginRound(leader);
+    if (isSent) this.#beginRound(leader, null);
     else this.retryLater();
   }
 
@@ -242,9 +246,17 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
     this.#confirmed.delete(pending);
   }
 
-  /** Unlike batches of writes, rounds never overlap, however long one takes. */
+  /**
+   * Reads wait for the round in flight, however long it takes, so rounds grow with the load. A
+   * large batch waits for neither that round nor other callers. A client can thus process the
+   * results of one batch while this node serves its next one.
+   */
   #isRoundDue(): boolean {
-    return this.#round === null && this.batcher.isDue(this.inFlight, false);
+    const isFull = this.waiting.size - this.#heldBack >= this.#options.limits.fullRoundReads;
+    this.#heldBack = this.waiting.size;
+    if (!isFull) return this.#rounds.size === 0 && this.batcher.isDue(this.inFlight, false);
+    this.batcher.reset();
+    return this.#rounds.size < ROUNDS_IN_FLIGHT_MAX;
   }
 
   /** Twice the last wait, because a follower may be much farther away than the leader's quorum. */
@@ -255,26 +267,22 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
     return Math.min(timeoutMs, BACKOFF_FACTOR_MAX * readIndexTimeoutMs);
   }
 
-  #beginRound(target: "here" | NodeId): number {
+  #beginRound(target: "here" | NodeId, widenTimer: unknown): number {
     const read = ++this.#lastRead;
     const stages = sentAt(this.parts.clock.nowMs());
-    this.#round = { read, target, reads: this.takeAll(), stages };
-    for (const pending of this.#round.reads) pending.stages = stages;
+    const reads = this.takeAll();
+    this.#heldBack = 0;
+    this.#rounds.set(read, { target, reads, stages, widenTimer });
+    for (const pending of reads) pending.stages = stages;
     return read;
   }
 
   /** Returns the round's reads, or none if the round was already abandoned. */
   #endRound(read: number): Iterable<Pending<ReadRequest>> {
-    if (this.#round?.read !== read) return [];
-    const { reads } = this.#round;
-    this.#round = null;
-    this.#cancelWidenTimer();
-    return reads;
-  }
-
-  #cancelWidenTimer(): void {
-    if (this.#widenTimer === null) return;
-    this.parts.clock.clearTimeout(this.#widenTimer);
-    this.#widenTimer = null;
+    const round = this.#rounds.get(read);
+    if (round === undefined) return [];
+    this.#rounds.delete(read);
+    if (round.widenTimer !== null) this.parts.clock.clearTimeout(round.widenTimer);
+    return round.reads;
   }
 }

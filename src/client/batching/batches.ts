@@ -21,6 +21,10 @@ import {
 
 /** The characters that a line needs for its braces and its timeout. */
 const LINE_OVERHEAD = 24;
+/** A node confirms a batch of this many reads without waiting for others: see `fullRoundReads`. */
+const FULL_READS = 24;
+/** If such batches are further apart, the client is idle or mostly waits for the network. */
+const SPLIT_INTERVAL_MS_MAX = 10;
 
 interface QueuedEntry extends BatchEntry {
   readonly queued: QueuedAttempt;
@@ -28,6 +32,7 @@ interface QueuedEntry extends BatchEntry {
 
 export class Batches {
   private readonly queue: AttemptQueue;
+  private readsSentAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     private readonly attempts: Attempts,
@@ -59,6 +64,7 @@ export class Batches {
   private sendNext(lane: Lane): void {
     const { queue } = this;
     const entries: QueuedEntry[] = [];
+    const operationsMax = this.operationsMaxOf(lane);
     let length = 0;
     let takesMore = false;
     for (let queued = queue.peek(lane); queued !== undefined; queued = queue.peek(lane)) {
@@ -83,9 +89,23 @@ export class Batches {
       length += fields.length + LINE_OVERHEAD;
       if (first !== undefined && length > BATCH_LENGTH_MAX) break;
       queue.take(lane, queued);
-      if (entries.push({ attempt, fields, queued }) === BATCH_OPERATIONS_MAX) break;
+      if (entries.push({ attempt, fields, queued }) === operationsMax) break;
     }
     this.sendBatch(lane, entries);
+  }
+
+  /**
+   * Callers that read in a loop would all share one request, so that the client and the node take
+   * turns being idle. With two halves in flight, both work at once. Writes gain nothing from this,
+   * because each half would need its own sync on every node.
+   */
+  private operationsMaxOf({ name, requests, size }: Lane): number {
+    if (name !== "linearizable" || size < FULL_READS) return BATCH_OPERATIONS_MAX;
+    const nowMs = this.attempts.runtime.nowMs();
+    const isBusy = nowMs - this.readsSentAtMs < SPLIT_INTERVAL_MS_MAX;
+    this.readsSentAtMs = nowMs;
+    if (!isBusy || requests > 0 || size < 2 * FULL_READS) return BATCH_OPERATIONS_MAX;
+    return Math.min(Math.ceil(size / 2), BATCH_OPERATIONS_MAX);
   }
 
   private startsBatch(lane: Lane, { attempt, mayShare }: QueuedAttempt, endpoint: string): boolean {
