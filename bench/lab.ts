@@ -1,183 +1,133 @@
-/** The environment of a scenario. It manages measurements, peers and data folders. */
+/** One pass of one scenario: its processes, their data, and the order of its measurements. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { BenchFlags } from "./flags";
-import type { Load } from "./load/load";
-import type { Measurement, PeerName } from "./measurement";
-import { startableBalsa } from "./peers/balsa";
-import { startableEtcd } from "./peers/etcd";
-import { startableFloor } from "./peers/floor";
-import type { HttpCluster } from "./peers/http-cluster";
-import type { DrivenReport, Peer, PeerOptions } from "./peers/peer";
-import { Redis } from "./peers/redis";
+import { ClientProgram, type ProgramName } from "./load/client-program";
+import type { ClientChoice, LoadReport } from "./load/protocol";
+import type { Peer } from "./peers/peer";
+import { readCpuSeconds, waitUntilIdle } from "./peers/usage";
+import { type Metrics, ROUNDS, type Sample, type SystemName } from "./results";
+import { orderOfRound } from "./rounds";
 import { undisturbed } from "./standstill";
 
-/** The length and number of rounds of a run. */
-export interface RunSettings {
-  readonly rounds: number;
-  readonly isQuick: boolean;
-  /** How long one measurement takes. */
+export interface System {
+  readonly name: SystemName;
+  readonly peer: Peer;
+}
+
+/** Loads to compare on several systems. */
+export interface Comparison<Load, Compared extends System> {
+  readonly loads: readonly Load[];
+  readonly systemsOf: (load: Load) => readonly Compared[];
+  /** The length of each warm-up round of a load, on one system. */
+  readonly warmUpSeconds: (load: Load) => number;
+  /** The length of each measured round. */
   readonly seconds: number;
-  /**
-   * Duration of the warm-up load, equal for all peers. The JIT compiler needs about a minute for
-   * most of a server, and a warm-up does not disadvantage the other peers.
-   */
-  readonly warmUpSeconds: number;
+  readonly run: (system: Compared, load: Load, seconds: number) => Promise<LoadReport>;
 }
 
-const SECONDS_DEFAULT = 5;
-const QUICK_SECONDS_DEFAULT = 2;
-/** Warm-up duration as a multiple of the measurement duration. */
-const WARM_UP = 12;
-const QUICK_WARM_UP = 2;
+/** Code that one load has optimized can be deoptimized by the next, so each is warmed up twice. */
+const WARM_UP_ROUNDS = 2;
+const QUICK_SECONDS = 0.25;
+const DIGITS_KEPT = 4;
 
-export function resolveRunSettings({
-  isQuick,
-  rounds,
-  seconds,
-}: Pick<BenchFlags, "isQuick" | "rounds" | "seconds">): RunSettings {
-  const length = seconds ?? (isQuick ? QUICK_SECONDS_DEFAULT : SECONDS_DEFAULT);
-  const warmUpSeconds = length * (isQuick ? QUICK_WARM_UP : WARM_UP);
-  return { rounds, isQuick, seconds: length, warmUpSeconds };
-}
-
-export type ClusterName = Exclude<PeerName, "redis">;
-
-/** Above this share of a core, the single-threaded load generator is the bottleneck. */
-const CLIENT_SHARE_MAX = 0.9;
-
-const clusters: Readonly<Record<ClusterName, (options: PeerOptions) => HttpCluster>> = {
-  balsa: startableBalsa,
-  etcd: startableEtcd,
-  floor: startableFloor,
-};
-
-export class Lab {
-  readonly measurements: Measurement[] = [];
-  /** Unexpected failures, which make the run fail. */
+export class Lab implements AsyncDisposable {
+  readonly samples: Sample[] = [];
+  /** Failed requests and unexpected elections, which invalidate the run. */
   readonly failures: string[] = [];
-  readonly #print: (line: string) => void;
+  /** Disposed of when the pass ends. */
+  readonly resources = new AsyncDisposableStack();
+  readonly rounds: number;
   /** Holds all data and logs, on one disk. */
-  readonly #folder: string;
-  #folders = 0;
-  readonly #removeFolder = () => rmSync(this.#folder, { recursive: true, force: true });
+  readonly #folder = mkdtempSync(join(tmpdir(), "balsa-bench-"));
+  readonly #removeFolder = (): void => rmSync(this.#folder, { recursive: true, force: true });
 
   constructor(
-    readonly settings: RunSettings,
-    print: (line: string) => void,
+    /** Counts from 0. */
+    readonly pass: number,
+    readonly isQuick: boolean,
+    readonly print: (line: string) => void,
   ) {
-    this.#print = print;
-    this.#folder = mkdtempSync(join(tmpdir(), "balsa-bench-"));
+    this.rounds = isQuick ? 1 : ROUNDS;
     process.once("exit", this.#removeFolder);
   }
 
-  log(line: string): void {
-    this.#print(line);
+  /** Starts a peer on fresh data. */
+  async start<Started extends Peer>(create: (folder: string) => Started): Promise<Started> {
+    const peer = create(mkdtempSync(join(this.#folder, "peer-")));
+    this.resources.defer(() => peer.stop());
+    await peer.start();
+    return peer;
   }
 
-  record(measurement: Measurement): void {
-    this.measurements.push(measurement);
-    const { scenario, variant, peer, round, metrics } = measurement;
-    const numbers = Object.entries(metrics).map(
-      ([name, value]) => `${name} ${Number(value.toPrecision(4))}`,
-    );
-    this.#print(`${scenario} ${variant} ${peer} round ${round}: ${numbers.join(", ")}`);
+  startProgram<Name extends ProgramName>(name: Name, choice: ClientChoice): ClientProgram<Name> {
+    return this.resources.use(new ClientProgram(name, choice));
   }
 
-  /** Records a failure. It is printed now and again at the end of the run. */
-  reportFailure(line: string): void {
-    this.failures.push(line);
-    this.#print(`ERROR: ${line}`);
-  }
-
-  /** Starts peers on fresh data, runs `work`, and removes them. */
-  async withPeers(names: readonly PeerName[], work: (peers: readonly Peer[]) => Promise<void>) {
-    const peers = names.map((name) =>
-      name === "redis" ? new Redis({ folder: this.#newFolder() }) : this.#cluster(name, {}),
-    );
-    await this.#whileRunning(peers, () => work(peers));
-  }
-
-  /** Like `withPeers`, for Redis alone. */
-  async withRedis(work: (redis: Redis) => Promise<void>) {
-    const redis = new Redis({ folder: this.#newFolder() });
-    await this.#whileRunning([redis], () => work(redis));
-  }
-
-  /** Like `withPeers`, for several clusters of one product with different options. */
-  async withClusters(
-    name: ClusterName,
-    options: readonly Omit<PeerOptions, "folder">[],
-    work: (clusters: readonly HttpCluster[]) => Promise<void>,
-  ) {
-    const started = options.map((each) => this.#cluster(name, each));
-    await this.#whileRunning(started, () => work(started));
-  }
-
-  /** Like `withClusters`, for one cluster. */
-  withCluster(
-    name: ClusterName,
-    options: Omit<PeerOptions, "folder">,
-    work: (cluster: HttpCluster) => Promise<void>,
-  ) {
-    return this.withClusters(name, [options], async ([cluster]) => {
-      if (cluster !== undefined) await work(cluster);
-    });
-  }
-
-  drive(peer: Peer, load: Load, what: string): Promise<DrivenReport> {
-    return this.observe(peer, () => peer.drive(load), what);
-  }
-
-  /** Runs a load and reports failed requests, elections and a saturated load generator. */
-  async observe<Report extends DrivenReport>(
-    peer: Peer,
-    drive: () => Promise<Report>,
-    what: string,
-  ): Promise<Report> {
-    const { elections, report } = await this.undisturbed(async () => {
-      const term = await peer.term();
-      const report = await drive();
-      return { report, elections: (await peer.term()) - term };
-    });
-    const { broken, clientCpuSeconds, refused, requests, seconds } = report;
-    if (requests === 0) this.reportFailure(`${what} ${peer.name}: no request succeeded`);
-    const failed = refused + broken;
-    if (failed > 0) this.reportFailure(`${what} ${peer.name}: ${failed} requests failed`);
-    if (elections > 0) this.reportFailure(`${what} ${peer.name}: ${elections} elections`);
-    const clientShare = clientCpuSeconds / seconds;
-    if (clientShare > CLIENT_SHARE_MAX) {
-      this.log(`${what} ${peer.name}: the load generator is busy, the peer may be faster`);
+  /** Warms up every load on every system, and then measures them in alternating rounds. */
+  async compare<Load extends { readonly name: string }, Compared extends System>(
+    comparison: Comparison<Load, Compared>,
+  ): Promise<void> {
+    const { loads, run, systemsOf, warmUpSeconds } = comparison;
+    for (let round = 0; round < (this.isQuick ? 0 : WARM_UP_ROUNDS); round++) {
+      for (const { load, system } of orderOfRound(round, loads, systemsOf)) {
+        this.check(load.name, system, await run(system, load, warmUpSeconds(load)));
+      }
     }
-    return report;
+    const seconds = this.isQuick ? QUICK_SECONDS : comparison.seconds;
+    for (let round = 0; round < this.rounds; round++) {
+      const order = orderOfRound(this.pass * this.rounds + round, loads, systemsOf);
+      for (const { load, system } of order) {
+        const metrics = await this.measure(load.name, system, () => run(system, load, seconds));
+        this.record(load.name, system.name, round, metrics);
+      }
+    }
+  }
+
+  /** Runs a load, and reports failures. The servers' CPU time includes work that they defer. */
+  async measure(load: string, system: System, run: () => Promise<LoadReport>): Promise<Metrics> {
+    const { name, peer } = system;
+    const { cpuSeconds, elections, report } = await this.undisturbed(async () => {
+      const term = await peer.term();
+      const before = readCpuSeconds(peer.pids);
+      const report = await run();
+      const cpuSeconds = (await waitUntilIdle(() => readCpuSeconds(peer.pids))) - before;
+      return { cpuSeconds, report, elections: (await peer.term()) - term };
+    });
+    this.check(load, system, report);
+    if (elections > 0) this.fail(`${load}, ${name}: ${elections} elections`);
+    return { ...report.metrics, serverCpuUs: (cpuSeconds * 1e6) / report.operations };
+  }
+
+  /** Reports failed operations. Throws if none succeeded. */
+  check(load: string, { name }: System, { errors, operations }: LoadReport): void {
+    if (operations === 0) throw new Error(`${load}, ${name}: no operation succeeded`);
+    if (errors > 0) this.fail(`${load}, ${name}: ${errors} operations failed`);
+  }
+
+  record(load: string, system: SystemName, round: number, exact: Metrics): void {
+    const metrics = Object.fromEntries(
+      Object.entries(exact).map(([name, value]) => [name, Number(value.toPrecision(DIGITS_KEPT))]),
+    );
+    this.samples.push({ load, system, pass: this.pass, round, metrics });
+    this.print(`${load}, ${system}: ${JSON.stringify(metrics)}`);
+  }
+
+  fail(reason: string): void {
+    this.failures.push(reason);
+    this.print(`ERROR: ${reason}`);
   }
 
   /** Runs `work`, repeating it if the machine stalled in the meantime. */
   undisturbed<Result>(work: () => Promise<Result>): Promise<Result> {
-    return undisturbed(work, { print: this.#print });
+    return undisturbed(work, { print: this.print });
   }
 
-  /** Removes the data and logs. */
-  close(): void {
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.resources.disposeAsync();
     process.off("exit", this.#removeFolder);
     this.#removeFolder();
-  }
-
-  #cluster(name: ClusterName, options: Omit<PeerOptions, "folder">): HttpCluster {
-    return clusters[name]({ ...options, folder: this.#newFolder() });
-  }
-
-  #newFolder(): string {
-    return join(this.#folder, `${++this.#folders}`);
-  }
-
-  async #whileRunning(peers: readonly Peer[], work: () => Promise<void>): Promise<void> {
-    try {
-      await Promise.all(peers.map((peer) => peer.start()));
-      await work();
-    } finally {
-      await Promise.all(peers.map((peer) => peer.stop()));
-    }
+    // Otherwise the next scenario's first syncs would wait for these deletions.
+    Bun.spawnSync(["sync", "--file-system", tmpdir()]);
   }
 }

@@ -1,34 +1,42 @@
 /** Describes the machine and software that a benchmark ran on. */
 import { readFileSync, statfsSync } from "node:fs";
 import { cpus, release, tmpdir, totalmem } from "node:os";
-import type { RunSettings } from "./lab";
-import type { Facts } from "./measurement";
-import { isOnPath } from "./preflight";
+import type { Facts } from "./results";
+import { projectRoot } from "./revision";
 
 /** Returns the first line of a command's output. */
 const firstLine = (...command: readonly string[]) =>
-  Bun.spawnSync([...command])
+  Bun.spawnSync([...command], { cwd: projectRoot })
     .stdout.toString()
     .split("\n")[0] ?? "";
 
 /** Extracts a version number, or returns the whole line if it has none. */
 export const parseVersion = (line: string) => /\d+(\.\d+)+/.exec(line)?.[0] ?? line;
 
-const PROGRAMS = {
-  node: "node",
-  etcd: "etcd",
-  redis: "redis-server",
-  wrk: "wrk",
-  kubernetes: "kube-apiserver",
-};
+/** Returns a program's version, or null if it is not on the PATH. */
+export const findVersion = (program: string): string | null =>
+  Bun.which(program) === null ? null : parseVersion(firstLine(program, "--version"));
 
-/** Returns the versions of the installed programs. A scenario may need only some of them. */
-const versions = () =>
-  Object.fromEntries(
-    Object.entries(PROGRAMS)
-      .filter(([, program]) => isOnPath(program))
-      .map(([name, program]) => [name, parseVersion(firstLine(program, "--version"))]),
-  );
+const PROGRAMS = {
+  Node: "node",
+  etcd: "etcd",
+  Redis: "redis-server",
+  Kubernetes: "kube-apiserver",
+};
+const PACKAGES = ["etcd3", "ioredis", "bullmq"];
+
+function findVersions(): Facts["versions"] {
+  const versions: Record<string, string> = { Bun: Bun.version };
+  for (const [name, program] of Object.entries(PROGRAMS)) {
+    const version = findVersion(program);
+    if (version !== null) versions[name] = version;
+  }
+  for (const name of PACKAGES) {
+    const manifest = readFileSync(`${projectRoot}/node_modules/${name}/package.json`, "utf8");
+    versions[name] = JSON.parse(manifest).version;
+  }
+  return versions;
+}
 
 /** Looks up a folder's file system type in the mount table. */
 export function findFileSystemType(folder: string): string {
@@ -44,21 +52,21 @@ export function findFileSystemType(folder: string): string {
   return kind ?? `0x${device.toString(16)}`;
 }
 
-export function machineFacts({ isQuick, rounds }: RunSettings): Facts {
-  const [processor] = cpus();
-  const isDirty = firstLine("git", "status", "--porcelain", "--untracked-files=no", "src") !== "";
+export function machineFacts(): Facts {
+  const revision = firstLine("git", "rev-parse", "--short", "HEAD");
+  // Pages and earlier results cannot affect a measurement.
+  const changed = firstLine("git", "status", "--porcelain", ":!*.md", ":!bench/results.json");
+  const machine = [
+    `${cpus().length} cores (${cpus()[0]?.model ?? "unknown"})`,
+    `${Math.round(totalmem() / 1024 ** 3)} GiB`,
+    findFileSystemType(tmpdir()),
+    `Linux ${release()}`,
+  ];
   return {
     startedAt: new Date().toISOString(),
-    revision:
-      (firstLine("git", "rev-parse", "--short", "HEAD") || "unknown") +
-      (isDirty ? " with changes" : ""),
-    cores: cpus().length,
-    processor: processor?.model ?? "unknown",
-    kernel: release(),
-    memoryBytes: totalmem(),
-    fileSystem: findFileSystemType(tmpdir()),
-    versions: { bun: Bun.version, ...versions() },
-    rounds,
-    isQuick,
+    revision: revision || "unknown",
+    isClean: revision !== "" && changed === "",
+    machine: machine.join(", "),
+    versions: findVersions(),
   };
 }

@@ -1,106 +1,113 @@
 /**
- * `bun run bench` compares Balsa with its alternatives on this machine.
- *
- * - `--only set,get` runs only these scenarios. `--list` prints their names.
- * - `--against REV` compares with another revision of Balsa instead. It needs only `wrk`.
- * - `--rounds 7` sets the number of rounds over which medians are taken.
- * - `--seconds 5` sets the duration of a measurement. The warm-up is twelve times as long.
- * - `--quick` runs one short round as a smoke test.
- * - `--json FILE` writes the results to this file and nowhere else.
- *
- * Without `--json` or `--against`, results go to `bench/results/` and the README's plots and tables
- * are regenerated. `--only` replaces only those scenarios' results. Data is stored under TMPDIR.
- * The exit code is 0 if there was no unexpected failure or election, and 2 if a prerequisite is
- * missing.
+ * `npm run bench` compares Balsa with etcd and Redis on this machine; see `README.md`. It exits
+ * with 1 if a request failed or an unexpected election occurred, and with 2 if it cannot start.
  */
 import { tmpdir } from "node:os";
-import { compareWithRevision, revisionsTable, type SideMeasurement } from "./against-revision";
-import { findScenarios } from "./find-scenarios";
+import { REVISION_ROWS } from "./figures";
 import { type BenchFlags, readFlags, USAGE } from "./flags";
-import { Lab, type RunSettings, resolveRunSettings } from "./lab";
-import { findFileSystemType, machineFacts } from "./machine-facts";
-import type { ScenarioResults } from "./measurement";
-import { checkDisk, checkRequirements, isOnPath, REQUIREMENTS, WRK } from "./preflight";
-import { asJson, latestResults, publish, report } from "./report";
-import { installPackages, withRevision } from "./revision";
-import type { Scenario } from "./scenario";
+import { Lab } from "./lab";
+import { buildClientPrograms } from "./load/client-program";
+import { findFileSystemType, findVersion, machineFacts } from "./machine-facts";
+import { formatResults, publish } from "./pages";
+import { checkDisk, checkPrograms, type Program } from "./preflight";
+import { findObstacle, type Results, type ScenarioName, serializeResults } from "./results";
+import { buildPackage, installPackages, projectRoot, withRevision } from "./revision";
+import { measureCalls, measureCallsAgainst } from "./scenarios/calls";
+import { measureFailover } from "./scenarios/failover";
+import { measureKubernetes } from "./scenarios/kubernetes";
+import { measureMemory } from "./scenarios/memory";
+import { measureQueue } from "./scenarios/queue";
+import { formatTable } from "./tables";
 
-/** Prints the reason and exits. */
+type Measure = (lab: Lab) => Promise<void>;
+
+const SCENARIOS: Record<ScenarioName, { measure: Measure; needs: readonly Program[] }> = {
+  calls: { measure: measureCalls, needs: ["node", "etcd", "redis-server"] },
+  kubernetes: { measure: measureKubernetes, needs: ["etcd", "kube-apiserver"] },
+  memory: { measure: measureMemory, needs: ["node", "etcd", "redis-server"] },
+  failover: { measure: measureFailover, needs: ["etcd"] },
+  queue: { measure: measureQueue, needs: ["node", "redis-server"] },
+};
+
 function exitWithError(reason: string): never {
   console.error(reason);
   process.exit(2);
 }
 
-function parseFlagsOrExit(known: readonly Scenario[]): BenchFlags {
+function readFlagsOrExit(): BenchFlags {
   try {
-    return readFlags(
-      process.argv.slice(2),
-      known.map(({ name }) => name),
-    );
+    return readFlags(process.argv.slice(2));
   } catch (error) {
     return exitWithError(`${error instanceof Error ? error.message : error}\n${USAGE}`);
   }
 }
 
-/** Runs `work` in a new lab and records any error as a failure. */
-async function inLab(title: string, settings: RunSettings, work: (lab: Lab) => Promise<void>) {
-  const lab = new Lab(settings, (line) => console.error(line));
-  lab.log(`── ${title}`);
-  try {
-    await work(lab);
-  } catch (error) {
-    lab.reportFailure(`${title} failed: ${Bun.inspect(error)}`);
-  } finally {
-    lab.close();
+/** Each pass runs every scenario, so that the rounds of a figure are spread over the whole run. */
+async function runPasses(
+  { isQuick, jsonFile, passes, scenarios }: BenchFlags,
+  measures: ReadonlyMap<string, Measure>,
+): Promise<Results> {
+  const facts = machineFacts();
+  let results: Results = { facts, isQuick, passes: 0, scenarios, failures: [], samples: [] };
+  const save = async (): Promise<void> => {
+    if (jsonFile !== null) await Bun.write(jsonFile, serializeResults(results));
+  };
+  // An unwritable file is reported before the run, and an interrupted run keeps its passes.
+  await save();
+  for (let pass = 0; pass < passes; pass++) {
+    for (const [name, measure] of measures) {
+      console.error(
+        `── ${name}, pass ${pass + 1} of ${passes}, at ${process.uptime().toFixed()} s`,
+      );
+      await using lab = new Lab(pass, isQuick, console.error);
+      await measure(lab).catch((error) => lab.fail(`${name}: ${Bun.inspect(error)}`));
+      const failures = [...results.failures, ...lab.failures];
+      results = { ...results, failures, samples: [...results.samples, ...lab.samples] };
+    }
+    results = { ...results, passes: pass + 1 };
+    await save();
   }
-  allFailures.push(...lab.failures);
-  return lab.measurements;
+  console.error(`── finished after ${process.uptime().toFixed()} s`);
+  return results;
 }
 
-async function runScenarios(scenarios: readonly Scenario[]): Promise<void> {
-  const results: Record<string, ScenarioResults> = {};
-  for (const { name, run, title } of scenarios) {
-    const facts = machineFacts(settings);
-    const measurements = await inLab(title, settings, run);
-    if (measurements.length === 0) continue;
-    results[name] = { facts, measurements };
-    // Save after each scenario, so that an interrupted run keeps its results.
-    if (flags.jsonFile !== null) await Bun.write(flags.jsonFile, asJson(results));
-    else await publish({ ...(await latestResults()), ...results }, known);
-  }
-  console.log(report(results, scenarios));
+async function compareWithPeers(flags: BenchFlags): Promise<Results> {
+  const measures = new Map(flags.scenarios.map((name) => [name, SCENARIOS[name].measure]));
+  const results = await runPasses(flags, measures);
+  console.log(formatResults(results));
+  const obstacle = flags.jsonFile === null ? findObstacle(results) : `it is in ${flags.jsonFile}`;
+  if (obstacle === null) await publish(results);
+  else console.error(`The run was not published: ${obstacle}.`);
+  return results;
 }
 
-async function measureAgainst(revision: string): Promise<void> {
-  let measurements: readonly SideMeasurement[] = [];
-  await inLab(`Comparison with ${revision}`, settings, (lab) =>
-    withRevision(revision, async (root) => {
-      installPackages(root);
-      measurements = await compareWithRevision(lab, root);
-    }),
-  );
-  console.log(revisionsTable(measurements, revision));
-  if (flags.jsonFile !== null) await Bun.write(flags.jsonFile, JSON.stringify(measurements));
+function compareWithRevision(flags: BenchFlags, revision: string): Promise<Results> {
+  return withRevision(revision, async (root) => {
+    installPackages(root);
+    buildPackage(root);
+    const measure: Measure = (lab) => measureCallsAgainst(lab, root);
+    const results = await runPasses(flags, new Map([[`against ${revision}`, measure]]));
+    console.log(`${formatTable(results.samples, REVISION_ROWS)}\n\nThe base is ${revision}.`);
+    return results;
+  });
 }
 
-const known = await findScenarios();
-const flags = parseFlagsOrExit(known);
-const wanted = known.filter(({ name }) => flags.only?.includes(name) ?? true);
-if (flags.isListing) {
-  for (const { name, title } of known) console.log(`${name.padEnd(16)} ${title}`);
-  process.exit(0);
-}
-const requirements = wanted.flatMap((scenario) => scenario.requirements ?? REQUIREMENTS);
-const missing = checkRequirements(flags.against === null ? requirements : WRK, isOnPath);
-if (missing !== null) exitWithError(missing);
-const noDisk = checkDisk(tmpdir(), findFileSystemType(tmpdir()));
-if (noDisk !== null) exitWithError(noDisk);
+const flags = readFlagsOrExit();
+const { against, scenarios } = flags;
+const needs: readonly Program[] =
+  against === null ? scenarios.flatMap((name) => SCENARIOS[name].needs) : ["node"];
+const problem =
+  checkPrograms(needs, findVersion) ?? checkDisk(tmpdir(), findFileSystemType(tmpdir()));
+if (problem !== null) exitWithError(problem);
 // Exit on signals, so that the exit handlers stop the servers and remove their data.
 for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => process.exit(130));
 
-const settings = resolveRunSettings(flags);
-const allFailures: string[] = [];
-if (flags.against === null) await runScenarios(wanted);
-else await measureAgainst(flags.against);
-for (const failure of allFailures) console.error(`ERROR: ${failure}`);
-process.exitCode = allFailures.length === 0 ? 0 : 1;
+if (needs.includes("node")) {
+  buildPackage(projectRoot);
+  await buildClientPrograms();
+}
+const { failures } = await (against === null
+  ? compareWithPeers(flags)
+  : compareWithRevision(flags, against));
+for (const failure of failures) console.error(`ERROR: ${failure}`);
+process.exitCode = failures.length === 0 ? 0 : 1;

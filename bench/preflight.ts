@@ -1,33 +1,29 @@
 /** Checks a run's prerequisites before anything is started. */
 
-/** A required program and its Debian package. */
-export interface Requirement {
-  readonly program: string;
-  readonly debianPackage: string;
-}
+/** Where to get each program. */
+const SOURCES = {
+  node: "nodejs.org",
+  etcd: "etcd.io, or Debian's etcd-server",
+  "redis-server": "Debian's redis-server",
+  "kube-apiserver": "kubernetes.io, or conda-forge's kubernetes-server",
+};
+export type Program = keyof typeof SOURCES;
 
-const needs = (debianPackage: string, ...programs: readonly string[]): readonly Requirement[] =>
-  programs.map((program) => ({ program, debianPackage }));
+/** Earlier versions are slower, which would flatter Balsa. */
+const ETCD_VERSION_MIN = "3.5";
 
-export const ETCD = needs("etcd-server", "etcd");
-/** The load generator for all HTTP peers. */
-export const WRK = needs("wrk", "wrk");
-export const REDIS: readonly Requirement[] = [
-  ...needs("redis-server", "redis-server"),
-  ...needs("redis-tools", "redis-benchmark", "redis-cli"),
-];
-/** The default requirements of a scenario. */
-export const REQUIREMENTS: readonly Requirement[] = [...ETCD, ...REDIS, ...WRK];
-/** Returns an error message if a program is missing, otherwise null. */
-export function checkRequirements(
-  requirements: readonly Requirement[],
-  isInstalled: (program: string) => boolean,
+/** Returns an error message if a program is missing or too old, otherwise null. */
+export function checkPrograms(
+  programs: readonly Program[],
+  findVersion: (program: Program) => string | null,
 ): string | null {
-  const missing = requirements.filter(({ program }) => !isInstalled(program));
-  if (missing.length === 0) return null;
-  const programs = [...new Set(missing.map(({ program }) => program))].join(", ");
-  const packages = [...new Set(missing.map(({ debianPackage }) => debianPackage))].join(" ");
-  return `missing: ${programs}; install: apt-get install ${packages}`;
+  const problems = [...new Set(programs)].flatMap((program) => {
+    const version = findVersion(program);
+    if (version === null) return `${program} is not on the PATH; get it from ${SOURCES[program]}`;
+    if (program !== "etcd" || Bun.semver.satisfies(version, `>=${ETCD_VERSION_MIN}`)) return [];
+    return `etcd ${version} is too old; put ${ETCD_VERSION_MIN} or later first on the PATH`;
+  });
+  return problems.length === 0 ? null : problems.join("\n");
 }
 
 /** Returns an error message if the folder is in memory, where syncs are free, otherwise null. */
@@ -35,5 +31,3 @@ export const checkDisk = (folder: string, fileSystem: string): string | null =>
   fileSystem === "tmpfs" || fileSystem === "ramfs"
     ? `${folder} is in memory, where fdatasync costs nothing; set TMPDIR to a folder on a disk`
     : null;
-
-export const isOnPath = (program: string) => Bun.which(program) !== null;

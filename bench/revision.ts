@@ -1,4 +1,4 @@
-/** Temporary checkouts of other revisions of this repository. */
+/** Checks out and builds revisions of this repository. */
 import { mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -38,16 +38,15 @@ export async function withRevision<Result>(
   }
 }
 
-/** Links the working tree's packages into `folder`. */
-export const linkPackages = (folder: string): void =>
-  symlinkSync(join(projectRoot, "node_modules"), join(folder, "node_modules"));
-
 /** Provides the packages in `folder`'s lockfile. Runs npm only if it differs from ours. */
 export function installPackages(folder: string): void {
-  const [checkoutLockfile, projectLockfile] = [folder, projectRoot].map((root) =>
-    readFileSync(join(root, LOCKFILE)),
-  );
-  if (projectLockfile !== undefined && checkoutLockfile?.equals(projectLockfile))
-    linkPackages(folder);
-  else run(["npm", "ci", "--no-audit", "--no-fund"], folder);
+  const readLockfile = (root: string): Buffer => readFileSync(join(root, LOCKFILE));
+  if (readLockfile(folder).equals(readLockfile(projectRoot))) {
+    symlinkSync(join(projectRoot, "node_modules"), join(folder, "node_modules"));
+  } else run(["npm", "ci", "--no-audit", "--no-fund"], folder);
+}
+
+/** Builds a checkout's package, which contains the client as users get it. */
+export function buildPackage(folder: string): void {
+  run(["npm", "run", "build"], folder);
 }

@@ -4,31 +4,22 @@
 export const rotated = <Item>(items: readonly Item[], by: number): readonly Item[] =>
   items.map((_, at) => items[(at + by) % items.length] as Item);
 
+/** One load on one system. */
+export interface Cell<Load, System> {
+  readonly load: Load;
+  readonly system: System;
+}
+
 /**
- * In each round, runs every variant on every contestant in rotating order (A B, then B A), so that
- * background noise affects all of them equally.
+ * Returns the order of a round. The systems of a load run back to back, and a different one goes
+ * first in each round (A B, then B A), so that background noise affects all of them equally.
  */
-export async function runInterleaved<Variant, System>(
-  {
-    rounds,
-    variants,
-    systems,
-  }: {
-    readonly rounds: number;
-    readonly variants: readonly Variant[];
-    readonly systems: readonly System[];
-  },
-  measure: (turn: {
-    readonly round: number;
-    readonly variant: Variant;
-    readonly system: System;
-  }) => Promise<void>,
-): Promise<void> {
-  for (let round = 1; round <= rounds; round++) {
-    for (const [at, variant] of variants.entries()) {
-      for (const system of rotated(systems, round - 1 + at)) {
-        await measure({ round, variant, system });
-      }
-    }
-  }
+export function orderOfRound<Load, System>(
+  round: number,
+  loads: readonly Load[],
+  systemsOf: (load: Load) => readonly System[],
+): readonly Cell<Load, System>[] {
+  return loads.flatMap((load, at) =>
+    rotated(systemsOf(load), round + at).map((system) => ({ load, system })),
+  );
 }

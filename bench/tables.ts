@@ -1,68 +1,113 @@
-/** Results as Markdown tables, for the terminal and for the README. */
-import { METRICS, type Measurement, PEER_NAMES, type PeerName } from "./measurement";
-import { formatMetric, formatRatio } from "./numbers";
-import type { Column, Scenario } from "./scenario";
-import { advantage, listVariants, summarizeColumn } from "./summary";
+/** Summarizes samples, and formats them as Markdown tables. */
+import { type Columns, headlineRows, type Row, TABLES } from "./figures";
+import { type Sample, UNITS } from "./results";
+import { median } from "./statistics";
 
-/** Display names of the peers. */
-export const PEER_TITLES: Readonly<Record<PeerName, string>> = {
-  balsa: "Balsa",
-  etcd: "etcd",
-  redis: "Redis",
-  floor: "baseline",
-};
+type Column = keyof Columns;
+const PEERS: readonly Column[] = ["etcd", "Redis", "base"];
 
-/** Formats an aligned Markdown table. Columns after the text columns are numeric. */
-export function markdownTable(
-  heads: readonly string[],
-  rows: readonly (readonly string[])[],
-  { textColumns = 2 }: { readonly textColumns?: number } = {},
-): string {
-  const lines = [heads, ...rows];
-  const widths = heads.map((_, at) => Math.max(3, ...lines.map((line) => (line[at] ?? "").length)));
-  const isText = (at: number) => at < textColumns;
-  const pad = (cell: string, at: number) =>
-    isText(at) ? cell.padEnd(widths[at] ?? 0) : cell.padStart(widths[at] ?? 0);
-  const formatRow = (cells: readonly string[]) => `| ${cells.map(pad).join(" | ")} |`;
-  const rule = widths.map((width, at) =>
-    isText(at) ? "-".repeat(width) : `${"-".repeat(width - 1)}:`,
-  );
-  return [formatRow(heads), `| ${rule.join(" | ")} |`, ...rows.map(formatRow)].join("\n");
+/** Balsa's figure divided by a peer's: the median round, the lowest and the highest. */
+export interface Ratio {
+  readonly median: number;
+  readonly low: number;
+  readonly high: number;
 }
 
-function columnTitle({ metric, quantile }: Column): string {
-  const { title, unit } = METRICS[metric];
-  if (quantile === 0.5) return title;
-  if (quantile < 1) return `${title}, p${quantile * 100}`;
-  return `${title}, ${unit === "count" ? "most" : "longest"}`;
+/** Returns the values of one cell, by pass and round. */
+function valuesOf(samples: readonly Sample[], row: Row, column: Column): Map<string, number> {
+  const values = new Map<string, number>();
+  for (const { load, metrics, pass, round, system } of samples) {
+    const value = metrics[row.metric];
+    const isInCell = load === row.load && system === row.columns[column];
+    if (isInCell && value !== undefined) values.set(`${pass}/${round}`, value);
+  }
+  return values;
 }
 
-/** Formats one row per variant and peer. The last column compares Balsa with that peer. */
-export function scenarioTable(
-  { axis, columns }: Pick<Scenario, "axis" | "columns">,
-  measurements: readonly Measurement[],
-): string {
-  const peers = PEER_NAMES.filter((name) => measurements.some(({ peer }) => peer === name));
-  const rows = listVariants(measurements).flatMap((variant) =>
-    peers.flatMap((peer) => {
-      const cells = columns.map((column) =>
-        summarizeColumn(measurements, { variant, peer }, column),
-      );
-      if (cells.every((cell) => cell === null)) return [];
-      const [main] = columns;
-      const ours = main && summarizeColumn(measurements, { variant, peer: "balsa" }, main);
-      const ratio =
-        main && peer !== "balsa" && advantage(main.metric, ours ?? null, cells[0] ?? null);
-      return [
-        [
-          variant,
-          PEER_TITLES[peer],
-          ...cells.map((cell, at) => formatMetric(columns[at]?.metric ?? "errors", cell)),
-          ...(peers.length > 1 ? [formatRatio(ratio || null)] : []),
-        ],
-      ];
-    }),
-  );
-  const heads = [axis, "", ...columns.map(columnTitle), ...(peers.length > 1 ? ["Balsa is"] : [])];
-  return markdownTable(heads, rows);
+/** Divides within each round, which cancels out changes in the machine's speed. */
+export function pairedRatio(samples: readonly Sample[], row: Row, peer: Column): Ratio | null {
+  const theirs = valuesOf(samples, row, peer);
+  const ratios = [...valuesOf(samples, row, "Balsa")].flatMap(([round, ours]) => {
+    const value = theirs.get(round);
+    return value === undefined ? [] : ours / value;
+  });
+  if (ratios.length === 0) return null;
+  return { median: median(ratios), low: Math.min(...ratios), high: Math.max(...ratios) };
+}
+
+const formatValue = (value: number): string =>
+  value.toLocaleString("en-US", { minimumSignificantDigits: 3, maximumSignificantDigits: 3 });
+const roundFactor = (factor: number): string =>
+  factor.toFixed(factor < 0.1 ? 3 : factor < 10 ? 2 : 1);
+const formatRatio = ({ high, low, median }: Ratio): string =>
+  `${roundFactor(median)}× (${roundFactor(low)}–${roundFactor(high)})`;
+
+/** Formats an aligned table whose first column is text. Columns without content are left out. */
+function markdownTable(heads: readonly string[], rows: readonly (readonly string[])[]): string {
+  const columns = heads
+    .map((head, at) => [head, ...rows.map((row) => row[at] ?? "")])
+    .filter((cells, at) => at === 0 || cells.slice(1).some((cell) => cell !== ""))
+    .map((cells, at) => {
+      const width = Math.max(3, ...cells.map(({ length }) => length));
+      const padded = cells.map((cell) => (at === 0 ? cell.padEnd(width) : cell.padStart(width)));
+      return padded.toSpliced(1, 0, (at === 0 ? "" : ":").padStart(width, "-"));
+    });
+  const formatLine = (line: number): string =>
+    `| ${columns.map((cells) => cells[line]).join(" | ")} |`;
+  return Array.from({ length: rows.length + 2 }, (_, line) => formatLine(line)).join("\n");
+}
+
+const HEADS = ["", "Balsa", ...PEERS, ...PEERS.map((peer) => `Balsa ÷ ${peer}`)];
+
+/** Returns the cells of each row that has been measured. */
+function formatRows(samples: readonly Sample[], rows: readonly Row[]): readonly string[][] {
+  return rows
+    .filter((row) => valuesOf(samples, row, "Balsa").size > 0)
+    .map((row) => {
+      const medians = (["Balsa", ...PEERS] as const).map((column) => {
+        const values = [...valuesOf(samples, row, column).values()];
+        return values.length === 0 ? "" : formatValue(median(values)) + UNITS[row.metric];
+      });
+      const ratios = PEERS.map((peer) => pairedRatio(samples, row, peer));
+      return [row.label, ...medians, ...ratios.map((ratio) => (ratio ? formatRatio(ratio) : ""))];
+    });
+}
+
+/** Returns an empty string if none of the rows has been measured. */
+export function formatTable(samples: readonly Sample[], rows: readonly Row[]): string {
+  const cells = formatRows(samples, rows);
+  return cells.length === 0 ? "" : markdownTable(HEADS, cells);
+}
+
+/** The table of the main README. */
+export function formatHeadlines(samples: readonly Sample[]): string {
+  const cells = TABLES.flatMap((table) => {
+    const rows = formatRows(samples, headlineRows(table));
+    return rows.length === 0 ? [] : [[`**${table.title}**`], ...rows];
+  });
+  return markdownTable(HEADS, cells);
+}
+
+/** Checks whether each ratio of the main README, as printed, is within its spread in `second`. */
+export function compareRuns(
+  published: readonly Sample[],
+  second: readonly Sample[],
+): { readonly table: string; readonly agrees: boolean } {
+  const printed = (factor: number): number => Number(roundFactor(factor));
+  const compareRow = (row: Row, peer: Column): readonly string[][] => {
+    const [first, next] = [published, second].map((samples) => pairedRatio(samples, row, peer));
+    if (!first) return [];
+    const factor = next ? printed(next.median) : Number.NaN;
+    const isWithin = printed(first.low) <= factor && factor <= printed(first.high);
+    const ratios = [formatRatio(first), next ? formatRatio(next) : "not measured"];
+    return [[row.label, peer, ...ratios, isWithin ? "yes" : "NO"]];
+  };
+  const cells = TABLES.filter(({ headlines }) => headlines.length > 0).flatMap((table) => [
+    [`**${table.title}**`],
+    ...headlineRows(table).flatMap((row) => PEERS.flatMap((peer) => compareRow(row, peer))),
+  ]);
+  return {
+    table: markdownTable(["", "Balsa ÷", "published", "second run", "within the spread"], cells),
+    agrees: cells.every((row) => row.at(-1) !== "NO"),
+  };
 }

@@ -127,7 +127,7 @@ describe("import layering", () => {
     ["src/api/app.ts", "../attic/trunk", 1],
     ["src/attic/trunk.ts", "../model/types", 1],
     ["src/store/log-store.ts", "../../bench/statistics", 1],
-    ["bench/micro/append.ts", "../../src/store/log-store", 0],
+    ["bench/load/append.ts", "../../src/store/log-store", 0],
   ];
   for (const [path, imported, expected] of cases) {
     test(`${path} ${expected ? "must not" : "may"} import ${imported}`, () => {

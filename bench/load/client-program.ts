@@ -1,22 +1,29 @@
-/** Builds and controls the programs that call a store through a client library. */
+/** Builds and controls the programs that call a store through a client library, on Node. */
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
+import { within } from "../../test/cluster/harness/deadline";
+import { withoutTuning } from "../peers/daemon";
 import { projectRoot } from "../revision";
-import type { CallerLoad, CallerReport } from "./callers-program";
-import { runToCompletion } from "./programs";
+import type { ClosedLoop, OpenLoop } from "./callers";
+import type { ClientChoice, LoadReport } from "./protocol";
+import type { QueueLoad } from "./queue-program";
 
-export type Runtime = "Node" | "Bun";
+/** The loads that each program accepts. */
+export interface ProgramLoads {
+  readonly "callers-program": ClosedLoop | OpenLoop;
+  readonly "queue-program": QueueLoad;
+}
+export type ProgramName = keyof ProgramLoads;
 
-const PROGRAMS = ["callers-program", "large-requests-program", "queue-program"] as const;
-/** Balsa's client as the package ships it. */
-export const CLIENT_PATH = join(projectRoot, "dist/client/index.js");
-/** Inside the repository, so that the programs find `etcd3` and `bullmq`. */
+const PROGRAMS: readonly ProgramName[] = ["callers-program", "queue-program"];
+/** Inside the repository, so that the programs find the peers' client libraries. */
 const FOLDER = join(projectRoot, "dist/bench");
+/** Far longer than any load takes. */
+const LOAD_MS_MAX = 300_000;
 
-/** Builds the client and the programs as JavaScript, because Node 20 cannot run TypeScript. */
+/** Builds the programs as JavaScript, because Node 20 cannot run TypeScript. */
 export async function buildClientPrograms(): Promise<void> {
-  await runToCompletion([process.execPath, join(projectRoot, "scripts/build.ts")]);
   await Bun.build({
     entrypoints: PROGRAMS.map((name) => join(import.meta.dir, `${name}.ts`)),
     outdir: FOLDER,
@@ -25,29 +32,25 @@ export async function buildClientPrograms(): Promise<void> {
   });
 }
 
-/** A running program. It reads commands from stdin and writes results to stdout, as JSON lines. */
-export class ClientProgram implements AsyncDisposable {
+export class ClientProgram<Name extends ProgramName> implements AsyncDisposable {
   readonly #child: Bun.Subprocess<"pipe", "pipe", "inherit">;
-  readonly #results: AsyncIterator<string>;
+  readonly #reports: AsyncIterator<string>;
 
-  constructor(runtime: Runtime, name: (typeof PROGRAMS)[number], options: object) {
-    const executable = runtime === "Node" ? "node" : process.execPath;
-    this.#child = Bun.spawn([executable, join(FOLDER, `${name}.js`), JSON.stringify(options)], {
+  constructor(name: Name, choice: ClientChoice) {
+    this.#child = Bun.spawn(["node", join(FOLDER, `${name}.js`), JSON.stringify(choice)], {
+      env: withoutTuning(process.env),
       stdio: ["pipe", "pipe", "inherit"],
     });
     const input = Readable.from(this.#child.stdout);
-    this.#results = createInterface({ input })[Symbol.asyncIterator]();
+    this.#reports = createInterface({ input })[Symbol.asyncIterator]();
   }
 
-  async send(command: unknown): Promise<void> {
-    this.#child.stdin.write(`${JSON.stringify(command)}\n`);
+  /** Runs a load to completion. Throws if the program exits or hangs instead. */
+  async run(load: ProgramLoads[Name]): Promise<LoadReport> {
+    this.#child.stdin.write(`${JSON.stringify(load)}\n`);
     await this.#child.stdin.flush();
-  }
-
-  /** Sends a command and returns its result. Throws if the program exits instead. */
-  async call<Result>(command: unknown): Promise<Result> {
-    await this.send(command);
-    const line = await this.#results.next();
+    const line = await within(LOAD_MS_MAX, this.#reports.next());
+    if (line === null) throw new Error(`the load did not finish within ${LOAD_MS_MAX} ms`);
     if (line.done) throw new Error(`the client program exited with ${await this.#child.exited}`);
     return JSON.parse(line.value);
   }
@@ -56,15 +59,4 @@ export class ClientProgram implements AsyncDisposable {
     this.#child.kill("SIGKILL");
     await this.#child.exited;
   }
-}
-
-/** Makes a `callers-program` run a load for as long as `work` takes. */
-export async function runCallers(
-  program: ClientProgram,
-  load: CallerLoad,
-  work: () => Promise<unknown>,
-): Promise<CallerReport> {
-  await program.send(load);
-  await work();
-  return program.call("stop");
 }

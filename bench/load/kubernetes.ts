@@ -3,36 +3,17 @@
 import type { Kubernetes, KubernetesObject } from "../../test/cluster/etcd/kubernetes";
 import { within } from "../../test/cluster/harness/deadline";
 import { EVENT_MS_MAX } from "../../test/support/timeouts";
-import { mean, quantile } from "../statistics";
-import type { LoadReport } from "./load";
-
-export interface CreateLoad {
-  readonly name: string;
-  readonly clients: number;
-  /** The pause between a client's response and its next request. */
-  readonly pauseMs: number;
-}
-
-export const KUBERNETES_LOADS: readonly CreateLoad[] = [
-  { name: "1 client with pauses", clients: 1, pauseMs: 20 },
-  { name: "1 client", clients: 1, pauseMs: 0 },
-  { name: "16 clients", clients: 16, pauseMs: 0 },
-];
-
-export interface CreateReport extends LoadReport {
-  /** From a request to its response. */
-  readonly meanMs: number;
-  /** From a request to its watch event. */
-  readonly eventMeanMs: number;
-}
+import { mean } from "../statistics";
+import type { LoadReport } from "./protocol";
+import { nextValue } from "./values";
 
 const MAPS = "/api/v1/namespaces/default/configmaps";
-const DATA = { text: "x".repeat(1024) };
+const DATA_BYTES = 1024;
 /** Its event closes the watch. Events are ordered, so all others have arrived by then. */
 const LAST = "last-";
 
 function create(kubernetes: Kubernetes, name: string): Promise<Response> {
-  const body = JSON.stringify({ metadata: { name }, data: DATA });
+  const body = JSON.stringify({ metadata: { name }, data: { text: nextValue(DATA_BYTES) } });
   return kubernetes.fetch(MAPS, { method: "POST", body });
 }
 
@@ -52,18 +33,19 @@ async function timeEvents(
   return timesMs;
 }
 
+/** Reports the mean times from a request to its response and to its watch event. */
 export async function driveCreates(
   kubernetes: Kubernetes,
-  { clients, pauseMs }: CreateLoad,
+  clients: number,
   seconds: number,
-): Promise<CreateReport> {
+): Promise<LoadReport> {
   const run = crypto.randomUUID();
   const first = await create(kubernetes, `first-${run}`);
   const { metadata } = (await first.json()) as KubernetesObject;
   const sentAtMs = new Map<string, number>();
   const events = timeEvents(kubernetes, metadata.resourceVersion, sentAtMs);
   const timesMs: number[] = [];
-  const [beginMs, cpuBefore] = [performance.now(), process.cpuUsage()];
+  const beginMs = performance.now();
   const client = async () => {
     while (performance.now() < beginMs + seconds * 1000) {
       const [name, startMs] = [`${run}-${sentAtMs.size}`, performance.now()];
@@ -71,23 +53,15 @@ export async function driveCreates(
       const response = await create(kubernetes, name);
       await response.bytes();
       if (response.ok) timesMs.push(performance.now() - startMs);
-      if (pauseMs > 0) await Bun.sleep(pauseMs);
     }
   };
   await Promise.all(Array.from({ length: clients }, client));
-  const [elapsedMs, cpu] = [performance.now() - beginMs, process.cpuUsage(cpuBefore)];
   await create(kubernetes, `${LAST}${run}`);
   const eventTimesMs = (await within(EVENT_MS_MAX, events)) ?? [];
   return {
-    seconds: elapsedMs / 1000,
-    requests: timesMs.length,
-    refused: sentAtMs.size - timesMs.length,
-    broken: Math.max(0, timesMs.length - eventTimesMs.length),
-    meanMs: mean(timesMs),
-    eventMeanMs: mean(eventTimesMs),
-    p50Ms: quantile(timesMs, 0.5),
-    p99Ms: quantile(timesMs, 0.99),
-    p999Ms: null,
-    clientCpuSeconds: (cpu.user + cpu.system) / 1e6,
+    operations: timesMs.length,
+    // A create counts as failed unless both its response and its event have arrived.
+    errors: sentAtMs.size - Math.min(timesMs.length, eventTimesMs.length),
+    metrics: { createMs: mean(timesMs), watchMs: mean(eventTimesMs) },
   };
 }

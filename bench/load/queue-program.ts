@@ -1,65 +1,36 @@
-/**
- * A program that adds jobs and runs workers, with Balsa's client or with BullMQ. Each line on stdin
- * is a load, and its report is a line on stdout.
- */
-import { createInterface } from "node:readline";
-import { setTimeout as pause } from "node:timers/promises";
-import { pathToFileURL } from "node:url";
-import { Queue, Worker } from "bullmq";
+/** A program that adds jobs and then drains them, with Balsa's client or with BullMQ. */
 import { deferred } from "../../src/base/deferred";
-import { VALUE_BYTES } from "./load";
+import { type LoadReport, loadBalsa, readChoice, serveLoads, startStopwatch } from "./protocol";
+import { nextValue, VALUE_BYTES } from "./values";
 
 export interface QueueLoad {
   /** Each worker has a client, and so connections, of its own. */
   readonly workers: number;
   readonly concurrency: number;
   readonly jobs: number;
-  /** Adds one job at a time to idle workers, instead of starting them on a backlog. */
-  readonly isIdle: boolean;
 }
-
-export interface QueueReport {
-  /** The jobs that were completed in `seconds`. */
-  readonly jobs: number;
-  readonly seconds: number;
-  /** The log entries that Balsa committed in that time, or null for BullMQ. */
-  readonly entries: number | null;
-  readonly errors: number;
-  readonly clientCpuSeconds: number;
-}
-
-/** The library to use. Balsa's is loaded from `path`, where it has been built. */
-export type QueueChoice =
-  | { readonly library: "balsa"; readonly path: string; readonly url: string }
-  | { readonly library: "bullmq"; readonly port: number };
 
 interface JobQueue {
-  add(count: number): Promise<unknown>;
+  add(values: readonly { text: string }[]): Promise<unknown>;
   /** Starts a worker with an empty handler. */
   work(concurrency: number, onCompleted: () => void): Promise<{ close(): Promise<unknown> }>;
-  commitIndex(): Promise<number | null>;
 }
 
 const NAME = "bench";
-const VALUE = { text: "x".repeat(VALUE_BYTES) };
 const ADDED_AT_ONCE = 500;
-/** Long enough for all workers to become idle again. */
-const IDLE_MS = 50;
 
 let errors = 0;
 function countError(error: unknown): void {
   if (++errors === 1) console.error(error);
 }
 
-async function connectBalsa(path: string, url: string): Promise<JobQueue> {
-  const balsa: typeof import("../../src/client") = await import(pathToFileURL(path).href);
-  const connect = () => balsa.createClient({ endpoints: [url] });
-  const client = connect();
-  const queue = client.queue(NAME);
+async function connectBalsa(root: string, urls: readonly string[]): Promise<JobQueue> {
+  const createClient = await loadBalsa(root, urls);
+  const queue = createClient().queue(NAME);
   return {
-    add: (count) => Promise.all(Array.from({ length: count }, () => queue.add(VALUE))),
+    add: (values) => Promise.all(values.map((value) => queue.add(value))),
     work: (concurrency, onCompleted) =>
-      connect()
+      createClient()
         .queue(NAME)
         .work(async () => {}, {
           concurrency,
@@ -68,71 +39,52 @@ async function connectBalsa(path: string, url: string): Promise<JobQueue> {
             else if (error !== undefined) countError(error);
           },
         }),
-    commitIndex: async () => (await client.status()).nodes[0]?.commit_index ?? null,
   };
 }
 
-function connectBullMq(port: number): JobQueue {
-  const connection = { host: "127.0.0.1", port };
+async function connectBullMq(url: string): Promise<JobQueue> {
+  const { Queue, Worker } = await import("bullmq");
+  const { hostname, port } = new URL(url);
+  const connection = { host: hostname, port: Number(port) };
   const queue = new Queue(NAME, { connection });
   // Balsa deletes completed jobs too.
-  const job = { name: "job", data: VALUE, opts: { removeOnComplete: true } };
+  const opts = { removeOnComplete: true };
   return {
-    add: (count) => queue.addBulk(Array.from({ length: count }, () => job)),
+    add: (values) => queue.addBulk(values.map((data) => ({ name: "job", data, opts }))),
     async work(concurrency, onCompleted) {
       const worker = new Worker(NAME, async () => {}, { connection, concurrency });
       worker.on("completed", onCompleted).on("error", countError);
       await worker.waitUntilReady();
       return worker;
     },
-    commitIndex: async () => null,
   };
 }
 
-async function runLoad(queue: JobQueue, load: QueueLoad): Promise<QueueReport> {
-  const { concurrency, isIdle, jobs } = load;
+async function runLoad(queue: JobQueue, load: QueueLoad): Promise<LoadReport> {
+  const { concurrency, jobs } = load;
   errors = 0;
-  for (let left = isIdle ? 0 : jobs; left > 0; left -= ADDED_AT_ONCE) {
-    await queue.add(Math.min(left, ADDED_AT_ONCE));
+  for (let left = jobs; left > 0; left -= ADDED_AT_ONCE) {
+    const length = Math.min(left, ADDED_AT_ONCE);
+    await queue.add(Array.from({ length }, () => ({ text: nextValue(VALUE_BYTES) })));
   }
-  let completed = 0;
-  let awaited = { count: 0, resolve: (): void => {} };
-  const untilCompleted = async (count: number): Promise<void> => {
-    const { promise, resolve } = deferred<void>();
-    awaited = { count, resolve };
-    if (completed < count) await promise;
-  };
+  let left = jobs;
+  const drained = deferred<void>();
   const onCompleted = (): void => {
-    if (++completed === awaited.count) awaited.resolve();
+    if (--left === 0) drained.resolve();
   };
   const workers = await Promise.all(
     Array.from({ length: load.workers }, () => queue.work(concurrency, onCompleted)),
   );
-  if (isIdle) await pause(IDLE_MS * load.workers);
-  // The measurement excludes the workers' start.
-  const firstIndex = await queue.commitIndex();
-  const [skipped, startMs, cpuBefore] = [completed, performance.now(), process.cpuUsage()];
-  for (let added = 1; isIdle && added <= jobs; added++) {
-    await queue.add(1);
-    await untilCompleted(added);
-    await pause(IDLE_MS);
-  }
-  await untilCompleted(jobs);
-  const seconds = (performance.now() - startMs) / 1_000;
-  const { system, user } = process.cpuUsage(cpuBefore);
-  const lastIndex = await queue.commitIndex();
+  // The measurement excludes the workers' start, and the jobs that completed during it.
+  const [operations, stop] = [left, startStopwatch()];
+  await drained.promise;
+  const metrics = stop(operations);
   await Promise.all(workers.map((worker) => worker.close()));
-  const entries = firstIndex === null || lastIndex === null ? null : lastIndex - firstIndex;
-  const clientCpuSeconds = (system + user) / 1e6;
-  return { jobs: jobs - skipped, seconds, entries, errors, clientCpuSeconds };
+  return { operations, errors, metrics };
 }
 
-const choice: QueueChoice = JSON.parse(process.argv[2] ?? "");
-const queue =
-  choice.library === "balsa"
-    ? await connectBalsa(choice.path, choice.url)
-    : connectBullMq(choice.port);
-for await (const line of createInterface({ input: process.stdin })) {
-  console.log(JSON.stringify(await runLoad(queue, JSON.parse(line))));
-}
-process.exit(0);
+const choice = readChoice();
+const queue = await (choice.library === "balsa"
+  ? connectBalsa(choice.root, choice.urls)
+  : connectBullMq(choice.urls[0] ?? ""));
+await serveLoads((load: QueueLoad) => runLoad(queue, load));

@@ -1,10 +1,6 @@
 /** Manages one server process of a peer. */
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
-import { within } from "../../test/cluster/harness/deadline";
-import { keptMemory } from "../../test/cluster/harness/node-process";
 
-/** Longer than any of these servers takes to stop gracefully. */
-const STOP_WAIT_MS = 15_000;
 const LOG_CHARACTERS_SHOWN = 2_000;
 
 export interface DaemonOptions {
@@ -13,13 +9,12 @@ export interface DaemonOptions {
   readonly logFile: string;
 }
 
-/** Returns the environment without inherited Balsa settings. */
-const cleanEnvironment = () => ({
-  ...keptMemory,
-  ...Object.fromEntries(
-    Object.entries(process.env).filter(([name]) => !/^(BALSA|ETCD)_/.test(name)),
-  ),
-});
+/** Variables that would change the defaults of a product or of its runtime. */
+const TUNING_VARIABLE =
+  /^((BALSA|ETCD|MIMALLOC|BUN)_|NODE_OPTIONS$|GO(GC|MAXPROCS|MEMLIMIT|DEBUG)$)/;
+
+export const withoutTuning = (environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv =>
+  Object.fromEntries(Object.entries(environment).filter(([name]) => !TUNING_VARIABLE.test(name)));
 
 /** Child processes to kill when this process exits. */
 const running = new Set<Bun.Subprocess>();
@@ -51,7 +46,7 @@ export class Daemon {
     const { command, logFile } = this.#options;
     const log = openSync(logFile, "a");
     const child: Bun.Subprocess = Bun.spawn([...command], {
-      env: cleanEnvironment(),
+      env: withoutTuning(process.env),
       stdio: ["ignore", log, log],
       onExit: () => {
         running.delete(child);
@@ -72,20 +67,8 @@ export class Daemon {
     await this.#child?.exited;
   }
 
-  /** Sends SIGTERM, then SIGKILL if the process does not exit in time. */
-  async stop(): Promise<void> {
-    this.signal("SIGTERM");
-    const child = this.#child;
-    if (child !== null && (await within(STOP_WAIT_MS, child.exited)) === null) await this.kill();
-  }
-
-  /** Returns all output since the first start. */
-  log(): string {
-    const { logFile } = this.#options;
-    return existsSync(logFile) ? readFileSync(logFile, "utf8") : "";
-  }
-
   logTail(): string {
-    return this.log().slice(-LOG_CHARACTERS_SHOWN);
+    const { logFile } = this.#options;
+    return existsSync(logFile) ? readFileSync(logFile, "utf8").slice(-LOG_CHARACTERS_SHOWN) : "";
   }
 }

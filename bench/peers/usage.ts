@@ -1,14 +1,6 @@
 /** Reads CPU and memory usage from the kernel, in the same way for every peer. */
 import { readFileSync } from "node:fs";
 
-/** Totals over all processes of a peer. */
-export interface Usage {
-  readonly cpuSeconds: number;
-  readonly residentBytes: number;
-  /** The sum of each process's own peak since it started. */
-  readonly peakBytes: number;
-}
-
 /** Clock ticks per second in `/proc/PID/stat` (`CLK_TCK`). */
 const TICKS_PER_SECOND = 100;
 const KIB = 1024;
@@ -31,32 +23,30 @@ export function parseStatusBytes(status: string, name: string): number {
   return Number(kib) * KIB;
 }
 
-/** Returns the usage of one process. Throws if it is not running. */
-function readUsage(pid: number): Usage {
-  const status = readFileSync(`/proc/${pid}/status`, "utf8");
-  return {
-    cpuSeconds: parseCpuSeconds(readFileSync(`/proc/${pid}/stat`, "utf8")),
-    residentBytes: parseStatusBytes(status, "VmRSS"),
-    peakBytes: parseStatusBytes(status, "VmHWM"),
-  };
-}
+/** Returns the CPU time that the processes have used. Throws if one is not running. */
+export const readCpuSeconds = (pids: readonly number[]): number =>
+  pids.reduce((sum, pid) => sum + parseCpuSeconds(readFileSync(`/proc/${pid}/stat`, "utf8")), 0);
 
-export function readTotalUsage(pids: readonly number[]): Usage {
-  const usages = pids.map(readUsage);
-  const sum = (name: keyof Usage) => usages.reduce((total, usage) => total + usage[name], 0);
-  return {
-    cpuSeconds: sum("cpuSeconds"),
-    residentBytes: sum("residentBytes"),
-    peakBytes: sum("peakBytes"),
-  };
-}
+/** Returns a process's resident memory (`VmRSS`) or its peak (`VmHWM`). */
+export const readMemoryMiB = (pid: number, name: "VmRSS" | "VmHWM"): number =>
+  parseStatusBytes(readFileSync(`/proc/${pid}/status`, "utf8"), name) / KIB ** 2;
 
-/** Adds the CPU time that the peer used during `run` to its report. */
-export async function withCpuTime<Report extends object>(
-  usage: () => Usage,
-  run: () => Promise<Report>,
-): Promise<Report & { readonly cpuSeconds: number }> {
-  const before = usage().cpuSeconds;
-  const report = await run();
-  return { ...report, cpuSeconds: usage().cpuSeconds - before };
+const QUIET_WINDOW_MS = 50;
+/** Idle processes use at most one clock tick in a window. */
+const QUIET_CPU_SECONDS = 1.5 / TICKS_PER_SECOND;
+const QUIET_WINDOWS_MAX = 20;
+
+/**
+ * Waits for background work, such as a snapshot, so that it does not slow down the next system.
+ * Returns the last reading of `cpuSeconds`.
+ */
+export async function waitUntilIdle(cpuSeconds: () => number): Promise<number> {
+  let latest = cpuSeconds();
+  for (let windows = 0; windows < QUIET_WINDOWS_MAX; windows++) {
+    const previous = latest;
+    await Bun.sleep(QUIET_WINDOW_MS);
+    latest = cpuSeconds();
+    if (latest - previous < QUIET_CPU_SECONDS) break;
+  }
+  return latest;
 }

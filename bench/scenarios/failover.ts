@@ -1,82 +1,80 @@
-/** Time from the leader's death to the next successful write. */
-import { eventually } from "../../test/cluster/harness/deadline";
-import type { ClusterName, Lab } from "../lab";
-import type { HttpCluster, HttpNode } from "../peers/http-cluster";
-import type { Scenario } from "../scenario";
+/** Time from the leader's failure to the next successful write. */
+import type { Lab } from "../lab";
+import { balsaCluster } from "../peers/balsa";
+import { type Cluster, type ClusterNode, PROBE_TIMEOUT_MS } from "../peers/cluster";
+import type { Daemon } from "../peers/daemon";
+import { etcdCluster } from "../peers/etcd";
+import { orderOfRound } from "../rounds";
 
-const KILLS = 50;
-const QUICK_KILLS = 3;
-/** Interval between write attempts on the surviving nodes. */
+interface Fault {
+  readonly name: string;
+  readonly signal: NodeJS.Signals;
+  readonly repair: (daemon: Daemon) => Promise<void>;
+}
+
+const FAULTS: readonly Fault[] = [
+  {
+    name: "leader killed",
+    signal: "SIGKILL",
+    async repair(daemon) {
+      await daemon.kill();
+      daemon.start();
+    },
+  },
+  // Its connections stay open, as when a machine loses power.
+  { name: "leader frozen", signal: "SIGSTOP", repair: async (daemon) => daemon.signal("SIGCONT") },
+];
+
+/** Interval between write attempts on the other nodes. */
 const TRY_EVERY_MS = 20;
-/** Attempts can hang while there is no leader. The timeout keeps them from piling up. */
-const TRY_TIMEOUT_MS = 1_000;
+const SIGNAL_MS = 5;
 const FAILOVER_MS_MAX = 30_000;
-/** A random pause between kills lets nodes recover and avoids aligning with heartbeats. */
-const REST_MS_MIN = 500;
-const REST_MS_SPREAD = 500;
+/** The pause before a fault is random, so that faults do not align with heartbeats. */
+const REST_MS_MIN = 300;
+const REST_MS_SPREAD = 200;
 
 /** Retries writes on all `nodes`, and returns the milliseconds until the first succeeds. */
-async function firstWrite(nodes: readonly HttpNode[]): Promise<number> {
+async function timeFirstWrite(cluster: Cluster, nodes: readonly ClusterNode[]): Promise<number> {
   const startMs = performance.now();
   let doneMs: number | null = null;
-  const tries: Promise<void>[] = [];
-  const tryOnce = async (node: HttpNode) => {
+  // The signal must have taken effect, or the old leader could still commit the first write.
+  await Bun.sleep(SIGNAL_MS);
+  const tryOnce = async ({ url }: ClusterNode): Promise<void> => {
     try {
-      await node.write("failover", "done", TRY_TIMEOUT_MS);
+      await cluster.product.write(url, AbortSignal.timeout(PROBE_TIMEOUT_MS));
       doneMs ??= performance.now();
     } catch {
       // There is no leader or the attempt timed out. The next one is already in flight.
     }
   };
   while (doneMs === null && performance.now() - startMs < FAILOVER_MS_MAX) {
-    tries.push(...nodes.map(tryOnce));
+    for (const node of nodes) void tryOnce(node);
     await Bun.sleep(TRY_EVERY_MS);
   }
-  await Promise.all(tries);
   if (doneMs === null) throw new Error(`no write for ${FAILOVER_MS_MAX} ms`);
   return doneMs - startMs;
 }
 
-async function killLeader(cluster: HttpCluster): Promise<number> {
-  const leader = await cluster.leader();
+async function failOver(cluster: Cluster, { repair, signal }: Fault): Promise<number> {
+  await Bun.sleep(REST_MS_MIN + Math.random() * REST_MS_SPREAD);
+  const { leader } = await cluster.leadership();
   const others = cluster.nodes.filter((node) => node !== leader);
-  await leader.kill();
-  const failoverMs = await firstWrite(others);
-  leader.start();
-  await eventually("all nodes to rejoin", FAILOVER_MS_MAX, async () => {
-    await cluster.leader();
-    await leader.write("back", "yes", TRY_TIMEOUT_MS);
-    return true;
-  });
+  leader.daemon.signal(signal);
+  const failoverMs = await timeFirstWrite(cluster, others);
+  await repair(leader.daemon);
+  await cluster.waitUntilWritable();
   return failoverMs;
 }
 
-async function measure(lab: Lab, peer: ClusterName): Promise<void> {
-  await lab.withCluster(peer, {}, async (cluster) => {
-    const kills = lab.settings.isQuick ? QUICK_KILLS : KILLS;
-    for (let round = 1; round <= kills; round++) {
-      const failoverMs = await lab.undisturbed(() => killLeader(cluster));
-      const metrics = { failoverMs };
-      lab.record({ scenario: "failover", variant: "kill -9", peer, round, metrics });
-      await Bun.sleep(REST_MS_MIN + Math.random() * REST_MS_SPREAD);
+export async function measureFailover(lab: Lab): Promise<void> {
+  const systems = [
+    { name: "balsa", cluster: await lab.start(balsaCluster) },
+    { name: "etcd", cluster: await lab.start(etcdCluster) },
+  ] as const;
+  for (let round = 0; round < lab.rounds; round++) {
+    for (const { load, system } of orderOfRound(round, FAULTS, () => systems)) {
+      const failoverMs = await lab.undisturbed(() => failOver(system.cluster, load));
+      lab.record(load.name, system.name, round, { failoverMs });
     }
-  });
+  }
 }
-
-const scenario: Scenario = {
-  name: "failover",
-  order: 90,
-  title: "Failover",
-  about:
-    "The leader is killed 50 times with `kill -9`. The time is measured until a write succeeds " +
-    "on another node. Both systems use their default election timeouts: 500 to 1,000 ms for " +
-    "Balsa and 1,000 to 2,000 ms for etcd. Balsa does not wait for that timeout when the " +
-    "leader's connections close. It does when a machine stops responding.",
-  axis: "leader",
-  columns: [0.5, 0.9, 1].map((quantile) => ({ metric: "failoverMs", quantile })),
-  plots: [{ kind: "distribution", metric: "failoverMs" }],
-  async run(lab) {
-    for (const peer of ["balsa", "etcd"] as const) await measure(lab, peer);
-  },
-};
-export default scenario;

@@ -1,110 +1,54 @@
-/** Checks that the README and its plots match the results. */
-import { describe, expect, test } from "bun:test";
+/** Checks that the pages match the results, and that only complete runs are published. */
+import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { findScenarios } from "../../bench/find-scenarios";
-import { renderPlot } from "../../bench/plots";
-import {
-  describeFacts,
-  generatedPages,
-  latestResults,
-  report,
-  resultsInMarkdown,
-  withResults,
-} from "../../bench/report";
-import { linkResolves, linksIn, readPage } from "../support/markdown";
-import { facts, measured, resultsOf } from "./sample-results";
+import { headlineRows, TABLES } from "../../bench/figures";
+import { RESULTS_FILE, renderPages, withParts } from "../../bench/pages";
+import { findObstacle, type Results, SCENARIO_NAMES, serializeResults } from "../../bench/results";
 
-const scenarios = await findScenarios();
-const PAGE = "bench/README.md";
-const text = readPage(PAGE);
-const results = resultsOf(
-  measured("set", "balsa", "1", { ratePerSecond: [1000], p99Ms: [3] }),
-  measured("set", "redis", "1", { ratePerSecond: [2000], p99Ms: [0.04] }),
-);
+const published: Results = await Bun.file(RESULTS_FILE).json();
 
-test("the READMEs match the latest results", async () => {
-  const pages = generatedPages(await latestResults(), scenarios);
-  const stale = pages.filter(([path, generated]) => {
-    const shown = readFileSync(path, "utf8");
-    return withResults(shown, generated) !== shown;
-  });
-  // Compare only the paths, to keep a failure readable.
-  expect(pages).toHaveLength(2);
-  expect(stale.map(([path]) => path)).toEqual([]);
+test("the pages show the published results", async () => {
+  const pages = await renderPages(published);
+  expect(pages.size).toBe(2);
+  for (const [path, text] of pages) expect(readFileSync(path, "utf8")).toBe(text);
 });
 
-describe("bench/README.md", () => {
-  test("has no broken links", () => {
-    const links = linksIn(text);
-    expect(links.length).toBeGreaterThan(5);
-    expect(links.filter((link) => !linkResolves(PAGE, link))).toEqual([]);
-  });
-});
-
-describe("a report", () => {
-  test("contains the measurements and the target checks", () => {
-    const text = report(results, scenarios);
-    expect(text).toContain("\nSets\n");
-    expect(text).not.toContain("Failover\n");
-    expect(text).toMatch(/\n\| target .*\n\| --/);
-    expect(text).not.toContain("not measured");
-  });
-  test("includes plots and machine details in Markdown", () => {
-    const text = resultsInMarkdown(results, scenarios);
-    expect(text).toContain("![Sets](results/set-bars-ratePerSecond.svg)");
-    expect(text).toContain("<sub>Measured 2030-01-02 at revision abc1234, 3 rounds; 2 cores");
-    expect(text).not.toContain("are not reliable");
-  });
-  test("flags results from a quick run", () => {
-    const quick = { ...facts, isQuick: true };
-    expect(describeFacts(quick)).toContain("quick run: not reliable");
-    const { set } = results;
-    const text = resultsInMarkdown({ set: { measurements: [], ...set, facts: quick } }, scenarios);
-    expect(text).toContain("are not reliable");
-  });
-  test("replaces the previous report in a page", () => {
-    const before = "a\n<!-- results -->\nold\n<!-- end of results -->\nb";
-    expect(withResults(before, "new")).toBe(
-      "a\n<!-- results -->\n\nnew\n\n<!-- end of results -->\nb",
+test("the published results fill every cell of every table", () => {
+  const measured = published.samples.flatMap(({ load, metrics, system }) =>
+    Object.keys(metrics).map((metric) => `${load}/${system}/${metric}`),
+  );
+  for (const table of TABLES) {
+    expect(headlineRows(table)).toHaveLength(table.headlines.length);
+    const cells = table.rows.flatMap(({ columns, load, metric }) =>
+      Object.values(columns).map((system) => `${load}/${system}/${metric}`),
     );
-    expect(() => withResults("no marks", "new")).toThrow("no result markers");
-  });
+    expect(cells.filter((cell) => !measured.includes(cell))).toEqual([]);
+  }
 });
 
-describe("a plot", () => {
-  const measurements = results.set?.measurements ?? [];
-  const scenario = { title: "Sets", axis: "connections" };
+test("results survive serialization", () => {
+  for (const results of [published, { ...published, samples: [] }]) {
+    expect(JSON.parse(serializeResults(results))).toEqual(results);
+  }
+});
 
-  test("does not depend on earlier plots", () => {
-    const line = { kind: "points", metric: "p99Ms" } as const;
-    expect(renderPlot(scenario, measurements, line)).toBe(renderPlot(scenario, measurements, line));
-  });
-  test("labels peers, variants and values in a bar chart", () => {
-    const svg = renderPlot(scenario, measurements, { kind: "bars", metric: "ratePerSecond" });
-    expect(svg).toStartWith("<svg ");
-    for (const word of ["Balsa", "Redis", "connections", "requests/s", "1,000", "2,000"]) {
-      expect(svg).toContain(`>${word}<`);
-    }
-    expect(svg).not.toContain("etcd");
-  });
-  test("shows values below 1 on a logarithmic axis", () => {
-    const svg = renderPlot(scenario, measurements, { kind: "points", metric: "p99Ms" });
-    for (const word of ["p99, ms", "0.04", "3"]) expect(svg).toContain(`>${word}<`);
-  });
-  test("shows a distribution up to 100%", () => {
-    const kills = measured("failover", "balsa", "kill", { failoverMs: [500, 900, 700] });
-    const svg = renderPlot(scenario, kills, { kind: "distribution", metric: "failoverMs" });
-    expect(svg).toContain(">share of the measurements, %<");
-    expect(svg).toContain(">100<");
-  });
-  test("scales a line chart and shows memory in MiB", () => {
-    const sizes = [1, 2].flatMap((mib) =>
-      measured("growth", "balsa", `${mib}`, { keys: [mib], bytesPerNode: [mib * 1024 ** 2] }),
-    );
-    const plot = { kind: "line", metric: "bytesPerNode", over: "keys" } as const;
-    const svg = renderPlot(scenario, sizes, plot);
-    expect(svg).toContain(">memory per node, MiB<");
-    expect(svg).toContain(">keys present<");
-    expect(svg).not.toContain("NaN");
-  });
+test("only a complete run of a clean commit may be published", () => {
+  const facts = { ...published.facts, isClean: true };
+  const run = { facts, isQuick: false, passes: 3, failures: [], samples: [] };
+  const obstacle = (changes: Partial<Results>) =>
+    findObstacle({ ...run, scenarios: SCENARIO_NAMES, ...changes });
+  expect(obstacle({})).toBeNull();
+  expect(obstacle({ isQuick: true })).toContain("quick");
+  expect(obstacle({ passes: 2 })).toContain("fewer than 3 passes");
+  expect(obstacle({ scenarios: SCENARIO_NAMES.slice(1) })).toBe("it lacks calls");
+  expect(obstacle({ failures: ["1 elections"] })).toContain("1 elections");
+  expect(obstacle({ facts: { ...facts, isClean: false } })).toContain("uncommitted");
+});
+
+test("replaces only the text between a part's markers", () => {
+  const part = (id: string, text: string) =>
+    `<!-- results: ${id} -->\n${text}\n<!-- end of results -->`;
+  const page = `${part("a", "old")}\nkept\n${part("b", "old")}`;
+  expect(withParts(page, { b: "new" })).toBe(`${part("a", "old")}\nkept\n${part("b", "new")}`);
+  expect(() => withParts(page, { c: "new" })).toThrow("no markers for c");
 });

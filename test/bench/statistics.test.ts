@@ -1,6 +1,6 @@
 /** The arithmetic that every figure rests on. */
 import { describe, expect, test } from "bun:test";
-import { median, quantile, slope } from "../../bench/statistics";
+import { median, quantile } from "../../bench/statistics";
 
 describe("quantiles", () => {
   test("are interpolated and independent of input order", () => {
@@ -11,32 +11,4 @@ describe("quantiles", () => {
     expect(quantile([5], 0.1)).toBe(5);
   });
   test("throw on empty input", () => expect(() => median([])).toThrow("at least one value"));
-});
-
-describe("slope", () => {
-  test("fits a line through the points", () => {
-    expect(
-      slope([
-        [0, 1],
-        [1, 3],
-        [2, 5],
-      ]),
-    ).toBeCloseTo(2);
-    expect(
-      slope([
-        [0, 0],
-        [1, 2],
-        [2, 2],
-      ]),
-    ).toBeCloseTo(1);
-  });
-  test("needs two distinct x values", () => {
-    expect(() =>
-      slope([
-        [1, 1],
-        [1, 2],
-      ]),
-    ).toThrow("two distinct x values");
-    expect(() => slope([])).toThrow("two distinct x values");
-  });
 });

@@ -2,8 +2,9 @@ import { expect, test } from "bun:test";
 import {
   parseCpuSeconds,
   parseStatusBytes,
-  readTotalUsage,
-  withCpuTime,
+  readCpuSeconds,
+  readMemoryMiB,
+  waitUntilIdle,
 } from "../../bench/peers/usage";
 
 test("parses user and system CPU time after a process name with spaces and parentheses", () => {
@@ -19,18 +20,14 @@ test("parses memory sizes in KiB", () => {
   expect(() => parseStatusBytes(status, "VmSwap")).toThrow("no VmSwap");
 });
 
-test("sums the usage of a peer's processes", () => {
-  const [one, two] = [readTotalUsage([process.pid]), readTotalUsage([process.pid, process.pid])];
-  expect(one.residentBytes).toBeGreaterThan(1024 * 1024);
-  expect(one.peakBytes).toBeGreaterThanOrEqual(one.residentBytes);
-  expect(two.residentBytes).toBeGreaterThan(one.residentBytes * 1.5);
+test("reads the usage of running processes", () => {
+  const [one, two] = [readCpuSeconds([process.pid]), readCpuSeconds([process.pid, process.pid])];
+  expect(one).toBeGreaterThan(0);
+  expect(two).toBeGreaterThanOrEqual(2 * one);
+  expect(readMemoryMiB(process.pid, "VmRSS")).toBeGreaterThan(1);
 });
 
-test("reports the CPU time used during a load", async () => {
-  const times = [10, 12.5];
-  const usage = () => ({ cpuSeconds: times.shift() ?? 0, residentBytes: 0, peakBytes: 0 });
-  expect(await withCpuTime(usage, async () => ({ requests: 5 }))).toEqual({
-    requests: 5,
-    cpuSeconds: 2.5,
-  });
+test("waits for background work, and counts its CPU time", async () => {
+  const readings = [10, 10.05, 10.1, 10.11, 99];
+  expect(await waitUntilIdle(() => readings.shift() ?? 0)).toBe(10.11);
 });

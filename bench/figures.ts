@@ -1,0 +1,149 @@
+/** The published tables, as data. */
+import type { MetricName, SystemName } from "./results";
+
+/** The system in each column of a row. */
+export type Columns = { readonly Balsa: SystemName } & Readonly<
+  Partial<Record<"etcd" | "Redis" | "base", SystemName>>
+>;
+
+export interface Row {
+  readonly label: string;
+  readonly load: string;
+  readonly metric: MetricName;
+  readonly columns: Columns;
+}
+
+export interface Table {
+  /** Names the table's place in `bench/README.md`. */
+  readonly id: string;
+  readonly title: string;
+  readonly rows: readonly Row[];
+  /** The labels of the rows that the main README shows. */
+  readonly headlines: readonly string[];
+}
+
+const TITLES: Readonly<Record<MetricName, string>> = {
+  perSecond: "per second",
+  serverCpuUs: "server CPU per call",
+  clientCpuUs: "client CPU per call",
+  p50Ms: "p50",
+  p99Ms: "p99",
+  createMs: "create latency",
+  watchMs: "watch latency",
+  failoverMs: "time until a write succeeds",
+  residentMiB: "resident",
+  peakMiB: "peak",
+};
+
+const ON_ETCD: Columns = { Balsa: "balsa", etcd: "etcd" };
+const USUAL: Columns = { ...ON_ETCD, Redis: "redis" };
+const ETCD3: Columns = { Balsa: "etcd3 on balsa", etcd: "etcd" };
+const GATHERED: Columns = { Balsa: "gathered on balsa", etcd: "gathered on etcd" };
+
+const rows = (
+  loads: readonly string[],
+  metrics: readonly MetricName[],
+  columns: Columns,
+  remark = "",
+): readonly Row[] =>
+  loads.flatMap((load) =>
+    metrics.map((metric) => ({
+      label: `${load}${remark}: ${TITLES[metric]}`,
+      load,
+      metric,
+      columns,
+    })),
+  );
+
+const SINGLE = ["sets, 1 caller", "gets, 1 caller"];
+const CONCURRENT = ["sets, 64 callers", "gets, 64 callers"];
+const ARRIVALS = ["200 sets per second", "200 gets per second"];
+const WORKERS = [
+  "1 worker of concurrency 1",
+  "1 worker of concurrency 16",
+  "16 workers of concurrency 1",
+];
+const SERVER: readonly MetricName[] = ["perSecond", "serverCpuUs"];
+
+const usualRows = (columns: Columns): readonly Row[] =>
+  rows([...SINGLE, ...CONCURRENT], [...SERVER, "clientCpuUs"], columns);
+const arrivalRows = (columns: Columns): readonly Row[] =>
+  rows(ARRIVALS, ["p50Ms", "p99Ms"], columns);
+
+export const TABLES: readonly Table[] = [
+  {
+    id: "server",
+    title: "The server: `etcd3` on both",
+    rows: [
+      ...rows([...SINGLE, ...CONCURRENT], SERVER, ETCD3),
+      ...rows(CONCURRENT, SERVER, GATHERED, ", batched by hand"),
+      ...rows(["sets of 10 KiB, 64 callers"], SERVER, ETCD3),
+    ],
+    headlines: [
+      "sets, 64 callers: per second",
+      "sets, 64 callers: server CPU per call",
+      "sets, 64 callers, batched by hand: per second",
+    ],
+  },
+  {
+    id: "default",
+    title: "The default experience: each product's usual client",
+    rows: [
+      ...usualRows(USUAL),
+      ...rows(CONCURRENT, ["perSecond"], { ...GATHERED, Balsa: "balsa" }, ", etcd batched by hand"),
+    ],
+    headlines: [
+      "sets, 1 caller: per second",
+      "sets, 64 callers: per second",
+      "gets, 64 callers: per second",
+      "sets, 64 callers, etcd batched by hand: per second",
+    ],
+  },
+  {
+    id: "arrivals",
+    title: "A web server's pattern: independent calls",
+    rows: arrivalRows(USUAL),
+    headlines: ["200 sets per second: p50", "200 sets per second: p99", "200 gets per second: p50"],
+  },
+  {
+    id: "kubernetes",
+    title: "Kubernetes",
+    rows: rows(
+      ["ConfigMaps, 1 client", "ConfigMaps, 16 clients"],
+      ["createMs", "watchMs"],
+      ON_ETCD,
+    ),
+    headlines: ["ConfigMaps, 1 client: create latency"],
+  },
+  {
+    id: "memory",
+    title: "Memory per node",
+    rows: [
+      ...rows(["at rest"], ["residentMiB"], USUAL),
+      ...rows(["sustained writes"], ["residentMiB", "peakMiB"], USUAL),
+    ],
+    headlines: ["at rest: resident", "sustained writes: resident"],
+  },
+  {
+    id: "failover",
+    title: "Failover",
+    rows: rows(["leader killed", "leader frozen"], ["failoverMs"], ON_ETCD),
+    headlines: [
+      "leader killed: time until a write succeeds",
+      "leader frozen: time until a write succeeds",
+    ],
+  },
+  {
+    id: "queue",
+    title: "Job queue: one node, and BullMQ on Redis",
+    rows: rows(WORKERS, ["perSecond"], { Balsa: "balsa", Redis: "redis" }, ", jobs"),
+    headlines: [],
+  },
+];
+
+const AGAINST_BASE: Columns = { Balsa: "balsa", base: "base" };
+/** The rows of `--against`. */
+export const REVISION_ROWS = [...usualRows(AGAINST_BASE), ...arrivalRows(AGAINST_BASE)];
+
+export const headlineRows = ({ headlines, rows }: Table): readonly Row[] =>
+  rows.filter(({ label }) => headlines.includes(label));

@@ -1,0 +1,83 @@
+/** The data that a run produces. Every published figure is derived from one such value. */
+
+export const SCENARIO_NAMES = ["calls", "kubernetes", "memory", "failover", "queue"] as const;
+export type ScenarioName = (typeof SCENARIO_NAMES)[number];
+
+/**
+ * A product, together with the client that calls it. A product's plain name stands for its usual
+ * client. `base` is the other commit of `--against`.
+ */
+export type SystemName =
+  | "balsa"
+  | "etcd"
+  | "redis"
+  | "etcd3 on balsa"
+  | "gathered on balsa"
+  | "gathered on etcd"
+  | "base";
+
+/** The unit of each metric. CPU times are per operation. */
+export const UNITS = {
+  perSecond: "",
+  serverCpuUs: " µs",
+  clientCpuUs: " µs",
+  p50Ms: " ms",
+  p99Ms: " ms",
+  createMs: " ms",
+  watchMs: " ms",
+  failoverMs: " ms",
+  residentMiB: " MiB",
+  peakMiB: " MiB",
+} as const;
+export type MetricName = keyof typeof UNITS;
+export type Metrics = Readonly<Partial<Record<MetricName, number>>>;
+
+/** One measurement. Samples with the same load, pass and round are compared with each other. */
+export interface Sample {
+  readonly load: string;
+  readonly system: SystemName;
+  readonly pass: number;
+  readonly round: number;
+  readonly metrics: Metrics;
+}
+
+/** The commit, machine and software of a run. */
+export interface Facts {
+  readonly startedAt: string;
+  readonly revision: string;
+  readonly isClean: boolean;
+  readonly machine: string;
+  readonly versions: Readonly<Record<string, string>>;
+}
+
+export interface Results {
+  readonly facts: Facts;
+  readonly isQuick: boolean;
+  /** The passes that have finished. */
+  readonly passes: number;
+  readonly scenarios: readonly ScenarioName[];
+  readonly failures: readonly string[];
+  readonly samples: readonly Sample[];
+}
+
+/** The passes of a complete run. Each one starts fresh processes. */
+export const PASSES = 3;
+/** The measurements of each load and system in one pass. */
+export const ROUNDS = 3;
+
+/** Returns the reason why the results may not be published, or null. */
+export function findObstacle(results: Results): string | null {
+  if (results.isQuick) return "it is a quick run";
+  if (results.passes < PASSES) return `it has fewer than ${PASSES} passes`;
+  const missing = SCENARIO_NAMES.filter((name) => !results.scenarios.includes(name));
+  if (missing.length > 0) return `it lacks ${missing.join(", ")}`;
+  if (results.failures.length > 0) return `it had a failure: ${results.failures[0]}`;
+  return results.facts.isClean ? null : "the working tree had uncommitted changes";
+}
+
+/** Serializes results with one sample on each line. */
+export function serializeResults({ samples, ...rest }: Results): string {
+  const head = JSON.stringify(rest, null, 1).replace(/\n}$/, "");
+  const lines = samples.map((sample) => `  ${JSON.stringify(sample)}`);
+  return `${head},\n "samples": [\n${lines.join(",\n")}\n ]\n}\n`;
+}

@@ -1,0 +1,126 @@
+/** Sets and gets through client libraries. Three tables share these clusters and their warm-up. */
+import type { Lab, System } from "../lab";
+import type { Calls, ClosedLoop, OpenLoop } from "../load/callers";
+import type { ClientProgram } from "../load/client-program";
+import type { ClientChoice } from "../load/protocol";
+import { VALUE_BYTES } from "../load/values";
+import { balsaCluster } from "../peers/balsa";
+import { etcdCluster } from "../peers/etcd";
+import type { Peer } from "../peers/peer";
+import { Redis } from "../peers/redis";
+import type { SystemName } from "../results";
+import { projectRoot } from "../revision";
+
+interface Caller extends System {
+  readonly program: ClientProgram<"callers-program">;
+}
+
+type CallLoad = (ClosedLoop | Omit<OpenLoop, "seconds">) & {
+  readonly name: string;
+  readonly systems: readonly SystemName[];
+};
+
+const SETS: Calls = { call: "set", keys: 10_000, valueBytes: VALUE_BYTES };
+const GETS: Calls = { ...SETS, call: "get" };
+const LARGE_SETS: Calls = { call: "set", keys: 1_000, valueBytes: 10 * 1024 };
+
+const USUAL: readonly SystemName[] = ["balsa", "base", "etcd", "redis"];
+const UNBATCHED: readonly SystemName[] = [...USUAL, "etcd3 on balsa"];
+const ALL: readonly SystemName[] = [...UNBATCHED, "gathered on balsa", "gathered on etcd"];
+
+const CLOSED_LOOPS: readonly CallLoad[] = [
+  { ...SETS, name: "sets, 64 callers", callers: 64, systems: ALL },
+  { ...GETS, name: "gets, 64 callers", callers: 64, systems: ALL },
+  { ...SETS, name: "sets, 1 caller", callers: 1, systems: UNBATCHED },
+  { ...GETS, name: "gets, 1 caller", callers: 1, systems: UNBATCHED },
+];
+const OPEN_LOOPS: readonly CallLoad[] = [
+  { ...SETS, name: "200 sets per second", perSecond: 200, systems: USUAL },
+  { ...GETS, name: "200 gets per second", perSecond: 200, systems: USUAL },
+];
+const LARGE_VALUES: readonly CallLoad[] = [
+  {
+    ...LARGE_SETS,
+    name: "sets of 10 KiB, 64 callers",
+    callers: 64,
+    systems: ["etcd", "etcd3 on balsa"],
+  },
+];
+
+const PHASES = [
+  { loads: CLOSED_LOOPS, seconds: 0.5 },
+  { loads: OPEN_LOOPS, seconds: 1.5 },
+  // These come last, because they enlarge all later snapshots.
+  { loads: LARGE_VALUES, seconds: 1 },
+];
+
+/** The JIT compiler is busy for a node's first 20,000 batched calls, however long they take. */
+const WARM_UP_CALLS = 30_000;
+/** The other clients would need too long for that many calls. */
+const FAST: readonly SystemName[] = [
+  "balsa",
+  "base",
+  "redis",
+  "gathered on balsa",
+  "gathered on etcd",
+];
+
+function warmUpSeconds(load: CallLoad): number {
+  // The closed loops have warmed up most of the code of the open ones.
+  if (!("callers" in load)) return 0.25;
+  return load.callers === 1 ? 2 : 1;
+}
+
+function startCaller(lab: Lab, name: SystemName, peer: Peer, choice: ClientChoice): Caller {
+  return { name, peer, program: lab.startProgram("callers-program", choice) };
+}
+
+/** Creates the keys, warms up, and measures every load on those of `callers` that it names. */
+async function compare(lab: Lab, callers: readonly Caller[]): Promise<void> {
+  const select = (names: readonly SystemName[]): readonly Caller[] =>
+    callers.filter(({ name }) => names.includes(name));
+  const count = lab.isQuick ? SETS.keys : WARM_UP_CALLS;
+  for (const calls of lab.isQuick ? [SETS] : [SETS, GETS]) {
+    for (const caller of select(FAST)) {
+      lab.check("warm-up", caller, await caller.program.run({ ...calls, callers: 64, count }));
+    }
+  }
+  for (const phase of PHASES) {
+    await lab.compare({
+      ...phase,
+      warmUpSeconds,
+      systemsOf: ({ systems }) => select(systems),
+      run: ({ program }, load, seconds) => program.run({ ...load, seconds }),
+    });
+  }
+}
+
+export async function measureCalls(lab: Lab): Promise<void> {
+  const balsa = await lab.start((folder) => balsaCluster(folder, { hasEtcdApi: true }));
+  const etcd = await lab.start(etcdCluster);
+  const redis = await lab.start((folder) => new Redis(folder));
+  // The leader's position in a client's list can matter, so each pass uses a different one.
+  const nodes = await balsa.withLeaderAt(lab.pass);
+  const urls = nodes.map(({ url }) => url);
+  const onBalsa = nodes.map(({ etcdUrl }) => etcdUrl);
+  const onEtcd = (await etcd.withLeaderAt(lab.pass)).map(({ url }) => url);
+  const callers = [
+    startCaller(lab, "balsa", balsa, { library: "balsa", root: projectRoot, urls }),
+    startCaller(lab, "gathered on etcd", etcd, { library: "etcd3, gathered", urls: onEtcd }),
+    startCaller(lab, "gathered on balsa", balsa, { library: "etcd3, gathered", urls: onBalsa }),
+    startCaller(lab, "etcd", etcd, { library: "etcd3", urls: onEtcd }),
+    startCaller(lab, "etcd3 on balsa", balsa, { library: "etcd3", urls: onBalsa }),
+    startCaller(lab, "redis", redis, { library: "redis", urls: [redis.url] }),
+  ];
+  await compare(lab, callers);
+}
+
+/** Compares this tree with the checkout in `baseRoot`. Each has its own client and server. */
+export async function measureCallsAgainst(lab: Lab, baseRoot: string): Promise<void> {
+  const start = async (name: SystemName, root: string): Promise<Caller> => {
+    const cluster = await lab.start((folder) => balsaCluster(folder, { root }));
+    const urls = (await cluster.withLeaderAt(lab.pass)).map(({ url }) => url);
+    return startCaller(lab, name, cluster, { library: "balsa", root, urls });
+  };
+  await compare(lab, [await start("balsa", projectRoot), await start("base", baseRoot)]);
+}
