@@ -186,6 +186,6 @@ export class MessageTypes<T extends { readonly type: string }> {
 
   read(reader: ByteReader, typeCode: number): T {
     const type = this.#byKind.get(typeCode) ?? reader.fail(`unknown kind ${typeCode}`);
-    return { ...this.#byType.get(type)?.read(reader), type } as T;
+    return Object.assign(this.#byType.get(type)?.read(reader) ?? {}, { type }) as T;
   }
 }

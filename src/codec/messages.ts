@@ -118,7 +118,7 @@ const appendEntries: MessageTable<RaftMessage>["AppendEntries"][1] = {
       reader.fail(`entry ${first} does not follow prevLogIndex`);
     // Messages of earlier versions end before the time.
     if (reader.isAtEnd) return message;
-    const timed = { ...message, timeMs: reader.integer() };
+    const timed = Object.assign(message, { timeMs: reader.integer() });
     return reader.isAtEnd ? timed : { ...timed, stalledMs: reader.integer() };
   },
 };
@@ -135,7 +135,14 @@ const appendEntriesReply: MessageTable<RaftMessage>["AppendEntriesReply"][1] = {
     const header = { term: term.read(reader), round: reader.integer() };
     if (!reader.boolean()) return { ...header, accepted: false, ...rejected.read(reader) };
     const matchIndex = index.read(reader);
-    const reply = { ...header, accepted: true, matchIndex, counts: reader.boolean() } as const;
+    const counts = reader.boolean();
+    const reply = {
+      term: header.term,
+      round: header.round,
+      accepted: true,
+      matchIndex,
+      counts,
+    } as const;
     return reader.isAtEnd ? reply : { ...reply, hasWatches: reader.boolean() };
   },
 };

@@ -161,17 +161,27 @@ export class EffectRunner {
       return { ...header, bytes: snapshots.read(header.snapshot, header.offset, byteLength) };
     }
     if (outgoing.type !== "AppendEntries") return outgoing;
-    const { range } = outgoing;
+    const { leaderCommit, prevLogIndex, prevLogTerm, range, round, term, type } = outgoing;
     // This is usually the batch that the same step appended.
     const entries = range ? log.read(range.firstIndex, range.lastIndex, ALL_BYTES) : [];
     // Followers read this only from the first message of a round, which is a heartbeat.
     const confirmedAgeMs = range ? null : rounds.confirmedAgeMs();
-    const message = { ...outgoing, entries, confirmedAgeMs };
+    const message = {
+      type,
+      term,
+      prevLogIndex,
+      prevLogTerm,
+      leaderCommit,
+      round,
+      entries,
+      confirmedAgeMs,
+    };
     if (!this.#sendsTime) return message;
+    const timed = Object.assign(message, { timeMs: time.timeMs });
     const { stalledMs } = progress;
     return stalledMs > 0 && projection.level >= STALL_REPORT_LEVEL
-      ? { ...message, timeMs: time.timeMs, stalledMs }
-      : { ...message, timeMs: time.timeMs };
+      ? { ...timed, stalledMs }
+      : timed;
   }
 
   #appendDrafts({ drafts, firstIndex, generation, term }: Effect<"appendDrafts">): void {

@@ -110,7 +110,9 @@ export class Inbox {
     else if (message.type === "AppendEntriesReply" && message.accepted) {
       commitNotifier.onAcknowledged(sender.from, message.hasWatches ?? false);
     }
-    host.step({ ...sender, type: "received", message });
+    // On Node, adding fields to a spread is slow, so the path of a heartbeat avoids it.
+    const { diskId, from, incarnation } = sender;
+    host.step({ type: "received", from, incarnation, diskId, message });
     if (message.type !== "AppendEntries" || host.roleStatus.leaderId !== sender.from) return;
     // Update the time on every message, so that this node can continue from it if it becomes
     // leader.

@@ -119,7 +119,9 @@ const toSizedEntry = ({ record, term }: LogEntry): SizedEntry => ({
 function commit(context: RaftContext, event: On<"AppendEntries">): RaftUpdate {
   const verifiedIndex = logIndex(Math.max(context.verifiedIndex, getLastIndex(event.message)));
   const commitIndex = logIndex(Math.min(event.message.leaderCommit, verifiedIndex));
-  if (commitIndex <= context.commitIndex) return { context: { verifiedIndex } };
+  if (commitIndex <= context.commitIndex) {
+    return verifiedIndex === context.verifiedIndex ? NO_UPDATE : { context: { verifiedIndex } };
+  }
   const effects = [{ type: "applyCommitted", commitIndex }] as const;
   const committed: RaftUpdate = { context: { verifiedIndex, commitIndex }, effects };
   if (context.receiving === null) return committed;
@@ -162,8 +164,14 @@ export function acknowledge(context: RaftContext): RaftUpdate {
   const matchIndex = logIndex(Math.min(context.verifiedIndex, context.durableIndex));
   const lostEntries =
     context.lostEntries && remainingLoss(context, context.lostEntries, matchIndex);
-  const reply = { type: "AppendEntriesReply", term: currentTerm, round: leaderRound } as const;
-  const message = { ...reply, accepted: true, matchIndex, counts: lostEntries === null } as const;
+  const message: AppendEntriesReply = {
+    type: "AppendEntriesReply",
+    term: currentTerm,
+    round: leaderRound,
+    accepted: true,
+    matchIndex,
+    counts: lostEntries === null,
+  };
   const send = { type: "send", to: leaderId, message } as const;
   if (lostEntries === context.lostEntries) return { effects: [send] };
   return { context: { lostEntries }, effects: [{ type: "clearLostEntries" }, send] };

@@ -235,8 +235,12 @@ function send(context: RaftContext, to: NodeId, message: ReplicationMessage): Ra
   if ("snapshot" in message) {
     return { type: "send", to, message: { type: "InstallSnapshot", term, round, ...message } };
   }
-  const prevLogTerm = termAt(log, message.prevLogIndex);
+  const { prevLogIndex, range } = message;
+  const prevLogTerm = termAt(log, prevLogIndex);
   assert(prevLogTerm !== null, "a peer's progress stays within the log");
-  const fields = { ...message, term, prevLogTerm, leaderCommit, round };
-  return { type: "send", to, message: { ...fields, type: "AppendEntries" } };
+  return {
+    type: "send",
+    to,
+    message: { type: "AppendEntries", term, prevLogIndex, prevLogTerm, leaderCommit, round, range },
+  };
 }
