@@ -20,6 +20,8 @@ export class SimulatedProcess {
   #isPaused = false;
   /** Events that became due during a pause, in order. */
   readonly postponed: ScheduledEvent[] = [];
+  /** The time that its monotonic clock has missed. See `VirtualClock.suspend`. */
+  suspendedUs = 0;
 
   /** `onThrow` receives uncaught errors, which are fatal to the process. */
   constructor(private readonly onThrow: (error: unknown) => void) {}

@@ -5,6 +5,7 @@
  */
 
 import type { Clock } from "../actors/runtime/clock";
+import { assert } from "../base/assert";
 import type { Seeded } from "./seeded";
 import type { ScheduledEvent, SimulatedProcess } from "./simulated-process";
 
@@ -60,10 +61,35 @@ export class VirtualClock {
     }
   }
 
+  /** Returns the time of the next event that belongs to none of `except`, or infinity. */
+  nextDueMs(except: readonly SimulatedProcess[]): number {
+    let nextUs = Number.POSITIVE_INFINITY;
+    for (const { dueUs, isCancelled, process } of this.#heap) {
+      const isIgnored = isCancelled || (process && (process.isOver || except.includes(process)));
+      if (!isIgnored) nextUs = Math.min(nextUs, dueUs);
+    }
+    return nextUs / US_PER_MS;
+  }
+
+  /**
+   * Lets `ms` pass while the machines of `processes` are suspended. Their timers and monotonic
+   * clocks stand still, but their wall clocks do not. No other event may be due meanwhile.
+   */
+  suspend(processes: readonly SimulatedProcess[], ms: number): void {
+    assert(this.nowMs + ms <= this.nextDueMs(processes), "a suspension must not pass an event");
+    const us = Math.round(ms * US_PER_MS);
+    this.#nowUs += us;
+    for (const process of processes) process.suspendedUs += us;
+    for (const scheduled of this.#heap.splice(0)) {
+      if (scheduled.process && processes.includes(scheduled.process)) scheduled.dueUs += us;
+      this.#push(scheduled);
+    }
+  }
+
   /** Returns the clock of one process. `wallOffsetMs` is the skew of its wall clock. */
   clockOf(process: SimulatedProcess, wallOffsetMs: () => number): Clock {
     return {
-      nowMs: () => this.nowMs,
+      nowMs: () => (this.#nowUs - process.suspendedUs) / US_PER_MS,
       wallMs: () => Math.round(SIMULATION_EPOCH_MS + this.nowMs + wallOffsetMs()),
       setTimeout: (callback, delayMs) => this.schedule(delayMs, callback, process),
       clearTimeout: (handle) => {

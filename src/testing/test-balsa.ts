@@ -93,12 +93,12 @@ export class TestBalsa {
 
   /** @internal */
   constructor(cluster: SimulatedCluster) {
-    const driver = new TimeDriver(cluster);
     this.cluster = cluster;
-    this.driver = driver;
     this.network = new ClientNetwork(cluster, {
       onInternalError: (error) => console.error("balsa/testing: a request failed:", error),
     });
+    const driver = new TimeDriver(this.network);
+    this.driver = driver;
     let revision = 0;
     cluster.observe({
       onApplied: ({ running }) => {

@@ -4,10 +4,12 @@
  * real timer keeps the process alive.
  */
 import { TIMEOUT_MS_DEFAULT, TRY_TIMEOUT_MS_DEFAULT } from "../client/model/limits";
+import type { ClientNetwork } from "../simulation/client-network";
 import type { SimulatedCluster } from "../simulation/cluster";
 import { realTimer } from "../simulation/real-timers";
 import { nextTask } from "../simulation/run-async";
 import type { SimulatedProcess } from "../simulation/simulated-process";
+import { IDLE_MS, skipIdleTime } from "./idle-time";
 
 /** Background work has settled once the clients have had no traffic for this long. */
 const QUIET_MS = 25;
@@ -45,6 +47,7 @@ interface Claim {
 
 export class TimeDriver {
   readonly #cluster: SimulatedCluster;
+  readonly #network: ClientNetwork;
   readonly #demands: Record<Demand, Set<Claim>> = {
     request: new Set(),
     timedWait: new Set(),
@@ -61,8 +64,9 @@ export class TimeDriver {
   #isRunning = false;
   #isStopped = false;
 
-  constructor(cluster: SimulatedCluster) {
-    this.#cluster = cluster;
+  constructor(network: ClientNetwork) {
+    this.#cluster = network.cluster;
+    this.#network = network;
   }
 
   get #nowMs(): number {
@@ -169,6 +173,8 @@ export class TimeDriver {
       cluster.step(Math.min(untilMs, this.#nowMs + CLUSTER_TIME_STEP_MS));
       // Heartbeats also do this, but they are rare here, and TTLs would end late.
       cluster.leader()?.running?.actor.parts.time.advance();
+      const isIdle = this.#nowMs > this.#trafficAtMs + IDLE_MS;
+      if (isIdle && this.#sleepers.size > 0) skipIdleTime(this.#network);
     } while (untilMs - this.#nowMs >= TICK_MS && this.#nowMs > this.#trafficAtMs + QUIET_MS);
   }
 

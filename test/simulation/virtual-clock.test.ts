@@ -19,6 +19,18 @@ function start(onThrow: (error: unknown) => void = () => {}) {
 }
 
 describe("virtual time", () => {
+  test("a suspension stops timers and the monotonic clock, and passes no other event", () => {
+    const { clock, note, process, run, seen, virtual } = start();
+    clock.setTimeout(note("suspended"), 10);
+    virtual.schedule(105, note("other"));
+    virtual.schedule(1, note("cancelled")).isCancelled = true;
+    expect(() => virtual.suspend([process], 106)).toThrow("must not pass an event");
+    virtual.suspend([process], 100);
+    expect([clock.nowMs(), clock.wallMs()]).toEqual([0, SIMULATION_EPOCH_MS + 95]);
+    run(10);
+    expect(seen).toEqual(["other at 105", "suspended at 110"]);
+  });
+
   test("jumps from event to event, in whole microseconds", () => {
     const { clock, note, run, seen } = start();
     clock.setTimeout(note("second"), 7.00049);

@@ -52,6 +52,11 @@ export class ClusterTime {
     this.#advancedAtMs = this.#clock.nowMs();
   }
 
+  /** Adds time that the monotonic clock has missed. Only the test kit knows of such time. */
+  skip(ms: number): void {
+    this.#timeMs += ms;
+  }
+
   /** A pause can only delay an expiry, so it is safe at any time. */
   setPaused(isPaused: boolean): void {
     this.#isPaused = isPaused;
