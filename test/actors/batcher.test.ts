@@ -16,17 +16,24 @@ describe("a batch", () => {
     expect(clock.pending).toBe(0);
   });
 
+  test("waits for nothing while only a few callers overlap", () => {
+    const { batcher, clock } = batching();
+    expect([batcher.isDue(2, true), batcher.isDue(3, true)]).toEqual([true, true]);
+    expect(batcher.isDue(1, false)).toBe(true);
+    expect(clock.pending).toBe(0);
+  });
+
   test("rarely waits for callers that never return, and waits again once they do", () => {
     const { batcher, clock, timeouts } = batching();
     for (let burst = 0; burst < 1000; burst++) {
-      batcher.isDue(3, false);
+      batcher.isDue(6, false);
       if (batcher.isDue(1, false)) continue;
       clock.advance(4);
       expect(batcher.isDue(1, false)).toBe(true);
     }
     expect(timeouts.length).toBeLessThan(15);
     const waits = Array.from({ length: 300 }, () => {
-      batcher.isDue(3, false);
+      batcher.isDue(6, false);
       return !batcher.isDue(1, false);
     });
     expect(waits.slice(-40)).not.toContain(false);
@@ -49,17 +56,17 @@ describe("a batch", () => {
 
   test("waits for the previous batch, for the same delay at most", () => {
     const { batcher, clock, timeouts } = batching();
-    expect(batcher.isDue(2, true)).toBe(false);
+    expect(batcher.isDue(4, true)).toBe(false);
     clock.advance(3);
-    expect(batcher.isDue(3, true)).toBe(false);
+    expect(batcher.isDue(5, true)).toBe(false);
     clock.advance(1);
     expect(timeouts).toEqual([4]);
-    expect([batcher.isDue(3, true), batcher.isDue(4, true)]).toEqual([true, false]);
+    expect([batcher.isDue(5, true), batcher.isDue(6, true)]).toEqual([true, false]);
   });
 
   test("has no timer after a reset", () => {
     const { batcher, clock } = batching();
-    batcher.isDue(2, true);
+    batcher.isDue(4, true);
     batcher.reset();
     expect(clock.pending).toBe(0);
   });

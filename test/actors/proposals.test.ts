@@ -34,7 +34,7 @@ describe("writes on a leader", () => {
     const { batch, offered, proposals, submit, world } = writing();
     world.route = "here";
     batch.isUnderWay = true;
-    submit();
+    for (let caller = 0; caller < 4; caller++) submit();
     world.clock.settle();
     submit();
     world.clock.settle();
@@ -42,7 +42,7 @@ describe("writes on a leader", () => {
     batch.isUnderWay = false;
     proposals.onCommitted();
     world.clock.settle();
-    expect(offered).toEqual([[1, 2]]);
+    expect(offered).toEqual([[1, 2, 3, 4, 5]]);
     expect(world.clock.pending).toBe(1);
   });
 
@@ -50,12 +50,23 @@ describe("writes on a leader", () => {
     const { batch, offered, submit, world } = writing({ batchDelayMsMax: 5 });
     world.route = "here";
     batch.isUnderWay = true;
-    submit();
+    for (let caller = 0; caller < 4; caller++) submit();
     world.clock.advance(4);
     submit();
     expect(offered).toEqual([]);
     world.clock.advance(1);
-    expect(offered).toEqual([[1, 2]]);
+    expect(offered).toEqual([[1, 2, 3, 4, 5]]);
+  });
+
+  test("do not wait for the previous batch while there are only a few", () => {
+    const { batch, offered, submit, world } = writing();
+    world.route = "here";
+    batch.isUnderWay = true;
+    for (let caller = 0; caller < 2; caller++) {
+      submit();
+      world.clock.settle();
+    }
+    expect(offered).toEqual([[1], [2]]);
   });
 
   test.each([{ isLevelReady: false }, { quota: "wait" }])(

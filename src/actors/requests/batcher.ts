@@ -7,10 +7,13 @@
  *   as soon as they have a response, and not waiting for them splits the group permanently (Iyer
  *   and Druschel, "Anticipatory scheduling", SOSP 2001).
  *
- * Callers that arrive independently do not return, so unused waits cause a backoff.
+ * Callers that arrive independently do not return, so unused waits cause a backoff. A few of them
+ * overlap by chance all the time, so nothing is delayed while there are only a few callers.
  */
 import type { Clock } from "../runtime/clock";
 
+/** With fewer concurrent callers, a delay adds more latency than it saves work. */
+const CALLERS_MIN = 4;
 /** The share of the expected callers that completes a batch. */
 const CALLERS_SHARE = 0.8;
 /** Unused waits that are tolerated, because an overloaded machine delays returning callers too. */
@@ -43,7 +46,8 @@ export class Batcher {
 
   /** Whether to send the batch now. If not, the delay starts, unless it is already running. */
   isDue(callers: number, isPreviousInFlight: boolean): boolean {
-    if (!this.#isTimedOut && (isPreviousInFlight || this.#awaitsCallers(callers))) {
+    const mayWait = !this.#isTimedOut && Math.max(callers, this.#expectedCallers) >= CALLERS_MIN;
+    if (mayWait && (isPreviousInFlight || this.#awaitsCallers(callers))) {
       this.#timer ??= this.#startTimer();
       return false;
     }
