@@ -18,6 +18,8 @@ import { RecordTable } from "./record-table";
 export interface Pin {
   readonly from: Revision;
   readonly to: Revision;
+  /** Gives up the revisions before `from`. Like any change, it can move items. */
+  advance(from: Revision): void;
   release(): void;
 }
 
@@ -32,6 +34,8 @@ export interface PartialCount {
 
 /** Maximum number of held versions that are checked at once when a pin is released. */
 const SWEEP_MAX = 2048;
+/** The same for a pin that advances, which it does once for each version that it reads. */
+const ADVANCE_SWEEP_MAX = 4;
 
 /** The fields of a version's record: the previous version, the next one, and its revision. */
 const OLDER = LOCATION_FIELDS;
@@ -57,7 +61,7 @@ export class KeyVersions {
   readonly #held = new Set<Slot>();
   /** The total number of versions that were ever held. */
   #holds = 0;
-  /** Iterates over `#held` after a pin was released; null when the sweep is complete. */
+  /** Iterates over `#held` after a pin advanced or was released; null when the sweep is complete. */
   #sweep: Iterator<Slot> | null = null;
 
   /** The number of freed versions that are retained for pins. */
@@ -183,6 +187,12 @@ export class KeyVersions {
     const pin = {
       from,
       to,
+      advance: (next: Revision) => {
+        pin.from = next;
+        if (this.#held.size === 0) return;
+        this.#sweep ??= this.#held.values();
+        this.#sweepHeld(ADVANCE_SWEEP_MAX);
+      },
       release: () => {
         if (!this.#pins.delete(pin) || this.#holds === holdsBefore) return;
         this.#sweep = this.#held.values();

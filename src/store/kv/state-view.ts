@@ -134,9 +134,14 @@ export class StateView {
     return this.#events;
   }
 
-  /** Writes an event. If `writeItem` already writes its version, only the key is written. */
+  /**
+   * Writes an event. If `writeItem` already writes its version, only the key is written. Call it
+   * once for each event, in order: earlier revisions are unpinned, so that a compaction can free
+   * them while the rest is written.
+   */
   readonly writeEvent = (writer: ByteWriter, slot: Slot): void => {
     const versions = this.#versions;
+    this.#pin.advance(revision(versions.revisionOf(slot) - 1));
     const replaced = versions.before(slot);
     if (replaced !== NO_SLOT && !this.#hasEvent(replaced)) {
       const item = versions.open(replaced);

@@ -1,5 +1,6 @@
 /** Manages the snapshots of a data directory: publishing, writing and receiving them. */
 import { assert } from "../../base/assert";
+import { freeBuffer } from "../../base/bytes";
 import { FatalError, StartupError } from "../../model/errors";
 import { type ClusterId, isSameSnapshot, type SnapshotInfo } from "../../model/types";
 import {
@@ -201,6 +202,7 @@ class SnapshotWriter {
       this.#waiting = next.value;
     }
     file.append(this.#waiting);
+    freeBuffer(this.#waiting);
     this.#waiting = null;
     return false;
   }

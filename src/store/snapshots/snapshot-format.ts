@@ -18,6 +18,7 @@
  */
 
 import { assert } from "../../base/assert";
+import { freeBuffer } from "../../base/bytes";
 import { crc32 } from "../../base/crc32";
 import { decodeAccess, encodeAccess } from "../../codec/access";
 import { ByteReader, MalformedError } from "../../codec/byte-reader";
@@ -162,9 +163,13 @@ export function decodeHead(payload: Uint8Array): SnapshotHead {
   return { ...head, ...history, access, configuration: { index, configuration } };
 }
 
+/** Frees the result of `pack`, which would add up to a copy of the state in garbage. */
 export function encodeBlock(kind: number, block: Uint8Array, pack = compress): Uint8Array {
   const start = writer.beginRecord();
-  return writer.u8(kind).u32(block.length).append(pack(block)).endRecord(start).take();
+  const packed = pack(block);
+  writer.u8(kind).u32(block.length).append(packed);
+  freeBuffer(packed);
+  return writer.endRecord(start).take();
 }
 
 /** Decompresses a block. Throws `MalformedError`. */
@@ -220,8 +225,9 @@ export type BlockLimits = Pick<
 /**
  * Yields the bytes of a snapshot file in chunks, and returns its `SnapshotInfo`. Each chunk holds
  * about `snapshotBlockBytes` of state, or one larger item. The output is deterministic, and backups
- * use it too. The caller releases the view. If the state does not match its hash, this throws
- * `FatalError` `memory_corrupted` before the last record.
+ * use it too. The caller owns the chunks and releases the view, which can be encoded only once. If
+ * the state does not match its hash, this throws `FatalError` `memory_corrupted` before the last
+ * record.
  */
 export function encodeSnapshot(
   view: StateView,

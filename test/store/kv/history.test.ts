@@ -125,6 +125,60 @@ describe("a state with history", () => {
     }
   });
 
+  test("frees compacted versions as soon as a snapshot has written them", () => {
+    const { kv, log } = withHistory();
+    for (let step = 0; step < 1000; step++) log.set(`${step % 7}`, `${step}`);
+    const cut = kv.openView();
+    log.command(compactTo(kv.revision));
+    const pieces = [];
+    const held = [];
+    for (const piece of encodeSnapshot(cut, about, { snapshotBlockBytes: 100 })) {
+      pieces.push(piece);
+      held.push(kv.state.versions.heldCount);
+    }
+    expect(held[0]).toBeGreaterThan(990);
+    expect(held[held.length >> 1]).toBeLessThan(750);
+    expect(held.at(-1)).toBeLessThan(20);
+    expect(restored(Buffer.concat(pieces)).stateHash).toBe(cut.head.stateHash);
+  });
+
+  test("writes the same snapshots while their history is compacted and overwritten", () => {
+    const { below, pick } = seededRandom("compacted snapshots");
+    const { kv, log } = withHistory();
+    const put = (key) => ({
+      op: "put",
+      key: textToKey(key),
+      value: text(`${below(99)}`),
+      lease: 0,
+    });
+    const change = () => {
+      const success = [pick(KEYS), pick(KEYS)].map((key) => ({
+        ...put(key),
+        wantsPrevious: false,
+      }));
+      if (below(3) === 0) log.delete(pick(KEYS));
+      else log.command({ op: "txn", idempotencyKey: null, compares: [], success, failure: [] });
+    };
+    const begin = () => {
+      for (let step = below(30); step >= 0; step--) change();
+      const { chunks } = snapshotOf(kv, {}, 1);
+      const cut = kv.openView();
+      return { chunks, cut, encoding: encodeSnapshot(cut, about, { snapshotBlockBytes: 1 }) };
+    };
+    const writing = [begin(), begin()];
+    for (let step = 0; step < 2000; step++) {
+      const at = below(writing.length);
+      const { chunks, cut, encoding } = writing[at];
+      expect(encoding.next().value).toEqual(chunks.shift());
+      if (chunks.length === 0) {
+        cut.release();
+        writing[at] = begin();
+      }
+      if (below(4) === 0) change();
+      if (below(10) === 0) log.command(compactTo(kv.revision - below(10)));
+    }
+  });
+
   test("produces a valid snapshot while compacted changes are still being freed", () => {
     const { kv, log } = withHistory();
     for (let step = 0; step < 10_500; step++) log.set(`${step % 7}`, `${step}`);

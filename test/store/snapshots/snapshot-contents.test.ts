@@ -112,6 +112,13 @@ test.each([
   expect(load).toThrow(`(${reason})`);
 });
 
+test("a compressed block is freed without waiting for the garbage collector", () => {
+  const packed = Uint8Array.of(7, 8, 9);
+  const record = format.encodeBlock(ITEMS, new Uint8Array(4), () => packed);
+  expect([...record.subarray(-3)]).toEqual([7, 8, 9]);
+  expect(packed).toHaveLength(0);
+});
+
 test("the last record is read only if it is complete, intact and of the right kind", () => {
   const end = format.encodeEnd({ records: 1, checksum: 2 });
   expect(format.readEnd(end)).toEqual({ records: 1, checksum: 2 });
