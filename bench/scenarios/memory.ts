@@ -84,6 +84,8 @@ export async function measureMemory(lab: Lab): Promise<void> {
       lab.record("at rest", name, round, { residentMiB: readMemoryMiB(pid, "VmRSS") });
     }
   }
+  // The writes take longer than any other load, so only the first pass makes them.
+  if (lab.pass > 0) return;
   for (const writer of writers) {
     await measureWrites(lab, writer, share);
     await writer.peer.stop();
