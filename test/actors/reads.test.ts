@@ -110,6 +110,18 @@ describe("a full batch of reads", () => {
     expect(rounds).toEqual([1, 2, 3]);
   });
 
+  test("waits for its own read index if the responses arrive out of order", () => {
+    const { apply, arrive, ends, reads } = batching(LEADER);
+    apply(5);
+    for (const count of [2, 3]) arrive(count);
+    reads.onConfirmed(2, logIndex(9));
+    expect(ends).toEqual([]);
+    reads.onConfirmed(1, logIndex(5));
+    expect(ends).toEqual([5, 5].map(logIndex));
+    apply(9);
+    expect(ends).toEqual([5, 5, 9, 9, 9].map(logIndex));
+  });
+
   test("is not formed by reads of separate turns", () => {
     const { arrive, rounds } = batching("here");
     for (const count of [1, 1, 1, 1]) arrive(count);

@@ -69,6 +69,7 @@ import { snapshotNeverSent } from "./m46-snapshot-never-sent";
 import { readBeforeCommit } from "./m47-read-before-commit";
 import { verifiedBeforeRead } from "./m48-verified-before-read";
 import { oldRoundsConfirm } from "./m49-old-rounds-confirm";
+import { overlappingRoundConfirmed } from "./m49o-overlapping-round-confirmed";
 import { declinedYetAppended } from "./m51-declined-yet-appended";
 import { callersWait } from "./m51w-callers-wait";
 import { ackBeforeFsync } from "./m54-ack-before-fsync";
@@ -155,6 +156,7 @@ export const mutants: readonly Mutant[] = [
   readBeforeCommit,
   verifiedBeforeRead,
   oldRoundsConfirm,
+  overlappingRoundConfirmed,
   declinedYetAppended,
   callersWait,
   ackBeforeFsync,
