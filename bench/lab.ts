@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ClientProgram, type ProgramName } from "./load/client-program";
 import type { ClientChoice, LoadReport } from "./load/protocol";
-import type { Peer } from "./peers/peer";
+import { type Peer, whileRunning } from "./peers/peer";
 import { readCpuSeconds, waitUntilIdle } from "./peers/usage";
 import { type Metrics, ROUNDS, type Sample, type SystemName } from "./results";
 import { orderOfRound } from "./rounds";
@@ -71,7 +71,7 @@ export class Lab implements AsyncDisposable {
     const { loads, run, systemsOf, warmUpSeconds } = comparison;
     for (let round = 0; round < (this.isQuick ? 0 : WARM_UP_ROUNDS); round++) {
       for (const { load, system } of orderOfRound(round, loads, systemsOf)) {
-        this.check(load.name, system, await run(system, load, warmUpSeconds(load)));
+        await this.warmUp(load.name, system, run(system, load, warmUpSeconds(load)));
       }
     }
     const seconds = this.isQuick ? QUICK_SECONDS : comparison.seconds;
@@ -90,17 +90,22 @@ export class Lab implements AsyncDisposable {
     const { cpuSeconds, elections, report } = await this.undisturbed(async () => {
       const term = await peer.term();
       const before = readCpuSeconds(peer.pids);
-      const report = await run();
+      const report = await whileRunning(peer, run());
       const cpuSeconds = (await waitUntilIdle(() => readCpuSeconds(peer.pids))) - before;
       return { cpuSeconds, report, elections: (await peer.term()) - term };
     });
-    this.check(load, system, report);
+    this.#check(load, system, report);
     if (elections > 0) this.fail(`${load}, ${name}: ${elections} elections`);
     return { ...report.metrics, serverCpuUs: (cpuSeconds * 1e6) / report.operations };
   }
 
+  /** Waits for a load that is not measured, and reports failures. */
+  async warmUp(load: string, system: System, running: Promise<LoadReport>): Promise<void> {
+    this.#check(load, system, await whileRunning(system.peer, running));
+  }
+
   /** Reports failed operations. Throws if none succeeded. */
-  check(load: string, { name }: System, { errors, operations }: LoadReport): void {
+  #check(load: string, { name }: System, { errors, operations }: LoadReport): void {
     if (operations === 0) throw new Error(`${load}, ${name}: no operation succeeded`);
     if (errors > 0) this.fail(`${load}, ${name}: ${errors} operations failed`);
   }

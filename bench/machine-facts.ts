@@ -1,5 +1,5 @@
 /** Describes the machine and software that a benchmark ran on. */
-import { readFileSync, statfsSync } from "node:fs";
+import { readFileSync, realpathSync, statfsSync } from "node:fs";
 import { cpus, release, tmpdir, totalmem } from "node:os";
 import type { Facts } from "./results";
 import { projectRoot } from "./revision";
@@ -40,13 +40,12 @@ function findVersions(): Facts["versions"] {
 
 /** Looks up a folder's file system type in the mount table. */
 export function findFileSystemType(folder: string): string {
-  const device = statfsSync(folder).type;
+  const path = realpathSync(folder);
+  const device = statfsSync(path).type;
   const mounts = readFileSync("/proc/mounts", "utf8").split("\n");
   const within = mounts
     .map((line) => line.split(" "))
-    .filter(
-      ([, mountPoint = ""]) => mountPoint === "/" || `${folder}/`.startsWith(`${mountPoint}/`),
-    )
+    .filter(([, mountPoint = ""]) => mountPoint === "/" || `${path}/`.startsWith(`${mountPoint}/`))
     .sort((left, right) => (right[1] ?? "").length - (left[1] ?? "").length);
   const [, , kind] = within[0] ?? [];
   return kind ?? `0x${device.toString(16)}`;

@@ -2,6 +2,7 @@
  * `npm run bench` compares Balsa with etcd and Redis on this machine; see `README.md`. It exits
  * with 1 if a request failed or an unexpected election occurred, and with 2 if it cannot start.
  */
+import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { REVISION_ROWS } from "./figures";
 import { type BenchFlags, readFlags, USAGE } from "./flags";
@@ -96,11 +97,18 @@ const flags = readFlagsOrExit();
 const { against, scenarios } = flags;
 const needs: readonly Program[] =
   against === null ? scenarios.flatMap((name) => SCENARIOS[name].needs) : ["node"];
+if (!existsSync(tmpdir())) exitWithError(`${tmpdir()} does not exist; set TMPDIR to a folder`);
 const problem =
   checkPrograms(needs, findVersion) ?? checkDisk(tmpdir(), findFileSystemType(tmpdir()));
 if (problem !== null) exitWithError(problem);
 // Exit on signals, so that the exit handlers stop the servers and remove their data.
-for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => process.exit(130));
+for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"] as const) {
+  process.on(signal, () => process.exit(130));
+}
+
+// Bun and `etcd3` would otherwise reach the local servers through the user's `http_proxy`.
+const noProxy = `127.0.0.1,${process.env.no_proxy ?? process.env.NO_PROXY ?? ""}`;
+Object.assign(process.env, { no_proxy: noProxy, NO_PROXY: noProxy });
 
 if (needs.includes("node")) {
   buildPackage(projectRoot);

@@ -4,7 +4,7 @@
  * one, and exits with 1 if a ratio of the main README is outside its spread.
  */
 import { publish, RESULTS_FILE } from "./pages";
-import { findObstacle, type Results } from "./results";
+import { findFlaw, findObstacle, type Results } from "./results";
 import { compareRuns } from "./tables";
 
 function exitWithError(reason: string): never {
@@ -24,6 +24,8 @@ const [path, ...others] = words.filter((word) => word !== "--check");
 if (others.length > 0) exitWithError("too many arguments");
 if (words.includes("--check")) {
   const second = await readResults(path ?? exitWithError("--check needs a file"));
+  const flaw = findFlaw(second);
+  if (flaw !== null) exitWithError(`cannot check ${path}: ${flaw}`);
   const { agrees, table } = compareRuns((await readResults(RESULTS_FILE)).samples, second.samples);
   console.log(table);
   process.exitCode = agrees ? 0 : 1;

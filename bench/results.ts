@@ -65,13 +65,19 @@ export const PASSES = 3;
 /** The measurements of each load and system in one pass. */
 export const ROUNDS = 3;
 
+/** Returns the reason why the figures of a run mean nothing, or null. */
+export function findFlaw({ failures, isQuick }: Results): string | null {
+  if (isQuick) return "it is a quick run";
+  return failures.length > 0 ? `it had a failure: ${failures[0]}` : null;
+}
+
 /** Returns the reason why the results may not be published, or null. */
 export function findObstacle(results: Results): string | null {
-  if (results.isQuick) return "it is a quick run";
+  const flaw = findFlaw(results);
+  if (flaw !== null) return flaw;
   if (results.passes < PASSES) return `it has fewer than ${PASSES} passes`;
   const missing = SCENARIO_NAMES.filter((name) => !results.scenarios.includes(name));
   if (missing.length > 0) return `it lacks ${missing.join(", ")}`;
-  if (results.failures.length > 0) return `it had a failure: ${results.failures[0]}`;
   return results.facts.isClean ? null : "the working tree had uncommitted changes";
 }
 

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { within } from "../../test/cluster/harness/deadline";
-import { withoutTuning } from "../peers/daemon";
+import { killOnExit, withoutTuning } from "../peers/daemon";
 import { projectRoot } from "../revision";
 import type { ClosedLoop, OpenLoop } from "./callers";
 import type { ClientChoice, LoadReport } from "./protocol";
@@ -41,6 +41,7 @@ export class ClientProgram<Name extends ProgramName> implements AsyncDisposable 
       env: withoutTuning(process.env),
       stdio: ["pipe", "pipe", "inherit"],
     });
+    killOnExit(this.#child);
     const input = Readable.from(this.#child.stdout);
     this.#reports = createInterface({ input })[Symbol.asyncIterator]();
   }

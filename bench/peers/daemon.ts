@@ -22,6 +22,11 @@ process.on("exit", () => {
   for (const child of running) child.kill("SIGKILL");
 });
 
+export function killOnExit(child: Bun.Subprocess): void {
+  running.add(child);
+  void child.exited.then(() => running.delete(child));
+}
+
 export class Daemon {
   readonly #options: DaemonOptions;
   #child: Bun.Subprocess | null = null;
@@ -48,12 +53,9 @@ export class Daemon {
     const child: Bun.Subprocess = Bun.spawn([...command], {
       env: withoutTuning(process.env),
       stdio: ["ignore", log, log],
-      onExit: () => {
-        running.delete(child);
-      },
     });
     closeSync(log);
-    running.add(child);
+    killOnExit(child);
     this.#child = child;
   }
 

@@ -3,17 +3,20 @@ import { readFileSync } from "node:fs";
 
 /** Clock ticks per second in `/proc/PID/stat` (`CLK_TCK`). */
 const TICKS_PER_SECOND = 100;
+/** `utime`, `stime`, `cutime` and `cstime`, counted from the field after the name. */
+const TIME_FIELDS = [11, 12, 13, 14];
 const KIB = 1024;
 
-/** Parses the user and system CPU time of all threads from `/proc/PID/stat`. */
+/**
+ * Parses the user and system CPU time of all threads from `/proc/PID/stat`. It includes children
+ * that have exited, because Redis forks to rewrite its log.
+ */
 export function parseCpuSeconds(stat: string): number {
   // The process name can contain spaces, so count fields after its closing parenthesis.
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  const [userTicks, systemTicks] = [fields[11], fields[12]].map(Number);
-  if (!Number.isFinite(userTicks) || !Number.isFinite(systemTicks)) {
-    throw new Error(`no times in: ${stat}`);
-  }
-  return ((userTicks ?? 0) + (systemTicks ?? 0)) / TICKS_PER_SECOND;
+  const ticks = TIME_FIELDS.reduce((sum, at) => sum + Number(fields[at]), 0);
+  if (!Number.isFinite(ticks)) throw new Error(`no times in: ${stat}`);
+  return ticks / TICKS_PER_SECOND;
 }
 
 /** Parses a size such as `VmRSS` from `/proc/PID/status`. */

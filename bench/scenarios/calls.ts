@@ -82,7 +82,7 @@ async function compare(lab: Lab, callers: readonly Caller[]): Promise<void> {
   const count = lab.isQuick ? SETS.keys : WARM_UP_CALLS;
   for (const calls of lab.isQuick ? [SETS] : [SETS, GETS]) {
     for (const caller of select(FAST)) {
-      lab.check("warm-up", caller, await caller.program.run({ ...calls, callers: 64, count }));
+      await lab.warmUp("warm-up", caller, caller.program.run({ ...calls, callers: 64, count }));
     }
   }
   for (const phase of PHASES) {

@@ -67,7 +67,7 @@ export async function measureMemory(lab: Lab): Promise<void> {
     {
       name: "etcd",
       peer: etcd,
-      choice: { library: "etcd3, gathered", urls: urlsOf(etcd.nodes) },
+      choice: { library: "etcd3, gathered", urls: urlsOf(await etcd.withLeaderAt(lab.pass)) },
       pids: pidsOf(await etcd.withLeaderAt(0)),
     },
     {

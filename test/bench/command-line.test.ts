@@ -49,6 +49,9 @@ describe("preflight checks", () => {
     expect(findFileSystemType("/proc")).toBe("proc");
     expect(findFileSystemType("/proc/self")).toBe("proc");
   });
+  test("follow a symbolic link to its file system", () => {
+    expect(findFileSystemType("/proc/self/cwd")).toBe(findFileSystemType(process.cwd()));
+  });
 });
 
 test("servers inherit no variable that changes their defaults", () => {

@@ -1,6 +1,8 @@
 /** Checks that the pages match the results, and that only complete runs are published. */
 import { expect, test } from "bun:test";
-import { readFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { headlineRows, TABLES } from "../../bench/figures";
 import { RESULTS_FILE, renderPages, withParts } from "../../bench/pages";
 import { findObstacle, type Results, SCENARIO_NAMES, serializeResults } from "../../bench/results";
@@ -43,6 +45,20 @@ test("only a complete run of a clean commit may be published", () => {
   expect(obstacle({ scenarios: SCENARIO_NAMES.slice(1) })).toBe("it lacks calls");
   expect(obstacle({ failures: ["1 elections"] })).toContain("1 elections");
   expect(obstacle({ facts: { ...facts, isClean: false } })).toContain("uncommitted");
+});
+
+test("a run with a failure cannot confirm the published one", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "balsa-report-"));
+  const file = join(folder, "run.json");
+  await Bun.write(
+    file,
+    serializeResults({ ...published, isQuick: false, failures: ["no leader"] }),
+  );
+  const script = join(import.meta.dir, "../../bench/report.ts");
+  const { exitCode, stderr } = Bun.spawnSync([process.execPath, script, "--check", file]);
+  rmSync(folder, { recursive: true });
+  expect(stderr.toString()).toContain("it had a failure: no leader");
+  expect(exitCode).toBe(2);
 });
 
 test("replaces only the text between a part's markers", () => {

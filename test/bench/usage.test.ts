@@ -13,6 +13,11 @@ test("parses user and system CPU time after a process name with spaces and paren
   expect(() => parseCpuSeconds("17 (x) S 1")).toThrow("no times");
 });
 
+test("counts the CPU time of children that have exited", () => {
+  const stat = "17 (redis-server) S 1 17 17 0 -1 4194560 900 0 0 0 250 150 70 30 20 0 5 0 777";
+  expect(parseCpuSeconds(stat)).toBe(5);
+});
+
 test("parses memory sizes in KiB", () => {
   const status = "Name:\tx\nVmHWM:\t    2048 kB\nVmRSS:\t    1024 kB\n";
   expect(parseStatusBytes(status, "VmRSS")).toBe(1024 * 1024);

@@ -168,9 +168,10 @@ export class Kubernetes {
       .join("\n");
   }
 
-  /** Kills all programs without waiting for them, as an exit handler must. */
+  /** Kills all programs without waiting for them, as an exit handler must, and removes the files. */
   readonly kill = (): void => {
     for (const program of this.#programs.values()) program.kill("SIGKILL");
+    rmSync(this.#folder, { recursive: true, force: true });
   };
 
   async dispose(): Promise<void> {
