@@ -6,6 +6,7 @@ import type { SimulatedDisk } from "../../src/simulation/disk";
 import { GlobalState } from "../../src/simulation/invariants/global-state";
 import { calmNetwork, NO_NODE } from "../../src/simulation/network";
 import type { NodeRecipe, SimulatedNode } from "../../src/simulation/node";
+import type { ClusterObserver } from "../../src/simulation/observer";
 import type { Seeded } from "../../src/simulation/seeded";
 import type { StoredFile } from "../../src/simulation/stored-file";
 import { inspect } from "../support/inspect";
@@ -74,6 +75,8 @@ export class Run implements World {
   readonly scenario: Scenario;
   /** Called before each action. */
   onAction: (action: Action) => void = () => {};
+  /** These see each message before the invariants do, and can stop its sender. */
+  readonly sendGuards: NonNullable<ClusterObserver["onSent"]>[] = [];
   readonly #diskRandom: Seeded;
   readonly #mayStop = new Set<SimulatedNode>();
   /** Nodes with unrecoverable data loss. */
@@ -105,7 +108,12 @@ export class Run implements World {
     this.#diskRandom = this.cluster.random.fork("disks");
     this.globalState = new GlobalState(this.cluster);
     this.cluster.observe(this.globalState.observer);
-    this.cluster.observe({ onBooted: (node) => this.#forgetDamage(node) });
+    this.cluster.observe({
+      onBooted: (node) => this.#forgetDamage(node),
+      onSent: (...message) => {
+        for (const guard of this.sendGuards) guard(...message);
+      },
+    });
     this.fold = new Fold(this.cluster);
     this.cluster.observe(this.fold.observer);
     this.freshness = new Freshness(this.cluster, this.globalState);

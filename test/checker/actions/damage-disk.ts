@@ -76,17 +76,17 @@ export const rollBackDisk: ActionKind<RollBackParams> = {
 
 /**
  * Raft is not safe with a rollback that no peer detects; see docs/storage.md. Such a node therefore
- * loses its disk just before its first vote or acknowledgement.
+ * loses its disk just before its first vote, pre-vote or acknowledgement.
  */
 function wipeIfUndetected(run: Run, victim: SimulatedNode, downMs: number): void {
-  run.cluster.observe({
-    onSent(sender, sent) {
-      if (sender !== victim || !run.isRolledBack(victim) || !isRaftMessage(sent.bytes)) return;
-      const { decoded } = sent;
-      if (decoded.kind !== "raft" || decoded.message.type.startsWith("PreVote")) return;
-      victim.wipe();
-      run.later(downMs, () => victim.boot());
-      throw new ProcessDiedError("wiped before it could send");
-    },
+  run.sendGuards.push((sender, sent) => {
+    if (sender !== victim || !run.isRolledBack(victim) || !isRaftMessage(sent.bytes)) return;
+    const { decoded } = sent;
+    if (decoded.kind !== "raft") return;
+    const { message } = decoded;
+    if (message.type === "PreVote" || (message.type === "PreVoteReply" && !message.granted)) return;
+    victim.wipe();
+    run.later(downMs, () => victim.boot());
+    throw new ProcessDiedError("wiped before it could send");
   });
 }

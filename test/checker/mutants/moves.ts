@@ -52,7 +52,7 @@ export const moveMutants: readonly Mutant[] = [
     id: "MV1",
     bug: "A move overwrites a key that exists under the new name.",
     source: "Redis: RENAME instead of RENAMENX",
-    caughtBy: ["I14 I15"],
+    caughtBy: ["I14 I15", MOVES],
     patches: (countCall) => [
       replace<MovePlanner["isFree"]>(MovePlanner.prototype, "isFree", () => () => {
         countCall();
