@@ -6,6 +6,7 @@ import type { Page } from "playwright-core";
 import { REQUEST_TIMEOUT_MS_DEFAULT } from "../../../src/cli/commands/report";
 import { createClient } from "../../../src/client";
 import { parseReport } from "../../report/report-file";
+import { requires } from "../../support/requirements";
 import { EVENT_MS_MAX, realMs, TEST_MS_MAX } from "../../support/timeouts";
 import { accessibilityViolations, hasBrowser, openPage, withBrowser } from "../harness/browser";
 import { type Cluster, withCluster } from "../harness/cluster";
@@ -17,6 +18,7 @@ import { rolesOf, waitForElement, writeSome } from "./page-actions";
 const HOSTILE = `</script><img src=x onerror="document.title='run'"><!--`;
 /** A folder for screenshots and a printout, to review the layout. */
 const PICTURES = process.env.REPORT_PICTURES;
+const shotsDirectory = process.env.BALSA_SCREENSHOTS;
 
 const timeoutOption = () => ["--timeout", `${realMs(REQUEST_TIMEOUT_MS_DEFAULT)}ms`];
 
@@ -160,5 +162,27 @@ test(
         await other.kill();
       },
     ),
+  TEST_MS_MAX,
+);
+
+const wantsShots = requires(shotsDirectory !== undefined, "screenshots need BALSA_SCREENSHOTS=DIR");
+
+test.skipIf(!hasBrowser || !wantsShots)(
+  "captures the documentation's screenshot",
+  () =>
+    withCluster({ size: 3 }, async (cluster) => {
+      await cluster.writable();
+      await writeSome(cluster, 300);
+      const { leader, one } = await rolesOf(cluster);
+      await leader.kill();
+      await cluster.writable();
+      await writeSome(cluster, 300);
+      const { url } = await report(cluster, [one], "--data", leader.options.dataDirectory);
+      await withBrowser(async (browser) => {
+        const { page } = await openPage(browser, url, { width: 1_100, height: 760 });
+        await waitForElement(page, ".timeline .incident-shade");
+        await page.screenshot({ path: join(shotsDirectory ?? "", "report.png") });
+      });
+    }),
   TEST_MS_MAX,
 );
