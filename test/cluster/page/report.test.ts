@@ -179,7 +179,7 @@ test.skipIf(!hasBrowser || !wantsShots)(
       await writeSome(cluster, 300);
       const { url } = await report(cluster, [one], "--data", leader.options.dataDirectory);
       await withBrowser(async (browser) => {
-        const { page } = await openPage(browser, url, { width: 1_100, height: 760 });
+        const { page } = await openPage(browser, url, { width: 1_100, height: 880 });
         await waitForElement(page, ".timeline .incident-shade");
         await page.screenshot({ path: join(shotsDirectory ?? "", "report.png") });
       });
