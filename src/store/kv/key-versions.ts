@@ -61,7 +61,7 @@ export class KeyVersions {
   readonly #held = new Set<Slot>();
   /** The total number of versions that were ever held. */
   #holds = 0;
-  /** Iterates over `#held` after a pin advanced or was released; null when the sweep is complete. */
+  /** Iterates over `#held` after a pin advanced or was released; null once it is complete. */
   #sweep: Iterator<Slot> | null = null;
 
   /** The number of freed versions that are retained for pins. */

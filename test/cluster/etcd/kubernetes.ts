@@ -168,7 +168,7 @@ export class Kubernetes {
       .join("\n");
   }
 
-  /** Kills all programs without waiting for them, as an exit handler must, and removes the files. */
+  /** Kills all programs without waiting, as an exit handler must, and removes the files. */
   readonly kill = (): void => {
     for (const program of this.#programs.values()) program.kill("SIGKILL");
     rmSync(this.#folder, { recursive: true, force: true });
