@@ -102,10 +102,11 @@ export async function checkLimits(
   await expectDurable(node);
 }
 
-/** Leaves out the commands that the client and the leader propose of their own accord. */
+/** Leaves out the entries that the client and the leader propose of their own accord. */
 function writesAfter(log: LogStore, index: number): string[] {
   const entries = index < log.lastIndex ? log.read(index + 1, log.lastIndex, Infinity) : [];
-  const ops = entries.map((entry) => decodeEntryCommand(entry).op);
+  const commands = entries.filter(({ kind }) => kind === "command");
+  const ops = commands.map((entry) => decodeEntryCommand(entry).op);
   return ops.filter((op) => op !== "openSession" && op !== "compact");
 }
 
