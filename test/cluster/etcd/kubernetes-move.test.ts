@@ -60,7 +60,12 @@ class Operator {
 
   /** Runs the command of the move that contains `words`, and returns its output. */
   run(words: string): Promise<string> {
-    return Bun.$`${this.#localized(this.#find(words))}`.cwd(this.#folder).text();
+    return this.#execute(this.#find(words));
+  }
+
+  /** Runs the command that counts Balsa's keys, with `revision` in place of the example. */
+  readAt(revision: number): Promise<string> {
+    return this.#execute(this.#find("--rev ").replace(/--rev \d+/, `--rev ${revision}`));
   }
 
   /** Starts one member, with the flags that the page recommends for Kubernetes. */
@@ -82,6 +87,10 @@ class Operator {
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
+  #execute(command: string): Promise<string> {
+    return Bun.$`${this.#localized(command)}`.cwd(this.#folder).text();
+  }
+
   #find(words: string): string {
     const command = commandsOf("Moving from etcd").find((line) => line.includes(words));
     if (command === undefined) throw new Error(`the page has no command with "${words}"`);
@@ -95,7 +104,8 @@ class Operator {
         if (!this.#ports.has(address)) this.#ports.set(address, freePort());
         return `127.0.0.1:${this.#ports.get(address)}`;
       })
-      .split(/ +/);
+      .split(/ +/)
+      .map((word) => (word === '""' ? "" : word));
     const balsa = [process.execPath, join(projectRoot, "src/balsa.ts")];
     return [...(program === "balsa" ? balsa : [program]), ...words];
   }
@@ -179,12 +189,13 @@ test.skipIf(!isPossible)(
     const events = await readEvents(port);
     expect(events.length).toBeGreaterThan(3);
     for (const { grantedTtlS } of events) expect(grantedTtlS).toBeGreaterThanOrEqual(3600);
+    const { count, header } = JSON.parse(await operator.run("etcd.example:2379 get"));
+    const { revision } = header;
     await operator.run("snapshot save");
     await etcd.shutDown();
     for (const id of [1, 2, 3]) operator.restore(id);
-    const { revision } = JSON.parse(await operator.run("snapshot status"));
-    const read = await eventually("Balsa", EVENT_MS_MAX, () => operator.run("get any-key"));
-    expect(JSON.parse(read).header.revision).toBe(revision);
+    const read = await eventually("Balsa", EVENT_MS_MAX, () => operator.readAt(revision));
+    expect(JSON.parse(read).count).toBe(count);
     expect(await readEvents(port)).toEqual(events);
     await kubernetes.start();
 
