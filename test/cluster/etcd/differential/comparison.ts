@@ -98,8 +98,23 @@ export class Comparison {
       await onBoth((side) =>
         this.#send(side, "root", ["LeaseRevoke", { ID: BigInt(replies[side].ID ?? 0) }]),
       );
+    } else if (method === "UserDelete") {
+      await this.#compareOrphans(request.name);
     } else if (method === "AuthDisable") {
       for (const name of this.#tokens.keys()) if (name !== "forged") this.#tokens.delete(name);
+    }
+  }
+
+  /** Compares the leases of a deleted user, and revokes on etcd those that Balsa has revoked. */
+  async #compareOrphans(user: string): Promise<void> {
+    for (const [ID, owner] of this.#leaseOwners) {
+      if (owner !== user) continue;
+      const states = await onBoth(async (side) => {
+        const lease = await this.#send(side, "root", ["LeaseTimeToLive", { ID, keys: true }]);
+        return { exists: "grantedTTL" in lease, keyCount: lease.keys?.length ?? 0 };
+      });
+      const isRevoked = await this.#compare("root", "orphan", { ID }, states);
+      if (isRevoked) await this.#send("etcd", "root", ["LeaseRevoke", { ID }]);
     }
   }
 

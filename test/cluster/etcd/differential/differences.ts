@@ -10,8 +10,11 @@ export interface Span {
 /** One request, and the replies of both servers. */
 export interface Exchange {
   readonly caller: string;
-  /** `events` are the later responses of one watch, and `progress` those to progress requests. */
-  readonly method: Method | "events" | "progress";
+  /**
+   * `events` are the later responses of one watch, and `progress` those to progress requests.
+   * `orphan` is the state of a lease after its user was deleted.
+   */
+  readonly method: Method | "events" | "progress" | "orphan";
   readonly request: Request;
   readonly etcd: Reply;
   readonly balsa: Reply;
@@ -284,6 +287,11 @@ export const DIFFERENCES: readonly Difference[] = [
         ({ owner }) => owner !== undefined && owner !== caller,
       );
     },
+  },
+  {
+    quote: "`user delete` also revokes",
+    allows: ({ balsa, etcd, method }) =>
+      method === "orphan" && etcd.exists && etcd.keyCount === 0 && !balsa.exists,
   },
   {
     quote: "Listing leases",

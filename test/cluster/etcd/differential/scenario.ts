@@ -59,10 +59,11 @@ export async function runSeed(comparison: Comparison, seed: number): Promise<voi
   );
 
   await asRoot("AuthDisable", {});
-  for (const ID of LEASES) await asRoot("LeaseRevoke", { ID });
-  await asRoot("DeleteRange", { ...ALL_KEYS, prev_kv: true });
+  // The users are deleted while they still have leases.
   for (const name of (await asRoot("UserList", {})).users ?? [])
     await asRoot("UserDelete", { name });
+  for (const ID of LEASES) await asRoot("LeaseRevoke", { ID });
+  await asRoot("DeleteRange", { ...ALL_KEYS, prev_kv: true });
   for (const role of (await asRoot("RoleList", {})).roles ?? [])
     await asRoot("RoleDelete", { role });
 }
