@@ -50,7 +50,7 @@ for (const [name, find] of sources) {
     beforeAll(async () => {
       mkdirSync(app);
       writeFileSync(join(app, "package.json"), '{"type":"module"}');
-      await run(app, "npm", "install", "--prefer-offline", "--no-audit", await find());
+      await run(app, "npm", "install", "--no-audit", await find());
     });
 
     test("has no tests", () => {

@@ -25,7 +25,7 @@ const client = join(release, `balsa-client-${version}.tgz`);
 const binary = join(release, `balsa-${version}-${process.platform}-${process.arch}`);
 const gitUrl = `git+file://${projectRoot}`;
 
-const npm = ["npm", "install", "--prefer-offline", "--no-audit"];
+const npm = ["npm", "install", "--no-audit"];
 const pnpm = [tool("pnpm"), "add"];
 const bun = [process.execPath, "add"];
 

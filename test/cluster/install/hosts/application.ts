@@ -35,7 +35,7 @@ export function withApplication(
       cpSync(join(import.meta.dir, "apps", source), folder, { recursive: true });
       cpSync(join(import.meta.dir, "apps/operations.mjs"), join(folder, "operations.mjs"));
       application.write("package.json", '{"private":true,"type":"module"}');
-      const flags = ["--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund"];
+      const flags = ["--ignore-scripts", "--no-audit", "--no-fund"];
       await run(folder, "npm", "install", ...flags, ...packages);
       await scenario(application);
     } catch (error) {
