@@ -9,8 +9,9 @@ const RECORD_OFFSET = 30;
 /** Each flips a bit in one kind of file, and in its second copy if there is one. */
 export const corruptions = {
   log({ disk }: SimulatedNode, bit = 0): void {
-    const [first = ""] = disk.list().filter((name) => name.startsWith("log-"));
-    disk.flipBit(first, RECORD_OFFSET, bit);
+    // A node that has received no entry yet has no segment.
+    const first = disk.list().find((name) => name.startsWith("log-"));
+    if (first !== undefined) disk.flipBit(first, RECORD_OFFSET, bit);
   },
   hardState({ disk }: SimulatedNode, bit = 0): void {
     for (const slot of [0, 1]) disk.flipBit(HARD_STATE_FILE, slotOffset(slot) + 12, bit);
