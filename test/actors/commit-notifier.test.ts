@@ -160,7 +160,7 @@ test("a busy leader notifies a follower at once, but only while it has watches",
 
 test("a follower does not report its watches while the leader may be an earlier release", () => {
   const { sim, followers, leader, watchReports } = cluster(0, {
-    limits: { ...defaultLimits, raisesLevel: false },
+    limits: { ...defaultLimits, proposedLevelMax: 0 },
   });
   const command = { op: "raiseLevel", idempotencyKey: null, level: HISTORY_LEVEL };
   inspect(leader).proposals.proposeAsLeader(command, 5000, () => {});

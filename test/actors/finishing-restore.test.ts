@@ -46,7 +46,7 @@ test.each([
   [{}, {}],
   [{ level: LEVEL_MAX }, {}],
   [{}, { upgradesManually: true }],
-  [{}, { raisesLevel: false }],
+  [{}, { proposedLevelMax: 0 }],
 ])("with state %j and limits %j, the leader ends the restore once a term", (state, limits) => {
   const { applied, host, projection } = restoring(state, limits);
   const command = {

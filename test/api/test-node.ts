@@ -50,7 +50,7 @@ export function testNode(options: TestNodeOptions = {}): TestNode {
       clusterId: clusterId(options.clusterId ?? "c0ffee"),
       timing: TIMING,
       limits: { ...defaultLimits, renewalsEveryMs: 1, ...options.limits },
-      limitsOf: ({ id }) => (options.isOld && id === leaderId ? { raisesLevel: false } : {}),
+      limitsOf: ({ id }) => (options.isOld && id === leaderId ? { proposedLevelMax: 0 } : {}),
       storeLimits: { ...tinyStore, segmentBytesMax: 128 * 1024, snapshotBlockBytes: 64 * 1024 },
       compaction: { snapshotIntervalMs: HOUR_MS, snapshotEntries: 100_000 },
     });

@@ -9,7 +9,7 @@ import { inspect } from "../support/inspect";
 const play = (story: (stage: Stage) => void, recipe = {}) =>
   playScript({ seedsMax: 1, play: story }, "excuses", recipe);
 /** A leader that raises no level appends its first write without waiting for a commit. */
-const withoutLevels = { limitsOf: () => ({ raisesLevel: false }) };
+const withoutLevels = { limitsOf: () => ({ proposedLevelMax: 0 }) };
 
 /**
  * One of three founders is down while another is replaced by a fourth node. Then the third dies.

@@ -22,8 +22,8 @@ import type { Logger } from "../runtime/logger";
 export const defaultLevelLimits = {
   /** How often an idle leader checks whether it can raise the level. */
   levelCheckMs: 1000,
-  /** false makes a simulated node behave like a version without command levels. */
-  raisesLevel: true,
+  /** The highest level that this node proposes. Tests lower it to emulate an earlier release. */
+  proposedLevelMax: LEVEL_MAX as number,
   /** Whether this node keeps every leader from raising the level until an operator does. */
   upgradesManually: false,
 };
@@ -161,10 +161,13 @@ export class Levels implements Module {
       const revision = restoredRevision(projection, clock.wallMs());
       return { op: "finishRestore", idempotencyKey: null, clusterId, revision };
     }
-    if (projection.level >= LEVEL_MAX || !limits.raisesLevel) return null;
+    if (projection.level >= limits.proposedLevelMax) return null;
     if (this.heldManuallyBy().length > 0) return null;
     const level = RAISED_LEVELS.findLast(
-      (next) => next > projection.level && this.membersWithout(next).length === 0,
+      (next) =>
+        next > projection.level &&
+        next <= limits.proposedLevelMax &&
+        this.membersWithout(next).length === 0,
     );
     return level === undefined ? null : { op: "raiseLevel", idempotencyKey: null, level };
   }

@@ -20,8 +20,8 @@ export const THIRD_RELEASE_LEVEL = 5;
 export type EarlierLevel = 0 | typeof THIRD_RELEASE_LEVEL;
 
 const LEVEL_0_HELLO = { levelMax: 0, startId: null, checksForwardedAdminRequests: false };
-const LEVEL_5_HELLO = { levelMax: THIRD_RELEASE_LEVEL, upgradesManually: false };
-const HOLDS_LEVEL = { upgradesManually: true };
+const LEVEL_5_HELLO = { levelMax: THIRD_RELEASE_LEVEL };
+const LEVEL_5_LIMITS = { proposedLevelMax: THIRD_RELEASE_LEVEL };
 
 export class EarlierVersion {
   readonly #nodes = new Set<NodeId>();
@@ -48,8 +48,7 @@ export class EarlierVersion {
     if (this.level === THIRD_RELEASE_LEVEL) {
       return {
         ...recipe,
-        // Otherwise such a leader would raise the level once all its peers are upgraded.
-        limitsOf: (node) => ({ ...limitsOf(node), ...(this.runsOn(node) && HOLDS_LEVEL) }),
+        limitsOf: (node) => ({ ...limitsOf(node), ...(this.runsOn(node) && LEVEL_5_LIMITS) }),
         wrapTransport: (transport, node) =>
           wrapTransport(this.runsOn(node) ? announcing(transport, LEVEL_5_HELLO) : transport, node),
       };
@@ -58,7 +57,7 @@ export class EarlierVersion {
       ...recipe,
       limitsOf: (node) =>
         this.runsOn(node)
-          ? { historyCheckMs: NEVER_MS, levelCheckMs: NEVER_MS, raisesLevel: false }
+          ? { historyCheckMs: NEVER_MS, levelCheckMs: NEVER_MS, proposedLevelMax: 0 }
           : limitsOf(node),
       wrapLog: (log, node) => wrapLog(this.runsOn(node) ? withWallClockTime(log, node) : log, node),
       wrapTransport: (transport, node) =>
