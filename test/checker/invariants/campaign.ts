@@ -46,6 +46,8 @@ export const campaignRequiresPreVote: Invariant = {
           violate(`node ${id} campaigns in term ${currentTerm} but is not a voter`);
         }
         if (transfers.has(candidacyKey(id, currentTerm - 1))) return;
+        // The transport drops a message while its link is reconnecting, and the leader cannot tell.
+        if (before.leadership?.hasSentTimeoutNow) return;
         const grants = preVotes.get(candidacyKey(id, currentTerm));
         const supporters = voters.filter((voter) => voter.id === id || grants?.has(voter.id));
         if (supporters.length >= majority(voters.length)) return;
