@@ -183,7 +183,7 @@ export class NodeHandle {
     const { projection } = this.options;
     const { command } = request;
     if (REQUEST_KINDS.txn.isRead(request)) {
-      this.parts.reader.txn(request, context, done);
+      this.#readTxn(request, context, done);
       return;
     }
     this.#commit(request, context, (result) => {
@@ -193,6 +193,23 @@ export class NodeHandle {
           this.parts.reader.txnResults(request, result, done, context.requester);
         this.#whenApplied(result, context, respond);
       } else this.parts.reader.txnResults(request, result, done, context.requester);
+    });
+  }
+
+  /**
+   * Runs a transaction that only reads. An earlier attempt with `after` may have gone through the
+   * log and released later writes, so its result takes precedence. That is checked after the read,
+   * when this node has applied everything that the read could see.
+   */
+  #readTxn(request: TxnRequest, context: RequestContext, done: Done<TxnResponse>): void {
+    const { reader } = this.parts;
+    reader.txn(request, context, (response) => {
+      if (response instanceof RequestError) return done(response);
+      const { account, requester } = context;
+      const earlier = this.options.projection.findEarlierResult(request.command, account);
+      if (earlier === null || earlier === "refused") return done(response);
+      response.release?.();
+      reader.txnResults(request, earlier, done, requester);
     });
   }
 

@@ -285,6 +285,24 @@ describe("after", () => {
     for (const after of [undefined, "never"]) expect(await sendAfter(after)).toEqual(outcomes);
   });
 
+  test("may be dropped in the retry of a read, which then misses later writes", async () => {
+    const { send } = testApi();
+    const read = { txn: { then: [{ get: "a" }] }, idempotency_key: "2" };
+    const [, first] = await batch(send, [
+      { set: "a", value: 1, idempotency_key: "1" },
+      { ...read, after: "1" },
+      { set: "a", value: 3, after: "2" },
+    ]);
+    expect(first.body.results).toMatchObject([{ item: { value: 1 } }]);
+    const others = [
+      { ...read, idempotency_key: "new" },
+      { ...read, txn: { then: [{ get: "a" }, { get: "b" }] } },
+    ];
+    const [retry, ...reads] = await batch(send, [read, ...others]);
+    expect(retry.body).toEqual(first.body);
+    expect(reads.map(({ body }) => body.results[0].item.value)).toEqual([3, 3]);
+  });
+
   test("does not reveal the idempotency keys of another account", async () => {
     const { send } = testApi();
     const as = ({ token }) => ({ authorization: `Bearer ${token}` });

@@ -7,7 +7,13 @@ import {
   BATCHED_LENGTH_MAX,
   FUNCTION_TURN_MS_MAX,
 } from "../../src/client/model/limits";
-import { noLeader, notEnabled, outOfSpace, overloaded } from "../../src/model/errors";
+import {
+  noLeader,
+  notEnabled,
+  outcomeUnknown,
+  outOfSpace,
+  overloaded,
+} from "../../src/model/errors";
 import { FakeNetwork, fakeResponse, problem } from "./fake-network";
 
 const [A, B] = ["http://a:1", "http://b:1"];
@@ -153,6 +159,21 @@ describe("calls on a hot key", () => {
     const calls = [read("n"), client.set("n", 1), client.set("n", 2), read("n")];
     const results = await all([...calls, client.set("n", 3), read("n"), sleep(1)]);
     expect(results).toMatchObject([undefined, {}, {}, 2, { revision: 3 }, 3, undefined]);
+  });
+
+  test("do not read outside the log if it may have executed the read", async () => {
+    const { all, client, network, read } = setUp();
+    let attempts = 0;
+    network.backend.node.on("txn", async ({ command }, proceed) => {
+      if (command.success[0].op !== "range") return proceed();
+      if (++attempts > 1) throw outOfSpace("full");
+      await proceed();
+      throw outcomeUnknown("the leader was lost");
+    });
+    const calls = [read("n"), client.set("n", 1), read("n"), client.set("n", 2)];
+    const results = await all(calls);
+    expect(results).toMatchObject([undefined, {}, { code: "timeout" }, { revision: 2 }]);
+    expect(results[2].facts).toMatchObject({ outcome: null, retryable: true });
   });
 
   test("go on after one of them has failed for good", async () => {

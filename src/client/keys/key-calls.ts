@@ -4,6 +4,7 @@ import type { Calls } from "../calls/calls";
 import { PerRequest } from "../calls/per-request";
 import type { Sessions } from "../calls/sessions";
 import type { Call, CallOptions } from "../http/call";
+import { clientError, contextWithoutAttempt } from "../http/error-mapping";
 import type { Shape } from "../model/checks";
 import { isClientError } from "../model/errors";
 import { isTxnAnswer } from "../model/responses";
@@ -70,14 +71,27 @@ export class KeyCalls {
         if (turn.previous === null) return await readKey(order.calls, key, "linearizable", left);
         const bounds = { signal: left.signal, timeoutMs: left.timeoutMs };
         const sent = this.send(operation(), isTxnAnswer, bounds, turn);
-        // The log can refuse what a read may do, for example when the disks are full.
-        const { item } = (await sent.catch(() => null))?.results?.[0] ?? {};
+        const response = await sent.catch((error) => this.nullIfRefused(error));
+        const { item } = response?.results?.[0] ?? {};
         if (item !== undefined) return { item: item && decodeItem(item), staleness_ms: null };
         turn.measure = null;
       }
     } finally {
       order.leave(turn);
     }
+  }
+
+  /**
+   * The log can refuse what a read may do, for example when the disks are full. But if it may have
+   * executed the read, it may have executed later writes too, which another read would see.
+   */
+  private nullIfRefused(error: unknown): null {
+    if (!isClientError(error) || error.facts.outcome !== "unknown") return null;
+    const context = contextWithoutAttempt(this.order.calls.endpoints.current);
+    const retryable = error.code !== "aborted";
+    const detail = `a read between two writes got no result: ${error.facts.detail}`;
+    const details = { detail, outcome: "not_applied", retryable } as const;
+    throw clientError(retryable ? "timeout" : "aborted", context, details);
   }
 
   /** Sends a write in its turn, which it takes before it waits for `validate`. */
