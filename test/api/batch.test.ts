@@ -303,6 +303,21 @@ describe("after", () => {
     expect(reads.map(({ body }) => body.results[0].item.value)).toEqual([3, 3]);
   });
 
+  test("makes the retry of a read fail once its revision is compacted", async () => {
+    const { send } = testApi();
+    const read = { txn: { then: [{ get: "a" }] }, idempotency_key: "2" };
+    await batch(send, [
+      { set: "a", value: 1, idempotency_key: "1" },
+      { ...read, after: "1" },
+      { set: "a", value: 3, after: "2" },
+    ]);
+    await send("POST", "/v1/compact", { body: '{"revision":2}' });
+    for (const retry of [read, { ...read, after: "1" }]) {
+      const [{ body }] = await batch(send, [retry]);
+      expect(body).toMatchObject({ code: "compacted" });
+    }
+  });
+
   test("does not reveal the idempotency keys of another account", async () => {
     const { send } = testApi();
     const as = ({ token }) => ({ authorization: `Bearer ${token}` });

@@ -1,13 +1,14 @@
-/** Unauthorized callers on a node whose local accounts are outdated. */
+/** Requests on a node whose local state, and so its accounts, are outdated. */
 
 import { drainMicrotasks } from "bun:jsc";
 import { expect, test } from "bun:test";
 import { configurationOf } from "../../src/machines/raft/context";
-import { HISTORY_LEVEL } from "../../src/model/levels";
+import { textToKey } from "../../src/model/key";
+import { WRITE_ORDER_LEVEL } from "../../src/model/levels";
 import { simulate } from "../../src/simulation";
 import { executed, proposed } from "../support/awaited";
 import { inspect } from "../support/inspect";
-import { command, serviceOn } from "./test-service";
+import { command, serviceOn, text } from "./test-service";
 
 const TIMEOUT_MS = 3_000;
 const rights = { read: [""], write: [""], cluster: "administer" };
@@ -18,6 +19,7 @@ function requestsOn({ running: { actor, clock } }, credentials) {
   return {
     renewLeases: (leases) => call({ ...command("renew", { leases }), isUrgent: false }),
     compactHistory: (revision) => call(command("compact", { revision })),
+    transact: (members) => call(command("txn", { compares: [], failure: [], ...members })),
     changeMembers: (change) => call({ kind: "changeMembers", change }),
     transferLeadership: (to) => call({ kind: "transferLeadership", to }),
   };
@@ -35,7 +37,7 @@ function withLaggard({ isEnabled }) {
     return ends[0];
   };
   const propose = (command) => settled(proposed(leader, { ...command, idempotencyKey: null }));
-  sim.until(() => follower.running.projection.level >= HISTORY_LEVEL);
+  sim.until(() => follower.running.projection.level >= WRITE_ORDER_LEVEL);
   const { lease } = propose({ op: "grant", lease: 0, ttlMs: 60_000 });
   for (const value of ["old", "new"]) sim.set("a", value).wait();
   inspect(follower).applier.stop();
@@ -127,4 +129,19 @@ test("a lagging node renews and compacts while authentication is off", () => {
   const { guarded, lease, settled } = withLaggard({ isEnabled: false });
   expect(settled(guarded.renewLeases([lease]))).toEqual([{ id: lease, ttlMs: 60_000 }]);
   expect(settled(guarded.compactHistory(2))).toMatchObject({ kind: "compacted" });
+});
+
+test("a lagging node does not report a read in the log as refused when it lacks the results", () => {
+  const { guarded, leader, settled } = withLaggard({ isEnabled: false });
+  const key = textToKey("a");
+  const put = { op: "put", key, value: text("1"), lease: 0, wantsPrevious: true };
+  const written = settled(guarded.transact({ success: [put], idempotencyKey: "1" }));
+  expect(written).toMatchObject({ succeeded: true, results: null });
+  const options = { limit: 0, revision: 0, keysOnly: false, countOnly: false };
+  const read = { success: [{ op: "range", key, end: null, options }], idempotencyKey: "2" };
+  const unread = settled(guarded.transact({ ...read, after: "1" }));
+  expect(unread).toMatchObject({ code: "outcome_unknown" });
+  settled(guarded.transact({ success: [{ ...put, value: text("2") }], after: "2" }));
+  const retried = settled(requestsOn(leader, {}).transact(read));
+  expect(retried.results).toMatchObject([{ items: [{ value: text("1") }] }]);
 });

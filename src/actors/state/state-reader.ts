@@ -4,8 +4,10 @@ import { andThen, type Sliced } from "../../base/sliced";
 import { mayRead, mayUseKey } from "../../model/access";
 import type { CommandResult } from "../../model/command";
 import {
+  asNotApplied,
   compacted,
   invalidRevision,
+  outcomeUnknown,
   RequestError,
   shuttingDown,
   timedOut,
@@ -28,7 +30,8 @@ import type {
 } from "../../model/request";
 import { ALL_KEYS } from "../../model/rights";
 import { type Release, type Requester, THIS_NODE } from "../../model/shares";
-import type { KeySpan } from "../../model/txn";
+import type { KeySpan, Txn } from "../../model/txn";
+import { summarize } from "../../model/txn-summary";
 import { indexPlus, type Key, type LogIndex, type Revision } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
 import { findLeaseKeys } from "../../store/kv/lease-keys";
@@ -69,6 +72,9 @@ type Find<Response> = (view: ReadView, describe: Describe) => Search<Response>["
 
 /** Makes a read of leases start again. It never reaches a client. */
 const ENTRY_UNFINISHED = timedOut("an entry is partly applied", null);
+
+const resultsUnread = (): RequestError =>
+  outcomeUnknown("this node could not read the results; retry with the same idempotency key");
 
 export class StateReader implements Module {
   readonly #options: StateReaderOptions;
@@ -145,20 +151,32 @@ export class StateReader implements Module {
     this.#read({ consistency }, context, done, (view) => searchTxn(view, request, null));
   }
 
-  /** Reads the results of a committed transaction. Those that are unavailable are null. */
+  /**
+   * Reads the results of a committed transaction. Those that are unavailable are null, but a
+   * transaction that only reads has nothing else to report, so it fails with the cause.
+   */
   txnResults(
     request: TxnRequest,
     stored: CommandResult,
     done: Done<TxnResponse>,
     requester?: Requester,
   ): void {
-    if (!needsState(request.command, stored)) {
-      done(resultWithoutState(request.command, stored));
+    const { command } = request;
+    if (!needsState(command, stored)) {
+      done(resultWithoutState(command, stored));
+      return;
+    }
+    const error = this.#checkResults(command, stored);
+    if (error !== null && summarize(command).isReadOnly) {
+      done(error);
       return;
     }
     const view = this.#options.projection.openRead(this.#options.time.timeMs);
-    const finish: Done<TxnResponse> = (result) =>
-      done(result instanceof RequestError ? resultWithoutState(request.command, stored) : result);
+    const finish: Done<TxnResponse> = (result) => {
+      if (!(result instanceof RequestError)) done(result);
+      else if (summarize(command).isReadOnly) done(resultsUnread());
+      else done(resultWithoutState(command, stored));
+    };
     this.#runner.readWriteResults(
       { view, work: searchTxn(view, request, stored) },
       finish,
@@ -218,6 +236,13 @@ export class StateReader implements Module {
     if (revision >= compactedRevision) return null;
     const detail = `revision ${revision} is compacted; the oldest retained revision is`;
     return compacted(`${detail} ${compactedRevision}`, compactedRevision);
+  }
+
+  /** Returns an error if this node lacks the revision of a committed transaction. */
+  #checkResults(txn: Txn, stored: CommandResult): RequestError | null {
+    if (this.#options.projection.mustApplyFirst(txn, stored)) return resultsUnread();
+    const error = this.checkRevision(stored.revision);
+    return error === null ? null : asNotApplied(error);
   }
 
   /**
