@@ -131,7 +131,7 @@ test("a lagging node renews and compacts while authentication is off", () => {
   expect(settled(guarded.compactHistory(2))).toMatchObject({ kind: "compacted" });
 });
 
-test("a lagging node does not report a read in the log as refused when it lacks the results", () => {
+test("a lagging node reports an unknown outcome for a read in the log", () => {
   const { guarded, leader, settled } = withLaggard({ isEnabled: false });
   const key = textToKey("a");
   const put = { op: "put", key, value: text("1"), lease: 0, wantsPrevious: true };
