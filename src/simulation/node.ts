@@ -395,7 +395,7 @@ export class SimulatedNode {
       createObserver: ({ identity, recovered }) => ({
         watch: options.watch?.(this, { clock, identity, recovered }),
         wrapTransport: (links) => {
-          const transport = watchTransport(links, this, observers);
+          const transport = watchTransport(links, this, process, observers);
           return copyingSends(options.wrapTransport?.(transport, this) ?? transport);
         },
       }),

@@ -1,11 +1,13 @@
 import type { Transport, TransportHandlers } from "../actors/links/transport";
 import type { Observers } from "./observer";
 import { overriding } from "./overriding";
+import type { SimulatedProcess } from "./simulated-process";
 
 /** Wraps a transport so that observers are notified of its events. */
 export function watchTransport<Node>(
   transport: Transport,
   node: Node,
+  process: SimulatedProcess,
   observers: Observers<Node>,
 ): Transport {
   const wrapHandlers = (handlers: TransportHandlers): TransportHandlers => ({
@@ -27,6 +29,8 @@ export function watchTransport<Node>(
       handlers.onFault?.(remote, reason);
     },
     onMessage(from, message) {
+      // The process can die while it handles an earlier message of the same chunk.
+      if (process.isOver) return;
       observers.emit("onReceiving", node, from, message);
       handlers.onMessage(from, message);
       observers.emit("onReceived", node, from, message);
