@@ -79,7 +79,7 @@ describe("cluster time", () => {
       },
       100,
     );
-    time.begin(lastTimeMs);
+    time.begin(2, { term: 1, timeMs: lastTimeMs });
     return { clock, time };
   }
 
@@ -90,16 +90,31 @@ describe("cluster time", () => {
 
   test("resumes from the last leader's time, even if an earlier leader's was higher", () => {
     const { clock, time } = timeOf(1000);
-    time.onLeaderTime(9000);
-    time.onLeaderTime(3000);
+    time.onLeaderTime(9000, 3);
+    time.onLeaderTime(3000, 4);
     // A follower does not advance the time.
     clock.now += 50;
     expect(time.timeMs).toBe(3000);
-    time.begin(2000);
+    time.begin(5, { term: 4, timeMs: 2000 });
     expect(time.advance()).toBe(3000);
-    time.onLeaderTime(3000);
-    time.begin(4000);
+    time.onLeaderTime(3000, 6);
+    time.begin(7, { term: 6, timeMs: 4000 });
     expect(time.advance()).toBe(4000);
+  });
+
+  test("resumes from its own time when the same node leads again", () => {
+    const { clock, time } = timeOf(1000);
+    clock.now += 50;
+    time.advance();
+    time.begin(3, { term: 2, timeMs: 1000 });
+    expect(time.advance()).toBe(1050);
+  });
+
+  test("ignores the time of a leader that did not write the last entry", () => {
+    const { time } = timeOf(1000);
+    time.onLeaderTime(9000, 3);
+    time.begin(4, { term: 2, timeMs: 1000 });
+    expect(time.advance()).toBe(1000);
   });
 
   test("accumulates fractions of a millisecond", () => {

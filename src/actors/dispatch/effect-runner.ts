@@ -2,6 +2,7 @@
 
 import { encodeEntry } from "../../codec/entries";
 import { encodePeerMessageView } from "../../codec/messages";
+import { termAt } from "../../machines/raft/log-shape";
 import type { RaftEffect } from "../../machines/raft/types";
 import { CLUSTER_TIME_LEVEL, STALL_REPORT_LEVEL, WATCH_REPORT_LEVEL } from "../../model/levels";
 import type { OutgoingRaftMessage, RaftMessage } from "../../model/messages";
@@ -19,7 +20,7 @@ import type { ProgressMonitor } from "../health/progress-monitor";
 import type { ReplicationLag } from "../health/replication-lag";
 import type { Transport } from "../links/transport";
 import type { MemberChanges } from "../members/member-changes";
-import type { ClusterTime } from "../raft/cluster-time";
+import type { ClusterTime, LogEnd } from "../raft/cluster-time";
 import type { CommitNotifier } from "../raft/commit-notifier";
 import type { RaftHost } from "../raft/raft-host";
 import type { RoundClock } from "../raft/round-clock";
@@ -109,7 +110,7 @@ export class EffectRunner {
       },
       becomeLeader: () => {
         rounds.onLeading();
-        time.begin(this.#lastTimeMs());
+        time.begin(host.context.currentTerm, this.#logEnd());
       },
       stepDown: () => {
         proposals.onSteppedDown(host.context.commitIndex);
@@ -200,12 +201,13 @@ export class EffectRunner {
     log.append(entries, { generation, commitIndex: host.context.commitIndex });
   }
 
-  /** Returns the timestamp of the last entry in the log or snapshot, or 0 if both are empty. */
-  #lastTimeMs(): number {
-    const { log, projection } = this.#options;
+  /** Describes the last entry in the log or snapshot. */
+  #logEnd(): LogEnd {
+    const { host, log, projection } = this.#options;
     const { baseIndex, lastIndex } = log;
     const last = lastIndex > baseIndex ? log.read(lastIndex, lastIndex, 1)[0] : undefined;
-    return last?.timeMs ?? projection.lastTimeMs;
+    const timeMs = last?.timeMs ?? projection.lastTimeMs;
+    return { term: termAt(host.context.log, lastIndex), timeMs };
   }
 }
 

@@ -117,7 +117,7 @@ export class Inbox {
     // Update the time on every message, so that this node can continue from it if it becomes
     // leader.
     if (message.term === host.context.currentTerm) {
-      time.onLeaderTime(message.timeMs ?? 0);
+      time.onLeaderTime(message.timeMs ?? 0, message.term);
       lag.onLeaderCommit(message.leaderCommit);
       progress.onLeaderStall(message.stalledMs ?? 0);
     }

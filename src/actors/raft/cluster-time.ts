@@ -1,4 +1,11 @@
+import type { Term } from "../../model/types";
 import type { Clock } from "../runtime/clock";
+
+/** The last entry of a log. An empty log has the time 0. */
+export interface LogEnd {
+  readonly term: Term | null;
+  readonly timeMs: number;
+}
 
 /**
  * The cluster's clock, which timestamps log entries and determines when leases expire. It advances
@@ -9,6 +16,8 @@ export class ClusterTime {
   readonly #clock: Clock;
   readonly #stepMsMax: number;
   #timeMs = 0;
+  /** The term of the leader that counted `#timeMs`. */
+  #term: Term | null = null;
   #advancedAtMs = 0;
   #arrivedMs = 0;
   #isPaused = false;
@@ -38,17 +47,21 @@ export class ClusterTime {
    * Adopts the leader's time. A follower neither advances it nor keeps the maximum, because one
    * fast clock or partitioned leader would then move the whole cluster's time forward.
    */
-  onLeaderTime(timeMs: number): void {
+  onLeaderTime(timeMs: number, term: Term): void {
+    this.#term = term;
     this.#timeMs = timeMs;
   }
 
   /**
-   * Starts the clock on a new leader. It resumes from the previous leader's time or the last
-   * entry's timestamp `lastMs`, whichever is later. A new cluster starts at the wall clock time.
+   * Starts the clock on the leader of `term`. It resumes from the last entry's timestamp, or from
+   * the later time of the leader that wrote that entry. Any other leader may have counted from an
+   * entry that this log lacks. A new cluster starts at the wall clock time.
    */
-  begin(lastMs: number): void {
+  begin(term: Term, last: LogEnd): void {
+    const knownMs = this.#term === last.term ? this.#timeMs : 0;
+    this.#term = term;
     this.#arrivedMs = 0;
-    this.#timeMs = Math.max(this.#timeMs, lastMs) || Math.max(0, this.#clock.wallMs());
+    this.#timeMs = Math.max(knownMs, last.timeMs) || Math.max(0, this.#clock.wallMs());
     this.#advancedAtMs = this.#clock.nowMs();
   }
 

@@ -5,6 +5,7 @@ import { decodeEntryCommand, encodeEntry } from "../../../src/codec/entries";
 import type { CommandResult } from "../../../src/model/command";
 import { HISTORY_LEVEL } from "../../../src/model/levels";
 import type { LogEntry } from "../../../src/model/types";
+import type { SimulatedNode } from "../../../src/simulation/node";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { inspect } from "../../support/inspect";
 import { LEASES, LEASES_EXPIRE, type LeaseHolderOptions } from "../workloads/lease-holders";
@@ -21,6 +22,12 @@ function hold({ kit, run }: Stage, overrides: Partial<LeaseHolderOptions>): void
   const whole = { ttlMs: TTL_MS, keys: 1, renewals: 0, isGivenBack: false };
   run.cluster.act(() => run.leaseHolders.add(kit.leader(), { ...whole, ...overrides }));
 }
+
+const leads = ({ running }: SimulatedNode): boolean =>
+  Boolean(running?.actor.raft.context.leadership);
+
+const timeMsOf = ({ running }: SimulatedNode): number =>
+  running === null ? 0 : inspect(running.actor).time.timeMs;
 
 export const leaseMutants: readonly Mutant[] = [
   {
@@ -130,13 +137,14 @@ export const leaseMutants: readonly Mutant[] = [
         const confirmed = { timeMs: 0, atMs: 0 };
         const onLeaderConfirmation = time.onLeaderTime.bind(time);
         const begin = time.begin.bind(time);
-        time.onLeaderTime = (timeMs) => {
+        time.onLeaderTime = (timeMs, term) => {
           Object.assign(confirmed, { timeMs, atMs: clock.nowMs() });
-          onLeaderConfirmation(timeMs);
+          onLeaderConfirmation(timeMs, term);
         };
-        time.begin = (lastMs) => {
+        time.begin = (term, last) => {
           countCall();
-          begin(Math.max(lastMs, confirmed.timeMs + clock.nowMs() - confirmed.atMs));
+          const timeMs = Math.max(last.timeMs, confirmed.timeMs + clock.nowMs() - confirmed.atMs);
+          begin(term, { ...last, timeMs });
         };
       },
     }),
@@ -163,9 +171,9 @@ export const leaseMutants: readonly Mutant[] = [
       changeActor(actor) {
         const { time } = inspect(actor);
         const onLeaderConfirmation = time.onLeaderTime.bind(time);
-        time.onLeaderTime = (timeMs) => {
+        time.onLeaderTime = (timeMs, term) => {
           countCall();
-          onLeaderConfirmation(Math.max(time.timeMs, timeMs));
+          onLeaderConfirmation(Math.max(time.timeMs, timeMs), term);
         };
       },
     }),
@@ -181,6 +189,52 @@ export const leaseMutants: readonly Mutant[] = [
         kit.heal();
         kit.until(() => kit.isAgreed);
         kit.transfer(old).wait();
+        kit.set("key", "after").wait();
+      },
+    },
+  },
+  {
+    id: "L7",
+    bug: "A new leader resumes from the time of a leader whose entries it never accepted.",
+    source: "ours: time is counted along one log",
+    caughtBy: ["I14 cluster time"],
+    ports: (countCall) => ({
+      changeActor(actor) {
+        const { time } = inspect(actor);
+        const begin = time.begin.bind(time);
+        time.begin = (term, last) => {
+          countCall();
+          begin(term, { ...last, timeMs: Math.max(last.timeMs, time.timeMs) });
+        };
+      },
+    }),
+    // Two logs end with different entries. The node with the earlier time hears from the other.
+    script: {
+      seedsMax: 1,
+      play({ kit }) {
+        const ahead = kit.leader();
+        kit.until(() => (ahead.running?.projection.level ?? 0) >= HISTORY_LEVEL);
+        kit.set("key", "before").wait();
+        kit.run(5000);
+        kit.isolate(ahead);
+        kit.set("key", "lost", { on: ahead });
+        // A restart makes a node forget the time since its last entry.
+        for (const node of kit.others(ahead)) {
+          kit.kill(node);
+          kit.boot(node);
+        }
+        const behind = kit.leader({ except: [ahead] });
+        kit.heal();
+        kit.isolate(behind);
+        kit.until(() => !leads(ahead) && !leads(behind));
+        kit.until(() => leads(ahead));
+        kit.heal();
+        kit.partition([ahead, behind], kit.others(ahead, behind));
+        const timeMs = timeMsOf(ahead);
+        kit.until(() => timeMsOf(behind) >= timeMs);
+        kit.heal();
+        kit.isolate(ahead);
+        kit.until(() => leads(behind));
         kit.set("key", "after").wait();
       },
     },
