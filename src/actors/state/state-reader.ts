@@ -347,7 +347,10 @@ export class StateReader implements Module {
   }
 
   #describeLease({ deadlineMs, id, owner, ttlMs }: Lease): Omit<LeaseStatus, "keyCount" | "keys"> {
-    return { id, owner, ttlMs, expiresInMs: Math.max(0, deadlineMs - this.#options.time.timeMs) };
+    const { projection, time } = this.#options;
+    // The cluster time is 0 until a leader has sent it.
+    const nowMs = Math.max(time.timeMs, Math.ceil(projection.lastTimeMs));
+    return { id, owner, ttlMs, expiresInMs: Math.max(0, deadlineMs - nowMs) };
   }
 }
 

@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { textToKey } from "../../../src/model/key";
 import { simulate } from "../../../src/simulation";
 import { trusted } from "../../../src/simulation/pending-request";
+import { executed } from "../../support/awaited";
 import { inspect } from "../../support/inspect";
 
 const MINUTE_MS = 60_000;
@@ -102,4 +103,18 @@ test("renewals share entries, and an isolated renewal is not delayed", () => {
   sim.until(() => ends.length === 20);
   expect(new Set(ends)).toEqual(new Set([9000]));
   expect(leader.witness.lastIndex - before).toBe(2);
+});
+
+test("a node that has not heard from a leader reports at most the TTL of a lease", async () => {
+  const { hold, sim } = leasing("restarted alone");
+  const lease = hold("a", 5000);
+  const [follower] = sim.others(sim.leader());
+  sim.run(500);
+  sim.takeSnapshot(follower).wait();
+  sim.isolate(follower);
+  sim.kill(follower);
+  sim.boot(follower);
+  const read = executed(follower, { kind: "lease", lease, keysMax: 0, consistency: "stale" });
+  sim.run(10);
+  isWithin((await read).lease.expiresInMs, [4000, 5000]);
 });
