@@ -83,10 +83,13 @@ export class Clients extends RequestTracker {
     return command.idempotencyKey === null ? null : command;
   }
 
-  /** Retries a write that had an idempotency key, regardless of its outcome. */
+  /** Retries a recent write that had an idempotency key, regardless of its outcome. */
   retry(id: number, node: SimulatedNode, timeoutMs: number): void {
     const earlier = this.#writes.get(id);
     if (!earlier || earlier.command.idempotencyKey === null) return;
+    const { clock, recipe } = this.#run.cluster;
+    // The first result may have been evicted by then, so that the write would be applied again.
+    if (clock.nowMs + timeoutMs - earlier.createdMs > recipe.idempotencyLimits.ageMsMin) return;
     this.#order.onRetried(earlier.command);
     // A write that definitely failed is recorded as a new operation.
     const logicalWrite = earlier.isDenied ? this.#createWrite(id, earlier.command) : earlier;
@@ -157,6 +160,7 @@ export class Clients extends RequestTracker {
     const logicalWrite: LogicalWrite = {
       command,
       floor: this.#floor(),
+      createdMs: this.#run.cluster.clock.nowMs,
       record: recordWrite(this.history, command, { ...this.#invocation(id), keys: this.#keys }),
       isDoubtful: false,
       isSettled: false,

@@ -17,6 +17,7 @@ import { textOf } from "../models/txn-model";
 export interface LogicalWrite {
   readonly command: Command | WriteCall;
   readonly floor: Floor;
+  readonly createdMs: number;
   readonly record: WriteRecord;
   readonly onDecided?: (result: CommandResult) => void;
   /** Whether an attempt had an unknown outcome. */
