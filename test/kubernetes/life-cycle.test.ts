@@ -46,6 +46,7 @@ afterAll(async () => {
 });
 
 const pods = async (): Promise<Pod[]> => JSON.parse(await kubectl("get pods -o json")).items;
+const uids = async () => (await pods()).map(({ metadata }) => metadata.uid);
 const members = async (): Promise<Member[]> =>
   JSON.parse(await kubectl("exec balsa-0 -- balsa members --json")).members;
 const secret = async (name: string, key: string) =>
@@ -209,7 +210,6 @@ step("refuse changes that would lose the quorum or the Secrets", 3, async () => 
     cluster.helm("upgrade", "balsa", CHART, "--reuse-values", "--dry-run=server", "--set", setting);
   await rehearse("skipChecksInRevision=3");
   await expect(rehearse("skipChecksInRevision=2")).rejects.toThrow("balsa-0 is not ready");
-  const uids = async () => (await pods()).map(({ metadata }) => metadata.uid);
   const running = await untilPasses(async () => {
     expect(await kubectl("get statefulset balsa -o jsonpath={.status.readyReplicas}")).toBe("2");
     expect(await uids()).toHaveLength(3);
@@ -252,7 +252,12 @@ step("scale to 5 again, on the old volumes", 5, () => upgrade("replicas=5"));
 
 step("restart all pods with new addresses", 5, async () => {
   const before = (await pods()).map(({ status }) => status.podIP);
-  await kubectl("delete pods --all");
+  const deleted = await uids();
+  // kubectl 1.34 can wait forever for a pod that was replaced (kubernetes/kubernetes#135562).
+  await kubectl("delete pods --all --wait=false");
+  await untilPasses(async () =>
+    expect((await uids()).filter((uid) => deleted.includes(uid))).toEqual([]),
+  );
   await settle(5);
   expect((await pods()).filter(({ status }) => before.includes(status.podIP))).toEqual([]);
 });
