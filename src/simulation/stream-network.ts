@@ -211,7 +211,9 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
   #accept(connection: StreamConnection, port: Port): void {
     const acceptor = connection.reach(port, this);
     this.happenTo(port.process, () => {
-      if (acceptor.isClosed || !port.accept) return;
+      // Closing a listener resets the connections that it has not accepted yet.
+      if (!port.accept) return acceptor.terminate();
+      if (acceptor.isClosed) return;
       acceptor.handlers = port.accept(acceptor);
       acceptor.isAccepted = true;
     });

@@ -112,6 +112,18 @@ describe("the stream network", () => {
     expect(network.linkOf(ONE, TWO)).not.toBeNull();
   });
 
+  test("resets a waiting connection when the listener closes", () => {
+    const { clock, network, run, two } = pair();
+    two.process.pause();
+    network.knock(TWO, helloOf(9), () => {});
+    run(100);
+    expect(network.connectionsOf(TWO).accepted).toBe(2);
+    void two.transport.stop();
+    clock.resume(two.process);
+    run(2000);
+    expect(network.connectionsOf(TWO).accepted).toBe(0);
+  });
+
   test("rejects a foreign caller with a reason and ignores its messages", () => {
     const { network, run, start, two } = pair();
     two.process.end();
