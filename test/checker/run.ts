@@ -20,7 +20,7 @@ import { FAILS_ON_STEP_DOWN, watchSteppedDown } from "./liveness/step-down-respo
 import { WrongCopies } from "./liveness/wrong-copies";
 import { Fold } from "./models/fold";
 import { Freshness } from "./models/freshness";
-import { LogOrder } from "./models/log-order";
+import { LOG_ORDER, LogOrder } from "./models/log-order";
 import type { Action, Scenario, Target } from "./scenario";
 import { AccountHolders, withAccounts } from "./workloads/account-holders";
 import { Clients } from "./workloads/clients";
@@ -128,7 +128,7 @@ export class Run implements World {
       },
     });
     this.order = new LogOrder(this.cluster.recipe.idempotencyLimits, (detail) =>
-      this.cluster.violate("I14 I15 order of the log", detail),
+      this.cluster.violate(LOG_ORDER, detail),
     );
     this.cluster.observe(this.order.observer);
     this.clients = new Clients(this, this.order);

@@ -8,6 +8,7 @@ import { FULL_DISK_LIVENESS } from "../checker/liveness/full-disk-liveness";
 import { PROGRESS } from "../checker/liveness/liveness";
 import { ENROLLMENT } from "../checker/liveness/named-nodes";
 import { RESPONSE_IN_TIME } from "../checker/liveness/response-time";
+import { LOG_ORDER } from "../checker/models/log-order";
 import { LINEARIZABLE } from "../checker/run";
 import { readScenario, scenarioFiles } from "../checker/scenario-file";
 import { WATCH_DELIVERY } from "../checker/workloads/watchers";
@@ -22,6 +23,7 @@ describe("regression scenarios", () => {
         RESPONSE_IN_TIME,
         WATCH_DELIVERY,
         LINEARIZABLE,
+        LOG_ORDER,
         PROGRESS,
         FULL_DISK_LIVENESS,
         ENROLLMENT,

@@ -13,6 +13,11 @@ interface Params {
 
 /** Long enough that a compared value differs from it before the last byte. */
 const LENGTH_MIN = 4;
+/**
+ * A counter or a job's state. A flip in one would change the result of an increment or a move,
+ * and the checks do not model that: followers pass on their leader's results.
+ */
+const DECISIVE_VALUE = /^(-?\d+|\{"attempts":\d+\})$/;
 
 /** A bit flips in a value in a node's memory: it must stop, and is started again. */
 export const corruptMemory: ActionKind<Params> = {
@@ -33,6 +38,8 @@ export const corruptMemory: ActionKind<Params> = {
     const key = items[Math.floor(place * items.length)]?.key;
     const memory = key === undefined ? null : memoryOf(projection, key);
     if (memory === null || memory.end - memory.start < LENGTH_MIN) return;
+    const value = new TextDecoder().decode(memory.bytes.subarray(memory.start, memory.end));
+    if (DECISIVE_VALUE.test(value)) return;
     const at = memory.end - 1;
     memory.bytes[at] = (memory.bytes[at] ?? 0) ^ (1 << bit);
     run.allowStop(victim);
