@@ -253,7 +253,7 @@ step("scale to 5 again, on the old volumes", 5, () => upgrade("replicas=5"));
 step("restart all pods with new addresses", 5, async () => {
   const before = (await pods()).map(({ status }) => status.podIP);
   const deleted = await uids();
-  // kubectl 1.34 can wait forever for a pod that was replaced (kubernetes/kubernetes#135562).
+  // kubectl 1.34 can hang after it deletes several pods (kubernetes/kubernetes#135562).
   await kubectl("delete pods --all --wait=false");
   await untilPasses(async () =>
     expect((await uids()).filter((uid) => deleted.includes(uid))).toEqual([]),
