@@ -1,59 +1,74 @@
-/** A client that overwrites the same keys at full speed does not make the nodes grow. */
+/**
+ * A client that overwrites the same keys at full speed does not make the nodes grow. A new node
+ * grows for several hundred thousand writes, until its log and its heap have their full size. The
+ * test therefore writes in rounds, and passes at the first round in which no node grows.
+ */
 import { expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
 import { EVENT_MS_MAX, TEST_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
 import { residentBytes } from "../harness/footprint";
 
-const SECONDS = Number(process.env.BALSA_WRITE_SECONDS ?? 20);
 const KEYS = 1000;
 const CALLERS = 64;
-const SAMPLES = 40;
 const MIB = 1024 * 1024;
-/** Warming up takes a node at most this many writes, so a slow machine runs for longer. */
-const WRITES_MIN = 100_000;
+const SAMPLE_INTERVAL_MS = 250;
+/** The first round only provides a baseline, so there are at least two. */
+const ROUND_MS_MIN = (Number(process.env.BALSA_WRITE_SECONDS ?? 20) * 1000) / 2;
+/** One snapshot cycle. A slow machine writes for longer, so a leak is equally visible on it. */
+const ROUND_WRITES_MIN = 100_000;
+/** Warming up takes about 650,000 writes. */
+const ROUNDS_MAX = 10;
 /** Covers the garbage collector's cycles. A retained idempotency key costs about 640 bytes. */
 const GROWTH_BYTES_MAX = 16 * MIB;
 
-/** The lowest sample, which is the closest to a garbage collection. */
-const floorOf = (samples, node) => Math.min(...samples.map((sample) => sample.bytes[node]));
+/** Returns each node's lowest sample of the last quarter, the closest to a garbage collection. */
+function finalFloors(samples) {
+  const last = samples.slice(-Math.ceil(samples.length / 4));
+  return last[0].map((_, node) => Math.min(...last.map((sample) => sample[node])));
+}
 
 test(
-  `memory stops growing under ${SECONDS} s of writes to ${KEYS} keys`,
+  `memory stops growing under constant writes to ${KEYS} keys`,
   () =>
     withCluster({ flags: ["--history-bytes", "4MiB"] }, async (cluster) => {
       const leader = await cluster.leader();
       const endpoints = [`127.0.0.1:${leader.apiPort}`];
       const client = createClient({ endpoints, timeoutMs: EVENT_MS_MAX });
       const value = "v".repeat(256);
-      const before = (await client.set("key-0", value)).revision;
+      const firstRevision = (await client.set("key-0", value)).revision;
       let writes = 0;
-      const writeWhile = (shouldContinue) =>
-        Promise.all(
-          Array.from({ length: CALLERS }, async () => {
-            while (shouldContinue()) await client.set(`key-${writes++ % KEYS}`, value);
-          }),
-        );
-      await writeWhile(() => writes < WRITES_MIN);
-      const samples = [];
-      const timer = setInterval(
-        () => samples.push({ writes, bytes: cluster.nodes.map(residentBytes) }),
-        (SECONDS * 1000) / SAMPLES,
-      );
-      await writeWhile(() => samples.length < SAMPLES).finally(() => clearInterval(timer));
-      expect((await client.set("key-0", value)).revision).toBe(before + writes + 1);
 
-      const quarters = [0, 1, 2, 3].map((quarter) =>
-        samples.slice((quarter * SAMPLES) / 4, ((quarter + 1) * SAMPLES) / 4),
-      );
-      for (const quarter of quarters) {
-        const sizes = cluster.nodes.map((_, node) => Math.round(floorOf(quarter, node) / MIB));
-        console.log(`up to write ${quarter.at(-1).writes}: ${sizes.join(", ")} MiB`);
+      /** Returns the size of each node at the end of the round. */
+      async function writeRound() {
+        const samples = [];
+        const timer = setInterval(
+          () => samples.push(cluster.nodes.map(residentBytes)),
+          SAMPLE_INTERVAL_MS,
+        );
+        const writesMin = writes + ROUND_WRITES_MIN;
+        const endMs = performance.now() + ROUND_MS_MIN;
+        const callers = Array.from({ length: CALLERS }, async () => {
+          while (writes < writesMin || performance.now() < endMs) {
+            await client.set(`key-${writes++ % KEYS}`, value);
+          }
+        });
+        await Promise.all(callers).finally(() => clearInterval(timer));
+        const floors = finalFloors(samples);
+        const sizes = floors.map((bytes) => Math.round(bytes / MIB));
+        console.log(`up to write ${writes}: ${sizes.join(", ")} MiB`);
+        return floors;
       }
-      for (const node of cluster.nodes.keys()) {
-        const growth = floorOf(quarters[3], node) - floorOf(quarters[1], node);
-        expect(growth).toBeLessThan(GROWTH_BYTES_MAX);
+
+      let before = await writeRound();
+      let growth = Number.POSITIVE_INFINITY;
+      for (let round = 2; round <= ROUNDS_MAX && growth >= GROWTH_BYTES_MAX; round++) {
+        const after = await writeRound();
+        growth = Math.max(...after.map((bytes, node) => bytes - before[node]));
+        before = after;
       }
+      expect((await client.set("key-0", value)).revision).toBe(firstRevision + writes + 1);
+      expect(growth).toBeLessThan(GROWTH_BYTES_MAX);
     }),
-  TEST_MS_MAX + SECONDS * 1000,
+  3 * TEST_MS_MAX + ROUNDS_MAX * ROUND_MS_MIN,
 );
