@@ -1,10 +1,11 @@
 /**
  * A client that overwrites the same keys at full speed does not make the nodes grow. A new node
  * grows for several hundred thousand writes, until its log and its heap have their full size. The
- * test therefore writes in rounds, and passes at the first round in which no node grows.
+ * test therefore writes in rounds, until no node grows by more than noise in one round.
  */
 import { expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
+import { IDEMPOTENCY_LIMITS } from "../../../src/store/kv/idempotency";
 import { EVENT_MS_MAX, TEST_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
 import { residentBytes } from "../harness/footprint";
@@ -19,6 +20,8 @@ const ROUND_MS_MIN = (Number(process.env.BALSA_WRITE_SECONDS ?? 20) * 1000) / 2;
 const ROUND_WRITES_MIN = 100_000;
 /** Warming up takes about 650,000 writes. */
 const ROUNDS_MAX = 10;
+/** Later rounds prove nothing, because retained idempotency keys start to expire. */
+const LAST_ROUND_START_MS = IDEMPOTENCY_LIMITS.ageMsMin;
 /** Covers the garbage collector's cycles. A retained idempotency key costs about 640 bytes. */
 const GROWTH_BYTES_MAX = 16 * MIB;
 
@@ -55,17 +58,21 @@ test(
         });
         await Promise.all(callers).finally(() => clearInterval(timer));
         const floors = finalFloors(samples);
+        // A node that has exited has no size.
+        expect(floors).not.toContain(0);
         const sizes = floors.map((bytes) => Math.round(bytes / MIB));
         console.log(`up to write ${writes}: ${sizes.join(", ")} MiB`);
         return floors;
       }
 
+      const startMs = performance.now();
       let before = await writeRound();
       let growth = Number.POSITIVE_INFINITY;
       for (let round = 2; round <= ROUNDS_MAX && growth >= GROWTH_BYTES_MAX; round++) {
         const after = await writeRound();
         growth = Math.max(...after.map((bytes, node) => bytes - before[node]));
         before = after;
+        if (performance.now() - startMs >= LAST_ROUND_START_MS) break;
       }
       expect((await client.set("key-0", value)).revision).toBe(firstRevision + writes + 1);
       expect(growth).toBeLessThan(GROWTH_BYTES_MAX);
