@@ -12,6 +12,12 @@ import { Connection } from "./connection";
 /** Earlier releases of etcd 3.5 check other permissions. */
 const VERSIONS = "~3.5.30";
 
+/**
+ * Without a batch limit of 1, etcd can deny a user that has just got the role `root` until it
+ * commits its batch, which takes up to 100 ms.
+ */
+const ETCD_FLAGS = ["--bcrypt-cost=4", "--unsafe-no-fsync", "--backend-batch-limit=1"];
+
 /** It may come after another version on the PATH, which the other tests then use. */
 const program = (process.env.PATH ?? "")
   .split(delimiter)
@@ -31,7 +37,7 @@ export async function withComparison(
   run: (comparison: Comparison) => Promise<void>,
 ): Promise<void> {
   const port = freePort();
-  const etcd = new Etcd(1, [program ?? "etcd", "--bcrypt-cost=4", "--unsafe-no-fsync"]);
+  const etcd = new Etcd(1, [program ?? "etcd", ...ETCD_FLAGS]);
   const balsa = new Cluster({ size: 1, flags: ["--etcd", `127.0.0.1:${port}`] });
   const servers: Partial<Comparison["servers"]> = {};
   try {
