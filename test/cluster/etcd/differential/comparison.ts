@@ -39,6 +39,7 @@ export class Comparison {
   count = 0;
   /** The highest revision that etcd has reported. */
   revision = 1;
+  #compactedRevision = 0;
   readonly #tokens = new Map<string, Both<string>>([["forged", { etcd: "a.1", balsa: "a.1" }]]);
   readonly #watches = new Map<string, Watches>();
   readonly #leaseOwners = new Map<bigint, string>();
@@ -98,6 +99,8 @@ export class Comparison {
       await onBoth((side) =>
         this.#send(side, "root", ["LeaseRevoke", { ID: BigInt(replies[side].ID ?? 0) }]),
       );
+    } else if (method === "Compact") {
+      this.#compactedRevision = request.revision;
     } else if (method === "UserDelete") {
       await this.#compareOrphans(request.name);
     } else if (method === "AuthDisable") {
@@ -131,6 +134,7 @@ export class Comparison {
       caller,
       method,
       request,
+      compactedRevision: this.#compactedRevision,
       isSignedIn: async () =>
         !isUnknown(await this.#send("etcd", caller, ["Range", { key: bytes("a") }])),
       mayRead: (span) => this.#permits(caller, { request_range: span }),

@@ -18,6 +18,8 @@ export interface Exchange {
   readonly request: Request;
   readonly etcd: Reply;
   readonly balsa: Reply;
+  /** The revision of the last compaction that etcd accepted. */
+  readonly compactedRevision: number;
   /** Whether etcd accepts the token of the caller. */
   isSignedIn(): Promise<boolean>;
   /** Whether etcd gives the caller this permission. */
@@ -200,6 +202,22 @@ export const DIFFERENCES: readonly Difference[] = [
       balsa.responses.every(
         ({ events, header }: Reply) => !events || header.revision === events.at(-1).kv.mod_revision,
       ),
+  },
+  {
+    quote: "starts at the compacted revision",
+    erase({ balsa, compactedRevision, method, request }) {
+      if (method !== "events" || !request.prev_kv) return false;
+      if (request.start_revision !== compactedRevision) return false;
+      const hasCompactedValue = ({ kv, prev_kv }: Reply) =>
+        Number(kv.mod_revision) === compactedRevision &&
+        prev_kv?.key === kv.key &&
+        Number(prev_kv.mod_revision) < compactedRevision;
+      const events = balsa.responses
+        .flatMap((response: Reply) => response.events ?? [])
+        .filter(hasCompactedValue);
+      for (const event of events) delete event.prev_kv;
+      return events.length > 0;
+    },
   },
   {
     quote: "every 10 minutes",

@@ -8,8 +8,7 @@ import { seededRandom } from "../../../support/seeded-random";
 import { TEST_MS_MAX } from "../../../support/timeouts";
 import type { Method, Reply } from "./connection";
 import { DIFFERENCES, type Difference } from "./differences";
-import { FIXED_CALLS } from "./requests";
-import { runSeed } from "./scenario";
+import { runFixedCases, runSeed } from "./scenario";
 import { hasEtcd, withComparison } from "./servers";
 
 const SEEDS = 100;
@@ -43,7 +42,7 @@ describe.skipIf(!hasEtcd)("compared with etcd 3.5", () => {
         while (seeds.length > 0) {
           await withComparison(async (comparison) => {
             const { allowed, servers, unexpected } = comparison;
-            for (const call of FIXED_CALLS) await comparison.call("root", call);
+            await runFixedCases(comparison);
             do {
               const seed = seeds.shift() ?? 0;
               for (const server of Object.values(servers))

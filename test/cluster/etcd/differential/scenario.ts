@@ -5,6 +5,7 @@ import {
   ALL_KEYS,
   bytes,
   type Call,
+  FIXED_CALLS,
   LEASES,
   PASSWORD_HASH,
   Requests,
@@ -14,6 +15,23 @@ import {
 
 const STEPS_WITHOUT_AUTH = 50;
 const STEPS_WITH_AUTH = 80;
+
+/** Runs the cases that random calls rarely reach, on servers that have just started. */
+export async function runFixedCases(comparison: Comparison): Promise<void> {
+  const asRoot = (...call: Call) => comparison.call("root", call);
+  for (const call of FIXED_CALLS) await asRoot(...call);
+
+  // A watch that starts at the compacted revision, where a key was overwritten.
+  const key = bytes("a");
+  for (const value of ["1", "2"]) await asRoot("Put", { key, value: bytes(value) });
+  const { revision } = comparison;
+  await asRoot("Compact", { revision });
+  await comparison.watch("root", {
+    create_request: { key, start_revision: revision, prev_kv: true },
+  });
+  await comparison.closeWatches();
+  await asRoot("DeleteRange", ALL_KEYS);
+}
 
 export async function runSeed(comparison: Comparison, seed: number): Promise<void> {
   const random = randomFrom(seed);
