@@ -78,6 +78,8 @@ export class Run implements World {
   readonly sendGuards: NonNullable<ClusterObserver["onSent"]>[] = [];
   readonly #diskRandom: Seeded;
   readonly #mayStop = new Set<SimulatedNode>();
+  /** Nodes whose start may fail with `disk_full`, for as long as their disk is full. */
+  readonly mayLackSpace = new Set<SimulatedNode>();
   /** Nodes with unrecoverable data loss. */
   readonly #isUnrecoverable = new Set<SimulatedNode>();
   readonly #rolledBack = new Set<SimulatedNode>();
@@ -369,7 +371,8 @@ export class Run implements World {
     return new Set(stands.map(([, name]) => name));
   };
 
-  readonly mayStop = (node: SimulatedNode): boolean => this.#mayStop.has(node);
+  readonly mayStop = (node: SimulatedNode, code: string): boolean =>
+    this.#mayStop.has(node) || (code === "disk_full" && this.mayLackSpace.has(node));
   readonly mayForget = (node: SimulatedNode): boolean => this.globalState.forgetful.has(node.id);
   /** Whether it has lost the tail of its log and nothing else. */
   readonly mustCatchUp = (node: SimulatedNode): boolean =>

@@ -23,13 +23,14 @@ export const fullDisk: ActionKind<Params> = {
     const { disk } = victim;
     // A node without a disk reserve may be unable to start.
     const isSpent = victim.running === null && !disk.has(RESERVE_FILE);
+    if (!disk.has(IDENTITY_FILE) || isSpent) run.allowStop(victim);
     // A named node without entries may discard its directory, and needs space for a new one.
-    const mayFoundAgain = victim.naming !== null && victim.witness.durableIndex === 0;
-    if (!disk.has(IDENTITY_FILE) || isSpent || mayFoundAgain) run.allowStop(victim);
+    if (victim.naming !== null && victim.witness.durableIndex === 0) run.mayLackSpace.add(victim);
     disk.capacityBytes = Number.POSITIVE_INFINITY;
     disk.capacityBytes = disk.usedBytes + room;
     run.later(ms, () => {
       disk.capacityBytes = Number.POSITIVE_INFINITY;
+      run.mayLackSpace.delete(victim);
       if (victim.end?.kind === "stopped") victim.boot();
     });
   },

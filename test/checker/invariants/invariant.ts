@@ -15,8 +15,8 @@ export interface World {
   readonly earlier: EarlierVersion;
   readonly freshness: Freshness;
   readonly wrongCopies: WrongCopies;
-  /** Whether the node had a disk fault and so may stop with a typed error. */
-  readonly mayStop: (node: SimulatedNode) => boolean;
+  /** Whether the node had a disk fault and so may stop with this error code. */
+  readonly mayStop: (node: SimulatedNode, code: string) => boolean;
   /** Whether the node's disk lost durable data. */
   readonly mayForget: (node: SimulatedNode) => boolean;
   /** Whether the node's disk has returned to an earlier state, which only its peers can detect. */

@@ -10,7 +10,7 @@ export const typedStopReason: Invariant = {
       const { reason } = end;
       const isTyped = reason instanceof StartupError || reason instanceof FatalError;
       const isMachine = reason instanceof FatalError && reason.code === "machine_failed";
-      if (isTyped && !isMachine && mayStop(node)) return;
+      if (isTyped && !isMachine && mayStop(node, reason.code)) return;
       const detail = reason instanceof Error ? (reason.stack ?? reason.message) : String(reason);
       violate(`node ${node.id} stops unexpectedly: ${detail}`);
     },

@@ -1,4 +1,7 @@
-/** The calls of one seed. It starts and ends without keys, leases, users or authentication. */
+/**
+ * The fixed cases, and the calls of one seed. Each starts and ends without keys, leases, users or
+ * authentication.
+ */
 import { randomFrom, type SeededRandom } from "../../../support/seeded-random";
 import type { Comparison } from "./comparison";
 import {
