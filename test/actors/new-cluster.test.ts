@@ -1,6 +1,7 @@
 /** Requests that arrive before a cluster has raised its command level. */
 import { expect, test } from "bun:test";
 import { textToKey } from "../../src/model/key";
+import { LEVEL_MAX } from "../../src/model/levels";
 import { leaseId, NO_LEASE } from "../../src/model/types";
 import { type Simulation, simulate } from "../../src/simulation";
 import { EarlierVersion } from "../checker/environment/earlier-version";
@@ -41,4 +42,30 @@ test("a cluster with an outdated member rejects such requests and names the memb
   const refusal = { code: "not_enabled", facts: { detail, outcome: "not_applied" } };
   expect(await requestFromAll(sim)).toMatchObject([refusal, refusal, refusal]);
   expect(sim.nowMs - startedAtMs).toBeLessThan(200);
+});
+
+test.each([
+  ["an empty cluster raises its level without", false, LEVEL_MAX],
+  ["a cluster with a key holds its level for", true, 0],
+])("%s an old member that is down", (_, hasKey, level) => {
+  const earlier = new EarlierVersion(3);
+  const sim = simulate({ seed: "absent", nodes: 3, ...earlier.recipe({}) });
+  sim.leader();
+  if (hasKey) sim.set("first", "1").wait();
+  for (const id of [1, 2, 3]) sim.kill(id);
+  const upgrade = (id: number) => {
+    earlier.upgrade(sim.node(id));
+    sim.boot(id);
+  };
+  upgrade(1);
+  upgrade(2);
+  sim.set("a", "1").wait();
+  sim.run(3000);
+  expect(sim.leader().running?.projection.level).toBe(level);
+
+  upgrade(3);
+  sim.run(5000);
+  const { level: finalLevel, stateHash } = sim.leader().running?.projection ?? {};
+  expect(finalLevel).toBe(LEVEL_MAX);
+  expect(sim.node(3).running?.projection.stateHash).toBe(stateHash);
 });

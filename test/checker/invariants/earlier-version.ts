@@ -4,10 +4,11 @@ import type { Command } from "../../../src/model/command";
 import { RAISED_LEVELS } from "../../../src/model/levels";
 import type { InstallSnapshot, PeerMessage, RaftMessage } from "../../../src/model/messages";
 import { summarize } from "../../../src/model/txn-summary";
+import type { LogEntry, NodeId } from "../../../src/model/types";
 import { encodePreamble } from "../../../src/store/directory/data-files";
 import { formatForLevel } from "../../../src/store/snapshots/snapshot-format";
 import { THIRD_RELEASE_LEVEL } from "../environment/earlier-version";
-import type { Invariant } from "./invariant";
+import { contextOf, type Invariant } from "./invariant";
 
 /** The message types that 30e57bf supports. */
 const REQUESTS: readonly string[] = ["propose", "readIndex", "report", "changeMembers", "transfer"];
@@ -77,15 +78,38 @@ function level6PartOfCommand(command: Command): string | null {
   return isNew ? "a later transaction" : null;
 }
 
-/** U1: an earlier version is sent nothing that it does not understand. */
+function raisesAbove(entry: LogEntry, level: number): boolean {
+  const command = entry.kind === "command" ? decodeEntryCommand(entry) : null;
+  return command?.op === "raiseLevel" && command.level > level;
+}
+
+/**
+ * U1: an earlier version is sent nothing that it does not understand. The exception is a member that
+ * was not connected to the leader when a cluster without any write raised its level. Such a cluster
+ * counts as new, and the member must be upgraded.
+ */
 export const earlierVersion: Invariant = {
   name: "U1 backward compatibility",
-  watch: ({ earlier }, violate) => ({
-    onSent(sender, sent) {
-      if (!earlier.runsOn({ id: sent.to })) return;
-      const foreign = (earlier.level === 0 ? foreignPartOf : level6PartOf)(sent.decoded);
-      if (foreign === null) return;
-      violate(`node ${sender.id} sends ${foreign} to node ${sent.to}, which is not upgraded yet`);
-    },
-  }),
+  watch: ({ cluster, earlier }, violate) => {
+    const leftBehind = new Set<NodeId>();
+    const isLinked = (one: NodeId, other: NodeId) =>
+      cluster.network.linkOf(one, other) !== null && cluster.network.linkOf(other, one) !== null;
+    return {
+      onAppended(node, entries) {
+        const projection = node.running?.projection;
+        if (projection?.level !== 0 || projection.revision !== 0) return;
+        if (contextOf(node).leadership === null) return;
+        if (!entries.some((entry) => raisesAbove(entry, earlier.level))) return;
+        for (const { id } of cluster.nodes) {
+          if (id !== node.id && !isLinked(id, node.id)) leftBehind.add(id);
+        }
+      },
+      onSent(sender, { decoded, to }) {
+        if (!earlier.runsOn({ id: to }) || leftBehind.has(to)) return;
+        const foreign = (earlier.level === 0 ? foreignPartOf : level6PartOf)(decoded);
+        if (foreign === null) return;
+        violate(`node ${sender.id} sends ${foreign} to node ${to}, which is not upgraded yet`);
+      },
+    };
+  },
 };
