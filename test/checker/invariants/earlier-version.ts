@@ -84,9 +84,9 @@ function raisesAbove(entry: LogEntry, level: number): boolean {
 }
 
 /**
- * U1: an earlier version is sent nothing that it does not understand. The exception is a member that
- * was not connected to the leader when a cluster without any write raised its level. Such a cluster
- * counts as new, and the member must be upgraded.
+ * U1: an earlier version is sent nothing that it does not understand. The exception is a member
+ * that was not connected to the leader when a cluster without any write raised its level. Such a
+ * cluster counts as new, and the member must be upgraded.
  */
 export const earlierVersion: Invariant = {
   name: "U1 backward compatibility",
