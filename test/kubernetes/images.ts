@@ -9,8 +9,9 @@ import { RELEASES } from "../released/releases";
 export const IMAGE_REPOSITORY = "localhost/balsa";
 export const PAUSE_IMAGE = "localhost/pause:1";
 export const ARCHIVES = ["balsa.tar", "released.tar", "pause.tar"] as const;
-/** The last release, and where its chart is copied to. */
+/** The last release, its highest level, and where its chart is copied to. */
 export const RELEASE = RELEASES.at(-1) ?? "";
+export const RELEASED_LEVEL = 6;
 export const RELEASED_CHART = "released-chart";
 
 const PAUSE_CONTAINERFILE = `FROM scratch

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { LEVEL_MAX } from "../../src/model/levels";
 import { disableDnsCache } from "../../src/net/dns";
 import { readPage } from "../support/markdown";
-import { IMAGE_REPOSITORY, RELEASED_CHART } from "./images";
+import { IMAGE_REPOSITORY, RELEASED_CHART, RELEASED_LEVEL } from "./images";
 import { OneNodeCluster, S3, STEP_MS_MAX, untilPasses } from "./one-node";
 import { Traffic } from "./traffic";
 
@@ -134,7 +134,7 @@ step("last release: install its chart and image", 3, async () => {
   await cluster.api.kubectl("create -f -", claim);
   await install(join(cluster.folder, RELEASED_CHART), VOLUME_BACKUPS);
   await startTraffic();
-  expect((await status()).level).toBeLessThan(LEVEL_MAX);
+  expect((await status()).level).toBe(RELEASED_LEVEL);
 });
 
 step("last release: upgrade with unchanged values", 3, async () => {

@@ -47,6 +47,8 @@ interface Expected {
   readonly ttls?: readonly { key: string; ttl_ms: number }[];
   /** Since 1af1e7d. `ready` has the values of the jobs that can run, in order. */
   readonly queues?: readonly { name: string; counts: object; ready: readonly object[] }[];
+  /** Since 4238fe7. What `queue.get` returns, as JSON. `queue` starts with its namespace. */
+  readonly jobs?: readonly { queue: string; id: string; job: object | null }[];
 }
 
 type Send = (request: Request) => Promise<Response>;
@@ -155,6 +157,11 @@ async function expectTtlsAndQueues({ client, expected }: Opened): Promise<void> 
   for (const { counts, name } of expected.queues ?? []) {
     expect<object>(await client.queue(name).counts()).toEqual(counts);
   }
+  for (const { id, job, queue } of expected.jobs ?? []) {
+    const [namespace, name] = queue.split("/");
+    const actual = await client.namespace(`${namespace}/`).queue(name).get(id);
+    expect(JSON.parse(JSON.stringify(actual))).toEqual(job);
+  }
 }
 
 /** Runs the ready jobs, and increments the counters. */
@@ -189,12 +196,12 @@ async function watchedChanges({ expected, send }: Opened): Promise<object[]> {
   return changes;
 }
 
-/** What 1af1e7d reports for the directories in `named`. */
-const NAMED = {
-  cluster_id: "5193326b773e9e622ced44b15744b677",
-  ids: { a: 1, b: 4, c: 3 },
-  removed: [2],
-};
+/** What each release reports for the directories in `named`. */
+const NAMED_CLUSTER_IDS = [
+  ["1af1e7d", "5193326b773e9e622ced44b15744b677"],
+  ["4238fe7", "afd6f9a4ec7f1f3fca0fe59f378e3046"],
+] as const;
+const NAMED_MEMBERS = { ids: { a: 1, b: 4, c: 3 }, removed: [2] };
 const NAMED_ITEMS = [
   { key: "after", value: "the lost disk", create_revision: 2, mod_revision: 2, version: 1 },
   { key: "before", value: "the lost disk", create_revision: 1, mod_revision: 1, version: 1 },
@@ -235,17 +242,20 @@ describe.each(RELEASES.slice(1))("the data of %s", (release) => {
   });
 });
 
-test("the named cluster of 1af1e7d keeps its keys and its replaced member", async () => {
-  using data = await unpack("1af1e7d");
-  await NamedNodes.run(async (nodes) => {
-    cpSync(join(data.folder, "named"), nodes.folder, { recursive: true });
-    nodes.start("abc");
-    const { cluster_id, members, removed } = await nodes.settled("abc");
-    const ids = Object.fromEntries(members.map(({ id, name }) => [name, id]));
-    expect({ cluster_id, ids, removed }).toEqual(NAMED);
-    for (const name of "abc") {
-      const { items } = await nodes.client(name).page();
-      expect(items).toEqual(NAMED_ITEMS);
-    }
-  });
-});
+test.each(NAMED_CLUSTER_IDS)(
+  "the named cluster of %s keeps its keys and its replaced member",
+  async (release, clusterId) => {
+    using data = await unpack(release);
+    await NamedNodes.run(async (nodes) => {
+      cpSync(join(data.folder, "named"), nodes.folder, { recursive: true });
+      nodes.start("abc");
+      const { cluster_id, members, removed } = await nodes.settled("abc");
+      const ids = Object.fromEntries(members.map(({ id, name }) => [name, id]));
+      expect({ cluster_id, ids, removed }).toEqual({ cluster_id: clusterId, ...NAMED_MEMBERS });
+      for (const name of "abc") {
+        const { items } = await nodes.client(name).page();
+        expect(items).toEqual(NAMED_ITEMS);
+      }
+    });
+  },
+);

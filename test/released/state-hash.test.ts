@@ -1,6 +1,6 @@
 /**
  * Nodes compare state hashes, and a node whose hash differs from the majority's stops. A rolling
- * upgrade therefore needs the hashes of the previous release. The code of 1af1e7d computed the
+ * upgrade therefore needs the hashes of the previous release. The code of 4238fe7 computes the
  * expected values from the same archives: never update them from the current code.
  */
 import { describe, expect, test } from "bun:test";
@@ -47,9 +47,21 @@ const HASHES: Record<Release, Hashes> = {
     ],
     restored: "1000000188 b12a6abfd95bc8af a798f6a6b60a7af4",
   },
+  "4238fe7": {
+    nodes: [
+      ["132 2bfc5a520d6c6d6e e4220f81850da6fc", "262 1ee168f574163c7b c7cd4edbdb6ac419"],
+      ["132 2bfc5a520d6c6d6e e4220f81850da6fc", "262 1ee168f574163c7b c7cd4edbdb6ac419"],
+      ["132 2bfc5a520d6c6d6e e4220f81850da6fc", "259 416b76ad713a555a c7cd4edbdb6ac419"],
+    ],
+    restored: "1000000259 fef36a680fb67072 46579146d11af022",
+  },
 };
-/** The named cluster has no snapshot. `b` has replaced itself, and so has a new ID. */
-const NAMED = { ids: { a: 1, b: 4, c: 3 }, end: "7 d245d29f26929a92 7111842584f699c3" };
+/** The named clusters have no snapshot. `b` has replaced itself, and so has a new ID. */
+const NAMED_IDS = { a: 1, b: 4, c: 3 };
+const NAMED_HASHES = [
+  ["1af1e7d", "7 d245d29f26929a92 7111842584f699c3"],
+  ["4238fe7", "6 eff6a7671e258d15 7111842584f699c3"],
+] as const;
 
 const hashesOf = ({ projection }: OpenedStore): string =>
   `${projection.appliedIndex} ${projection.stateHash} ${projection.contentHash}`;
@@ -83,7 +95,7 @@ async function withStore(
   }
 }
 
-describe.each([...RELEASES])("the data of %s hashes as in 1af1e7d", (release) => {
+describe.each([...RELEASES])("the data of %s hashes as in the last release", (release) => {
   test.each([1, 2, 3])("in the snapshot and the log of node %d", async (id) => {
     const [snapshot, end] = HASHES[release].nodes[id - 1];
     using data = await unpack(release);
@@ -110,10 +122,12 @@ describe.each([...RELEASES])("the data of %s hashes as in 1af1e7d", (release) =>
   });
 });
 
-test.each(Object.entries(NAMED.ids))("the named node %s hashes as in 1af1e7d", async (name, id) => {
-  using data = await unpack("1af1e7d");
-  await withStore(join(data.folder, "named", name), { nodeId: nodeId(id) }, (opened) => {
-    applyLog(opened);
-    expect(hashesOf(opened)).toBe(NAMED.end);
+describe.each(NAMED_HASHES)("the named cluster of %s", (release, end) => {
+  test.each(Object.entries(NAMED_IDS))("%s hashes as in the last release", async (name, id) => {
+    using data = await unpack(release);
+    await withStore(join(data.folder, "named", name), { nodeId: nodeId(id) }, (opened) => {
+      applyLog(opened);
+      expect(hashesOf(opened)).toBe(end);
+    });
   });
 });

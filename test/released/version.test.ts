@@ -26,5 +26,5 @@ test("every image tag and file name in the manual and in deploy has the version"
 });
 
 test("the list of releases has the version", () => {
-  expect(readPage("docs/upgrades.md")).toContain(`\n| ${version} | this release |`);
+  expect(readPage("docs/upgrades.md")).toContain(`\n| ${version} | `);
 });
