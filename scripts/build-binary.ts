@@ -6,7 +6,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { allPageFiles, reportFiles } from "../src/program/static-files";
+import { allPageFiles, reportFiles } from "../src/program/pages/static-files";
 import { sourceCommit } from "./source-commit";
 
 const root = join(import.meta.dir, "..");

@@ -3,8 +3,8 @@
  * path of any web server. The default folder is `dist/playground`.
  */
 import { join, resolve } from "node:path";
-import { PLAYGROUND_PATH, PLAYGROUND_POLICY } from "../src/api/dashboard/assets";
-import { staticFiles } from "../src/program/static-files";
+import { PLAYGROUND_PATH, PLAYGROUND_POLICY } from "../src/api/rest/dashboard/assets";
+import { staticFiles } from "../src/program/pages/static-files";
 
 const [given, ...excess] = process.argv.slice(2);
 if (given?.startsWith("-") || excess.length > 0) {

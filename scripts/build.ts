@@ -16,8 +16,8 @@ import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import type { BunPlugin } from "bun";
 import packageJson from "../package.json";
-import { allPageFiles } from "../src/program/static-files";
-import { COMMIT_FILE } from "../src/program/version";
+import { allPageFiles } from "../src/program/pages/static-files";
+import { COMMIT_FILE } from "../src/program/process/version";
 import { writeClientPackage } from "./client-package";
 import { runProgram } from "./run-program";
 import { sourceCommit } from "./source-commit";
@@ -28,11 +28,11 @@ const root = join(import.meta.dir, "..");
 const ENTRIES = {
   client: "src/client/index",
   simulation: "src/simulation/index",
-  testing: "src/testing/index",
+  testing: "src/simulation/testing/index",
   server: "src/program/embedded",
-  "express-session": "src/drivers/express-session",
-  keyv: "src/drivers/keyv",
-  unstorage: "src/drivers/unstorage",
+  "express-session": "src/client/drivers/express-session",
+  keyv: "src/client/drivers/keyv",
+  unstorage: "src/client/drivers/unstorage",
 };
 type Entry = keyof typeof ENTRIES;
 const entries = Object.keys(ENTRIES) as Entry[];

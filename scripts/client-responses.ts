@@ -5,19 +5,19 @@
  */
 import { join } from "node:path";
 import { KindGuard, type TSchema } from "@sinclair/typebox";
-import * as accounts from "../src/api/accounts/schemas";
-import * as log from "../src/api/cluster/log-schemas";
-import * as coordination from "../src/api/coordination/schemas";
-import * as history from "../src/api/keys/history-schemas";
-import * as txn from "../src/api/keys/txn-schemas";
-import * as monitoring from "../src/api/monitoring/schemas";
-import * as usage from "../src/api/monitoring/usage-schemas";
-import * as common from "../src/api/schemas";
+import * as accounts from "../src/api/rest/accounts/schemas";
+import * as log from "../src/api/rest/cluster/log-schemas";
+import * as coordination from "../src/api/rest/coordination/schemas";
+import * as history from "../src/api/rest/keys/history-schemas";
+import * as txn from "../src/api/rest/keys/txn-schemas";
+import * as monitoring from "../src/api/rest/monitoring/schemas";
+import * as usage from "../src/api/rest/monitoring/usage-schemas";
+import * as common from "../src/api/rest/schemas";
 
 const root = join(import.meta.dir, "..");
 export const responsesPath = join(root, "src/client/model/responses.ts");
 
-const HEADER = `// Generated from the schemas in src/api by \`npm run generate\`. Do not edit.
+const HEADER = `// Generated from the schemas in src/api/rest by \`npm run generate\`. Do not edit.
 import * as is from "./checks";
 import type { StoredValue } from "./values";
 `;

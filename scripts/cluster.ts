@@ -6,7 +6,7 @@
  */
 import { mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { controlSocketPath, runNodes } from "../src/program/dev";
+import { controlSocketPath, runNodes } from "../src/program/dev/dev";
 import { projectRoot, readProcfile } from "./procfile";
 
 const path = process.argv[2];

@@ -2,7 +2,7 @@
  * `npm run node -- 1` runs one line of the Procfile, to restart a killed node. The node inherits
  * the terminal, and this script exits with its exit code.
  */
-import { listenForStop, onStopSignal, RUNNER_VARIABLE } from "../src/program/stop-signals";
+import { listenForStop, onStopSignal, RUNNER_VARIABLE } from "../src/program/process/stop-signals";
 import { projectRoot, readProcfile } from "./procfile";
 
 const wanted = process.argv[2] ?? "";

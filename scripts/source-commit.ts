@@ -1,7 +1,7 @@
 /** Identifies the source that a build is made from. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { COMMIT_LENGTH, findCommit } from "../src/program/version";
+import { COMMIT_LENGTH, findCommit } from "../src/program/process/version";
 
 /** `SOURCE_COMMIT` serves builds without the repository, such as those of container images. */
 export function sourceCommit(root: string): string {

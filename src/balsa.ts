@@ -1,7 +1,7 @@
 #!/usr/bin/env bun
 /** The entry point of the `balsa` executable, which is both the server and the CLI. */
-import { readInheritance } from "./program/inheritance";
-import { listenForStop } from "./program/stop-signals";
+import { readInheritance } from "./program/process/inheritance";
+import { listenForStop } from "./program/process/stop-signals";
 
 const args = process.argv.slice(2);
 // Handle stop signals before the slow imports, so that a node can always exit cleanly.

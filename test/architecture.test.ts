@@ -94,37 +94,37 @@ describe("import layering", () => {
     ["src/model/errors.ts", "./types", 0],
     ["src/actors/node.actor.ts", "../machines/raft/raft.machine", 0],
     ["src/actors/node.actor.ts", "../api/app", 1],
-    ["src/api/app.ts", "../actors/node-handle", 0],
-    ["src/api/app.ts", "../actors/node.actor", 1],
-    ["src/api/app.ts", "../store/ports", 1],
-    ["src/api/app.ts", "../service/service", 0],
-    ["src/service/service.ts", "../api/replies", 1],
-    ["src/etcd/calls.ts", "../service/service", 0],
-    ["src/etcd/calls.ts", "../actors/node.actor", 1],
-    ["src/etcd/calls.ts", "../api/app", 1],
-    ["src/service/service.ts", "../actors/node-handle", 0],
-    ["src/service/service.ts", "../actors/node.actor", 1],
-    ["src/api/routes/get.ts", "../../main", 1],
-    ["src/program/node-program.ts", "../net/tcp", 0],
+    ["src/api/rest/app.ts", "../actors/node-handle", 0],
+    ["src/api/rest/app.ts", "../actors/node.actor", 1],
+    ["src/api/rest/app.ts", "../store/ports", 1],
+    ["src/api/rest/app.ts", "../service/service", 0],
+    ["src/api/service/service.ts", "../api/replies", 1],
+    ["src/api/etcd/calls.ts", "../service/service", 0],
+    ["src/api/etcd/calls.ts", "../actors/node.actor", 1],
+    ["src/api/etcd/calls.ts", "../api/app", 1],
+    ["src/api/service/service.ts", "../actors/node-handle", 0],
+    ["src/api/service/service.ts", "../actors/node.actor", 1],
+    ["src/api/rest/routes/get.ts", "../../main", 1],
+    ["src/program/node/node-program.ts", "../net/tcp", 0],
     ["src/main.ts", "../package.json", 0],
-    ["src/api/app.ts", "../../package.json", 1],
+    ["src/api/rest/app.ts", "../../package.json", 1],
     ["src/actors/node.actor.ts", "../net/tcp", 1],
-    ["src/simulation/cluster.ts", "../net/tcp", 1],
-    ["src/simulation/cluster.ts", "../actors/node.actor", 0],
-    ["src/simulation/cluster.ts", "../api/app", 0],
-    ["src/simulation/cluster.ts", "../client/client", 0],
-    ["src/grpc/grpc.ts", "../etcd/calls", 1],
-    ["src/grpc/grpc.ts", "../model/errors", 1],
-    ["src/etcd/grpc.ts", "../grpc/grpc", 0],
+    ["src/simulation/cluster/cluster.ts", "../net/tcp", 1],
+    ["src/simulation/cluster/cluster.ts", "../actors/node.actor", 0],
+    ["src/simulation/cluster/cluster.ts", "../api/app", 0],
+    ["src/simulation/cluster/cluster.ts", "../client/client", 0],
+    ["src/api/grpc/grpc.ts", "../etcd/calls", 1],
+    ["src/api/grpc/grpc.ts", "../model/errors", 1],
+    ["src/api/etcd/grpc.ts", "../grpc/grpc", 0],
     ["src/base/addresses.ts", "../model/types", 1],
-    ["src/api/app.ts", "../platform/clock", 1],
-    ["src/api/app.ts", "../actors/node-handles", 1],
-    ["src/cli/get.ts", "../client/client", 0],
-    ["src/cli/get.ts", "../api/app", 1],
+    ["src/api/rest/app.ts", "../platform/clock", 1],
+    ["src/api/rest/app.ts", "../actors/node-handles", 1],
+    ["src/program/cli/get.ts", "../client/client", 0],
+    ["src/program/cli/get.ts", "../api/app", 1],
     ["src/client/client.ts", "../cli/get", 1],
     ["src/main.ts", "./cli/program", 0],
-    ["src/observe/journal.ts", "../simulation/cluster", 1],
-    ["src/api/app.ts", "../attic/trunk", 1],
+    ["src/actors/observe/journal.ts", "../simulation/cluster", 1],
+    ["src/api/rest/app.ts", "../attic/trunk", 1],
     ["src/attic/trunk.ts", "../model/types", 1],
     ["src/store/log-store.ts", "../../bench/statistics", 1],
     ["bench/load/append.ts", "../../src/store/log-store", 0],
@@ -237,8 +237,8 @@ describe("the dashboard is browser code", () => {
     [`${PAGE}panels/panel.tsx`, `import { a } from "node:fs";`, 1],
     [`${PAGE}panels/panel.tsx`, `import { a } from "lodash";`, 1],
     [`${PAGE}panels/panel.tsx`, `const a = <b class="c">{d}</b>;`, 0],
-    ["src/api/app.ts", `import { a } from "../dashboard/view/ring";`, 1],
-    ["src/api/app.ts", `import { a } from "preact";`, 1],
+    ["src/api/rest/app.ts", `import { a } from "../dashboard/view/ring";`, 1],
+    ["src/api/rest/app.ts", `import { a } from "preact";`, 1],
   ];
   for (const [path, text, expected] of cases) {
     test(`${path}: ${text}`, () => {
@@ -249,10 +249,10 @@ describe("the dashboard is browser code", () => {
 
 test("only the playground and tests may import the rule switches", () => {
   for (const [path, imported, expected] of [
-    ["src/program/node-program.ts", "../playground/engine/switches", 1],
-    ["src/simulation/node.ts", "../playground/engine/world", 1],
-    ["scripts/build.ts", "../src/playground/lessons/index", 1],
-    ["src/playground/engine/world.ts", "./switches", 0],
+    ["src/program/node/node-program.ts", "../playground/engine/switches", 1],
+    ["src/simulation/node/node.ts", "../playground/engine/world", 1],
+    ["scripts/build.ts", "../src/ui/playground/lessons/index", 1],
+    ["src/ui/playground/engine/world.ts", "./switches", 0],
   ] as const) {
     for (const form of [`import { x } from "${imported}";`, `await import("${imported}");`]) {
       expect(objections(playgroundIsIsolated, path, form), path).toBe(expected);
@@ -262,11 +262,11 @@ test("only the playground and tests may import the rule switches", () => {
 
 test("real time and randomness are rejected in simulated code only", () => {
   for (const text of ["setTimeout(f, 1);", "performance.now();", "Date.now();", "Math.random();"]) {
-    expect(objections(timeIsInjected, "src/service/service.ts", text)).toBe(1);
+    expect(objections(timeIsInjected, "src/api/service/service.ts", text)).toBe(1);
     expect(objections(timeIsInjected, "src/platform/clock.ts", text)).toBe(0);
   }
   const injected = "clock.setTimeout(f, 1); new Date(clock.wallMs());";
-  expect(objections(timeIsInjected, "src/service/service.ts", injected)).toBe(0);
+  expect(objections(timeIsInjected, "src/api/service/service.ts", injected)).toBe(0);
 });
 
 describe("code size and type safety rules", () => {
@@ -311,7 +311,7 @@ describe("code size and type safety rules", () => {
   test("names", () => {
     const bad = [
       "src/utils.ts",
-      "src/api/string-utils.ts",
+      "src/api/rest/string-utils.ts",
       "src/helpers/a.ts",
       "src/log-manager.ts",
     ];

@@ -2,7 +2,7 @@
 import { afterAll, beforeEach, describe, expect, test } from "bun:test";
 import { existsSync, readdirSync } from "node:fs";
 import { createClient, isClientError } from "../src/client";
-import { testApi } from "./api/test-api";
+import { testApi } from "./api/rest/test-api";
 import { readPage } from "./support/markdown";
 
 let { api } = testApi();

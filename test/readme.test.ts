@@ -2,8 +2,8 @@
 import { describe, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { FLAGS } from "../src/program/config";
-import { testApi } from "./api/test-api";
+import { FLAGS } from "../src/program/config/config";
+import { testApi } from "./api/rest/test-api";
 import { projectRoot } from "./architecture/source";
 import { anchorsIn, linkResolves, linksIn, readPage } from "./support/markdown";
 

@@ -7,11 +7,19 @@ import { schemaFacts } from "./schema-facts";
 
 /** The checkout's own modules. They have the types of today's. */
 const load = async (root: string) => ({
-  ...((await import(`${root}/src/cli/exit-codes`)) as typeof import("../../src/cli/exit-codes")),
-  ...((await import(`${root}/src/cli/program`)) as typeof import("../../src/cli/program")),
+  ...((await import(
+    `${root}/src/program/cli/exit-codes`
+  )) as typeof import("../../src/program/cli/exit-codes")),
+  ...((await import(
+    `${root}/src/program/cli/program`
+  )) as typeof import("../../src/program/cli/program")),
   ...((await import(`${root}/src/model/errors`)) as typeof import("../../src/model/errors")),
-  ...((await import(`${root}/src/program/config`)) as typeof import("../../src/program/config")),
-  ...((await import(`${root}/src/program/flags`)) as typeof import("../../src/program/flags")),
+  ...((await import(
+    `${root}/src/program/config/config`
+  )) as typeof import("../../src/program/config/config")),
+  ...((await import(
+    `${root}/src/program/config/flags`
+  )) as typeof import("../../src/program/config/flags")),
 });
 type Modules = Awaited<ReturnType<typeof load>>;
 
@@ -114,10 +122,10 @@ function sourceFacts(root: string): string[] {
 }
 
 async function etcdFacts(root: string): Promise<string[]> {
-  type Methods = typeof import("../../src/etcd/protocol/methods");
-  type Tables = typeof import("../../src/etcd/protocol/tables");
-  const { METHODS }: Methods = await import(`${root}/src/etcd/protocol/methods`);
-  const { ENUMS, MESSAGES }: Tables = await import(`${root}/src/etcd/protocol/tables`);
+  type Methods = typeof import("../../src/api/etcd/protocol/methods");
+  type Tables = typeof import("../../src/api/etcd/protocol/tables");
+  const { METHODS }: Methods = await import(`${root}/src/api/etcd/protocol/methods`);
+  const { ENUMS, MESSAGES }: Tables = await import(`${root}/src/api/etcd/protocol/tables`);
   return [
     ...Object.entries(METHODS).flatMap(([path, { kind, routes }]) => [
       `etcd ${path} is ${kind}`,

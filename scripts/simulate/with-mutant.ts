@@ -1,4 +1,4 @@
-import type { NodeRecipe } from "../../src/simulation/node";
+import type { NodeRecipe } from "../../src/simulation/node/node";
 import { mutants } from "../../test/checker/mutants";
 import { type Runs, recipeOf, whilePatched } from "../../test/checker/mutants/mutant";
 

@@ -6,7 +6,7 @@
  * previous write, so the cluster keeps one result per slot.
  *
  * Deviation: the thesis acknowledges with one number per session. One slow or abandoned write would
- * then retain the results of all later ones. `test/client/sessions.test.ts` covers that case.
+ * then retain the results of all later ones. `test/client/calls/sessions.test.ts` covers that case.
  */
 import { SESSION_SLOTS } from "./limits";
 

@@ -3,18 +3,18 @@
 import { connect } from "node:net";
 import { setTimeout } from "node:timers/promises";
 import { connect as connectSecurely } from "node:tls";
-import { readCommandLine } from "../cli/arguments";
-import { runChild, stopSignals } from "../cli/child";
-import { ENDPOINTS_DEFAULT, runCommandLine } from "../cli/program";
-import type { Inheritance } from "../cli/spawn";
-import { processTerminal } from "../cli/terminal";
-import { disableDnsCache } from "../net/dns";
-import { readLocation } from "./backup-config";
-import { API_DEFAULT, FLAGS, VARIABLES, withSingleNode } from "./config";
-import { describeIgnoredSettings, loadEnvFiles } from "./env-files";
-import { RECOVER_FLAGS } from "./flags";
-import { listenForStop } from "./stop-signals";
-import { VERSION } from "./version";
+import { disableDnsCache } from "../platform/net/dns";
+import { readCommandLine } from "./cli/arguments";
+import { runChild, stopSignals } from "./cli/child";
+import { ENDPOINTS_DEFAULT, runCommandLine } from "./cli/program";
+import type { Inheritance } from "./cli/spawn";
+import { processTerminal } from "./cli/terminal";
+import { readLocation } from "./config/backup-config";
+import { API_DEFAULT, FLAGS, VARIABLES, withSingleNode } from "./config/config";
+import { describeIgnoredSettings, loadEnvFiles } from "./config/env-files";
+import { RECOVER_FLAGS } from "./config/flags";
+import { listenForStop } from "./process/stop-signals";
+import { VERSION } from "./process/version";
 
 /** The conventional exit code after SIGINT. */
 const EXIT_INTERRUPTED = 130;
@@ -47,17 +47,17 @@ export function runBalsa(args: readonly string[], inheritance: Inheritance): Pro
       serveFlags: FLAGS,
       recoverFlags: RECOVER_FLAGS,
       listBackups: async (location) =>
-        (await import("./backups")).listBackups(readLocation(location), process.env),
+        (await import("./recovery/backups")).listBackups(readLocation(location), process.env),
       verifyBackup: async (path, onProgress) =>
-        (await import("./backups")).verifyBackup(path, process.env, onProgress),
+        (await import("./recovery/backups")).verifyBackup(path, process.env, onProgress),
       runDev: async (options) => {
         listenForStop();
         handOver();
-        return (await import("./dev-cluster")).runDev(options);
+        return (await import("./dev/dev-cluster")).runDev(options);
       },
-      controlDev: async (...request) => (await import("./dev")).controlDev(...request),
-      servePlayground: async (port) => (await import("./playground")).servePlayground(port),
-      loadReportTools: () => import("./report"),
+      controlDev: async (...request) => (await import("./dev/dev")).controlDev(...request),
+      servePlayground: async (port) => (await import("./pages/playground")).servePlayground(port),
+      loadReportTools: () => import("./pages/report"),
       run: async (args) => {
         handOver();
         // Imported lazily, so that client commands start quickly.

@@ -4,11 +4,11 @@ import type { Clock } from "../actors/runtime/clock";
 import { formatAddress, isWildcard, parseHostAndPort } from "../base/addresses";
 import { type Client, type ClientOptions, createClient } from "../client/index";
 import { bunClock } from "../platform/clock";
-import { type Config, readInvocation, withSingleNode } from "./config";
-import { describeFatalError } from "./exit";
-import { badFlag } from "./flags";
-import { launchNode, type ObservedNode, type RunningNode, stopNode } from "./node-program";
-import { useBundledPages } from "./static-files";
+import { type Config, readInvocation, withSingleNode } from "./config/config";
+import { badFlag } from "./config/flags";
+import { launchNode, type ObservedNode, type RunningNode, stopNode } from "./node/node-program";
+import { useBundledPages } from "./pages/static-files";
+import { describeFatalError } from "./process/exit";
 
 export interface ServerOptions {
   /** The data directory. It is created if necessary, and reopened if it has data. */

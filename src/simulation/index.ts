@@ -1,19 +1,20 @@
 /** The public test kit: see the README beside this file. */
 
-export { type ClientHost, ClientNetwork } from "./client-network";
+export { type ClientHost, ClientNetwork } from "./clients/client-network";
 export {
   type ClusterOptions,
   NODES_MAX,
   NODES_MIN,
   SimulatedCluster,
   simulatedTiming,
-} from "./cluster";
-export type { DiskFault, DiskOperation } from "./disk-faults";
-export { calmNetwork, type NetworkFaults } from "./network";
-export type { ClusterObserver, SimulatedNode } from "./node";
-export type { LifeEnd, ProcessEnd, SentMessage } from "./observer";
-export { Asked, NobodyAnswersError, NodeUnavailableError, PendingRequest } from "./pending-request";
-export { runUntilSettled } from "./run-async";
+} from "./cluster/cluster";
+export {
+  Asked,
+  NobodyAnswersError,
+  NodeUnavailableError,
+  PendingRequest,
+} from "./cluster/pending-request";
+export { runUntilSettled } from "./cluster/run-async";
 export {
   type NodeRef,
   type RequestOptions,
@@ -21,6 +22,10 @@ export {
   type SimulationOptions,
   simulate,
   type WriteOptions,
-} from "./simulation";
-export { TraceHash } from "./trace-hash";
-export { InvariantViolation } from "./violation";
+} from "./cluster/simulation";
+export { TraceHash } from "./cluster/trace-hash";
+export type { DiskFault, DiskOperation } from "./disk/disk-faults";
+export { calmNetwork, type NetworkFaults } from "./network/network";
+export type { ClusterObserver, SimulatedNode } from "./node/node";
+export type { LifeEnd, ProcessEnd, SentMessage } from "./node/observer";
+export { InvariantViolation } from "./runtime/violation";

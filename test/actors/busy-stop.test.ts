@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { setTxn } from "../../src/model/single-key";
 import { simulate } from "../../src/simulation";
-import { trusted } from "../../src/simulation/pending-request";
+import { trusted } from "../../src/simulation/cluster/pending-request";
 import { inspect } from "../support/inspect";
 
 const command = (op: string, fields: object) => ({

@@ -6,7 +6,7 @@ import { defaultLimits } from "../../src/actors/limits";
 import type { Transport } from "../../src/actors/links/transport";
 import { NodeActor } from "../../src/actors/node.actor";
 import { clusterId, diskId, logIndex, nodeId, startId } from "../../src/model/types";
-import { SimulatedDisk } from "../../src/simulation/disk";
+import { SimulatedDisk } from "../../src/simulation/disk/disk";
 import { openStore } from "../../src/store/directory/open-store";
 import { BufferingLog } from "../../src/store/log/buffering-log";
 import { founders, makeEntries } from "../store/store-rig";

@@ -1,5 +1,5 @@
-import { SimulatedCluster } from "../../src/simulation/cluster";
-import type { NodeRecipe } from "../../src/simulation/node";
+import { SimulatedCluster } from "../../src/simulation/cluster/cluster";
+import type { NodeRecipe } from "../../src/simulation/node/node";
 
 /** Three nodes that elect a leader and then stop syncing, so nothing can commit. */
 export function clusterWithStalledDisks(

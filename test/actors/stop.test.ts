@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { simulate } from "../../src/simulation";
-import { trusted } from "../../src/simulation/pending-request";
+import { trusted } from "../../src/simulation/cluster/pending-request";
 
 /** A stopped follower and its pending timers. */
 function stoppedFollower() {

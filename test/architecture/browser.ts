@@ -8,8 +8,8 @@ import { PLAYGROUND } from "./playground";
 import { isReference } from "./purity";
 import { type Rule, type Source, type Violation, violationAt, walk } from "./source";
 
-export const PAGE = "src/dashboard/";
-const REPORT_PAGE = "src/report/page/";
+export const PAGE = "src/ui/dashboard/";
+const REPORT_PAGE = "src/ui/report/page/";
 
 /** Imports that may be bundled into the page. */
 const PACKAGES = new Set([

@@ -2,7 +2,7 @@
 import { importsOf } from "./imports";
 import { type Rule, violationAt } from "./source";
 
-export const PLAYGROUND = "src/playground/";
+export const PLAYGROUND = "src/ui/playground/";
 
 /**
  * Every import that leads into the playground starts there, so no chain of imports reaches it from

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import type { NodeEnvironment, NodeObserver, NodeSetup } from "../../src/assembly/node-setup";
 import { openNode } from "../../src/assembly/open-node";
-import { simulatedTiming } from "../../src/simulation/cluster";
+import { simulatedTiming } from "../../src/simulation/cluster/cluster";
 import { trackOpenFiles } from "../store/open-files";
 import { founders, StoreRig, tinyLimits } from "../store/store-rig";
 

@@ -15,7 +15,7 @@ import {
   nodeId,
   term,
 } from "../../src/model/types";
-import { readInvocation } from "../../src/program/config";
+import { readInvocation } from "../../src/program/config/config";
 import type { PeerAddresses } from "../../src/store/ports";
 
 function configOf(...flags: string[]) {

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { duration as logged } from "../../src/actors/runtime/phrases";
 import { describeBadDuration, parseDurationMs } from "../../src/base/durations";
-import { formatAge } from "../../src/cli/format";
-import { formatDuration as onDashboard } from "../../src/dashboard/view/formats";
+import { formatAge } from "../../src/program/cli/format";
+import { formatDuration as onDashboard } from "../../src/ui/dashboard/view/formats";
 
 test("parses fractions, sums, spaces and long unit names", () => {
   const expected = {

@@ -1,7 +1,8 @@
 /** Runs one scenario to completion or to its first violation, and summarizes the run. */
-import type { NodeRecipe } from "../../src/simulation/node";
-import { TraceHash } from "../../src/simulation/trace-hash";
-import { InvariantViolation } from "../../src/simulation/violation";
+
+import { TraceHash } from "../../src/simulation/cluster/trace-hash";
+import type { NodeRecipe } from "../../src/simulation/node/node";
+import { InvariantViolation } from "../../src/simulation/runtime/violation";
 import { watchMarks } from "./marks";
 import { Run } from "./run";
 import type { Scenario } from "./scenario";

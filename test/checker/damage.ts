@@ -1,6 +1,6 @@
 /** Random histories in which the disks of named nodes are corrupted or rolled back. */
-import type { SimulatedNode } from "../../src/simulation/node";
-import { Seeded } from "../../src/simulation/seeded";
+import type { SimulatedNode } from "../../src/simulation/node/node";
+import { Seeded } from "../../src/simulation/runtime/seeded";
 import { ROLLBACK_FILE } from "../../src/store/directory/damage-records";
 import { IDENTITY_FILE } from "../../src/store/directory/identity";
 import { corruptions, FATAL_CORRUPTIONS } from "./environment/corruptions";

@@ -1,7 +1,7 @@
 /** Draws the limits of a scenario's nodes. */
 
 import { REQUEST_LIMIT_CEILINGS, type RequestLimits } from "../../src/model/request-limits";
-import type { Seeded } from "../../src/simulation/seeded";
+import type { Seeded } from "../../src/simulation/runtime/seeded";
 
 /** A missing limit has its default. */
 export interface DrawnLimits {

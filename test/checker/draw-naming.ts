@@ -1,5 +1,5 @@
 /** Draws what happens only to named nodes: disturbed founding, bad disks and new peer lists. */
-import type { Seeded } from "../../src/simulation/seeded";
+import type { Seeded } from "../../src/simulation/runtime/seeded";
 import { changePeers } from "./actions/change-peers";
 import { clog } from "./actions/clog";
 import { crash } from "./actions/crash";

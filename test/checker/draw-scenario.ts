@@ -4,9 +4,9 @@
  */
 
 import { nodeId } from "../../src/model/types";
-import { NODES_MAX } from "../../src/simulation/cluster";
-import { calmNetwork } from "../../src/simulation/network";
-import { Seeded } from "../../src/simulation/seeded";
+import { NODES_MAX } from "../../src/simulation/cluster/cluster";
+import { calmNetwork } from "../../src/simulation/network/network";
+import { Seeded } from "../../src/simulation/runtime/seeded";
 import { actionKinds } from "./actions";
 import { addMember } from "./actions/add-member";
 import { apiBatch } from "./actions/api-batch";

@@ -1,6 +1,6 @@
 /** Random histories that end when named nodes have founded their cluster. They are very short. */
-import { calmNetwork } from "../../src/simulation/network";
-import { Seeded } from "../../src/simulation/seeded";
+import { calmNetwork } from "../../src/simulation/network/network";
+import { Seeded } from "../../src/simulation/runtime/seeded";
 import { drawFoundingFaults } from "./draw-naming";
 import { enrollAll } from "./liveness/liveness";
 import { calmSetup } from "./mutants/script";

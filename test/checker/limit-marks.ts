@@ -1,5 +1,5 @@
 /** Coverage marks that show that the drawn limits are reached. */
-import type { ClusterObserver } from "../../src/simulation/node";
+import type { ClusterObserver } from "../../src/simulation/node/node";
 import { bytesOf } from "./models/txn-model";
 import type { Run } from "./run";
 import { AMPLIFIED_OUTCOMES } from "./workloads/amplified-writes";

@@ -1,10 +1,10 @@
 /** Random histories in which the volumes of all named nodes are mounted late. */
 import type { FoundingRules } from "../../src/actors/enrollment/enrollment.actor";
 import type { ClusterId } from "../../src/model/types";
-import type { SimulatedDisk } from "../../src/simulation/disk";
-import { NO_NODE } from "../../src/simulation/network";
-import type { SimulatedNode } from "../../src/simulation/node";
-import { Seeded } from "../../src/simulation/seeded";
+import type { SimulatedDisk } from "../../src/simulation/disk/disk";
+import { NO_NODE } from "../../src/simulation/network/network";
+import type { SimulatedNode } from "../../src/simulation/node/node";
+import { Seeded } from "../../src/simulation/runtime/seeded";
 import { playUnderLoad, settle } from "./damage";
 import type { Stage } from "./mutants/script";
 

@@ -4,11 +4,11 @@
  */
 import { drainMicrotasks } from "bun:jsc";
 import { diskId } from "../../src/model/types";
-import { applyRecovery, planRecovery } from "../../src/program/recover";
-import { tinyStore } from "../../src/simulation/cluster";
-import type { SimulatedNode } from "../../src/simulation/node";
-import { SimulatedProcess } from "../../src/simulation/simulated-process";
-import { type Simulation, simulate } from "../../src/simulation/simulation";
+import { applyRecovery, planRecovery } from "../../src/program/recovery/recover";
+import { tinyStore } from "../../src/simulation/cluster/cluster";
+import { type Simulation, simulate } from "../../src/simulation/cluster/simulation";
+import type { SimulatedNode } from "../../src/simulation/node/node";
+import { SimulatedProcess } from "../../src/simulation/runtime/simulated-process";
 import { openStore } from "../../src/store/directory/open-store";
 import { inspect } from "../support/inspect";
 

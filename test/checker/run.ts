@@ -1,13 +1,13 @@
 /** Executes a scenario while checking all invariants. */
 
 import { type Configuration, membersOf, type NodeId } from "../../src/model/types";
-import { NODES_MAX, SimulatedCluster } from "../../src/simulation/cluster";
-import type { SimulatedDisk } from "../../src/simulation/disk";
+import { NODES_MAX, SimulatedCluster } from "../../src/simulation/cluster/cluster";
+import type { SimulatedDisk } from "../../src/simulation/disk/disk";
+import type { StoredFile } from "../../src/simulation/disk/stored-file";
 import { GlobalState } from "../../src/simulation/invariants/global-state";
-import { calmNetwork, NO_NODE } from "../../src/simulation/network";
-import type { ClusterObserver, NodeRecipe, SimulatedNode } from "../../src/simulation/node";
-import type { Seeded } from "../../src/simulation/seeded";
-import type { StoredFile } from "../../src/simulation/stored-file";
+import { calmNetwork, NO_NODE } from "../../src/simulation/network/network";
+import type { ClusterObserver, NodeRecipe, SimulatedNode } from "../../src/simulation/node/node";
+import type { Seeded } from "../../src/simulation/runtime/seeded";
 import { inspect } from "../support/inspect";
 import { actionKinds } from "./actions";
 import { EarlierVersion } from "./environment/earlier-version";

@@ -5,9 +5,9 @@
 import type { NodeLimits } from "../../src/actors/limits";
 import type { RaftTiming } from "../../src/machines/raft/types";
 import type { NodeId } from "../../src/model/types";
-import { NODES_MAX } from "../../src/simulation/cluster";
-import type { NetworkFaults } from "../../src/simulation/network";
-import type { Seeded } from "../../src/simulation/seeded";
+import { NODES_MAX } from "../../src/simulation/cluster/cluster";
+import type { NetworkFaults } from "../../src/simulation/network/network";
+import type { Seeded } from "../../src/simulation/runtime/seeded";
 import type { DrawnLimits } from "./draw-limits";
 import type { Run } from "./run";
 

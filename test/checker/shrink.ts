@@ -5,7 +5,7 @@
  */
 
 import { nodeId } from "../../src/model/types";
-import { calmNetwork } from "../../src/simulation/network";
+import { calmNetwork } from "../../src/simulation/network/network";
 import { actionKinds } from "./actions";
 import type { Action, Scenario } from "./scenario";
 

@@ -1,7 +1,7 @@
 /** A readable trace of a run, in Raft's terms. */
 import type { LogFacts } from "../../src/actors/runtime/logger";
-import type { NodeRecipe, SimulatedNode } from "../../src/simulation/node";
-import type { SentMessage } from "../../src/simulation/observer";
+import type { NodeRecipe, SimulatedNode } from "../../src/simulation/node/node";
+import type { SentMessage } from "../../src/simulation/node/observer";
 import { inspect } from "../support/inspect";
 import type { Run } from "./run";
 

@@ -1,7 +1,7 @@
 /** Elections that rejoin, and the events of leases, registrations and watches. */
 import { afterEach, describe, expect, test } from "bun:test";
 import type { ClientEvent } from "../../src/client";
-import { startBalsa, type TestBalsa } from "../../src/testing";
+import { startBalsa, type TestBalsa } from "../../src/simulation/testing";
 
 let balsa: TestBalsa;
 afterEach(() => balsa.close());

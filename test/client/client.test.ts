@@ -1,8 +1,8 @@
 /** Every call, against the real routes on a simulated node. */
 import { describe, expect, test } from "bun:test";
+import { IDEMPOTENCY_KEY_PATTERN } from "../../src/api/service/validation";
 import { ClientError, createClient, type StandardSchema } from "../../src/client";
-import { IDEMPOTENCY_KEY_PATTERN } from "../../src/service/validation";
-import { replacePieces } from "../api/test-api";
+import { replacePieces } from "../api/rest/test-api";
 import { foldOf, snapshotOf } from "../store/snapshots/snapshot-rig";
 import { FakeNetwork } from "./fake-network";
 

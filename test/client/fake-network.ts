@@ -1,6 +1,6 @@
 /** Scripted endpoints in front of a simulated node's API, on virtual time. */
 import type { Surroundings } from "../../src/client";
-import { type TestApiOptions, testApi } from "../api/test-api";
+import { type TestApiOptions, testApi } from "../api/rest/test-api";
 import { FakeClock } from "../support/fake-clock";
 
 /** The scripted outcome of a request. */

@@ -1,6 +1,6 @@
 /** Queues, locks, leases and registrations together with namespaces, on a simulated node. */
 import { afterEach, describe, expect, test } from "bun:test";
-import { startBalsa, type TestBalsa } from "../../src/testing";
+import { startBalsa, type TestBalsa } from "../../src/simulation/testing";
 import { fakeResponse, problem } from "./fake-network";
 import { A, createClientFor } from "./three-endpoints";
 

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as kit from "balsa";
-import { testApi } from "../api/test-api";
+import { testApi } from "../api/rest/test-api";
 import { projectRoot } from "../architecture/source";
 import { readPage } from "../support/markdown";
 

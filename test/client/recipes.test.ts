@@ -1,7 +1,7 @@
 /** Runs the recipes of docs/coordination.md unchanged. */
 import { afterAll, beforeEach, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
-import { testApi } from "../api/test-api";
+import { testApi } from "../api/rest/test-api";
 import { readPage } from "../support/markdown";
 import { until } from "../support/until";
 

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
 import { KnownCluster } from "../../src/client/http/known-cluster";
 import { nextGeneration } from "../../src/model/lineage";
-import { testApi } from "../api/test-api";
+import { testApi } from "../api/rest/test-api";
 import { until } from "../support/until";
 import { A, B, C, createClientFor } from "./three-endpoints";
 

@@ -10,7 +10,7 @@ import {
 } from "../../src/codec/commands";
 import { textToKey } from "../../src/model/key";
 import { accountId, NO_ACCOUNT, revision, type Value } from "../../src/model/types";
-import { toCommand, type WriteCall } from "../../src/simulation/write-call";
+import { toCommand, type WriteCall } from "../../src/simulation/cluster/write-call";
 import { seededRandom } from "../support/seeded-random";
 
 const text = (value: string): Value => ({ kind: "text", text: value });

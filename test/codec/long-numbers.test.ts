@@ -2,16 +2,16 @@
 
 import { describe, expect, test } from "bun:test";
 import { pack, unpack } from "msgpackr";
-import { readLease } from "../../src/api/http/requests";
+import { fromEtcdLease, toEtcdLease } from "../../src/api/etcd/mapping";
+import { decode, encode } from "../../src/api/etcd/protocol/binary";
+import { fromJson, toJson } from "../../src/api/etcd/protocol/json";
+import { MESSAGES } from "../../src/api/etcd/protocol/tables";
+import { messageFields } from "../../src/api/grpc/schema";
+import { readLease } from "../../src/api/rest/http/requests";
 import { MalformedError } from "../../src/codec/byte-reader";
 import { MARK } from "../../src/codec/byte-writer";
 import { decodeCommand, encodeCommandWithAccount } from "../../src/codec/commands";
 import { decodePeerMessage, encodePeerMessage } from "../../src/codec/messages";
-import { fromEtcdLease, toEtcdLease } from "../../src/etcd/mapping";
-import { decode, encode } from "../../src/etcd/protocol/binary";
-import { fromJson, toJson } from "../../src/etcd/protocol/json";
-import { MESSAGES } from "../../src/etcd/protocol/tables";
-import { messageFields } from "../../src/grpc/schema";
 import { HISTORY_LEVEL } from "../../src/model/levels";
 import { leaseId } from "../../src/model/types";
 import { simulate } from "../../src/simulation";

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { LEVEL_MAX } from "../../src/model/levels";
-import { disableDnsCache } from "../../src/net/dns";
+import { disableDnsCache } from "../../src/platform/net/dns";
 import { readPage } from "../support/markdown";
 import { IMAGE_REPOSITORY, RELEASED_CHART, RELEASED_LEVEL } from "./images";
 import { OneNodeCluster, S3, STEP_MS_MAX, untilPasses } from "./one-node";

@@ -40,7 +40,7 @@ import {
   preVoteReply,
   requestVoteReply,
   votersUpTo,
-} from "./raft-fixtures";
+} from "./raft/raft-fixtures";
 
 export interface NodeFacts {
   readonly id: number;

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { projectRoot } from "../../scripts/procfile";
-import { controlDev, shortLine } from "../../src/program/dev";
+import { controlDev, shortLine } from "../../src/program/dev/dev";
 import { eventually } from "../cluster/harness/deadline";
 import { runProgram } from "../support/run-program";
 import { EVENT_MS_MAX } from "../support/timeouts";

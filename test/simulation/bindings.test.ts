@@ -1,7 +1,7 @@
 /** Bindings of members to disks, over whole clusters. */
 import { expect, test } from "bun:test";
 import { simulate } from "../../src/simulation";
-import type { SimulatedNode } from "../../src/simulation/node";
+import type { SimulatedNode } from "../../src/simulation/node/node";
 import { inspect } from "../support/inspect";
 
 /** Counts the members with a bound disk ID in the latest and the committed configuration. */

@@ -1,6 +1,6 @@
 /** A seed produces an identical run, within one process and across processes. */
 import { beforeAll, describe, expect, test } from "bun:test";
-import { TraceHash } from "../../src/simulation/trace-hash";
+import { TraceHash } from "../../src/simulation/cluster/trace-hash";
 import { drawScenario } from "../checker/draw-scenario";
 import { Run } from "../checker/run";
 import { cutAt } from "../checker/shrink";

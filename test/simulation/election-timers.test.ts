@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { SimulatedCluster } from "../../src/simulation/cluster";
+import { SimulatedCluster } from "../../src/simulation/cluster/cluster";
 
 function firstElection(seed: number) {
   const cluster = new SimulatedCluster({ seed, nodes: 3 });

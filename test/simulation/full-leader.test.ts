@@ -1,7 +1,7 @@
 /** The cluster stays available when the leader's disk fills up and the others have space. */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedNode } from "../../src/simulation/node";
-import { type Simulation, simulate } from "../../src/simulation/simulation";
+import { type Simulation, simulate } from "../../src/simulation/cluster/simulation";
+import type { SimulatedNode } from "../../src/simulation/node/node";
 import { inspect } from "../support/inspect";
 
 /** Larger than a simulated node's disk reserve plus its preallocated log space. */

@@ -4,7 +4,7 @@
  * with a stale commit index sends the same entries.
  */
 import { expect, test } from "bun:test";
-import type { SimulatedNode } from "../../src/simulation/node";
+import type { SimulatedNode } from "../../src/simulation/node/node";
 import { checkLiveness } from "../checker/liveness/liveness";
 import { installs } from "../checker/marks";
 import { compact } from "../checker/mutants/lagging";

@@ -1,6 +1,6 @@
 /** Shows that each exemption from the liveness checks is necessary. */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedNode } from "../../src/simulation/node";
+import type { SimulatedNode } from "../../src/simulation/node/node";
 import { newestSegment } from "../checker/invariants/stored-log";
 import { coreOf } from "../checker/liveness/core";
 import { playScript, type Stage } from "../checker/mutants/script";

@@ -1,7 +1,7 @@
 /** Adding, removing and moving nodes through the test kit. */
 import { describe, expect, test } from "bun:test";
 import { configurationOf } from "../../src/machines/raft/context";
-import { type Simulation, simulate } from "../../src/simulation/simulation";
+import { type Simulation, simulate } from "../../src/simulation/cluster/simulation";
 import { inspect } from "../support/inspect";
 
 const idsOf = (sim: Simulation) => {

@@ -1,8 +1,8 @@
 /** Membership changes that are interrupted by faults. */
 import { describe, expect, test } from "bun:test";
-import { SimulatedCluster } from "../../src/simulation/cluster";
-import type { SimulatedNode } from "../../src/simulation/node";
-import { simulate } from "../../src/simulation/simulation";
+import { SimulatedCluster } from "../../src/simulation/cluster/cluster";
+import { simulate } from "../../src/simulation/cluster/simulation";
+import type { SimulatedNode } from "../../src/simulation/node/node";
 import { inspect } from "../support/inspect";
 
 /** How many voters there are by the log of a node. */

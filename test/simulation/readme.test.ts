@@ -4,7 +4,7 @@ import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as kit from "balsa/simulation";
-import { Simulation } from "../../src/simulation/simulation";
+import { Simulation } from "../../src/simulation/cluster/simulation";
 
 const text = readFileSync(join(import.meta.dir, "../../src/simulation/README.md"), "utf8");
 const examples = [...text.matchAll(/```ts\n(.*?)```/gs)].map(([, code]) => code ?? "");

@@ -1,6 +1,6 @@
 /** `balsa recover` on the wrong node. */
 import { expect, test } from "bun:test";
-import { simulate } from "../../src/simulation/simulation";
+import { simulate } from "../../src/simulation/cluster/simulation";
 import { playRecovery, recoverNode } from "../checker/recovery";
 
 for (const streams of [false, true])

@@ -1,6 +1,6 @@
 /** Runs random scenarios with all invariants. A failure prints the command to replay its seed. */
 import { expect, test } from "bun:test";
-import { InvariantViolation } from "../../src/simulation/violation";
+import { InvariantViolation } from "../../src/simulation/runtime/violation";
 import { drawScenario } from "../checker/draw-scenario";
 import { coreOf } from "../checker/liveness/core";
 import { Run } from "../checker/run";

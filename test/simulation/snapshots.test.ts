@@ -1,7 +1,7 @@
 /** Manual and automatic snapshots in the test kit, and their transfer to lagging nodes. */
 import { describe, expect, test } from "bun:test";
 import { type Simulation, simulate } from "../../src/simulation";
-import { trusted } from "../../src/simulation/pending-request";
+import { trusted } from "../../src/simulation/cluster/pending-request";
 
 function write(sim: Simulation, count: number): void {
   for (let position = 0; position < count; position++) sim.set("key", `${position}`).wait();

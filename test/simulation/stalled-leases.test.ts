@@ -1,8 +1,8 @@
 /** A stall keeps renewals from committing, so it must not count against any TTL. */
 import { expect, test } from "bun:test";
 import { NO_LEASE } from "../../src/model/types";
-import { trusted } from "../../src/simulation/pending-request";
-import { simulate } from "../../src/simulation/simulation";
+import { trusted } from "../../src/simulation/cluster/pending-request";
+import { simulate } from "../../src/simulation/cluster/simulation";
 import { loseEntries } from "../checker/mutants/stalls";
 import { inspect } from "../support/inspect";
 

@@ -1,8 +1,8 @@
 /** The time that a key or a lease has lived counts, even if an idle cluster restarts. */
 import { describe, expect, test } from "bun:test";
 import { NO_LEASE } from "../../src/model/types";
-import { trusted } from "../../src/simulation/pending-request";
-import { simulate } from "../../src/simulation/simulation";
+import { trusted } from "../../src/simulation/cluster/pending-request";
+import { simulate } from "../../src/simulation/cluster/simulation";
 import { inspect } from "../support/inspect";
 
 const TTL_MS = 8000;

@@ -2,7 +2,7 @@
  * The base of the store's test rigs: a simulated disk, and a process that can crash at any
  * operation.
  */
-import { SimulatedDisk } from "../../src/simulation/disk";
+import { SimulatedDisk } from "../../src/simulation/disk/disk";
 
 export class CrashRig {
   disk = new SimulatedDisk();

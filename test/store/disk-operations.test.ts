@@ -8,7 +8,7 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { FatalError, StartupError } from "../../src/model/errors";
 import { logIndex, nodeId, term } from "../../src/model/types";
-import type { DiskFault } from "../../src/simulation/disk";
+import type { DiskFault } from "../../src/simulation/disk/disk";
 import { hasNodeData, whileLocked } from "../../src/store/directory/open-store";
 import { RevisionTimesFile } from "../../src/store/directory/revision-times-file";
 import { finishSettingAside, setAside } from "../../src/store/directory/set-aside";

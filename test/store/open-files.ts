@@ -1,5 +1,5 @@
 /** Tracks file descriptors, which the simulated disk does not have. */
-import type { SimulatedDisk } from "../../src/simulation/disk";
+import type { SimulatedDisk } from "../../src/simulation/disk/disk";
 import type { File } from "../../src/store/ports";
 
 export interface OpenFiles {

@@ -5,8 +5,8 @@ import { RequestError } from "../../src/model/errors";
 import type { Done, RequestKind, RequestOf, ResponseOf } from "../../src/model/request";
 import { NO_ACCOUNT } from "../../src/model/types";
 import type { Simulation } from "../../src/simulation";
-import type { SimulatedNode } from "../../src/simulation/node";
-import { trusted } from "../../src/simulation/pending-request";
+import { trusted } from "../../src/simulation/cluster/pending-request";
+import type { SimulatedNode } from "../../src/simulation/node/node";
 import { inspect } from "./inspect";
 
 export function handleOf({ running }: SimulatedNode): NodeHandle {

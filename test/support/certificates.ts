@@ -1,6 +1,6 @@
 /** Certificates of test authorities, made when they are asked for. */
 import type { Credentials } from "../../src/base/certificates";
-import { issue, makeAuthority } from "../../src/cli/certs/x509";
+import { issue, makeAuthority } from "../../src/program/cli/certs/x509";
 
 const DAY_MS = 24 * 3_600_000;
 const nowMs = Date.now();

@@ -4,7 +4,7 @@ import { NodeActor } from "../../src/actors/node.actor";
 import type { NodeParts } from "../../src/actors/node-parts";
 import type { RaftHost } from "../../src/actors/raft/raft-host";
 import type { Clock } from "../../src/actors/runtime/clock";
-import type { SimulatedNode } from "../../src/simulation/node";
+import type { SimulatedNode } from "../../src/simulation/node/node";
 
 /** The live modules of a node, by name. */
 export interface NodeInternals extends NodeParts {

@@ -1,4 +1,4 @@
-// Generated from the schemas in src/api by `npm run generate`. Do not edit.
+// Generated from the schemas in src/api/rest by `npm run generate`. Do not edit.
 import * as is from "./checks";
 import type { StoredValue } from "./values";
 

@@ -15,8 +15,8 @@ import {
   type NodeId,
   type Term,
 } from "../../model/types";
-import type { SimulatedCluster } from "../cluster";
-import type { ClusterObserver, SimulatedNode } from "../node";
+import type { SimulatedCluster } from "../cluster/cluster";
+import type { ClusterObserver, SimulatedNode } from "../node/node";
 
 /** An entry that some node has in its log. */
 interface SeenEntry {

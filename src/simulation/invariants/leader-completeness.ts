@@ -1,5 +1,5 @@
 import type { Term } from "../../model/types";
-import type { SimulatedNode } from "../node";
+import type { SimulatedNode } from "../node/node";
 import type { SafetyProperty } from "./safety-property";
 
 /**

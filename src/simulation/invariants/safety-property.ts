@@ -1,5 +1,5 @@
-import type { SimulatedCluster } from "../cluster";
-import type { ClusterObserver } from "../node";
+import type { SimulatedCluster } from "../cluster/cluster";
+import type { ClusterObserver } from "../node/node";
 import type { GlobalState } from "./global-state";
 
 /**

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { Enrollment } from "../../../src/actors/enrollment/enrollment.actor";
 import { inquire, serveInquiries } from "../../../src/actors/links/inquiries";
 import { defaultLinkLimits } from "../../../src/actors/links/link-environment";
-import { SimulatedDisk } from "../../../src/simulation/disk";
+import { SimulatedDisk } from "../../../src/simulation/disk/disk";
 import {
   IDENTITY_FILE,
   missingIdentity,

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { textToKey } from "../../../src/model/key";
 import { simulate } from "../../../src/simulation";
-import { trusted } from "../../../src/simulation/pending-request";
+import { trusted } from "../../../src/simulation/cluster/pending-request";
 import { executed } from "../../support/awaited";
 import { inspect } from "../../support/inspect";
 

@@ -6,7 +6,7 @@ import { formatBytes } from "../../../src/actors/runtime/phrases";
 import { LocalStatus } from "../../../src/actors/status/local-status";
 import { HISTORY_LEVEL } from "../../../src/model/levels";
 import { simulate } from "../../../src/simulation";
-import { overriding } from "../../../src/simulation/overriding";
+import { overriding } from "../../../src/simulation/runtime/overriding";
 import { campaign, MachineDriver, preCampaign } from "../../machines/machine-driver";
 import { inspect } from "../../support/inspect";
 

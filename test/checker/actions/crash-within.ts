@@ -1,4 +1,4 @@
-import type { DiskOperation } from "../../../src/simulation/disk-faults";
+import type { DiskOperation } from "../../../src/simulation/disk/disk-faults";
 import { isMarkLoose } from "../invariants/stored-log";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 

@@ -1,4 +1,4 @@
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { FIRST_BATCH_OFFSET } from "../../../src/store/log/segment-format";
 import { isSegment, lastBatchOf, markedBatchOf, newestSegment } from "../invariants/stored-log";
 import { type ActionKind, drawTarget, type Target } from "../scenario";

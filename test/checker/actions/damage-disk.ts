@@ -1,6 +1,6 @@
-import { ProcessDiedError } from "../../../src/simulation/disk-faults";
-import type { SimulatedNode } from "../../../src/simulation/node";
-import { isRaftMessage } from "../../../src/simulation/observer";
+import { ProcessDiedError } from "../../../src/simulation/disk/disk-faults";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { isRaftMessage } from "../../../src/simulation/node/observer";
 import { corruptions, FATAL_CORRUPTIONS } from "../environment/corruptions";
 import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";

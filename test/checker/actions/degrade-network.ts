@@ -1,4 +1,4 @@
-import type { NetworkFaults } from "../../../src/simulation/network";
+import type { NetworkFaults } from "../../../src/simulation/network/network";
 import type { ActionKind } from "../scenario";
 
 interface Params {

@@ -1,4 +1,4 @@
-import type { Seeded } from "../../../src/simulation/seeded";
+import type { Seeded } from "../../../src/simulation/runtime/seeded";
 import { SCALED_CEILINGS } from "../draw-limits";
 import { type Action, type ActionKind, drawTarget, type Plan, type Target } from "../scenario";
 import { type AmplifiedWrite, startAmplifiedWrite } from "../workloads/amplified-writes";

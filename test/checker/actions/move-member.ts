@@ -1,6 +1,6 @@
 import { configurationOf } from "../../../src/machines/raft/context";
 import { type Configuration, membersOf } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { RESERVE_FILE } from "../../../src/store/directory/reserve";
 import { inspect } from "../../support/inspect";
 import type { Run } from "../run";

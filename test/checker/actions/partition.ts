@@ -1,5 +1,5 @@
 import { type NodeId, nodeId } from "../../../src/model/types";
-import type { Seeded } from "../../../src/simulation/seeded";
+import type { Seeded } from "../../../src/simulation/runtime/seeded";
 import type { Run } from "../run";
 import { type ActionKind, hostCount } from "../scenario";
 

@@ -2,8 +2,8 @@ import { RequestError } from "../../../src/model/errors";
 import type { LogPage } from "../../../src/model/log";
 import type { Done } from "../../../src/model/request";
 import { indexPlus, logIndex } from "../../../src/model/types";
-import { extendChain } from "../../../src/simulation/log-tracker";
-import { trusted } from "../../../src/simulation/pending-request";
+import { trusted } from "../../../src/simulation/cluster/pending-request";
+import { extendChain } from "../../../src/simulation/node/log-tracker";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params {

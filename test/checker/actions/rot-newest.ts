@@ -1,5 +1,5 @@
 import { ByteReader } from "../../../src/codec/byte-reader";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import {
   type BatchHeader,
   FIRST_BATCH_OFFSET,

@@ -1,4 +1,4 @@
-import type { Running } from "../../../src/simulation/node";
+import type { Running } from "../../../src/simulation/node/node";
 import { snapshotName } from "../../../src/store/snapshots/snapshot-file";
 import { type BitFlip, drawBitFlip } from "../environment/bit-flip";
 import type { ActionKind } from "../scenario";

@@ -1,7 +1,7 @@
 import { RequestError } from "../../../src/model/errors";
 import type { SnapshotInfo } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
-import { trusted } from "../../../src/simulation/pending-request";
+import { trusted } from "../../../src/simulation/cluster/pending-request";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { checkResponseTime } from "../liveness/response-time";
 import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";

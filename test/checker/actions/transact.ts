@@ -9,7 +9,7 @@ import {
 } from "../../../src/model/txn";
 import { summarize } from "../../../src/model/txn-summary";
 import { NO_LEASE } from "../../../src/model/types";
-import type { Seeded } from "../../../src/simulation/seeded";
+import type { Seeded } from "../../../src/simulation/runtime/seeded";
 import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Plan, type Target } from "../scenario";
 import { CLIENT_TIMEOUTS_MS } from "./write";

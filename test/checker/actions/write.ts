@@ -1,6 +1,6 @@
 import { textToKey } from "../../../src/model/key";
 import type { Value } from "../../../src/model/types";
-import type { Condition, WriteCall } from "../../../src/simulation/write-call";
+import type { Condition, WriteCall } from "../../../src/simulation/cluster/write-call";
 import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 

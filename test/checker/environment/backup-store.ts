@@ -3,7 +3,7 @@ import { findBackups } from "../../../src/actors/backups/backup-names";
 import type { BackupSchedule } from "../../../src/actors/backups/backup-scheduler";
 import { type BackupTarget, PARTIAL_SUFFIX } from "../../../src/actors/backups/backup-target";
 import type { Clock } from "../../../src/actors/runtime/clock";
-import type { SimulatedCluster } from "../../../src/simulation/cluster";
+import type { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
 

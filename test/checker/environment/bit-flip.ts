@@ -1,4 +1,4 @@
-import type { Seeded } from "../../../src/simulation/seeded";
+import type { Seeded } from "../../../src/simulation/runtime/seeded";
 import { drawTarget, type Plan, type Target } from "../scenario";
 
 /** A bit flip on a node's disk, followed by a restart. */

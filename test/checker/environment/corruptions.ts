@@ -1,5 +1,5 @@
 /** Ways to corrupt the disk of a stopped node. */
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { HARD_STATE_FILE, slotOffset } from "../../../src/store/directory/hard-state";
 import { IDENTITY_FILE } from "../../../src/store/directory/identity";
 

@@ -7,8 +7,8 @@ import type { Transport } from "../../../src/actors/links/transport";
 import { COMMAND_OVERHEAD_BYTES, encodeEntry } from "../../../src/codec/entries";
 import type { Hello } from "../../../src/model/messages";
 import { type EntryDraft, type LogEntry, type NodeId, nodeId } from "../../../src/model/types";
-import type { NodeRecipe, SimulatedNode } from "../../../src/simulation/node";
-import { overriding } from "../../../src/simulation/overriding";
+import type { NodeRecipe, SimulatedNode } from "../../../src/simulation/node/node";
+import { overriding } from "../../../src/simulation/runtime/overriding";
 import type { LogStore } from "../../../src/store/ports";
 import { inspect } from "../../support/inspect";
 

@@ -1,4 +1,4 @@
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import type { Invariant } from "./invariant";
 

@@ -1,5 +1,5 @@
 import type { NodeId } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { Invariant } from "./invariant";
 
 /** Each peer's current connection, whose close has not been reported. */

@@ -1,8 +1,8 @@
 import { defaultProgressLimits } from "../../../src/actors/health/progress-monitor";
 import { termAt } from "../../../src/machines/raft/log-shape";
 import { indexPlus, type Term } from "../../../src/model/types";
-import type { SimulatedCluster } from "../../../src/simulation/cluster";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { contextOf, type Invariant } from "./invariant";
 
 /** Tolerance for rounding, because log times are whole milliseconds. */

@@ -1,5 +1,5 @@
 import { type ConfigurationEntry, type LogIndex, logIndex } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { EntrySummary } from "../../../src/store/ports";
 import { configurationText } from "../models/fold";
 import type { Invariant } from "./invariant";

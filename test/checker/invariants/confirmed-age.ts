@@ -1,6 +1,6 @@
 import { raftKinds } from "../../../src/codec/messages";
 import type { LogIndex, Term } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import type { Invariant } from "./invariant";
 import { roundOf } from "./numeric-keys";

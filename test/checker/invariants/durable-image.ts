@@ -1,9 +1,9 @@
 import { diskId, indexPlus } from "../../../src/model/types";
-import type { SimulatedDisk } from "../../../src/simulation/disk";
-import type { DiskOperation } from "../../../src/simulation/disk-faults";
-import { LogTracker } from "../../../src/simulation/log-tracker";
-import { NO_NODE } from "../../../src/simulation/network";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedDisk } from "../../../src/simulation/disk/disk";
+import type { DiskOperation } from "../../../src/simulation/disk/disk-faults";
+import { NO_NODE } from "../../../src/simulation/network/network";
+import { LogTracker } from "../../../src/simulation/node/log-tracker";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { IDENTITY_FILE } from "../../../src/store/directory/identity";
 import { openStore } from "../../../src/store/directory/open-store";
 import { KvProjection } from "../../../src/store/kv/kv-projection";

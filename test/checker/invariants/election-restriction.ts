@@ -1,6 +1,6 @@
 import { raftKinds } from "../../../src/codec/messages";
 import type { LogIndex, NodeId, Term } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { Invariant } from "./invariant";
 
 /** The end of a log. */

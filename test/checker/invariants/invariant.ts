@@ -1,6 +1,6 @@
-import type { SimulatedCluster } from "../../../src/simulation/cluster";
+import type { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
 import type { GlobalState } from "../../../src/simulation/invariants/global-state";
-import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node";
+import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import type { EarlierVersion } from "../environment/earlier-version";
 import type { WrongCopies } from "../liveness/wrong-copies";

@@ -1,6 +1,6 @@
 import { crc32 } from "../../../src/base/crc32";
 import type { Incarnation, NodeId } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { Invariant } from "./invariant";
 
 /** The messages sent on a connection, and how many have been received. */

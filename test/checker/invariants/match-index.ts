@@ -1,6 +1,6 @@
 import { configurationOf } from "../../../src/machines/raft/context";
 import { membersOf } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import type { Invariant } from "./invariant";
 

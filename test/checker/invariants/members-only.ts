@@ -1,7 +1,7 @@
 import { configurationAt } from "../../../src/machines/raft/context";
 import type { RaftContext } from "../../../src/machines/raft/types";
 import { membersOf, type NodeId } from "../../../src/model/types";
-import { isRaftMessage } from "../../../src/simulation/observer";
+import { isRaftMessage } from "../../../src/simulation/node/observer";
 import { inspect } from "../../support/inspect";
 import { contextOf, type Invariant } from "./invariant";
 

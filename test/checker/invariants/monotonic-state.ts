@@ -1,6 +1,6 @@
 import type { RaftContext } from "../../../src/machines/raft/types";
 import type { HardState } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { type Invariant, isNewMember } from "./invariant";
 
 /**

@@ -2,8 +2,8 @@ import { trustedDisk } from "../../../src/machines/raft/context";
 import type { RaftContext } from "../../../src/machines/raft/types";
 import type { Hello } from "../../../src/model/messages";
 import type { NodeId } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
-import { isRaftMessage } from "../../../src/simulation/observer";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { isRaftMessage } from "../../../src/simulation/node/observer";
 import { inspect } from "../../support/inspect";
 import type { Invariant } from "./invariant";
 

@@ -7,7 +7,7 @@ import {
   type Term,
 } from "../../../src/model/types";
 import type { GlobalState } from "../../../src/simulation/invariants/global-state";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import type { Invariant } from "./invariant";
 

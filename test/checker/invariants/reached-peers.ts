@@ -1,5 +1,5 @@
 import type { NodeId } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import type { Invariant } from "./invariant";
 

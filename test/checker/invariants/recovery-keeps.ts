@@ -1,6 +1,6 @@
 import type { DiskId, SnapshotInfo } from "../../../src/model/types";
-import type { LogTracker } from "../../../src/simulation/log-tracker";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { LogTracker } from "../../../src/simulation/node/log-tracker";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { Recovered } from "../../../src/store/ports";
 import { snapshotName } from "../../../src/store/snapshots/snapshot-file";
 import { type Invariant, isNewMember } from "./invariant";

@@ -5,7 +5,7 @@
 import { configurationOf, majority } from "../../../src/machines/raft/context";
 import type { RaftContext } from "../../../src/machines/raft/types";
 import { type Configuration, membersOf, type NodeId } from "../../../src/model/types";
-import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node";
+import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
 import type { Run } from "../run";
 
 const NAME = "I12 requested changes only";

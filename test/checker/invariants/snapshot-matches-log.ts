@@ -1,5 +1,5 @@
 import { isSameSnapshot, type SnapshotInfo } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { SnapshotDamagedError } from "../../../src/store/ports";
 import { snapshotName } from "../../../src/store/snapshots/snapshot-file";

@@ -1,6 +1,6 @@
 import { logIndex } from "../../../src/model/types";
-import { extendChain } from "../../../src/simulation/log-tracker";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import { extendChain } from "../../../src/simulation/node/log-tracker";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { Invariant } from "./invariant";
 
 /** States are compared at every multiple of this index. */

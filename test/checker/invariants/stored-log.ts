@@ -1,6 +1,6 @@
 /** Parses the log directly from the bytes on a disk. */
 import { ByteReader, isZero } from "../../../src/codec/byte-reader";
-import type { SimulatedDisk } from "../../../src/simulation/disk";
+import type { SimulatedDisk } from "../../../src/simulation/disk/disk";
 import { HARD_STATE_FILE, MARK_OFFSET, slotOffset } from "../../../src/store/directory/hard-state";
 import { decodeMark, decodeSlot } from "../../../src/store/directory/hard-state-slot";
 import { FIRST_BATCH_OFFSET, readBatchHeader } from "../../../src/store/log/segment-format";

@@ -7,7 +7,7 @@ import {
   membersOf,
   type NodeId,
 } from "../../../src/model/types";
-import { isRaftMessage } from "../../../src/simulation/observer";
+import { isRaftMessage } from "../../../src/simulation/node/observer";
 import type { Invariant } from "./invariant";
 import { wayOf } from "./numeric-keys";
 

@@ -1,7 +1,7 @@
 import type { RaftMessage } from "../../../src/model/messages";
 import type { NodeId } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
-import { isRaftMessage } from "../../../src/simulation/observer";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { isRaftMessage } from "../../../src/simulation/node/observer";
 import type { Invariant } from "./invariant";
 
 /** Returns the vote that a message implies for its term, or null. */

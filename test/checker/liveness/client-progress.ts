@@ -4,8 +4,8 @@
  */
 import { majority } from "../../../src/machines/raft/context";
 import { textToKey } from "../../../src/model/key";
-import { type ClientHost, endpointOf } from "../../../src/simulation/client-network";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import { type ClientHost, endpointOf } from "../../../src/simulation/clients/client-network";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import { WatchCheck } from "../models/watch-check";
 import type { Run } from "../run";

@@ -4,7 +4,7 @@
  */
 import { configurationOf, majority } from "../../../src/machines/raft/context";
 import { type Configuration, membersOf, type NodeId } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import type { Run } from "../run";
 

@@ -5,8 +5,8 @@
 import type { MembershipResult } from "../../../src/model/cluster-status";
 import type { RequestError } from "../../../src/model/errors";
 import { membersOf, type NodeId } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
-import { trusted } from "../../../src/simulation/pending-request";
+import { trusted } from "../../../src/simulation/cluster/pending-request";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { Run } from "../run";
 import { leaversOf } from "./core";
 

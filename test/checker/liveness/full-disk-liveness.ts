@@ -2,9 +2,9 @@
 
 import { majority } from "../../../src/machines/raft/context";
 import { textToKey } from "../../../src/model/key";
-import type { SimulatedNode } from "../../../src/simulation/node";
-import { trusted } from "../../../src/simulation/pending-request";
-import { toCommand, type WriteCall } from "../../../src/simulation/write-call";
+import { trusted } from "../../../src/simulation/cluster/pending-request";
+import { toCommand, type WriteCall } from "../../../src/simulation/cluster/write-call";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import type { Run } from "../run";
 

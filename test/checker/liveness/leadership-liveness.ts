@@ -4,7 +4,7 @@
  */
 import { configurationOf, majority } from "../../../src/machines/raft/context";
 import { membersOf } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import type { Run } from "../run";
 import type { Question } from "./liveness";

@@ -1,6 +1,6 @@
 /** A healthy cluster applies a request at a limit, and definitely refuses one beyond it. */
-import type { ClientHost } from "../../../src/simulation/client-network";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { ClientHost } from "../../../src/simulation/clients/client-network";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { Run } from "../run";
 import { type LimitRequest, limitTxn, SHAPES } from "../workloads/limit-requests";
 import type { Via } from "../workloads/programs";

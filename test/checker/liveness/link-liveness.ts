@@ -4,8 +4,8 @@
  */
 
 import type { NodeId } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
-import { StreamNetwork } from "../../../src/simulation/stream-network";
+import { StreamNetwork } from "../../../src/simulation/network/stream-network";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { Run } from "../run";
 
 /** Time to detect a dead link, back off and reconnect. */

@@ -1,6 +1,6 @@
 /** Named nodes found their cluster, join it and replace themselves without an operator. */
 import { LEVEL_MAX } from "../../../src/model/levels";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { Run } from "../run";
 
 /** Violated by a named node that does not become a voter. */

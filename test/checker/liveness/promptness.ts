@@ -1,6 +1,6 @@
 /** Liveness check that responses do not wait for a heartbeat. */
 
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { Run } from "../run";
 import type { Question } from "./liveness";
 

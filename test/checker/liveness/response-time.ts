@@ -1,7 +1,7 @@
 /** Checks that every request completes within its timeout. */
 import { DEADLINE_TICK_MS } from "../../../src/actors/runtime/deadlines";
-import type { SimulatedCluster } from "../../../src/simulation/cluster";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 
 /** Violated by a request that does not complete. */
 export const RESPONSE_IN_TIME = "L response within the timeout";

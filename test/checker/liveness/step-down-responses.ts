@@ -5,8 +5,8 @@
 
 import { decodeEntryCommand } from "../../../src/codec/entries";
 import type { LogEntry } from "../../../src/model/types";
-import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node";
-import { fromCommand } from "../../../src/simulation/write-call";
+import { fromCommand } from "../../../src/simulation/cluster/write-call";
+import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
 import { contextOf } from "../invariants/invariant";
 import type { Clients } from "../workloads/clients";
 

@@ -1,6 +1,6 @@
 /** Checks that nodes with corrupted memory detect it and stop serving. */
-import type { SimulatedCluster } from "../../../src/simulation/cluster";
-import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
+import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
 import { installs } from "../marks";
 
 export const WRONG_COPY = "I20 corrupt state is detected";

@@ -10,8 +10,8 @@ import {
   logIndex,
   membersOf,
 } from "../../../src/model/types";
-import type { SimulatedCluster } from "../../../src/simulation/cluster";
-import type { ClusterObserver } from "../../../src/simulation/node";
+import type { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
+import type { ClusterObserver } from "../../../src/simulation/node/node";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 
 export class Fold {

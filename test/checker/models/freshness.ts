@@ -5,10 +5,10 @@
  */
 import { raftKinds } from "../../../src/codec/messages";
 import { type LogIndex, logIndex } from "../../../src/model/types";
-import type { SimulatedCluster } from "../../../src/simulation/cluster";
+import type { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
 import type { GlobalState } from "../../../src/simulation/invariants/global-state";
-import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node";
-import type { SentMessage } from "../../../src/simulation/observer";
+import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
+import type { SentMessage } from "../../../src/simulation/node/observer";
 import { roundOf } from "../invariants/numeric-keys";
 
 /** Times closer than this are equal, because the clock counts whole microseconds. */

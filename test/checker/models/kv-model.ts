@@ -27,7 +27,7 @@ import {
   logIndex,
   NO_LEASE,
 } from "../../../src/model/types";
-import { fromCommand, type WriteCall } from "../../../src/simulation/write-call";
+import { fromCommand, type WriteCall } from "../../../src/simulation/cluster/write-call";
 import type { IdempotencyLimits } from "../../../src/store/kv/idempotency";
 import { SESSION_LIMITS } from "../../../src/store/kv/sessions";
 import type { KeyRange } from "../../store/kv/pages";

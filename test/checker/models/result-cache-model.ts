@@ -1,5 +1,5 @@
 import type { Command } from "../../../src/model/command";
-import type { WriteCall } from "../../../src/simulation/write-call";
+import type { WriteCall } from "../../../src/simulation/cluster/write-call";
 import { EXPIRED_EVICTIONS_MAX, type IdempotencyLimits } from "../../../src/store/kv/idempotency";
 import { textOf } from "./txn-model";
 

@@ -5,7 +5,7 @@ import type { Access, Account } from "../../../src/model/account";
 import type { AccessCommand, Command } from "../../../src/model/command";
 import { type KeySpan, type Operation, spanOfPrefix, type Txn } from "../../../src/model/txn";
 import type { LeaseId } from "../../../src/model/types";
-import type { WriteCall } from "../../../src/simulation/write-call";
+import type { WriteCall } from "../../../src/simulation/cluster/write-call";
 
 /** The keys that an account may read, or write. */
 interface Keys {

@@ -10,7 +10,7 @@ import { REQUEST_KINDS } from "../../../src/model/request-kinds";
 import type { EffectiveRights } from "../../../src/model/rights";
 import { summarize } from "../../../src/model/txn-summary";
 import { accountId, type LogEntry } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { inspect } from "../../support/inspect";
 import {

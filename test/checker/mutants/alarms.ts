@@ -5,7 +5,7 @@ import type { Command, CommandResult } from "../../../src/model/command";
 import { textToKey } from "../../../src/model/key";
 import { ALARM_LEVEL } from "../../../src/model/levels";
 import type { LogEntry } from "../../../src/model/types";
-import type { WriteCall } from "../../../src/simulation/write-call";
+import type { WriteCall } from "../../../src/simulation/cluster/write-call";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";

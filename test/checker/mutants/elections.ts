@@ -1,8 +1,9 @@
 /** Bugs of elections and locks. */
+
+import type { Handler } from "../../../src/api/service/caller";
+import { HANDLERS } from "../../../src/api/service/handlers";
 import type { Operation } from "../../../src/model/txn";
 import { NO_LEASE } from "../../../src/model/types";
-import type { Handler } from "../../../src/service/caller";
-import { HANDLERS } from "../../../src/service/handlers";
 import { checkDeadWaitersLeave, WAITERS_LEAVE } from "../liveness/client-progress";
 import { LOCKS } from "../workloads/lock-clients";
 import { type Mutant, replace } from "./mutant";

@@ -1,5 +1,5 @@
 /** Scripts for the election that follows when the leader becomes unreachable. */
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { Script, Stage } from "./script";
 import { stableTerms } from "./stable-terms";
 

@@ -1,7 +1,7 @@
 /** Script helpers that add a member to a healthy cluster. */
 import { configurationOf } from "../../../src/machines/raft/context";
-import type { SimulatedNode } from "../../../src/simulation/node";
-import type { Simulation } from "../../../src/simulation/simulation";
+import type { Simulation } from "../../../src/simulation/cluster/simulation";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 
 /** Long enough for disks to be bound, and for a learner to be seen to keep up. Units: ms. */

@@ -1,6 +1,6 @@
 /** Tries to catch a mutant with its script or with random scenarios. */
 
-import { InvariantViolation } from "../../../src/simulation/violation";
+import { InvariantViolation } from "../../../src/simulation/runtime/violation";
 import { drawScenario } from "../draw-scenario";
 import { Run } from "../run";
 import { type Mutant, type Runs, recipeOf, whilePatched } from "./mutant";

@@ -1,6 +1,6 @@
 /** Restarts of a cluster that has no writes while a lease runs out. */
 import { NO_LEASE } from "../../../src/model/types";
-import { trusted } from "../../../src/simulation/pending-request";
+import { trusted } from "../../../src/simulation/cluster/pending-request";
 import { inspect } from "../../support/inspect";
 import type { Script } from "./script";
 

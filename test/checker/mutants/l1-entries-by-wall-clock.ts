@@ -1,6 +1,6 @@
 import { COMMAND_OVERHEAD_BYTES, encodeEntry } from "../../../src/codec/entries";
 import type { LogEntry } from "../../../src/model/types";
-import { overriding } from "../../../src/simulation/overriding";
+import { overriding } from "../../../src/simulation/runtime/overriding";
 import { inspect } from "../../support/inspect";
 import type { Mutant } from "./mutant";
 

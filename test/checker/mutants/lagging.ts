@@ -1,6 +1,7 @@
 /** Script helpers that make a node lag behind the leader's truncated log. */
-import type { SimulatedNode } from "../../../src/simulation/node";
-import type { Simulation } from "../../../src/simulation/simulation";
+
+import type { Simulation } from "../../../src/simulation/cluster/simulation";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 
 /** Writes and takes snapshots until the leader has truncated the written entries. */
 export function compact(kit: Simulation, leader: SimulatedNode): void {

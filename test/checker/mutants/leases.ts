@@ -5,7 +5,7 @@ import { decodeEntryCommand, encodeEntry } from "../../../src/codec/entries";
 import type { CommandResult } from "../../../src/model/command";
 import { HISTORY_LEVEL } from "../../../src/model/levels";
 import type { LogEntry } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { inspect } from "../../support/inspect";
 import { LEASES, LEASES_EXPIRE, type LeaseHolderOptions } from "../workloads/lease-holders";

@@ -3,7 +3,7 @@
  * higher term from a failed election. Only the first can win, and it must adopt that term first.
  */
 
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import { checkLiveness } from "../liveness/liveness";
 import type { Script } from "./script";

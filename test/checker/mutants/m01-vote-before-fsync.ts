@@ -1,4 +1,4 @@
-import { overriding } from "../../../src/simulation/overriding";
+import { overriding } from "../../../src/simulation/runtime/overriding";
 import type { Mutant } from "./mutant";
 
 export const voteBeforeFsync: Mutant = {

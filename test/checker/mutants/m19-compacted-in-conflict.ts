@@ -1,5 +1,5 @@
 import { receiveEntries } from "../../../src/machines/raft/follower";
-import { calmNetwork } from "../../../src/simulation/network";
+import { calmNetwork } from "../../../src/simulation/network/network";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const compactedInConflict: Mutant = {

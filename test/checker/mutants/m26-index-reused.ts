@@ -1,5 +1,5 @@
 import { encodeEntry } from "../../../src/codec/entries";
-import { overriding } from "../../../src/simulation/overriding";
+import { overriding } from "../../../src/simulation/runtime/overriding";
 import { inspect } from "../../support/inspect";
 import type { Mutant } from "./mutant";
 

@@ -1,5 +1,5 @@
 import { logIndex } from "../../../src/model/types";
-import { overriding } from "../../../src/simulation/overriding";
+import { overriding } from "../../../src/simulation/runtime/overriding";
 import type { Mutant } from "./mutant";
 
 export const configurationLeftOut: Mutant = {

@@ -1,4 +1,4 @@
-import { overriding } from "../../../src/simulation/overriding";
+import { overriding } from "../../../src/simulation/runtime/overriding";
 import { inspect } from "../../support/inspect";
 import type { Mutant } from "./mutant";
 

@@ -1,6 +1,6 @@
 import { receiveReply } from "../../../src/machines/raft/leader";
-import type { SimulatedNode } from "../../../src/simulation/node";
-import type { Simulation } from "../../../src/simulation/simulation";
+import type { Simulation } from "../../../src/simulation/cluster/simulation";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import { type Mutant, ruleOn } from "./mutant";
 

@@ -6,7 +6,7 @@
 import { raftMachine } from "../../../src/machines/raft/raft.machine";
 import { action, actionOn } from "../../../src/machines/raft/setup";
 import type { RaftContext, RaftEvent, RaftUpdate } from "../../../src/machines/raft/types";
-import type { NodeRecipe } from "../../../src/simulation/node";
+import type { NodeRecipe } from "../../../src/simulation/node/node";
 import type { Script } from "./script";
 
 /** Called each time an override runs. */

@@ -12,7 +12,7 @@ import { changeMembers } from "../../../src/machines/raft/change-members";
 import { configurationOf, inOrder, NO_UPDATE } from "../../../src/machines/raft/context";
 import { appendConfiguration, withVoter } from "../../../src/machines/raft/membership";
 import { clusterId as toClusterId } from "../../../src/model/types";
-import { Seeded } from "../../../src/simulation/seeded";
+import { Seeded } from "../../../src/simulation/runtime/seeded";
 import { ROLLBACK_DETECTED, rollBack, settle } from "../damage";
 import { corruptions } from "../environment/corruptions";
 import { playFounding } from "../founding";

@@ -4,7 +4,7 @@
  * scenario, and others need a script.
  */
 import { NO_UPDATE } from "../../../src/machines/raft/context";
-import { calmNetwork } from "../../../src/simulation/network";
+import { calmNetwork } from "../../../src/simulation/network/network";
 import { inspect } from "../../support/inspect";
 import { checkLearnersPromoted, checkMembershipChange } from "../liveness/departures";
 import { checkSuccessorElected } from "../liveness/full-disk-liveness";

@@ -2,10 +2,10 @@
 
 import { textToKey } from "../../../src/model/key";
 import { nodeId } from "../../../src/model/types";
-import { calmNetwork } from "../../../src/simulation/network";
-import type { NodeRecipe, SimulatedNode } from "../../../src/simulation/node";
-import { Simulation } from "../../../src/simulation/simulation";
-import type { WriteCall } from "../../../src/simulation/write-call";
+import { Simulation } from "../../../src/simulation/cluster/simulation";
+import type { WriteCall } from "../../../src/simulation/cluster/write-call";
+import { calmNetwork } from "../../../src/simulation/network/network";
+import type { NodeRecipe, SimulatedNode } from "../../../src/simulation/node/node";
 import { Run } from "../run";
 import type { Scenario, Setup, SnapshotSetup } from "../scenario";
 

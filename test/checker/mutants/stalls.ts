@@ -1,7 +1,7 @@
 /** Faults under which heartbeats succeed and nothing commits, and bugs in the reaction to them. */
 import { ProgressMonitor } from "../../../src/actors/health/progress-monitor";
 import { RaftHost } from "../../../src/actors/raft/raft-host";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import { type Mutant, replace } from "./mutant";
 import type { Script, Stage } from "./script";

@@ -8,7 +8,7 @@ import type { CommandResult } from "../../../src/model/command";
 import { NEW_KEY_TTL_LEVEL } from "../../../src/model/levels";
 import { KEEP_TTL, type Operation } from "../../../src/model/txn";
 import type { LogEntry } from "../../../src/model/types";
-import type { ClientHost } from "../../../src/simulation/client-network";
+import type { ClientHost } from "../../../src/simulation/clients/client-network";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { KvState } from "../../../src/store/kv/kv-state";
 import { TxnApplier } from "../../../src/store/kv/txn-applier";

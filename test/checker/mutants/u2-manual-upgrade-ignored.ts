@@ -1,6 +1,6 @@
 import { HISTORY_LEVEL, LEVEL_MAX } from "../../../src/model/levels";
-import type { SimulatedNode } from "../../../src/simulation/node";
-import { trusted } from "../../../src/simulation/pending-request";
+import { trusted } from "../../../src/simulation/cluster/pending-request";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { Mutant } from "./mutant";
 
 const HELD = "U2 a manual upgrade waits for the operator";

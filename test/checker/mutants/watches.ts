@@ -6,7 +6,7 @@ import { textToKey } from "../../../src/model/key";
 import { spanOfPrefix } from "../../../src/model/txn";
 import { type Revision, revision } from "../../../src/model/types";
 import type { Watch, WatchSink } from "../../../src/model/watch";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { ChangeReader } from "../../../src/store/kv/change-reader";
 import { inspect } from "../../support/inspect";
 import { WATCHES, WatchCheck } from "../models/watch-check";

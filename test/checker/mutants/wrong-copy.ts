@@ -1,5 +1,5 @@
 /** One of three nodes diverges and must soon stop serving. */
-import type { Running } from "../../../src/simulation/node";
+import type { Running } from "../../../src/simulation/node/node";
 import type { Script } from "./script";
 
 /** Longer than a cluster takes until its members compare themselves. Units: ms. */

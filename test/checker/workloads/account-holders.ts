@@ -3,9 +3,10 @@
  * against the rights that the account had in the log, whatever the node believed.
  */
 
+import { GrpcError, STATUS } from "../../../src/api/grpc/calls";
+import { hashToken } from "../../../src/api/service/auth/secrets";
 import type { Client, Permission } from "../../../src/client";
 import { isClientError } from "../../../src/client";
-import { GrpcError, STATUS } from "../../../src/grpc/calls";
 import type { Account } from "../../../src/model/account";
 import { textToKey } from "../../../src/model/key";
 import { ROLE_LEVEL } from "../../../src/model/levels";
@@ -25,10 +26,9 @@ import {
   NO_ACCOUNT,
   NO_LEASE,
 } from "../../../src/model/types";
-import { hashToken } from "../../../src/service/auth/secrets";
-import { type ClientHost, endpointOf } from "../../../src/simulation/client-network";
-import type { ClusterObserver, NodeRecipe, SimulatedNode } from "../../../src/simulation/node";
-import type { SimulatedProcess } from "../../../src/simulation/simulated-process";
+import { type ClientHost, endpointOf } from "../../../src/simulation/clients/client-network";
+import type { ClusterObserver, NodeRecipe, SimulatedNode } from "../../../src/simulation/node/node";
+import type { SimulatedProcess } from "../../../src/simulation/runtime/simulated-process";
 import { inspect } from "../../support/inspect";
 import { type Demand, demandOf, reading, writing } from "../models/rights-model";
 import type { Run } from "../run";

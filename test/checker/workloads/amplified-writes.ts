@@ -1,6 +1,6 @@
 /** Requests within the limits whose stored form could be many times their size. */
-import { type ClientHost, endpointOf } from "../../../src/simulation/client-network";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import { type ClientHost, endpointOf } from "../../../src/simulation/clients/client-network";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { defaultStoreLimits } from "../../../src/store/limits";
 import type { Run } from "../run";
 import { REQUEST_LIMITS } from "./key-clients";

@@ -7,18 +7,18 @@ import { textToKey } from "../../../src/model/key";
 import type { OperationResult } from "../../../src/model/txn";
 import type { Key, KeyValue, LogIndex, Revision } from "../../../src/model/types";
 import { logIndex, revision } from "../../../src/model/types";
-import { HistoryRecorder, type PendingOperation } from "../../../src/simulation/history";
-import {
-  checkLinearizability,
-  type LinearizabilityResult,
-} from "../../../src/simulation/linearizability";
-import type { SimulatedNode } from "../../../src/simulation/node";
-import { trusted } from "../../../src/simulation/pending-request";
-import { toCommand, type WriteCall } from "../../../src/simulation/write-call";
+import { trusted } from "../../../src/simulation/cluster/pending-request";
+import { toCommand, type WriteCall } from "../../../src/simulation/cluster/write-call";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { type KeyRange, pageOf } from "../../store/kv/pages";
 import { inspect } from "../../support/inspect";
 import { buildTxnResult } from "../../support/projection-reads";
 import { contextOf } from "../invariants/invariant";
+import { HistoryRecorder, type PendingOperation } from "../linearizability/history";
+import {
+  checkLinearizability,
+  type LinearizabilityResult,
+} from "../linearizability/linearizability";
 import { commandIdentity, type Floor, type LogOrder } from "../models/log-order";
 import { textOf } from "../models/txn-model";
 import type { Run } from "../run";

@@ -5,8 +5,8 @@
 import type { Client, Queue } from "../../../src/client";
 import { textToKey } from "../../../src/model/key";
 import { spanOfPrefix } from "../../../src/model/txn";
-import type { ClientHost } from "../../../src/simulation/client-network";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { ClientHost } from "../../../src/simulation/clients/client-network";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { Run } from "../run";
 import { plannedError } from "./planned-error";
 

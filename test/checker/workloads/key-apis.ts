@@ -2,6 +2,8 @@
  * Sends a transaction through the REST client or etcd's API, with the most specific call that means
  * the same, and translates the response into the model's terms. No mapping of the product is used.
  */
+
+import type { Draft, Message } from "../../../src/api/etcd/protocol/messages";
 import {
   type Client,
   isClientError,
@@ -10,7 +12,6 @@ import {
   type WriteOptions,
 } from "../../../src/client";
 import type * as rest from "../../../src/client/keys/txn";
-import type { Draft, Message } from "../../../src/etcd/protocol/messages";
 import { endOfPrefix, textOfKey, textToKey } from "../../../src/model/key";
 import type {
   Compare,
@@ -21,8 +22,8 @@ import type {
   Txn,
 } from "../../../src/model/txn";
 import { type Key, leaseId, type Value } from "../../../src/model/types";
-import type { ClientHost } from "../../../src/simulation/client-network";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { ClientHost } from "../../../src/simulation/clients/client-network";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { KvModel } from "../models/kv-model";
 import { itemText, textOf } from "../models/txn-model";
 

@@ -1,15 +1,15 @@
 /** Clients that read and write keys through an API. Every response is checked against the model. */
 
+import { GrpcError, STATUS } from "../../../src/api/grpc/calls";
 import { isClientError } from "../../../src/client";
-import { GrpcError, STATUS } from "../../../src/grpc/calls";
 import { textToKey } from "../../../src/model/key";
 import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from "../../../src/model/request-limits";
 import type { KeySpan, Operation, Txn } from "../../../src/model/txn";
 import { summarize } from "../../../src/model/txn-summary";
 import { type Key, type LogIndex, logIndex } from "../../../src/model/types";
-import type { ClientHost } from "../../../src/simulation/client-network";
-import type { Answer, Call, PendingOperation } from "../../../src/simulation/history";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { ClientHost } from "../../../src/simulation/clients/client-network";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
+import type { Answer, Call, PendingOperation } from "../linearizability/history";
 import { type Excess, exceedsEtcdNesting, excessOf } from "../models/request-size";
 import { inSpan, type Plan, textOf } from "../models/txn-model";
 import type { Run } from "../run";

@@ -4,8 +4,8 @@
  */
 import { isClientError } from "../../../src/client";
 import { type LeaseId, leaseId } from "../../../src/model/types";
-import type { ClientHost } from "../../../src/simulation/client-network";
-import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node";
+import type { ClientHost } from "../../../src/simulation/clients/client-network";
+import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
 import type { Run } from "../run";
 import { keyBytes } from "./key-apis";
 import { ADMIN_TOKEN, type Via } from "./programs";

@@ -8,8 +8,8 @@ import {
   type Txn,
 } from "../../../src/model/txn";
 import type { Key } from "../../../src/model/types";
-import type { HistoryRecorder, Operation, PendingOperation } from "../../../src/simulation/history";
-import type { WriteCall } from "../../../src/simulation/write-call";
+import type { WriteCall } from "../../../src/simulation/cluster/write-call";
+import type { HistoryRecorder, Operation, PendingOperation } from "../linearizability/history";
 import type { Floor } from "../models/log-order";
 import { valueText } from "../models/result-cache-model";
 import { textOf } from "../models/txn-model";

@@ -9,8 +9,8 @@ import {
   type OperationAnswer,
 } from "../../../src/client";
 import { logIndex } from "../../../src/model/types";
-import type { ClientHost } from "../../../src/simulation/client-network";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { ClientHost } from "../../../src/simulation/clients/client-network";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { Run } from "../run";
 import { restItemText } from "./key-apis";
 

@@ -6,8 +6,8 @@ import {
   membersOf,
   type NodeId,
 } from "../../../src/model/types";
-import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node";
-import { trusted } from "../../../src/simulation/pending-request";
+import { trusted } from "../../../src/simulation/cluster/pending-request";
+import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
 import { checkResponseTime } from "../liveness/response-time";
 import type { Run } from "../run";
 

@@ -1,7 +1,7 @@
 /** Programs that make many calls on one key of their own without awaiting them. */
 import { type Client, isClientError, JsonText } from "../../../src/client";
-import type { ClientHost } from "../../../src/simulation/client-network";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { ClientHost } from "../../../src/simulation/clients/client-network";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { Run } from "../run";
 
 export const CALL_ORDER = "I32 call order";

@@ -11,7 +11,7 @@ import {
   type Revision,
   revision,
 } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { KvProjection } from "../../../src/store/kv/kv-projection";
 import { type KeyRange, pageOf } from "../../store/kv/pages";
 import { buildTxnResult, readTxn } from "../../support/projection-reads";

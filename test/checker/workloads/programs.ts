@@ -1,13 +1,17 @@
 /** The client programs of a run. They use the production client or etcd's API over the network. */
 import { drainMicrotasks } from "bun:jsc";
+import type { MethodPath } from "../../../src/api/etcd/protocol/methods";
+import { GrpcError, STATUS } from "../../../src/api/grpc/calls";
 import { type Client, type ClientErrorCode, isClientError } from "../../../src/client";
-import type { MethodPath } from "../../../src/etcd/protocol/methods";
-import { GrpcError, STATUS } from "../../../src/grpc/calls";
-import type { EtcdRequest } from "../../../src/simulation/client-etcd";
-import { type ClientHost, ClientNetwork, endpointOf } from "../../../src/simulation/client-network";
-import { NODES_MAX } from "../../../src/simulation/cluster";
-import type { SimulatedNode } from "../../../src/simulation/node";
-import { InvariantViolation } from "../../../src/simulation/violation";
+import type { EtcdRequest } from "../../../src/simulation/clients/client-etcd";
+import {
+  type ClientHost,
+  ClientNetwork,
+  endpointOf,
+} from "../../../src/simulation/clients/client-network";
+import { NODES_MAX } from "../../../src/simulation/cluster/cluster";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { InvariantViolation } from "../../../src/simulation/runtime/violation";
 import type { Run } from "../run";
 import { hostCount } from "../scenario";
 

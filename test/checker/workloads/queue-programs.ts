@@ -1,7 +1,7 @@
 /** A producer, workers and a mirror of one queue. They use the production client. */
 import type { Client, Job, Mirror, QueueWorker } from "../../../src/client";
-import type { ClientHost } from "../../../src/simulation/client-network";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { ClientHost } from "../../../src/simulation/clients/client-network";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import {
   ATTEMPTS_MAX,
   type Attempt,

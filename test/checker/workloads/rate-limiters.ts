@@ -1,7 +1,7 @@
 /** Programs that share a rate limit through the production client. */
 import type { Client } from "../../../src/client";
 import { logIndex } from "../../../src/model/types";
-import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node";
+import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
 import type { Run } from "../run";
 
 /** Violated by a counter without a TTL, and by a result that no log entry justifies. */

@@ -1,8 +1,8 @@
 /** Programs that keep one production client for many writes, so that it uses sessions. */
 import { type Client, createClient, isClientError } from "../../../src/client";
 import { SESSION_LEVEL } from "../../../src/model/levels";
-import { type ClientHost, endpointOf } from "../../../src/simulation/client-network";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import { type ClientHost, endpointOf } from "../../../src/simulation/clients/client-network";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { tuneSessions } from "../../support/client-tuning";
 import { slotWriteOf } from "../models/session-model";
 import type { Run } from "../run";

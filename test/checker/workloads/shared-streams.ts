@@ -1,6 +1,6 @@
 /** Makes simulated programs use shared streams, and move between them. */
 import type { Client } from "../../../src/client";
-import type { ClientHost } from "../../../src/simulation/client-network";
+import type { ClientHost } from "../../../src/simulation/clients/client-network";
 import { shareAllStreams } from "../../support/client-tuning";
 import type { Run } from "../run";
 

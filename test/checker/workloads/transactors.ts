@@ -4,8 +4,8 @@
  */
 import { type Client, isClientError, type Transaction } from "../../../src/client";
 import { type LogIndex, logIndex } from "../../../src/model/types";
-import type { SimulatedNode } from "../../../src/simulation/node";
-import type { Seeded } from "../../../src/simulation/seeded";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
+import type { Seeded } from "../../../src/simulation/runtime/seeded";
 import type { Run } from "../run";
 
 export const SERIALIZABLE = "transact is serializable";

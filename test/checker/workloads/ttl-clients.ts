@@ -4,8 +4,8 @@
  */
 import { type Client, isClientError, type Operation } from "../../../src/client";
 import { logIndex } from "../../../src/model/types";
-import type { ClientHost } from "../../../src/simulation/client-network";
-import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node";
+import type { ClientHost } from "../../../src/simulation/clients/client-network";
+import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
 import { deletesRange } from "../models/queue-model";
 import { slotWriteOf } from "../models/session-model";
 import type { Version } from "../models/txn-model";

@@ -1,10 +1,11 @@
 /** Programs that watch keys through the REST client or etcd's API until their host dies. */
+
+import type { Message } from "../../../src/api/etcd/protocol/messages";
 import { type Client, isClientError, type WatchedChange } from "../../../src/client";
-import type { Message } from "../../../src/etcd/protocol/messages";
 import { textToKey } from "../../../src/model/key";
 import type { KeySpan } from "../../../src/model/txn";
-import type { ClientHost } from "../../../src/simulation/client-network";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { ClientHost } from "../../../src/simulation/clients/client-network";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { WatchCheck, Watched } from "../models/watch-check";
 import type { Run } from "../run";
 import {

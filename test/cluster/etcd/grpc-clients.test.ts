@@ -3,10 +3,10 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Calls } from "../../../src/etcd/calls";
-import { GrpcError, STATUS } from "../../../src/grpc/calls";
-import type { Listener } from "../../../src/net/listener";
-import { listenEtcd } from "../../../src/program/client-ports";
+import type { Calls } from "../../../src/api/etcd/calls";
+import { GrpcError, STATUS } from "../../../src/api/grpc/calls";
+import type { Listener } from "../../../src/platform/net/listener";
+import { listenEtcd } from "../../../src/program/node/client-ports";
 import { credentialsOf } from "../../support/certificates";
 import { requires } from "../../support/requirements";
 

@@ -1,6 +1,6 @@
 /** Many watches and large requests through etcd's API: all are served, and memory stays bounded. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { encode } from "../../../src/etcd/protocol/binary";
+import { encode } from "../../../src/api/etcd/protocol/binary";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { Cluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";

@@ -1,8 +1,8 @@
 /** `RangeStream` of a real node, read by gRPC's library for Node. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { decode } from "../../../src/etcd/protocol/binary";
-import { STATUS } from "../../../src/grpc/calls";
+import { decode } from "../../../src/api/etcd/protocol/binary";
+import { STATUS } from "../../../src/api/grpc/calls";
 import { hasPrograms } from "../../support/requirements";
 import { withCluster } from "../harness/cluster";
 import { freePort } from "../harness/ports";

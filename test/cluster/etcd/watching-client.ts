@@ -1,10 +1,10 @@
 /** A raw gRPC client that can open any number of calls and can refuse to read responses. */
 
-import { decode } from "../../../src/etcd/protocol/binary";
-import type { MessageName } from "../../../src/etcd/protocol/messages";
-import { DEFAULT_WINDOW, FLAG, FRAME, PREFACE, SETTING } from "../../../src/grpc/h2/frames";
-import { encodeHeaders } from "../../../src/grpc/h2/hpack";
-import { framed, setting, uint32 } from "../../grpc/frame-client";
+import { decode } from "../../../src/api/etcd/protocol/binary";
+import type { MessageName } from "../../../src/api/etcd/protocol/messages";
+import { DEFAULT_WINDOW, FLAG, FRAME, PREFACE, SETTING } from "../../../src/api/grpc/h2/frames";
+import { encodeHeaders } from "../../../src/api/grpc/h2/hpack";
+import { framed, setting, uint32 } from "../../api/grpc/frame-client";
 
 const frame = (type: number, flags: number, stream: number, payload: Uint8Array): Buffer =>
   Buffer.concat([

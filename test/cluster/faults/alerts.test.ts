@@ -14,8 +14,8 @@ import {
 } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { CertificateFolder } from "../../../src/cli/certs/folder";
-import { COMMIT_FILE, VERSION } from "../../../src/program/version";
+import { CertificateFolder } from "../../../src/program/cli/certs/folder";
+import { COMMIT_FILE, VERSION } from "../../../src/program/process/version";
 import { projectRoot } from "../../architecture/source";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { type Cluster, withCluster } from "../harness/cluster";
@@ -434,7 +434,7 @@ describe.skipIf(!hasPrometheus)("Prometheus", () => {
   });
 
   test("alerts on a process near its memory limit", () => {
-    const preload = join(projectRoot, "test/process/leaking-node.ts");
+    const preload = join(projectRoot, "test/program/process/leaking-node.ts");
     const wrapper = () => bash(`exec "$1" --preload ${preload} "\${@:2}"`);
     return withCluster({ size: 1, wrapper }, async (cluster) => {
       await using prometheus = await scrape(cluster);

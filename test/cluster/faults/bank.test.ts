@@ -5,8 +5,12 @@
 import { expect, test } from "bun:test";
 import { type Client, createClient } from "../../../src/client";
 import { revision } from "../../../src/model/types";
-import { type Call, HistoryRecorder, type PendingOperation } from "../../../src/simulation/history";
-import { checkLinearizability } from "../../../src/simulation/linearizability";
+import {
+  type Call,
+  HistoryRecorder,
+  type PendingOperation,
+} from "../../checker/linearizability/history";
+import { checkLinearizability } from "../../checker/linearizability/linearizability";
 import { type SeededRandom, seededRandom } from "../../support/seeded-random";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";

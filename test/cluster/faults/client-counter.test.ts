@@ -1,7 +1,7 @@
 /** Clients increment a counter with conditional writes while nodes fail (guarantee 3). */
 import { expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
-import { increment } from "../../client/counter";
+import { increment } from "../../client/keys/counter";
 import { type Cluster, withCluster } from "../harness/cluster";
 
 const KILLS = 10;

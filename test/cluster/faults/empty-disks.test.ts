@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { listBackups } from "../../../src/program/backups";
+import { listBackups } from "../../../src/program/recovery/backups";
 import { projectRoot } from "../../architecture/source";
 import { runProgram } from "../../support/run-program";
 import { EVENT_MS_MAX } from "../../support/timeouts";

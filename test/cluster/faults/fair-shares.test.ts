@@ -5,8 +5,8 @@
 import { expect, test } from "bun:test";
 import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
 import { connect, type Socket } from "node:net";
-import { encode } from "../../../src/etcd/protocol/binary";
-import { framed } from "../../grpc/frame-client";
+import { encode } from "../../../src/api/etcd/protocol/binary";
+import { framed } from "../../api/grpc/frame-client";
 import { enableAccounts, requestAs } from "../harness/accounts";
 import { STEADY_LEADER, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";

@@ -5,8 +5,8 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { FaultKind } from "../../../src/report/story/faults";
-import type { Incident, Story } from "../../../src/report/story/story";
+import type { FaultKind } from "../../../src/ui/report/story/faults";
+import type { Incident, Story } from "../../../src/ui/report/story/story";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { balsa } from "../harness/command";
 import { eventually, pause } from "../harness/deadline";

@@ -3,7 +3,7 @@
  * installs at the quota. `BALSA_QUOTA_SECONDS` sets the duration; there is at least one round.
  */
 import { expect, test } from "bun:test";
-import { Seeded } from "../../../src/simulation/seeded";
+import { Seeded } from "../../../src/simulation/runtime/seeded";
 import { type Cluster, type ClusterOptions, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { installsOf } from "../harness/left-behind";

@@ -2,8 +2,8 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { CertificateFolder } from "../../../src/cli/certs/folder";
 import { type Client, type ClientOptions, createClient } from "../../../src/client";
+import { CertificateFolder } from "../../../src/program/cli/certs/folder";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { enableAccounts } from "../harness/accounts";
 import { type Cluster, withCluster } from "../harness/cluster";

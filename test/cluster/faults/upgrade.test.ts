@@ -8,7 +8,7 @@ import {
   createClient,
   isClientError,
 } from "../../../src/client";
-import { increment } from "../../client/counter";
+import { increment } from "../../client/keys/counter";
 import { type SeededRandom, seededRandom } from "../../support/seeded-random";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { sameContents, writeBulk } from "../harness/bulk";

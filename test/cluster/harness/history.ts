@@ -1,7 +1,7 @@
 /** Records the operations of a real cluster's clients, for the linearizability checker. */
 
 import { revision } from "../../../src/model/types";
-import { type Answer, type Call, HistoryRecorder } from "../../../src/simulation/history";
+import { type Answer, type Call, HistoryRecorder } from "../../checker/linearizability/history";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import type { KeyBody, Reply, WriteBody } from "./api-client";
 import { eventually } from "./deadline";

@@ -1,6 +1,6 @@
 /** Checks the history of a load for linearizability. */
 import { expect } from "bun:test";
-import { checkLinearizability } from "../../../src/simulation/linearizability";
+import { checkLinearizability } from "../../checker/linearizability/linearizability";
 import type { LoadHistory } from "./history";
 
 /** Minimum number of writes for the check to be meaningful. */

@@ -1,5 +1,5 @@
 /** Many clients at once: reads, sets, retried sets and compare-and-sets on a few shared keys. */
-import type { Call } from "../../../src/simulation/history";
+import type { Call } from "../../checker/linearizability/history";
 import { type SeededRandom, seededRandom } from "../../support/seeded-random";
 import { ApiClient, type WriteOptions } from "./api-client";
 import type { Cluster } from "./cluster";

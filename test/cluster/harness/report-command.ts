@@ -1,6 +1,6 @@
 /** Checks that an installed `balsa` has the files of the report's page. */
 import { expect } from "bun:test";
-import { parseReport } from "../../report/report-file";
+import { parseReport } from "../../ui/report/report-file";
 import { cleanEnvironment } from "./node-process";
 
 export async function expectReport(program: string, cwd: string, endpoints: string): Promise<void> {

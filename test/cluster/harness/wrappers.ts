@@ -10,4 +10,4 @@ export const bash = (script: string): readonly string[] => ["bash", "-c", script
 export const faulty = (
   fault: "sync" | "slow-sync" | "hung-sync" | "partition" | "assertion" | "memory" | "state",
 ): readonly string[] =>
-  bash(`exec "$1" ${join(projectRoot, "test/process/faulty-node.ts")} ${fault} "\${@:3}"`);
+  bash(`exec "$1" ${join(projectRoot, "test/program/process/faulty-node.ts")} ${fault} "\${@:3}"`);

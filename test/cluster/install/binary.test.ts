@@ -11,7 +11,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { VERSION } from "../../../src/program/version";
+import { VERSION } from "../../../src/program/process/version";
 import { projectRoot } from "../../architecture/source";
 import { hasPrograms, requires } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";

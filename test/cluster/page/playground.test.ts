@@ -1,9 +1,9 @@
 /** The playground in Chromium. `PLAYGROUND_SCREENSHOTS=folder` saves a picture of every lesson. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { EXPERIMENTS, LESSONS, planOf } from "../../../src/playground/lessons/index";
-import { servePlayground } from "../../../src/program/playground";
-import { EVENTFUL_LINK, playLesson, playLink } from "../../playground/playing";
+import { servePlayground } from "../../../src/program/pages/playground";
+import { EXPERIMENTS, LESSONS, planOf } from "../../../src/ui/playground/lessons/index";
+import { EVENTFUL_LINK, playLesson, playLink } from "../../ui/playground/playing";
 import { accessibilityViolations, hasBrowser, openPage, withBrowser } from "../harness/browser";
 
 const TIMEOUT_MS = 600_000;

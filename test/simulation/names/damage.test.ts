@@ -1,6 +1,6 @@
 /** A named node with corrupt or rolled-back data replaces itself, within limits. */
 import { expect, test } from "bun:test";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import {
   DAMAGE_PERIOD_MS,
   markRolledBack,

@@ -2,9 +2,9 @@
 import type { ListedPeer } from "../../../src/model/enrollment";
 import { textToKey } from "../../../src/model/key";
 import type { Configuration } from "../../../src/model/types";
-import type { SimulatedDisk } from "../../../src/simulation/disk";
-import type { SimulatedNode } from "../../../src/simulation/node";
-import { Simulation } from "../../../src/simulation/simulation";
+import { Simulation } from "../../../src/simulation/cluster/simulation";
+import type { SimulatedDisk } from "../../../src/simulation/disk/disk";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { areVoters, ENROLLMENT } from "../../checker/liveness/named-nodes";
 import { calmSetup } from "../../checker/mutants/script";
 import { Run } from "../../checker/run";

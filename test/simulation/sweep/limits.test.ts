@@ -1,7 +1,7 @@
-/** The property of `test/service/limits`, with default, raised and lowered limits. */
+/** The property of `test/api/service/limits`, with default, raised and lowered limits. */
 import { test } from "bun:test";
 import { DEFAULT_REQUEST_LIMITS, REQUEST_LIMIT_CEILINGS } from "../../../src/model/request-limits";
-import { checkLimits } from "../../service/limits/property";
+import { checkLimits } from "../../api/service/limits/property";
 import { seededRandom } from "../../support/seeded-random";
 
 test.each([

@@ -4,8 +4,8 @@ import { encodeCommand } from "../../../src/codec/commands";
 import { frameBytesAtLevel } from "../../../src/codec/frames";
 import { LARGE_REQUEST_LEVEL, LEVEL_MAX } from "../../../src/model/levels";
 import { ifRevision, setTxn } from "../../../src/model/single-key";
-import { SimulatedCluster } from "../../../src/simulation/cluster";
-import { Simulation } from "../../../src/simulation/simulation";
+import { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
+import { Simulation } from "../../../src/simulation/cluster/simulation";
 import { inspect } from "../../support/inspect";
 
 /** The largest entry of that release: 24 copies of a value, one for each tag of `If-Match`. */

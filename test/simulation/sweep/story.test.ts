@@ -1,6 +1,6 @@
 /** The story of an incident report, for more faults and seeds than the quick tests play. */
 import { describe, test } from "bun:test";
-import { FAULTS, playIncident } from "../../report/seeded-incidents";
+import { FAULTS, playIncident } from "../../ui/report/seeded-incidents";
 
 const SEEDS = [0, 1, 2, 3, 4, 5];
 

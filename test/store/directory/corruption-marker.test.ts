@@ -3,8 +3,8 @@
  */
 import { describe, expect, test } from "bun:test";
 import { logIndex } from "../../../src/model/types";
-import type { RecoverCommand } from "../../../src/program/flags";
-import { recover } from "../../../src/program/recover";
+import type { RecoverCommand } from "../../../src/program/config/flags";
+import { recover } from "../../../src/program/recovery/recover";
 import {
   CORRUPTION_MARKER_FILE,
   readCorruptionMarker,

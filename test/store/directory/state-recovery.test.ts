@@ -1,6 +1,6 @@
 /** Recovers from every combination of intact, corrupt and missing snapshots. */
 import { expect, test } from "bun:test";
-import { SimulatedDisk } from "../../../src/simulation/disk";
+import { SimulatedDisk } from "../../../src/simulation/disk/disk";
 import { replaceFile } from "../../../src/store/directory/data-files";
 import { cleanUpSnapshots, recoverState } from "../../../src/store/directory/state-recovery";
 import { KvProjection } from "../../../src/store/kv/kv-projection";

@@ -16,7 +16,7 @@ import {
   term,
   type Value,
 } from "../../../src/model/types";
-import { type Condition, toCommand } from "../../../src/simulation/write-call";
+import { type Condition, toCommand } from "../../../src/simulation/cluster/write-call";
 
 interface WriteOptions {
   readonly condition?: Condition;

@@ -9,7 +9,7 @@ import {
   revision,
   term,
 } from "../../../src/model/types";
-import { fromCommand, type WriteCall } from "../../../src/simulation/write-call";
+import { fromCommand, type WriteCall } from "../../../src/simulation/cluster/write-call";
 import type { IdempotencyLimits } from "../../../src/store/kv/idempotency";
 import { NO_KEY } from "../../../src/store/kv/key-index";
 import { KvProjection } from "../../../src/store/kv/kv-projection";

@@ -5,7 +5,7 @@ import { textOfKey } from "../../../src/model/key";
 import { USAGE_DEPTH_MAX, USAGE_PREFIX_BYTES_MAX } from "../../../src/model/limits";
 import { ALL_KEYS } from "../../../src/model/rights";
 import { spanOfPrefix } from "../../../src/model/txn";
-import { Seeded } from "../../../src/simulation/seeded";
+import { Seeded } from "../../../src/simulation/runtime/seeded";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { measureUsage } from "../../../src/store/kv/state-usage";
 import { AppliedLog } from "./applied-log";

@@ -7,7 +7,7 @@ import { textToKey } from "../../../src/model/key";
 import { LEVEL_MAX } from "../../../src/model/levels";
 import { sessionId } from "../../../src/model/session";
 import { deleteTxn, IF_PRESENT, setTxn, unlessRevision } from "../../../src/model/single-key";
-import { Seeded } from "../../../src/simulation/seeded";
+import { Seeded } from "../../../src/simulation/runtime/seeded";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
 import { Translation, transact } from "../../checker/actions/transact";

@@ -1,7 +1,7 @@
 /** A read that pauses must return the state at its revision, whatever is applied meanwhile. */
 import { expect, spyOn, test } from "bun:test";
 import { runToEnd } from "../../../src/base/sliced";
-import { Seeded } from "../../../src/simulation/seeded";
+import { Seeded } from "../../../src/simulation/runtime/seeded";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { findLeaseKeys } from "../../../src/store/kv/lease-keys";
 import { decideReadOnly } from "../../../src/store/kv/read-only-txn";

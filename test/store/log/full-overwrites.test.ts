@@ -1,6 +1,6 @@
 /** Tests full disks that fail overwrites (btrfs, ZFS) or report the error only on sync (NFS). */
 import { describe, expect, test } from "bun:test";
-import type { DiskOperation } from "../../../src/simulation/disk";
+import type { DiskOperation } from "../../../src/simulation/disk/disk";
 import { NoSpaceError } from "../../../src/store/ports";
 import { StoreRig } from "../store-rig";
 

@@ -1,7 +1,7 @@
 /** Recovers segments that are assembled record by record, including some that no node writes. */
 import { describe, expect, test } from "bun:test";
 import { ByteWriter } from "../../../src/codec/byte-writer";
-import { SimulatedDisk } from "../../../src/simulation/disk";
+import { SimulatedDisk } from "../../../src/simulation/disk/disk";
 import { replaceFile } from "../../../src/store/directory/data-files";
 import { recoverLog } from "../../../src/store/log/log-recovery";
 import { encodeBatch, encodeSegmentHead } from "../../../src/store/log/segment-format";

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { AssertionError } from "../../../src/base/assert";
 import { FatalError } from "../../../src/model/errors";
 import { logIndex } from "../../../src/model/types";
-import type { SimulatedDisk } from "../../../src/simulation/disk";
+import type { SimulatedDisk } from "../../../src/simulation/disk/disk";
 import { HARD_STATE_FILE } from "../../../src/store/directory/hard-state";
 import { makeEntries, StoreRig } from "../store-rig";
 

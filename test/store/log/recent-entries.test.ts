@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { indexPlus, logIndex, term } from "../../../src/model/types";
 import { BufferingLog } from "../../../src/store/log/buffering-log";
-import { entriesFrom } from "../../machines/raft-fixtures";
+import { entriesFrom } from "../../machines/raft/raft-fixtures";
 
 const options = { generation: 0, commitIndex: logIndex(0) };
 

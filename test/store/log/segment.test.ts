@@ -1,6 +1,6 @@
 /** One segment file: its bytes and its descriptor under failed writes and concurrent syncs. */
 import { describe, expect, test } from "bun:test";
-import { SimulatedDisk } from "../../../src/simulation/disk";
+import { SimulatedDisk } from "../../../src/simulation/disk/disk";
 import { Segment } from "../../../src/store/log/segment";
 import { encodeBatch, encodeSegmentHead } from "../../../src/store/log/segment-format";
 import { SegmentList } from "../../../src/store/log/segment-list";

@@ -4,7 +4,7 @@
  * them denies is repeated there as `root`, and a transaction that Balsa finds invalid is only
  * validated by etcd.
  */
-import type { Draft } from "../../../../src/etcd/protocol/messages";
+import type { Draft } from "../../../../src/api/etcd/protocol/messages";
 import type { Connection, Reply } from "./connection";
 import {
   DIFFERENCES,

@@ -1,9 +1,9 @@
 /** A client of etcd's API that returns whole responses and errors as plain data. */
 import { type ClientHttp2Session, connect } from "node:http2";
-import { decode, encode } from "../../../../src/etcd/protocol/binary";
-import { toJson } from "../../../../src/etcd/protocol/json";
-import { METHODS, type MethodPath } from "../../../../src/etcd/protocol/methods";
-import { framed } from "../../../grpc/frame-client";
+import { decode, encode } from "../../../../src/api/etcd/protocol/binary";
+import { toJson } from "../../../../src/api/etcd/protocol/json";
+import { METHODS, type MethodPath } from "../../../../src/api/etcd/protocol/methods";
+import { framed } from "../../../api/grpc/frame-client";
 import { EVENT_MS_MAX } from "../../../support/timeouts";
 import { within } from "../../harness/deadline";
 

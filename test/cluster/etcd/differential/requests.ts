@@ -1,5 +1,5 @@
 /** Random requests. Few keys, leases and names are used, so that the requests interact. */
-import type { Draft } from "../../../../src/etcd/protocol/messages";
+import type { Draft } from "../../../../src/api/etcd/protocol/messages";
 import type { SeededRandom } from "../../../support/seeded-random";
 import type { Method, Request } from "./connection";
 

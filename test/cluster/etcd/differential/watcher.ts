@@ -1,5 +1,5 @@
 /** One watch stream to one server. It records the responses of each watch. */
-import type { Draft } from "../../../../src/etcd/protocol/messages";
+import type { Draft } from "../../../../src/api/etcd/protocol/messages";
 import { EVENT_MS_MAX } from "../../../support/timeouts";
 import { within } from "../../harness/deadline";
 import type { Connection, Reply, Stream } from "./connection";

@@ -4,7 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { runNodeProgram } from "../../../../src/program/node-program";
+import { runNodeProgram } from "../../../../src/program/node/node-program";
 import { EVENT_MS_MAX } from "../../../support/timeouts";
 import { eventually } from "../../harness/deadline";
 

@@ -1,0 +1,36 @@
+/** Logs what recovery found in the data directory at startup. */
+
+import type { Identity, Recovered } from "../../store/ports";
+import type { Logger } from "../runtime/logger";
+
+export function logStartup(logger: Logger, identity: Identity, recovered: Recovered): void {
+  const {
+    commitIndex,
+    damagedSnapshots,
+    discarded,
+    entries,
+    lostUpTo,
+    hardState,
+    snapshot,
+    trimmed,
+  } = recovered;
+  if (discarded !== null) {
+    logger("warn", "discarded the state and log; they will be restored from the leader", {
+      because: discarded,
+    });
+  }
+  for (const damage of damagedSnapshots) logger("warn", damage);
+  if (trimmed !== null) logger("warn", trimmed);
+  if (lostUpTo !== null) {
+    const message = "the log lacks acknowledged entries; this node cannot vote until it catches up";
+    logger("warn", message, { upTo: lostUpTo });
+  }
+  logger("info", "starting", {
+    cluster: identity.clusterId,
+    start: identity.incarnation,
+    term: hardState.term,
+    snapshot: snapshot?.info.lastIndex ?? 0,
+    entries: entries.length,
+    committed: commitIndex,
+  });
+}

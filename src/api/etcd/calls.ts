@@ -1,0 +1,77 @@
+/** The types of the etcd handlers, and `Call`, through which they reach the service. */
+
+import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "../../model/service-request";
+import type { Release } from "../../model/shares";
+import type { CallContext, Streaming, Unary } from "../grpc/calls";
+import type { CallOptions, Credentials, Service } from "../service/service";
+import type { Headers } from "./mapping";
+import type { Draft, Message } from "./protocol/messages";
+import type { METHODS, MethodPath } from "./protocol/methods";
+
+type Methods = typeof METHODS;
+type RequestOf<M extends MethodPath> = Message<Methods[M]["request"]>;
+type ResponseOf<M extends MethodPath> = Draft<Methods[M]["response"]>;
+
+/** The methods that gRPC and the gateway serve. A missing one responds with UNIMPLEMENTED. */
+export type Calls = {
+  readonly [M in MethodPath]?: Methods[M]["kind"] extends "unary"
+    ? Unary<RequestOf<M>, ResponseOf<M>>
+    : Streaming<RequestOf<M>, ResponseOf<M>>;
+};
+
+/** Handlers only translate messages. `etcdCalls` translates the errors that they throw. */
+export type Handlers = {
+  readonly [M in MethodPath]?: Methods[M]["kind"] extends "unary"
+    ? (request: RequestOf<M>, call: Call) => Promise<ResponseOf<M>>
+    : (requests: AsyncIterable<RequestOf<M>>, call: Call) => AsyncIterable<ResponseOf<M>>;
+};
+
+/** The same request timeout as in etcd: 5 s plus two election timeouts. */
+const CALL_MS_MAX = 7_000;
+/** A response that its client does not read counts against the budget for this long at most. */
+export const RESPONSE_HOLD_MS_MAX = 30_000;
+
+/** One call of a client. */
+export class Call {
+  constructor(
+    readonly service: Service,
+    readonly headers: Headers,
+    readonly context: CallContext,
+    readonly credentials: Credentials,
+  ) {}
+
+  /** Sends a request to the service. The default timeout is the client's remaining time. */
+  send<Kind extends ServiceKind>(
+    request: ServiceRequestOf<Kind>,
+    {
+      bodyBytes = 0,
+      timeoutMs = timeLeftMs(this.service, this.context),
+    }: Partial<CallOptions> = {},
+  ): Promise<ServiceResponseOf<Kind>> {
+    // For etcd, a value may be as large as a whole request.
+    const valueBytesMax = this.service.limits.requestBytesMax;
+    const { context: connection } = this;
+    // A write keeps the memory of its message. Other requests may wait long, as for a lock.
+    if (request.kind !== "txn") connection.memory?.();
+    const unreserved = connection.memory === undefined ? bodyBytes : 0;
+    const options = { timeoutMs, bodyBytes: unreserved, connection, valueBytesMax };
+    return this.service.call<Kind>(this.credentials, request, options);
+  }
+
+  /** Sends a large response in chunks, and keeps its memory until the client has received it. */
+  holdUntilSent(release: Release | undefined): void {
+    if (release === undefined) return;
+    const { clock } = this.service;
+    const timer = clock.setTimeout(release, RESPONSE_HOLD_MS_MAX);
+    this.context.onProgress?.((reset) => release.awaitClient?.(reset));
+    this.context.whenSent(() => {
+      clock.clearTimeout(timer);
+      release();
+    });
+  }
+}
+
+export function timeLeftMs({ clock }: Service, { deadlineMs }: CallContext): number {
+  if (deadlineMs === null) return CALL_MS_MAX;
+  return Math.max(1, Math.min(CALL_MS_MAX, deadlineMs - clock.nowMs()));
+}

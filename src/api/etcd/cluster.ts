@@ -1,0 +1,89 @@
+/** Handlers of etcd's Cluster service, which lists and changes the members. */
+import { readReachableAddress } from "../../base/addresses";
+import type { MemberStatus } from "../../model/cluster-status";
+import { type NodeId, nodeId } from "../../model/types";
+import type { Call, Handlers } from "./calls";
+import { etcdError, withErrors } from "./errors";
+import type { Draft } from "./protocol/messages";
+
+/** A timeout too short to query other nodes, so the response uses only local state. */
+export const LOCAL_VIEW = { timeoutMs: 1 };
+
+export const clusterHandlers = {
+  "/etcdserverpb.Cluster/MemberList": async ({ linearizable }, call) => {
+    if (linearizable) await call.send({ kind: "catchUp" });
+    return memberList(call);
+  },
+
+  /** Takes the next free ID. Unless it is a learner, the node is promoted once it has caught up. */
+  "/etcdserverpb.Cluster/MemberAdd": async ({ isLearner: stays, peerURLs }, call) => {
+    const peerAddress = parsePeerUrls(peerURLs);
+    const { members, removed } = await call.send({ kind: "members" }, LOCAL_VIEW);
+    // kubeadm continues if it finds that the member already exists.
+    if (members.some((member) => member.peerAddress === peerAddress)) {
+      throw etcdError("peerUrlExists");
+    }
+    const id = nodeId(Math.max(...members.map((member) => member.id), ...removed, 0) + 1);
+    const { member } = await call.send({ kind: "addMember", id, peerAddress, stays, waits: false });
+    return { ...(await memberList(call)), member: { ...toEtcdMember(member), isLearner: stays } };
+  },
+
+  "/etcdserverpb.Cluster/MemberRemove": async ({ ID }, call) => {
+    const change = { kind: "remove", id: toNodeId(ID), force: false } as const;
+    await call.send({ kind: "changeMembers", change });
+    return memberList(call);
+  },
+
+  "/etcdserverpb.Cluster/MemberUpdate": async ({ ID, peerURLs }, call) => {
+    await call.send({
+      kind: "updateMember",
+      peerAddress: parsePeerUrls(peerURLs),
+      id: toNodeId(ID),
+    });
+    return memberList(call);
+  },
+
+  "/etcdserverpb.Cluster/MemberPromote": async ({ ID }, call) => {
+    const id = toNodeId(ID);
+    const { state } = await call.send({ kind: "member", id }, LOCAL_VIEW);
+    if (state === "voter") throw etcdError("notALearner");
+    await withErrors(call.send({ kind: "updateMember", id, learner: false }), {
+      membership_conflict: "learnerNotReady",
+    });
+    return memberList(call);
+  },
+} satisfies Handlers;
+
+async function memberList(call: Call): Promise<Draft<"MemberListResponse">> {
+  const { members } = await call.send({ kind: "members" }, LOCAL_VIEW);
+  return { header: call.headers.withoutRevision(), members: members.map(toEtcdMember) };
+}
+
+/** A member that has never connected has no name, so clients skip it. */
+const toEtcdMember = ({
+  etcdUrl,
+  id,
+  name,
+  peerAddress,
+  state,
+}: MemberStatus): Draft<"Member"> => ({
+  ID: BigInt(id),
+  name: state === "joining" ? "" : (name ?? `node-${id}`),
+  peerURLs: [`http://${peerAddress}`],
+  clientURLs: etcdUrl === null ? [] : [etcdUrl],
+  isLearner: state !== "voter",
+});
+
+function toNodeId(id: bigint): NodeId {
+  if (id < 1n || id > BigInt(Number.MAX_SAFE_INTEGER)) throw etcdError("memberNotFound");
+  return nodeId(Number(id));
+}
+
+/** A member has exactly one address. */
+function parsePeerUrls(urls: readonly string[]): string {
+  const [url = "", ...others] = urls;
+  const address = url.replace(/^https?:\/\//, "").replace(/\/$/, "");
+  const isReachable = typeof readReachableAddress(address) !== "string";
+  if (others.length > 0 || !isReachable) throw etcdError("invalidUrls");
+  return address;
+}

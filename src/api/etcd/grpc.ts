@@ -1,0 +1,46 @@
+/** etcd's API as a gRPC service. */
+
+import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from "../../model/request-limits";
+import type { Admit, MessageMemory } from "../grpc/calls";
+import { STATUS } from "../grpc/calls";
+import {
+  type AcceptCall,
+  DEFAULT_MESSAGE_LIMITS,
+  type MessageLimits,
+  serveGrpc,
+} from "../grpc/grpc";
+import { CallMetrics } from "./call-metrics";
+import type { Calls } from "./calls";
+import { etcdError } from "./errors";
+import { limitGrowth } from "./message-limits";
+import { protobuf } from "./protocol/binary";
+import { METHODS, type MethodPath } from "./protocol/methods";
+
+/** `admit` authenticates a call before its messages are decoded. */
+export const etcdGrpc = (
+  calls: Calls,
+  admit: Admit = () => null,
+  metrics = new CallMetrics(),
+  limits = DEFAULT_REQUEST_LIMITS,
+  memory?: MessageMemory,
+): AcceptCall =>
+  serveGrpc({
+    protobuf,
+    methods: METHODS,
+    calls,
+    admit: (path, headers) => metrics.countRefusal(path as MethodPath, admit(path, headers)),
+    memory,
+    traffic: metrics.traffic,
+    stopped: { code: STATUS.UNAVAILABLE, message: "etcdserver: server stopped" },
+    limits: grpcLimits(limits),
+    tooManyMessages: etcdError("tooManyOperations"),
+  });
+
+/** Each further operation allows a comparison, and an operation in both branches. */
+function grpcLimits(limits: RequestLimits): MessageLimits {
+  const { bytes, operations } = limitGrowth(limits);
+  return {
+    messageBytesMax: DEFAULT_MESSAGE_LIMITS.messageBytesMax + bytes + 128 * operations,
+    nestedMessagesMax: DEFAULT_MESSAGE_LIMITS.nestedMessagesMax + 5 * operations,
+  };
+}

@@ -1,0 +1,383 @@
+/**
+ * Multiplexes a client's watches on one stream. Their responses share one queue. The queue stays
+ * small for a slow client, because watches pause when it is full and later resume from history.
+ */
+
+import { type Deferred, deferred } from "../../base/deferred";
+import { forbidden, RequestError } from "../../model/errors";
+import { isEmptySpan, type KeySpan } from "../../model/txn";
+import { type Revision, revision } from "../../model/types";
+import type { WatchMessage } from "../../model/watch";
+import type { Call } from "./calls";
+import { etcdError, isDenial, toCancelReason, toEtcdError } from "./errors";
+import { fromEtcdRevision, type Headers, toEtcdRevision } from "./mapping";
+import type { Draft, Message } from "./protocol/messages";
+import {
+  type ChangesMessage,
+  responseBytes,
+  revisionAfter,
+  WatchedKeys,
+  watchedSpan,
+} from "./watched-keys";
+
+type WatchResponse = Draft<"WatchResponse">;
+
+/** Watches pause while this many responses are queued. */
+const QUEUE_MAX = 64;
+/** Watches also pause at this many bytes of events, because a client may have many streams. */
+const QUEUE_BYTES_MAX = 65_536;
+/** The stream stops reading requests at this many queued responses, because each adds one. */
+export const UNREAD_RESPONSES_MAX = 10_000;
+/** How long a watch on a future revision waits for a leader before it retries. */
+const START_TIMEOUT_MS = 5_000;
+const RETRY_MS = 1_000;
+/** Every large event passes through the queue, so it counts as unread only after this time. */
+const UNREAD_MS = 250;
+/** An unread event is held both as a message and encoded. */
+const BUFFER_COPIES = 2;
+/** The watch ID of a response that concerns no watch, or all watches. */
+const NO_ID = -1n;
+/** A stream remembers this many compacted watches that its client has not canceled. */
+export const COMPACTED_IDS_MAX = 1_000;
+
+/** A queued response to which further revisions of a watch can be added. */
+interface Batch {
+  readonly watched: WatchedKeys;
+  readonly events: Draft<"Event">[];
+}
+
+export class WatchStream {
+  readonly #call: Call;
+  readonly #headers: Headers;
+  readonly #watches = new Map<bigint, WatchedKeys>();
+  /** As in etcd, the ID of a compacted watch stays in use until the client cancels it. */
+  readonly #compactedIds = new Set<bigint>();
+  readonly #queue: WatchResponse[] = [];
+  /** Bytes of events queued since the queue was last empty. */
+  #queuedBytes = 0;
+  /** Set while the last response in the queue is a batch. */
+  #batch: Batch | null = null;
+  /** Watches that are paused until the client has read the queue. */
+  readonly #paused = new Set<WatchedKeys>();
+  /** Watches that must report their progress before a progress request can be answered. */
+  readonly #awaitingProgress = new Set<WatchedKeys>();
+  /** The highest revision that was sent to the client. */
+  #sentRevision = revision(0);
+  #lastId = NO_ID;
+  #isHalfClosed = false;
+  #isClosed = false;
+  #failure: { readonly error: unknown } | null = null;
+  #meterTimer: unknown = null;
+  #setQueued: ((bytes: number) => void) | null = null;
+  #wake = () => {};
+  #emptied: Deferred<void> | null = null;
+
+  constructor(call: Call) {
+    this.#call = call;
+    this.#headers = call.headers;
+  }
+
+  /**
+   * Yields responses until the client disconnects or the node stops, even after the client has
+   * half-closed the stream. After a half-close, the stream ends with its last watch, so that the
+   * client does not wait forever.
+   */
+  async *run(requests: AsyncIterable<Message<"WatchRequest">>): AsyncGenerator<WatchResponse> {
+    const { signal } = this.#call.context;
+    signal.addEventListener("abort", () => this.#wake());
+    this.#receive(requests);
+    try {
+      while (!signal.aborted) {
+        const response = this.#queue.shift();
+        if (this.#queue.length === 0) this.#batch = null;
+        if (response !== undefined) yield response;
+        else if (this.#failure !== null) throw this.#failure.error;
+        else if (this.#isHalfClosed && this.#watches.size === 0) return;
+        else await this.#waitForResponse();
+      }
+    } finally {
+      this.#isClosed = true;
+      this.#stopMetering();
+      for (const { watch } of this.#watches.values()) watch?.cancel();
+      this.#watches.clear();
+    }
+  }
+
+  /** Counts a full queue against the caller's share, unless the client empties it soon. */
+  #meterIfUnread(): void {
+    if (this.#queuedBytes < QUEUE_BYTES_MAX || this.#meterTimer !== null) return;
+    const { context, credentials, service } = this.#call;
+    this.#meterTimer = service.clock.setTimeout(() => {
+      this.#meterTimer = null;
+      this.#setQueued ??= service.meterBuffer(credentials, (error) => {
+        context.abort(toEtcdError(error));
+        context.onProgress?.((reset) => reset());
+      });
+      this.#setQueued(BUFFER_COPIES * this.#queuedBytes);
+    }, UNREAD_MS);
+  }
+
+  #stopMetering(): void {
+    if (this.#meterTimer !== null) this.#call.service.clock.clearTimeout(this.#meterTimer);
+    this.#meterTimer = null;
+    this.#setQueued?.(0);
+  }
+
+  /** Called when the queue is empty. Resumes the paused watches and waits for a response. */
+  #waitForResponse(): Promise<void> {
+    this.#queuedBytes = 0;
+    this.#stopMetering();
+    this.#emptied?.resolve();
+    for (const watched of this.#paused) {
+      watched.backlogEnd = this.#headers.revision;
+      if (watched.needsRestart) this.#start(watched);
+      else watched.watch?.resume();
+    }
+    this.#paused.clear();
+    return new Promise((resolve) => {
+      this.#wake = resolve;
+    });
+  }
+
+  /** Queues a response. `at` is the revision for its header. */
+  #send(response: WatchResponse, at?: Revision): void {
+    // A lagging watch sends earlier revisions than the others.
+    if (at !== undefined && at > this.#sentRevision) this.#sentRevision = at;
+    this.#batch = null;
+    this.#queue.push({ header: this.#headers.at(at), ...response });
+    this.#wake();
+  }
+
+  #fail(error: unknown): void {
+    this.#failure ??= { error };
+    this.#wake();
+  }
+
+  async #receive(requests: AsyncIterable<Message<"WatchRequest">>): Promise<void> {
+    try {
+      for await (const { cancel_request, create_request, progress_request } of requests) {
+        if (create_request !== null) await this.#create(create_request);
+        else if (cancel_request !== null) this.#cancel(cancel_request.watch_id);
+        else if (progress_request !== null) this.#requestProgress();
+        if (this.#queue.length < UNREAD_RESPONSES_MAX) continue;
+        this.#emptied = deferred();
+        await this.#emptied.promise;
+      }
+      this.#isHalfClosed = true;
+      this.#wake();
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  async #create(request: Message<"WatchCreateRequest">): Promise<void> {
+    const refusal =
+      request.start_revision < 0
+        ? etcdError("compacted").message
+        : ((await this.#authorizationError(watchedSpan(request))) ??
+          this.#validationError(request));
+    if (this.#isClosed) return;
+    if (refusal !== null) {
+      this.#send({ watch_id: NO_ID, created: true, canceled: true, cancel_reason: refusal });
+      return;
+    }
+    const id = request.watch_id || this.#freeId();
+    const current = this.#headers.revision;
+    const { start_revision: start } = request;
+    // etcd's revision 1 is the empty store, so changes start at 2.
+    const from = start > 0 ? fromEtcdRevision(Math.max(2, start)) : revisionAfter(current);
+    const watched = new WatchedKeys(id, request, from);
+    this.#watches.set(id, watched);
+    // etcd sends the current revision here. After a disconnect, the npm client `etcd3` resumes
+    // after this revision, so it would lose the past changes that it has yet to receive.
+    this.#send({ watch_id: id, created: true }, revision(Math.min(current, from - 1)));
+    if (this.#awaitingProgress.size > 0) this.#awaitingProgress.add(watched);
+    this.#start(watched);
+  }
+
+  /** Returns why the request is invalid, or null if it is valid. */
+  #validationError(request: Message<"WatchCreateRequest">): string | null {
+    if (isEmptySpan(watchedSpan(request))) return "mvcc: watcher range is empty";
+    const isDuplicate = request.watch_id !== 0n && this.#isInUse(request.watch_id);
+    return isDuplicate ? "mvcc: duplicate watch ID provided on the WatchStream" : null;
+  }
+
+  #isInUse(id: bigint): boolean {
+    return this.#watches.has(id) || this.#compactedIds.has(id);
+  }
+
+  /**
+   * Returns why the caller may not read the keys, or null. This runs first because Go's client
+   * reports a denial only before the watch is created. An inconclusive check is not a denial and
+   * returns null, because this node's permissions may be stale.
+   */
+  async #authorizationError(span: KeySpan): Promise<string | null> {
+    const { credentials, service } = this.#call;
+    const request = { spans: [span], from: null, wantsPrevious: false, sink: () => false };
+    try {
+      await service.authorize(credentials, { kind: "watch", ...request }, this.#startOptions);
+      return null;
+    } catch (error) {
+      const failure = service.toClientError(error);
+      return isDenial(failure) ? toCancelReason(failure) : null;
+    }
+  }
+
+  get #startOptions(): { readonly timeoutMs: number } {
+    return { timeoutMs: this.#call.service.node.status.readTimeoutMs(START_TIMEOUT_MS) };
+  }
+
+  #freeId(): bigint {
+    do this.#lastId++;
+    while (this.#isInUse(this.#lastId));
+    return this.#lastId;
+  }
+
+  /** Starts a watch, or restarts one that the node has closed. */
+  async #start(watched: WatchedKeys): Promise<void> {
+    watched.restart();
+    watched.backlogEnd = this.#headers.revision;
+    const { next: from, request, span } = watched;
+    const watchRequest = { spans: [span], from, wantsPrevious: request.prev_kv };
+    const isActive = () => this.#watches.get(watched.id) === watched;
+    const sink = (message: WatchMessage) => isActive() && this.#onMessage(watched, message);
+    try {
+      const watch = await this.#call.send(
+        { kind: "watch", ...watchRequest, allowsFuture: true, sink },
+        this.#startOptions,
+      );
+      watched.watch = watch;
+      if (!isActive()) watch.cancel();
+      else if (this.#awaitingProgress.has(watched)) watch.requestProgress();
+    } catch (error) {
+      if (!isActive()) return;
+      if (error instanceof RequestError && error.code !== "internal")
+        this.#onWatchError(watched, error);
+      else this.#fail(error);
+    }
+  }
+
+  #onWatchError(watched: WatchedKeys, error: RequestError): void {
+    const { clock, node } = this.#call.service;
+    if (error.code === "compacted") {
+      this.#endCompacted(watched, error.facts.compactedRevision);
+    } else if (error.code === "timeout" && !node.status.isCaughtUp) {
+      this.#fail(etcdError("lagging"));
+    } else if (error.code === "no_leader" || error.code === "timeout") {
+      // A leader is needed only for a revision that this node has not reached.
+      clock.setTimeout(() => this.#watches.has(watched.id) && this.#start(watched), RETRY_MS);
+    } else if (error.code === "shutting_down") {
+      this.#fail(etcdError("stopped"));
+    } else {
+      this.#remove(watched);
+      this.#send({ watch_id: watched.id, canceled: true, cancel_reason: toCancelReason(error) });
+    }
+  }
+
+  /** Handles a message of a watch. Returns false to pause the watch. */
+  #onMessage(watched: WatchedKeys, message: WatchMessage): boolean {
+    switch (message.kind) {
+      case "changes":
+        this.#onChanges(watched, message);
+        break;
+      case "progress":
+        this.#onProgress(watched, message.revision);
+        break;
+      case "end":
+        this.#onEnd(watched, message);
+        return false;
+    }
+    if (this.#queue.length < QUEUE_MAX && this.#queuedBytes < QUEUE_BYTES_MAX) return true;
+    this.#paused.add(watched);
+    return false;
+  }
+
+  /** A watch that catches up gets whole revisions in batches, which the queue's size limits. */
+  #onChanges(watched: WatchedKeys, message: ChangesMessage): void {
+    const isWhole = !watched.isWithinFragments && !message.more;
+    const response = watched.toResponse(message);
+    if (response === null) return;
+    const bytes = responseBytes(response);
+    this.#queuedBytes += bytes;
+    this.#meterIfUnread();
+    if (!isWhole || message.revision > watched.backlogEnd || bytes > QUEUE_BYTES_MAX) {
+      this.#send(response, message.revision);
+      return;
+    }
+    const batch: Batch = this.#batch?.watched === watched ? this.#batch : { watched, events: [] };
+    // Replace the queued response, because the header must have the last event's revision.
+    if (batch === this.#batch) this.#queue.pop();
+    batch.events.push(...(response.events ?? []));
+    this.#send({ ...response, events: batch.events }, message.revision);
+    this.#batch = batch;
+  }
+
+  #onEnd(watched: WatchedKeys, message: Extract<WatchMessage, { kind: "end" }>): void {
+    if (message.reason === "compacted") this.#endCompacted(watched, message.compactedRevision);
+    else if (message.reason === "shutting_down") this.#fail(etcdError("stopped"));
+    else if (message.reason === "lagging") this.#fail(etcdError("lagging"));
+    else if (message.reason === "forbidden") this.#onWatchError(watched, forbidden());
+    else if (message.reason === "overloaded") this.#onWatchError(watched, message.error);
+    else {
+      // The node closed the watch as too slow. It restarts when the client reads again.
+      watched.needsRestart = true;
+      this.#paused.add(watched);
+    }
+  }
+
+  #endCompacted(watched: WatchedKeys, oldest = revision(0)): void {
+    this.#remove(watched);
+    this.#compactedIds.add(watched.id);
+    for (const id of this.#compactedIds) {
+      if (this.#compactedIds.size <= COMPACTED_IDS_MAX) break;
+      this.#compactedIds.delete(id);
+    }
+    const header = this.#headers.withoutRevision();
+    this.#send({
+      header,
+      watch_id: watched.id,
+      canceled: true,
+      compact_revision: toEtcdRevision(oldest),
+    });
+  }
+
+  #cancel(id: bigint): void {
+    const watched = this.#watches.get(id);
+    if (watched !== undefined) this.#remove(watched);
+    else if (!this.#compactedIds.delete(id)) return;
+    this.#send({ watch_id: id, canceled: true });
+  }
+
+  #remove(watched: WatchedKeys): void {
+    this.#watches.delete(watched.id);
+    this.#paused.delete(watched);
+    watched.watch?.cancel();
+    if (this.#awaitingProgress.delete(watched)) this.#sendProgress();
+  }
+
+  /** Requests progress from all watches, because any of them may lag behind the others. */
+  #requestProgress(): void {
+    for (const watched of this.#watches.values()) {
+      this.#awaitingProgress.add(watched);
+      watched.watch?.requestProgress();
+    }
+  }
+
+  #onProgress(watched: WatchedKeys, at: Revision): void {
+    watched.next = revisionAfter(at);
+    if (this.#awaitingProgress.delete(watched)) this.#sendProgress();
+    else if (watched.request.progress_notify && watched.hasCaughtUp) {
+      this.#send({ watch_id: watched.id }, at);
+    }
+    watched.hasCaughtUp = true;
+  }
+
+  #sendProgress(): void {
+    if (this.#awaitingProgress.size > 0 || this.#watches.size === 0) return;
+    let next = Number.POSITIVE_INFINITY;
+    for (const watched of this.#watches.values()) next = Math.min(next, watched.next);
+    const at = revision(next - 1);
+    // Skip the response if a later revision was sent in the meantime. The client will retry.
+    if (at >= this.#sentRevision) this.#send({ watch_id: NO_ID }, at);
+  }
+}

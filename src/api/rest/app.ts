@@ -1,0 +1,210 @@
+/** The REST API. It translates HTTP requests into calls of the service, and the results back. */
+
+import { Elysia } from "elysia";
+import type { NodeMonitor } from "../../actors/observe/node-monitor";
+import { type RequestError, shuttingDown } from "../../model/errors";
+import type { Address } from "../../model/types";
+import type { Credentials, Service } from "../service/service";
+import { accessRoutes } from "./accounts/routes";
+import { batchRoutes } from "./batch/routes";
+import { clusterRoutes } from "./cluster/routes";
+import { storageRoutes } from "./cluster/storage-routes";
+import { leaseRoutes } from "./coordination/lease-routes";
+import { lockRoutes } from "./coordination/lock-routes";
+import type { StaticFiles } from "./dashboard/assets";
+import { dashboardRoutes } from "./dashboard/routes";
+import {
+  type CertificateName,
+  isPublicRequest,
+  type RemoteAddress,
+  RequestCredentials,
+} from "./http/credentials";
+import { FallbackHandler } from "./http/fallback";
+import { handleCounted, isUncountedBody } from "./http/large-bodies";
+import { type AllowedOrigins, allowOrigin, OriginPolicy, urlPath } from "./http/origins";
+import { schemaError, unwrapRequestError } from "./http/problem";
+import { Replies } from "./http/replies";
+import {
+  assertCluster,
+  assertUnambiguousQuery,
+  assertUtf8Url,
+  requestState,
+  withFullUrl,
+} from "./http/requests";
+import { basicRoutes } from "./keys/basic-routes";
+import { KeyController } from "./keys/controller";
+import { historyRoutes } from "./keys/history-routes";
+import { kvRoutes } from "./keys/routes";
+import { sessionRoutes } from "./keys/session-routes";
+import { txnRoutes } from "./keys/txn-routes";
+import { healthRoutes } from "./monitoring/health-routes";
+import { HttpMetrics } from "./monitoring/http-metrics";
+import { inspectionRoutes } from "./monitoring/inspection-routes";
+import { recordRoutes } from "./monitoring/record-routes";
+import { usageRoutes } from "./monitoring/usage-routes";
+import { openApiRoutes } from "./openapi";
+import { watchRoutes } from "./watches/routes";
+import { WatchStreams } from "./watches/streams";
+import { subscriptionRoutes } from "./watches/subscriptions";
+
+export interface ApiOptions {
+  /** The `host:port` addresses of this node's API, in addition to those that members announce. */
+  readonly apiAddresses: readonly Address[];
+  /** Absent if the server does not request client certificates. */
+  readonly certificateName?: CertificateName;
+  /** Without it, all callers that have no account count as one. */
+  readonly remoteAddress?: RemoteAddress;
+  /** Additional hosts and origins that the operator allows. The default is none. */
+  readonly allowed?: AllowedOrigins;
+  /** Called with every expected error that is sent to a client. */
+  readonly onRefused?: (error: RequestError, request: Request) => void;
+  readonly monitor: NodeMonitor;
+  /** Without these files, the dashboard and the scripts of `/openapi` respond with 404. */
+  readonly staticFiles?: StaticFiles;
+}
+
+interface RequestContext {
+  readonly method: string;
+  readonly startedAtMs: number;
+  readonly origin: string | null;
+  readonly route?: string;
+}
+
+/**
+ * Creates the REST API.
+ *
+ * Hooks are synchronous, because an asynchronous hook delays every request. Destructure the context
+ * in the parameter list of hooks and handlers: Elysia reads their source to decide which fields to
+ * compute, and computes all of them if the whole context is passed on.
+ */
+export function createApi(service: Service, options: ApiOptions) {
+  const { clock, node } = service;
+  const replies = new Replies(node);
+  const unrouted = new FallbackHandler(replies);
+  const { monitor } = options;
+  const metrics = new HttpMetrics(monitor.certificates);
+  service.addMetrics(() => metrics.metrics());
+  const keys = new KeyController(service, replies);
+  const streams = new WatchStreams(service);
+  const addresses = () => [...options.apiAddresses, ...node.status.announcedApiAddresses()];
+  const origins = new OriginPolicy(addresses, options.allowed);
+
+  /** Maps a rewritten request to the original, which Bun needs to look up the connection. */
+  const originals = new WeakMap<Request, Request>();
+  const keepOpen = (request: Request) =>
+    elysia.server?.timeout(originals.get(request) ?? request, 0);
+  const certificateName = (request: Request) =>
+    options.certificateName?.(originals.get(request) ?? request) ?? null;
+  const remoteAddress = (request: Request) =>
+    options.remoteAddress?.(originals.get(request) ?? request) ?? null;
+  const handleCopy = (request: Request, copy: Request): Promise<Response> => {
+    originals.set(copy, originals.get(request) ?? request);
+    return elysia.handle(copy);
+  };
+
+  const finish = (context: RequestContext, response: Response): Response => {
+    const { method, origin, route = "none", startedAtMs } = context;
+    const seconds = (clock.nowMs() - startedAtMs) / 1_000;
+    metrics.observe(method, route, response.status, seconds);
+    return origin === null ? response : allowOrigin(response, origin);
+  };
+
+  const toRefusal = (error: unknown, request: Request): RequestError => {
+    const refusal = service.toClientError(error);
+    if (refusal.code !== "internal") options.onRefused?.(refusal, request);
+    return refusal;
+  };
+  const refuse = (context: RequestContext, request: Request, error: unknown): Response =>
+    finish(context, replies.problem(toRefusal(error, request), request));
+
+  /** Handles the request again after authentication. This is safe because its body is unread. */
+  const resume = (context: RequestContext, request: Request, authenticated: Promise<unknown>) =>
+    authenticated.then(
+      (): Promise<Response> => elysia.handle(request),
+      (error) => refuse(context, request, error),
+    );
+
+  const receive = (context: RequestContext, request: Request, credentials: Credentials) =>
+    handleCounted(service, { credentials, request }, (copy) => handleCopy(request, copy)).catch(
+      (error) => refuse(context, request, error),
+    );
+
+  const elysia = new Elysia({ normalize: false, strictPath: true });
+  const app = elysia
+    .decorate(requestState)
+    .onRequest(
+      unparsed((context) => {
+        const { request } = context;
+        context.startedAtMs = clock.nowMs();
+        context.origin = origins.admit(request);
+        if (node.status.stopping && urlPath(request.url) !== "/livez") throw shuttingDown();
+        assertCluster(request.headers, node);
+        // Bun's server replaces invalid UTF-8 in a URL, so check only its requests.
+        if (elysia.server !== null) assertUtf8Url(request.url);
+        assertUnambiguousQuery(request.url);
+        const sent = new RequestCredentials(request, certificateName, remoteAddress);
+        const wasAccessConfigured = node.access.index > 0;
+        const needsAuthentication = wasAccessConfigured && !isPublicRequest(request);
+        const credentials = needsAuthentication ? service.authenticate(sent) : sent;
+        if (credentials instanceof Promise) {
+          const { origin, startedAtMs } = context;
+          return resume({ method: request.method, origin, startedAtMs }, request, credentials);
+        }
+        if (isUncountedBody(request) && !isPublicRequest(request)) {
+          const { origin, startedAtMs } = context;
+          return receive({ method: request.method, origin, startedAtMs }, request, credentials);
+        }
+        context.credentials = credentials;
+        return undefined;
+      }),
+    )
+    .onAfterHandle(({ request, route, startedAtMs, origin, responseValue }) => {
+      if (responseValue instanceof Response) {
+        finish({ method: request.method, route, startedAtMs, origin }, responseValue);
+      }
+    })
+    .onError(async ({ code, error, request, route, set, startedAtMs, origin }) => {
+      // Otherwise Elysia replaces the 200 of a rewritten request with 500.
+      set.status = 200;
+      const failed = { method: request.method, route, startedAtMs, origin };
+      if (code === "NOT_FOUND") {
+        const rewritten = withFullUrl(request) ?? unrouted.withKeyEscaped(request);
+        if (rewritten === null) return finish(failed, unrouted.respond(request));
+        return handleCopy(request, rewritten);
+      }
+      const expected =
+        unwrapRequestError(error) ?? (code === "VALIDATION" ? schemaError(error) : null);
+      return refuse(failed, request, expected ?? error);
+    })
+    .use(basicRoutes(service, keys, replies))
+    .use(kvRoutes(keys))
+    .use(txnRoutes(keys))
+    .use(sessionRoutes(service, replies))
+    .use(batchRoutes(service, replies, toRefusal))
+    .use(historyRoutes(keys))
+    .use(leaseRoutes(service, replies))
+    .use(lockRoutes({ service, keepOpen, replies, streams }))
+    .use(watchRoutes(service, streams, replies))
+    .use(subscriptionRoutes(service, replies))
+    .use(clusterRoutes(service, replies))
+    .use(accessRoutes(service, replies))
+    .use(storageRoutes(service, replies))
+    .use(inspectionRoutes(monitor, service, replies))
+    .use(recordRoutes(monitor, service, replies))
+    .use(usageRoutes(service, replies))
+    .use(dashboardRoutes(addresses, replies, options.staticFiles))
+    .use(healthRoutes(service, replies));
+  const api = app.use(openApiRoutes(app, replies, options.staticFiles));
+  unrouted.setRoutes(api.routes);
+  return api;
+}
+
+/**
+ * Elysia parses the source text of a hook, and throws on this one if an application's bundler has
+ * minified it. The replacement describes a synchronous hook that can return a response, and needs
+ * nothing that Elysia computes on demand.
+ */
+const unparsed = <Hook extends object>(hook: Hook): Hook =>
+  Object.assign(hook, { toString: () => "() => { return response; }" });
+
+export type Api = ReturnType<typeof createApi>;

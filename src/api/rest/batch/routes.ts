@@ -1,0 +1,141 @@
+/** The route for batches of independent operations. Request and response have a line for each. */
+
+import { Elysia } from "elysia";
+import { invalidRequest, type RequestError, refused, timedOut } from "../../../model/errors";
+import {
+  BATCH_BYTES_MAX,
+  BATCH_OPERATIONS_MAX,
+  BATCH_SMALL_RESULTS_BYTES_MAX,
+} from "../../../model/limits";
+import { httpBodyBytesMax } from "../../../model/request-limits";
+import type { Service } from "../../service/service";
+import { readJsonText } from "../http/bodies";
+import type { Replies } from "../http/replies";
+import { requestState, type WriteRequest, writeOptions } from "../http/requests";
+import { TimeoutQuery } from "../request-schemas";
+import { runOperation } from "./operations";
+import { OutcomeWriter } from "./outcome-writer";
+import { BatchPace } from "./pace";
+import { BatchOperation, BatchOutcome } from "./schemas";
+
+const JSON_LINES = "application/x-ndjson";
+const WHOLE = { type: JSON_LINES } as const;
+/** The header stops nginx from holding back the first outcomes. */
+const STREAMED = { type: JSON_LINES, headers: { "X-Accel-Buffering": "no" } } as const;
+
+/** Returns the error for the client, and reports it to the node's log. */
+type Refuse = (error: unknown, request: Request) => RequestError;
+
+export function batchRoutes(service: Service, replies: Replies, refuse: Refuse) {
+  const { clock } = service;
+  // An operation whose key does not fit into a URL has no other route, so one may be this large.
+  const bodyBytesMax = httpBodyBytesMax(service.limits);
+  const pace = new BatchPace(clock);
+  const runBatch = async (write: WriteRequest): Promise<Response> => {
+    const { credentials, request } = write;
+    assertNoWriteHeaders(request.headers);
+    const options = writeOptions(write);
+    assertBodySize(options.bodyBytes ?? 0, bodyBytesMax);
+    const dueMs = clock.nowMs() + options.timeoutMs;
+    const release = await service.admitBody(credentials, options, "accessesKeys");
+    let lines: readonly string[];
+    let timeoutMs: number;
+    try {
+      const { bytes, text } = await readJsonText(request, clock, release);
+      lines = splitOperations(text);
+      const isOneOperation = lines.length === 1 && /\}\r?\n?$/.test(text.slice(-3));
+      assertBodySize(bytes, isOneOperation ? bodyBytesMax : BATCH_BYTES_MAX);
+      if (!pace.tryStart(lines.length)) await pace.nextTurn();
+      timeoutMs = dueMs - clock.nowMs();
+      if (timeoutMs <= 0) {
+        throw timedOut("the batch was not received within the timeout", "not_applied");
+      }
+    } catch (error) {
+      release?.();
+      throw error;
+    }
+    const batch = {
+      service,
+      credentials,
+      options: {
+        timeoutMs,
+        connection: request,
+        allowance: { bytes: BATCH_SMALL_RESULTS_BYTES_MAX },
+      },
+      refuse: (error: unknown) => refuse(error, request),
+    };
+    const outcomes = new OutcomeWriter(lines.length, clock);
+    const running = lines.map((line, position) =>
+      runOperation(batch, line).then((outcome) => outcomes.add(position, outcome)),
+    );
+    void Promise.all(running).finally(release);
+    const body = await outcomes.body();
+    return replies.body(body, typeof body === "string" ? WHOLE : STREAMED);
+  };
+  return new Elysia({ normalize: false })
+    .decorate(requestState)
+    .post(
+      "/v1/batch",
+      ({ credentials, request, query }) => runBatch({ credentials, request, query }),
+      { parse: "none", query: TimeoutQuery, detail: batchDetail },
+    );
+}
+
+const WRITE_HEADERS = ["Idempotency-Key", "If-Match", "If-None-Match"];
+
+/** Ignoring these headers would make the writes unconditional, or unsafe to retry. */
+function assertNoWriteHeaders(headers: Headers): void {
+  const name = WRITE_HEADERS.find((header) => headers.has(header));
+  if (name === undefined) return;
+  const hint = "give each operation its own idempotency_key or if_revision";
+  throw invalidRequest(`a batch takes no ${name} header; ${hint}`);
+}
+
+function assertBodySize(actual: number, limit: number): void {
+  if (actual <= limit) return;
+  const detail = `the batch has ${actual} bytes; at most ${limit} are allowed`;
+  throw refused("too_large", detail, { actual, limit });
+}
+
+/** Matches each line that is not blank, from its first character that is not white space. */
+const LINE = /[^ \t\r\n][^\n]*/g;
+
+function splitOperations(text: string): readonly string[] {
+  const lines: string[] = [];
+  for (const [line] of text.matchAll(LINE)) {
+    if (lines.push(line) > BATCH_OPERATIONS_MAX) break;
+  }
+  if (lines.length > 0 && lines.length <= BATCH_OPERATIONS_MAX) return lines;
+  throw invalidRequest(`a batch has 1 to ${BATCH_OPERATIONS_MAX} operations, one per line`);
+}
+
+/** Written by hand, because schemas on the route would declare both bodies as JSON. */
+const batchDetail = {
+  summary: "Run independent operations in one request",
+  description:
+    "Each line of the request is an operation, and each line of the response is the outcome of " +
+    "one. Operations run concurrently and are not atomic together. Outcomes are sent as they " +
+    "complete.",
+  tags: ["Keys"],
+  requestBody: {
+    required: true,
+    content: {
+      [JSON_LINES]: {
+        schema: BatchOperation as object,
+        example: '{"set":"a","value":1}\n{"get":"b"}\n',
+      },
+    },
+  },
+  responses: {
+    200: {
+      description: "One outcome per operation, in any order.",
+      content: { [JSON_LINES]: { schema: BatchOutcome as object } },
+    },
+    ...Object.fromEntries(
+      [400, 403, 413, 415, 429, 500, 503, 504].map((status) => [
+        status,
+        { description: "An error." },
+      ]),
+    ),
+  },
+};

@@ -1,0 +1,94 @@
+/** Request and response schemas of `POST /v1/batch`. Each describes one line of JSON. */
+import { Type } from "@sinclair/typebox";
+import { DURATION_PATTERN } from "../../../base/durations";
+import { ttlFields } from "../keys/ttl";
+import { TxnAnswer } from "../keys/txn-schemas";
+import { TIMEOUT_RULE } from "../request-schemas";
+import {
+  Count,
+  DeleteAnswer,
+  describedCount,
+  Encoding,
+  JsonValue,
+  Key,
+  KeyValueAnswer,
+  Lease,
+  noExtraProperties,
+  OneOf,
+  Problem,
+  responseObject,
+  SetAnswer,
+} from "../schemas";
+
+const optionalRevision = (minimum: number, description: string) =>
+  Type.Optional(Type.Integer({ minimum, maximum: Number.MAX_SAFE_INTEGER, description }));
+
+const timeout = Type.Optional(
+  Type.String({
+    pattern: DURATION_PATTERN,
+    error: TIMEOUT_RULE,
+    description: "Replaces the `timeout` of the batch for this operation.",
+  }),
+);
+const writeFields = {
+  idempotency_key: Type.Optional(
+    Type.String({ description: "Makes a retry safe, like the `Idempotency-Key` header." }),
+  ),
+  after: Type.Optional(
+    Type.String({ description: "The `idempotency_key` of a write that must precede this one." }),
+  ),
+  timeout,
+};
+const keyWriteFields = {
+  if_revision: optionalRevision(0, "The `mod_revision` that the key must have; 0 for absent."),
+  ...writeFields,
+};
+
+/** The schema of each operation, by the field that identifies it. */
+export const BATCH_OPERATIONS = {
+  get: Type.Object(
+    {
+      get: Key,
+      consistency: Type.Optional(OneOf(["linearizable", "stale"])),
+      revision: optionalRevision(1, "The revision to read at. Default: the current revision."),
+      timeout,
+    },
+    noExtraProperties,
+  ),
+  set: Type.Object(
+    {
+      set: Key,
+      value: JsonValue,
+      encoding: Encoding,
+      lease: Type.Optional(Lease),
+      ...ttlFields,
+      ...keyWriteFields,
+    },
+    noExtraProperties,
+  ),
+  delete: Type.Object({ delete: Key, ...keyWriteFields }, noExtraProperties),
+  txn: Type.Object(
+    { txn: Type.Unknown({ description: "The body of `POST /v1/txn`." }), ...writeFields },
+    noExtraProperties,
+  ),
+};
+
+export const BatchOperation = Type.Union(Object.values(BATCH_OPERATIONS));
+
+export const BatchOutcome = responseObject(
+  {
+    position: describedCount("The position of the operation in the request, from 0."),
+    status: describedCount("The HTTP status that the operation's own route would return."),
+    revision: Type.Optional({ ...Count, description: "The revision at which a `get` read." }),
+    staleness_ms: Type.Optional(
+      Type.Union([Type.Number(), Type.Literal("unknown")], {
+        description: "The maximum age of a stale read.",
+      }),
+    ),
+    retry_after_ms: Type.Optional(describedCount("How long to wait before a retry.")),
+    body: Type.Union([KeyValueAnswer, SetAnswer, DeleteAnswer, TxnAnswer, Problem], {
+      description: "The body that the operation's own route would return.",
+    }),
+  },
+  "The outcome of one operation.",
+);

@@ -1,0 +1,52 @@
+/**
+ * Counts the large bodies that no route reserves memory for: those without a declared length, and
+ * those of routes that do not write keys. They are received first, and then handled.
+ */
+import { refused } from "../../../model/errors";
+import { SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../../../model/limits";
+import { httpBodyBytesMax } from "../../../model/request-limits";
+import type { BodyUse, Credentials, Service } from "../../service/service";
+import { urlPath } from "./origins";
+
+/** The routes that access keys reserve memory for a body of known length themselves. */
+function useOf(url: string): BodyUse {
+  const path = urlPath(url);
+  if (path === "/set" || path.startsWith("/v1/kv/")) return "writesKeys";
+  return path === "/v1/txn" || path === "/v1/batch" ? "accessesKeys" : "other";
+}
+
+export function isUncountedBody({ headers, method, url }: Request): boolean {
+  if (method === "GET") return false;
+  const length = headers.get("content-length");
+  if (length === null) return headers.has("transfer-encoding");
+  return Number(length) > SMALL_BODY_BYTES_MAX && useOf(url) === "other";
+}
+
+/** Receives the body within the caller's share, and calls `handle` with a copy of the request. */
+export async function handleCounted(
+  service: Service,
+  { credentials, request }: { readonly credentials: Credentials; readonly request: Request },
+  handle: (received: Request) => Promise<Response>,
+): Promise<Response> {
+  const { method, signal, url } = request;
+  const options = { timeoutMs: TIMEOUT_MS_DEFAULT, connection: request };
+  const [bytesMax, use] = [httpBodyBytesMax(service.limits), useOf(url)];
+  const { bytes: body, release } = await service.receive(credentials, request, options, {
+    bytesMax,
+    use,
+  });
+  const headers = new Headers(request.headers);
+  headers.delete("content-length");
+  headers.delete("transfer-encoding");
+  // Other requests may wait for minutes, for example for a lock.
+  if (use === "other") release?.();
+  try {
+    if (body.length > bytesMax) {
+      throw refused("too_large", `the body has more than ${bytesMax} bytes`, { limit: bytesMax });
+    }
+    const fullUrl = url.startsWith("/") ? `http://localhost${url}` : url;
+    return await handle(new Request(fullUrl, { method, headers, body, signal }));
+  } finally {
+    release?.();
+  }
+}

@@ -1,0 +1,99 @@
+/** Builds all responses, so that they carry the same headers. */
+
+import { isProvisional } from "../../../model/cluster-id";
+import type { NodeSummary } from "../../../model/cluster-status";
+import type { RequestError } from "../../../model/errors";
+import type { Consistency, ReadContext } from "../../../model/request";
+import type { Revision } from "../../../model/types";
+import { challengeFor } from "../../service/auth/challenge";
+import type { PublicNodeState } from "../../service/service";
+import { toProblem } from "./problem";
+
+export interface ReplyMetadata {
+  /** The revision of the response. The default is the node's current revision. */
+  readonly revision?: Revision;
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+type Body = string | Uint8Array<ArrayBuffer> | Blob | ReadableStream<Uint8Array> | null;
+
+export interface ReplyInit extends ReplyMetadata {
+  readonly type: string;
+  readonly status?: number;
+}
+
+const JSON_PARTS: ReplyInit = { type: "application/json" };
+
+/**
+ * Builds a node's responses. Callers pass serialized JSON, because stored values are sent verbatim.
+ */
+export class Replies {
+  /** Headers shared by all responses. Copying them is faster than setting them each time. */
+  private readonly common = new Headers({
+    // A cached response would not be linearizable.
+    "Cache-Control": "no-store",
+  });
+  /** The cluster ID, term and leader that `common` currently contains. */
+  private inHeaders: NodeSummary | null = null;
+  private isClusterFinal = false;
+
+  constructor(private readonly node: PublicNodeState) {}
+
+  /** Appends a newline, so that the output of `curl` is readable in a terminal. */
+  json(text: string, facts: ReplyMetadata = JSON_PARTS): Response {
+    return this.write(`${text}\n`, JSON_PARTS, facts);
+  }
+
+  body(body: Body, parts: ReplyInit): Response {
+    return this.write(body, parts, parts);
+  }
+
+  /** Appends no newline, because clients of version 0.1 would not recognize the error. */
+  problem(error: RequestError, request: Request, facts?: ReplyMetadata): Response {
+    const challenge = challengeFor(request.headers);
+    const { body, headers, status } = toProblem(error, request.method, challenge);
+    const parts = { type: "application/problem+json", status };
+    return this.write(body, parts, { ...facts, headers: { ...headers, ...facts?.headers } });
+  }
+
+  private write(
+    body: Body,
+    { type, status }: ReplyInit,
+    { revision, headers }: ReplyMetadata,
+  ): Response {
+    const vitals = this.node.status.vitals();
+    const { inHeaders } = this;
+    const isSameLeader = vitals.term === inHeaders?.term && vitals.leaderId === inHeaders.leaderId;
+    if (!isSameLeader || vitals.clusterId !== inHeaders.clusterId || !this.isClusterFinal)
+      this.updateLeadershipHeaders(vitals);
+    if (this.node.status.leaving) this.common.set("Connection", "close");
+    this.common.set("Content-Type", type);
+    this.common.set("X-Balsa-Revision", `${revision ?? vitals.revision}`);
+    const response = new Response(body, { status: status ?? 200, headers: this.common });
+    if (headers === undefined) return response;
+    for (const name in headers) response.headers.set(name, headers[name] ?? "");
+    return response;
+  }
+
+  private updateLeadershipHeaders(vitals: NodeSummary): void {
+    const { clusterId, id, term, leaderId } = vitals;
+    this.inHeaders = vitals;
+    // Clients pin the first cluster ID that they see, so one that may change must not be sent.
+    this.isClusterFinal = !isProvisional(clusterId) && !this.node.status.isForming;
+    if (this.isClusterFinal) this.common.set("X-Balsa-Cluster", clusterId);
+    this.common.set("X-Balsa-Node", `${id}`);
+    this.common.delete("X-Balsa-Term");
+    this.common.delete("X-Balsa-Leader");
+    if (term > 0) this.common.set("X-Balsa-Term", `${term}`);
+    if (leaderId !== null) this.common.set("X-Balsa-Leader", `${leaderId}`);
+  }
+}
+
+/** Returns the response metadata. A stale read also reports its maximum age. */
+export function readMetadata(
+  { revision, stalenessMs }: Pick<ReadContext, "revision" | "stalenessMs">,
+  consistency: Consistency,
+): ReplyMetadata {
+  if (consistency === "linearizable") return { revision };
+  return { revision, headers: { "X-Balsa-Staleness-Ms": `${stalenessMs ?? "unknown"}` } };
+}

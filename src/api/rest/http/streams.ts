@@ -1,0 +1,112 @@
+/** Streaming response bodies: large responses in chunks, and server-sent events. */
+
+import type { Subscription, WatcherMessage } from "../../../actors/observe/watchers";
+import type { Clock } from "../../../actors/runtime/clock";
+import { utf8Bytes } from "../../../base/bytes";
+import { BodyWriter } from "../../../base/streams";
+import { nextTurn } from "../../../base/turns";
+import { CHUNK_LENGTH } from "../../../model/limits";
+import type { Abort, Release } from "../../../model/shares";
+import { endEventText, eventText, HEARTBEAT } from "./server-events";
+
+export { nextTurn };
+
+export interface ChunkSource {
+  readonly chunks: Iterator<Uint8Array>;
+  /** Called once, after the last chunk or when the client disconnects. */
+  readonly release: Release;
+}
+
+/** Streams chunks with backpressure, and produces each in its own turn of the event loop. */
+export function chunkStream(
+  { chunks, release }: ChunkSource,
+  clock: Clock,
+): ReadableStream<Uint8Array> {
+  const writer: BodyWriter = new BodyWriter({
+    bufferBytes: 1,
+    async pull() {
+      release.awaitClient?.(writer.abort);
+      await nextTurn(clock);
+      if (writer.isClosed) return;
+      const next = chunks.next();
+      if (next.done) writer.end();
+      else writer.write(next.value);
+    },
+    release,
+  });
+  return writer.body;
+}
+
+/** Concatenates the strings and encodes them in chunks of about `CHUNK_LENGTH`. */
+export function* encodeChunks(texts: Iterable<string>): Generator<Uint8Array> {
+  const encoder = new TextEncoder();
+  let chunk = "";
+  for (const text of texts) {
+    chunk += text;
+    if (chunk.length < CHUNK_LENGTH) continue;
+    yield encoder.encode(chunk);
+    chunk = "";
+  }
+  yield encoder.encode(`${chunk}\n`);
+}
+
+const REVOKED = endEventText({ code: "forbidden", says: "the account was removed or has expired" });
+
+/**
+ * Streams the events of a subscription while the client stays connected and authorized. Nothing is
+ * buffered for a slow client, because the subscription tracks its own position.
+ */
+export function eventStream(
+  subscribe: (onEvents: () => void) => Subscription,
+  whileAllowed: (onRevoked: () => void) => () => void,
+  reserve: (abort: Abort) => Release,
+): ReadableStream<Uint8Array> {
+  /** Returns whether anything was sent. */
+  const send = (): boolean => {
+    // A client that has stopped reading is still sent the `end` event, which frees its slot.
+    if (writer.isClosed || !(writer.isWritable || subscription.isLost)) return false;
+    const events = subscription.take();
+    if (events.length === 0) return false;
+    const bytes = utf8Bytes(events.map(formatEvent).join(""));
+    if (events.at(-1)?.kind === "end") writer.end(bytes);
+    else writer.write(bytes);
+    return true;
+  };
+  let stopChecking = () => {};
+  let isStarted = false;
+  const subscription = subscribe(() => isStarted && send());
+  let releaseSlot: Release;
+  try {
+    releaseSlot = reserve(({ code, message: says }) =>
+      writer.end(utf8Bytes(endEventText({ code, says }))),
+    );
+  } catch (error) {
+    subscription.cancel();
+    throw error;
+  }
+  const writer = new BodyWriter({
+    bufferBytes: 1,
+    pull: () => void send(),
+    release() {
+      subscription.cancel();
+      stopChecking();
+      releaseSlot();
+    },
+  });
+  isStarted = true;
+  stopChecking = whileAllowed(() => writer.end(utf8Bytes(REVOKED)));
+  // Headers are sent with the first byte of the body, so an idle stream starts with a heartbeat.
+  if (!send()) writer.write(utf8Bytes(HEARTBEAT));
+  return writer.body;
+}
+
+function formatEvent(message: WatcherMessage): string {
+  switch (message.kind) {
+    case "beat":
+      return HEARTBEAT;
+    case "end":
+      return endEventText({ code: message.code, says: message.says });
+    case "event":
+      return eventText(message.event, message.data, message.id);
+  }
+}

@@ -1,0 +1,285 @@
+/** Reads a transaction from JSON. */
+
+import type { Static, TSchema } from "@sinclair/typebox";
+import { type TypeCheck, TypeCompiler } from "@sinclair/typebox/compiler";
+import { utf8Bytes } from "../../../base/bytes";
+import { splitJson } from "../../../base/json/parts";
+import { invalidRequest, RequestError } from "../../../model/errors";
+import { LIST_ITEMS_MAX, TXN_DEPTH_MAX } from "../../../model/limits";
+import type { JsonTree, StrictJson } from "../../../model/strict-json";
+import {
+  type Compare,
+  type KeySpan,
+  type Operation,
+  type Relation,
+  spanOfPrefix,
+  type Txn,
+} from "../../../model/txn";
+import { type Key, type LeaseId, NO_LEASE, type Value } from "../../../model/types";
+import { prefixFromText } from "../../service/validation";
+import { schemaError } from "../http/problem";
+import { readLease } from "../http/requests";
+import { parseBase64, readKey } from "./json";
+import { intersect } from "./list-range";
+import { readPutTtl, readTtlMs } from "./ttl";
+import { ConditionBody, OPERATION_BODIES, TxnBody } from "./txn-schemas";
+
+/** A node of the JSON body: its parsed value, its source text, and its path for error messages. */
+interface BodyNode {
+  readonly parsed: JsonTree;
+  readonly text: string;
+  readonly path: string;
+}
+type FieldSources = ReadonlyMap<string, string>;
+
+const txnCheck = TypeCompiler.Compile(TxnBody);
+const conditionCheck = TypeCompiler.Compile(ConditionBody);
+const operationChecks = {
+  set: TypeCompiler.Compile(OPERATION_BODIES.set),
+  touch: TypeCompiler.Compile(OPERATION_BODIES.touch),
+  increment: TypeCompiler.Compile(OPERATION_BODIES.increment),
+  delete: TypeCompiler.Compile(OPERATION_BODIES.delete),
+  delete_prefix: TypeCompiler.Compile(OPERATION_BODIES.delete_prefix),
+  get: TypeCompiler.Compile(OPERATION_BODIES.get),
+  list: TypeCompiler.Compile(OPERATION_BODIES.list),
+  move: TypeCompiler.Compile(OPERATION_BODIES.move),
+} satisfies Record<keyof typeof OPERATION_BODIES, unknown>;
+
+/** Throws `invalid_request` with the path of the invalid field. */
+export const readTxn = ({ parsed, text }: StrictJson, operationsMax: number): Txn =>
+  new TxnReader(operationsMax).read({ parsed, text, path: "body" }, 1);
+
+class TxnReader {
+  /** Counted while reading, so that a body full of small operations is refused early. */
+  #operations = 0;
+
+  constructor(private readonly operationsMax: number) {}
+
+  read(part: BodyNode, depth: number): Txn {
+    const body = validate(txnCheck, part);
+    if (depth > TXN_DEPTH_MAX) {
+      throw invalidRequest(`transactions are nested more than ${TXN_DEPTH_MAX} deep`);
+    }
+    const texts = fieldSources(part);
+    const items = (name: "if" | "then" | "else"): readonly BodyNode[] => {
+      const parts = splitJson(texts.get(name) ?? "[]");
+      const path = part.path === "body" ? name : `${part.path} ${name}`;
+      if (parts.length > this.operationsMax) {
+        const detail = `has ${parts.length} items; at most ${this.operationsMax} are allowed`;
+        throw invalidRequest(`${part.path} ${name}: ${detail} by --max-txn-ops`);
+      }
+      return (body[name] ?? []).map((item, at) => ({
+        parsed: item as JsonTree,
+        text: parts[at] ?? "",
+        path: `${path} ${at}`,
+      }));
+    };
+    return {
+      compares: items("if").flatMap(readCondition),
+      success: items("then").map((item) => this.#operation(item, depth)),
+      failure: items("else").map((item) => this.#operation(item, depth)),
+    };
+  }
+
+  #operation(part: BodyNode, depth: number): Operation {
+    if (++this.#operations > 2 * this.operationsMax) {
+      throw invalidRequest(`a branch may have at most ${this.operationsMax} operations`);
+    }
+    const names = typeof part.parsed === "object" ? Object.keys(part.parsed ?? {}) : [];
+    if (names.includes("set")) return readSet(part);
+    if (names.includes("touch")) return readTouch(part);
+    if (names.includes("increment")) return readIncrement(part);
+    if (names.includes("move")) return readMove(part);
+    if (names.includes("delete")) {
+      const { delete: key, key_encoding } = validate(operationChecks.delete, part);
+      return { op: "delete", ...keySpan(part, key, key_encoding), wantsPrevious: false };
+    }
+    if (names.includes("delete_prefix")) {
+      const { delete_prefix: prefix, key_encoding } = validate(operationChecks.delete_prefix, part);
+      return { op: "delete", ...prefixSpan(part, prefix, key_encoding), wantsPrevious: false };
+    }
+    if (names.includes("get")) {
+      const { get: key, key_encoding } = validate(operationChecks.get, part);
+      return { op: "range", ...keySpan(part, key, key_encoding), options: rangeOptions(0, false) };
+    }
+    if (names.includes("list")) {
+      const body = validate(operationChecks.list, part);
+      const { key_encoding, keys_only = false, limit = LIST_ITEMS_MAX, list: prefix } = body;
+      const options = rangeOptions(limit, keys_only);
+      return { op: "range", ...prefixSpan(part, prefix, key_encoding), options };
+    }
+    if (names.some((name) => name === "if" || name === "then" || name === "else")) {
+      return { op: "txn", ...this.read(part, depth + 1) };
+    }
+    const known = Object.keys(OPERATION_BODIES).join(", ");
+    throw invalidRequest(`${part.path}: an operation has one of ${known}, or if, then and else`);
+  }
+}
+
+const rangeOptions = (limit: number, keysOnly: boolean) =>
+  ({ limit, revision: 0, keysOnly, countOnly: false }) as const;
+
+function readSet(part: BodyNode): Operation {
+  const body = validate(operationChecks.set, part);
+  const { encoding, key_encoding, lease, set } = body;
+  const { key } = keySpan(part, set, key_encoding);
+  const value = readValue(part, fieldSources(part).get("value") ?? "", encoding);
+  const ttl = withPath(part, () => readPutTtl(body));
+  return { op: "put", key, value, lease: parseLease(part, lease), ttl, wantsPrevious: false };
+}
+
+function readTouch(part: BodyNode): Operation {
+  const { key_encoding, touch, ttl } = validate(operationChecks.touch, part);
+  const { key } = keySpan(part, touch, key_encoding);
+  return { op: "touch", key, ttlMs: withPath(part, () => readTtlMs(ttl)) };
+}
+
+function readIncrement(part: BodyNode): Operation {
+  const { by = 1, increment, key_encoding, ttl } = validate(operationChecks.increment, part);
+  const { key } = keySpan(part, increment, key_encoding);
+  const ttlMs = ttl === undefined ? null : withPath(part, () => readTtlMs(ttl));
+  return { op: "increment", key, by, ttlMs };
+}
+
+function readMove(part: BodyNode): Operation {
+  const body = validate(operationChecks.move, part);
+  const { end = "", limit, lookup, move, start = "", strip = 0, to } = body;
+  const read = (text: string): Key => prefixSpan(part, text, body.key_encoding).key;
+  const prefix = read(move);
+  const texts = fieldSources(part);
+  const where = { ...part, parsed: body.where as JsonTree, text: texts.get("where") ?? "" };
+  return {
+    op: "move",
+    ...intersect(prefix, [read(start)], [read(end)]),
+    prefixLength: prefix.length,
+    strip,
+    to: read(to),
+    lookup: lookup === undefined ? null : read(lookup),
+    limit,
+    where: body.where === undefined ? null : readOperand(where),
+    value: readOptionalValue(part),
+  };
+}
+
+/** Maps a condition's field to its relation. All other fields compare for equality. */
+const RELATION_OF = { gt: "greater", lt: "less", ne: "notEqual" } as const;
+const TARGET_OF = {
+  version: "version",
+  create_revision: "create",
+  mod_revision: "mod",
+  count: "count",
+} as const;
+
+function readCondition(part: BodyNode): readonly Compare[] {
+  const body = validate(conditionCheck, part);
+  const { exists, key, key_encoding, prefix } = body;
+  if ((key === undefined) === (prefix === undefined)) {
+    throw invalidRequest(`${part.path}: a condition has either key or prefix`);
+  }
+  const span =
+    key === undefined
+      ? prefixSpan(part, prefix ?? "", key_encoding)
+      : keySpan(part, key, key_encoding);
+  if (exists && key === undefined) {
+    throw invalidRequest(`${part.path}: with a prefix, exists can only be false`);
+  }
+  const compares = [...comparisons(part, "equal", span)];
+  if (exists !== undefined) {
+    const relation = exists ? "greater" : "equal";
+    compares.push({ ...span, target: "version", relation, operand: 0 });
+  }
+  const texts = fieldSources(part);
+  for (const name of ["gt", "lt", "ne"] as const) {
+    const parsed = body[name];
+    if (parsed === undefined) continue;
+    const inner = { parsed: parsed as JsonTree, text: texts.get(name) ?? "", path: part.path };
+    compares.push(...comparisons(inner, RELATION_OF[name], span));
+  }
+  if (compares.length > 0) return compares;
+  const known = ["exists", "value", ...Object.keys(TARGET_OF), "lease"].join(", ");
+  throw invalidRequest(`${part.path}: a condition compares one of ${known}`);
+}
+
+function* comparisons(part: BodyNode, relation: Relation, span: KeySpan): Generator<Compare> {
+  const members = new Map(Object.entries(part.parsed ?? {}));
+  const value = readOperand(part);
+  if (value !== null) yield { ...span, target: "value", relation, operand: value };
+  for (const [name, target] of Object.entries(TARGET_OF)) {
+    const operand: unknown = members.get(name);
+    if (typeof operand === "number") yield { ...span, target, relation, operand };
+  }
+  const lease = members.get("lease");
+  if (typeof lease === "string") {
+    yield { ...span, target: "lease", relation, operand: parseLease(part, lease) };
+  }
+}
+
+const parseLease = (part: BodyNode, lease = "0"): LeaseId =>
+  lease === "0" ? NO_LEASE : withPath(part, () => readLease(lease));
+
+/** Parses a value from its JSON source. A string is text, or bytes if `encoding` is base64. */
+function readValue({ path }: BodyNode, text: string, encoding: unknown): Value {
+  if (!text.startsWith('"')) {
+    if (encoding === undefined) return { kind: "json", json: text };
+    throw invalidRequest(`${path} value is not base64: it must be a string`);
+  }
+  const string: string = JSON.parse(text);
+  if (encoding === undefined) return { kind: "text", text: string };
+  return { kind: "bytes", bytes: parseBase64(string, `${path} value`) };
+}
+
+/** Reads the fields `value` and `encoding` of an object. Returns null if it has neither. */
+function readOptionalValue(part: BodyNode): Value | null {
+  const { encoding }: { readonly encoding?: unknown } = Object(part.parsed);
+  const text = fieldSources(part).get("value");
+  if (text !== undefined) return readValue(part, text, encoding);
+  if (encoding === undefined) return null;
+  throw invalidRequest(`${part.path}: encoding requires a value`);
+}
+
+/** Like `readOptionalValue`, but returns the bytes that a raw read of the value would return. */
+function readOperand(part: BodyNode): Uint8Array | null {
+  const value = readOptionalValue(part);
+  if (value === null) return null;
+  if (value.kind === "bytes") return value.bytes;
+  return utf8Bytes(value.kind === "text" ? value.text : value.json);
+}
+
+type Encoding = "base64" | undefined;
+
+const keySpan = (part: BodyNode, text: string, encoding: Encoding): KeySpan => ({
+  key: withPath(part, () => readKey(text, encoding)),
+  end: null,
+});
+
+function prefixSpan(part: BodyNode, text: string, encoding: Encoding): KeySpan {
+  const key = withPath(part, () =>
+    encoding === undefined ? prefixFromText(text) : readKey(text, encoding),
+  );
+  return spanOfPrefix(key);
+}
+
+/** Runs `read`, and prefixes any error with the path of the field. */
+function withPath<Read>({ path }: BodyNode, read: () => Read): Read {
+  try {
+    return read();
+  } catch (error) {
+    throw error instanceof RequestError ? invalidRequest(`${path}: ${error.message}`) : error;
+  }
+}
+
+function validate<Schema extends TSchema>(
+  check: TypeCheck<Schema>,
+  part: BodyNode,
+): Static<Schema> {
+  const { path }: BodyNode = part;
+  const parsed: unknown = part.parsed;
+  if (check.Check(parsed)) return parsed;
+  throw schemaError({ type: path, valueError: check.Errors(parsed).First() });
+}
+
+/** Maps each field name of an object to the source text of its value. */
+function fieldSources({ parsed, text }: BodyNode): FieldSources {
+  const parts = splitJson(text);
+  return new Map(Object.keys(parsed ?? {}).map((name, at) => [name, parts[at] ?? ""]));
+}

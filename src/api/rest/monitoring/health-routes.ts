@@ -1,0 +1,55 @@
+/** Routes for monitoring: liveness, readiness and metrics. */
+import { Elysia } from "elysia";
+import { METRICS_CONTENT_TYPE, renderMetrics } from "../../../actors/observe/metric-text";
+import { noLeader } from "../../../model/errors";
+import type { Service } from "../../service/service";
+import type { Replies } from "../http/replies";
+import { callOptions, requestState } from "../http/requests";
+import { NoQuery } from "../request-schemas";
+import { AliveAnswer, anyProblems, ReadyAnswer, responseJson } from "../schemas";
+
+export const healthRoutes = (service: Service, replies: Replies) =>
+  new Elysia({ normalize: false })
+    .decorate(requestState)
+    .get("/livez", () => replies.json(responseJson(AliveAnswer, { alive: true })), {
+      query: NoQuery,
+      response: { 200: AliveAnswer, ...anyProblems },
+      detail: { summary: "Liveness probe", tags: ["Health"] },
+    })
+    .get(
+      "/readyz",
+      () => {
+        const reason = service.node.status.notReadyReason();
+        if (reason !== null) throw noLeader(reason, null);
+        return replies.json(responseJson(ReadyAnswer, { ready: true }));
+      },
+      {
+        query: NoQuery,
+        response: { 200: ReadyAnswer, ...anyProblems },
+        detail: {
+          summary: "Readiness probe",
+          description: "Succeeds once the node has caught up, and during a short election.",
+          tags: ["Health"],
+        },
+      },
+    )
+    .get(
+      "/metrics",
+      async ({ credentials }) => {
+        await service.call(credentials, { kind: "inspect" }, callOptions({}));
+        return replies.body(renderMetrics(service.metrics()), { type: METRICS_CONTENT_TYPE });
+      },
+      {
+        query: NoQuery,
+        detail: {
+          summary: "Metrics in the Prometheus text format",
+          tags: ["Health"],
+          responses: {
+            200: {
+              description: "Metrics of the node and of its requests.",
+              content: { "text/plain": { schema: { type: "string" } } },
+            },
+          },
+        },
+      },
+    );

@@ -1,0 +1,270 @@
+/**
+ * Runs requests on behalf of one account, under the rules of `model/request-kinds.ts`.
+ *
+ * This node's accounts may be outdated, so each right is checked twice. The first check is here.
+ * The second happens when a write is applied, on the leader for membership and leadership changes,
+ * or after a read has completed. A right that was revoked before the request therefore allows
+ * nothing.
+ */
+
+import type { NodeHandle } from "../../actors/node-handle";
+import type { Clock } from "../../actors/runtime/clock";
+import { toBase64Url } from "../../base/bytes";
+import type { Cryptography } from "../../base/cryptography";
+import type { Principal } from "../../model/access";
+import { ANONYMOUS, isExpired } from "../../model/access";
+import {
+  asNotApplied,
+  forbidden,
+  type Outcome,
+  RequestError,
+  type RequestErrorCode,
+  unauthenticated,
+} from "../../model/errors";
+import type { RequestKind, RequestOf, ResponseOf } from "../../model/request";
+import { type AuditLine, getRequestRules } from "../../model/request-kinds";
+import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "../../model/service-request";
+import type { Allowance, Holder, Requester } from "../../model/shares";
+import { type AccountId, NO_ACCOUNT } from "../../model/types";
+import type { Authenticator, Credentials } from "./auth/authenticator";
+import { catchUp, catchUpTimeoutMs } from "./auth/catch-up";
+
+export interface AuditRecord extends AuditLine {
+  /** null for a caller without an account. */
+  readonly account: string | null;
+  readonly outcome: Outcome;
+  /** Why the request was refused, or why its outcome is unknown. */
+  readonly code?: RequestErrorCode;
+}
+export type Audit = (record: AuditRecord) => void;
+
+/** What is known about a request before its body is read. A transaction may only read keys. */
+export type BodyUse = "writesKeys" | "accessesKeys" | "other";
+
+export interface CallOptions {
+  /** For a request that waits for a lock, this limits each step rather than the total time. */
+  readonly timeoutMs: number;
+  /** The size of a write's body. A large write waits for memory first. */
+  readonly bodyBytes?: number;
+  /** Its signal aborts when the client disconnects. Only read by requests that wait. */
+  readonly connection?: { readonly signal: AbortSignal };
+  /** Shared by the operations of a batch. */
+  readonly allowance?: Allowance;
+  /** The default is `httpValueBytesMax`. */
+  readonly valueBytesMax?: number;
+}
+
+/** Carries out a valid, authorized request. It rejects instead of throwing. */
+export type Handler<Kind extends ServiceKind> = (
+  caller: Caller,
+  request: ServiceRequestOf<Kind>,
+  timeoutMs: number,
+) => Promise<ServiceResponseOf<Kind>>;
+export type Handlers<Kinds extends ServiceKind = ServiceKind> = {
+  readonly [Kind in Kinds]: Handler<Kind>;
+};
+
+/** The dependencies that all callers of one service share. */
+export interface Environment {
+  readonly node: NodeHandle;
+  readonly clock: Clock;
+  readonly cryptography: Cryptography;
+  readonly authenticator: Authenticator;
+  readonly audit: Audit | null;
+  /** `HANDLERS` in `handlers/index.ts`, passed in because handlers call back into `Caller`. */
+  readonly handlers: Handlers;
+}
+
+/** How soon a stream ends after its token has expired. */
+const EXPIRY_POLL_MS = 500;
+
+/** A random idempotency key. With one, the node can retry a command after losing its leader. */
+export const uniqueId = (cryptography: Cryptography): string =>
+  toBase64Url(cryptography.randomBytes(16));
+
+export class Caller implements Requester {
+  constructor(
+    readonly environment: Environment,
+    readonly accountId: AccountId,
+    readonly options: CallOptions,
+    private readonly credentials: Credentials = {},
+  ) {}
+
+  /** Whose share of the node's budgets this caller uses. */
+  get holder(): Holder {
+    return this.accountId === NO_ACCOUNT
+      ? (this.credentials.address ?? NO_ACCOUNT)
+      : this.accountId;
+  }
+
+  get allowance(): Allowance | undefined {
+    return this.options.allowance;
+  }
+
+  get isDisconnected(): boolean {
+    return this.options.connection?.signal.aborted === true;
+  }
+
+  get account(): Principal | undefined {
+    return this.environment.node.access.get(this.accountId);
+  }
+
+  uniqueId(): string {
+    return uniqueId(this.environment.cryptography);
+  }
+
+  /** Authorizes, carries out and audits a request, or one step of a request. */
+  run<Kind extends ServiceKind>(
+    request: ServiceRequestOf<Kind>,
+    timeoutMs = this.options.timeoutMs,
+  ): Promise<ServiceResponseOf<Kind>> {
+    const { audit, handlers, node } = this.environment;
+    const rules = getRequestRules<Kind>(request.kind);
+    const handler: Handler<Kind> = handlers[request.kind as Kind];
+    // Leaders of earlier versions do not check the right, so this node must be up to date.
+    const isLastCheck = rules.isCheckedByLeader && !node.status.leaderAuthorizesOperators;
+    let done =
+      isLastCheck || this.refusal(request) !== null
+        ? this.confirm(request, timeoutMs).then(() => handler(this, request, timeoutMs))
+        : handler(this, request, timeoutMs);
+    if (rules.isRead(request)) done = done.then((response) => this.#recheck(request, response));
+    if (audit !== null) this.#audit(request, done, audit);
+    return done;
+  }
+
+  #recheck<Kind extends ServiceKind, Response>(
+    request: ServiceRequestOf<Kind>,
+    response: Response,
+  ): Response {
+    const refusal = this.refusal(request);
+    if (refusal === null) return response;
+    discard(response);
+    throw refusal;
+  }
+
+  #audit<Kind extends ServiceKind>(
+    request: ServiceRequestOf<Kind>,
+    done: Promise<ServiceResponseOf<Kind>>,
+    audit: Audit,
+  ): void {
+    const rules = getRequestRules<Kind>(request.kind);
+    // Read now, because the request may remove its own account.
+    const account = this.account?.name ?? null;
+    done.then(
+      (response) => {
+        const line = rules.audit(request, response);
+        if (line === null) return;
+        const { action, of, outcome = "applied", revision } = line;
+        audit({ account, action, of, outcome, revision });
+      },
+      (error: unknown) => {
+        const refused = this.refusal(request) === null ? undefined : rules.auditRefusal;
+        const line = refused?.(request) ?? rules.audit(request);
+        if (line !== null) audit({ account, ...line, ...auditFailure(error) });
+      },
+    );
+  }
+
+  /** Passes a request to the node. Only handlers may call this, because it checks no rights. */
+  execute<Kind extends RequestKind>(
+    request: RequestOf<Kind>,
+    timeoutMs: number,
+    account = this.accountId,
+  ): Promise<ResponseOf<Kind>> {
+    return new Promise((resolve, reject) =>
+      this.environment.node.execute<Kind>(
+        request,
+        { account, timeoutMs, requester: this },
+        (result) => (result instanceof Error ? reject(result) : resolve(result)),
+      ),
+    );
+  }
+
+  /** The account ID, or `ANONYMOUS`, so that the request is not mistaken for an internal one. */
+  get operatorId(): AccountId {
+    return this.accountId || ANONYMOUS;
+  }
+
+  /** Authorizes the request against the local state. Returns the error, or null if allowed. */
+  refusal<Kind extends ServiceKind>(request: ServiceRequestOf<Kind>): RequestError | null {
+    if (!this.environment.node.access.isEnabled) return null;
+    const { right } = getRequestRules<Kind>(request.kind);
+    return right && this.checkPermission((account) => right(account, request));
+  }
+
+  /** Like `refusal`, for a right that depends on the state, such as the keys of a lease. */
+  checkPermission(isAllowed: (account: Principal) => boolean): RequestError | null {
+    const { clock, node } = this.environment;
+    if (!node.access.isEnabled) return null;
+    const { account } = this;
+    if (account === undefined || isExpired(account, clock)) return unauthenticated();
+    return isAllowed(account) ? null : forbidden(`account ${account.name}`);
+  }
+
+  /** Catches up, because the right may have been granted recently, and throws if it is denied. */
+  async confirm<Kind extends ServiceKind>(
+    request: ServiceRequestOf<Kind>,
+    timeoutMs: number,
+  ): Promise<void> {
+    const { node } = this.environment;
+    const waitMs =
+      this.refusal(request) === null ? timeoutMs : Math.min(timeoutMs, catchUpTimeoutMs(node));
+    const error = (await catchUp(node, waitMs, this)) ?? this.refusal(request);
+    if (error !== null) throw error;
+  }
+
+  /** Refuses a large body before it is read, if no request in it could be allowed. */
+  async confirmUpload(use: BodyUse): Promise<void> {
+    const { audit, node } = this.environment;
+    const check = () =>
+      this.checkPermission(
+        ({ readable, writable }) =>
+          writable.length > 0 || (use === "accessesKeys" && readable.length > 0),
+      );
+    if (use === "other" || this.accountId === NO_ACCOUNT || check() === null) return;
+    const waitMs = Math.min(this.options.timeoutMs, catchUpTimeoutMs(node));
+    const failure = (await catchUp(node, waitMs, this)) ?? check();
+    if (failure === null) return;
+    const error = asNotApplied(failure);
+    const account = this.account?.name ?? null;
+    audit?.({ account, action: "upload", of: [], ...auditFailure(error) });
+    throw error;
+  }
+
+  /** Calls `onRevoked` once, when the request is no longer allowed. Returns a cleanup function. */
+  whileAllowed<Kind extends ServiceKind>(
+    request: ServiceRequestOf<Kind>,
+    onRevoked: () => void,
+  ): () => void {
+    const { clock, node } = this.environment;
+    const authMethod = this.account?.authMethod;
+    let timer: unknown;
+    const check = () => {
+      clock.clearTimeout(timer);
+      if (this.refusal(request) !== null) {
+        unsubscribe();
+        onRevoked();
+      } else if (authMethod?.kind === "token" && authMethod.expiresMs !== null) {
+        timer = clock.setTimeout(check, EXPIRY_POLL_MS);
+      }
+    };
+    const unsubscribe = node.onAccessChanged(check);
+    check();
+    return () => {
+      unsubscribe();
+      clock.clearTimeout(timer);
+    };
+  }
+}
+
+const auditFailure = (error: unknown): Pick<AuditRecord, "outcome" | "code"> =>
+  error instanceof RequestError
+    ? { outcome: error.facts.outcome, code: error.code }
+    : { outcome: "unknown" };
+
+/** Frees the memory of a response that will not be sent. */
+function discard(response: unknown): void {
+  const isObject = typeof response === "object" && response !== null;
+  if (isObject && "release" in response && typeof response.release === "function")
+    response.release();
+}

@@ -1,0 +1,105 @@
+/** Changes accounts and roles. Each change replaces all of them with one compare-and-swap. */
+import { AccessTable } from "../../../model/access";
+import { AccessError } from "../../../model/access-errors";
+import { findExcessCount, rightsBytes } from "../../../model/access-limits";
+import {
+  type Access,
+  type Account,
+  compareNames,
+  ROOT_ROLE,
+  type Role,
+} from "../../../model/account";
+import { asNotApplied, RequestError, refused } from "../../../model/errors";
+import { ACCOUNT_PREFIX_BYTES_MAX } from "../../../model/limits";
+import type { AccountInfo } from "../../../model/service-request";
+import { logIndex, type Revision } from "../../../model/types";
+import type { Caller } from "../caller";
+import { unwrapResult } from "../rejections";
+
+/** Maximum compare-and-swap attempts. It is high because scripts add accounts concurrently. */
+const TRIES_MAX = 32;
+const ACCOUNTS = { kind: "accounts" } as const;
+
+/** Applies `change` to the current accounts, and starts over after a concurrent change. */
+export async function updateAccess<Response>(
+  caller: Caller,
+  change: (access: Access) => Promise<readonly [Access, Response]>,
+): Promise<Response & { readonly revision: Revision }> {
+  const { timeoutMs } = caller.options;
+  for (let tries = 1; ; tries++) {
+    const { expectedIndex, ...before } = await caller
+      .execute(ACCOUNTS, timeoutMs)
+      .catch((error) =>
+        Promise.reject(error instanceof RequestError ? asNotApplied(error) : error),
+      );
+    // Authorize first, because the errors of `change` reveal which accounts exist.
+    const refusal = caller.refusal(ACCOUNTS);
+    if (refusal !== null) throw refusal;
+    const [access, response] = await change(before);
+    assertAcceptable(access, before);
+    const command = {
+      op: "access",
+      idempotencyKey: caller.uniqueId(),
+      expectedIndex,
+      access,
+    } as const;
+    const result = await caller.execute({ kind: "access", command }, timeoutMs);
+    const hasConflict = result.kind === "refused" && result.reason === "accessChanged";
+    if (hasConflict && tries < TRIES_MAX) continue;
+    return { ...response, revision: unwrapResult("accessChanged", result).revision };
+  }
+}
+
+function assertAcceptable(access: Access, before: Access): void {
+  if (access.isEnabled && !hasAdministrator(access)) {
+    throw new AccessError("noAdministrator", "this change would leave no administrator");
+  }
+  const excess = findExcessCount(access);
+  if (excess !== null) throw refused("too_large", excess);
+  const actual = rightsBytes(access);
+  const limit = Math.max(ACCOUNT_PREFIX_BYTES_MAX, rightsBytes(before));
+  if (actual <= limit) return;
+  const detail = "the accounts' prefixes and the roles' permissions are too large in total";
+  throw refused("too_large", detail, { actual, limit });
+}
+
+/** An administrator whose token expires does not count. */
+export function hasAdministrator(access: Access): boolean {
+  const table = new AccessTable(logIndex(0), access);
+  return access.accounts.some(
+    ({ authMethod, id }) =>
+      table.get(id)?.cluster === "administer" &&
+      (authMethod.kind !== "token" || authMethod.expiresMs === null),
+  );
+}
+
+export function findAccount({ accounts }: Access, name: string): Account {
+  const account = accounts.find((other) => other.name === name);
+  if (account !== undefined) return account;
+  throw new AccessError("accountNotFound", `there is no account ${name}`);
+}
+
+export function findRole({ roles = [] }: Access, name: string): Role {
+  const role = roles.find((other) => other.name === name);
+  if (role !== undefined) return role;
+  throw new AccessError("roleNotFound", `there is no role ${name}`);
+}
+
+/** Sorts the names of an account's roles, and checks that the roles exist. */
+export function normalizeRoleNames(access: Access, names: readonly string[]): readonly string[] {
+  const unique = [...new Set(names)].sort(compareNames);
+  for (const name of unique) if (name !== ROOT_ROLE) findRole(access, name);
+  return unique;
+}
+
+/** Replaces the account that has the same name. */
+export const withAccount = (access: Access, account: Account): Access => ({
+  ...access,
+  accounts: access.accounts.map((other) => (other.name === account.name ? account : other)),
+});
+
+export function toAccountInfo(account: Account): AccountInfo {
+  const { authMethod, cluster, name, read, roles = [], write } = account;
+  const expiresMs = authMethod.kind === "token" ? authMethod.expiresMs : null;
+  return { name, kind: authMethod.kind, expiresMs, read, write, cluster, roles };
+}

@@ -1,0 +1,308 @@
+/** One request for a lock: its lease, its entry in the queue, and its wait for earlier entries. */
+import { assert } from "../../../base/assert";
+import {
+  invalidRequest,
+  RequestError,
+  type RequestErrorCode,
+  refused,
+} from "../../../model/errors";
+import { textOfKey } from "../../../model/key";
+import type {
+  GrantedLease,
+  HeldLock,
+  LockEntry,
+  LockRequest,
+} from "../../../model/service-request";
+import { deleteTxn } from "../../../model/single-key";
+import type { Operation, Txn } from "../../../model/txn";
+import { type Key, type LeaseId, NO_LEASE, type Revision, revision } from "../../../model/types";
+import type { Caller } from "../caller";
+import { sleep } from "../sleep";
+import { assertKeySize } from "../validation";
+import { leaseNotFound } from "./leases";
+import { isLockEntry, type LockQueue, spanOfLock, writeEntry } from "./lock-queue";
+import { currentLockQueue } from "./lock-queue-cache";
+
+/** Errors that a retry cannot fix. */
+const FINAL_ERRORS: readonly RequestErrorCode[] = ["lock_held", "forbidden"];
+
+export class LockAttempt {
+  readonly #caller: Caller;
+  readonly #request: LockRequest;
+  /** Aborts when the client disconnects. */
+  readonly #signal: AbortSignal;
+  readonly #startMs: number;
+  /**
+   * Whether the lease has an entry in the queue, and so may get the lock. It is the entry's token
+   * if this request created it, or "found" if another request with the same lease did.
+   */
+  #entry: "none" | "found" | Revision;
+  #hasWaited = false;
+
+  constructor(caller: Caller, request: LockRequest) {
+    this.#caller = caller;
+    this.#request = request;
+    this.#entry = request.queuedToken ?? "none";
+    this.#signal = (caller.options.connection ?? new AbortController()).signal;
+    this.#startMs = caller.environment.clock.nowMs();
+  }
+
+  /** Throws `lock_held`, `lease_not_found`, or the errors of a write. */
+  async run(): Promise<HeldLock> {
+    const { idempotencyKey, lease: requestedLease, name } = this.#request;
+    const isNew = "ttlMs" in requestedLease;
+    const lease = isNew
+      ? await this.#grant(requestedLease.ttlMs)
+      : await this.#useLease(requestedLease.id);
+    const key = `${name}/${lease.id.toString(16)}` as Key;
+    assertKeySize(key.length);
+    try {
+      return { key, lease, token: await this.#acquire(key, lease) };
+    } catch (error) {
+      const isFinal = error instanceof RequestError && FINAL_ERRORS.includes(error.code);
+      // Otherwise the entry stays, so that a retry keeps its position in the queue.
+      const shouldWithdraw = isFinal || idempotencyKey === null;
+      const hasLeft = shouldWithdraw && (await this.#withdraw(key, isNew ? lease : null));
+      throw hasLeft || this.#entry === "none" ? error : withUnknownOutcome(error);
+    }
+  }
+
+  get #remainingMs(): number {
+    return Math.max(
+      0,
+      this.#startMs + this.#request.waitMs - this.#caller.environment.clock.nowMs(),
+    );
+  }
+
+  async #acquire(key: Key, lease: GrantedLease): Promise<Revision> {
+    const { idempotencyKey, name, onQueued, queuedToken, waitMs } = this.#request;
+    const signal = this.#signal;
+    // With a shared key, a retry detects that the first attempt created the entry. With a new
+    // lease, the grant uses the key instead.
+    const sharedKey = waitMs > 0 && "id" in this.#request.lease ? idempotencyKey : null;
+    const entered = queuedToken === undefined ? await this.#enter(key, lease, sharedKey) : null;
+    // A cached result may be outdated, because another attempt may have left the queue since.
+    let token = sharedKey === null ? entered : null;
+    while (token === null && !signal.aborted) {
+      const queue = await currentLockQueue(this.#caller, name);
+      // Another request may have taken over the wait, so a closed one must not change the queue.
+      if (signal.aborted) break;
+      const own = queue.get(key);
+      if (own?.token !== this.#entry) this.#entry = own === undefined ? "none" : "found";
+      const data = queue.others.get(key);
+      if (data !== undefined) throw blockedBy(data, "has the name of this lease's lock entry");
+      const before = findPredecessor(queue, own);
+      if (own === undefined && (before === undefined || sharedKey !== null)) {
+        token = await this.#enqueue(key, lease, null);
+      } else if (own === undefined && waitMs > 0) {
+        throw refused("lease_not_found", "the lease expired while waiting for the lock");
+      } else if (own === undefined) {
+        throw lockUnavailable(queue);
+      } else if (before === undefined) {
+        // The client takes over renewing a new lease here, so give it the full TTL. The client has
+        // been renewing an existing lease all along, so that needs no extra round trip.
+        if ("ttlMs" in this.#request.lease) {
+          await this.#renew(lease.id, { isUrgent: true });
+        }
+        token = own.token;
+      } else if (this.#remainingMs === 0 || !isLockEntry(before)) {
+        const error = lockUnavailable(queue, own);
+        if (await this.#stopWaiting({ before, own })) throw error;
+      } else {
+        const from = revision(queue.revision + 1);
+        if (!this.#hasWaited) onQueued?.(own.token);
+        this.#hasWaited = true;
+        await this.#waitForChange([before.key, key], { from, lease });
+      }
+    }
+    if (token !== null && !signal.aborted) return token;
+    throw invalidRequest("the connection closed before the lock was acquired");
+  }
+
+  /** Like `#enqueue`, but a retry whose entry exists needs no space. */
+  async #enter(key: Key, lease: GrantedLease, sharedKey: string | null): Promise<Revision | null> {
+    try {
+      return await this.#enqueue(key, lease, sharedKey);
+    } catch (error) {
+      if (!(error instanceof RequestError) || error.code !== "out_of_space") throw error;
+      const queue = await currentLockQueue(this.#caller, this.#request.name);
+      if (queue.get(key) === undefined) throw error;
+      this.#entry = "found";
+      return null;
+    }
+  }
+
+  /**
+   * Creates the queue entry unless it exists. Returns the token if the queue was empty. `sharedKey`
+   * is the client's idempotency key, if its retries share this transaction.
+   */
+  async #enqueue(
+    key: Key,
+    { id: lease }: GrantedLease,
+    sharedKey: string | null,
+  ): Promise<Revision | null> {
+    const { name, value, waitMs } = this.#request;
+    const put: Operation = { op: "put", key, value, lease, wantsPrevious: false };
+    // Keys without a lease are data, and never hold a lock. A shared transaction must be identical
+    // in all releases, or a retry during an upgrade fails with `idempotency_mismatch`. Its stricter
+    // comparison is harmless: both branches put the key, and the caller then reads the queue.
+    const isEmpty =
+      sharedKey === null
+        ? ({ target: "lease", operand: NO_LEASE } as const)
+        : ({ target: "create", operand: 0 } as const);
+    const ifEmpty: Txn = {
+      compares: [{ ...spanOfLock(name), ...isEmpty, relation: "equal" }],
+      success: [put],
+      failure: waitMs > 0 ? [put] : [],
+    };
+    const ifAbsent: Txn = {
+      compares: [{ key, end: null, target: "version", relation: "equal", operand: 0 }],
+      success: [{ op: "txn", ...ifEmpty }],
+      failure: [],
+    };
+    const result = await writeEntry(this.#caller, ifAbsent, sharedKey);
+    const { revision: token, succeeded: wasAbsent } = result;
+    const wasEmpty = wasAbsent && result.nested[0]?.succeeded === true;
+    if (wasEmpty || (wasAbsent && waitMs > 0)) this.#entry = token;
+    else if (!wasAbsent && this.#entry === "none") this.#entry = "found";
+    return wasEmpty ? token : null;
+  }
+
+  /**
+   * Removes the entry of a lease that outlives this request. Returns false if the queue has
+   * changed, because another attempt may already have reported that the lease holds the lock.
+   */
+  async #stopWaiting({ before, own }: Record<"before" | "own", LockEntry>): Promise<boolean> {
+    if ("ttlMs" in this.#request.lease || this.#entry === "found") return true;
+    const isUnchanged = { end: null, target: "create", relation: "equal" } as const;
+    const txn: Txn = {
+      compares: [before, own].map(({ key, token }) => ({ ...isUnchanged, key, operand: token })),
+      success: [{ op: "delete", key: own.key, end: null, wantsPrevious: false }],
+      failure: [],
+    };
+    if (!(await writeEntry(this.#caller, txn)).succeeded) return false;
+    this.#entry = "none";
+    return true;
+  }
+
+  /**
+   * Waits until one of `keys` has changed since `from`, or the wait times out. Renews only a lease
+   * that this request granted, because the client does not have its ID yet. Any other lease must
+   * expire when its owner dies, and an open connection does not prove that the owner is alive.
+   */
+  async #waitForChange(
+    keys: readonly Key[],
+    { from, lease }: { readonly from: Revision; readonly lease: GrantedLease },
+  ): Promise<void> {
+    const { clock } = this.#caller.environment;
+    const changed = new AbortController();
+    const watch = await this.#caller.run({
+      kind: "watch",
+      spans: keys.map((key) => ({ key, end: null })),
+      from,
+      wantsPrevious: false,
+      sink: (message) => {
+        if (message.kind !== "progress") changed.abort();
+        return true;
+      },
+    });
+    const wakeUp = AbortSignal.any([this.#signal, changed.signal]);
+    const ended = sleep(clock, this.#remainingMs, wakeUp);
+    try {
+      while (!wakeUp.aborted && this.#remainingMs > 0) {
+        const sleepMs = Math.min(this.#remainingMs, lease.ttlMs / 3);
+        await sleep(clock, sleepMs, wakeUp);
+        if (wakeUp.aborted || this.#remainingMs === 0) break;
+        if ("id" in this.#request.lease) continue;
+        // Do not delay a client that gets the lock while a renewal is in flight.
+        await Promise.race([ended, this.#renew(lease.id, { isUrgent: false })]);
+      }
+    } finally {
+      changed.abort();
+      watch.cancel();
+    }
+  }
+
+  /**
+   * Removes the queue entry, by revoking `lease` if this request granted it. Returns whether the
+   * entry is gone. An entry that another request created stays, because it may still be waiting.
+   */
+  async #withdraw(key: Key, lease: GrantedLease | null): Promise<boolean> {
+    try {
+      if (lease !== null) await this.#revoke(lease.id);
+      else if (typeof this.#entry === "number") await writeEntry(this.#caller, deleteTxn(key));
+      return lease !== null || this.#entry !== "found";
+    } catch {
+      return false;
+    }
+  }
+
+  async #grant(ttlMs: number): Promise<GrantedLease> {
+    const idempotencyKey = this.#request.idempotencyKey ?? this.#caller.uniqueId();
+    const command = { op: "grant", idempotencyKey, lease: NO_LEASE, ttlMs } as const;
+    const granted = await this.#caller.run({ kind: "grant", command });
+    return { id: granted.id, ttlMs: granted.ttlMs };
+  }
+
+  /** Renews an existing lease. A continued wait only reads it, so that it needs no write. */
+  async #useLease(id: LeaseId): Promise<GrantedLease> {
+    if (this.#request.queuedToken === undefined) return this.#renew(id, { isUrgent: true });
+    const read = { kind: "lease", consistency: "linearizable", lease: id, keysMax: 0 } as const;
+    const { release, ttlMs } = await this.#caller.run(read);
+    release?.();
+    return { id, ttlMs };
+  }
+
+  async #renew(id: LeaseId, { isUrgent }: { readonly isUrgent: boolean }): Promise<GrantedLease> {
+    const command = { op: "renew", idempotencyKey: null, leases: [id] } as const;
+    const [renewed] = await this.#caller.run({ kind: "renew", command, isUrgent });
+    if (renewed === undefined) throw leaseNotFound(id);
+    return renewed;
+  }
+
+  async #revoke(id: LeaseId): Promise<void> {
+    const command = { op: "revoke", idempotencyKey: null, leases: [id], isExpiry: false } as const;
+    await this.#caller.run({ kind: "revoke", command });
+  }
+}
+
+/** Marks the outcome as unknown, because the entry is still queued and may get the lock later. */
+function withUnknownOutcome(error: unknown): unknown {
+  if (!(error instanceof RequestError) || error.code === "lease_not_found") return error;
+  return new RequestError(error.code, { ...error.facts, outcome: "unknown" });
+}
+
+/**
+ * The key that keeps `own` from holding the lock: the entry just before it, or else an older leased
+ * key that is not an entry. That may be the lock of an etcd client with a recipe of its own.
+ */
+function findPredecessor(queue: LockQueue, own?: LockEntry): LockEntry | undefined {
+  const entry = queue.before(own);
+  if (entry !== undefined) return entry;
+  const newest = own?.token ?? Number.POSITIVE_INFINITY;
+  for (const other of queue.others.values()) {
+    if (other.lease !== undefined && other.token < newest) return other;
+  }
+  return undefined;
+}
+
+/** The error for a lock that is not free. */
+function lockUnavailable(queue: LockQueue, own?: LockEntry): RequestError {
+  const { first } = queue;
+  if (first !== undefined && first !== own) return heldBy(first);
+  const leased = findPredecessor(queue, own);
+  assert(leased !== undefined, "a held lock has an earlier key in its queue");
+  return blockedBy(leased, "has a lease, so it may be another client's lock");
+}
+
+/** The error for an ordinary key that blocks the lock. It may stay forever, so nothing waits. */
+function blockedBy({ key, token }: LockEntry, reason: string): RequestError {
+  const shown = textOfKey(key) ?? `created at revision ${token}`;
+  const detail = `the key ${shown} is not a lock entry but ${reason}; use another lock name`;
+  return refused("lock_held", detail, { holder: key, token });
+}
+
+function heldBy({ key, token }: LockEntry): RequestError {
+  const detail = `the lock is held with token ${token}`;
+  return refused("lock_held", detail, { retryable: true, holder: key, token });
+}

@@ -1,0 +1,308 @@
+/** The single entry point for all front ends, which only translate requests and responses. */
+
+import type { NodeHandle } from "../../actors/node-handle";
+import type { Clock } from "../../actors/runtime/clock";
+import { crashIfAssertionFailed } from "../../base/assert";
+import type { Metric } from "../../base/metric";
+import { invalidRequest, RequestError, type RequestErrorCode, timedOut } from "../../model/errors";
+import { SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../../model/limits";
+import { getRequestRules } from "../../model/request-kinds";
+import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from "../../model/request-limits";
+import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "../../model/service-request";
+import type { Abort, Release } from "../../model/shares";
+import { type AccountId, NO_ACCOUNT } from "../../model/types";
+import { Authenticator, type AuthenticatorOptions, type Credentials } from "./auth/authenticator";
+import {
+  type Audit,
+  type BodyUse,
+  Caller,
+  type CallOptions,
+  type Environment,
+  uniqueId,
+} from "./caller";
+import { HANDLERS } from "./handlers/index";
+import { readUpload } from "./uploads";
+import { validate } from "./validation";
+
+export type { Audit, AuditRecord, BodyUse, CallOptions } from "./caller";
+export type { Credentials };
+
+/** A write whose body is read only after authentication and admission. */
+export interface UnreadRequest<Kind extends ServiceKind> {
+  readonly kind: Kind;
+  /** The default is `accessesKeys`. */
+  readonly use?: BodyUse;
+  /** `memory` is set for a large body, which must then be read with `readUpload`. */
+  readonly read: (memory?: Release) => Promise<ServiceRequestOf<Kind>>;
+}
+
+/** Receives every completed call. `rate` is null unless it read or wrote keys. */
+export interface CallCounter {
+  count(
+    kind: ServiceKind | "authenticate",
+    code: RequestErrorCode | "ok",
+    seconds: number,
+    rate: "reads" | "writes" | null,
+  ): void;
+  metrics(): readonly Metric[];
+}
+
+export interface ServiceOptions extends AuthenticatorOptions {
+  readonly requests: CallCounter;
+  readonly audit?: Audit | null;
+  readonly limits?: RequestLimits;
+  /** Called with every unexpected error. A failed assertion also ends the process. */
+  readonly onInternalError: (error: unknown) => void;
+}
+
+/** The node state that a front end may read without authorization. */
+export type PublicNodeState = Pick<NodeHandle, "access" | "status">;
+
+export class Service {
+  readonly node: PublicNodeState;
+  readonly clock: Clock;
+  readonly requests: CallCounter;
+  readonly limits: RequestLimits;
+  readonly #environment: Environment;
+  readonly #metricSources: (() => readonly Metric[])[] = [];
+  readonly #onInternalError: ServiceOptions["onInternalError"];
+
+  constructor(node: NodeHandle, options: ServiceOptions) {
+    const { audit = null, clock, cryptography } = options;
+    const authenticator = new Authenticator(node, options);
+    this.node = node;
+    this.clock = clock;
+    this.requests = options.requests;
+    this.limits = options.limits ?? DEFAULT_REQUEST_LIMITS;
+    this.#environment = { node, clock, cryptography, authenticator, audit, handlers: HANDLERS };
+    this.#onInternalError = options.onInternalError;
+  }
+
+  /**
+   * Authenticates the caller, admits a write, and validates, runs and counts the request.
+   * Rejects only with a `RequestError`. If the response has a `release` function, call it after
+   * the response has been sent.
+   */
+  async call<Kind extends ServiceKind>(
+    credentials: Credentials,
+    pending: ServiceRequestOf<Kind> | UnreadRequest<Kind>,
+    options: CallOptions,
+  ): Promise<ServiceResponseOf<Kind>> {
+    const { authenticator } = this.#environment;
+    const startMs = this.clock.nowMs();
+    const kind: Kind = pending.kind;
+    const rules = getRequestRules(kind);
+    const isOpen = rules.right === null;
+    const isTxn = kind === "txn";
+    let isRead = !isTxn;
+    let code: RequestErrorCode | "ok" = "ok";
+    let release: Release | undefined;
+    try {
+      const account = isOpen
+        ? NO_ACCOUNT
+        : (authenticator.identify(credentials) ?? (await authenticator.authenticate(credentials)));
+      const caller = this.#createCaller(account, options, credentials);
+      if (isUnread(pending) && isLarge(options))
+        await caller.confirmUpload(pending.use ?? "accessesKeys");
+      if (isTxn && this.#mustWait(pending, options)) release = await this.#admit(caller, startMs);
+      const memory = isLarge(options) ? release : undefined;
+      const request = isUnread(pending) ? await pending.read(memory) : pending;
+      validate(request, this.limits, options.valueBytesMax);
+      isRead = rules.isRead(request);
+      const timeoutMs = isTxn ? this.#timeLeftMs(options, startMs) : options.timeoutMs;
+      try {
+        return await caller.run<Kind>(request, timeoutMs);
+      } catch (error) {
+        if (isOpen || account !== NO_ACCOUNT || !isDenial(error)) throw error;
+        // Authentication is on, but this node had not applied that yet, as can happen at startup.
+        const known = await authenticator.authenticateAfterCatchUp(credentials);
+        const leftMs = isTxn ? this.#timeLeftMs(options, startMs) : timeoutMs;
+        return await this.#createCaller(known, options, credentials).run<Kind>(request, leftMs);
+      }
+    } catch (error) {
+      const failure = this.toClientError(error);
+      code = failure.code;
+      throw failure;
+    } finally {
+      release?.();
+      const rate = isRead ? "reads" : "writes";
+      const seconds = (this.clock.nowMs() - startMs) / 1_000;
+      this.requests.count(kind, code, seconds, rules.accessesKeys ? rate : null);
+    }
+  }
+
+  /**
+   * Lets a front end refuse a caller before it reads the request. It returns a promise only if it
+   * has to wait. The result stays valid for the life of a stream, even if a session expires. A
+   * refusal is counted under the kind `authenticate`, because the request's own is not known yet.
+   */
+  authenticate(credentials: Credentials): Credentials | Promise<Credentials> {
+    const { authenticator } = this.#environment;
+    const resultFor = (account: AccountId) => (account === NO_ACCOUNT ? credentials : { account });
+    const account = authenticator.identify(credentials);
+    if (account !== null) return resultFor(account);
+    const startMs = this.clock.nowMs();
+    return authenticator.authenticate(credentials).then(resultFor, (error) => {
+      const failure = this.toClientError(error);
+      const seconds = (this.clock.nowMs() - startMs) / 1_000;
+      this.requests.count("authenticate", failure.code, seconds, null);
+      throw failure;
+    });
+  }
+
+  /**
+   * Reserves memory for a body before it is read, unless it is small. `call` still admits each
+   * request in it. An account that has no right for this `use` is refused.
+   */
+  async admitBody(
+    credentials: Credentials,
+    options: CallOptions,
+    use: BodyUse,
+  ): Promise<Release | undefined> {
+    if (!isLarge(options)) return undefined;
+    const startMs = this.clock.nowMs();
+    const caller = this.#callerOf(credentials, options);
+    await caller.confirmUpload(use);
+    return this.#admit(caller, startMs);
+  }
+
+  /**
+   * Reads a body, and reserves memory for it if it turns out to be large. One without a declared
+   * length counts as `bytesMax`, and reading stops soon after that. See `readUpload`.
+   */
+  async receive(
+    credentials: Credentials,
+    request: Request,
+    options: CallOptions,
+    { bytesMax, use }: { readonly bytesMax: number; readonly use: BodyUse },
+  ): Promise<{ readonly bytes: Uint8Array<ArrayBuffer>; readonly release: Release | undefined }> {
+    const declared = Number(request.headers.get("content-length"));
+    const large = { ...options, bodyBytes: Math.min(declared || bytesMax, bytesMax) };
+    let release: Release | undefined;
+    const memory = async () => {
+      release = await this.admitBody(credentials, large, use);
+      return release;
+    };
+    try {
+      const bytes = await readUpload(request, { bytesMax, memory });
+      return { bytes, release };
+    } catch (error) {
+      release?.();
+      throw error;
+    }
+  }
+
+  /** Checks the right to make a request without running it. */
+  async authorize<Kind extends ServiceKind>(
+    credentials: Credentials,
+    request: ServiceRequestOf<Kind>,
+    options: CallOptions,
+  ): Promise<void> {
+    const { account = NO_ACCOUNT } = await this.authenticate(credentials);
+    const caller = this.#createCaller(account, options);
+    if (caller.refusal(request) !== null) await caller.confirm(request, options.timeoutMs);
+  }
+
+  /** Calls `onRevoked` once, when the request is no longer allowed. Returns a cleanup function. */
+  whileAllowed<Kind extends ServiceKind>(
+    credentials: Credentials,
+    request: ServiceRequestOf<Kind>,
+    onRevoked: () => void,
+  ): () => void {
+    return this.#callerOf(credentials).whileAllowed(request, onRevoked);
+  }
+
+  /** Counts a stream against the caller's share, or throws `overloaded`. See `StreamBudgets`. */
+  openStream(credentials: Credentials, kind: "watch" | "inspection", abort: Abort): Release {
+    return this.#environment.node.streams.open(kind, this.#callerOf(credentials).holder, abort);
+  }
+
+  /** Returns a function that counts the events that a stream has queued. See `StreamBudgets`. */
+  meterBuffer(credentials: Credentials, abort: Abort): (bytes: number) => void {
+    return this.#environment.node.streams.meterBuffer(this.#callerOf(credentials).holder, abort);
+  }
+
+  /** Returns the error for the client. An unexpected one may contain secrets, so it is logged. */
+  toClientError(error: unknown): RequestError {
+    if (error instanceof RequestError) return this.node.status.nameNodesIn(error);
+    crashIfAssertionFailed(error);
+    this.#onInternalError(error);
+    return new RequestError("internal", {
+      detail: "internal error; see this node's log for details",
+      outcome: "unknown",
+      retryable: false,
+    });
+  }
+
+  /** Adds metrics that are kept outside the node and the service. */
+  addMetrics(source: () => readonly Metric[]): void {
+    this.#metricSources.push(source);
+  }
+
+  /** The metrics that every port serves. Authorize the caller with an `inspect` request first. */
+  metrics(): readonly Metric[] {
+    const added = this.#metricSources.flatMap((source) => source());
+    return [...this.node.status.metrics(), ...this.requests.metrics(), ...added];
+  }
+
+  /** A random idempotency key. */
+  uniqueId(): string {
+    return uniqueId(this.#environment.cryptography);
+  }
+
+  #createCaller(account: AccountId, options: CallOptions, credentials?: Credentials): Caller {
+    return new Caller(this.#environment, account, options, credentials);
+  }
+
+  /** For credentials that `authenticate` has accepted. */
+  #callerOf(
+    credentials: Credentials,
+    options: CallOptions = { timeoutMs: TIMEOUT_MS_DEFAULT },
+  ): Caller {
+    const account = this.#environment.authenticator.identify(credentials) ?? NO_ACCOUNT;
+    return this.#createCaller(account, options, credentials);
+  }
+
+  /** A stale read never waits for writes, which pile up when there is no quorum. */
+  #mustWait(request: object, options: CallOptions): boolean {
+    if (isLarge(options)) return true;
+    if (this.#environment.node.admitsWrites) return false;
+    return !("consistency" in request && request.consistency === "stale");
+  }
+
+  /** Waits until the node has capacity for the write. Returns a function that releases it. */
+  #admit({ holder, options }: Caller, startMs: number): Promise<Release> {
+    const { bodyBytes = 0, connection } = options;
+    const leftMs = this.#timeLeftMs(options, startMs);
+    // A large write that starts after half of its timeout could hardly be committed in time.
+    const waitMs = isLarge(options) ? leftMs / 2 : leftMs;
+    return new Promise((resolve, reject) =>
+      this.#environment.node.admit(bodyBytes, waitMs, holder, (result) => {
+        if (result instanceof RequestError) reject(result);
+        else if (connection?.signal.aborted) {
+          result();
+          reject(invalidRequest("the connection closed while the write was waiting"));
+        } else resolve(result);
+      }),
+    );
+  }
+
+  /** Throws if no time is left, because a write proposed then would have an unknown outcome. */
+  #timeLeftMs({ timeoutMs }: CallOptions, startMs: number): number {
+    const leftMs = startMs + timeoutMs - this.clock.nowMs();
+    if (leftMs > 0) return leftMs;
+    throw timedOut("the write was not received within the timeout", "not_applied");
+  }
+}
+
+const isLarge = ({ bodyBytes = 0 }: CallOptions): boolean => bodyBytes > SMALL_BODY_BYTES_MAX;
+
+const isUnread = <Kind extends ServiceKind>(
+  request: ServiceRequestOf<Kind> | UnreadRequest<Kind>,
+): request is UnreadRequest<Kind> => "read" in request;
+
+/** Whether a request did nothing for lack of an account or a right. */
+const isDenial = (error: unknown): boolean =>
+  error instanceof RequestError &&
+  error.facts.outcome !== "unknown" &&
+  (error.code === "unauthenticated" || error.code === "forbidden");

@@ -1,0 +1,42 @@
+/**
+ * Up to 0.3.0, an entry written with `useKeyPrefix: false` was stored without its namespace. Such a
+ * legacy key can look like the key of another store, which must be neither read nor deleted.
+ */
+import type { Client } from "../index";
+
+/** The start of a key that was stored with `useKeyPrefix: false` since then. */
+const DOUBLED_NAMESPACE = /^([^:]+):\1:/;
+
+/** For each client, the starts of the keys that its stores have used as they got them. */
+const ownedStarts = new WeakMap<Client, Set<string>>();
+
+const firstSegment = (text: string): string => `${text.split(":", 1)[0]}:`;
+
+export class LegacyKeys {
+  private readonly owned: Set<string>;
+
+  constructor(
+    client: Client,
+    private readonly prefix: string,
+  ) {
+    this.owned = ownedStarts.get(client) ?? new Set();
+    ownedStarts.set(client, this.owned);
+  }
+
+  /** Records that a store uses the namespace with which `key` starts. */
+  excludeNamespaceOf(key: string): void {
+    this.owned.add(this.prefix + firstSegment(key));
+  }
+
+  /** Records that a store without a namespace uses the whole prefix. */
+  excludeAll(): void {
+    this.owned.add(this.prefix);
+  }
+
+  /** Returns the legacy key of an entry, or null if it is known to belong to another store. */
+  find(key: string): string | null {
+    const { owned, prefix } = this;
+    const isInNamespace = key.includes(":") && owned.has(prefix + firstSegment(key));
+    return owned.has(prefix) || isInNamespace || DOUBLED_NAMESPACE.test(key) ? null : prefix + key;
+  }
+}

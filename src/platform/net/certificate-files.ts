@@ -1,0 +1,257 @@
+/** Loads a node's TLS certificates and reloads them when their files change. */
+import { createSecureContext } from "node:tls";
+import type { Logger } from "../../actors/runtime/logger";
+import {
+  type CertificatePaths,
+  type CertificateStatus,
+  type CertificateUse,
+  type Credentials,
+  describeExpiry,
+  isExpiring,
+  portLabel,
+  trustOptions,
+} from "../../base/certificates";
+import {
+  authoritiesInUse,
+  certificateExpiryMs,
+  isIssuedBy,
+  parseCertificates,
+  parseFirstCertificate,
+  parsePrivateKey,
+  putLeafFirst,
+  readPem,
+} from "../../base/pem";
+import { StartupError } from "../../model/errors";
+import type { NodeId } from "../../model/types";
+import { retryWithReservedFiles } from "../open-files";
+import { parseNodeNames } from "./tls";
+
+export interface CertificateFilesOptions {
+  readonly paths: CertificatePaths;
+  /** The port that uses the certificate. It appears in log messages. */
+  readonly use: CertificateUse;
+  readonly logger: Logger;
+  /** Returns milliseconds since the epoch. */
+  readonly wallMs: () => number;
+  /** Set for the peer port: the ID that the certificate must name, or null for a named node. */
+  readonly node?: NodeId | null;
+  /** The peer port's files, if it shares the certificate: its checks apply here, too. */
+  readonly peerFiles?: CertificateFiles;
+}
+
+/** The certificates that a node's flags configure. */
+export interface NodeCertificates {
+  readonly api: CertificateFiles | null;
+  readonly peer: CertificateFiles | null;
+}
+
+/** Loads the certificates and starts polling their files. **Errors**: `StartupError`. */
+export function openCertificates(
+  {
+    apiCertificate,
+    nodeId,
+    peerCertificate,
+  }: {
+    readonly apiCertificate: CertificatePaths | null;
+    readonly nodeId: NodeId | null;
+    readonly peerCertificate: CertificatePaths | null;
+  },
+  common: Pick<CertificateFilesOptions, "logger" | "wallMs">,
+): NodeCertificates {
+  const peer =
+    peerCertificate &&
+    new CertificateFiles({ ...common, use: "peer", paths: peerCertificate, node: nodeId });
+  const shared = peer !== null &&
+    apiCertificate?.cert === peerCertificate?.cert && { peerFiles: peer };
+  const api =
+    apiCertificate &&
+    new CertificateFiles({ ...common, ...shared, use: "api", paths: apiCertificate });
+  api?.watch();
+  peer?.watch();
+  return { api, peer };
+}
+
+/** How often the files are checked for changes. */
+export const POLL_MS = 3_000;
+const WARN_AGAIN_MS = 24 * 3_600_000;
+/** The certificate and key are written separately, so only a repeated failure is reported. */
+const FAILED_POLLS_MIN = 2;
+
+/** Extended key usages. Source: RFC 5280, section 4.2.1.12. */
+const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
+const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
+
+const EXPIRED = "it has expired";
+
+/** The certificate in use that expires first, and the file that holds it. */
+interface Expiry extends Pick<CertificateStatus, "authority" | "expiryMs"> {
+  readonly file: string;
+}
+
+export class CertificateFiles implements CertificateStatus {
+  readonly use: CertificateUse;
+  #credentials: Credentials;
+  #expiry: Expiry;
+  /** The last reload error and the number of consecutive polls that hit it. */
+  #reloadError: { readonly reason: string; readonly times: number } | null = null;
+  #warnedMs = Number.NEGATIVE_INFINITY;
+  readonly #listeners: (() => void)[] = [];
+
+  /** **Errors**: `StartupError` `bad_flag` unless the files hold a certificate and its key. */
+  constructor(private readonly options: CertificateFilesOptions) {
+    this.use = options.use;
+    try {
+      this.#credentials = this.#read();
+      this.#expiry = findEarliestExpiry(this.#credentials, options.paths, options.wallMs());
+    } catch (error) {
+      throw new StartupError(
+        "bad_flag",
+        `the certificate for the ${this.#port}: ${errorMessage(error)}`,
+      );
+    }
+  }
+
+  get credentials(): Credentials {
+    return this.#credentials;
+  }
+
+  /** Calls `listener` after each renewal. If it throws, the old certificate stays in use. */
+  onRenewed(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  get expiryMs(): number {
+    return this.#expiry.expiryMs;
+  }
+
+  get authority(): string | undefined {
+    return this.#expiry.authority;
+  }
+
+  get certError(): string | null {
+    return this.#reloadError !== null && this.#reloadError.times >= FAILED_POLLS_MIN
+      ? this.#reloadError.reason
+      : null;
+  }
+
+  /** Starts polling the files. */
+  watch(): void {
+    const { logger, paths, wallMs } = this.options;
+    const certError = this.#validate(this.#credentials, wallMs());
+    // `poll` logs a daily warning for an expired certificate.
+    if (certError !== null && certError !== EXPIRED) {
+      const message = `others will not accept the certificate for the ${this.#port}`;
+      logger("warn", message, { because: certError, file: paths.cert });
+    }
+    this.poll();
+    setInterval(() => this.poll(), POLL_MS).unref();
+  }
+
+  /** Reloads the files if they changed and are valid, and warns about an upcoming expiry. */
+  poll(): void {
+    const { logger, wallMs } = this.options;
+    const nowMs = wallMs();
+    this.#recordReloadError(this.#renew(nowMs));
+    if (!isExpiring(this, nowMs) || nowMs - this.#warnedMs < WARN_AGAIN_MS) return;
+    this.#warnedMs = nowMs;
+    logger("warn", `${describeExpiry(this, nowMs)}: replace its file`, { file: this.#expiry.file });
+  }
+
+  /** Returns why the files cannot be used, or null if they were loaded or are unchanged. */
+  #renew(nowMs: number): string | null {
+    const old = this.#credentials;
+    try {
+      const found = this.#read();
+      if (isSame(found, old)) return null;
+      const expiry = findEarliestExpiry(found, this.options.paths, nowMs);
+      const certError = this.#validate(found, nowMs);
+      if (certError !== null && this.#validate(old, nowMs) === null) return certError;
+      this.#credentials = found;
+      for (const listener of this.#listeners) listener();
+      this.#expiry = expiry;
+    } catch (error) {
+      this.#credentials = old;
+      return errorMessage(error);
+    }
+    this.#warnedMs = Number.NEGATIVE_INFINITY;
+    const until = new Date(this.expiryMs).toISOString();
+    this.options.logger("info", `loaded a new certificate for the ${this.#port}`, { until });
+    return null;
+  }
+
+  /** Returns why peers or clients would reject a well-formed certificate, or null. */
+  #validate({ ca = "", cert }: Credentials, nowMs: number): string | null {
+    const { node, paths, peerFiles } = this.options;
+    const certificate = parseFirstCertificate(cert, paths.cert);
+    if (certificateExpiryMs(certificate) <= nowMs) return EXPIRED;
+    if (Date.parse(certificate.validFrom) > nowMs) return "it is not valid yet: compare the clocks";
+    // A certificate without extended key usages is valid for all of them.
+    const isFor = (usage: string) => certificate.keyUsage?.includes(usage) ?? true;
+    if (!isFor(SERVER_AUTH)) return "it lacks the extended key usage serverAuth";
+    if (peerFiles !== undefined)
+      return peerFiles.#validate({ ...peerFiles.credentials, cert }, nowMs);
+    if (node === undefined) return null;
+    if (!isFor(CLIENT_AUTH)) return "it lacks the extended key usage clientAuth";
+    if (!isIssuedBy({ ca, chain: cert }, nowMs)) {
+      return `its CA has expired or is missing from ${paths.ca}`;
+    }
+    if (node === null) return null;
+    const nodes = parseNodeNames(certificate);
+    const namesOtherNode = nodes.length > 0 && !nodes.includes(`node-${node}`);
+    return namesOtherNode ? `it belongs to ${nodes[0]}` : null;
+  }
+
+  /** Logs a persistent reload error once. */
+  #recordReloadError(reason: string | null): void {
+    const times =
+      reason !== null && reason === this.#reloadError?.reason ? this.#reloadError.times + 1 : 1;
+    this.#reloadError = reason === null ? null : { reason, times };
+    if (reason === null || times !== FAILED_POLLS_MIN) return;
+    const message = `cannot reload the certificate for the ${this.#port}; keeping the old one`;
+    this.options.logger("warn", message, { because: reason });
+  }
+
+  /** Throws a readable error if a file is invalid or the key does not match the certificate. */
+  #read(): Credentials {
+    const { ca, cert, key } = this.options.paths;
+    const text = (path: string) => retryWithReservedFiles(() => readPem(path));
+    const own = { cert: text(cert), key: text(key) };
+    const chain = putLeafFirst(own.cert, cert, parsePrivateKey(own.key, key));
+    return { cert: chain, key: own.key, ...(ca !== null && trustOptions(text(ca))) };
+  }
+
+  get #port(): string {
+    return portLabel(this.use);
+  }
+}
+
+/** Finds the earliest expiry. Throws a readable error if the credentials are unusable. */
+function findEarliestExpiry(
+  { ca, cert, key }: Credentials,
+  paths: CertificatePaths,
+  nowMs: number,
+): Expiry {
+  const certificate = parseFirstCertificate(cert, paths.cert);
+  // With an empty CA list, TLS would fall back to the public root CAs.
+  if (ca !== undefined) parseFirstCertificate(ca, paths.ca ?? "");
+  // This also validates the rest of the chain.
+  createSecureContext({ cert, key, ...(ca !== undefined && { ca }) });
+  const presented = parseCertificates(cert);
+  let first: Expiry = { expiryMs: certificateExpiryMs(certificate), file: paths.cert };
+  for (const one of authoritiesInUse({ ca: ca ?? "", chain: cert }, nowMs)) {
+    if (certificateExpiryMs(one) >= first.expiryMs) continue;
+    const isPresented = presented.some(({ raw }) => raw.equals(one.raw));
+    first = {
+      authority: (one.subject ?? "").replaceAll("\n", ", "),
+      expiryMs: certificateExpiryMs(one),
+      file: isPresented ? paths.cert : (paths.ca ?? ""),
+    };
+  }
+  return first;
+}
+
+const isSame = (a: Credentials, b: Credentials): boolean =>
+  a.cert === b.cert && a.key === b.key && a.ca === b.ca;
+
+const errorMessage = (error: unknown): string =>
+  error instanceof Error ? error.message : String(error);

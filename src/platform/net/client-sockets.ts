@@ -1,0 +1,242 @@
+/**
+ * Accepts the TCP connections of a listener. The first bytes of a connection select TLS or not,
+ * and the first bytes of its content select HTTP/2 or HTTP/1.
+ */
+import type { Socket, SocketHandler, TCPSocketListener } from "bun";
+import { Http2Connection } from "../../api/grpc/h2/connection";
+import { NO_BYTES, PREFACE } from "../../api/grpc/h2/frames";
+import type { RequestFields } from "../../api/grpc/h2/request-fields";
+import type { Http2Stream, StreamHandler } from "../../api/grpc/h2/stream";
+import { formatAddress, type HostAndPort } from "../../base/addresses";
+import { compareBytes, concatBytes, utf8Bytes } from "../../base/bytes";
+import type { Pipe, Relay } from "./relay";
+import { endAfterDelivery, runSocketHandler, waitAtMost } from "./sockets";
+import { type PeerTls, TLS_HANDSHAKE, upgrade, verifyRemoteCertificate } from "./tls";
+
+/** The result of verifying a client's certificate. */
+export interface ClientIdentity {
+  /** The common name of an accepted certificate; null if none was requested. */
+  readonly name: string | null;
+  /** Why the certificate was rejected, or null if it was accepted. */
+  readonly certError: string | null;
+  /** The remote address of the connection. */
+  readonly address?: string;
+}
+
+/** `fields` is null if the header fields were too large. */
+export type AcceptStream = (
+  stream: Http2Stream,
+  fields: RequestFields | null,
+  certificateName: string | null,
+  address?: string,
+) => StreamHandler;
+
+interface ClientSocketsOptions {
+  readonly at: HostAndPort;
+  /** Receives the HTTP/1 connections. */
+  readonly relay: Relay<ClientIdentity>;
+  readonly http2: AcceptStream | null;
+  /** The certificate is read for each connection, so a renewal takes effect at once. */
+  readonly tls: PeerTls | null;
+  /** Whether a client with an unacceptable certificate is relayed with its `certError`. */
+  readonly acceptsUnverified: boolean;
+}
+
+/** The current handler of a connection's events. */
+interface Protocol extends Pipe {
+  /** Called every `CHECK_MS`; false closes the connection. */
+  isAlive(): boolean;
+  /** Called when the port closes. Closes the connection once its current requests complete. */
+  finish(): void;
+}
+
+/** A connection that was reset before it was accepted closes without ever having data. */
+type ClientSocket = Socket<Protocol | undefined>;
+
+const CHECK_MS = 30_000;
+/** A connection is closed if it has not selected its protocol by this check. */
+const OPENING_CHECKS_MAX = 3;
+/** In order of preference. A proxy that offers both may carry gRPC, which needs HTTP/2. */
+const ALPN = utf8Bytes("\x02h2\x08http/1.1\x08http/1.0");
+const ANONYMOUS: ClientIdentity = { name: null, certError: null };
+
+export class ClientSockets {
+  readonly port: number;
+  readonly #listener: TCPSocketListener<Protocol | undefined>;
+  readonly #check: ReturnType<typeof setInterval>;
+  /** The connections that `stop` waits for. */
+  readonly #active = new Set<ClientSocket>();
+  #onIdle = () => {};
+  /** Whether any client has sent or read data since this was reset. */
+  #hasTraffic = false;
+
+  /** **Errors**: those of `Bun.listen`. */
+  constructor(private readonly options: ClientSocketsOptions) {
+    const { at, tls } = options;
+    const open = (socket: ClientSocket) => {
+      socket.setNoDelay(true);
+      this.#active.add(socket);
+      socket.data = tls === null ? this.#http(socket, ANONYMOUS) : this.#detectTls(socket, tls);
+    };
+    this.#listener = Bun.listen({
+      hostname: at.host,
+      port: at.port ?? 0,
+      exclusive: true,
+      socket: { ...this.#handlers, open: (socket) => runSocketHandler(() => open(socket)) },
+    });
+    this.port = this.#listener.port;
+    this.#check = setInterval(() => {
+      for (const socket of this.#active) if (!socket.data?.isAlive()) socket.terminate();
+    }, CHECK_MS);
+  }
+
+  /** See `Listener.stop`. */
+  async stop(graceMs: number): Promise<void> {
+    clearInterval(this.#check);
+    this.#listener.stop();
+    if (this.#active.size === 0) return;
+    const idle = new Promise<void>((resolve) => {
+      this.#onIdle = resolve;
+    });
+    for (const socket of this.#active) socket.data?.finish();
+    await waitAtMost(idle, graceMs / 2);
+    this.#hasTraffic = false;
+    await waitAtMost(idle, graceMs / 2);
+    if (this.#hasTraffic) await waitAtMost(idle, graceMs);
+    for (const socket of this.#active) socket.terminate();
+  }
+
+  readonly #handlers = {
+    binaryType: "uint8array",
+    data: ({ data }, bytes) => {
+      this.#hasTraffic = true;
+      runSocketHandler(() => data?.onData(bytes));
+    },
+    drain: ({ data }) => {
+      this.#hasTraffic = true;
+      runSocketHandler(() => data?.onDrain());
+    },
+    close: (socket) =>
+      runSocketHandler(() => {
+        socket.data?.onClose();
+        this.#release(socket);
+      }),
+  } satisfies SocketHandler<Protocol | undefined>;
+
+  #release(socket: ClientSocket): void {
+    if (this.#active.delete(socket) && this.#active.size === 0) this.#onIdle();
+  }
+
+  /** The state of a connection whose protocol is not known yet. */
+  #opening(socket: ClientSocket, onData: Pipe["onData"]): Protocol {
+    let checks = 0;
+    return {
+      onData,
+      onDrain() {},
+      onClose() {},
+      isAlive: () => ++checks < OPENING_CHECKS_MAX,
+      finish: () => {
+        socket.end();
+        this.#release(socket);
+      },
+    };
+  }
+
+  #detectTls(socket: ClientSocket, tls: PeerTls): Protocol {
+    return this.#opening(socket, (bytes) => {
+      if (bytes[0] === TLS_HANDSHAKE) this.#startTls(socket, bytes, tls);
+      else if (tls.acceptsPlain) switchTo(socket, this.#http(socket, ANONYMOUS), bytes);
+      else socket.terminate();
+    });
+  }
+
+  #startTls(socket: ClientSocket, bytes: Uint8Array, { certificate }: PeerTls): void {
+    const { acceptsUnverified, http2 } = this.options;
+    const { credentials } = certificate;
+    const requestCert = credentials.ca !== undefined;
+    const handshake = (secured: ClientSocket, isDone: boolean, error: unknown) => {
+      const certError = requestCert ? verifyRemoteCertificate(secured, isDone, error) : null;
+      if (certError !== null && !acceptsUnverified) return secured.terminate();
+      const name = requestCert && certError === null ? readCommonName(secured) : null;
+      secured.data = this.#http(secured, { name, certError });
+    };
+    // The raw socket keeps emitting the encrypted bytes, which must be ignored.
+    socket.data = undefined;
+    this.#active.delete(socket);
+    const secured = upgrade(socket, bytes, {
+      data: undefined,
+      tls: {
+        ...credentials,
+        ...(http2 !== null && { ALPNProtocols: ALPN }),
+        requestCert,
+        rejectUnauthorized: requestCert && !acceptsUnverified,
+      },
+      socket: {
+        ...this.#handlers,
+        handshake: (...event) => runSocketHandler(() => handshake(...event)),
+      },
+    });
+    // A negative state means that the first bytes have already failed the handshake.
+    if (secured.readyState <= 0) return;
+    secured.data ??= this.#opening(secured, () => {});
+    this.#active.add(secured);
+  }
+
+  /** Waits for the HTTP/2 preface, or for the first byte that differs from it. */
+  #http(socket: ClientSocket, verified: ClientIdentity): Protocol {
+    const identity = {
+      ...verified,
+      address: formatAddress(socket.remoteAddress ?? "", socket.remotePort),
+    };
+    const { http2 } = this.options;
+    if (http2 === null || identity.certError !== null) return this.#http1(socket, identity);
+    let bytes: Uint8Array = NO_BYTES;
+    return this.#opening(socket, (part) => {
+      bytes = concatBytes([bytes, part]);
+      const length = Math.min(bytes.length, PREFACE.length);
+      if (compareBytes(bytes.subarray(0, length), PREFACE.subarray(0, length)) !== 0) {
+        switchTo(socket, this.#http1(socket, identity), bytes);
+      } else if (length === PREFACE.length) {
+        switchTo(socket, startHttp2(socket, http2, identity), bytes.subarray(length));
+      }
+    });
+  }
+
+  /** The HTTP/1 server manages the lifetime of its connections. */
+  #http1(socket: ClientSocket, identity: ClientIdentity): Protocol {
+    const pipe = this.options.relay.open(socket, identity, () => this.#release(socket));
+    return { ...pipe, isAlive: () => true, finish() {} };
+  }
+}
+
+function switchTo(socket: ClientSocket, protocol: Protocol, firstBytes: Uint8Array): void {
+  socket.data = protocol;
+  if (firstBytes.length > 0) protocol.onData(firstBytes);
+}
+
+function startHttp2(
+  socket: ClientSocket,
+  accept: AcceptStream,
+  { address, name }: ClientIdentity,
+): Protocol {
+  const connection = new Http2Connection(
+    {
+      // Bun returns -1 once the client is gone.
+      write: (bytes) => Math.max(0, socket.write(bytes)),
+      end: () => endAfterDelivery(socket),
+    },
+    (stream, fields) => accept(stream, fields, name, address),
+  );
+  return {
+    onData: (bytes) => connection.receive(bytes),
+    onDrain: () => connection.drained(),
+    onClose: () => connection.lost(),
+    isAlive: () => connection.isAlive(),
+    finish: () => connection.drain(),
+  };
+}
+
+function readCommonName(socket: ClientSocket): string | null {
+  const [name = null] = [socket.getPeerCertificate().subject?.CN].flat();
+  return name;
+}

@@ -1,0 +1,54 @@
+/** The `export` command. It prints page by page, so that it works for a store of any size. */
+import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { escapeControls } from "../../../base/control-characters";
+import { LIST_ITEMS_MAX } from "../../../model/limits";
+import { readPositive } from "../arguments";
+import type { Context, Run } from "../context";
+import { withExamples } from "../examples";
+import { formatRecord } from "../export-import/records";
+import { formatKeyCount } from "../format";
+import { keyOrPrefix, prefixOption } from "../prefix-option";
+import { createProgress } from "../progress";
+
+export function addExport(program: CommandUnknownOpts, run: Run): void {
+  const command = program
+    .command("export")
+    .description("print keys as JSON Lines, with their types and TTLs, all from one revision")
+    .argument("[prefix]", "only keys with this prefix")
+    .addOption(prefixOption("only keys with this prefix"))
+    .option("--revision <revision>", "export the keys as they were at this revision", readPositive)
+    .action((arg, { prefix, revision }) =>
+      run((context) => {
+        const isAll = arg === undefined && prefix === undefined;
+        return exportKeys(context, isAll ? "" : keyOrPrefix(arg, prefix).text, revision);
+      }),
+    );
+  withExamples(command, ["balsa export > keys.jsonl", "balsa export users/ | gzip > users.gz"]);
+}
+
+async function exportKeys(context: Context, prefix: string, at: number | undefined) {
+  const { client, isJson, signal, terminal } = context;
+  const progress = createProgress(context);
+  const range = { prefix, revision: at, limit: LIST_ITEMS_MAX, signal };
+  let page = await client.page(range);
+  const revision = at ?? page.revision;
+  let [exported, skipped] = [0, 0];
+  for (;;) {
+    // A leased key, such as a lock, belongs to a running process. A copy would outlive its owner.
+    const items = page.items.filter(({ lease }) => lease === undefined);
+    if (items.length > 0) await terminal.write(items.map(formatRecord).join(""));
+    exported += items.length;
+    skipped += page.items.length - items.length;
+    progress(() => `exported ${formatKeyCount(exported)}`);
+    if (page.next_cursor === null) break;
+    page = await client.page({ ...range, revision, cursor: page.next_cursor });
+  }
+  const scope = prefix === "" ? "" : ` with the prefix ${escapeControls(JSON.stringify(prefix))}`;
+  const omitted = skipped === 0 ? "" : `; skipped ${formatKeyCount(skipped)} with a lease`;
+  terminal.printError(
+    isJson
+      ? JSON.stringify({ exported, skipped, revision })
+      : `exported ${formatKeyCount(exported)}${scope} at revision ${revision}${omitted}`,
+  );
+  return undefined;
+}

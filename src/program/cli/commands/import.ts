@@ -1,0 +1,120 @@
+/** The `import` command. It checks the whole input before it writes the first key. */
+import { readFile } from "node:fs/promises";
+import { setImmediate } from "node:timers/promises";
+import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { type ClientError, isClientError } from "../../../client/index";
+import { BalsaError } from "../../../client/model/errors";
+import { TXN_BYTES_MAX, TXN_OPERATIONS_MAX, VALUE_BYTES_MAX } from "../../../model/limits";
+import { inTransactions } from "../batches";
+import { type Context, printResult, type Run } from "../context";
+import { withExamples } from "../examples";
+import { UsageError } from "../exit-codes";
+import { type ImportRecord, readRecords } from "../export-import/records";
+import { formatKeyCount } from "../format";
+import { createProgress } from "../progress";
+
+/** The check lets Ctrl-C and output through after this many records. */
+const RECORDS_PER_TURN = 10_000;
+
+export function addImport(program: CommandUnknownOpts, run: Run): void {
+  const command = program
+    .command("import")
+    .description("set keys from JSON Lines or a JSON array; existing keys are overwritten")
+    .argument("[file]", "the file, or - for standard input", "-")
+    .option("--dry-run", "check the input and write nothing")
+    .action((file, { dryRun }) =>
+      run(async (context) => {
+        const input = await readInput(context, file);
+        const total = await checkRecords(context, input).catch((error: unknown) => {
+          if (!(error instanceof UsageError)) throw error;
+          const name = file === "-" ? "standard input" : file;
+          throw new UsageError(`${name}, ${error.message}; nothing was imported`);
+        });
+        const keys = formatKeyCount(total);
+        if (dryRun) return printResult(context, { valid: total }, () => `would import ${keys}\n`);
+        const revision = await writeRecords(context, input, total);
+        const suffix = revision === null ? "" : `; revision ${revision}`;
+        const result = { imported: total, revision };
+        return printResult(context, result, () => `imported ${keys}${suffix}\n`);
+      }),
+    );
+  withExamples(command, [
+    "balsa import keys.jsonl",
+    "balsa import keys.jsonl --dry-run",
+    "balsa export users/ | balsa import --endpoints other:8080",
+  ]);
+}
+
+/** The input stays in memory, so that what is written is exactly what was checked. */
+async function readInput({ signal, terminal }: Context, file: string): Promise<Buffer> {
+  if (file === "-") return Buffer.from(await terminal.readInput());
+  return readFile(file, { signal }).catch((error: NodeJS.ErrnoException) => {
+    if (signal.aborted) throw error;
+    const reason = error.code === "ENOENT" ? "it does not exist" : error.message;
+    throw new UsageError(`cannot read ${file}: ${reason}`);
+  });
+}
+
+/** Returns the number of records. Throws a `UsageError` at the first invalid one. */
+async function checkRecords(context: Context, input: Buffer): Promise<number> {
+  const progress = createProgress(context);
+  const lineOfKey = new Map<string, number>();
+  const large: ImportRecord[] = [];
+  for (const record of readRecords(input)) {
+    const { bytes, identity, line, valueBytes } = record;
+    if (valueBytes > VALUE_BYTES_MAX || bytes > TXN_BYTES_MAX) large.push(record);
+    const earlier = lineOfKey.get(identity);
+    if (earlier !== undefined) {
+      throw new UsageError(`line ${line}: the same key is on line ${earlier}; remove one of them`);
+    }
+    lineOfKey.set(identity, line);
+    if (lineOfKey.size % RECORDS_PER_TURN !== 0) continue;
+    progress(() => `checked ${formatKeyCount(lineOfKey.size)}`);
+    await setImmediate();
+    context.signal.throwIfAborted();
+  }
+  const [largest] = large.sort((one, other) => other.bytes - one.bytes);
+  const [largestValue] = large.sort((one, other) => other.valueBytes - one.valueBytes);
+  for (const record of new Set([largest, largestValue])) {
+    if (record !== undefined) await checkSizeOnNode(context, record);
+  }
+  return lineOfKey.size;
+}
+
+/** Only a node knows if its limits were raised. It validates both branches, but runs the first. */
+async function checkSizeOnNode({ client, signal }: Context, { line, operation }: ImportRecord) {
+  try {
+    await client.txn({ then: [], else: [operation] }, { signal });
+  } catch (error) {
+    if (!isClientError(error) || error.code !== "too_large") throw error;
+    throw new UsageError(`line ${line}: ${error.facts.detail} (see --max-request-bytes)`);
+  }
+}
+
+/** Returns the revision of the last transaction, or null if there are no records. */
+async function writeRecords(context: Context, input: Buffer, total: number) {
+  const { client, signal } = context;
+  const progress = createProgress(context);
+  let imported = 0;
+  let revision: number | null = null;
+  const batches = inTransactions(readRecords(input), TXN_OPERATIONS_MAX, ({ bytes }) => bytes);
+  for (const batch of batches) {
+    try {
+      const then = batch.map(({ operation }) => operation);
+      ({ revision } = await client.txn({ then }, { signal }));
+    } catch (error) {
+      if (!isClientError(error)) throw error;
+      throw stoppedImport(error, `line ${batch[0]?.line}, after ${imported} of ${total} keys`);
+    }
+    imported += batch.length;
+    progress(() => `imported ${imported} of ${formatKeyCount(total)}`);
+  }
+  return revision;
+}
+
+/** Drops the retry advice of a single write, because earlier transactions have been applied. */
+function stoppedImport({ code, facts }: ClientError, position: string): Error {
+  const { idempotencyKey: _, ...rest } = facts;
+  const detail = `the import stopped at ${position}, and can be repeated: ${facts.detail}`;
+  return new BalsaError(code, { ...rest, detail, retryable: false });
+}

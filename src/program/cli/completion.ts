@@ -1,0 +1,67 @@
+/** Shell completion for keys, queues, leases and node IDs, which queries the cluster. */
+import type { Client } from "../../client/index";
+import { findQueues } from "../../client/overview/find-queues";
+
+/** The timeout of a completion query. */
+const TIMEOUT_MS = 500;
+const NAMES_MAX = 100;
+/** How many keys the search for queues reads. */
+const SEARCHED_KEYS_MAX = 3_000;
+/** Only these names are offered, because a shell would execute `$(…)` in a key. */
+const SAFE = /^[\w./@+,-]+$/;
+/** Directives that control whether the shell falls back to file names. */
+const FILES = ":0\n";
+const NO_FILES = ":4\n";
+
+const TAKE_KEY = /^(set|put|history|(get|delete|del|rm|list|ls|watch)( --prefix)?)$/;
+const TAKE_FILE = ["txn", "backup", "restore"];
+const TAKE_LEASE = /^(lease (keep|revoke|show)|set .+ --lease)$/;
+const TAKE_QUEUE = /^queue (list|show|dead|retry|remove)$/;
+const TAKE_DEAD_LETTER = /^queue (?:retry|remove) ([^-]\S*)/;
+const TAKE_NODE = /^(transfer|members (promote|move|remove)|dev (kill|start))$/;
+
+/**
+ * Returns completions for the last of `words` in the format of the shell script. Returns null if
+ * the static command and option completion applies.
+ */
+export async function completeFrom(
+  client: Client,
+  words: readonly string[],
+): Promise<string | null> {
+  const typed = words.at(-1) ?? "";
+  const command = words.slice(0, -1).join(" ");
+  if (!typed.startsWith("-") && TAKE_FILE.includes(command)) return FILES;
+  if (typed.startsWith("-")) return null;
+  const found = await readNames(client, command, typed).catch(() => []);
+  if (found === null) return null;
+  const lines = found.filter((name) => SAFE.test(name) && name.startsWith(typed));
+  return lines.map((name) => `${name}\n`).join("") + NO_FILES;
+}
+
+/** Returns the names that may follow `command`, or null if it takes none from the cluster. */
+async function readNames(
+  client: Client,
+  command: string,
+  typed: string,
+): Promise<readonly string[] | null> {
+  const options = { timeoutMs: TIMEOUT_MS };
+  const readKeys = async (prefix: string): Promise<string[]> => {
+    const { items } = await client.page({ ...options, prefix, keysOnly: true, limit: NAMES_MAX });
+    return items.filter(({ key_encoding }) => key_encoding === undefined).map(({ key }) => key);
+  };
+  if (TAKE_KEY.test(command)) return readKeys(typed);
+  if (TAKE_QUEUE.test(command)) {
+    const search = { ...options, prefix: typed, keysMax: SEARCHED_KEYS_MAX };
+    return (await findQueues(client, search)).names;
+  }
+  const [, queue] = TAKE_DEAD_LETTER.exec(command) ?? [];
+  if (queue !== undefined) {
+    const folder = client.queue(queue).store.key("dead");
+    return (await readKeys(folder + typed)).map((key) => key.slice(folder.length));
+  }
+  if (TAKE_LEASE.test(command)) {
+    return (await client.leases.list(options)).items.map(({ lease }) => lease);
+  }
+  if (!TAKE_NODE.test(command)) return null;
+  return (await client.status(options)).nodes.map(({ id }) => `${id}`);
+}

@@ -1,0 +1,72 @@
+/** Formats the errors of failed commands and maps them to exit codes. */
+import { CommanderError } from "@commander-js/extra-typings";
+import { escapeControls } from "../../base/control-characters";
+import { type ClientError, isClientError } from "../../client/index";
+import { withOptionHint } from "./aliases";
+import { EXIT, type ExitCode, errorToExitCode, UsageError } from "./exit-codes";
+import type { Terminal } from "./terminal";
+
+/** Prints `error` to standard error, as JSON with `--json`, and returns the exit code. */
+export function reportFailure(error: unknown, isJson: boolean, terminal: Terminal): ExitCode {
+  if (error instanceof CommanderError) {
+    if (error.exitCode === 0) return EXIT.ok;
+    // Commander has already printed the plain-text message.
+    if (isJson)
+      terminal.printError(JSON.stringify({ code: "usage", detail: describeUsageError(error) }));
+    return EXIT.usage;
+  }
+  if (isClientError(error)) {
+    terminal.printError(
+      isJson
+        ? JSON.stringify(errorToJson(error))
+        : `balsa: ${escapeControls(describeClientError(error))}`,
+    );
+    return errorToExitCode(error);
+  }
+  const detail = error instanceof Error ? error.message : String(error);
+  const isUsage = error instanceof UsageError || error instanceof RangeError;
+  const code = isUsage ? "usage" : "failed";
+  terminal.printError(
+    isJson ? JSON.stringify({ code, detail }) : `balsa: ${escapeControls(detail)}`,
+  );
+  return isUsage ? EXIT.usage : EXIT.failed;
+}
+
+function describeUsageError({ code, message }: CommanderError): string {
+  if (code === "commander.help") return "a command is missing; --help lists them";
+  return formatParserError(message);
+}
+
+/** Reformats a Commander error in Balsa's style, such as "--timeout 5: it is not a duration". */
+export const formatParserError = (text: string): string =>
+  withOptionHint(text.replace(/^error: /, ""))
+    .replace(/^option '(--[\w-]+)[^']*' argument '(.*)' is invalid\. /s, "$1 $2: ")
+    .replace(/^command-argument value '(.*)' is invalid for argument '(.*?)'\. /s, "$2 $1: ")
+    .replace(/Allowed choices are (.*)\./, "it must be one of $1");
+
+/** Returns the error's fields under both the API's snake_case names and the client's names. */
+export function errorToJson({ code, facts }: ClientError): Readonly<Record<string, unknown>> {
+  const named = Object.entries(facts).map(([name, value]) => [
+    name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
+    value,
+  ]);
+  return { code, ...facts, ...Object.fromEntries(named) };
+}
+
+function describeClientError({ code, facts }: ClientError): string {
+  const { idempotencyKey, outcome, retryable } = facts;
+  // Names the CLI flag instead of the client option.
+  const detail = facts.detail.replace("as `ca`", "with --ca or BALSA_CA");
+  if (code === "unreachable") return `${detail}; is one running? balsa dev starts a cluster`;
+  if (code === "unauthenticated") {
+    const isCertificate = detail.includes("certificate");
+    return `${detail}${isCertificate ? "; pass yours with --cert and --key" : ", in BALSA_TOKEN"}`;
+  }
+  if (outcome === "not_applied" && retryable) return `${detail}; nothing was changed`;
+  if (outcome !== "unknown") return detail;
+  if (idempotencyKey === undefined) return `${detail}; the outcome is unknown`;
+  return (
+    `${detail}; whether it was applied is unknown: the same command with ` +
+    `--idempotency-key ${idempotencyKey} is a safe retry that applies it at most once`
+  );
+}

@@ -1,0 +1,303 @@
+/** The CLI's command tree, global options and error handling. */
+import tab from "@bomb.sh/tab/commander";
+import { Command, type CommandUnknownOpts } from "@commander-js/extra-typings";
+import type { Command as PlainCommand } from "commander";
+import { escapeControlsInLines } from "../../base/control-characters";
+import { parseResponseJson } from "../../base/json/parts";
+import { parseFirstCertificate, parsePrivateKey, putLeafFirst, readPem } from "../../base/pem";
+import { type Client, type ClientOptions, createClient, isClientError } from "../../client/index";
+import { resolveAliases } from "./aliases";
+import { assertArgumentsUtf8, parseEndpoints, readDuration, readEndpoints } from "./arguments";
+import { addAuth } from "./commands/auth";
+import { addBackup } from "./commands/backup";
+import { addCerts } from "./commands/certs";
+import { addClusterCommands } from "./commands/cluster";
+import { addExport } from "./commands/export";
+import { addHistoryCommands } from "./commands/history";
+import { addImport } from "./commands/import";
+import { addInspect } from "./commands/inspect";
+import { addKeyCommands } from "./commands/keys";
+import { addLease } from "./commands/leases";
+import { addList } from "./commands/list";
+import { addLockCommands } from "./commands/locks";
+import { addLog } from "./commands/log";
+import { addMembers } from "./commands/members";
+import { addDev, addNodeCommands, type NodeProgram } from "./commands/node";
+import { addPlayground } from "./commands/playground";
+import { addQueue } from "./commands/queue";
+import { addReport } from "./commands/report";
+import { addRollback } from "./commands/rollback";
+import { addStatus, addWhy } from "./commands/status";
+import { addIncrement, addTouch } from "./commands/touch-increment";
+import { addUsage } from "./commands/usage";
+import { addWatch } from "./commands/watch";
+import { completeFrom } from "./completion";
+import type { CommandBody, Context, Run } from "./context";
+import { EXIT, UsageError } from "./exit-codes";
+import { formatParserError, reportFailure } from "./failure";
+import { joinDashedPrefixes, withoutPreset } from "./prefix-option";
+import { paintFor, type Terminal, withControlsEscaped } from "./terminal";
+
+/** The nodes of `balsa dev`. */
+export const ENDPOINTS_DEFAULT = "127.0.0.1:8081,127.0.0.1:8082,127.0.0.1:8083";
+
+/** How long a call retries while no node is reachable, unless `--timeout` is set. */
+const UNREACHABLE_MS_DEFAULT = 1_000;
+
+export interface CliDependencies {
+  readonly terminal: Terminal;
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly version: string;
+  readonly node: NodeProgram;
+  /** Aborted by Ctrl-C. */
+  readonly signal: AbortSignal;
+  /** Returns the raw arguments. See `assertArgumentsUtf8`. */
+  readonly commandLine: () => Uint8Array | null;
+  /** Returns one warning per ignored setting, such as a `.env` file in UTF-16. */
+  readonly ignoredSettings?: () => readonly string[];
+  /** Finds local nodes when no endpoint is configured. `ENDPOINTS_DEFAULT` is the fallback. */
+  readonly findNodes?: () => Promise<string | undefined>;
+  /** Checks whether an endpoint accepts TLS connections. */
+  readonly usesTls?: (endpoint: string) => Promise<boolean>;
+  /** Returns the wall time in ms since the epoch. */
+  readonly wallMs: () => number;
+  /** Resolves after `delayMs`, or at once when the signal is aborted. */
+  readonly pause: (delayMs: number) => Promise<void>;
+  readonly trapStopSignals: Context["trapStopSignals"];
+  readonly runCommand: Context["runCommand"];
+  /** Overrides the network, timers and randomness of the clients. */
+  readonly network?: ClientOptions["surroundings"];
+}
+
+/** Runs the CLI with arguments that exclude the program name, and returns the exit code. */
+export async function runCommandLine(
+  rawArgs: readonly string[],
+  given: CliDependencies,
+): Promise<number> {
+  const dependencies = { ...given, terminal: withControlsEscaped(given.terminal) };
+  const args = withHelpLast(rawArgs);
+  const { node, terminal } = dependencies;
+  // Also checks the raw arguments, because parsing may fail before it reaches `--json`.
+  const isJson = () => program.opts().json === true || args.includes("--json");
+  const program = baseProgram(dependencies, isJson);
+  let exitCode: number = EXIT.ok;
+  const runWith = async (work: CommandBody, found?: string): Promise<void> => {
+    exitCode = (await work(createContext(program.opts(), dependencies, found))) ?? EXIT.ok;
+  };
+  const run: Run = async (work) => {
+    const isConfigured = hasEndpoints(program.opts(), dependencies);
+    return runWith(work, isConfigured ? undefined : await dependencies.findNodes?.());
+  };
+  addClientCommands(program, run);
+  addReport(program, run, { version: dependencies.version, loadTools: node.loadReportTools });
+  addBackup(program, run, node);
+  addNodeCommands(program, node, {
+    args,
+    run: async (nodeArgs) => {
+      exitCode = await node.run(nodeArgs);
+    },
+  });
+  addDev(program, node, run);
+  addPlayground(program, node.servePlayground, runWith);
+  addCerts(program, run);
+  // Both types describe the same class at runtime.
+  tab(program as unknown as PlainCommand, { completionCommandName: "completion" });
+  const completion = program.commands.find((command) => command.name() === "completion");
+  completion?.description("print a script that completes commands in a shell");
+  try {
+    assertArgumentsUtf8(rawArgs, dependencies.commandLine);
+    if (args[0] === "complete" && args[1] === "--") {
+      const { client } = createContext({}, dependencies, await dependencies.findNodes?.());
+      const offered = await completeFrom(client, args.slice(2));
+      if (offered !== null) return (await terminal.write(offered)) ?? EXIT.ok;
+    }
+    const resolved = joinDashedPrefixes(resolveAliases(args, program));
+    const print = args[0] === "completion" ? printCompletion(terminal) : null;
+    await program.parseAsync(resolved, { from: "user" }).finally(print?.restore);
+    return exitCode;
+  } catch (error) {
+    const failed = reportFailure(error, isJson(), terminal);
+    const isRefused = isClientError(error, "unauthenticated") && !isJson();
+    if (isRefused && hasEndpoints(program.opts(), dependencies)) warnIgnoredSettings(dependencies);
+    const endpoint = isClientError(error, "no_answer") && !isJson() ? error.facts.endpoint : null;
+    if (endpoint?.startsWith("http:") && (await dependencies.usesTls?.(endpoint))) {
+      terminal.printError(
+        `balsa: ${endpoint} uses TLS: pass its CA certificate with --ca or BALSA_CA`,
+      );
+    }
+    return failed;
+  }
+}
+
+/** The commands that send requests to a cluster. */
+function addClientCommands(program: CommandUnknownOpts, run: Run): void {
+  addKeyCommands(program, run);
+  addTouch(program, run);
+  addIncrement(program, run);
+  addList(program, run);
+  addExport(program, run);
+  addImport(program, run);
+  addHistoryCommands(program, run);
+  addRollback(program, run);
+  addWatch(program, run);
+  addLease(program, run);
+  addLockCommands(program, run);
+  addQueue(program, run);
+  addStatus(program, run);
+  addWhy(program, run);
+  addUsage(program, run);
+  addInspect(program, run);
+  addLog(program, run);
+  addMembers(program, run);
+  addAuth(program, run);
+  addClusterCommands(program, run);
+}
+
+/** Rewrites `help members add` to `members add --help`, because Commander takes only one name. */
+const withHelpLast = (args: readonly string[]): readonly string[] =>
+  args[0] === "help" && args.length > 1 ? [...args.slice(1), "--help"] : args;
+
+/**
+ * Intercepts the completion script, which the library prints with `console.log`, and patches it so
+ * that it can be sourced twice and bash falls back to file names.
+ */
+function printCompletion(terminal: Terminal) {
+  const { log } = console;
+  console.log = (text: string) => {
+    const script = text
+      .replaceAll(/^readonly /gm, "")
+      .replace(/^complete -F/m, "complete -o default -F");
+    void terminal.write(`${script}\n`);
+  };
+  return {
+    restore: () => {
+      console.log = log;
+    },
+  };
+}
+
+/** Creates the root command with the global options. */
+const baseProgram = ({ terminal, version }: CliDependencies, isJson: () => boolean) =>
+  new Command("balsa")
+    .description("A distributed key-value store with Raft consensus.")
+    .version(version, "-v, --version", "show the version")
+    .helpOption("-h, --help", "show this help")
+    .helpCommand("help [command]", "show help for a command")
+    .option(
+      "--endpoints <list>",
+      "nodes to connect to, as host:port,host:port (default: BALSA_ENDPOINTS, or local nodes)",
+      readEndpoints,
+    )
+    .option(
+      "--timeout <duration>",
+      "timeout of a call, including retries (default: 10s, or 1s if no node is reachable)",
+      readDuration,
+    )
+    .option("--ca <file>", "CA certificates to trust (default: BALSA_CA)")
+    .option("--cert <file>", "client certificate (default: BALSA_CERT)")
+    .option("--key <file>", "private key of the client certificate (default: BALSA_KEY)")
+    .option("--json", "print results and errors as JSON")
+    .configureHelp({ showGlobalOptions: true, styleOptionDescription: withoutPreset })
+    .configureOutput({
+      writeOut: (text) => void terminal.write(text),
+      // With `--json`, `reportFailure` prints the error instead.
+      writeErr: (text) => (isJson() ? undefined : terminal.printError(text.trimEnd())),
+      outputError: (text, write) =>
+        write(`balsa: ${escapeControlsInLines(formatParserError(text))}`),
+      getOutHelpWidth: () => terminal.columns,
+      getErrHelpWidth: () => terminal.columns,
+      getOutHasColors: () => terminal.hasColour,
+      getErrHasColors: () => terminal.hasColour,
+    })
+    .showHelpAfterError("(see --help)")
+    .exitOverride()
+    .addHelpText(
+      "after",
+      "\nExit codes: 0 done, 1 failed, 2 invalid, 3 not found, 4 a write may have been applied.",
+    );
+
+type Globals = ReturnType<ReturnType<typeof baseProgram>["opts"]>;
+
+/** Runs `work` and rethrows any error as a `UsageError`. */
+function withUsageErrors<Result>(work: () => Result): Result {
+  try {
+    return work();
+  } catch (error) {
+    throw new UsageError(error instanceof Error ? error.message : String(error));
+  }
+}
+
+/** Reads the PEM files named by the options or the environment. */
+function readCertificates(options: Globals, environment: CliDependencies["environment"]) {
+  const read = <Parsed>(
+    name: "ca" | "cert" | "key",
+    parse: (text: string, path: string) => Parsed,
+  ) => {
+    const path = options[name] ?? environment[`BALSA_${name.toUpperCase()}`]?.trim();
+    if (!path) return null;
+    const text = readPem(path);
+    return { path, text, parsed: parse(text, path) };
+  };
+  const ca = read("ca", parseFirstCertificate);
+  const cert = read("cert", parseFirstCertificate);
+  const key = read("key", parsePrivateKey);
+  const shown = cert && key ? putLeafFirst(cert.text, cert.path, key.parsed) : cert?.text;
+  return {
+    ...(ca && { ca: ca.text }),
+    ...(shown !== undefined && { cert: shown }),
+    ...(key && { key: key.text }),
+  };
+}
+
+/** Whether the user has configured endpoints. */
+const hasEndpoints = ({ endpoints }: Globals, { environment }: CliDependencies): boolean =>
+  endpoints !== undefined || Boolean(environment.BALSA_ENDPOINTS);
+
+function warnIgnoredSettings({ ignoredSettings, terminal }: CliDependencies): void {
+  for (const line of ignoredSettings?.() ?? []) terminal.printError(`balsa: warning: ${line}`);
+}
+
+function createContext(
+  options: Globals,
+  dependencies: CliDependencies,
+  found = ENDPOINTS_DEFAULT,
+): Context {
+  const { endpoints, json, timeout } = options;
+  const { environment, network, pause, signal, terminal, wallMs } = dependencies;
+  const { trapStopSignals, runCommand } = dependencies;
+  const configured = endpoints ?? parseEndpoints(environment.BALSA_ENDPOINTS || found);
+  // An ignored setting may have named a different cluster than the default.
+  if (!hasEndpoints(options, dependencies) && !json) warnIgnoredSettings(dependencies);
+  const createClientFor = (...some: readonly string[]) =>
+    withUsageErrors(() =>
+      createClient({
+        ...readCertificates(options, environment),
+        // The token comes only from the environment, because other users can see arguments.
+        ...(environment.BALSA_TOKEN && { token: environment.BALSA_TOKEN }),
+        endpoints: some,
+        // An interactive user should not wait the full timeout for an unreachable cluster.
+        ...(timeout === undefined
+          ? { unreachableTimeoutMs: UNREACHABLE_MS_DEFAULT }
+          : { timeoutMs: timeout }),
+        surroundings: { ...network, readJson: parseResponseJson },
+      }),
+    );
+  let client: Client | null = null;
+  return {
+    // Created lazily, because `certs` runs before the certificate files exist.
+    get client() {
+      client ??= createClientFor(...configured);
+      return client;
+    },
+    createClientFor,
+    timeoutMs: timeout,
+    terminal,
+    paint: paintFor(terminal),
+    isJson: json === true,
+    signal,
+    wallMs,
+    pause,
+    trapStopSignals,
+    runCommand,
+  };
+}

@@ -1,0 +1,127 @@
+/** Standard input, output and error of a command. */
+import { once } from "node:events";
+import { writeSync } from "node:fs";
+import { createInterface } from "node:readline/promises";
+import { addAbortSignal, Writable } from "node:stream";
+import { isatty } from "node:tty";
+import { styleText } from "node:util";
+import { escapeControlsInLines } from "../../base/control-characters";
+import { EXIT } from "./exit-codes";
+
+export interface Terminal {
+  /** Whether standard output is a terminal. */
+  readonly isInteractive: boolean;
+  readonly hasColour: boolean;
+  /** The current width, which changes when the window is resized. */
+  readonly columns: number;
+  readonly rows: number;
+  /** Writes to standard output, and waits if there is backpressure. */
+  write(data: string | Uint8Array): Promise<void>;
+  /** Prints a line to standard error. */
+  printError(line: string): void;
+  /** Reads standard input to its end. */
+  readInput(): Promise<Uint8Array<ArrayBuffer>>;
+  /** Prompts for input without echo. Returns null if standard input is not a terminal. */
+  promptHidden(question: string): Promise<string | null>;
+}
+
+type Format = Parameters<typeof styleText>[0];
+
+/** Styles text, or returns it unchanged if colour is disabled. */
+export type Paint = (format: Format, text: string) => string;
+
+export const paintFor = ({ hasColour }: Terminal): Paint =>
+  hasColour
+    ? (format, text) => styleText(format, text, { validateStream: false })
+    : (_, text) => text;
+
+const ESCAPE = "\u001b";
+/** What `balsa` itself sends: bold, dim and colours, and the redrawing of `status --watch`. */
+const OWN_SEQUENCE = new RegExp(`(${ESCAPE}\\[(?:(?:[012]|22|3[1-79])m|[HJK]|2J))`);
+
+/**
+ * Escapes every control character that `balsa` does not use itself, on standard error and on an
+ * interactive standard output. Commands escape keys, values and messages completely; this guards
+ * all other text, such as JSON and names.
+ */
+export function withControlsEscaped(terminal: Terminal): Terminal {
+  const escapeText = (text: string) =>
+    text
+      .split(OWN_SEQUENCE)
+      .map((part, index) => (index % 2 === 0 ? escapeControlsInLines(part) : part))
+      .join("");
+  return {
+    isInteractive: terminal.isInteractive,
+    hasColour: terminal.hasColour,
+    get columns() {
+      return terminal.columns;
+    },
+    get rows() {
+      return terminal.rows;
+    },
+    write: (data) =>
+      terminal.write(terminal.isInteractive && typeof data === "string" ? escapeText(data) : data),
+    printError: (line) => terminal.printError(escapeText(line)),
+    readInput: () => terminal.readInput(),
+    promptHidden: (question) => terminal.promptHidden(escapeControlsInLines(question)),
+  };
+}
+
+/** The size assumed when the output is not a terminal. */
+const COLUMNS_DEFAULT = 80;
+const ROWS_DEFAULT = 24;
+
+/** Returns the `Terminal` for the standard streams of this process. */
+export function processTerminal(environment: NodeJS.ProcessEnv, signal: AbortSignal): Terminal {
+  // The handler is added on first write, so that a node never exits because of a closed pipe.
+  const withErrorHandler = (stream: NodeJS.WriteStream): NodeJS.WriteStream =>
+    stream.listenerCount("error") > 0 ? stream : stream.on("error", exitOnWriteError);
+  const isInteractive = isatty(1);
+  const forbidsColour = (environment.NO_COLOR ?? "") !== "" || environment.TERM === "dumb";
+  // The streams are opened on first use: that makes pipes non-blocking for other programs too.
+  return {
+    isInteractive,
+    hasColour: isInteractive && !forbidsColour,
+    get columns() {
+      return process.stdout.columns || COLUMNS_DEFAULT;
+    },
+    get rows() {
+      return process.stdout.rows || ROWS_DEFAULT;
+    },
+    async write(data) {
+      if (!withErrorHandler(process.stdout).write(data)) await once(process.stdout, "drain");
+    },
+    printError: (line) => {
+      withErrorHandler(process.stderr).write(`${line}\n`);
+    },
+    async readInput() {
+      const chunks: Uint8Array[] = [];
+      for await (const chunk of addAbortSignal(signal, process.stdin)) chunks.push(chunk);
+      return new Uint8Array(Buffer.concat(chunks));
+    },
+    async promptHidden(question) {
+      if (!process.stdin.isTTY) return null;
+      withErrorHandler(process.stderr).write(question);
+      const output = new Writable({ write: (_, __, done) => done() });
+      const line = createInterface({ input: process.stdin, output, terminal: true });
+      // In raw mode Ctrl-C sends no signal, so send it here.
+      line.on("SIGINT", () => process.kill(process.pid, "SIGINT"));
+      try {
+        return await line.question("", { signal });
+      } finally {
+        line.close();
+        process.stderr.write("\n");
+      }
+    },
+  };
+}
+
+/** Exits after a write error. A closed pipe, as in `balsa list | head`, counts as success. */
+function exitOnWriteError({ code, message }: NodeJS.ErrnoException): never {
+  if (code === "EPIPE") process.exit(EXIT.ok);
+  try {
+    writeSync(process.stderr.fd, `balsa: cannot write the output: ${message}\n`);
+  } finally {
+    process.exit(EXIT.failed);
+  }
+}

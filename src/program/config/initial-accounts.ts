@@ -1,0 +1,117 @@
+/**
+ * Turns authentication on at a cluster's first start, with passwords from files.
+ *
+ * Every node proposes the accounts as a compare-and-swap against a cluster that has never had any.
+ * So one proposal succeeds, and no restart reverts an administrator's later changes.
+ */
+import { readFileSync } from "node:fs";
+import type { NodeHandle } from "../../actors/node-handle";
+import { catchUp } from "../../api/service/auth/catch-up";
+import { ALL_RIGHTS, PASSWORD_RULE } from "../../api/service/handlers/accounts";
+import type { Cryptography } from "../../base/cryptography";
+import { OPERATOR } from "../../model/access";
+import type { Account, Rights } from "../../model/account";
+import { RequestError } from "../../model/errors";
+import { PASSWORD_LENGTH_MAX } from "../../model/limits";
+import { accountId, logIndex } from "../../model/types";
+import { badFlag, type Flag, flag, optional } from "./flags";
+
+export interface InitialAccount extends Rights {
+  readonly name: string;
+  readonly password: string;
+}
+
+export const ACCOUNT_FLAGS: readonly Flag[] = [
+  flag("admin-password-file", "none", "turns authentication on in a new cluster, for admin"),
+  flag("metrics-password-file", "none", "also creates the account metrics, which has no rights"),
+];
+
+const NO_RIGHTS: Rights = { read: [], write: [], cluster: "none" };
+const ATTEMPT_TIMEOUT_MS = 2_000;
+const RETRY_MS = 100;
+
+/** Reads the password files. Throws `bad_flag`. */
+export function readInitialAccounts(given: ReadonlyMap<string, string>): readonly InitialAccount[] {
+  const admin = optional(given, "admin-password-file", readPassword);
+  const metrics = optional(given, "metrics-password-file", readPassword);
+  if (admin === null) {
+    if (metrics !== null) throw badFlag("--metrics-password-file needs --admin-password-file");
+    return [];
+  }
+  return [
+    { name: "admin", password: admin, ...ALL_RIGHTS },
+    ...(metrics === null ? [] : [{ name: "metrics", password: metrics, ...NO_RIGHTS }]),
+  ];
+}
+
+function readPassword(name: string, path: string): string {
+  let password: string;
+  try {
+    password = readFileSync(path, "utf8").replace(/^\uFEFF|\r?\n$/g, "");
+  } catch (error) {
+    throw badFlag(`${name} ${path} cannot be read: ${error}`);
+  }
+  if (password.length > 0 && password.length <= PASSWORD_LENGTH_MAX) return password;
+  throw badFlag(`${name} ${path}: ${PASSWORD_RULE}`);
+}
+
+export interface InitialAccountsDependencies {
+  readonly cryptography: Pick<Cryptography, "hashPassword">;
+  /** Whether the node has been removed from its cluster. */
+  hasLeft(): boolean;
+  /** Called after each attempt that failed. */
+  onWaiting(reason: string): void;
+  pause(delayMs: number): Promise<void>;
+}
+
+/**
+ * Resolves once this node has applied the cluster's first accounts, whichever node created them.
+ * Opening the client ports only then leaves no moment in which they accept anonymous requests.
+ * It also resolves if the node is stopped or removed.
+ */
+export async function establishAccounts(
+  node: NodeHandle,
+  initial: readonly InitialAccount[],
+  { cryptography, hasLeft, onWaiting, pause }: InitialAccountsDependencies,
+): Promise<void> {
+  const isEstablished = () => node.access.index > 0;
+  let accounts: readonly Account[] | undefined;
+  while (initial.length > 0 && !isEstablished() && !node.status.stopping && !hasLeft()) {
+    let failure = await catchUp(node, ATTEMPT_TIMEOUT_MS);
+    if (failure === null && !isEstablished()) {
+      accounts ??= await hashPasswords(initial, cryptography);
+      failure = await propose(node, accounts);
+    }
+    if (isEstablished()) return;
+    if (failure !== null) onWaiting(`waiting for the cluster's accounts: ${failure.message}`);
+    await pause(RETRY_MS);
+  }
+}
+
+const hashPasswords = (
+  initial: readonly InitialAccount[],
+  cryptography: InitialAccountsDependencies["cryptography"],
+): Promise<Account[]> =>
+  Promise.all(
+    initial.map(async ({ password, ...account }, at) => ({
+      ...account,
+      id: accountId(at + 1),
+      authMethod: { kind: "password", hash: await cryptography.hashPassword(password) } as const,
+    })),
+  );
+
+function propose(node: NodeHandle, accounts: readonly Account[]): Promise<RequestError | null> {
+  const access = { isEnabled: true, lastId: accountId(accounts.length), accounts };
+  const command = {
+    op: "access",
+    idempotencyKey: null,
+    expectedIndex: logIndex(0),
+    access,
+  } as const;
+  const context = { account: OPERATOR, timeoutMs: ATTEMPT_TIMEOUT_MS };
+  return new Promise((resolve) =>
+    node.execute({ kind: "access", command }, context, (result) =>
+      resolve(result instanceof RequestError ? result : null),
+    ),
+  );
+}

@@ -1,0 +1,183 @@
+/** Starts the client-facing servers: the HTTP API and, if enabled, the etcd API. */
+
+import type { NodeHandle } from "../../actors/node-handle";
+import type { NodeMonitor } from "../../actors/observe/node-monitor";
+import { describeExposure, type Reachability } from "../../actors/observe/why/exposure";
+import type { Logger } from "../../actors/runtime/logger";
+import { CallMetrics } from "../../api/etcd/call-metrics";
+import { Gateway } from "../../api/etcd/gateway";
+import { admit, etcdCalls, messageMemory } from "../../api/etcd/service";
+import { createApi } from "../../api/rest/app";
+import { catchUp } from "../../api/service/auth/catch-up";
+import type { Audit, Service } from "../../api/service/service";
+import type { OpenedNode } from "../../assembly/open-node";
+import {
+  formatAddress,
+  type HostAndPort,
+  isLoopback,
+  isWildcard,
+  parseHostAndPort,
+} from "../../base/addresses";
+import { escapeControls } from "../../base/control-characters";
+import { OPERATOR } from "../../model/access";
+import { type Outcome, RequestError } from "../../model/errors";
+import type { Address, NodeId } from "../../model/types";
+import { bunClock } from "../../platform/clock";
+import { detectMemoryLimit } from "../../platform/memory";
+import type { CertificateFiles } from "../../platform/net/certificate-files";
+import { limitConnections } from "../../platform/net/client-connections";
+import type { Listener } from "../../platform/net/listener";
+import type { Config } from "../config/config";
+import { badFlag } from "../config/flags";
+import { staticFiles } from "../pages/static-files";
+import { describeFatalError } from "../process/exit";
+import { type LogStream, logStreamAt } from "../process/log-stream";
+import { processMetrics } from "../process/process-metrics";
+import { listenApi, listenEtcd } from "./client-ports";
+
+export interface FrontEnds {
+  /** The bound address of the HTTP API. */
+  readonly apiAddress: Address;
+  /** Closes idle connections whenever the process is short of files, until `stop`. */
+  limitConnections(): void;
+  /** Lets in-flight requests finish for at most `graceMs`, then closes every connection. */
+  stop(graceMs: number): Promise<void>;
+}
+
+/** Returns the advertised API address. */
+export const apiAddressOf = ({ advertiseApi, api }: Config): Address =>
+  advertiseApi ?? formatAddress(api.host, api.port ?? 0);
+
+/** Returns the advertised etcd URL. A wildcard host is replaced with the advertised API host. */
+export function etcdUrlOf(config: Config): string | null {
+  const { etcd } = config;
+  if (etcd === null) return null;
+  const { host } = parseHostAndPort(apiAddressOf(config)) ?? etcd;
+  const scheme = config.apiCertificate === null ? "http" : "https";
+  return `${scheme}://${formatAddress(isWildcard(etcd.host) ? host : etcd.host, etcd.port ?? 0)}`;
+}
+
+/** How long to wait for the node to catch up before checking its access settings. */
+const CATCH_UP_TIMEOUT_MS = 30_000;
+
+interface FrontEndDependencies {
+  /** Null if the ports do not use TLS. */
+  readonly certificate: CertificateFiles | null;
+  readonly logger: Logger;
+}
+
+/** Starts the servers. Throws a `StartupError` on failure. */
+export function serveClients(
+  config: Config,
+  { node, observer: monitor, openService }: OpenedNode<NodeMonitor>,
+  { certificate, logger }: FrontEndDependencies,
+): FrontEnds {
+  const onInternalError = (error: unknown) =>
+    logger("error", "a request failed", { error: describeFatalError(error) });
+  const audit = config.auditLog === null ? null : openAuditLog(config.auditLog, config.nodeId);
+  const service = openService({ requests: monitor.requests, audit, onInternalError });
+  const memoryLimitBytes = detectMemoryLimit();
+  service.addMetrics(() => [...monitor.metrics(), ...processMetrics(memoryLimitBytes)]);
+  const api = createApi(service, {
+    apiAddresses: [apiAddressOf(config)],
+    allowed: config.allowed,
+    onRefused: ({ code, message }, { method }) =>
+      logger("debug", "refused a request", { method, code, detail: message }),
+    monitor,
+    staticFiles,
+    certificateName: (request) => server.certificateName(request),
+    remoteAddress: (request) => server.remoteAddress(request),
+  });
+  const tls = certificate && { certificate, acceptsPlain: config.acceptsPlain };
+  const server = listenApi(api, config.api, tls, service.limits);
+  let etcd: Listener | null;
+  try {
+    etcd = config.etcd && serveEtcd(config.etcd, service, certificate);
+  } catch (error) {
+    void server.stop(0);
+    throw error;
+  }
+  let stopLimiting: (() => void) | null = null;
+  logger("info", "serving", { api: server.address, ...(etcd && { etcd: etcd.address }) });
+  void prepareAccess(config, node.handle, { audit, logger });
+  if (config.advertiseApi === null && isWildcard(config.api.host)) {
+    logger("warn", "other hosts cannot connect to this API address: set --advertise-api");
+  }
+  return {
+    apiAddress: server.address,
+    limitConnections() {
+      stopLimiting ??= limitConnections(server, etcd);
+    },
+    async stop(graceMs) {
+      stopLimiting?.();
+      await Promise.all([server.stop(graceMs), etcd?.stop(graceMs)]);
+    },
+  };
+}
+
+/** After the node has caught up, applies `--disable-accounts` and warns about unprotected ports. */
+async function prepareAccess(
+  config: Config,
+  node: NodeHandle,
+  { audit, logger }: { readonly audit: Audit | null; readonly logger: Logger },
+): Promise<void> {
+  await catchUp(node, CATCH_UP_TIMEOUT_MS);
+  if (config.disablesAccounts && node.access.isEnabled) {
+    const { access, index: expectedIndex } = node.access;
+    const open = { ...access, isEnabled: false };
+    const command = { op: "access", idempotencyKey: null, expectedIndex, access: open } as const;
+    const context = { account: OPERATOR, timeoutMs: CATCH_UP_TIMEOUT_MS };
+    const outcome = await new Promise<Outcome>((resolve) =>
+      node.execute({ kind: "access", command }, context, (result) => {
+        if (result instanceof RequestError) resolve("unknown");
+        else resolve(result.kind === "accessChanged" ? "applied" : "not_applied");
+      }),
+    );
+    audit?.({ account: null, action: "disable accounts", of: [], outcome });
+    const done = "authentication was turned off by --disable-accounts";
+    const failed = "could not turn authentication off: restart this node";
+    logger("warn", outcome === "applied" ? done : failed);
+  }
+  const exposure = describeExposure(clientReachability(config), node.access.isEnabled);
+  if (exposure !== null) logger("warn", exposure);
+}
+
+/** Returns whether the client ports are reachable from other machines, and whether they use TLS. */
+export const clientReachability = ({ api, apiCertificate, etcd }: Config): Reachability => ({
+  isReachable: [api, etcd].some((port) => port !== null && !isLoopback(port.host)),
+  hasTls: apiCertificate !== null,
+});
+
+/** Opens an audit log that appends one line per record. Throws a `StartupError` on failure. */
+function openAuditLog(file: string, node: NodeId): Audit {
+  let stream: LogStream;
+  try {
+    stream = logStreamAt(file);
+  } catch (error) {
+    throw badFlag(`--audit-log ${file} cannot be written: ${describeFatalError(error)}`);
+  }
+  return (record) => {
+    const time = new Date(bunClock.wallMs()).toISOString();
+    stream.write(`${escapeControls(JSON.stringify({ time, node, ...record }))}\n`);
+  };
+}
+
+function serveEtcd(
+  at: HostAndPort,
+  service: Service,
+  certificate: CertificateFiles | null,
+): Listener {
+  const metrics = new CallMetrics();
+  const calls = etcdCalls(service, metrics);
+  const gateway = new Gateway(service, calls, metrics);
+  return listenEtcd({
+    at,
+    calls,
+    admit: (path, headers) => admit(service, path, headers),
+    memory: messageMemory(service),
+    metrics,
+    limits: service.limits,
+    gateway: (request, address) => gateway.handle(request, address),
+    certificate,
+  });
+}

@@ -1,0 +1,203 @@
+/**
+ * Builds the dashboard, the playground and the report's page, and finds the files of Swagger UI, in
+ * the package, in the binary or in an application's bundle. A page is built for its first request.
+ * The bundler reads its sources as text, so none of its code runs in this process.
+ */
+import { existsSync } from "node:fs";
+import { join, parse } from "node:path";
+import { promisify } from "node:util";
+import { gzip } from "node:zlib";
+import {
+  type Asset,
+  type Assets,
+  PLAYGROUND_PATH,
+  type Playground,
+  type StaticFiles,
+} from "../../api/rest/dashboard/assets";
+
+const HASH_LENGTH = 16;
+const LAYOUT_WORKER = "elkjs/lib/elk-worker.min.js";
+
+const compress = promisify(gzip);
+const inPage = (file: string): string => join(import.meta.dir, "../../ui/dashboard", file);
+const inPlayground = (file: string): string => join(import.meta.dir, "../../ui/playground", file);
+const resolvePackageFile = (file: string): string => Bun.fileURLToPath(import.meta.resolve(file));
+
+type Bytes = Uint8Array<ArrayBuffer>;
+
+/** Builds on the first call and keeps the result. After a failure, the next call tries again. */
+function onFirstUse<Page>(build: () => Promise<Page>): () => Promise<Page> {
+  let building: Promise<Page> | null = null;
+  return () => {
+    building ??= build().catch((error: unknown) => {
+      building = null;
+      throw error;
+    });
+    return building;
+  };
+}
+
+export const staticFiles: StaticFiles = {
+  dashboard: onFirstUse(buildDashboard),
+  playground: onFirstUse(buildPlayground),
+  swagger: (name) =>
+    findEmbeddedFile(name) ?? Bun.file(resolvePackageFile(`swagger-ui-dist/${name}`)),
+};
+
+async function buildDashboard(): Promise<Assets> {
+  const isBuilt = findEmbeddedFile("page.js") !== undefined;
+  const files = isBuilt ? await embeddedFiles() : await pageFiles();
+  const [script, style, layoutWorker, streamWorker, icon] = await Promise.all([
+    asset("page.js", files["page.js"]),
+    asset("page.css", files["page.css"]),
+    asset("layout.js", files["layout.js"]),
+    asset("streams.js", files["streams.js"]),
+    asset("icon.svg", files["icon.svg"]),
+  ]);
+  return { script, style, layoutWorker, streamWorker, icon };
+}
+
+const FILES = ["page.js", "page.css", "layout.js", "streams.js", "icon.svg"] as const;
+type PageFiles = Readonly<Record<(typeof FILES)[number], Bytes>>;
+
+/** The texts of `allPageFiles`, by name. */
+type BundledPages = Readonly<Record<string, string>>;
+let loadBundledPages = (): BundledPages => ({});
+
+/** Sets where the pages come from if this module has been bundled into an application. */
+export function useBundledPages(load: () => BundledPages): void {
+  if (!existsSync(inPage("live/stream-worker.ts"))) loadBundledPages = load;
+}
+
+/** Returns a file of the binary or of an application's bundle, or undefined outside them. */
+function findEmbeddedFile(name: string): Blob | undefined {
+  const text = loadBundledPages()[name];
+  if (text !== undefined) return new Blob([text]);
+  return Bun.embeddedFiles.find((file) => "name" in file && file.name === `${name}.embedded`);
+}
+
+/** Builds every file that a node serves, under the names that `findEmbeddedFile` looks for. */
+export async function allPageFiles(): Promise<[name: string, content: Bytes][]> {
+  const files = Object.entries({ ...(await pageFiles()), ...(await playgroundFiles()) });
+  for (const name of ["swagger-ui-bundle.js", "swagger-ui.css"]) {
+    files.push([name, await staticFiles.swagger(name).bytes()]);
+  }
+  return files;
+}
+
+async function embeddedFiles(): Promise<PageFiles> {
+  const pairs = FILES.map(async (name) => [name, await findEmbeddedFile(name)?.bytes()] as const);
+  return Object.fromEntries(await Promise.all(pairs)) as PageFiles;
+}
+
+/** Bundles the dashboard from its sources. */
+export async function pageFiles(): Promise<PageFiles> {
+  // Resolved first, because throwing after a bundle has started would leave its promise unhandled.
+  const workerPath = resolvePackageFile(LAYOUT_WORKER);
+  const [script, style, streams, worker, icon] = await Promise.all([
+    compile(inPage("page.tsx")),
+    compile(inPage("page.css")),
+    compile(inPage("live/stream-worker.ts")),
+    compile(workerPath),
+    compile(inPage("icon.svg")),
+  ]);
+  return {
+    "page.js": script,
+    "page.css": style,
+    "layout.js": worker,
+    "streams.js": streams,
+    "icon.svg": icon,
+  };
+}
+
+/** Returns the files of the report's page, under the names that the binary looks for. */
+export async function reportFiles() {
+  const read = (name: string, source: string): Promise<Bytes> =>
+    findEmbeddedFile(name)?.bytes() ??
+    compile(join(import.meta.dir, "../../ui/report/page", source));
+  const [script, style] = await Promise.all([
+    read("report.js", "page.tsx"),
+    read("report.css", "page.css"),
+  ]);
+  return { "report.js": script, "report.css": style };
+}
+
+/** Returns the web worker that lays out statecharts. */
+export const layoutWorkerFile = (): Promise<Bytes> =>
+  findEmbeddedFile("layout.js")?.bytes() ?? compile(resolvePackageFile(LAYOUT_WORKER));
+
+const PLAYGROUND_DOCUMENT = "index.html";
+/** An attribute of the playground's HTML that names a source file or a file of a package. */
+const REFERENCE = /(?<=\s(?:src|href|data-[a-z-]+-worker)=")[\w./-]+\.(?:tsx?|js|css|svg)(?=")/g;
+
+/** Returns `page.js` for `./page.tsx`. */
+const outputName = (reference: string): string => parse(reference).base.replace(/\.tsx?$/, ".js");
+const embeddedName = (reference: string): string => `playground-${outputName(reference)}`;
+
+/** Returns the playground's HTML or a file that it names, compiled for the browser. */
+async function readPlaygroundFile(reference: string): Promise<Bytes> {
+  const embedded = findEmbeddedFile(embeddedName(reference));
+  if (embedded !== undefined) return embedded.bytes();
+  const isOwn = reference.startsWith(".") || !reference.includes("/");
+  // Elysia parses the source text of the routes, and fails on minified code.
+  const minify = reference.endsWith(".css");
+  return compile(isOwn ? inPlayground(reference) : resolvePackageFile(reference), minify);
+}
+
+async function readPlaygroundDocument() {
+  const html = new TextDecoder().decode(await readPlaygroundFile(PLAYGROUND_DOCUMENT));
+  return { html, references: [...new Set(html.match(REFERENCE))] };
+}
+
+/** Bundles the playground from its sources, under the names that the binary looks for. */
+export async function playgroundFiles(): Promise<Readonly<Record<string, Bytes>>> {
+  const { references } = await readPlaygroundDocument();
+  const pairs = [PLAYGROUND_DOCUMENT, ...references].map(
+    async (reference) => [embeddedName(reference), await readPlaygroundFile(reference)] as const,
+  );
+  return Object.fromEntries(await Promise.all(pairs));
+}
+
+async function buildPlayground(): Promise<Playground> {
+  const { html, references } = await readPlaygroundDocument();
+  const pairs = references.map(async (reference) => {
+    const built = await asset(outputName(reference), await readPlaygroundFile(reference));
+    return [reference, built] as const;
+  });
+  const assets = new Map(await Promise.all(pairs));
+  const toUrl = (reference: string) => `.${PLAYGROUND_PATH}/${assets.get(reference)?.name}`;
+  return { document: html.replace(REFERENCE, toUrl), assets: [...assets.values()] };
+}
+
+/** Bundles TypeScript and CSS for the browser, and returns other files unchanged. */
+async function compile(path: string, minify = true): Promise<Bytes> {
+  if (!/\.(?:tsx?|css)$/.test(path)) return Bun.file(path).bytes();
+  const { outputs } = await Bun.build({
+    entrypoints: [path],
+    target: "browser",
+    minify,
+    jsx: { runtime: "automatic", importSource: "preact", development: false },
+  });
+  const [output, ...others] = outputs;
+  if (output === undefined || others.length > 0) throw new Error(`${path} must build one file`);
+  return new Uint8Array(await output.arrayBuffer());
+}
+
+const TYPES: Readonly<Record<string, string>> = {
+  ".js": "text/javascript; charset=utf-8",
+  ".css": "text/css; charset=utf-8",
+  ".svg": "image/svg+xml",
+};
+
+/** Compresses a file, and inserts a hash of its content before the extension of its name. */
+async function asset(file: string, plain: Bytes): Promise<Asset> {
+  const hash = Bun.CryptoHasher.hash("sha256", plain, "hex").slice(0, HASH_LENGTH);
+  const { ext, name } = parse(file);
+  return {
+    name: `${name}-${hash}${ext}`,
+    type: TYPES[ext] ?? "application/octet-stream",
+    plain,
+    gzipped: new Uint8Array(await compress(plain)),
+    hash,
+  };
+}

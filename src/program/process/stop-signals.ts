@@ -1,0 +1,60 @@
+/**
+ * Handles the signals that stop a node. This module loads first and has no slow imports, because an
+ * unhandled signal kills the process silently, or is ignored if it is PID 1 of a container.
+ */
+import { readFileSync } from "node:fs";
+import { isHangupIgnored } from "../../base/hangup";
+
+const STOP_SIGNALS = ["SIGTERM", "SIGINT", "SIGHUP"] as const;
+export type StopSignal = (typeof STOP_SIGNALS)[number];
+
+let isListening = false;
+/** Until the node has started, there is nothing to shut down. */
+let stop: (signal: StopSignal) => void = () => process.exit(0);
+
+/** Installs the signal handlers. They exit with 0 until `onStopSignal` sets a callback. */
+export function listenForStop(): void {
+  if (isListening) return;
+  isListening = true;
+  for (const signal of STOP_SIGNALS) {
+    if (signal === "SIGHUP" && isHangupIgnored() !== false) continue;
+    process.on(signal, () => stop(signal));
+  }
+  const starter = findStarter();
+  if (starter === null) return;
+  const timer = setInterval(() => {
+    if (findStarter() === starter) return;
+    clearInterval(timer);
+    stop("SIGTERM");
+  }, STARTER_POLL_MS).unref();
+}
+
+/** `balsa dev` passes its PID in this variable, so that its nodes stop when it is killed. */
+export const RUNNER_VARIABLE = "RUNNER_OF_BALSA";
+const STARTER_POLL_MS = 300;
+
+/**
+ * Returns the PIDs that this process must not outlive: `balsa dev`, or npm and the shell of `npx`,
+ * which forward few signals. Returns null if there are none or the system does not report them.
+ */
+function findStarter(): string | null {
+  const parent = process.ppid;
+  if (process.env[RUNNER_VARIABLE] === `${parent}`) return `${parent}`;
+  try {
+    const readCommandLine = (pid: number | string) => readFileSync(`/proc/${pid}/cmdline`, "utf8");
+    const command = readCommandLine(parent);
+    if (/^npm\b/.test(command)) return `${parent}`;
+    if (!/^[^\0]*sh\0-c\0/.test(command)) return null;
+    const [, npx = ""] =
+      /^PPid:\s*(\d+)/m.exec(readFileSync(`/proc/${parent}/status`, "utf8")) ?? [];
+    // The shell of `npm run` may leave a node behind on purpose, with `&`.
+    return /^npm exec\b/.test(readCommandLine(npx)) ? `${parent} ${npx}` : null;
+  } catch {
+    return null;
+  }
+}
+
+/** Calls `onSignal` for every later stop signal, including repeated ones. */
+export function onStopSignal(onSignal: (signal: StopSignal) => void): void {
+  stop = onSignal;
+}

@@ -1,0 +1,281 @@
+/** Opens the places where backups are stored, to write, list, restore or verify one. */
+import { createHash } from "node:crypto";
+import { type Stats, statSync } from "node:fs";
+import { readdir } from "node:fs/promises";
+import { isIP } from "node:net";
+import { hostname, tmpdir } from "node:os";
+import { basename, join, resolve, sep } from "node:path";
+import { setImmediate } from "node:timers/promises";
+import {
+  findAllBackups,
+  findFork,
+  type ListedBackup,
+  NAME_START,
+} from "../../actors/backups/backup-names";
+import type { BackupSchedule } from "../../actors/backups/backup-scheduler";
+import type { Logger } from "../../actors/runtime/logger";
+import { isBoltFile } from "../../api/etcd/snapshot/bolt-reader";
+import { EtcdSnapshot } from "../../api/etcd/snapshot/snapshot-reader";
+import { parseHostAndPort } from "../../base/addresses";
+import { StartupError } from "../../model/errors";
+import {
+  BackupBucket,
+  downloadObject,
+  isMissingObject,
+  type S3Location,
+} from "../../platform/backup-bucket";
+import { BackupDirectory } from "../../platform/backup-directory";
+import { backupFile, type DataDirectory } from "../../platform/files";
+import { unpack } from "../../platform/packing/unpack";
+import { type ScratchFile, writeScratchFile } from "../../platform/scratch-file";
+import { IDENTITY_FILE } from "../../store/directory/identity";
+import { type RestoreSource, rehearseRestore } from "../../store/directory/restore";
+import { SNAPSHOT_FORMAT } from "../../store/snapshots/snapshot-format";
+import type { OnProgress, VerifiedBackup } from "../cli/commands/backup";
+import { type BackupConfig, readLocation, readS3Access } from "../config/backup-config";
+import type { Config } from "../config/config";
+import type { Environment } from "../config/flags";
+
+const PROGRESS_INTERVAL_MS = 5000;
+
+/** Throws `bad_flag` if S3 credentials are missing. It does not contact the target. */
+export function openSchedule(config: Config, environment: Environment): BackupSchedule | null {
+  if (config.backups === null) return null;
+  const { intervalMs, keep, to } = config.backups;
+  const target =
+    typeof to === "string"
+      ? new BackupDirectory(resolve(to))
+      : new BackupBucket(to, readS3Access(environment));
+  const isInDataDirectory =
+    typeof to === "string" && (resolve(to) + sep).startsWith(resolve(config.dataDirectory) + sep);
+  return { target, intervalMs, keep, isInDataDirectory, writer: deriveWriter(config, hostname()) };
+}
+
+/** The default host name of a container, which changes whenever it is recreated. */
+const CONTAINER_ID = /^[0-9a-f]{12}$/;
+
+/**
+ * Hashes what tells a node from one that runs on a copy of its disk: the machine, the directory,
+ * and the host name at which it is reached. The latter has the namespace on Kubernetes. An IP
+ * address is left out, because it can change with every start.
+ */
+export function deriveWriter(
+  { advertiseApi, dataDirectory }: Pick<Config, "advertiseApi" | "dataDirectory">,
+  machine: string,
+): string {
+  const host = parseHostAndPort(advertiseApi ?? "")?.host ?? "";
+  const place = [machine.replace(CONTAINER_ID, ""), resolve(dataDirectory), isIP(host) ? "" : host];
+  return createHash("sha256").update(place.join("\0")).digest("hex").slice(0, 8);
+}
+
+/** Reports missing credentials at once, for a node that may wait long for its peers. */
+export function checkS3Access(config: BackupConfig | null, environment: Environment): void {
+  if (config !== null && typeof config.to !== "string") readS3Access(environment);
+}
+
+export interface LocatedBackup extends ListedBackup {
+  /** The path or URL that `--restore` accepts. */
+  readonly path: string;
+}
+
+/**
+ * Lists the scheduled backups of all clusters at a location, newest first. A missing directory has
+ * none, and is not created. Throws if the location cannot be read.
+ */
+export async function listBackups(
+  location: string | S3Location,
+  environment: Environment,
+): Promise<readonly LocatedBackup[]> {
+  const locate = (names: readonly string[], toPath: (name: string) => string) =>
+    findAllBackups(names).map((backup) => ({ ...backup, path: toPath(backup.name) }));
+  if (typeof location !== "string") {
+    const bucket = new BackupBucket(location, readS3Access(environment));
+    return locate(await bucket.list(NAME_START), (name) => bucket.location + name);
+  }
+  const names = await readdir(location).catch((error: NodeJS.ErrnoException) =>
+    error.code === "ENOENT" ? [] : Promise.reject(error),
+  );
+  return locate(names, (name) => join(location, name));
+}
+
+interface DownloadOptions {
+  readonly environment: Environment;
+  /** Holds the download, and the unpacked copy. */
+  readonly folder: string;
+  readonly onProgress: OnProgress;
+  readonly warn: Warn;
+}
+
+/** Receives what an import from etcd changes or leaves out. */
+type Warn = (message: string) => void;
+
+/** A backup that is readable until it is closed. */
+export interface OpenedBackup extends RestoreSource, AsyncDisposable {}
+
+function withEtcdFormat(file: ScratchFile, warn: Warn): OpenedBackup {
+  const isEtcdFormat = () => {
+    try {
+      return isBoltFile(file);
+    } catch {
+      // The loader of backups reports why the file cannot be read.
+      return false;
+    }
+  };
+  return { ...file, asImage: () => (isEtcdFormat() ? new EtcdSnapshot(file, warn) : null) };
+}
+
+const openFile = (path: string): ScratchFile => ({
+  ...backupFile(path),
+  async [Symbol.asyncDispose]() {},
+});
+
+function isBackup(start: Uint8Array): boolean {
+  if (Buffer.from(start).indexOf(SNAPSHOT_FORMAT.magic) === 0) return true;
+  // Compression can leave bbolt's magic number in place, but not the page number 0 before it.
+  const read = (at: number, length: number) => start.subarray(at, at + length);
+  return start[0] === 0 && isBoltFile({ size: () => start.length, read });
+}
+
+/** A node's snapshot looks like a backup, but lacks the writes in the node's log. */
+function refuseDataDirectory(names: readonly string[]): void {
+  if (!names.some((name) => basename(name) === IDENTITY_FILE)) return;
+  throw new Error("it contains a node's data directory; unpack it and use balsa recover");
+}
+
+async function openContents(file: ScratchFile, options: DownloadOptions): Promise<OpenedBackup> {
+  const { folder, warn } = options;
+  const onProgress = (bytes: number) => options.onProgress("unpacked", bytes, null);
+  try {
+    const checkNames = refuseDataDirectory;
+    return withEtcdFormat(await unpack(file, { checkNames, folder, isBackup, onProgress }), warn);
+  } catch (error) {
+    if (error instanceof StartupError) throw error;
+    throw unreadable(`${file.path} cannot be restored`, error);
+  }
+}
+
+/**
+ * Opens a file, an S3 object, or the latest backup in a directory or under an S3 prefix. Throws
+ * `bad_flag` or `data_unreadable`.
+ */
+async function openBackup(path: string, options: DownloadOptions): Promise<OpenedBackup> {
+  const location = readLocation(path);
+  const openLatest = async (failure?: unknown) => {
+    const backups = await listBackups(location, options.environment).catch((error: unknown) => {
+      throw unreadable(`${path} cannot be listed`, failure ?? error);
+    });
+    if (backups.length === 0 && failure) throw unreadable(`${path} cannot be downloaded`, failure);
+    return openBackup(chooseLatest(path, backups).path, options);
+  };
+  if (typeof location === "string") {
+    const stats = readStats(path);
+    if (stats?.isFIFO()) {
+      throw new StartupError("data_unreadable", `${path} is a pipe; save it to a file first`);
+    }
+    return stats?.isDirectory() ? openLatest() : openContents(openFile(path), options);
+  }
+  const access = readS3Access(options.environment);
+  if (location.path === "" || location.path.endsWith("/")) return openLatest();
+  let copy: ScratchFile;
+  try {
+    copy = await download(path, (onSize) => downloadObject(location, access, onSize), options);
+  } catch (error) {
+    if (isMissingObject(error)) return openLatest(error);
+    throw unreadable(`${path} cannot be downloaded`, error);
+  }
+  return openContents(copy, options);
+}
+
+const unreadable = (what: string, error: unknown): StartupError =>
+  new StartupError("data_unreadable", `${what}: ${error instanceof Error ? error.message : error}`);
+
+function readStats(path: string): Stats | null {
+  try {
+    return statSync(path);
+  } catch {
+    // The loader of backups reports why the file cannot be read.
+    return null;
+  }
+}
+
+/**
+ * Revisions grow across restores. If an older backup has a higher one, the newest is from a cluster
+ * that started empty or lost writes, and only the operator knows which of the two is wanted. The
+ * same holds if a clone has stored backups under the cluster's ID.
+ */
+function chooseLatest(location: string, backups: readonly LocatedBackup[]): LocatedBackup {
+  const [newest] = backups;
+  if (newest === undefined) {
+    throw new StartupError("data_unreadable", `${location} has no scheduled backups: name a file`);
+  }
+  const highest = backups.reduce((best, one) => (one.revision > best.revision ? one : best));
+  const fork = findFork(backups.filter(({ cluster }) => cluster === newest.cluster));
+  if (highest === newest && fork === null) return newest;
+  const conflict =
+    highest === newest && fork !== null
+      ? `${fork.behind.path} does not continue ${fork.ahead.path}, so one may be from a clone`
+      : `${highest.path} has a higher revision`;
+  throw new StartupError(
+    "data_unreadable",
+    `${location} has backups of different histories: the newest is ${newest.path}, but ` +
+      `${conflict}; name the file that you want`,
+  );
+}
+
+function download(
+  path: string,
+  readChunks: (onSize: (bytes: number) => void) => AsyncIterable<Uint8Array>,
+  { folder, onProgress }: DownloadOptions,
+): Promise<ScratchFile> {
+  let totalBytes = 0;
+  const chunks = readChunks((size) => {
+    totalBytes = size;
+  });
+  const onGrown = (bytes: number) => onProgress("downloaded", bytes, totalBytes);
+  return writeScratchFile(chunks, { folder, onGrown, path });
+}
+
+/**
+ * Opens the backup of `--restore`. Later starts download nothing, so they do not depend on S3. Only
+ * `balsa restore` tries to, so that the store can reject a backup that it has not restored.
+ */
+export async function openRestore(
+  config: Pick<Config, "dataDirectory" | "mustRestore" | "restoreFile">,
+  directory: DataDirectory,
+  logger: Logger,
+): Promise<OpenedBackup | null> {
+  const { dataDirectory: folder, mustRestore, restoreFile: path } = config;
+  if (path === null) return null;
+  const warn: Warn = (message) => logger("warn", message);
+  const hasData = directory.exists(IDENTITY_FILE);
+  const openLazily = () => withEtcdFormat(openFile(path), warn);
+  if (hasData && !mustRestore) return openLazily();
+  let loggedAtMs = performance.now();
+  const onProgress: OnProgress = (step, bytes, totalBytes) => {
+    if (performance.now() - loggedAtMs < PROGRESS_INTERVAL_MS) return;
+    loggedAtMs = performance.now();
+    logger("info", `the backup is being ${step}`, { bytes, total_bytes: totalBytes });
+  };
+  const opened = openBackup(path, { environment: process.env, folder, onProgress, warn });
+  // A node must still restart after the backup that it has restored is gone.
+  return hasData && !readStats(path)?.isDirectory() ? opened.catch(openLazily) : opened;
+}
+
+/** Restores a backup in memory. Throws if a node could not restore it. */
+export async function verifyBackup(
+  path: string,
+  environment: Environment,
+  onProgress: OnProgress,
+): Promise<VerifiedBackup> {
+  const warnings: string[] = [];
+  const warn: Warn = (message) => warnings.push(message);
+  await using backup = await openBackup(path, { environment, folder: tmpdir(), onProgress, warn });
+  const bytes = backup.size();
+  const steps = rehearseRestore(backup);
+  for (let step = steps.next(); ; step = steps.next()) {
+    if (step.done) return { ...step.value, file: backup.path, bytes, warnings };
+    onProgress("verified", step.value, bytes);
+    // Lets Ctrl-C arrive.
+    await setImmediate();
+  }
+}

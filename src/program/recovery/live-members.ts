@@ -1,0 +1,120 @@
+/** Finds out, before a recovery, whether the members that it would remove are still running. */
+import { inquire } from "../../actors/links/inquiries";
+import { defaultLinkLimits } from "../../actors/links/link-environment";
+import type { StreamNetwork } from "../../actors/links/stream";
+import { formatList } from "../../actors/runtime/phrases";
+import type { CertificatePaths } from "../../base/certificates";
+import { majority } from "../../machines/raft/context";
+import { isSameCluster } from "../../model/cluster-id";
+import { type InquiryReply, type ListedPeer, peerOf } from "../../model/enrollment";
+import { isSplitByRecovery } from "../../model/lineage";
+import { type ClusterId, type Configuration, type Member, membersOf } from "../../model/types";
+import { bunClock } from "../../platform/clock";
+import { openCertificates } from "../../platform/net/certificate-files";
+import { tcpNetwork } from "../../platform/net/tcp";
+
+const TIMEOUT_MS = 3_000;
+
+/** Returns the reply from a peer port, or null if it accepts no connection. */
+export type Probe = (from: ListedPeer, to: ListedPeer) => Promise<InquiryReply | null>;
+
+/** What the survivor's data says about its cluster. */
+export interface Survivor {
+  readonly self: Member;
+  readonly clusterId: ClusterId;
+  readonly configuration: Configuration;
+}
+
+/** Returns a warning if the cluster may still have a quorum, and null if it has lost it. */
+export async function checkLiveMembers(survivor: Survivor, probe: Probe): Promise<string | null> {
+  const { clusterId, configuration, self } = survivor;
+  const others = membersOf(configuration).filter(({ id }) => id !== self.id);
+  const replies = await Promise.all(
+    others.map(async (member) => ({ member, reply: await probe(peerOf(self), peerOf(member)) })),
+  );
+  const running = replies.flatMap(({ member, reply }) =>
+    reply?.kind === "member" ? { member, reply } : [],
+  );
+  // Another survivor may already have been recovered.
+  const isRelated = (id: ClusterId) =>
+    isSameCluster(id, clusterId) || isSplitByRecovery(id, clusterId);
+  const led = running
+    .filter(({ reply }) => reply.hasLeader && isRelated(reply.clusterId))
+    .map(({ member }) => label(member));
+  if (led.length > 0) {
+    return (
+      `the cluster still has a leader, according to ${formatList(led)}, so a recovery would ` +
+      "create a second cluster: start this node as usual, or replace it"
+    );
+  }
+  const votes = ({ id }: Member) => configuration.voters.some((voter) => voter.id === id);
+  const isMajority = (members: readonly Member[]) =>
+    members.length > 0 &&
+    [self, ...members].filter(votes).length >= majority(configuration.voters.length);
+  // Another node may have taken a voter's address.
+  const voters = running
+    .filter(({ reply }) => isSameCluster(reply.clusterId, clusterId))
+    .filter(({ member, reply }) => votes(member) && reply.nodeId === member.id)
+    .filter(({ member, reply }) => reply.diskId === (member.diskId ?? reply.diskId))
+    .map(({ member }) => member);
+  if (isMajority(voters)) {
+    return (
+      `this node and the running ${formatList(voters.map(label))} are a majority, so no ` +
+      "recovery is needed: start this node as usual"
+    );
+  }
+  const unknown = replies.flatMap(({ member, reply }) =>
+    reply?.kind === "failed" && votes(member) ? { member, reason: reply.reason } : [],
+  );
+  if (!isMajority([...voters, ...unknown.map(({ member }) => member)])) return null;
+  const details = unknown.map(({ member, reason }) => `${label(member)} (${reason})`);
+  return (
+    `a majority may be running, because the state of ${formatList(details)} is unknown: stop ` +
+    "these nodes, or pass this node's TLS flags if the cluster uses TLS"
+  );
+}
+
+const label = ({ id, name, peerAddress }: Member): string => `node ${name ?? id} at ${peerAddress}`;
+
+/**
+ * Queries with TLS if there is a certificate, and then without, which shows at least whether the
+ * port is open. Throws `bad_flag` if the certificate cannot be used.
+ */
+export function tcpProbe(peerCertificate: CertificatePaths | null): Probe {
+  const { peer } = openCertificates(
+    { apiCertificate: null, nodeId: null, peerCertificate },
+    { logger: () => {}, wallMs: bunClock.wallMs },
+  );
+  const settings = { acceptsPlain: false };
+  return async (from, to) => {
+    const secured = peer && (await query(tcpNetwork(peer, settings), from, to)).reply;
+    if (secured !== null && secured.kind !== "failed") return secured;
+    const { isOpen, reply } = await query(tcpNetwork(null, settings), from, to);
+    if (!isOpen) return null;
+    return reply.kind === "failed" ? (secured ?? reply) : reply;
+  };
+}
+
+function query(
+  sockets: StreamNetwork,
+  from: ListedPeer,
+  to: ListedPeer,
+): Promise<{ readonly isOpen: boolean; readonly reply: InquiryReply }> {
+  let isOpen = false;
+  const dial: StreamNetwork["dial"] = (address, handlers) =>
+    sockets.dial(address, {
+      onOpen: () => {
+        isOpen = true;
+        handlers.onOpen();
+      },
+      onData: (bytes) => handlers.onData(bytes),
+      onDrain: () => handlers.onDrain(),
+      onClose: (reason) => handlers.onClose(reason),
+    });
+  const links = {
+    ...{ clock: bunClock, limits: defaultLinkLimits, network: { ...sockets, dial } },
+    ...{ scheduleFlush: queueMicrotask, seed: from.name, watch: null },
+  };
+  const request = { to, inquiry: { kind: "state", ...from }, timeoutMs: TIMEOUT_MS } as const;
+  return new Promise((resolve) => inquire(links, request, (reply) => resolve({ isOpen, reply })));
+}

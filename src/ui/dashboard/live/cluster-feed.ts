@@ -1,0 +1,260 @@
+/**
+ * Tracks the whole cluster with a stream from each node and by polling the status from one node,
+ * the gateway. The page reconnects to a lost node only once the gateway reports it as healthy.
+ */
+import { batch, computed, effect, signal, untracked } from "@preact/signals";
+import { ALL_RIGHTS, accessToRights, type Rights } from "../../../client/admin/own-rights";
+import type {
+  Client,
+  ClientError,
+  OwnAccess,
+  StatusAnswer,
+  WhyAnswer,
+} from "../../../client/index";
+import { isClientError } from "../../../client/index";
+import { betterHost, chooseGateway } from "../view/gateway";
+import { type NodeView, nodeView } from "../view/node-view";
+import { mergeTransitions } from "../view/transitions";
+import { attempt, createPageClient, isUnreachable } from "./clients";
+import { nowMs } from "./clock";
+import type { SharedStreams } from "./live-streams";
+import { NodeFeed } from "./node-feed";
+import { storeToken, token } from "./session";
+
+/**
+ * After two missed frames, a node is considered dead, paused or unreachable. Including one clock
+ * tick, the page shows this within two seconds.
+ */
+export const FRESH_MS_MAX = 1_400;
+const POLL_MS = 1_000;
+const POLL_TIMEOUT_MS = 1_500;
+/** Delay before reconnecting. It gives the other nodes time to detect the failure too. */
+const RETRY_MS = 3_000;
+/** Retry delay for a node that the page has never reached and may be unable to reach. */
+const RETRY_NEVER_REACHED_MS = 20_000;
+
+/** Redirects to the node's advertised address if necessary. Returns whether it did. */
+function redirectIfNeeded({ nodes }: StatusAnswer, id: number | null): boolean {
+  const own = nodes.find((node) => node.id === id);
+  const better = betterHost(location.host, own?.address ?? null);
+  if (better === null) return false;
+  location.replace(`${location.protocol}//${better}${location.pathname}${location.hash}`);
+  return true;
+}
+
+export class ClusterFeed {
+  readonly feeds = signal<readonly NodeFeed[]>([]);
+  readonly status = signal<StatusAnswer | null>(null);
+  readonly why = signal<WhyAnswer | null>(null);
+  /** The node that served this page, or null before its first response. */
+  readonly homeId = signal<number | null>(null);
+  /** The origin that requests go to; empty for the page's own. */
+  readonly gateway = signal("");
+  /** Authentication is enabled, and the user has no valid credentials. */
+  readonly isSignedOut = signal(false);
+  /** No node has answered the last poll. */
+  readonly isUnreachable = signal(false);
+  /** The user's permissions, or null until a node has reported them. */
+  readonly rights = signal<Rights | null>(null);
+  /** Whether the account may read the diagnosis, load and transitions. */
+  readonly mayInspect = signal(true);
+
+  readonly nodes = computed<readonly NodeView[]>(() =>
+    (this.status.value?.nodes ?? []).map((reported) => {
+      const feed = this.feedOf(reported.id);
+      const live = feed?.live.value ?? null;
+      return nodeView(reported, {
+        live,
+        isFresh: feed !== null && this.isFresh(feed),
+        hasReceivedFrame: live !== null,
+      });
+    }),
+  );
+  /** Store totals from the connected node with the highest revision, or null if there is none. */
+  readonly store = computed(() => {
+    const fresh = this.feeds.value.filter((feed) => this.isFresh(feed));
+    const stores = fresh.flatMap(({ live }) => live.value?.store ?? []);
+    return stores.toSorted((one, other) => other.revision - one.revision)[0] ?? null;
+  });
+  /** Changes whenever a key may have changed. Falls back to the commit index without a stream. */
+  readonly storeVersion = computed(
+    () =>
+      this.store.value?.revision ??
+      -Math.max(0, ...this.nodes.value.map(({ log }) => log?.commitIndex ?? 0)),
+  );
+  readonly transitions = computed(() =>
+    mergeTransitions(this.feeds.value.map((feed) => feed.transitions.value)),
+  );
+  readonly gatewayId = computed(
+    () => this.feeds.value.find(({ origin }) => origin === this.gateway.value)?.id ?? null,
+  );
+  /** Members that joined after page load. The Content Security Policy blocks their addresses. */
+  readonly newMembers = computed(() =>
+    (this.status.value?.nodes ?? []).filter(
+      ({ address, id }) =>
+        address !== null && id !== this.homeId.value && !this.isAllowedAddress(address),
+    ),
+  );
+
+  private readonly members: ReadonlySet<string>;
+  private poll: ReturnType<typeof setTimeout> | undefined;
+  private isRunning = false;
+  private stopWatching: () => void = () => {};
+
+  /** `members` are the addresses that the page's Content Security Policy allows. */
+  constructor(
+    members: readonly string[],
+    readonly streams: SharedStreams,
+  ) {
+    this.members = new Set(members);
+  }
+
+  start(): void {
+    if (this.isRunning) return;
+    this.isRunning = true;
+    for (const feed of this.feeds.peek()) feed.resume();
+    // A closed stream reveals a failed node sooner than the next poll does.
+    this.stopWatching = effect(() => {
+      this.selectGateway(false);
+      // A paused node keeps its connections open, so also check the age of its last frame.
+      for (const feed of this.feeds.value) if (!this.isFresh(feed)) feed.recordOutage();
+    });
+    void this.pollGateway();
+  }
+
+  stop(): void {
+    this.isRunning = false;
+    this.stopWatching();
+    clearTimeout(this.poll);
+    for (const feed of this.feeds.peek()) feed.close();
+  }
+
+  /** Switches to other credentials. An empty string signs out. */
+  signIn(text: string): void {
+    storeToken(text);
+    this.stop();
+    // The next account must not see what this one has read.
+    batch(() => {
+      this.feeds.value = this.feeds
+        .peek()
+        .map(({ id, origin }) => new NodeFeed(id, origin, this.streams));
+      this.why.value = null;
+      this.rights.value = null;
+    });
+    this.start();
+  }
+
+  feedOf(id: number): NodeFeed | null {
+    return this.feeds.value.find((feed) => feed.id === id) ?? null;
+  }
+
+  isFresh(feed: NodeFeed): boolean {
+    const age = nowMs.value - feed.lastFrameAtMs.value;
+    return feed.connection.value !== "lost" && age < FRESH_MS_MAX;
+  }
+
+  /** A client that tries the gateway first, then the other nodes that are connected. */
+  client(): Client {
+    const fresh = untracked(() => this.feeds.value.filter((feed) => this.isFresh(feed)));
+    const origins = new Set([this.gateway.peek(), ...fresh.map(({ origin }) => origin)]);
+    return createPageClient([...origins], { token: token.peek() });
+  }
+
+  private isAllowedAddress(address: string): boolean {
+    return this.members.has(address) || address === location.host;
+  }
+
+  private async pollGateway(): Promise<void> {
+    const origin = this.gateway.peek();
+    const polledAs = token.peek();
+    let nodeId: number | null = null;
+    const onNode = (id: number) => {
+      nodeId = id;
+    };
+    const client = createPageClient([origin], {
+      token: polledAs,
+      timeoutMs: POLL_TIMEOUT_MS,
+      onNode,
+    });
+    const [status, why, access] = await Promise.all([
+      attempt(client.status()),
+      attempt(client.inspection.why()),
+      attempt(client.accounts.own()),
+    ]);
+    if (!this.isRunning || token.peek() !== polledAs) return;
+    this.isSignedOut.value = isClientError(status, "unauthenticated");
+    // Polling resumes when the user signs in.
+    if (this.isSignedOut.peek()) return this.stop();
+    if (!isClientError(status)) {
+      if (this.homeId.peek() === null && redirectIfNeeded(status, nodeId)) return;
+      batch(() => {
+        if (origin === "") this.homeId.value = nodeId ?? this.homeId.peek();
+        this.status.value = status;
+        this.updateDiagnosis(why);
+        this.updateRights(access);
+        this.isUnreachable.value = false;
+        this.updateFeeds(status);
+      });
+    } else this.retryAll();
+    // Hiding and showing the tab quickly can leave two polls in progress.
+    clearTimeout(this.poll);
+    this.poll = setTimeout(() => void this.pollGateway(), POLL_MS);
+  }
+
+  private updateDiagnosis(why: WhyAnswer | ClientError): void {
+    if (isClientError(why) && isUnreachable(why)) return;
+    this.mayInspect.value = !isClientError(why, "forbidden");
+    this.why.value = isClientError(why) ? null : why;
+  }
+
+  private updateRights(access: OwnAccess | ClientError): void {
+    // A release without accounts does not have the route.
+    if (isClientError(access) && access.facts.status !== 404) return;
+    const rights = isClientError(access) ? ALL_RIGHTS : accessToRights(access);
+    if (JSON.stringify(rights) !== JSON.stringify(this.rights.peek())) this.rights.value = rights;
+  }
+
+  /** Connects to new members, and drops the feeds of removed ones. */
+  private updateFeeds({ nodes }: StatusAnswer): void {
+    const known = this.feeds.peek();
+    const kept = known.filter(({ id }) => nodes.some((node) => node.id === id));
+    for (const feed of known) if (!kept.includes(feed)) feed.close();
+    const added = nodes.flatMap(({ address, id }) => {
+      if (kept.some((feed) => feed.id === id)) return [];
+      if (id === this.homeId.peek()) return [new NodeFeed(id, "", this.streams)];
+      if (address === null || !this.isAllowedAddress(address)) return [];
+      return [new NodeFeed(id, `${location.protocol}//${address}`, this.streams)];
+    });
+    if (added.length > 0 || kept.length < known.length) this.feeds.value = [...kept, ...added];
+    for (const feed of this.feeds.peek()) {
+      const reported = nodes.find(({ id }) => id === feed.id);
+      if (reported?.healthy === true || added.includes(feed)) this.reconnect(feed);
+    }
+  }
+
+  /** Tries another gateway; if no node is fresh, reconnects to each. */
+  private retryAll(): void {
+    this.selectGateway(true);
+    const feeds = this.feeds.peek();
+    if (feeds.some((feed) => this.isFresh(feed))) return;
+    this.isUnreachable.value = true;
+    for (const feed of feeds) this.reconnect(feed);
+  }
+
+  private reconnect(feed: NodeFeed): void {
+    if (!this.mayInspect.peek()) return;
+    const waitMs = feed.live.peek() === null ? RETRY_NEVER_REACHED_MS : RETRY_MS;
+    const lastMs = Math.max(feed.triedAtMs, feed.lostAtMs);
+    if (performance.now() - lastMs >= waitMs) void feed.connect();
+  }
+
+  private selectGateway(hasFailed: boolean): void {
+    const candidates = this.feeds.value.map((feed) => ({
+      id: feed.id,
+      origin: feed.origin,
+      isFresh: this.isFresh(feed),
+    }));
+    if (candidates.length === 0) return;
+    this.gateway.value = chooseGateway(candidates, this.gateway.peek(), hasFailed);
+  }
+}

@@ -1,0 +1,145 @@
+/** State shared by all panels: the cluster, and the user's selections and drafts. */
+
+import { computed, effect, type Signal, signal, untracked } from "@preact/signals";
+import ELK from "elkjs/lib/elk-api";
+import type { ChartAnswer, KeyValue } from "../../../client/index";
+import { type Arrow, buildArrows, type ChartShapes, chartShapes, layoutInput } from "../view/chart";
+import { aggregateLoad, type LoadColumns, withLoad } from "../view/load";
+import { fillFromHistory, mergeIntervals } from "../view/load-history";
+import { findLeader } from "../view/node-view";
+import { parseRoute, type Route } from "../view/route";
+import type { TtlEdit } from "../view/ttl";
+import type { EditableValue } from "../view/values";
+import { attempt } from "./clients";
+import { startClock, wallMs } from "./clock";
+import { ClusterFeed } from "./cluster-feed";
+import { sharedStreams } from "./live-streams";
+import { learnNames } from "./node-names";
+import { token } from "./session";
+
+/** Unsaved edits of one key. They survive navigation to other keys and views. */
+export interface StoredDraft {
+  readonly name: Signal<string>;
+  readonly value: Signal<EditableValue>;
+  readonly ttl: Signal<TtlEdit>;
+  /** The stored value when editing began. A save fails if the key has changed since. */
+  readonly base: Signal<KeyValue | null>;
+}
+
+export class PageModel {
+  readonly cluster: ClusterFeed;
+  readonly layouts: ChartLayouts;
+  /** The chosen node; null for the current leader. */
+  readonly chosenNode = signal<number | null>(null);
+  /** The machine whose chart is drawn. */
+  readonly machine = signal("raft");
+
+  readonly route = signal<Route>(parseRoute(location.hash) ?? { view: "cluster", key: null });
+  /** Drafts by key. The draft of a new key is stored under the empty string. */
+  readonly drafts = new Map<string, StoredDraft>();
+
+  /** The live samples, one per clock tick. */
+  readonly load = signal<LoadColumns>({ times: [], loads: [] });
+  /** The live samples, and the nodes' history where there are none. */
+  readonly plottedLoad = computed(() => fillFromHistory(this.load.value, this.loadHistory.value));
+  private readonly loadHistory = computed(() =>
+    mergeIntervals(this.cluster.feeds.value.map((feed) => feed.loadHistory.value)),
+  );
+
+  readonly leader = computed(() => findLeader(this.cluster.nodes.value));
+  /** The node that is shown in detail. */
+  readonly shownNode = computed(() => {
+    const nodes = this.cluster.nodes.value;
+    const wanted = this.chosenNode.value ?? this.lastLeader.value;
+    return nodes.find(({ id }) => id === wanted) ?? nodes[0] ?? null;
+  });
+  readonly shownFeed = computed(() => {
+    const shown = this.shownNode.value;
+    return shown === null ? null : this.cluster.feedOf(shown.id);
+  });
+  /** The last known leader, so that the page does not jump during an election. */
+  private readonly lastLeader = signal<number | null>(null);
+
+  constructor(members: readonly string[], workers: { layout: string; streams: string }) {
+    this.cluster = new ClusterFeed(
+      members,
+      sharedStreams(workers.streams, () => token.peek()),
+    );
+    this.layouts = new ChartLayouts(this.cluster, workers.layout);
+    effect(() => {
+      const leader = this.leader.value;
+      if (leader !== null) this.lastLeader.value = leader.id;
+    });
+    effect(() => learnNames(this.cluster.status.value?.nodes ?? []));
+    // Drafts contain values that the next account may not be allowed to read.
+    token.subscribe(() => this.drafts.clear());
+    effect(() => this.sampleLoad(wallMs.value));
+  }
+
+  private sampleLoad(atMs: number): void {
+    untracked(() => {
+      const fresh = this.cluster.feeds.value.filter((feed) => this.cluster.isFresh(feed));
+      const frames = fresh.flatMap(({ live }) => live.value ?? []);
+      if (frames.length > 0)
+        this.load.value = withLoad(this.load.value, atMs, aggregateLoad(frames));
+    });
+  }
+
+  /** Connects while the tab is visible. A hidden tab holds no connections. */
+  start(): void {
+    let stopClock = () => {};
+    const listen = () => {
+      stopClock();
+      if (document.hidden) return this.cluster.stop();
+      this.cluster.start();
+      stopClock = startClock();
+    };
+    listen();
+    document.addEventListener("visibilitychange", listen);
+    addEventListener("hashchange", () => {
+      const before = this.route.peek();
+      this.route.value = parseRoute(location.hash) ?? before;
+      if (this.route.value.view !== before.view) scrollTo(0, 0);
+    });
+  }
+}
+
+export interface DrawnChart {
+  readonly chart: ChartAnswer;
+  readonly arrows: readonly Arrow[];
+  readonly shapes: ChartShapes;
+}
+
+/** Reads each chart once, and lays it out in a worker. */
+class ChartLayouts {
+  private readonly elk: InstanceType<typeof ELK>;
+  /** Cached by chart name, because charts are the same on every node. */
+  private readonly drawn = new Map<string, Promise<DrawnChart | null>>();
+
+  /** Starts the worker at once, because its node may be down when the first chart is opened. */
+  constructor(
+    private readonly cluster: ClusterFeed,
+    workerUrl: string,
+  ) {
+    this.elk = new ELK({ workerUrl });
+  }
+
+  /** The chart with its layout; null if no node responds. */
+  async draw(name: string): Promise<DrawnChart | null> {
+    const cached = this.drawn.get(name);
+    if (cached !== undefined) return cached;
+    const drawing = this.layOut(name);
+    this.drawn.set(name, drawing);
+    const done = await drawing;
+    if (done === null) this.drawn.delete(name);
+    return done;
+  }
+
+  private async layOut(name: string): Promise<DrawnChart | null> {
+    const chart = await attempt(this.cluster.client().inspection.chart(name));
+    if (chart instanceof Error) return null;
+    const arrows = buildArrows(chart);
+    const layout = await this.elk.layout(layoutInput(chart, arrows));
+    return { chart, arrows, shapes: chartShapes(chart, arrows, layout) };
+  }
+}

@@ -1,0 +1,158 @@
+/** Shows the nodes, the links between them, and actions for the selected node. */
+
+import { useSignal } from "@preact/signals";
+import { mayOperate } from "../../../client/admin/own-rights";
+import type { ClientError, SnapshotAnswer } from "../../../client/index";
+import { attempt } from "../live/clients";
+import type { ClusterFeed } from "../live/cluster-feed";
+import { nodeName } from "../live/node-names";
+import { formatBytes, formatCount } from "../view/formats";
+import { type NodeView, roleTitle } from "../view/node-view";
+import { ClusterFigure, type LinkState } from "./cluster-figure";
+import { Confirmation } from "./confirmation";
+import { Outcome } from "./outcome";
+import { usePage } from "./page-context";
+import { Panel } from "./panel";
+
+export function ClusterPanel() {
+  const { chosenNode, cluster, shownNode } = usePage();
+  const quorum = cluster.status.value?.quorum;
+  const note = cluster.isUnreachable.value
+    ? "no node responds"
+    : quorum && `${quorum.reachable} of ${quorum.voters} voters reachable, ${quorum.needed} needed`;
+  const node = shownNode.value;
+  const rights = cluster.rights.value;
+  return (
+    <Panel id="cluster" title="Cluster" note={note}>
+      <ClusterFigure
+        nodes={cluster.nodes.value}
+        linkState={(from, to) => linkState(cluster, from, to)}
+        shownId={node?.id ?? null}
+        onChoose={(id) => (chosenNode.value = id)}
+      />
+      {node !== null && (
+        <>
+          <p class="node-standing">
+            <b>Node {nodeName(node.id)}</b> {describeNode(node)}
+          </p>
+          {rights === null || mayOperate(rights) ? (
+            <NodeActions node={node} />
+          ) : (
+            <p class="aside">
+              This account is not allowed to take snapshots or transfer leadership.
+            </p>
+          )}
+        </>
+      )}
+    </Panel>
+  );
+}
+
+const describeNode = ({ address, connectivity, role, state, term }: NodeView): string =>
+  [
+    ...(connectivity === "lost"
+      ? ["no response"]
+      : [roleTitle(role, state), `term ${term ?? "–"}`]),
+    address ?? "address unknown",
+  ].join(" · ");
+
+/** The state of a link, as its sender reports it. */
+function linkState(cluster: ClusterFeed, from: number, to: number): LinkState {
+  const isUp = (id: number) =>
+    cluster.nodes.value.some((node) => node.id === id && node.connectivity !== "lost");
+  const feed = cluster.feedOf(from);
+  const peers = feed !== null && cluster.isFresh(feed) ? feed.live.value?.peers : undefined;
+  const peer = peers?.find(({ id }) => id === to);
+  const isOpen = peer === undefined ? isUp(from) && isUp(to) : peer.link === "open";
+  const fault = isOpen && peer?.healthy !== false ? null : (peer?.reason ?? "no response");
+  return { flow: feed?.flows.value.find((one) => one.to === to) ?? null, fault };
+}
+
+/** Allows for a large snapshot; the query sets the same limit on the node. */
+const SNAPSHOT_TIMEOUT_MS = 60_000;
+const TRANSFER_TIMEOUT_MS = 10_000;
+
+type PendingAction = "transfer" | "snapshot";
+
+const SNAPSHOT_DESCRIPTION =
+  "The node writes its state to disk, then deletes the log entries that the previous snapshot " +
+  "contains. Reads and writes continue.";
+const TRANSFER_DESCRIPTION =
+  "The leader pauses writes, brings the log of the new leader up to date, and triggers an " +
+  "election. Writes are delayed by a few milliseconds.";
+
+/** Buttons to take a snapshot and to transfer leadership. */
+function NodeActions({ node }: { node: NodeView }) {
+  const { cluster, leader } = usePage();
+  const pendingAction = useSignal<PendingAction | null>(null);
+  const outcome = useSignal<string | ClientError | null>(null);
+  const voters = cluster.nodes.value.filter(({ id, voter }) => voter && id !== leader.value?.id);
+  const done = () => {
+    pendingAction.value = null;
+  };
+  const takeSnapshot = async () => {
+    const client = cluster.feedOf(node.id)?.client(SNAPSHOT_TIMEOUT_MS);
+    if (client === undefined) return;
+    const describe = ({ bytes: length, index }: SnapshotAnswer) =>
+      `Node ${nodeName(node.id)} has a snapshot up to index ${formatCount(index)}, ` +
+      `${formatBytes(length)}.`;
+    outcome.value = await attempt(client.snapshot().then(describe));
+  };
+  const transfer = async (to: string) => {
+    const options = { timeoutMs: TRANSFER_TIMEOUT_MS };
+    const call = cluster.client().transferLeadership(to === "" ? null : Number(to), options);
+    outcome.value = await attempt(
+      call.then(({ leader_id: id }) => `Node ${nodeName(id)} is the leader now.`),
+    );
+  };
+  return (
+    <footer class="panel-foot">
+      <button
+        type="button"
+        disabled={node.connectivity !== "live"}
+        onClick={() => {
+          pendingAction.value = "snapshot";
+        }}
+      >
+        Take snapshot
+      </button>
+      <button
+        type="button"
+        disabled={leader.value === null || voters.length === 0}
+        onClick={() => {
+          pendingAction.value = "transfer";
+        }}
+      >
+        Transfer leadership
+      </button>
+      {pendingAction.value === "snapshot" && (
+        <Confirmation
+          title={`Take a snapshot on node ${nodeName(node.id)}?`}
+          description={SNAPSHOT_DESCRIPTION}
+          confirmLabel="Take snapshot"
+          onDone={done}
+          onConfirm={takeSnapshot}
+        />
+      )}
+      {pendingAction.value === "transfer" && (
+        <Confirmation
+          title={`Transfer leadership from node ${leader.value ? nodeName(leader.value.id) : "?"}?`}
+          description={TRANSFER_DESCRIPTION}
+          confirmLabel="Transfer"
+          choices={successors(voters)}
+          onDone={done}
+          onConfirm={transfer}
+        />
+      )}
+      <Outcome of={outcome} />
+    </footer>
+  );
+}
+
+const successors = (voters: readonly NodeView[]) => ({
+  label: "To",
+  options: [
+    { value: "", title: "the best voter" },
+    ...voters.map(({ id }) => ({ value: `${id}`, title: `node ${nodeName(id)}` })),
+  ],
+});

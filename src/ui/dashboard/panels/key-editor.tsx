@@ -1,0 +1,238 @@
+/** The form that shows and edits one key. */
+import { type Signal, useSignal } from "@preact/signals";
+import { useEffect, useRef } from "preact/hooks";
+import type { ClientError, KeyValue } from "../../../client/index";
+import { escapeInvisible, formatCount, truncate } from "../view/formats";
+import { keyHash } from "../view/route";
+import { isTtlChanged } from "../view/ttl";
+import { findJsonError, formatPreview, toEditableValue } from "../view/values";
+import { Choice } from "./choice";
+import { Confirmation } from "./confirmation";
+import { KeyHistory } from "./key-history";
+import { TimeLeft, TtlField } from "./key-ttl";
+import { Outcome } from "./outcome";
+import { usePage } from "./page-context";
+import { ReadStatus } from "./read-status";
+import { type KeyDraft, type TimedKey, useKeyDraft } from "./use-key-draft";
+
+const TITLE_LENGTH = 200;
+const FORMS = [
+  { value: "text", title: "Text" },
+  { value: "json", title: "JSON" },
+] as const;
+
+interface KeyEditorProps {
+  /** The key being edited, or null for a new key. */
+  readonly edited: string | null;
+  /** Opens another key, or a new one if `key` is empty. */
+  readonly onOpen: (key: string) => void;
+  readonly outcome: Signal<string | ClientError | null>;
+}
+
+export function KeyEditor({ edited, onOpen, outcome }: KeyEditorProps) {
+  const draft = useKeyDraft(edited, outcome);
+  const isDeleting = useSignal(false);
+  const { current, name } = draft;
+  const save = async () => {
+    const message = await draft.save();
+    if (message === null) return;
+    if (edited === null) onOpen(name.value);
+    outcome.value = message;
+  };
+  const remove = async () => {
+    const message = await draft.remove();
+    if (message === null) return;
+    onOpen("");
+    outcome.value = message;
+  };
+  return (
+    <form
+      class="key-editor"
+      aria-label={edited === null ? "New key" : `Key ${edited}`}
+      onSubmit={(event) => {
+        event.preventDefault();
+        void save();
+      }}
+    >
+      <a class="key-back" href={keyHash(null)}>
+        All keys
+      </a>
+      <NameField name={name} isNew={edited === null} />
+      <ValueField draft={draft} />
+      <TtlField draft={draft} />
+      <KeyButtons
+        draft={draft}
+        isNew={edited === null}
+        onDelete={() => {
+          isDeleting.value = true;
+        }}
+      />
+      <KeyState draft={draft} isNew={edited === null} />
+      <Outcome of={outcome} />
+      {edited !== null && (
+        <KeyHistory
+          of={edited}
+          current={current}
+          onRestore={(before) => {
+            draft.value.value = toEditableValue(before) ?? draft.value.value;
+          }}
+        />
+      )}
+      {isDeleting.value && (
+        <Confirmation
+          title={`Delete ${truncate(escapeInvisible(name.value), TITLE_LENGTH)}?`}
+          description="This deletes the key and its value from all nodes."
+          confirmLabel="Delete"
+          isDestructive
+          onConfirm={remove}
+          onDone={() => {
+            isDeleting.value = false;
+          }}
+        />
+      )}
+    </form>
+  );
+}
+
+function NameField({ isNew, name }: { name: Signal<string>; isNew: boolean }) {
+  const { key } = usePage().route.value;
+  const input = useRef<HTMLInputElement>(null);
+  useEffect(() => {
+    if (key === "") input.current?.focus();
+  }, [key]);
+  return (
+    <label class="field">
+      <span class="field-name">Key</span>
+      <input
+        ref={input}
+        type="text"
+        class="mono"
+        value={isNew ? name.value : escapeInvisible(name.value)}
+        readOnly={!isNew}
+        placeholder="config/prod/mail"
+        autocomplete="off"
+        spellcheck={false}
+        onInput={({ currentTarget }) => {
+          name.value = currentTarget.value;
+        }}
+      />
+    </label>
+  );
+}
+
+const isBytes = (current: KeyDraft["current"]): current is KeyValue =>
+  current?.value instanceof Uint8Array;
+
+function ValueField({ draft: { current, value } }: { draft: KeyDraft }) {
+  return (
+    <label class="field key-value">
+      <span class="field-name">Value</span>
+      <textarea
+        rows={8}
+        spellcheck={false}
+        readOnly={isBytes(current)}
+        aria-invalid={validate(value.value) !== null}
+        value={isBytes(current) ? binaryText(current) : value.value.text}
+        onInput={({ currentTarget }) => {
+          value.value = { ...value.value, text: currentTarget.value };
+        }}
+      />
+    </label>
+  );
+}
+
+const binaryText = (current: KeyValue): string =>
+  `${formatPreview(current, 0)}. Read it with "Accept: application/octet-stream".`;
+
+const validate = ({ form, text }: KeyDraft["value"]["value"]): string | null =>
+  form === "json" ? findJsonError(text) : null;
+
+interface KeyButtonsProps {
+  readonly draft: KeyDraft;
+  readonly isNew: boolean;
+  readonly onDelete: () => void;
+}
+
+function KeyButtons({ draft, isNew, onDelete }: KeyButtonsProps) {
+  const { current, isReady, refusal, ttl, value } = draft;
+  const syntaxError = validate(value.value);
+  return (
+    <div class="key-buttons">
+      <Choice
+        label="Type of the value"
+        options={FORMS}
+        chosen={value.value.form}
+        onChoose={(form) => {
+          value.value = { ...value.value, form };
+        }}
+      />
+      {!isNew && (
+        <button type="button" disabled={refusal !== null || current === null} onClick={onDelete}>
+          Delete
+        </button>
+      )}
+      <button
+        type="submit"
+        class="main"
+        disabled={
+          !isReady || syntaxError !== null || (isBytes(current) && !isTtlChanged(ttl.value))
+        }
+      >
+        Set
+      </button>
+      {syntaxError !== null && value.value.text !== "" && <p class="key-fault">{syntaxError}</p>}
+    </div>
+  );
+}
+
+/** Shows the key's metadata, read errors and edit conflicts. */
+function KeyState({ draft, isNew }: { draft: KeyDraft; isNew: boolean }) {
+  const { failure, current, hasConflict, name, refusal } = draft;
+  return (
+    <>
+      {!isNew && <ReadStatus subject="this key" reading={{ body: current, failure }} />}
+      {refusal !== null && failure === null && name.value !== "" && <p class="aside">{refusal}</p>}
+      {hasConflict && <ConflictNotice draft={draft} />}
+      {current === null && !hasConflict && <p class="aside">This key does not exist.</p>}
+      {current && <KeyMetadata current={current} />}
+    </>
+  );
+}
+
+const ConflictNotice = ({ draft: { current, hadTtl, keep, lease, take } }: { draft: KeyDraft }) => (
+  <p class="notice">
+    {current
+      ? "This key has been changed since you opened it " +
+        `(revision ${formatCount(current.mod_revision)}).`
+      : "This key has been deleted since you opened it."}
+    {lease !== undefined &&
+      current?.lease === undefined &&
+      ` It no longer has lease ${lease}: if you set it again, it never expires.`}
+    {hadTtl &&
+      current?.expiresAtMs === undefined &&
+      " Its TTL is gone: enter a new one if it should expire."}
+    <button type="button" class="quiet" onClick={take}>
+      Show theirs
+    </button>
+    <button type="button" class="quiet" onClick={keep}>
+      Keep mine
+    </button>
+  </p>
+);
+
+const formatTimes = (count: number): string =>
+  count === 1 ? "once" : `${formatCount(count)} times`;
+
+const KeyMetadata = ({ current }: { current: TimedKey }) => (
+  <p class="aside">
+    Set {formatTimes(current.version)}, last at revision {formatCount(current.mod_revision)},
+    created at revision {formatCount(current.create_revision)}.
+    {current.expiresAtMs !== undefined && (
+      <>
+        {" "}
+        Expires in <TimeLeft untilMs={current.expiresAtMs} />, also after an edit.
+      </>
+    )}
+    {current.lease !== undefined && ` Expires with lease ${current.lease}, also after an edit.`}
+  </p>
+);

@@ -1,0 +1,55 @@
+/** The load of the cluster in a past period, with the values at one moment. */
+import { useMemo } from "preact/hooks";
+import type { LoadAnswer } from "../../../client/index";
+import { formatDuration, formatRate } from "../view/formats";
+import { loadAt, type RecordedLoad, toStaircase } from "../view/load-history";
+import type { Interval } from "../view/transitions";
+import { LATENCY, Plot, type Series, THROUGHPUT } from "./load-plot";
+import { Panel } from "./panel";
+
+const REQUESTS: readonly Series<RecordedLoad>[] = [
+  ...THROUGHPUT,
+  { title: "failed/s", colour: "--grave", isDashed: true, pick: (load) => load.failedPerSecond },
+];
+const SYNCS: readonly Series<RecordedLoad>[] = [
+  { title: "sync p50", colour: "--accent", pick: (load) => load.syncP50Ms },
+  { title: "slowest sync", colour: "--accent", isDashed: true, pick: (load) => load.syncMaxMs },
+];
+
+interface RecordedLoadProps {
+  /** One for each node. Their times must be on the clock of `shown`. */
+  readonly answers: readonly Pick<LoadAnswer, "intervals">[];
+  readonly shown: Interval;
+  /** The moment that is marked, and whose values the legends show. */
+  readonly atMs: number;
+  readonly timeZone: string;
+}
+
+export function RecordedLoadPanel({ answers, atMs, shown, timeZone }: RecordedLoadProps) {
+  const columns = useMemo(() => toStaircase(answers.map((one) => one.intervals)), [answers]);
+  const plot = { columns, shown, timeZone, markedMs: atMs, current: loadAt(columns, atMs) };
+  const slowest = { ...plot, unit: "of the slowest node", toText: formatDuration };
+  return (
+    <Panel
+      id="load"
+      title="Load"
+      note="of all nodes, in 5 s averages: a change can show up to 5 s early or late"
+    >
+      {columns.times.length === 0 ? (
+        <p>No node has supplied its load for this period.</p>
+      ) : (
+        <>
+          <Plot
+            {...plot}
+            title="Throughput"
+            unit="per second, including failed requests"
+            series={REQUESTS}
+            toText={formatRate}
+          />
+          <Plot {...slowest} title="Latency" series={LATENCY} />
+          <Plot {...slowest} title="Disk" series={SYNCS} />
+        </>
+      )}
+    </Panel>
+  );
+}

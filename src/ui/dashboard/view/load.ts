@@ -1,0 +1,70 @@
+/** The load of the cluster, from the reports of its nodes. */
+import type { LiveAnswer } from "../../../client/index";
+
+/** The load at one moment; null where no node reports a value. */
+export interface PlottedLoad {
+  readonly writesPerSecond: number | null;
+  readonly readsPerSecond: number | null;
+  /** Latencies are those of the slowest node, because percentiles cannot be merged. */
+  readonly writeP50Ms: number | null;
+  readonly writeP99Ms: number | null;
+  readonly readP50Ms: number | null;
+  readonly readP99Ms: number | null;
+}
+
+/** The current load. */
+export interface Load extends PlottedLoad {
+  readonly syncsPerSecond: number | null;
+  readonly inFlight: number;
+  /** Failed requests since the nodes started. */
+  readonly failed: number;
+}
+
+/** Adds up the rates, and takes the highest latencies. */
+export function aggregateLoad(frames: readonly LiveAnswer[]): Load {
+  return {
+    writesPerSecond: sumKnown(frames.map(({ writes }) => writes.per_second)),
+    readsPerSecond: sumKnown(frames.map(({ reads }) => reads.per_second)),
+    writeP50Ms: maxKnown(frames.map(({ writes }) => writes.p50_ms)),
+    writeP99Ms: maxKnown(frames.map(({ writes }) => writes.p99_ms)),
+    readP50Ms: maxKnown(frames.map(({ reads }) => reads.p50_ms)),
+    readP99Ms: maxKnown(frames.map(({ reads }) => reads.p99_ms)),
+    syncsPerSecond: sumKnown(frames.map((live) => live.syncs_per_second)),
+    inFlight: frames.reduce(
+      (sum, { reads, writes }) => sum + writes.under_way + reads.under_way,
+      0,
+    ),
+    failed: frames.reduce((sum, { reads, writes }) => sum + writes.failed + reads.failed, 0),
+  };
+}
+
+const withoutNulls = (values: readonly (number | null)[]): readonly number[] =>
+  values.filter((value) => value !== null);
+
+function sumKnown(values: readonly (number | null)[]): number | null {
+  const known = withoutNulls(values);
+  return known.length === 0 ? null : known.reduce((sum, value) => sum + value, 0);
+}
+
+export function maxKnown(values: readonly (number | null)[]): number | null {
+  const known = withoutNulls(values);
+  return known.length === 0 ? null : Math.max(...known);
+}
+
+/** Five minutes at two samples per second. */
+export const SAMPLES_MAX = 600;
+
+/** Samples in the columnar form that the plots need. */
+export interface LoadColumns<Row = Load> {
+  /** **Units**: s since the epoch. */
+  readonly times: readonly number[];
+  readonly loads: readonly Row[];
+}
+
+/** Appends a sample, and drops the oldest beyond `SAMPLES_MAX`. */
+export function withLoad(columns: LoadColumns, atMs: number, load: Load): LoadColumns {
+  return {
+    times: [...columns.times.slice(1 - SAMPLES_MAX), atMs / 1_000],
+    loads: [...columns.loads.slice(1 - SAMPLES_MAX), load],
+  };
+}

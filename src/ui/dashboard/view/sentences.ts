@@ -1,0 +1,71 @@
+/** Formats the sentences that nodes report. */
+import type { WhyAnswer } from "../../../client/index";
+import { findLeader, type NodeView } from "./node-view";
+
+const NO_RESPONSE = "No node responds. The page shows the last known state.";
+
+/**
+ * Summarizes the cluster's health. A `degraded` cluster still serves reads and writes, and a `down`
+ * one does not. Elections are detected from `nodes`, because they often end before the next
+ * diagnosis.
+ */
+export function headline(
+  why: WhyAnswer | null,
+  isReachable: boolean,
+  nodes: readonly NodeView[] = [],
+) {
+  if (!isReachable) return { condition: "down", says: NO_RESPONSE };
+  if (why === null) return { condition: "unknown", says: "Connecting…" };
+  const election = why.leader.ok ? describeElection(nodes, why.leader.id) : null;
+  if (election !== null) return election;
+  const says = sentence(why.summary, why.name ?? why.node);
+  if (why.ok) return { condition: "well", says };
+  return why.leader.ok && why.writes.ok
+    ? { condition: "degraded", says: `Reads and writes work. ${says}` }
+    : { condition: "down", says };
+}
+
+/** Describes an election or the loss of `lastLeader`. Returns null while there is a leader. */
+function describeElection(nodes: readonly NodeView[], lastLeader: number | null) {
+  const leader = findLeader(nodes);
+  const candidate = nodes.find(
+    ({ connectivity, role, term }) =>
+      connectivity === "live" &&
+      role === "candidate" &&
+      (leader === null || (term ?? 0) > (leader.term ?? 0)),
+  );
+  if (candidate !== undefined) {
+    const { id, name, state, term } = candidate;
+    const activity =
+      state === "preCandidate"
+        ? "has no leader and is requesting pre-votes"
+        : `is requesting votes in term ${term}`;
+    return { condition: "down", says: `Election: node ${name ?? id} ${activity}.` };
+  }
+  const lost = nodes.find(({ id, connectivity }) => id === lastLeader && connectivity === "lost");
+  if (leader !== null || lost === undefined) return null;
+  // The other nodes may still reach a leader that this page cannot.
+  const says = `Node ${lost.name ?? lost.id}, the leader, does not respond. `;
+  const next = "If the other nodes cannot reach it either, they will elect a new leader.";
+  return { condition: "degraded", says: says + next };
+}
+
+const AGE = /(\d) (ms|s|min|h|d)\b/g;
+const NO_BREAK_SPACE = "\u00a0";
+
+/**
+ * Starts with a capital letter, and names the node in place of "this node". Keeps a number and its
+ * unit on one line.
+ */
+export function sentence(says: string, node: string | number | null): string {
+  const named = node === null ? says : says.replaceAll(/\bthis node\b/g, `node ${node}`);
+  const whole = named.replaceAll(AGE, `$1${NO_BREAK_SPACE}$2`);
+  return whole.charAt(0).toUpperCase() + whole.slice(1);
+}
+
+/** Removes elapsed times, so that screen readers announce only real changes. Timeouts stay. */
+export const withoutAges = (says: string): string =>
+  says.replaceAll(
+    /(?<!\bwithin),? (?:last (?:contact|heard) |for |until )?[\d.]+\s(?:ms|s|min|h|d)\b(?: ago)?/g,
+    "",
+  );

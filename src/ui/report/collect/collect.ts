@@ -1,0 +1,240 @@
+/** Collects the data of a report from all members and from data directories. */
+import type { ClientError, MembersAnswer, Transition } from "../../../client/index";
+import type { FailedSource, NodeRecords, Omission, ReportData } from "../data";
+import { splitRuns } from "../runs";
+import { align, alignTransitions } from "./clock";
+import {
+  type Contact,
+  contactNode,
+  type FailedReading,
+  type Network,
+  type NodeReading,
+  type Responses,
+  readRecords,
+} from "./read-node";
+import { redact } from "./redact";
+
+/** What could be read from a data directory. */
+export interface DirectoryReading {
+  readonly path: string;
+  /** Null if the identity file is unreadable. */
+  readonly clusterId: string | null;
+  /** Oldest first. They are of several nodes if the directory was reused under a new ID. */
+  readonly transitions: readonly Transition[];
+  /** The founders that have a name. */
+  readonly names: ReadonlyMap<number, string>;
+  /** The damaged or unreadable files. */
+  readonly problems: readonly string[];
+}
+
+export interface CollectOptions extends Network {
+  readonly version: string;
+  /** The URLs from which the other members are found. */
+  readonly endpoints: readonly string[];
+  readonly directories: readonly DirectoryReading[];
+  /** In ms since the epoch; null for the default. */
+  readonly fromMs: number | null;
+  readonly toMs: number | null;
+  readonly hasKeys: boolean;
+}
+
+export interface Collected {
+  readonly data: ReportData;
+  /** The errors of the endpoints that returned nothing. */
+  readonly errors: readonly ClientError[];
+}
+
+/** As long as nodes keep their load. */
+export const WINDOW_MS_DEFAULT = 3_600_000;
+
+interface Sources {
+  readonly readings: readonly NodeReading[];
+  readonly failures: readonly FailedReading[];
+  readonly directories: readonly DirectoryReading[];
+  readonly members: MembersAnswer | null;
+  /** The endpoints that returned records of another cluster or of several nodes, and why. */
+  readonly rejected: readonly FailedSource[];
+}
+
+export async function collect(options: CollectOptions): Promise<Collected> {
+  const { contacts, failures } = await findNodes(options);
+  // The search may wait for silent nodes. The records are read after it and all at once, because a
+  // journal that ended earlier than the others would hide how its node recovered.
+  const responses = await Promise.all(contacts.map((contact) => readRecords(contact, options)));
+  const clusterId = [...responses, ...options.directories].find((one) => one.clusterId)?.clusterId;
+  const isForeign = (source: NodeReading | DirectoryReading) =>
+    source.clusterId !== null && source.clusterId !== clusterId;
+  const ofCluster = responses.filter((one) => !isForeign(one));
+  const rejected = responses.flatMap((one): FailedSource[] => {
+    if (isForeign(one)) return [{ source: one.endpoint, reason: describeForeign(one) }];
+    return one.isMixed ? [{ source: one.endpoint, reason: MIXED }] : [];
+  });
+  const unusable = options.directories.flatMap((one): FailedSource[] => {
+    if (isForeign(one)) return [{ source: one.path, reason: describeForeign(one) + ON_ITS_OWN }];
+    const reason = one.problems.join("; ") || "it has no journal";
+    return one.transitions.length === 0 ? [{ source: one.path, reason }] : [];
+  });
+  const memberships = ofCluster.flatMap(({ members }) => members ?? []);
+  const sources: Sources = {
+    readings: ofCluster.filter(({ isMixed }) => !isMixed),
+    directories: options.directories.filter((one) => !isForeign(one)),
+    members: memberships.toSorted((a, b) => b.index - a.index)[0] ?? null,
+    ...{ failures, rejected },
+  };
+  const nodes = findNodeIds(sources).map((id) => combineRecords(id, sources, ofCluster));
+  const unattributed = [...failures.map(toFailedSource), ...rejected].filter(
+    ({ source }) => !nodes.some((node) => !node.responded && isAt(node.address, source)),
+  );
+  const createdMs = options.wallMs();
+  const toMs = Math.min(createdMs, options.toMs ?? defaultEnd(nodes, options.fromMs));
+  const data = redact({
+    version: options.version,
+    from_ms: options.fromMs ?? toMs - WINDOW_MS_DEFAULT,
+    to_ms: toMs,
+    created_ms: createdMs,
+    has_keys: options.hasKeys,
+    cluster_id: clusterId ?? null,
+    members: sources.members,
+    nodes,
+    failed_sources: [...unattributed, ...unusable],
+  });
+  return { data, errors: failures.map(({ error }) => error) };
+}
+
+const MIXED = "several nodes respond at this address; pass each node's own in --endpoints";
+const ON_ITS_OWN = "; --offline reads it without the running nodes";
+
+const describeForeign = ({ clusterId }: NodeReading | DirectoryReading): string =>
+  `it belongs to another cluster, ${clusterId}`;
+
+const toFailedSource = ({ endpoint, error }: FailedReading): FailedSource => ({
+  source: endpoint,
+  reason: error.message,
+});
+
+const isAt = (address: string | null, endpoint: string): boolean =>
+  address !== null && endpoint.endsWith(`//${address}`);
+
+/** Contacts the endpoints, and then the members that they name and that have not responded yet. */
+async function findNodes(options: CollectOptions) {
+  const contacts: Contact[] = [];
+  const failures: FailedReading[] = [];
+  const tried = new Set<string>();
+  for (let next = [...new Set(options.endpoints)]; next.length > 0; ) {
+    for (const endpoint of next) tried.add(endpoint);
+    for (const result of await Promise.all(
+      next.map((endpoint) => contactNode(endpoint, options)),
+    )) {
+      if ("error" in result) failures.push(result);
+      else contacts.push(result);
+    }
+    const ofCluster = contacts.filter(({ clusterId }) => clusterId === contacts[0]?.clusterId);
+    const isRead = (id: number) => ofCluster.some((one) => one.id === id && !one.isMixed);
+    const announced = ofCluster.flatMap(({ endpoint, status }) =>
+      (status?.nodes ?? [])
+        .filter(({ address, id }) => address !== null && !isRead(id))
+        .map(({ address }) => `${new URL(endpoint).protocol}//${address}`),
+    );
+    next = [...new Set(announced)].filter((endpoint) => !tried.has(endpoint));
+  }
+  return { contacts, failures };
+}
+
+/** Without a membership, the other members are those to which a node last had links. */
+function findNodeIds({ directories, members, readings }: Sources): readonly number[] {
+  const journals = [...readings, ...directories].map(({ transitions }) => transitions);
+  const linked = journals
+    .flatMap((journal) => splitRuns(journal).at(-1) ?? [])
+    .flatMap(({ machine }) => /^link\/(\d+)$/.exec(machine)?.slice(1).map(Number) ?? []);
+  const ids = [
+    ...(members?.members.map(({ id }) => id) ?? linked),
+    ...readings.map(({ id }) => id),
+    ...journals.flat().map(({ node }) => node),
+  ];
+  return [...new Set(ids)].sort((a, b) => a - b);
+}
+
+function combineRecords(id: number, sources: Sources, peers: readonly NodeReading[]): NodeRecords {
+  const hasRecords = ({ transitions }: NodeReading | DirectoryReading) =>
+    transitions.some(({ node }) => node === id);
+  const own = sources.readings.find((reading) => reading.id === id);
+  // A node that replaced this one in the same directory has kept its journal.
+  const holder = own ?? sources.readings.find(hasRecords);
+  const directories = sources.directories.filter(hasRecords);
+  const journal = mergeJournals([...directories, ...(holder ? [holder] : [])]);
+  const descriptions = [...(own ? [own] : []), ...peers].flatMap(
+    ({ status }) => status?.nodes.filter((node) => node.id === id) ?? [],
+  );
+  const known = (field: "name" | "address" | "version"): string | null =>
+    descriptions.find((node) => node[field])?.[field] ?? null;
+  const damage = directories.flatMap(({ problems }) =>
+    problems.map((reason): Omission => ({ part: "transitions", reason })),
+  );
+  const founder = sources.directories.find(({ names }) => names.has(id));
+  const aligned = holder ? alignTransitions(journal, holder.clock) : journal;
+  return {
+    id,
+    name: known("name") ?? founder?.names.get(id) ?? null,
+    address: known("address"),
+    version: own?.settings?.version ?? known("version"),
+    responded: own !== undefined,
+    failure: own ? null : describeFailure(id, known("address"), sources),
+    directories: directories.map(({ path }) => path),
+    clock: holder
+      ? { offset_ms: holder.clock.offset_ms, uncertainty_ms: holder.clock.uncertainty_ms }
+      : null,
+    transitions: aligned.filter(({ node }) => node === id),
+    ...alignResponses(own),
+    omissions: [...(own?.omissions ?? []), ...damage],
+  };
+}
+
+function alignResponses(reading: NodeReading | undefined): Responses {
+  if (reading === undefined) {
+    return { status: null, why: null, live: null, machines: null, load: null, settings: null };
+  }
+  const { clock, live, load, machines, settings, status, why } = reading;
+  const election = why?.last_election ?? null;
+  return {
+    status,
+    why: why && { ...align(why, clock), last_election: election && align(election, clock) },
+    live: live && align(live, clock),
+    machines: machines && align(machines, clock),
+    load: load && {
+      ...align(load, clock),
+      intervals: load.intervals.map((interval) => align(interval, clock)),
+      slow_requests: load.slow_requests.map((request) => align(request, clock)),
+    },
+    settings,
+  };
+}
+
+/** Joins the journals of one node, which overlap if they are copies of one directory. */
+function mergeJournals(
+  journals: readonly { readonly transitions: readonly Transition[] }[],
+): readonly Transition[] {
+  const all = journals
+    .map(({ transitions }) => transitions)
+    .sort((a, b) => (a[0]?.wall_ms ?? 0) - (b[0]?.wall_ms ?? 0))
+    .flat();
+  const byIdentity = new Map(all.map((one) => [`${one.node} ${one.seq} ${one.wall_ms}`, one]));
+  return [...byIdentity.values()];
+}
+
+/** Returns null for a node that was not contacted, because it is not known to be a member. */
+function describeFailure(id: number, address: string | null, sources: Sources): string | null {
+  const { failures, members, readings, rejected } = sources;
+  if (!members?.members.some((member) => member.id === id)) return null;
+  if (address === null) return "no node that responded knows its address";
+  const other = readings.find(({ endpoint }) => isAt(address, endpoint));
+  if (other !== undefined) return `node ${other.id} responds at its address`;
+  const failed = [...failures.map(toFailedSource), ...rejected];
+  return failed.find(({ source }) => isAt(address, source))?.reason ?? null;
+}
+
+/** Directories may be read long after the incident, so the window then ends with their records. */
+function defaultEnd(nodes: readonly NodeRecords[], fromMs: number | null): number {
+  const lastMs = Math.max(...nodes.map(({ transitions }) => transitions.at(-1)?.wall_ms ?? 0));
+  const isHistory = nodes.every(({ responded }) => !responded) && lastMs > (fromMs ?? 0);
+  return isHistory ? lastMs : Number.POSITIVE_INFINITY;
+}

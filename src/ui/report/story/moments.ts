@@ -1,0 +1,80 @@
+/** Times that the records show only approximately, and their wording. */
+import { duration } from "../../../base/wording";
+
+/** A time on the report's clock: the best estimate, and the bounds that the records allow. */
+export interface Moment {
+  readonly atMs: number;
+  readonly earliestMs: number;
+  readonly latestMs: number;
+}
+
+export const NEVER_MS = Number.POSITIVE_INFINITY;
+
+export const around = (atMs: number, beforeMs = 0, afterMs = 0): Moment => ({
+  atMs,
+  earliestMs: atMs - beforeMs,
+  latestMs: atMs + afterMs,
+});
+
+export const NEVER: Moment = around(NEVER_MS);
+
+/** Returns the time at which `count` of the events had happened. */
+export function nth(moments: readonly Moment[], count: number): Moment {
+  const pick = (field: keyof Moment): number =>
+    moments.map((moment) => moment[field]).sort(ascending)[count - 1] ?? NEVER_MS;
+  return { atMs: pick("atMs"), earliestMs: pick("earliestMs"), latestMs: pick("latestMs") };
+}
+
+/** Subtraction would not order two infinite times. */
+export const ascending = (a: number, b: number): number => Number(a > b) - Number(a < b);
+
+/** A period that has not ended has `toMs` of `NEVER_MS`. */
+export interface Period {
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+export const overlaps = (a: Period, b: Period, slackMs = 0): boolean =>
+  a.fromMs <= b.toMs + slackMs && b.fromMs <= a.toMs + slackMs;
+
+export const instant = (atMs: number): Period => ({ fromMs: atMs, toMs: atMs });
+
+export const cover = (periods: readonly Period[]): Period => ({
+  fromMs: Math.min(...periods.map(({ fromMs }) => fromMs)),
+  toMs: Math.max(...periods.map(({ toMs }) => toMs)),
+});
+
+/** Groups periods that overlap, directly or through others. The groups are oldest first. */
+export function groupOverlapping<Item extends Period>(
+  items: readonly Item[],
+  slackMs = 0,
+): readonly (readonly [Item, ...Item[]])[] {
+  const groups: [Item, ...Item[]][] = [];
+  let endMs = Number.NEGATIVE_INFINITY;
+  for (const item of [...items].sort((a, b) => a.fromMs - b.fromMs)) {
+    if (item.fromMs <= endMs + slackMs) groups.at(-1)?.push(item);
+    else groups.push([item]);
+    endMs = Math.max(endMs, item.toMs);
+  }
+  return groups;
+}
+
+/** Formats the time of day in UTC, such as "14:03:27". */
+export const formatTime = (atMs: number): string => new Date(atMs).toISOString().slice(11, 19);
+
+export const formatDate = (atMs: number): string => new Date(atMs).toISOString().slice(0, 10);
+
+/** Formats a time as "at 14:03:27", or as a range if it is very uncertain. */
+export function formatMoment({ atMs, earliestMs, latestMs }: Moment): string {
+  const widthMs = latestMs - earliestMs;
+  if (widthMs <= 1_000) return `at ${formatTime(atMs)}`;
+  return widthMs <= 5_000
+    ? `at about ${formatTime(atMs)}`
+    : `between ${formatTime(earliestMs)} and ${formatTime(latestMs)}`;
+}
+
+/** Formats a length as "for 5 s", or says that the period has not ended. */
+export const formatLength = ({ fromMs, toMs }: Period): string =>
+  toMs === NEVER_MS
+    ? "until the end of the records"
+    : `for about ${duration(Math.max(0, toMs - fromMs))}`;

@@ -1,0 +1,168 @@
+/** Finds nodes that were running but could not reach each other. */
+import { formatNodes } from "../../../base/wording";
+import { type Absence, CLOSE_MS_MAX, type LostLink, lastContact } from "./absences";
+import type { Fault } from "./faults";
+import type { Tenure } from "./leaders";
+import {
+  around,
+  ascending,
+  cover,
+  formatLength,
+  formatMoment,
+  formatTime,
+  groupOverlapping,
+  type Moment,
+  NEVER_MS,
+  nth,
+  overlaps,
+  type Period,
+} from "./moments";
+import { durationIn, type Records } from "./records";
+
+/** A period in which two running nodes had no contact. */
+interface Break extends Period {
+  readonly node: number;
+  readonly peer: number;
+  readonly start: Moment;
+  /**
+   * Whether `peer` was the leader and kept its quorum, which shows that `node` was the one cut
+   * off.
+   */
+  readonly isFromLeader: boolean;
+}
+
+/** A link that closes reconnects within this time, unless something prevents it. */
+const RECONNECT_MS_MAX = 2_500;
+/** A node that campaigns this long while another one leads has not just missed a heartbeat. */
+const CAMPAIGN_MS_MIN = 300;
+
+export interface Contacts {
+  readonly records: Records;
+  readonly links: readonly LostLink[];
+  readonly absences: readonly Absence[];
+  readonly tenures: readonly Tenure[];
+}
+
+export function findPartitions(contacts: Contacts): readonly Fault[] {
+  const breaks = [...brokenLinks(contacts), ...unheardLeaders(contacts)].filter(
+    (each) => !isExplained(each, contacts.absences),
+  );
+  return groupOverlapping(breaks).flatMap((group) => describeBreaks(group, contacts.tenures));
+}
+
+/** A lost contact that begins while one of the nodes is absent says nothing about the network. */
+const isExplained = ({ node, peer, start }: Break, absences: readonly Absence[]): boolean =>
+  absences.some(
+    (absence) =>
+      (absence.node === node || absence.node === peer) &&
+      overlaps(
+        { fromMs: absence.start.earliestMs, toMs: absence.toMs },
+        { fromMs: start.earliestMs, toMs: start.latestMs },
+        CLOSE_MS_MAX,
+      ),
+  );
+
+function brokenLinks({ links, records }: Contacts): readonly Break[] {
+  /** An earlier release does not record a pause, so the peer must have a record from the period. */
+  const wasActive = (id: number, { start, toMs }: LostLink): boolean =>
+    records.runs(id).length === 0 ||
+    records
+      .runs(id)
+      .some(({ transitions }) =>
+        transitions.some(
+          ({ wall_ms }) => wall_ms > start.latestMs && wall_ms < toMs - CLOSE_MS_MAX,
+        ),
+      );
+  return links
+    .filter(
+      (link) => link.wasOpen && link.refusal === null && link.toMs - link.fromMs > RECONNECT_MS_MAX,
+    )
+    .filter((link) => wasActive(link.peer, link) && wasActive(link.node, link))
+    .map((link) => ({ ...link, isFromLeader: false }));
+}
+
+/** Finds nodes that campaigned while the others had a leader. Links need seconds to time out. */
+function unheardLeaders({ records, tenures }: Contacts): readonly Break[] {
+  const hasNoLeader = (state: string): boolean => !/^(leader|follower\.leased)/.test(state);
+  return records.ids.flatMap((node) =>
+    records.spans(node, "raft", hasNoLeader).flatMap(({ first, inside, toMs }) => {
+      const campaignMs = inside.find(({ to }) => to === "preCandidate")?.wall_ms;
+      if (campaignMs === undefined || first.from === null) return [];
+      const endMs = Math.min(toMs, records.endMs);
+      const tenure = tenures.find(
+        ({ leader, start, stop }) =>
+          leader !== node &&
+          Math.min(endMs, stop.earliestMs) - Math.max(campaignMs, start.latestMs) >
+            CAMPAIGN_MS_MIN + records.clockErrorMs,
+      );
+      if (tenure === undefined || !records.votersAt(endMs).includes(node)) return [];
+      const timeoutMs = durationIn(first);
+      const start =
+        first.event === "quorumCheck.due"
+          ? around(first.wall_ms - 1.5 * timeoutMs, timeoutMs, timeoutMs)
+          : lastContact({ left: first });
+      return [{ node, peer: tenure.leader, start, fromMs: start.atMs, toMs, isFromLeader: true }];
+    }),
+  );
+}
+
+/**
+ * Attributes the breaks to as few nodes as possible, beginning with the one that lost most peers.
+ */
+function describeBreaks(breaks: readonly Break[], tenures: readonly Tenure[]): readonly Fault[] {
+  const candidates = [...new Set(breaks.flatMap(({ node, peer }) => [node, peer]))].map((id) => {
+    const own = breaks.filter(({ node, peer }) => node === id || peer === id);
+    const peers = new Set(own.map(({ node, peer }) => (node === id ? peer : node)));
+    const isolations = own.filter(({ isFromLeader, node }) => isFromLeader && node === id);
+    return { id, own, peers, isolations };
+  });
+  const [worst] = candidates.sort(
+    (a, b) =>
+      Math.sign(b.isolations.length) - Math.sign(a.isolations.length) ||
+      b.peers.size - a.peers.size,
+  );
+  if (worst === undefined) return [];
+  const { id, isolations, own, peers } = worst;
+  const start = nth(
+    (isolations.length > 0 ? isolations : own).map((each) => each.start),
+    1,
+  );
+  const period = { fromMs: start.atMs, toMs: cover(own).toMs };
+  const wasLeader = tenures.some(
+    (each) =>
+      each.leader === id &&
+      each.fromMs < start.earliestMs &&
+      each.stop.latestMs >= start.earliestMs,
+  );
+  const subject = wasLeader ? `the leader, node ${id},` : `node ${id}`;
+  const others =
+    wasLeader && own.every(({ isFromLeader }) => isFromLeader)
+      ? "the majority"
+      : formatNodes(peers);
+  // A node that has lost only some of its links can still forward writes.
+  const [longest] = isolations.toSorted((a, b) => ascending(b.toMs - b.fromMs, a.toMs - a.fromMs));
+  const fault: Fault = {
+    ...{ kind: "cut_off", nodes: [id, ...peers], start, ...period },
+    title: `${subject} was cut off from ${others}`,
+    sentences: [
+      `${subject} was cut off from ${others} ${formatMoment(start)}: the nodes kept ` +
+        `running, but had no contact ${formatLength(period)}`,
+    ],
+    ...(longest && {
+      localEffect: `writes through node ${id} waited or failed ${formatLength(longest)}`,
+    }),
+    ...(period.toMs !== NEVER_MS && {
+      ending: `node ${id} had reconnected by ${formatTime(period.toMs)}`,
+    }),
+    caveat:
+      "the records do not show where the network failed, and nodes reconnect up to 3 s " +
+      "after it has recovered",
+  };
+  return [
+    fault,
+    ...describeBreaks(
+      breaks.filter((each) => !own.includes(each)),
+      tenures,
+    ),
+  ];
+}

@@ -1,0 +1,172 @@
+/** Queries on the recorded transitions of all nodes. */
+import { parseDurationMs } from "../../../base/durations";
+import type { Transition } from "../../../client/index";
+import type { NodeRecords, ReportData } from "../data";
+import { isExit, isStart, splitRuns } from "../runs";
+import { NEVER_MS, type Period } from "./moments";
+
+/** The transitions of one process, from its start to its exit. */
+export interface Run extends Period {
+  readonly transitions: readonly Transition[];
+  /** Null if the start is no longer retained. */
+  readonly start: Transition | null;
+  /** Null if the process still runs, or ended without a record. */
+  readonly exit: Transition | null;
+}
+
+/** The time that a machine spent in some states. It ends with the run at the latest. */
+export interface Span extends Period {
+  readonly node: number;
+  readonly first: Transition;
+  /** The transitions within the states, including `first`. */
+  readonly inside: readonly Transition[];
+  /** The transition that left the states. Null if the run or its records ended first. */
+  readonly left: Transition | null;
+  readonly run: Run;
+}
+
+export class Records {
+  /** The last time that the records cover. */
+  readonly endMs: number;
+  /** The largest error in the difference of two times that two nodes recorded. */
+  readonly clockErrorMs: number;
+  /** The nodes without a measured clock offset whose times were aligned with their peers'. */
+  readonly alignedMs = new Map<number, number>();
+  readonly #runs = new Map<number, readonly Run[]>();
+  readonly #memberships: readonly Transition[];
+
+  constructor(readonly data: ReportData) {
+    const { created_ms, nodes } = data;
+    const measured = nodes.filter(({ clock, transitions }) => clock && transitions.length > 0);
+    const references =
+      measured.length > 0
+        ? measured
+        : nodes.filter((node) => node.transitions.length > 0).slice(0, 1);
+    for (const node of nodes) {
+      const offsetMs = references.includes(node) ? null : estimateOffset(node, references);
+      if (offsetMs !== null) this.alignedMs.set(node.id, offsetMs);
+      const transitions = node.transitions.map((each) => ({
+        ...each,
+        wall_ms: each.wall_ms - (offsetMs ?? 0),
+      }));
+      this.#runs.set(node.id, readRuns(transitions, node.responded));
+    }
+    const lastMs = this.ids.map((id) => this.runs(id).at(-1)?.transitions.at(-1)?.wall_ms ?? 0);
+    this.endMs = Math.max(...lastMs, nodes.some((node) => node.responded) ? created_ms : 0);
+    this.clockErrorMs = 2 * Math.max(0, ...nodes.map(({ clock }) => clock?.uncertainty_ms ?? 0));
+    this.#memberships = this.all("membership");
+  }
+
+  get ids(): readonly number[] {
+    return [...this.#runs.keys()];
+  }
+
+  runs(id: number): readonly Run[] {
+    return this.#runs.get(id) ?? [];
+  }
+
+  /** Returns the run that is known to have been in progress at a time. */
+  runAt(id: number, atMs: number): Run | undefined {
+    return this.runs(id).find(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs);
+  }
+
+  /** Returns a node's transitions of one machine, or of one kind of machine such as `link`. */
+  of(id: number, machine: string): readonly Transition[] {
+    return this.runs(id).flatMap(({ transitions }) =>
+      transitions.filter(
+        (each) => each.machine === machine || each.machine.startsWith(`${machine}/`),
+      ),
+    );
+  }
+
+  /** Like `of`, for all nodes in chronological order. */
+  all(machine: string): readonly Transition[] {
+    return this.ids.flatMap((id) => this.of(id, machine)).sort((a, b) => a.wall_ms - b.wall_ms);
+  }
+
+  /** Returns the periods in which a node's machine was in the states that `matches` accepts. */
+  spans(node: number, machine: string, matches: (state: string) => boolean): readonly Span[] {
+    return this.runs(node).flatMap((run) => {
+      const spans: Span[] = [];
+      let inside: Transition[] = [];
+      const close = (left: Transition | null): void => {
+        const [first] = inside;
+        if (first === undefined) return;
+        const toMs = left?.wall_ms ?? run.toMs;
+        spans.push({ node, first, inside, left, run, fromMs: first.wall_ms, toMs });
+        inside = [];
+      };
+      for (const transition of run.transitions) {
+        if (transition.machine !== machine) continue;
+        if (transition.to !== null && matches(transition.to)) inside.push(transition);
+        else close(transition);
+      }
+      close(null);
+      return spans;
+    });
+  }
+
+  /** Returns the voters of the newest membership that any node had at a time. */
+  votersAt(atMs: number): readonly number[] {
+    let newest: Transition | undefined;
+    for (const each of this.#memberships) {
+      if (each.wall_ms > atMs && newest !== undefined) break;
+      if ((each.index ?? 0) >= (newest?.index ?? 0) && membersIn(each).voters.length > 0)
+        newest = each;
+    }
+    if (newest !== undefined) return membersIn(newest).voters;
+    const voters = this.data.members?.members.filter(({ state }) => state === "voter");
+    return voters?.map(({ id }) => id) ?? this.ids;
+  }
+}
+
+/** A run without a recorded exit is known to last until its last transition. */
+function readRuns(transitions: readonly Transition[], isRunning: boolean): readonly Run[] {
+  const groups = splitRuns(transitions);
+  return groups.map((group, at) => ({
+    transitions: group,
+    start: group.find(isStart) ?? null,
+    exit: group.find(isExit) ?? null,
+    fromMs: group[0].wall_ms,
+    toMs: isRunning && at === groups.length - 1 ? NEVER_MS : (group.at(-1)?.wall_ms ?? 0),
+  }));
+}
+
+/**
+ * Estimates how far a node's clock is ahead. Both ends of a link record its opening within one
+ * round trip, so the node's last link to a peer has a counterpart in the peer's records.
+ * The smallest difference counts, because a journal may have lost its last records.
+ */
+function estimateOffset(node: NodeRecords, references: readonly NodeRecords[]): number | null {
+  const opened = ({ transitions }: NodeRecords, machine: string): readonly Transition[] =>
+    transitions.filter((each) => each.machine === machine && each.to === "open");
+  const offsets = references.flatMap((peer) => {
+    const dialed = opened(node, `link/${peer.id}`);
+    const accepted = opened(peer, `acceptance/${node.id}`);
+    const [own, theirs] = [dialed.at(-1), accepted.at(-1)];
+    return own && theirs ? [own.wall_ms - theirs.wall_ms] : [];
+  });
+  return offsets.sort((a, b) => Math.abs(a) - Math.abs(b))[0] ?? null;
+}
+
+const numbersIn = (text: string | undefined): readonly number[] =>
+  (text?.match(/\d+/g) ?? []).map(Number);
+
+/** Reads the members from the reason of a `membership` transition. */
+export const membersIn = ({ reason }: Transition) => ({
+  voters: numbersIn(/voters: ([^;(]*)/.exec(reason)?.[1]),
+  learners: numbersIn(/learners: ([^;(]*)/.exec(reason)?.[1]),
+});
+
+/** Reads the first node that a reason mentions. */
+export const nodeIn = ({ reason }: Transition): number | null =>
+  numbersIn(/\bnode (\d+)/.exec(reason)?.[1])[0] ?? null;
+
+/** Returns the peer of a machine such as `link/2`. */
+export const peerOf = ({ machine }: Transition): number => Number(machine.split("/")[1]);
+
+/** Reads the first duration that a reason mentions. Returns 0 if there is none. */
+export function durationIn({ reason }: Transition): number {
+  const [, count = "0", unit = "s"] = /([\d.]+) (ms|s|min|h)\b/.exec(reason) ?? [];
+  return Number(count) * (parseDurationMs(`1${unit === "min" ? "m" : unit}`) ?? 0);
+}

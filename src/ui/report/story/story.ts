@@ -1,0 +1,316 @@
+/**
+ * Derives the story of an incident report from its records. It is a pure function of the data.
+ *
+ * The journals show when processes were absent (`absences.ts`), and when each leader could commit
+ * (`leaders.ts`). The gaps between leaders and the recorded blocks are the outages (`outages.ts`),
+ * and each is attributed to a fault (`incidents.ts`). A cause is named only if a record supports
+ * it. Otherwise the story describes the symptom, and a caveat says what is missing.
+ */
+
+import { duration, formatCount, formatNodes } from "../../../base/wording";
+import { replaceNodeIds } from "../../../model/node-mentions";
+import type { ReportData } from "../data";
+import { findCaveats } from "./caveats";
+import { findReplacements } from "./conditions";
+import type { FaultKind } from "./faults";
+import { asSeenBy, type FaultWithEffects, findIncidents } from "./incidents";
+import type { Tenure } from "./leaders";
+import { describeWrites, findSlowWriteCaveats, writesIn } from "./load";
+import { cover, formatDate, formatTime, NEVER_MS, overlaps, type Period } from "./moments";
+import { describeOutage, EFFECTS, formatOutageLength, measure, type Outage } from "./outages";
+import { Records } from "./records";
+
+export interface Story {
+  /** A summary, followed by the `text` of the most serious incidents. Times are in UTC. */
+  readonly sentences: readonly string[];
+  /** Every incident in the window, oldest first. */
+  readonly incidents: readonly Incident[];
+  /** What the records do not show. */
+  readonly caveats: readonly string[];
+}
+
+export interface Incident {
+  readonly kind: FaultKind;
+  /** The nodes concerned. The first is the one that failed. */
+  readonly nodes: readonly number[];
+  readonly from_ms: number;
+  /** Null if it had not ended by the end of the records. */
+  readonly to_ms: number | null;
+  readonly title: string;
+  readonly text: string;
+  readonly outages: readonly Outage[];
+}
+
+const INCIDENTS_SHOWN_MAX = 6;
+const TITLES_IN_SUMMARY_MAX = 3;
+const ELECTIONS_SHOWN_MAX = 2;
+
+export function writeStory(data: ReportData): Story {
+  const records = new Records(data);
+  const window = { fromMs: data.from_ms, toMs: data.to_ms };
+  const { incidents: all, tenures } = findIncidents(records);
+  const found = all
+    .filter((each) => overlaps(periodOf(each), window))
+    .sort((a, b) => a.fault.fromMs - b.fault.fromMs);
+  const nameOf = namesOf(records);
+  const capitalize = (text: string): string => {
+    const named = replaceNodeIds(text, nameOf);
+    return named.charAt(0).toUpperCase() + named.slice(1);
+  };
+  const write = (clauses: readonly string[]): string =>
+    clauses.map((clause) => `${capitalize(clause)}.`).join(" ");
+  const incidents = found.map((each): Incident => {
+    const { kind, nodes, title } = each.fault;
+    const { fromMs, toMs } = periodOf(each);
+    return {
+      ...{
+        kind,
+        nodes,
+        from_ms: Math.round(fromMs),
+        to_ms: toMs === NEVER_MS ? null : Math.round(toMs),
+      },
+      title: capitalize(title),
+      text: write(describeIncident(each, records)),
+      outages: each.interruptions.map((interruption) => measure(interruption, records)),
+    };
+  });
+  const shown = mostSerious(incidents);
+  const omitted = incidents.length - shown.length;
+  const summary =
+    found.length === 0
+      ? describeQuiet(records, tenures, window)
+      : summarize(
+          data,
+          found,
+          incidents.flatMap(({ outages }) => outages),
+        );
+  const caveats = [
+    ...found
+      .filter((_, at) => shown.some((each) => each === incidents[at]))
+      .flatMap((each) => caveatsOf(each, data)),
+    ...findCaveats(records),
+  ];
+  return {
+    sentences: [
+      write([...summary, ...describeSilence(records)]),
+      ...shown.map(({ text }) => text),
+      ...(omitted > 0
+        ? [
+            write([
+              `the records show ${formatCount(omitted, "lesser incident", "lesser incidents")} ` +
+                "besides",
+            ]),
+          ]
+        : []),
+    ],
+    incidents,
+    caveats: [...new Set(caveats)].map((caveat) => write([caveat])),
+  };
+}
+
+const periodOf = ({ fault, interruptions }: FaultWithEffects): Period =>
+  cover([fault, ...interruptions]);
+
+/** A replaced member has the name of its successor. */
+function namesOf(records: Records): (id: number) => string | null | undefined {
+  const names = new Map(records.data.nodes.map(({ id, name }) => [id, name]));
+  for (const { newId, oldId } of [...findReplacements(records)].reverse()) {
+    names.set(oldId, names.get(oldId) ?? names.get(newId) ?? null);
+  }
+  return (id) => names.get(id);
+}
+
+const sum = (outages: readonly Outage[], field: "estimate_ms" | "min_ms" | "max_ms"): number =>
+  outages.reduce((total, outage) => total + outage[field], 0);
+
+/** Keeps the incidents with the longest outages, and otherwise the latest, in their order. */
+function mostSerious(incidents: readonly Incident[]): readonly Incident[] {
+  const ranked = [...incidents].sort(
+    (a, b) =>
+      sum(b.outages, "estimate_ms") - sum(a.outages, "estimate_ms") || b.from_ms - a.from_ms,
+  );
+  return incidents.filter((incident) => ranked.indexOf(incident) < INCIDENTS_SHOWN_MAX);
+}
+
+const affectsLatency = (kind: FaultKind): boolean => kind === "slow_disk" || kind === "overload";
+
+/** Returns the time in which writes were affected. A node that keeps running holds its own. */
+function affectedPeriod(incident: FaultWithEffects): Period | null {
+  const { fault, interruptions } = incident;
+  if (affectsLatency(fault.kind) || fault.kind === "cut_off" || fault.kind === "frozen")
+    return periodOf(incident);
+  return interruptions.length > 0 ? cover(interruptions) : null;
+}
+
+function summarize(
+  data: ReportData,
+  found: readonly FaultWithEffects[],
+  outages: readonly Outage[],
+): readonly string[] {
+  const titles = found.map(({ fault }) => fault.title);
+  const isBrief = titles.length <= TITLES_IN_SUMMARY_MAX;
+  const causes = isBrief ? titles.join("; ") : `the records show ${titles.length} incidents`;
+  const effects = (["all", "additions"] as const).flatMap((scope) => {
+    const own = outages.filter((outage) => outage.scope === scope);
+    if (own.length === 0) return [];
+    const length = formatOutageLength({
+      estimate_ms: sum(own, "estimate_ms"),
+      min_ms: sum(own, "min_ms"),
+      max_ms: sum(own, "max_ms"),
+    });
+    const times = own.length === 1 ? "for" : `${own.length} times, for a total of`;
+    const ongoing = own.some(({ to_ms }) => to_ms === null)
+      ? ", and had not recovered by the end of the records"
+      : "";
+    return [`${EFFECTS[scope]} ${times} ${length}${ongoing}`];
+  });
+  const isUnstable = found.some(({ fault }) => fault.kind === "unstable");
+  const none = isUnstable
+    ? "the records do not show whether writes were unavailable"
+    : "the records show no outage of writes";
+  const strained = found.filter(({ fault }) => affectsLatency(fault.kind));
+  const slowestMs = Math.max(
+    0,
+    ...strained.map(({ fault }) => writesIn(data, fault)?.slowestMs ?? 0),
+  );
+  const delays = slowestMs > 0 ? [`writes were delayed by up to ${duration(slowestMs)}`] : [];
+  const unseen = new Set(
+    found.flatMap(({ interruptions }) => interruptions.flatMap((each) => each.unseen)),
+  );
+  const doubt =
+    `this holds only for the nodes with records: ${formatNodes(unseen)} may have kept ` +
+    "a quorum";
+  return [
+    causes,
+    ...(effects.length > 0 ? effects : [none]),
+    ...(isBrief ? found.flatMap(({ fault }) => fault.localEffect ?? []) : []),
+    ...delays,
+    ...(unseen.size > 0 ? [doubt] : []),
+  ];
+}
+
+function describeQuiet(
+  records: Records,
+  tenures: readonly Tenure[],
+  window: Period,
+): readonly string[] {
+  if (records.ids.every((id) => records.runs(id).length === 0)) {
+    return ["no node supplied records, so this report cannot show what happened"];
+  }
+  const format = (atMs: number): string => formatInWindow(atMs, records.data);
+  const between = ({ fromMs, toMs }: Period): string =>
+    `between ${format(fromMs)} and ${format(toMs)} UTC`;
+  const beginMs = Math.min(...records.ids.map((id) => records.runs(id)[0]?.fromMs ?? NEVER_MS));
+  const begin = window.fromMs < beginMs ? [`they begin at ${format(beginMs)}`] : [];
+  const fromMs = Math.max(window.fromMs, beginMs);
+  const toMs = Math.min(window.toMs, records.endMs);
+  if (fromMs > toMs) return [`the records do not cover the time ${between(window)}`, ...begin];
+  const quiet = [`the records show no incident ${between({ fromMs, toMs })}`];
+  if (window.fromMs < beginMs) quiet.push("there are no earlier records");
+  const tenure = tenures.findLast((each) => overlaps(each, window));
+  if (tenure === undefined) return [...quiet, "the records show no leader in that time"];
+  const since = tenure.fromMs < window.fromMs ? "throughout" : `from ${format(tenure.fromMs)}`;
+  const writes = describeWrites(records.data, window).map((clause) =>
+    clause.replace("around", "in"),
+  );
+  return [...quiet, `node ${tenure.leader} was the leader ${since}`, ...writes];
+}
+
+function describeSilence({ data, endMs }: Records): readonly string[] {
+  if (endMs === 0 || data.nodes.some(({ responded }) => responded)) return [];
+  const end = formatInWindow(endMs, data);
+  return [`no node responded, and the journals end at ${end}, so nothing later is known`];
+}
+
+/** Adds the date, unless the time and the window are on the day on which the report was written. */
+function formatInWindow(atMs: number, { created_ms, from_ms }: ReportData): string {
+  const isSameDay = [atMs, from_ms].every((each) => formatDate(each) === formatDate(created_ms));
+  return isSameDay ? formatTime(atMs) : `${formatDate(atMs)} ${formatTime(atMs)}`;
+}
+
+function describeIncident(incident: FaultWithEffects, records: Records): readonly string[] {
+  const { fault, interruptions } = incident;
+  const effects = interruptions.flatMap((interruption) => {
+    const { blocked, elected, missing, toMs } = interruption;
+    const absent = `${formatNodes(missing)} ${missing.length === 1 ? "was" : "were"} not running`;
+    const unelected =
+      blocked === null && toMs === NEVER_MS ? ["the records show no later leader"] : [];
+    return [
+      ...(missing.length > 0 ? [`${absent}, so there was no quorum`] : []),
+      ...describeElections(elected),
+      ...unelected,
+      describeOutage(measure(interruption, records), interruption),
+    ];
+  });
+  const affected = affectedPeriod(incident);
+  const writes = affected ? describeWrites(records.data, affected) : [];
+  const date = formatDate(fault.fromMs);
+  const began = date === formatDate(records.data.to_ms) ? [] : [`this began on ${date}`];
+  return [
+    ...fault.sentences,
+    ...began,
+    ...effects,
+    ...(fault.localEffect ? [fault.localEffect] : []),
+    ...writes,
+    ...(fault.ending ? [fault.ending] : []),
+  ];
+}
+
+function describeElections(elected: readonly Tenure[]): readonly string[] {
+  const shown = elected.length > ELECTIONS_SHOWN_MAX ? elected.slice(-1) : elected;
+  const skipped = elected.slice(0, -shown.length).map(({ term }) => term);
+  const failed =
+    skipped.length > 0 ? [`the leaders of ${skipped.length} terms could not commit`] : [];
+  return [...failed, ...shown.map(describeElection)];
+}
+
+function describeElection({ campaign, leader, term, won }: Tenure): string {
+  if (won === null) return `node ${leader} was elected in term ${term}`;
+  const votes = /votes \((.*)\)/.exec(won.reason)?.[1];
+  const elected = `node ${leader} was elected in term ${term}${votes ? ` by ${votes}` : ""}`;
+  if (campaign === null) return elected;
+  if (campaign.event === "TimeoutNow")
+    return `${elected}, because leadership was transferred to it`;
+  if (campaign.from === "follower.disconnected")
+    return `${elected}, because it had lost its connections to the leader`;
+  if (campaign.reason.startsWith("had "))
+    return (
+      `${elected}, because it ` +
+      `${campaign.reason.replace("had no contact with", "had not heard from")}`
+    );
+  if (campaign.from === null) return `${elected}, because it is the only voter`;
+  return `${elected}, because ${asSeenBy(leader, campaign.reason)}`;
+}
+
+function caveatsOf(incident: FaultWithEffects, data: ReportData): readonly string[] {
+  const { fault, interruptions } = incident;
+  const ofLoad = interruptions.map((interruption) => {
+    const writes = writesIn(data, interruption);
+    const at = formatTime(interruption.fromMs);
+    if (writes === null)
+      return (
+        `the load at ${at} is not recorded, so the records do not show how many writes ` +
+        "were affected"
+      );
+    return writes.total === 0
+      ? `no node recorded a write around ${at}, so that outage may not have affected any client`
+      : null;
+  });
+  const hasElection =
+    interruptions.some(({ elected }) => elected.length > 0) && fault.kind !== "transfer";
+  const ofClients =
+    "an outage is the time in which the cluster could not commit: a client of the " +
+    "failed node may have waited longer, and requests that reached no running node are " +
+    "not counted";
+  const ofBounds =
+    "nodes notice the start and the end of an outage with a delay, so its length is an " +
+    "estimate: the range gives the shortest and the longest time that the records allow";
+  const affected = affectedPeriod(incident);
+  return [
+    fault.caveat,
+    interruptions.length > 0 ? ofBounds : null,
+    hasElection ? ofClients : null,
+    ...ofLoad,
+    ...(affected ? findSlowWriteCaveats(data, affected) : []),
+  ].filter((each) => typeof each === "string");
+}

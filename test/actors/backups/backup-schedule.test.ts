@@ -1,0 +1,159 @@
+/** The exact timing of scheduled backups, their retries and metrics, with a scripted target. */
+import { expect, test } from "bun:test";
+import { findExpired, nextBackup } from "../../../src/actors/backups/backup-names";
+import { BACKUP_STALL_MS, BackupScheduler } from "../../../src/actors/backups/backup-scheduler";
+import { noLeader } from "../../../src/model/errors";
+import { FakeClock } from "../../support/fake-clock";
+import { recordingLogger } from "../../support/recording-logger";
+
+const CHECK_MS = 250;
+const never = () => new Promise(() => {});
+
+/** A leader that has just started. A backup has three chunks of 5 bytes. */
+function scheduling(intervalMs = 10_000) {
+  const clock = new FakeClock();
+  const { logger, take } = recordingLogger();
+  const state = { listedAtMs: [], names: [], openCount: 0, error: null, onChunk: () => {} };
+  const facts = [];
+  const target = {
+    async list() {
+      state.listedAtMs.push(clock.nowMs());
+      if (state.error) throw state.error;
+      return [...state.names];
+    },
+    async upload(name: string, chunks: AsyncIterable<Uint8Array>) {
+      for await (const _ of chunks) await state.onChunk();
+      state.names.push(name);
+    },
+    remove: async (name: string) => state.names.splice(state.names.indexOf(name), 1),
+  };
+  const host = { isServing: true, configuration: { voters: [], learners: [] } };
+  const projection = { revision: 1, access: { index: 3 }, isRestoring: false };
+  const source = {
+    open(_, __, done) {
+      state.openCount++;
+      const chunks = Array(3).fill(new Uint8Array(5)).values();
+      const { access, revision } = projection;
+      done({ revision, lastIndex: access.index, chunks, release: () => state.openCount-- });
+    },
+  };
+  const scheduler = new BackupScheduler({
+    ...{ clock, host, projection, source, view: { clusterId: "c" } },
+    schedule: { target, intervalMs, keep: 2 },
+    logger: (level, message, { bytes }) => logger(level, message, facts.push(bytes)),
+  });
+  scheduler.start();
+  /** Advances the clock one check at a time, and lets the promises of each settle. */
+  const runUntil = async (untilMs: number) => {
+    while (clock.nowMs() < untilMs) {
+      clock.advance(CHECK_MS);
+      for (let turn = 0; turn < 80; turn++) await clock.settle();
+    }
+  };
+  const metric = (name: string) =>
+    scheduler.metrics().find((one) => one.name === `balsa_backup_${name}`)?.samples[0].value;
+  return { clock, facts, host, metric, projection, runUntil, scheduler, source, state, take };
+}
+
+test("a backup follows a change of keys or accounts, at most once in an interval", async () => {
+  const { facts, metric, projection, runUntil, state, take } = scheduling();
+  await runUntil(15_000);
+  expect([take(), facts]).toEqual([["info: stored a backup"], [15]]);
+  expect(metric("age_seconds")).toBe(0);
+  projection.access.index++;
+  await runUntil(20_000);
+  expect(metric("age_seconds")).toBe(5);
+  await runUntil(20_250);
+  projection.revision++;
+  await runUntil(31_000);
+  expect(state.names).toEqual([
+    "balsa-c-01-000002-19700101T000020Z-r1-i4.backup",
+    "balsa-c-01-000003-19700101T000030Z-r2-i4.backup",
+  ]);
+  expect([...new Set(state.listedAtMs)]).toEqual([250, 10_250, 20_250, 30_250]);
+  expect([metric("last_success_timestamp_seconds"), state.openCount]).toEqual([30, 0]);
+});
+
+test("a new leader lists the target at once, and waits for the rest of the interval", async () => {
+  const { host, metric, projection, runUntil, state } = scheduling();
+  await runUntil(1000);
+  host.isServing = false;
+  projection.revision++;
+  await runUntil(3000);
+  expect(metric("age_seconds")).toBeUndefined();
+  host.isServing = true;
+  await runUntil(10_000);
+  expect([...new Set(state.listedAtMs)]).toEqual([250, 3250, 10_000]);
+  expect([state.names.length, state.openCount]).toEqual([2, 0]);
+});
+
+test("the delay after a failure doubles up to the interval, and a success resets it", async () => {
+  const { metric, runUntil, state, take } = scheduling(30_000);
+  state.error = new Error("no bucket");
+  await runUntil(60_000);
+  expect(take()).toEqual(Array(4).fill("error: a scheduled backup failed: no bucket"));
+  expect([metric("failures_total"), metric("age_seconds")]).toEqual([4, 59]);
+  state.error = null;
+  await runUntil(70_000);
+  state.error = new Error("no bucket");
+  await runUntil(101_000);
+  const seconds = [...new Set(state.listedAtMs)].map((atMs) => (atMs - CHECK_MS) / 1000);
+  expect(seconds).toEqual([0, 5, 15, 35, 65, 95, 100]);
+});
+
+test("the loss of the quorum is not a failure, and a restore delays the first run", async () => {
+  const { metric, projection, runUntil, source, state } = scheduling();
+  projection.isRestoring = true;
+  source.open = (_, __, done) => done(noLeader("lost"));
+  await runUntil(1000);
+  projection.isRestoring = false;
+  await runUntil(7000);
+  expect([state.listedAtMs, metric("failures_total")]).toEqual([[1250, 6250], 0]);
+});
+
+test("a slow upload logs its progress, and fails only when it stalls", async () => {
+  const { clock, facts, runUntil, state, take } = scheduling(10 ** 7);
+  const delaysMs = [10_000, 9000, null];
+  state.onChunk = () => {
+    const delayMs = delaysMs.shift();
+    return delayMs ? new Promise((resolve) => clock.setTimeout(resolve, delayMs)) : never();
+  };
+  await runUntil(19_000 + BACKUP_STALL_MS);
+  expect([take(), facts]).toEqual([["info: a backup is being uploaded"], [5]]);
+  await runUntil(19_250 + BACKUP_STALL_MS);
+  expect(take()).toEqual([expect.stringContaining("the target has not responded for 120 s")]);
+  expect(state.openCount).toBe(0);
+});
+
+test("an upload that outlasts two intervals and a minute is a problem", async () => {
+  const { runUntil, scheduler, state } = scheduling();
+  state.onChunk = never;
+  await runUntil(60_000);
+  expect(scheduler.problem()).toBeNull();
+  await runUntil(61_000);
+  expect(scheduler.problem()).toContain("changes have had no backup");
+});
+
+test("a stop ends the upload and leaves no timer", async () => {
+  const { clock, runUntil, scheduler, state, take } = scheduling();
+  state.onChunk = () => scheduler.stop();
+  await runUntil(1000);
+  expect(take()).toEqual([expect.stringContaining("this node is shutting down")]);
+  expect([state.names, state.openCount, clock.pending]).toEqual([[], 0, 0]);
+});
+
+test("a state behind the newest backup starts a series, which leaves the others alone", () => {
+  const after = (newest, revision: number, lastIndex: number) =>
+    nextBackup("balsa-c-", newest, { revision, lastIndex }, 0);
+  const first = after(null, 5, 5);
+  const [second, ...restarts] = [after(first, 5, 5), after(first, 4, 6), after(first, 6, 4)];
+  const orders = [first, second, ...restarts].map(
+    ({ sequence, series }) => `${series}.${sequence}`,
+  );
+  expect(orders).toEqual(["1.1", "1.2", "2.1", "2.1"]);
+  const partials = [second, after(second, 5, 5), restarts[0]].map(
+    ({ name }) => `${name}.x.partial`,
+  );
+  const names = [first.name, second.name, restarts[0].name, ...partials, "balsa-c-notes"];
+  expect(findExpired(names, second, 1)).toEqual([first.name, partials[0]]);
+});

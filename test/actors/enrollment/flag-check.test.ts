@@ -1,0 +1,74 @@
+/** Flags that are risky, or differ between members. */
+import { expect, test } from "bun:test";
+import type { BackupSchedule } from "../../../src/actors/backups/backup-scheduler";
+import { FlagCheck, type FlagCheckOptions } from "../../../src/actors/enrollment/flag-check";
+import type { Hello } from "../../../src/model/messages";
+import { BackupDirectory } from "../../../src/platform/backup-directory";
+import { helloOf } from "../../codec/hello-fixture";
+import { votersUpTo } from "../../machines/raft/raft-fixtures";
+
+const schedule = (changes: Partial<BackupSchedule> = {}): BackupSchedule => ({
+  ...{ target: new BackupDirectory("/backups"), intervalMs: 1000, keep: 24, writer: "w" },
+  ...changes,
+});
+
+function started(changes: Partial<FlagCheckOptions> = {}) {
+  const logged: string[] = [];
+  const check = new FlagCheck({
+    apiAddress: "node-1:8080",
+    backups: schedule(),
+    clusterToken: "balsa",
+    host: { configuration: votersUpTo(3) },
+    logger: (_, line) => logged.push(line),
+    view: { isHealthy: () => true },
+    ...changes,
+  });
+  check.start();
+  return { check, logged };
+}
+
+const helloWith = (changes: Partial<FlagCheckOptions>, id = 2): Hello =>
+  helloOf(id, { apiAddress: "other:8080", sharedFlags: started(changes).check.sharedFlags });
+
+test.each<[string, Partial<FlagCheckOptions>]>([
+  ["cluster-token", { clusterToken: "other" }],
+  ["backup-to", { backups: schedule({ target: new BackupDirectory("/bakcups") }) }],
+  ["backup-every", { backups: schedule({ intervalMs: 2000 }) }],
+  ["backup-keep", { backups: schedule({ keep: 1 }) }],
+])("reports another --%s until it is corrected, and logs it once", (flag, changes) => {
+  const { check, logged } = started();
+  check.onPeerHello(helloWith(changes));
+  check.onPeerHello(helloWith(changes));
+  expect(logged).toEqual([expect.stringContaining(`node 2 has another --${flag} than`)]);
+  expect(check.problems()).toEqual(logged);
+  check.onPeerHello(helloWith({}));
+  expect(check.problems()).toEqual([]);
+});
+
+test("ignores flags that a peer lacks, earlier releases, non-members and absent members", () => {
+  const { check } = started({ view: { isHealthy: (id) => id !== 3 } });
+  check.onPeerHello(helloWith({ clusterToken: "other" }, 3));
+  check.onPeerHello(helloWith({ clusterToken: "other" }, 4));
+  for (const hello of [helloWith({ backups: null, clusterToken: null }), helloOf(2)]) {
+    check.onPeerHello(hello);
+    expect(check.problems()).toEqual([]);
+  }
+});
+
+test.each([
+  ["10.0.0.1:8080", "10.0.0.2:9080", 1],
+  ["127.0.0.1:8080", "127.0.0.1:9082", 1],
+  ["127.0.0.1:8080", "10.0.0.2:9080", 0],
+  ["0.0.0.0:8080", "10.0.0.2:9080", 0],
+  ["127.0.0.1:0", "127.0.0.1:9082", 0],
+])("sharing %s with the peer at %s gives %d problems", (apiAddress, configuredAddress, count) => {
+  const { check } = started({ apiAddress });
+  check.onPeerHello(helloOf(2, { apiAddress, configuredAddress }));
+  expect(check.problems()).toHaveLength(count);
+});
+
+test("reports backups inside the data directory", () => {
+  const { check, logged } = started({ backups: schedule({ isInDataDirectory: true }) });
+  expect(logged).toEqual([expect.stringContaining("inside the data directory")]);
+  expect(check.problems()).toEqual(logged);
+});

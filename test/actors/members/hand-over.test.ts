@@ -1,0 +1,43 @@
+/** How long a node that is about to stop waits for a successor. */
+import { expect, test } from "bun:test";
+import { defaultLimits } from "../../../src/actors/limits";
+import { simulate } from "../../../src/simulation";
+
+/** Starts the hand-over of a node, and returns the virtual time until it is over. */
+async function handOver(nodes: number, choose: (sim) => unknown): Promise<number> {
+  const sim = simulate({ seed: 1, nodes, limits: defaultLimits });
+  sim.set("key", "value").wait();
+  sim.run(100);
+  const { actor } = choose(sim).running;
+  const ends: string[] = [];
+  const sink = ({ reason }) => reason === undefined || ends.push(reason);
+  actor.handle.watch({ spans: [{ key: "key", end: null }], from: 1 }, 1000, sink, () => {});
+  const startMs = sim.nowMs;
+  let endMs = null;
+  void actor.handOver().then(() => {
+    endMs = sim.nowMs;
+  });
+  const { status } = actor.handle;
+  expect([status.leaving, status.stopping, ends]).toEqual([true, false, ["shutting_down"]]);
+  for (await null; endMs === null && sim.nowMs < startMs + 5000; await null) sim.run(10);
+  void actor.stop();
+  expect(status.notReadyReason()).toBe("this node is shutting down");
+  return Math.round((endMs ?? Infinity) - startMs);
+}
+
+test("a follower and a lone leader do not wait", async () => {
+  expect(await handOver(3, (sim) => sim.others(sim.leader())[0])).toBe(0);
+  expect(await handOver(1, (sim) => sim.leader())).toBe(0);
+});
+
+test("a leader waits until another node leads", async () => {
+  expect(await handOver(3, (sim) => sim.leader())).toBeWithin(1, 100);
+});
+
+test("a leader whose followers do not respond waits until the timeout", async () => {
+  const waitedMs = await handOver(3, (sim) => {
+    for (const node of sim.others(sim.leader())) sim.pause(node);
+    return sim.leader();
+  });
+  expect(waitedMs - defaultLimits.handOverTimeoutMs).toBeWithin(0, 20);
+});

@@ -1,0 +1,226 @@
+import { describe, expect, test } from "bun:test";
+import { Admission, defaultAdmissionLimits } from "../../../src/actors/requests/admission";
+import { STALL_MS } from "../../../src/actors/requests/budget";
+import { Deadlines } from "../../../src/actors/runtime/deadlines";
+import { overloaded, RequestError } from "../../../src/model/errors";
+import { FakeClock } from "../../support/fake-clock";
+
+const MIB = 2 ** 20;
+
+/** An admission with a budget of 2 MiB. Each admitted request takes a slot and keeps it. */
+function admitting(free, limits = {}) {
+  const clock = new FakeClock();
+  const slots = { free };
+  const admission = new Admission({
+    clock,
+    deadlines: new Deadlines(clock),
+    limits: { ...defaultAdmissionLimits, largeBytesMax: 2 * MIB, ...limits },
+    freeSlots: () => slots.free,
+    slotHolders: () => [{ holder: "hog", amount: 10 }],
+    noSlot: overloaded("no slot"),
+    budget: "large_requests",
+  });
+  const admitted = [];
+  const rejected = [];
+  const releases = [];
+  const acquire = (name, bytes = 0, byMs = 5000, holder = undefined) =>
+    admission.acquire(
+      bytes,
+      byMs,
+      (end) => {
+        if (end instanceof RequestError) {
+          const detail = end.message.includes("large requests") ? "no memory" : end.message;
+          const reason = end.code === "overloaded" ? detail : end.code;
+          rejected.push(`${name}: ${reason} at ${clock.nowMs()}`);
+          return;
+        }
+        slots.free -= 1;
+        admitted.push(name);
+        releases.push(end);
+      },
+      holder,
+    );
+  const freeSlots = (count) => {
+    slots.free += count;
+    admission.admitSoon();
+    clock.settle();
+  };
+  return { acquire, admission, admitted, clock, freeSlots, rejected, releases, slots };
+}
+
+describe("small requests", () => {
+  test("are admitted in arrival order, one per free slot", () => {
+    const { acquire, admission, admitted, clock, freeSlots } = admitting(0);
+    for (const name of ["a", "b", "c"]) acquire(name);
+    clock.advance(799);
+    expect(admitted).toEqual([]);
+    admission.admitSoon();
+    freeSlots(2);
+    expect([admitted, admission.waiting]).toEqual([["a", "b"], 1]);
+  });
+
+  test("may skip the queue only if a slot is free and none of them waits", () => {
+    const { acquire, admission, clock, slots } = admitting(0);
+    expect(admission.isOpen).toBe(false);
+    acquire("a");
+    slots.free = 2;
+    expect(admission.isOpen).toBe(false);
+    clock.settle();
+    expect(admission.isOpen).toBe(true);
+  });
+
+  test("get a slot that an admitted request did not take", () => {
+    const { acquire, admission, admitted, clock } = admitting(1);
+    admission.acquire(0, 5000, () => {});
+    acquire("a");
+    clock.settle();
+    expect(admitted).toEqual(["a"]);
+  });
+
+  test("are rejected after admissionWaitMsMax, or at an earlier deadline", () => {
+    const { acquire, admission, clock, rejected } = admitting(0, { admissionWaitMsMax: 300 });
+    acquire("a");
+    acquire("b", 0, 50);
+    clock.advance(1000);
+    expect(rejected).toEqual(["b: no slot at 50", "a: no slot at 300"]);
+    expect([admission.waiting, clock.pending]).toEqual([0, 0]);
+  });
+
+  test("are rejected at once when admissionWaitersMax are waiting", () => {
+    const { acquire, rejected } = admitting(0, { admissionWaitersMax: 2 });
+    for (const name of ["a", "b", "c"]) acquire(name);
+    expect(rejected).toEqual(["c: no slot at 0"]);
+  });
+
+  test("do not wait behind large ones that lack memory", () => {
+    const { acquire, admission, admitted, clock } = admitting(10, { admissionWaitersMax: 1 });
+    acquire("a", 2 * MIB);
+    clock.settle();
+    acquire("b", MIB);
+    expect(admission.isOpen).toBe(true);
+    acquire("small", defaultAdmissionLimits.smallBytesMax);
+    clock.settle();
+    expect(admitted).toEqual(["a", "small"]);
+  });
+});
+
+describe("large requests", () => {
+  test("are admitted one per turn of the event loop", () => {
+    const { acquire, admitted, clock } = admitting(10);
+    for (const name of ["a", "b"]) acquire(name, MIB);
+    expect(admitted).toEqual([]);
+    clock.turn();
+    expect(admitted).toEqual(["a"]);
+    clock.turn();
+    expect(admitted).toEqual(["a", "b"]);
+  });
+
+  test("wait for memory, which a second release does not free again", () => {
+    const { acquire, admitted, clock, releases } = admitting(10);
+    for (const name of ["a", "b", "c", "d"]) acquire(name, MIB);
+    clock.settle();
+    expect(admitted).toEqual(["a", "b"]);
+    releases[0]();
+    releases[0]();
+    clock.settle();
+    expect(admitted).toEqual(["a", "b", "c"]);
+  });
+
+  test("need a slot too, and small ones do not starve them", () => {
+    const { acquire, admitted, clock, freeSlots } = admitting(0);
+    acquire("large", MIB);
+    acquire("small");
+    clock.settle();
+    expect(admitted).toEqual([]);
+    freeSlots(1);
+    expect(admitted).toEqual(["large"]);
+  });
+
+  test("are measured on admission if their size can change", () => {
+    const { acquire, admitted, clock } = admitting(10);
+    let bytes = 1;
+    acquire("a", () => bytes);
+    acquire("b", MIB);
+    bytes = 2 * MIB;
+    clock.settle();
+    expect(admitted).toEqual(["a"]);
+  });
+
+  test("are rejected at their deadline, or at once when too many are waiting", () => {
+    const { acquire, clock, rejected } = admitting(10, { admissionWaitersMax: 1 });
+    acquire("a", 2 * MIB);
+    clock.settle();
+    acquire("b", MIB, 3000);
+    acquire("c", MIB);
+    clock.advance(3000);
+    expect(rejected).toEqual(["c: no memory at 0", "b: no memory at 3000"]);
+  });
+});
+
+describe("callers", () => {
+  test("take turns for slots, and each keeps its order", () => {
+    const { acquire, admitted, freeSlots } = admitting(0);
+    for (const name of ["a1", "a2", "a3", "b1", "b2"]) acquire(name, 0, 5000, name[0]);
+    freeSlots(5);
+    expect(admitted).toEqual(["a1", "b1", "a2", "b2", "a3"]);
+  });
+
+  test("wait until their own deadline if another one holds the slots", () => {
+    const { acquire, clock, rejected } = admitting(0);
+    for (const name of ["hog", "other"]) acquire(name, 0, 3000, name);
+    clock.advance(5000);
+    expect(rejected).toEqual(["hog: no slot at 800", "other: no slot at 3000"]);
+  });
+
+  test("do not overtake forwarded writes without an account", () => {
+    const { acquire, admitted, freeSlots } = admitting(0);
+    for (const name of ["f1", "f2"]) acquire(name);
+    acquire("a", 0, 5000, "a");
+    acquire("f3");
+    freeSlots(3);
+    expect(admitted).toEqual(["f1", "f2", "a"]);
+  });
+
+  test("displace the newest waiter of the caller with the most, until both are even", () => {
+    const { acquire, rejected } = admitting(0, { admissionWaitersMax: 4 });
+    for (const name of ["a1", "a2", "a3", "a4", "b1", "b2", "b3", "a5"])
+      acquire(name, 0, 5000, name[0]);
+    expect(rejected.map((line) => line.slice(0, 2))).toEqual(["a4", "a3", "b3", "a5"]);
+  });
+
+  test("get the reserve at once, and beyond it the memory of a transfer that has stalled", () => {
+    const { acquire, admitted, clock, releases } = admitting(10);
+    for (const name of ["a1", "a2", "b1", "c1"]) acquire(name, 2 * MIB, 60_000, name[0]);
+    clock.settle();
+    expect(admitted).toEqual(["a1", "b1"]);
+    const aborted = [];
+    for (let round = 0; round < 5; round++) {
+      for (const at of [0, 1]) releases[at].awaitClient(() => aborted.push(at));
+      clock.advance(STALL_MS - 500);
+    }
+    expect([admitted.length, aborted]).toEqual([2, []]);
+    releases[0].awaitClient(null);
+    clock.advance(1_000);
+    expect([admitted, aborted]).toEqual([["a1", "b1", "c1"], [1]]);
+  });
+
+  test("never abort their own transfers", () => {
+    const { acquire, admitted, clock, releases } = admitting(10);
+    for (const name of ["a1", "a2"]) acquire(name, 2 * MIB, 60_000, "a");
+    clock.settle();
+    releases[0].awaitClient(() => admitted.push("aborted"));
+    clock.advance(10 * STALL_MS);
+    expect(admitted).toEqual(["a1"]);
+  });
+});
+
+test("stopping rejects waiting and later requests", () => {
+  const { acquire, admission, admitted, clock, rejected } = admitting(10);
+  acquire("small");
+  acquire("large", MIB);
+  admission.stop();
+  acquire("late");
+  clock.advance(10_000);
+  expect(rejected).toEqual(["small", "large", "late"].map((n) => `${n}: shutting_down at 0`));
+  expect([admitted, admission.isOpen, clock.pending]).toEqual([[], false, 0]);
+});

@@ -1,0 +1,77 @@
+import { expect, test } from "bun:test";
+import { Deadlines } from "../../../src/actors/runtime/deadlines";
+import { LevelWaiters } from "../../../src/actors/state/level-waiters";
+import { timedOut } from "../../../src/model/errors";
+import { FakeClock } from "../../support/fake-clock";
+import { describeResult } from "../waiting-world";
+
+/** A node at level 0 that has caught up, with one request that waits a second for level 4. */
+function waiting() {
+  const clock = new FakeClock();
+  const projection = { level: 0 };
+  const oldMembers = [];
+  const waiters = new LevelWaiters({
+    clock,
+    deadlines: new Deadlines(clock),
+    projection,
+    reader: { catchUp: (_, done) => done(null) },
+    levels: { heldBackBy: () => oldMembers, heldManuallyBy: () => [] },
+  });
+  const ends = [];
+  waiters.wait(4, 1000, (end) => ends.push(describeResult(end)));
+  return { clock, ends, oldMembers, projection, waiters };
+}
+
+test("a request continues with its remaining time as soon as the level is applied", () => {
+  const { clock, ends, projection, waiters } = waiting();
+  clock.advance(300);
+  waiters.onApplied();
+  expect(ends).toEqual([]);
+  projection.level = 4;
+  waiters.onApplied();
+  expect(ends).toEqual([700]);
+  clock.advance(2000);
+  expect(ends).toEqual([700]);
+});
+
+test("a request is rejected as soon as a member turns out to be too old", () => {
+  const { ends, oldMembers, waiters } = waiting();
+  oldMembers.push(2);
+  waiters.onPeerHello();
+  expect(ends).toEqual(["not_enabled, not_applied"]);
+});
+
+test("a request is rejected at its timeout", () => {
+  const { clock, ends } = waiting();
+  clock.advance(1020);
+  expect(ends).toEqual(["not_enabled, not_applied"]);
+});
+
+test("a request is rejected once when the node stops", () => {
+  const { clock, ends, waiters } = waiting();
+  waiters.stop();
+  clock.advance(2000);
+  expect(ends).toEqual(["shutting_down, not_applied"]);
+});
+
+test.each([
+  ["at its level continues without catching up", 4, null, [], 1000],
+  ["fails if it cannot catch up", 0, timedOut("slow", null), [], "timeout, not_applied"],
+  ["fails at once during a manual upgrade", 0, null, [2], "not_enabled, not_applied"],
+])("a request %s, and ends once", (_, level, error, manual, end) => {
+  const clock = new FakeClock();
+  const waiters = new LevelWaiters({
+    clock,
+    deadlines: new Deadlines(clock),
+    projection: { level },
+    reader: { catchUp: (_, done) => done(level === 0 ? error : timedOut("unexpected", null)) },
+    levels: { heldBackBy: () => [], heldManuallyBy: () => manual },
+  });
+  const ends = [];
+  waiters.wait(4, 1000, (result) => ends.push(describeResult(result)));
+  expect(ends).toEqual([end]);
+  waiters.onPeerHello();
+  clock.advance(2000);
+  waiters.stop();
+  expect(ends).toEqual([end]);
+});

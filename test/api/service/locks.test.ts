@@ -1,0 +1,297 @@
+import { describe, expect, test } from "bun:test";
+import { noLeader } from "../../../src/model/errors";
+import { textToKey } from "../../../src/model/key";
+import { until } from "../../support/until";
+import { command, testService, text } from "./test-service";
+
+const NO_VALUE = { kind: "text", text: "" };
+
+/** Starts a service on one node, with helpers that request the lock "job". */
+function service() {
+  const { call, locks, node } = testService();
+  const leaseOf = (ttlMs) => node.grant(ttlMs);
+  return { acquire: locks.acquire, call, leaseOf, locks, node };
+}
+
+const codeOf = (promise) => promise.then(() => "held").catch((error) => error.code ?? error);
+
+describe("a lock", () => {
+  test("has one holder at a time, and a failed attempt leaves no key or lease", async () => {
+    const { acquire, locks, node } = service();
+    const first = await acquire();
+    expect(first.key).toBe(`job/${first.lease.id.toString(16)}`);
+    const refusal = acquire();
+    await expect(refusal).rejects.toMatchObject({
+      code: "lock_held",
+      facts: { holder: first.key, token: first.token, outcome: "not_applied" },
+    });
+    expect([...node.items.keys()]).toEqual([first.key]);
+    expect(await codeOf(locks.release("job", 99))).toBe("not_found");
+    await locks.release("job", first.token);
+    const second = await acquire();
+    expect(second.token).toBeGreaterThan(first.token);
+  });
+
+  test("is granted to waiters in arrival order", async () => {
+    const { acquire, locks, node } = service();
+    const order = [];
+    const holder = await acquire();
+    const waiting = ["first", "second", "third"].map(async (name, place) => {
+      await until(() => node.items.size === place + 1);
+      const lock = await acquire({ waitMs: 5000, value: text(name) });
+      order.push(name);
+      await locks.release("job", lock.token);
+    });
+    await until(() => node.items.size === 4);
+    const queue = await locks.queue("job");
+    expect(queue.map(({ value }) => value.text)).toEqual(["", "first", "second", "third"]);
+    // A waiter that gives up no longer blocks the next one.
+    await locks.release("job", holder.token);
+    await Promise.all(waiting);
+    expect(order).toEqual(["first", "second", "third"]);
+    expect(node.items.size).toBe(0);
+  });
+
+  test("times out after the requested wait, and keeps the client's lease", async () => {
+    const { acquire, leaseOf, node } = service();
+    const holder = await acquire();
+    const id = await leaseOf(60);
+    const waiting = codeOf(acquire({ lease: { id }, waitMs: 100 }));
+    await until(() => node.items.size === 2);
+    expect(await waiting).toBe("lock_held");
+    expect(node.seen("renew")).not.toBeEmpty();
+    expect([...node.items.keys()]).toEqual([holder.key]);
+    expect(node.projection.leases.get(id)).toBeDefined();
+  });
+
+  test("leaves the queue when the client disconnects, unless it can retry", async () => {
+    const { acquire, locks, node } = service();
+    const holder = await acquire();
+    const gone = new AbortController();
+    const waiting = acquire({ waitMs: 5000 }, { signal: gone.signal });
+    const kept = acquire({ waitMs: 5000 }, { signal: gone.signal, idempotencyKey: "k" });
+    await until(() => node.items.size === 3);
+    gone.abort();
+    expect(await codeOf(waiting)).toBe("invalid_request");
+    expect(await codeOf(kept)).toBe("invalid_request");
+    expect(node.items.size).toBe(2);
+    await locks.release("job", holder.token);
+    const lock = await acquire({}, { idempotencyKey: "k" });
+    expect(await acquire({}, { idempotencyKey: "k" })).toEqual(lock);
+    await node.revoke(lock.lease.id);
+    expect(await codeOf(acquire({}, { idempotencyKey: "k" }))).toBe("lease_not_found");
+  });
+
+  test("reports whether the entry remains queued when the wait is interrupted", async () => {
+    for (const [idempotencyKey, isBack, outcome] of [
+      [null, true, "not_applied"],
+      [null, false, "unknown"],
+      ["k", true, "unknown"],
+    ]) {
+      const { acquire, node } = service();
+      await acquire();
+      node.overrides.watch = (_request, _timeoutMs, _sink, done) => {
+        delete node.overrides.watch;
+        if (!isBack) node.failWith(noLeader("nobody leads"));
+        done(noLeader("nobody leads"));
+      };
+      const waiting = acquire({ waitMs: 5000 }, { idempotencyKey });
+      await expect(waiting).rejects.toMatchObject({ code: "no_leader", facts: { outcome } });
+      expect(node.items.size).toBe(outcome === "unknown" ? 2 : 1);
+    }
+  });
+
+  test.each([
+    { isQueued: false, waitMs: 20 },
+    { isQueued: true, waitMs: 20 },
+    { isQueued: true, waitMs: 0 },
+  ])("has an unknown outcome if any step fails once its lease is queued: %j", async (given) => {
+    for (let steps = 0; ; steps++) {
+      const { acquire, leaseOf, node } = service();
+      await acquire();
+      const lease = { id: await leaseOf(5000) };
+      if (given.isQueued) {
+        const gone = new AbortController();
+        const first = acquire(
+          { lease, waitMs: 5000 },
+          { idempotencyKey: "k", signal: gone.signal },
+        );
+        await until(() => node.items.size === 2);
+        gone.abort();
+        await codeOf(first);
+      }
+      // The first transaction creates or finds the entry.
+      let [stepsLeft, hasFailed] = [steps, false];
+      node.on("txn", (_, enqueue) => {
+        node.intercept = (_request, proceed) => {
+          hasFailed ||= stepsLeft-- === 0;
+          return hasFailed ? Promise.reject(noLeader("the leader is gone")) : proceed();
+        };
+        return enqueue();
+      });
+      const attempt = acquire({ lease, waitMs: given.waitMs });
+      const { facts } = await attempt.catch((error) => error);
+      if (!hasFailed) return expect(steps).toBeGreaterThan(0);
+      expect([facts.outcome, node.items.size]).toEqual(["unknown", 2]);
+    }
+  });
+
+  test("is abandoned by a retry with its own lease, but not by another request", async () => {
+    const { acquire, leaseOf, node } = service();
+    const holder = await acquire();
+    const lockOptions = { lease: { id: await leaseOf(5000) }, waitMs: 5000 };
+    const gone = new AbortController();
+    const first = codeOf(acquire(lockOptions, { idempotencyKey: "k", signal: gone.signal }));
+    await until(() => node.items.size === 2);
+    gone.abort();
+    await first;
+    const other = acquire({ ...lockOptions, waitMs: 20 }, { idempotencyKey: "other" });
+    expect([await codeOf(other), node.items.size]).toEqual(["lock_held", 2]);
+    const retry = acquire({ ...lockOptions, waitMs: 20 }, { idempotencyKey: "k" });
+    expect(await codeOf(retry)).toBe("lock_held");
+    expect([...node.items.keys()]).toEqual([holder.key]);
+  });
+
+  test("is not granted to a retry whose first attempt has already released it", async () => {
+    const { acquire, leaseOf, locks, node } = service();
+    const lockOptions = { lease: { id: await leaseOf(5000) }, waitMs: 20 };
+    const first = await acquire(lockOptions, { idempotencyKey: "k" });
+    expect((await acquire(lockOptions, { idempotencyKey: "k" })).token).toBe(first.token);
+    await locks.release("job", first.token);
+    const holder = await acquire();
+    expect(await codeOf(acquire(lockOptions, { idempotencyKey: "k" }))).toBe("lock_held");
+    expect([...node.items.keys()]).toEqual([holder.key]);
+  });
+
+  test("is requeued by a retry whose first attempt has given up", async () => {
+    const { acquire, leaseOf, locks, node } = service();
+    const holder = await acquire();
+    const lockOptions = { lease: { id: await leaseOf(5000) }, waitMs: 20 };
+    expect(await codeOf(acquire(lockOptions, { idempotencyKey: "k" }))).toBe("lock_held");
+    const retry = acquire({ ...lockOptions, waitMs: 5000 }, { idempotencyKey: "k" });
+    await Promise.race([retry, until(() => node.items.size === 2)]);
+    await locks.release("job", holder.token);
+    expect((await retry).token).toBeGreaterThan(holder.token);
+  });
+
+  test("stays queued for a retry when the first attempt gives up concurrently", async () => {
+    const { acquire, leaseOf, locks } = service();
+    const holder = await acquire();
+    const lease = { id: await leaseOf(5000) };
+    const first = codeOf(acquire({ lease, waitMs: 20 }, { idempotencyKey: "k" }));
+    const retry = acquire({ lease, waitMs: 5000 }, { idempotencyKey: "k" });
+    expect(await first).toBe("lock_held");
+    const next = acquire({ waitMs: 5000 });
+    await locks.release("job", holder.token);
+    await locks.release("job", (await Promise.race([next, retry])).token, 1000);
+    expect((await retry).token).not.toBe((await next).token);
+  });
+
+  test("keeps the entry of a later request when an earlier one is retried", async () => {
+    const { acquire, leaseOf, locks, node } = service();
+    const holder = await acquire();
+    const lockOptions = { lease: { id: await leaseOf(5000) }, waitMs: 20 };
+    expect(await codeOf(acquire(lockOptions, { idempotencyKey: "k" }))).toBe("lock_held");
+    const later = acquire({ ...lockOptions, waitMs: 5000 }, { idempotencyKey: "later" });
+    await until(() => node.items.size === 2);
+    const late = await codeOf(acquire(lockOptions, { idempotencyKey: "k" }));
+    expect([late, node.items.size]).toEqual(["lock_held", 2]);
+    await locks.release("job", holder.token);
+    await later;
+  });
+
+  test("is granted to a request that was about to give up when it became free", async () => {
+    const { acquire, leaseOf, locks, node } = service();
+    const holder = await acquire();
+    node.on("txn", async ({ command }, proceed) => {
+      if (command.success[0]?.op !== "delete") return proceed();
+      node.intercept = null;
+      await locks.release("job", holder.token);
+      return proceed();
+    });
+    const { key } = await acquire({ lease: { id: await leaseOf(5000) }, waitMs: 20 });
+    expect([...node.items.keys()]).toEqual([key]);
+  });
+
+  test("passes to the next waiter immediately, even during a lease renewal", async () => {
+    const { acquire, locks, node } = service();
+    const holder = await acquire();
+    let isRenewing = false;
+    node.on("renew", ({ isUrgent }, proceed) => {
+      if (isUrgent) return proceed();
+      isRenewing = true;
+      return new Promise(() => {});
+    });
+    const next = acquire({ lease: { ttlMs: 2000 }, waitMs: 5000 });
+    await until(() => isRenewing);
+    await locks.release("job", holder.token);
+    expect((await next).token).toBeGreaterThan(holder.token);
+  });
+
+  test("fences off writes with the token of a former holder", async () => {
+    const { acquire, call, locks } = service();
+    const { key, token } = await acquire();
+    const write = () =>
+      call(
+        command("txn", {
+          compares: [{ key, end: null, target: "create", relation: "equal", operand: token }],
+          success: [{ op: "put", key: "n", value: text("1"), lease: 0, wantsPrevious: false }],
+          failure: [],
+        }),
+      );
+    expect((await write()).succeeded).toBe(true);
+    await locks.release("job", token);
+    expect((await write()).succeeded).toBe(false);
+  });
+
+  test("fails an unlimited wait when the waiter's lease expires", async () => {
+    const { acquire, leaseOf, node } = service();
+    await acquire();
+    const id = await leaseOf(30);
+    const waiting = codeOf(acquire({ lease: { id }, waitMs: Number.POSITIVE_INFINITY }));
+    await until(() => node.items.size === 2);
+    await node.revoke(id);
+    expect(await waiting).toBe("lease_not_found");
+  });
+
+  test("can be released even if its entries have values of the maximum size", async () => {
+    const { acquire, locks, node } = service();
+    const most = "x".repeat(1_048_576);
+    expect(await codeOf(acquire({ value: text(`${most}x`) }))).toBe("too_large");
+    expect(node.items.size).toBe(0);
+    const holder = await acquire({ value: text(most) });
+    const proclamation = { token: holder.token, value: text(`${most}x`) };
+    expect(await codeOf(locks.proclaim("job", proclamation))).toBe("too_large");
+    const waiting = Array.from({ length: 5 }, () => acquire({ waitMs: 5000, value: text(most) }));
+    await until(() => node.items.size === 6);
+    await locks.release("job", holder.token);
+    await locks.release("job", (await Promise.race(waiting)).token, 1000);
+    for (const place of [...node.items.values()]) await locks.release("job", place.createRevision);
+    await Promise.allSettled(waiting);
+  });
+
+  test("has a name of 1 to 1,009 bytes", async () => {
+    const { acquire } = service();
+    expect(await codeOf(acquire({ name: "" }))).toBe("invalid_request");
+    expect(await codeOf(acquire({ name: textToKey("x".repeat(1010)) }))).toBe("invalid_request");
+    expect(await codeOf(acquire({ name: textToKey("x".repeat(1009)) }))).toBe("held");
+  });
+});
+
+test("an election reports every leader and its value", async () => {
+  const { acquire, locks } = service();
+  const events = [];
+  const watch = await locks.observe("job", (message) => {
+    if (message.kind === "leader") events.push(message.leader?.value.text ?? null);
+    return true;
+  });
+  await until(() => events.length === 1);
+  const ada = await acquire({ value: text("ada") });
+  const bob = acquire({ value: text("bob"), waitMs: 5000 });
+  await locks.proclaim("job", { token: ada.token, value: text("ada 2") });
+  await locks.release("job", ada.token);
+  await locks.release("job", (await bob).token);
+  expect(events).toEqual([null, "ada", "ada 2", "bob", null]);
+  expect(await codeOf(locks.proclaim("job", { ...ada, value: NO_VALUE }))).toBe("not_found");
+  watch.cancel();
+});

@@ -1,0 +1,124 @@
+/** One failing node must not affect a client that has healthy endpoints. */
+import { describe, expect, test } from "bun:test";
+import { A, B, createClientFor, respondWith } from "../three-endpoints";
+
+const timedOut = respondWith(504, "timeout", { outcome: "unknown" });
+/** Responds when the timeout of the request is over, as a node without a leader does. */
+const slowly = (network, respond) => async (request) => {
+  await network.passes(
+    Number.parseInt(new URL(request.url).searchParams.get("timeout") ?? "0", 10),
+  );
+  return respond();
+};
+const FAILURES = {
+  hangs: () => "frozen",
+  "drops the connection": () => "request lost",
+  "responds 500": () => respondWith(500, "internal", { outcome: "unknown" }),
+  "responds 504": () => timedOut,
+  "responds 504 slowly": (network) => slowly(network, timedOut),
+  "responds 503 slowly": (network) =>
+    slowly(network, respondWith(503, "no_leader", { retryable: true })),
+};
+
+const first = async (loop) => {
+  for await (const item of loop) return item;
+};
+
+describe.each(Object.keys(FAILURES))("when a node %s", (failure) => {
+  const breakA = (network) => network.script(A, FAILURES[failure](network));
+
+  test("every repeatable call succeeds at another node", async () => {
+    const calls = [
+      (client) => client.get("k"),
+      (client) => client.set("k", 1),
+      (client) => client.page(),
+      (client) => client.status(),
+      (client) => client.members.list(),
+      (client) => client.accounts.own(),
+      (client) => client.leases.list(),
+      (client) => client.inspection.why(),
+      (client) => client.backup().then(({ stream }) => stream.cancel()),
+      (client) => first(client.watch({ key: "k", progress: true })),
+      (client) => first(client.leaders("job")),
+    ];
+    for (const call of calls) {
+      const { contactedNodes, client, network } = createClientFor(A, B);
+      breakA(network);
+      await network.settle(call(client));
+      expect(contactedNodes()).toEqual([A, B]);
+    }
+  });
+
+  test.each([2_000, 10_000])("a lease of %d ms is renewed at another node", async (ttlMs) => {
+    const { client, network } = createClientFor(A, B);
+    const lease = await network.settle(client.lease({ ttlMs }));
+    breakA(network);
+    await network.settle(network.passes(2 * ttlMs));
+    expect(lease.signal.aborted).toBe(false);
+    await network.settle(lease.end());
+  });
+
+  test("a long call is sent once, to another node", async () => {
+    const calls = [
+      (client) => client.transferLeadership(),
+      (client) => client.members.remove(3),
+      (client) => client.snapshot(),
+    ];
+    for (const call of calls) {
+      const { client, network } = createClientFor(A, B);
+      breakA(network);
+      network.script(B, () => Response.json({}), respondWith(400, "invalid_request"));
+      await expect(network.settle(call(client))).rejects.toMatchObject({
+        facts: { endpoint: B, outcome: "not_applied" },
+      });
+      expect(network.requests.filter((line) => !line.includes(" GET "))).toHaveLength(1);
+    }
+  });
+
+  test("the call after one that cannot be repeated starts at another node", async () => {
+    const { contactedNodes, client, network } = createClientFor(A, B);
+    network.backendOptions = { nodes: 3 };
+    network.script(A, () => Response.json({ ready: true }), FAILURES[failure](network));
+    await network.settle(client.transferLeadership().catch(() => {}));
+    await network.settle(client.status());
+    expect(contactedNodes().filter((endpoint) => endpoint === A)).toHaveLength(2);
+  });
+});
+
+test("when no node is ready, a long call goes to one that responds", async () => {
+  const { client, network } = createClientFor(A, B);
+  network.script(A, "frozen");
+  network.script(B, respondWith(503, "no_leader"));
+  await expect(network.settle(client.members.remove(3))).rejects.toMatchObject({
+    code: "no_leader",
+    facts: { endpoint: B, outcome: "not_applied" },
+  });
+});
+
+test("a read that fails permanently everywhere tries each node once", async () => {
+  const { contactedNodes, client, network } = createClientFor(A, B);
+  for (const endpoint of [A, B]) network.script(endpoint, respondWith(500, "internal"));
+  await expect(network.settle(client.get("k"))).rejects.toMatchObject({ code: "internal" });
+  expect(contactedNodes()).toEqual([A, B]);
+});
+
+test("a caller with its own deadline fails over from a hanging node", async () => {
+  const { contactedNodes, client, network } = createClientFor(A, B);
+  network.script(A, "frozen");
+  const deadline = new AbortController();
+  network.surroundings.after(1_000, () => deadline.abort());
+  const aborted = network.settle(client.get("k", { signal: deadline.signal }));
+  await expect(aborted).rejects.toMatchObject({ code: "aborted" });
+  await network.settle(client.get("k"));
+  expect(contactedNodes()).toEqual([A, B]);
+});
+
+test("the call after a broken backup starts at another node", async () => {
+  const { contactedNodes, client, network } = createClientFor(A, B);
+  const headers = { "content-type": "application/octet-stream", "x-balsa-revision": "1" };
+  network.script(A, () => new Response("the start of a file", { headers }));
+  const { stream } = await client.backup();
+  await expect(new Response(stream).bytes()).rejects.toThrow("was interrupted");
+  await client.status();
+  expect(contactedNodes()).toEqual([A, B]);
+});

@@ -1,0 +1,71 @@
+/** Ranges and counts through the client, against the real routes on a simulated node. */
+import { expect, test } from "bun:test";
+import { A, createClientFor } from "../three-endpoints";
+
+const KEYS = ["a", "b/", "b/1", "b/2", "b/2\0", "b/\uffff", "b/😀", "c"];
+const compare = (one: string, other: string) => Buffer.from(one).compare(Buffer.from(other));
+
+async function filled() {
+  const { client } = createClientFor(A);
+  await client.txn({ then: KEYS.map((key) => ({ set: key, value: 1 })) });
+  return client;
+}
+
+test("lists and counts every combination of prefix, start, end and order", async () => {
+  const client = await filled();
+  for (const prefix of ["", "b/"]) {
+    for (const start of [undefined, "a", "b/2", "z"]) {
+      for (const end of [undefined, "a", "b/2", "b/😀", "z"]) {
+        const expected = KEYS.filter(
+          (key) =>
+            key.startsWith(prefix) &&
+            compare(key, start ?? "") >= 0 &&
+            compare(key, end ?? "z") < 0,
+        );
+        for (const reverse of [false, true]) {
+          const options = { prefix, start, end, reverse, limit: 2 };
+          const keys = (await Array.fromAsync(client.list(options))).map(({ key }) => key);
+          expect(keys).toEqual(reverse ? expected.toReversed() : expected);
+          expect((await client.page({ ...options, count: true })).count).toBe(expected.length);
+        }
+      }
+    }
+  }
+});
+
+test("reads all pages of a reverse listing at one revision", async () => {
+  const client = await filled();
+  const keys = [];
+  for await (const { key } of client.list({ reverse: true, limit: 3 })) {
+    keys.push(key);
+    await client.txn({ then: [{ delete: "a" }, { set: "aa", value: 1 }] });
+  }
+  expect(keys).toEqual(KEYS.toReversed());
+});
+
+test("rejects a cursor of the opposite order", async () => {
+  const client = await filled();
+  for (const reverse of [false, true]) {
+    const { next_cursor: cursor } = await client.page({ reverse, limit: 1 });
+    await expect(client.page({ cursor, reverse: !reverse })).rejects.toThrow("opposite order");
+  }
+});
+
+test("a condition compares the number of keys, with and without a write", async () => {
+  const client = await filled();
+  await client.delete("b/1");
+  const cases = [
+    [{ prefix: "b/", count: 5 }, true],
+    [{ prefix: "b/", count: 6 }, false],
+    [{ prefix: "b/", lt: { count: 6 }, gt: { count: 4 } }, true],
+    [{ prefix: "b/", ne: { count: 5 } }, false],
+    [{ prefix: "none/", count: 0 }, true],
+    [{ key: "a", count: 1 }, true],
+    [{ key: "b/1", count: 1 }, false],
+  ];
+  for (const then of [[], [{ set: "x", value: 1 }]]) {
+    for (const [condition, holds] of cases) {
+      expect((await client.txn({ if: [condition], then })).succeeded).toBe(holds);
+    }
+  }
+});

@@ -1,0 +1,119 @@
+/** `rateLimit` counts each call once, and every counter that it has seen expires. */
+import { expect, test } from "bun:test";
+import { createClient } from "../../../src/client";
+import { startBalsa } from "../../../src/simulation/testing";
+import { FakeNetwork, fakeResponse, problem } from "../fake-network";
+
+const A = "http://a:1";
+const TWO_PER_MINUTE = { limit: 2, windowMs: 60_000 };
+
+function scriptedClient() {
+  const network = new FakeNetwork();
+  return { network, client: createClient({ endpoints: [A], surroundings: network.surroundings }) };
+}
+
+test("a window starts with its first call, and refused calls do not extend it", async () => {
+  await using balsa = await startBalsa();
+  const call = () => balsa.client.namespace("calls/").rateLimit("ann", TWO_PER_MINUTE);
+  const first = await call();
+  expect(first).toMatchObject({ allowed: true, remaining: 1 });
+  expect(first.resetMs).toBeWithin(59_000, 60_001);
+  await balsa.advance(40_000);
+  expect(await call()).toMatchObject({ allowed: true, remaining: 0 });
+  const refused = await call();
+  expect(refused).toMatchObject({ allowed: false, remaining: 0 });
+  expect(refused.resetMs).toBeWithin(19_000, 20_001);
+  expect(refused.resetMs).toBeInteger();
+  expect((await balsa.client.get("calls/ann"))?.value).toBe(3);
+  await balsa.advance(refused.resetMs);
+  expect(await call()).toMatchObject({ allowed: true, remaining: 1 });
+});
+
+test("a limit of 0 refuses every call", async () => {
+  await using balsa = await startBalsa();
+  const result = await balsa.client.rateLimit("k", { limit: 0, windowMs: 1000 });
+  expect(result).toMatchObject({ allowed: false, remaining: 0 });
+});
+
+test("concurrent calls are counted in order and exactly once through a failover", async () => {
+  await using balsa = await startBalsa({ nodes: 3 });
+  const options = { limit: 30, windowMs: 600_000 };
+  const calls = Array.from({ length: 50 }, () => balsa.client.rateLimit("k", options));
+  await balsa.advance(2);
+  await balsa.killLeader();
+  const results = await Promise.all(calls);
+  expect(results.map(({ allowed, remaining }) => [allowed, remaining])).toEqual(
+    results.map((_, index) => [index < 30, Math.max(0, 29 - index)]),
+  );
+  expect(await balsa.client.get("k")).toMatchObject({
+    value: 50,
+    expires_in_ms: expect.any(Number),
+  });
+});
+
+test.each([
+  ["set", (client) => client.set("k", 7)],
+  ["increment", (client) => client.increment("k", { by: 7 })],
+  ["keepTtl", (client) => client.set("k", 7, { keepTtl: true })],
+])("a counter that %s has left without a TTL gets one", async (_, write) => {
+  await using balsa = await startBalsa();
+  await write(balsa.client);
+  const calls = [balsa.client, balsa.createClient(), balsa.client].map((client) =>
+    client.rateLimit("k", TWO_PER_MINUTE),
+  );
+  for (const { allowed, resetMs } of await Promise.all(calls)) {
+    expect(allowed).toBe(false);
+    expect(resetMs).toBeWithin(59_000, 60_001);
+  }
+  await balsa.advance(61_000);
+  expect(await balsa.client.get("k")).toBeNull();
+});
+
+test("a value that is no counter is left alone", async () => {
+  await using balsa = await startBalsa();
+  await balsa.client.set("k", { name: "ann" });
+  const error = await balsa.client.rateLimit("k", TWO_PER_MINUTE).catch((thrown) => thrown);
+  expect(error.code).toBe("not_an_integer");
+  expect(await balsa.client.get("k")).not.toHaveProperty("expires_in_ms");
+});
+
+test("a call takes one request, and a repeated idempotency key counts once", async () => {
+  const { client, network } = scriptedClient();
+  const options = { ...TWO_PER_MINUTE, idempotencyKey: "request-1" };
+  for (const requests of [1, 2]) {
+    expect(await network.settle(client.rateLimit("k", options))).toMatchObject({ remaining: 1 });
+    expect(network.requests).toHaveLength(requests);
+  }
+});
+
+test("a retry whose result was compacted counts again", async () => {
+  const { client, network } = scriptedClient();
+  const options = { limit: 5, windowMs: 60_000, idempotencyKey: "request-1" };
+  await network.settle(client.rateLimit("k", options));
+  await network.settle(client.compact((await network.settle(client.set("other", 1))).revision));
+  const { allowed, remaining, resetMs } = await network.settle(client.rateLimit("k", options));
+  expect([allowed, remaining]).toEqual([true, 3]);
+  expect(resetMs).toBeWithin(1, 60_001);
+});
+
+test("if adding the TTL fails, the call throws and the next one adds it", async () => {
+  const { client, network } = scriptedClient();
+  await network.settle(client.set("k", 1));
+  network.script(A, "up", () => fakeResponse(403, problem(403, "forbidden")), "up");
+  const error = await network.settle(client.rateLimit("k", TWO_PER_MINUTE)).catch((one) => one);
+  expect(error).toMatchObject({ code: "forbidden", facts: { outcome: "applied" } });
+  expect(error.facts).not.toHaveProperty("idempotencyKey");
+  await network.settle(client.rateLimit("k", TWO_PER_MINUTE));
+  expect(await network.settle(client.get("k"))).toHaveProperty("expires_in_ms");
+});
+
+test("a call that an expired counter refuses still has a time to wait", async () => {
+  const { client, network } = scriptedClient();
+  const revisions = { create_revision: 1, mod_revision: 3, version: 3 };
+  const item = { key: "k", value: 3, ...revisions, expires_in_ms: 0 };
+  const results = [{ key: "k", value: 3, version: 3 }, { item }];
+  const body = { succeeded: true, results, revision: 3, term: 1, index: 4 };
+  network.script(A, () => fakeResponse(200, body));
+  const result = await network.settle(client.rateLimit("k", TWO_PER_MINUTE));
+  expect(result).toEqual({ allowed: false, remaining: 0, resetMs: 1 });
+});

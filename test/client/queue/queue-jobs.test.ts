@@ -1,0 +1,385 @@
+/** Adding, finding and changing the jobs of a queue, on one node that has no workers. */
+import { describe, expect, test } from "bun:test";
+import { createClient } from "../../../src/client";
+import { deadLetterState } from "../../../src/client/queue/dead-letter";
+import { invalidRequest, notEnabled, outOfSpace } from "../../../src/model/errors";
+import { FakeNetwork } from "../fake-network";
+
+const A = "http://a:1";
+const EMPTY = { ready: 0, delayed: 0, active: 0, dead: 0 };
+const HOUR = 3_600_000;
+const WORKER = "0123456789abcdef".repeat(2);
+const position = (atMs: number) => `${atMs}`.padStart(15, "0").padEnd(24, "0");
+const numbers = {
+  "~standard": {
+    validate: (value: unknown) =>
+      typeof value === "number" ? { value } : { issues: [{ message: "not a number" }] },
+  },
+};
+
+/** Runs `work` in virtual time. */
+function on(work: (world: ReturnType<typeof setUp>) => Promise<void>, requestLimits?: object) {
+  return () => {
+    const world = setUp(requestLimits);
+    return world.network.settle(work(world));
+  };
+}
+
+function setUp(requestLimits?: object) {
+  const network = new FakeNetwork();
+  if (requestLimits) network.backendOptions = { requestLimits };
+  const { surroundings } = network;
+  const client = createClient({ endpoints: [A], surroundings });
+  const keys = async (prefix = "") =>
+    (await Array.fromAsync(client.list({ prefix }))).map(({ key }) => key);
+  /** Stores a job as any release does. */
+  const store = (name: string, id: string, state: string, value: object = { attempts: 0 }) =>
+    client.txn({
+      then: [
+        { set: `${name}/jobs/${id}`, value: id },
+        { set: `${name}/${state}/${id}`, value },
+      ],
+    });
+  const storeEveryState = async (name: string) => {
+    await store(name, "r", `ready/${position(1)}`);
+    await store(name, "d", `delayed/${position(HOUR)}`, { attempts: 2, suspect: true });
+    await store(name, "a", `active/${WORKER}`, { attempts: 1 });
+    await store(name, "x", "dead", { attempts: 5, error: "broken", failedAtMs: 7 });
+  };
+  const sleep = (ms: number) => new Promise<void>((resolve) => surroundings.after(ms, resolve));
+  return { client, keys, network, queue: client.queue("q"), sleep, store, storeEveryState };
+}
+
+const failureOf = (call: Promise<unknown>) => call.then(expect.unreachable, (error) => error);
+const jobs = (count: number, more: object = {}, from = 0) =>
+  Array.from({ length: count }, (_, at) => ({ value: from + at, id: `j${from + at}`, ...more }));
+
+describe("addMany", () => {
+  test(
+    "adds jobs in order, and reports those that exist",
+    on(async ({ keys, network, queue }) => {
+      await queue.add("earlier", { id: "j70" });
+      network.requests.length = 0;
+      const results = await queue.addMany([...jobs(200), { value: "again", id: "j1" }]);
+      expect(network.requests.length).toBeLessThanOrEqual(5);
+      expect(results.filter(({ added }) => !added).map(({ id }) => id)).toEqual(["j70", "j1"]);
+      const ids = (await keys("q/ready/")).map((key) => key.split("/")[3]);
+      expect(ids).toEqual([...new Set(["j70", ...jobs(200).map(({ id }) => id)])]);
+      expect(await queue.get("j1")).toMatchObject({ value: 1 });
+      expect(await queue.addMany([])).toEqual([]);
+    }),
+  );
+
+  test(
+    "checks every job before it adds any",
+    on(async ({ client, keys, queue }) => {
+      const bad = [{ value: Number.NaN }, { value: 1, delay: 5 }, { value: 1, id: "" }, 7];
+      for (const job of bad) {
+        const error = await failureOf(queue.addMany([...jobs(100), job]));
+        expect(`${error.code} ${error.message}`).toStartWith("invalid_request jobs[100]");
+      }
+      const typed = client.queue("q", { schema: numbers }).addMany([...jobs(100), { value: "" }]);
+      expect(await failureOf(typed)).toMatchObject({ code: "invalid_value" });
+      const delayed = queue.addMany(jobs(1), { delayMs: 5 });
+      expect(await failureOf(delayed)).toMatchObject({ code: "invalid_request" });
+      expect(await keys()).toEqual([]);
+    }),
+  );
+
+  test(
+    "adds each job once although responses are lost",
+    on(async ({ network, queue }) => {
+      network.script(A, "answer lost", "up", "request lost", "answer lost", "up");
+      const results = await queue.addMany(jobs(150, { id: undefined }));
+      expect(results.every(({ added }) => added)).toBe(true);
+      expect(await queue.counts()).toEqual({ ...EMPTY, ready: 150 });
+    }),
+  );
+
+  test(
+    "does not report not_applied after it has added some jobs",
+    on(async ({ queue }) => {
+      const error = await failureOf(queue.addMany([...jobs(3), { value: "x".repeat(2 ** 21) }]));
+      expect(error).toMatchObject({ code: "too_large", facts: { outcome: "unknown" } });
+      expect(error.message).toContain("3 of the jobs had been added");
+    }),
+  );
+
+  test(
+    "reports existing jobs at a full quota, and refuses new ones",
+    on(async ({ network, queue }) => {
+      await queue.addMany(jobs(5));
+      network.backend.node.on("txn", ({ command }, proceed) =>
+        JSON.stringify(command).includes("attempts") ? Promise.reject(outOfSpace("no")) : proceed(),
+      );
+      expect(await queue.add(0, { id: "j1", delayMs: HOUR })).toEqual({ id: "j1", added: false });
+      expect(await queue.addMany(jobs(5))).toEqual(jobs(5).map(({ id }) => ({ id, added: false })));
+      // The ID "j" is a prefix of the existing ones.
+      for (const refused of [jobs(6), [{ id: "j", value: 0 }]]) {
+        const error = await failureOf(queue.addMany(refused));
+        expect(error).toMatchObject({ code: "out_of_space", facts: { outcome: "not_applied" } });
+      }
+    }),
+  );
+
+  test(
+    "comes before the calls that are made after it",
+    on(async ({ queue }) => {
+      const calls = [queue.addMany(jobs(150)), queue.cancel("j149"), queue.get("j149")];
+      const results = await Promise.all([...calls, queue.add(0, { id: "j149" }), queue.counts()]);
+      expect(results.slice(1)).toMatchObject([true, null, { added: true }, { ready: 150 }]);
+    }),
+  );
+});
+
+describe("get, reschedule and cancel", () => {
+  test(
+    "work on the jobs of earlier releases, in every state",
+    on(async ({ keys, queue, storeEveryState }) => {
+      await storeEveryState("q");
+      const ids = ["r", "d", "a", "x", "none"];
+      expect(await Promise.all(ids.map((id) => queue.get(id)))).toEqual([
+        { id: "r", value: "r", state: "ready", attempts: 0 },
+        { id: "d", value: "d", state: "delayed", attempts: 2, dueAtMs: HOUR },
+        { id: "a", value: "a", state: "active", attempts: 1 },
+        { id: "x", value: "x", state: "dead", attempts: 5, error: "broken", failedAtMs: 7 },
+        null,
+      ]);
+      const moved = await Promise.all(ids.map((id) => queue.reschedule(id, { delayMs: 2 * HOUR })));
+      expect(moved).toEqual([true, true, false, false, false]);
+      expect(await queue.get("d")).toMatchObject({ attempts: 2, dueAtMs: 2 * HOUR });
+      await queue.reschedule("r", { delayMs: 0 });
+      expect(await queue.counts()).toEqual({ ready: 1, delayed: 1, active: 1, dead: 1 });
+      const canceled = await Promise.all(ids.map((id) => queue.cancel(id)));
+      expect(canceled).toEqual([true, true, true, true, false]);
+      expect(await keys()).toEqual([]);
+    }),
+  );
+
+  test(
+    "read little of a backlog",
+    on(async ({ client, network, queue, sleep }) => {
+      for (let part = 0; part < 4; part++) {
+        await queue.addMany(jobs(1500, {}, 1500 * part));
+        await sleep(1000 * part);
+      }
+      await queue.addMany(jobs(1500, { delayMs: HOUR }, 6000));
+      let listed = 0;
+      const { fetch } = network.surroundings;
+      const counting = (url: string, init: RequestInit) => {
+        listed += Number(new URL(url).searchParams.get("limit"));
+        return fetch(url, init);
+      };
+      const surroundings = { ...network.surroundings, fetch: counting };
+      const other = createClient({ endpoints: [A], surroundings }).queue("q");
+      const costOf = async (value: number) => {
+        listed = 0;
+        expect(await other.get(`j${value}`)).toMatchObject({ value });
+        return listed;
+      };
+      for (const value of [0, 1499, 2222, 4000, 5900])
+        expect(await costOf(value)).toBeLessThan(2000);
+      expect(await costOf(7400)).toBe(0);
+      // Neither a missing hint nor a job that is out of order changes the result.
+      await client.deletePrefix("q/jobs/~due");
+      await queue.reschedule("j3000", { delayMs: 0 });
+      await queue.addMany(jobs(100, {}, 7500));
+      for (const value of [7400, 3000]) await costOf(value);
+    }),
+  );
+
+  test(
+    "follow the namespace and the schema, and reject invalid arguments",
+    on(async ({ client, queue }) => {
+      const shop = client.namespace("shop/", { schema: numbers });
+      await shop.queue("q").addMany(jobs(2, { id: "a/b//c", delayMs: HOUR }));
+      expect(await shop.queue("q").get("a/b//c")).toMatchObject({ value: 0, state: "delayed" });
+      expect(await Array.fromAsync(shop.list())).toEqual([]);
+      await client.queue("shop/q").add("text", { id: "bad" });
+      expect(await failureOf(shop.queue("q").get("bad"))).toMatchObject({ code: "invalid_value" });
+      expect(await shop.queue("q").cancel("bad")).toBe(true);
+      const calls = [
+        queue.get(""),
+        queue.cancel(7),
+        queue.reschedule("a"),
+        queue.reschedule("a", {}),
+        queue.reschedule("a", { delayMs: -1 }),
+      ];
+      for (const error of await Promise.all(calls.map(failureOf))) {
+        expect(error).toMatchObject({ code: "invalid_request" });
+      }
+    }),
+  );
+
+  test(
+    "in a transaction see its own changes, and take effect only if it commits",
+    on(async ({ client, keys, queue }) => {
+      await queue.add(1, { id: "a", delayMs: HOUR });
+      const aborted = client.transact(async (tx) => {
+        await tx.queue("q").cancel("a");
+        throw new Error("no");
+      });
+      await failureOf(aborted);
+      const results = await client.transact((tx) => {
+        const own = tx.queue("q");
+        return Promise.all([
+          ...[own.cancel("a"), own.cancel("a"), own.add(2, { id: "a" })],
+          ...[own.add(3, { id: "b" }), own.reschedule("b", { delayMs: HOUR }), own.cancel("b")],
+        ]);
+      });
+      expect(results).toMatchObject([true, false, { added: true }, { added: true }, true, true]);
+      expect(await queue.get("a")).toMatchObject({ state: "ready", value: 2 });
+      expect(await keys()).toHaveLength(2);
+    }),
+  );
+
+  test(
+    "start again if a worker claims the job before the commit",
+    on(async ({ client, keys, network, store }) => {
+      await store("q", "a", `ready/${position(1)}`);
+      const worker = createClient({ endpoints: [A], surroundings: network.surroundings });
+      const claim = [
+        { delete: `q/ready/${position(1)}/a` },
+        { set: `q/active/${WORKER}/a`, value: { attempts: 1 } },
+      ];
+      let runs = 0;
+      await client.transact(async (tx) => {
+        await tx.queue("q").cancel("a");
+        if (++runs === 1) await worker.txn({ then: claim });
+      });
+      expect([runs, await keys()]).toEqual([2, []]);
+    }),
+  );
+});
+
+describe("the hint of a delayed job", () => {
+  const useEveryCall = async ({ client, network, queue }: ReturnType<typeof setUp>) => {
+    await queue.addMany(jobs(5, { delayMs: HOUR }));
+    await queue.add(5, { delayMs: HOUR });
+    await client.transact((tx) => tx.queue("q").add(6, { delayMs: HOUR }));
+    expect(await queue.reschedule("j1", { delayMs: 2 * HOUR })).toBe(true);
+    expect(await queue.cancel("j2")).toBe(true);
+    expect(await queue.counts()).toEqual({ ...EMPTY, delayed: 6 });
+    expect(network.now).toBe(0);
+  };
+
+  test(
+    "has a key that no job can have",
+    on(async ({ keys, queue }) => {
+      const ids = ["~due/a", "~due~/a", "a", "é".repeat(128), "é".repeat(100)];
+      await queue.addMany(ids.map((id) => ({ id, value: id, delayMs: HOUR + 0.5 })));
+      for (const id of ids) expect(await queue.get(id)).toMatchObject({ value: id });
+      const names = (await keys("q/jobs/")).map((key) => key.slice("q/jobs/".length));
+      const hints = names.filter((name) => !ids.includes(name));
+      expect(hints).toHaveLength(ids.length);
+      for (const id of hints) {
+        expect(await failureOf(queue.add(1, { id }))).toMatchObject({ code: "invalid_request" });
+      }
+    }),
+  );
+
+  test(
+    "is left out at the lowest limits that can add a job",
+    on(useEveryCall, { txnOperationsMax: 2, requestBytesMax: 1024 }),
+  );
+
+  for (const refusal of [notEnabled, invalidRequest, outOfSpace]) {
+    test(
+      `is left out at once after ${refusal("").code}`,
+      on((world) => {
+        world.network.backend.node.on("txn", ({ command }, proceed) =>
+          /"ttl\w*":\d/.test(JSON.stringify(command)) ? Promise.reject(refusal("no")) : proceed(),
+        );
+        return useEveryCall(world).then(async () =>
+          expect(await world.keys("q/jobs/~due")).toEqual([]),
+        );
+      }),
+    );
+  }
+});
+
+describe("foreign keys in the folders of a queue", () => {
+  const FOLDERS = ["jobs", "ready", "delayed", "active", "dead", "workers"];
+
+  test(
+    "are not counted, listed or changed",
+    on(async ({ client, keys, queue, storeEveryState }) => {
+      await storeEveryState("q");
+      for (const folder of FOLDERS) {
+        await storeEveryState(`q/${folder}/eu-1`);
+        if (folder !== "jobs") await storeEveryState(`q/${folder}`);
+        for (const rest of ["note", "0001", "007/z", "user/r"]) {
+          await client.set(`q/${folder}/${rest}`, { attempts: 1 });
+        }
+      }
+      // With this key, `q/dead/eu-1/dead/x` would be exactly what the queue itself can write.
+      await client.deletePrefix("q/jobs/eu-1/dead/");
+      await client.set("q/dead/r", { attempts: 1, note: "mine" });
+      const before = await keys();
+      expect(await queue.counts()).toEqual({ ready: 1, delayed: 1, active: 1, dead: 1 });
+      expect(await Array.fromAsync(queue.deadLetters.list())).toMatchObject([{ id: "x" }]);
+      for (const id of ["r", "note", "dead/x", "jobs/x", "eu-1/dead/x"]) {
+        expect(await queue.deadLetters.retry(id)).toBe(false);
+        expect(await queue.deadLetters.remove(id)).toBe(false);
+        if (id !== "r")
+          expect([await queue.get(id), await queue.cancel(id)]).toEqual([null, false]);
+      }
+      expect(await queue.get("r")).toMatchObject({ state: "ready" });
+      expect(await keys()).toEqual(before);
+    }),
+  );
+
+  test(
+    "are not counted at either end of a long folder",
+    on(async ({ client, queue }) => {
+      await queue.addMany(jobs(100));
+      const foreign = Array.from({ length: 40 }, (_, at) => [`0/${at}`, `09${at}`]).flat();
+      await client.txn({ then: foreign.map((rest) => ({ set: `q/ready/${rest}`, value: 1 })) });
+      expect(await queue.counts()).toEqual({ ...EMPTY, ready: 100 });
+      expect(await queue.get("j50")).toMatchObject({ state: "ready" });
+    }),
+  );
+});
+
+describe("a dead letter", () => {
+  const stateOf = (thrown: unknown, lengthMax?: number) => deadLetterState(thrown, 1, 7, lengthMax);
+
+  test("keeps the name, the code, the stack and the causes", () => {
+    const refused = Object.assign(new Error("refused"), { code: "ECONNREFUSED" });
+    const thrown = new TypeError("fetch failed", { cause: new AggregateError([refused, "text"]) });
+    expect(stateOf(thrown)).toEqual({
+      ...{ attempts: 1, failedAtMs: 7, name: "TypeError", error: "fetch failed" },
+      stack: thrown.stack,
+      causes: [
+        { name: "AggregateError", message: "AggregateError" },
+        { name: "Error", message: "refused", code: "ECONNREFUSED" },
+        { message: "text" },
+      ],
+    });
+  });
+
+  test("describes anything that can be thrown", () => {
+    const cycle: Record<string, unknown> = { id: 1n };
+    cycle.cause = cycle;
+    const revoked = Proxy.revocable({}, {});
+    revoked.revoke();
+    const thrown = [new RangeError(), { status: 429 }, { message: "m" }, undefined, "", cycle];
+    expect(thrown.map((one) => stateOf(one).error)).toEqual([
+      ...["RangeError", '{"status":429}', "m", "undefined", '""', '{"id":"1","cause":"…"}'],
+    ]);
+    for (const odd of [revoked.proxy, Object.create(null), Symbol("s"), [{}], { cause: revoked }]) {
+      expect(stateOf(odd).error).toMatch(/^(?!.*object Object).+/);
+    }
+  });
+
+  test("is bounded, and can be shortened to no text", () => {
+    const long = "😀".repeat(10_000);
+    let thrown = new Error("innermost");
+    for (let depth = 0; depth < 50; depth++) {
+      thrown = Object.assign(new Error(`x${long}`, { cause: thrown }), { name: long, code: long });
+    }
+    expect(JSON.stringify(stateOf(thrown)).length).toBeLessThan(10_000);
+    expect(stateOf(thrown).error.isWellFormed()).toBe(true);
+    expect(stateOf(thrown, 0)).toEqual({ attempts: 1, error: "", failedAtMs: 7 });
+  });
+});

@@ -1,0 +1,143 @@
+/** What a node that is not a member concludes from the replies of its peers. */
+import { expect, test } from "bun:test";
+import * as rules from "../../../src/machines/enrollment/survey";
+import { nextGeneration } from "../../../src/model/lineage";
+
+const NAMES = ["a", "b", "c"];
+const memberOf = (name: string, id: number, fields = {}) => ({
+  ...{ id, name, peerAddress: `${name}:1`, diskId: `old ${name}` },
+  ...fields,
+});
+const configurationOf = (...voters: object[]) => ({ voters, learners: [], removed: [] });
+const FOUNDERS = configurationOf(...NAMES.map((name, at) => memberOf(name, at + 1)));
+const OTHERS = FOUNDERS.voters.slice(1);
+
+const down = () => ({ kind: "failed", reason: "down" });
+const empty =
+  (fields = {}) =>
+  (name: string) => ({ kind: "empty", name, diskId: name, plan: "p", pledge: null, ...fields });
+const removed = (name: string) => ({ kind: "removed", name, diskId: name, clusterId: "x" });
+const member =
+  (fields = {}) =>
+  (name: string) => ({
+    ...{ kind: "member", diskId: `old ${name}`, clusterId: "x", hasLeader: true },
+    ...{ founders: FOUNDERS, committed: FOUNDERS, committedIndex: 1, ...fields },
+  });
+/** A member whose committed configuration has `own` in place of the founder "a". */
+const having = (...own: object[]) => member({ committed: configurationOf(...OTHERS, ...own) });
+
+const surveyOf = (replies: readonly ((name: string) => object)[]) =>
+  replies.map((reply, at) => ({
+    name: NAMES[at],
+    address: `${NAMES[at]}:1`,
+    reply: reply(NAMES[at]),
+  }));
+const APPLICANT = {
+  pinnedCluster: null,
+  naming: { name: "a", address: "a:1" },
+  plan: "p",
+  diskId: "a",
+  pledge: null,
+};
+
+/** Applies the rules for node "a" in the order of the enrollment machine. */
+function conclude(formerCluster: string | null, ...replies: ((name: string) => object)[]): string {
+  const args = [surveyOf(replies), { ...APPLICANT, formerCluster }];
+  const admission = rules.findAdmission(...args);
+  if (admission) return `start as node ${admission.nodeId} of ${admission.clusterId}`;
+  const mustWait = rules.hasRival(...args) || rules.findSuccessor(...args) !== null;
+  const sponsor = mustWait ? null : rules.findSponsor(...args);
+  if (sponsor) return `ask ${sponsor.name} to replace ${rules.findFormerSelf(...args)?.id}`;
+  const founders = mustWait ? null : rules.findFounders(...args);
+  if (founders) return `found ${founders.voters.map(({ diskId, id }) => `${id}=${diskId}`)}`;
+  return rules.describeObstacle(...args);
+}
+
+test("a damaged node at a new address replaces its own record, but not that of a successor", () => {
+  const survey = surveyOf([
+    empty(),
+    having(memberOf("a", 1, { diskId: "d", peerAddress: "old:1" })),
+  ]);
+  const successorOf = (diskId: string) =>
+    rules.findSuccessor(survey, { ...APPLICANT, formerCluster: "x", damage: { diskId } });
+  expect([successorOf("d"), successorOf("earlier")?.id]).toEqual([null, 1]);
+});
+
+const NOT_ALL_EMPTY = "a new cluster is founded only when all peers answer that they are empty";
+const asFounder = configurationOf(memberOf("a", 1, { diskId: "a" }), ...OTHERS);
+
+test.each([
+  ["found 1=a,2=b,3=c", [empty(), empty(), empty()]],
+  ["found 1=a,2=b", [down, empty()]],
+  [`${NOT_ALL_EMPTY} (c at c:1: down)`, [empty(), empty(), down]],
+  [`${NOT_ALL_EMPTY} (b has data of cluster x)`, [empty(), removed]],
+  [`${NOT_ALL_EMPTY} (z answers at b:1, instead of b)`, [empty(), empty({ name: "z" })]],
+  [
+    `${NOT_ALL_EMPTY} (b has other --peers, --cluster-token or --restore)`,
+    [empty(), empty({ plan: "q" })],
+  ],
+  ["another process answers at a:1, the address of a in --peers", [member(), member()]],
+  ["ask c to replace 1", [empty(), member(), member({ committedIndex: 2 })]],
+  [
+    expect.stringContaining("`balsa recover` has split"),
+    [
+      empty(),
+      member({ hasLeader: false }),
+      member({ clusterId: nextGeneration("x", "1".repeat(12)) }),
+    ],
+  ],
+  [
+    expect.stringContaining("`balsa recover` has split"),
+    [
+      empty(),
+      member({ nodeId: 2, diskId: OTHERS[0].diskId }),
+      member({ nodeId: 3, committed: configurationOf(OTHERS[1]), committedIndex: 9 }),
+    ],
+  ],
+  ["ask b to replace 1", [down, member(), member({ hasLeader: false, committedIndex: 2 })]],
+  ["ask b to replace 4", [empty(), having(memberOf("a", 4, { peerAddress: "z:1" }))]],
+  ["ask b to replace undefined", [empty(), having()]],
+  ["start as node 4 of x", [empty(), member(), having(memberOf("a", 4, { diskId: "a" }))]],
+  ["start as node 1 of null", [empty(), member({ founders: asFounder, committed: asFounder })]],
+  [
+    "--peers lists members of different clusters " +
+      "(b is a member of cluster x; c is a member of cluster y)",
+    [empty(), member(), member({ clusterId: "y" })],
+  ],
+  [
+    "the cluster has no leader, and a majority of its voters must agree to admit this node; " +
+      "check that they run and that their volumes are mounted; " +
+      "if they are lost for good, run `balsa recover` on a survivor (b is a member of cluster x)",
+    [empty(), member({ hasLeader: false })],
+  ],
+])("an empty node concludes: %s", (conclusion, replies) => {
+  expect(conclude(null, ...replies)).toEqual(conclusion);
+});
+
+const KEEPS = "this node keeps the data of cluster x until that admits it again";
+const replacedBy = (address: string) =>
+  `node 4 at ${address} has replaced this node: stop this one, ` +
+  "or stop the other and restart this one with an empty data directory";
+
+test.each([
+  [KEEPS, [removed, empty()]],
+  [`${KEEPS} (b is a member of cluster y)`, [removed, member({ clusterId: "y" })]],
+  ["ask c to replace undefined", [removed, member({ clusterId: "y" }), having()]],
+  ["ask b to replace 4", [removed, having(memberOf("a", 4))]],
+  [replacedBy("a:1"), [down, having(memberOf("a", 4))]],
+  [replacedBy("z:1"), [removed, having(memberOf("a", 4, { peerAddress: "z:1" }))]],
+])("a removed node concludes: %s", (conclusion, replies) => {
+  expect(conclude("x", ...replies)).toBe(conclusion);
+});
+
+test("the founders are lost once a majority of them answer from other disks", () => {
+  const areLost = (...replies) => rules.hasLostFounders(surveyOf(replies), FOUNDERS);
+  expect(areLost(member(), down, down)).toBe(false);
+  expect(areLost(member(), member(), empty())).toBe(false);
+  expect(areLost(member(), empty(), empty())).toBe(true);
+});
+
+test("only other peers that are empty have a pledge", () => {
+  const survey = surveyOf([empty({ pledge: "own" }), empty({ pledge: "theirs" }), down]);
+  expect(rules.pledgesIn(survey, APPLICANT)).toEqual(["theirs", null]);
+});

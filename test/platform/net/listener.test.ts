@@ -1,0 +1,176 @@
+import { afterEach, describe, expect, test } from "bun:test";
+import { once } from "node:events";
+import { connect, createServer } from "node:net";
+import { connect as connectTls } from "node:tls";
+import { listen } from "../../../src/platform/net/listener";
+import { Relay } from "../../../src/platform/net/relay";
+import { credentialsOf, ours, theirs } from "../../support/certificates";
+import { until } from "../../support/until";
+
+const HOST = "127.0.0.1";
+const { cert, key } = credentialsOf({ hosts: [HOST] });
+const ca = ours.certificate;
+
+const listeners = [];
+afterEach(() => Promise.all(listeners.splice(0).map((listener) => listener.stop(0))));
+
+/** A listener that responds with the name in the client's certificate. */
+function open({ credentials = { cert, key }, acceptsPlain = false, ...options } = {}) {
+  const renewals = [];
+  const certificate = { credentials, onRenewed: (renew) => renewals.push(renew) };
+  const listener = listen({
+    at: { host: HOST, port: 0 },
+    name: "the test address",
+    flag: "--test",
+    tls: credentials && { certificate, acceptsPlain },
+    fetch: (request) => new Response(listener.certificateName(request) ?? "anonymous"),
+    idleTimeoutSeconds: 10,
+    ...options,
+  });
+  listeners.push(listener);
+  const renew = (renewed) => {
+    certificate.credentials = renewed;
+    for (const each of renewals) each();
+  };
+  return { listener, port: Number(listener.address.split(":")[1]), renew };
+}
+
+const get = (url, tls = {}) => fetch(url, { tls, keepalive: false }).then((reply) => reply.text());
+const http2 = () => ({ onData() {}, onDrain() {}, onClose() {} });
+
+describe.each([
+  ["Bun's server on the port", {}],
+  ["a relay", { acceptsPlain: true }],
+  ["a relay beside HTTP/2", { http2 }],
+])("a listener with %s", (_, options) => {
+  test("refuses an address that is in use", () => {
+    const { port } = open(options);
+    const advice = "stop the process that uses it or choose another --test";
+    expect(() => open({ ...options, at: { host: HOST, port } })).toThrow(
+      `the test address ${HOST}:${port} is in use; ${advice}`,
+    );
+  });
+
+  test("presents a renewed certificate to new connections", async () => {
+    const { port, renew } = open(options);
+    const url = `https://${HOST}:${port}`;
+    expect(await get(url, { ca })).toBe("anonymous");
+    const renewed = credentialsOf({ hosts: [HOST], authority: theirs });
+    renew({ cert: renewed.cert, key: renewed.key });
+    // The old server can accept connections for a moment longer.
+    let text = null;
+    while (text === null) text = await get(url, { ca: theirs.certificate }).catch(() => null);
+    expect(text).toBe("anonymous");
+  });
+
+  test("survives a broken handshake, and a stop does not wait for it", async () => {
+    const { listener, port } = open(options);
+    const clients = ["", "\x16\x03\x01", "\x16\x03\x01\x00\x04junk"].map((text) => {
+      const socket = connect(port, HOST).on("error", () => {});
+      socket.resume().write(text, "latin1");
+      return socket;
+    });
+    await Promise.all(clients.map((socket) => once(socket, "connect")));
+    expect(await get(`https://${HOST}:${port}`, { ca })).toBe("anonymous");
+    // Bun's own server waits for such connections until the grace period ends.
+    await listener.stop(listener.server.port === port ? 0 : 600_000);
+    for (const socket of clients) socket.destroy();
+  });
+});
+
+describe("client certificates", () => {
+  const credentials = { cert, key, ca };
+  const foreign = { ...credentialsOf({ name: "app", authority: theirs }), ca };
+
+  test("a valid certificate yields its name, and an invalid one fails the handshake", async () => {
+    const url = `https://${open({ credentials }).listener.address}`;
+    expect(await get(url, credentialsOf({ name: "app" }))).toBe("app");
+    await expect(get(url, foreign)).rejects.toThrow();
+    await expect(get(url, { ca })).rejects.toThrow();
+  });
+
+  test("fetchUnverified receives the reason for a rejected certificate", async () => {
+    const fetchUnverified = (_, certError) => new Response(certError);
+    const url = `https://${open({ credentials, fetchUnverified }).listener.address}`;
+    expect(await get(url, { ca })).toBe("it presented no certificate");
+    expect(await get(url, foreign)).toContain("signed by an untrusted CA");
+  });
+
+  test("cannot be bypassed with plaintext or through the loopback port", async () => {
+    const { listener } = open({ credentials });
+    await expect(get(`http://${listener.address}`)).rejects.toThrow();
+    expect((await fetch(`http://${HOST}:${listener.server.port}`)).status).toBe(403);
+  });
+
+  test("an identity is dropped on close, because the port can be reused", async () => {
+    let source = null;
+    await using server = Bun.serve({
+      hostname: HOST,
+      port: 0,
+      fetch(request, self) {
+        source = self.requestIP(request);
+        return new Response(relay.identityOf(source));
+      },
+    });
+    const relay = new Relay(server.port);
+    using port = Bun.listen({
+      hostname: HOST,
+      port: 0,
+      socket: {
+        open(socket) {
+          socket.data = relay.open(socket, "app", () => {});
+        },
+        data: ({ data }, bytes) => data.onData(bytes),
+        close: ({ data }) => data.onClose(),
+      },
+    });
+    expect(await get(`http://${HOST}:${port.port}`)).toBe("app");
+    await until(() => relay.identityOf(source) === undefined);
+  });
+});
+
+describe.each([
+  ["a relay", { acceptsPlain: true }],
+  ["a relay beside HTTP/2", { acceptsPlain: true, http2 }],
+])("stopping %s", (_, options) => {
+  test("waits for a response in transit, but not for idle clients", async () => {
+    const body = new Uint8Array(12_000_000);
+    const fetch = ({ url }) => new Response(url.endsWith("/large") ? body : "");
+    const { listener, port } = open({ ...options, fetch });
+    const request = (path) => {
+      const socket = connect(port, HOST);
+      socket.write(`GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
+      return socket;
+    };
+    await once(request("/idle"), "data");
+    const slow = request("/large");
+    const closed = once(slow, "close");
+    let received = 0;
+    slow.on("data", (bytes) => {
+      received += bytes.length;
+      slow.pause();
+      setTimeout(() => slow.resume(), bytes.length / 30_000);
+    });
+    await once(slow, "data");
+    await listener.stop(600_000);
+    await closed;
+    expect(received).toBeGreaterThan(body.length);
+  });
+
+  test("does not wait for an idle TLS client that never confirms the close", async () => {
+    const { listener, port } = open(options);
+    // A proxy that stops forwarding stands for a pooled connection that its client does not read.
+    const upstream = connect(port, HOST);
+    const proxy = createServer((socket) => socket.pipe(upstream).pipe(socket)).listen(0, HOST);
+    await once(proxy, "listening");
+    const client = connectTls({ host: HOST, port: proxy.address().port, ca });
+    client.write("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    await once(client, "data");
+    upstream.unpipe().pause();
+    await listener.stop(600_000);
+    await expect(get(`https://${HOST}:${port}`, { ca })).rejects.toThrow();
+    client.destroy();
+    upstream.destroy();
+    proxy.close();
+  });
+});

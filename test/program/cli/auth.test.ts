@@ -1,0 +1,77 @@
+import { expect, test } from "bun:test";
+import { readLifetime } from "../../../src/program/cli/arguments";
+import { fakeResponse, problem } from "../../client/fake-network";
+import { TestCli } from "./command-line";
+
+const A = "http://127.0.0.1:8081";
+
+test("prompts for a password on a terminal, or reads it from standard input", async () => {
+  for (const options of [{ typed: "geheim ü" }, { input: "geheim ü\r\n" }]) {
+    const cli = new TestCli();
+    const { code, err, out } = await cli.run(["auth", "add", "ann", "--password"], options);
+    expect([code, err, out]).toEqual([0, "", "ann is added\n"]);
+    const authMethod = cli.node.projection.access.named("ann")?.authMethod;
+    const hash = authMethod?.kind === "password" ? authMethod.hash : "";
+    expect(await Bun.password.verify("geheim ü", hash)).toBe(true);
+  }
+});
+
+test("passwd changes a password", async () => {
+  const cli = new TestCli();
+  await cli.run(["auth", "add", "ann", "--password"], { input: "old" });
+  const { code, out } = await cli.run(["auth", "passwd", "ann"], { input: "new\n" });
+  expect([code, out]).toEqual([0, "changed the password of ann\n"]);
+  expect(
+    await Bun.password.verify("new", cli.node.projection.access.named("ann").authMethod.hash),
+  ).toBe(true);
+});
+
+test("rejects a password that is not valid UTF-8", async () => {
+  const cli = new TestCli();
+  const options = { input: new Uint8Array([0x63, 0x61, 0x66, 0xe9]) };
+  const { code, err } = await cli.run(["auth", "add", "ann", "--password"], options);
+  expect([code, err]).toEqual([2, "balsa: the password is not well-formed UTF-8"]);
+  expect(cli.node.projection.access.named("ann")).toBeUndefined();
+});
+
+test("reports an invalid token without blaming a node", async () => {
+  const cli = new TestCli();
+  const options = { environment: { BALSA_TOKEN: "a\ufffd" } };
+  const { code, err } = await cli.run(["set", "a", "1"], options);
+  expect(code).toBe(2);
+  expect(err).toStartWith("balsa: the token has several lines or characters");
+  expect(cli.network.requests).toEqual([]);
+});
+
+test("--expires accepts minutes, hours and days", () => {
+  const hours = ["30m", "12h", "90d"].map((term) => readLifetime(term) / 3_600_000);
+  expect(hours).toEqual([0.5, 12, 2160]);
+  for (const wrong of ["0d", "0s", "1y", "-1h"]) expect(() => readLifetime(wrong)).toThrow("90d");
+});
+
+test("warns of ignored settings when authentication fails", async () => {
+  const cli = new TestCli();
+  cli.network.script(A, () => fakeResponse(401, problem(401, "unauthenticated")));
+  const ignoredSettings = [".env has a $"];
+  const { err } = await cli.run(["get", "k", "--endpoints", A], { ignoredSettings });
+  expect(err).toBe("balsa: it is unauthenticated, in BALSA_TOKEN\nbalsa: warning: .env has a $");
+});
+
+test("auth enable prints nothing to standard output if it creates no token", async () => {
+  const cli = new TestCli();
+  await cli.run(["auth", "add", "root", "--cluster", "administer"]);
+  const { code, err, out } = await cli.run(["auth", "enable"]);
+  expect([code, out]).toEqual([0, ""]);
+  expect(err).toContain("no token was created");
+});
+
+test("does not print a password that is part of an endpoint", async () => {
+  const endpoint = "https://ann:secret@127.0.0.1:8081";
+  const byFlag = await new TestCli().run(["get", "k", "--endpoints", endpoint]);
+  const environment = { BALSA_ENDPOINTS: endpoint };
+  for (const { code, err } of [byFlag, await new TestCli().run(["get", "k"], { environment })]) {
+    expect(code).toBe(2);
+    expect(err).toContain("BALSA_TOKEN");
+    expect(err).not.toContain("secret");
+  }
+});

@@ -1,0 +1,114 @@
+/** The details and filters of `balsa log`. */
+import { expect, test } from "bun:test";
+import { fakeResponse } from "../../client/fake-network";
+import { TestCli } from "./command-line";
+
+const txn = (cli: TestCli, then: readonly object[]) =>
+  cli.run(["txn"], { input: JSON.stringify({ then }) });
+
+test("one command says who deleted a key, and when", async () => {
+  const cli = new TestCli();
+  await cli.run(["set", "users/1", "x"]);
+  const { token } = (await cli.json(["auth", "enable"])).out.administrator;
+  const environment = { BALSA_TOKEN: token };
+  await cli.run(["delete", "--prefix", "users/"], { environment });
+  await cli.run(["set", "users/10", "x"], { environment });
+  const { err, out } = await cli.run(["log", "users/1"], { environment });
+  expect(out.split("\n").map((line) => line.trim().split(/ {2,}/).slice(2))).toEqual([
+    ["COMMAND", "VALUE", "REVISION", "TIME", "ACCOUNT", "DETAILS"],
+    ["SET users/1", '"x"', "1", expect.stringMatching(/Z$/), "-"],
+    ["TXN", "2", expect.stringMatching(/Z$/), "admin", "delete prefix users/; deleted users/1"],
+    [],
+  ]);
+  expect(err).toBe("");
+});
+
+test("a pipe gets whole keys and values, and further columns only with --wide", async () => {
+  const cli = new TestCli();
+  const [key, value] = ["k".repeat(300), "v".repeat(300)];
+  await cli.run(["set", key, value]);
+  await cli.run(["delete", "--prefix", "k"]);
+  const rows = async (...args: string[]) => {
+    const { out } = await cli.run(["log", "--limit", "2", ...args]);
+    return out.split("\n", 3).map((line) => line.trim().split(/ {2,}/).slice(2));
+  };
+  expect(await rows()).toEqual([
+    ["COMMAND", "VALUE"],
+    [`SET ${key}`, `"${value}"`],
+    ["TXN", expect.stringMatching(/^delete prefix k; deleted k+/)],
+  ]);
+  expect((await rows("--wide"))[0]).toEqual(["COMMAND", "VALUE", "REVISION", "TIME", "DETAILS"]);
+});
+
+test("a search reads several pages, and says how to continue", async () => {
+  const cli = new TestCli({ limits: { readPageBytes: 100 } });
+  for (const key of ["a/1", "a/2", "b", "a/3", "b", "b"]) await cli.run(["set", key, "x"]);
+  const keys = async (...args: string[]) =>
+    JSON.parse((await cli.run(["log", "--json", ...args])).out).items.map(({ key }) => key);
+  const { err } = await cli.run(["log", "--prefix", "a/", "--limit", "2"]);
+  expect(await keys("--prefix", "a/", "--limit", "2")).toEqual(["a/2", "a/3"]);
+  const before = err.split(" ").slice(0, 2);
+  expect(await keys("--prefix", "a/", ...before)).toEqual(["a/1"]);
+  expect(await keys("--limit", "2", ...before)).toEqual([null, "a/1"]);
+  expect(await keys("--limit", "3")).toEqual(["a/3", "b", "b"]);
+});
+
+test("a search says when the log does not reach back far enough", async () => {
+  const cli = new TestCli();
+  await cli.run(["set", "old", "x"]);
+  await cli.node.truncateLog();
+  expect(await cli.run(["log", "old"])).toMatchObject({
+    code: 0,
+    out: "no matching entries\n",
+    err: expect.stringContaining("The log reaches back only to index"),
+  });
+});
+
+test.each([undefined, 100])("keys cannot control the output, with %p columns", async (columns) => {
+  const cli = new TestCli();
+  await txn(cli, [
+    { set: "a\x1b[2J\n\u202e", value: 1 },
+    { set: "b, delete c", value: 1 },
+    { set: "/w==", key_encoding: "base64", value: 1 },
+  ]);
+  const { out } = await cli.run(["log", "--limit", "1"], { columns });
+  expect(out).toContain('set "a\\u001b[2J\\n\\u202e", set "b, delete c", set base64:/w==\n');
+  expect(out.split("\n")).toHaveLength(columns === undefined ? 3 : 4);
+});
+
+test("a node of an earlier release lists its entries, and cannot filter them", async () => {
+  const cli = new TestCli();
+  const items = [{ index: 1, term: 1, command: "TXN", key: null, value: null }];
+  const page = () => fakeResponse(200, { items, next_from: 2, commit_index: 1 });
+  const endpoint = "http://old:1";
+  cli.network.script(endpoint, page, page, page, page);
+  expect(await cli.run(["log", "--wide", "--endpoints", endpoint])).toMatchObject({
+    out: "INDEX  TERM  COMMAND               VALUE\n    1     1  TXN (effect unknown)\n",
+    err: expect.stringContaining("earlier release"),
+  });
+  expect(await cli.run(["log", "a", "--endpoints", endpoint])).toMatchObject({
+    code: 2,
+    err: expect.stringContaining("cannot filter"),
+  });
+});
+
+test("a search uses an upgraded endpoint if the first one runs an earlier release", async () => {
+  const cli = new TestCli();
+  const items = [{ index: 1, term: 1, command: "DELETE a", key: "a", value: null }];
+  const body = { items, next_from: 2, commit_index: 1 };
+  const old = () => fakeResponse(200, body);
+  const upgraded = () => fakeResponse(200, { ...body, next_from: 0, first_index: 1 });
+  cli.network.script("http://old:1", old, old);
+  cli.network.script("http://new:1", upgraded, upgraded);
+  const endpoints = "http://old:1,http://down:1,http://new:1";
+  expect(await cli.run(["log", "a", "--endpoints", endpoints])).toMatchObject({
+    code: 0,
+    out: expect.stringContaining("DELETE a"),
+  });
+});
+
+test("contradictory options are refused", async () => {
+  const cli = new TestCli();
+  expect((await cli.run(["log", "a", "--prefix", "b"])).code).toBe(2);
+  expect((await cli.run(["log", "--from", "2", "--before", "3"])).code).toBe(2);
+});

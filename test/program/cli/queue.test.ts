@@ -1,0 +1,185 @@
+/** `balsa queue`. The keys are written directly, in the layout that every release uses. */
+import { describe, expect, test } from "bun:test";
+import { createClient, type Operation } from "../../../src/client";
+import { findQueues } from "../../../src/client/overview/find-queues";
+import { describeFailure } from "../../../src/client/overview/queue-status";
+import { seededRandom } from "../../support/seeded-random";
+import { TestCli } from "./command-line";
+
+const [WORKER, LOST_WORKER] = ["a1".repeat(16), "b2".repeat(16)];
+const position = (atMs: number) => `${atMs}`.padStart(15, "0") + "0".repeat(9);
+
+const job = (queue: string, state: string, id: string, value: object = { attempts: 0 }) => [
+  { set: `${queue}/jobs/${id}`, value: { to: id } },
+  { set: `${queue}/${state}/${id}`, value },
+];
+const ready = (queue: string, id = "r", atMs = 0) => job(queue, `ready/${position(atMs)}`, id);
+const dead = (queue: string, id: string, error = "timeout") =>
+  job(queue, "dead", id, { attempts: 5, error, failedAtMs: 1_000 });
+
+async function setUp(...jobs: readonly Operation[][]) {
+  const cli = new TestCli();
+  const { network } = cli;
+  const endpoints = ["127.0.0.1:8081"];
+  const client = createClient({ endpoints, surroundings: network.surroundings });
+  const write = (...parts: readonly Operation[][]) =>
+    network.settle(Promise.all(parts.map((then) => client.txn({ then }))));
+  await write(...jobs);
+  const names = async (...args: string[]) =>
+    (await cli.json(["queue", ...args])).out.items.map(({ name }) => name);
+  return { cli, client, names, network, write };
+}
+
+describe("listing and showing queues", () => {
+  test("shows the counts, the workers and the age of the oldest job that is due", async () => {
+    const { cli, network, write } = await setUp(
+      ready("mail", "a", 40_000),
+      job("mail", `delayed/${position(10_000)}`, "b"),
+      job("mail", `active/${WORKER}`, "c", { attempts: 1 }),
+      job("mail", `active/${LOST_WORKER}`, "d", { attempts: 1 }),
+      dead("mail", "e"),
+      job("later", `delayed/${position(900_000)}`, "f"),
+    );
+    const lease = (await cli.run(["lease", "grant", "1h"])).out.trim();
+    await write(
+      ["mail", "idle"].map((q) => ({ set: `${q}/workers/${WORKER}`, value: null, lease })),
+    );
+    network.stop(70_000 - network.now);
+    expect((await cli.run(["queue"])).out).toBe(
+      "QUEUE  READY  DELAYED  ACTIVE  DEAD  WORKERS  OLDEST\n" +
+        "idle       0        0       0     0        1  -\n" +
+        "later      0        1       0     0        0  -\n" +
+        "mail       1        1       2     1        1  60s\n",
+    );
+    const counts = { ready: 1, delayed: 1, active: 2, dead: 1 };
+    expect((await cli.json(["queue", "show", "mail"], { wallMs: () => 70_000 })).out).toEqual({
+      name: "mail",
+      ...counts,
+      oldest_job_age_ms: 60_000,
+      workers: [
+        { id: WORKER, active: 1, alive: true },
+        { id: LOST_WORKER, active: 1, alive: false },
+      ],
+    });
+    expect((await cli.run(["queue", "show", "mail"])).out).toEndWith(
+      `${LOST_WORKER}       1  lost\n`,
+    );
+    expect((await cli.run(["queue", "show", "none"])).out).toEndWith("no worker is running\n");
+    expect((await cli.run(["queue", "show", ""])).code).toBe(2);
+  });
+
+  test("finds a queue by any one job, and ignores an application's similar keys", async () => {
+    const own = ["ready/1/x", `active/${WORKER}/x`, "dead/x", `workers/${WORKER}`, "jobs/x"];
+    const { names } = await setUp(
+      own.map((rest) => ({ set: `app/${rest}`, value: null })),
+      job("a", `active/${WORKER}`, "x/dead/y", { attempts: 1 }),
+      dead("a/active", "x"),
+      ready("tenant/7/ü"),
+      ready("tenant/7/ü/ready"),
+    );
+    expect(await names()).toEqual(["a", "a/active", "tenant/7/ü", "tenant/7/ü/ready"]);
+    expect(await names("list", "a/")).toEqual(["a/active"]);
+    expect(await names("list", "app")).toEqual([]);
+  });
+
+  test("lists what an account may read, and changes only what it may write", async () => {
+    const { cli } = await setUp(dead("shop/mail", "x"), ready("other"), ready("part"));
+    const reads = ["--read", "shop/", "--read", "part/ready/"];
+    const { token } = (await cli.json(["auth", "add", "shop", ...reads])).out;
+    await cli.run(["auth", "enable"]);
+    const run = (...args: string[]) =>
+      cli.json(["queue", ...args], { environment: { BALSA_TOKEN: token } });
+    expect((await run()).out).toMatchObject({ items: [{ name: "shop/mail" }], complete: true });
+    expect((await run("dead", "shop/mail")).out.items).toHaveLength(1);
+    for (const args of [
+      ["list", "other"],
+      ["show", "other"],
+      ["retry", "shop/mail", "x"],
+    ]) {
+      expect(await run(...args)).toMatchObject({ code: 1, err: { code: "forbidden" } });
+    }
+  });
+});
+
+describe("the search for queues", () => {
+  const fill = async (cli: TestCli, count: number, keyOf: (index: number) => string) => {
+    for (let from = 0; from < count; from += 1_000) {
+      await cli.node.put(Array.from({ length: 1_000 }, (_, at) => [keyOf(from + at), ""]));
+    }
+  };
+
+  test("finds queues beside and inside large prefixes, and reports its limit", async () => {
+    const queues = ["a", "tenants/acme/mail", "users/mail", "\u{10ffff}"];
+    const hidden = "users/15555/mail";
+    const { cli, names } = await setUp(...[...queues, hidden].map((name) => ready(name)));
+    await fill(cli, 50_000, (index) => `users/${index}`);
+    await fill(cli, 2_000, (index) => `tenants/acme/${"x".repeat(index % 2 ? 1 : 2_000)}${index}`);
+    await fill(cli, 1_000, (index) => `b\xff${index}`);
+    const { err, out } = await cli.json(["queue"]);
+    expect(err).toBe("");
+    expect(out.complete).toBe(false);
+    expect(out.items.map(({ name }) => name)).toEqual(expect.arrayContaining(queues));
+    expect(await names("list", hidden)).toEqual([hidden]);
+    expect(await names("list", "--scan")).toEqual([...queues, hidden].sort());
+  });
+
+  test("skips backlogs, and keeps to its budget", async () => {
+    const { cli, client, network } = await setUp(ready("big/ready"), ready("small"));
+    const random = seededRandom(1);
+    await fill(cli, 5_000, () => `big/jobs/${random.below(2 ** 30).toString(16)}`);
+    await fill(cli, 5_000, (index) => `big/ready/${position(index)}/x`);
+    const search = () => network.settle(findQueues(client, { prefix: "", keysMax: 1_000 }));
+    expect(await search()).toEqual({ names: ["big", "big/ready", "small"], isComplete: true });
+    await fill(cli, 10_000, (index) => `users/${index}/workers/x`);
+    network.requests.length = 0;
+    expect((await search()).isComplete).toBe(false);
+    expect(network.requests.length).toBeLessThan(400);
+  });
+});
+
+describe("dead letters", () => {
+  test("are listed up to a limit, with control characters escaped", async () => {
+    const name = "q\x1b[2J";
+    const { cli } = await setUp(dead(name, "a\x07", "one\x1b[2J\ntwo"), dead(name, "b"));
+    const { out } = await cli.json(["queue", "dead", name, "--limit", "1"]);
+    const first = { id: "a\x07", attempts: 5, failed_at_ms: 1_000, value: { to: "a\x07" } };
+    expect(out).toMatchObject({ items: [first], more: true });
+    const table = await cli.run(["queue", "dead", name], { wallMs: () => 4_000 });
+    expect(table.out).toMatch(/^b +5 +3.0s ago +timeout +\{"to":"b"\}$/m);
+    const long = await cli.run(["queue", "dead", name, "--long", "--limit", "1"]);
+    expect(long.out).toEndWith("\n  two\n");
+    const missing = await cli.run(["queue", "retry", name, "c\x07"]);
+    const all = [table.out, long.out, long.err, missing.err, (await cli.run(["queue"])).out];
+    for (const text of all) expect(text).toMatch(/^[ -~\n]+$/);
+  });
+
+  test("are described with their stack and causes", () => {
+    const stack = "TypeError: no\n    at send";
+    const causes = [{ name: "Error", message: "refused", code: "ECONNREFUSED" }];
+    expect(describeFailure({ name: "TypeError", error: "no", stack, causes, failedAtMs: 0 })).toBe(
+      `${stack}\ncaused by Error: refused (ECONNREFUSED)`,
+    );
+  });
+
+  test("are retried and removed by ID, or all at once", async () => {
+    const { cli } = await setUp(...Array.from({ length: 70 }, (_, id) => dead("q", `${id}`)));
+    expect(await cli.json(["queue", "retry", "q", "1", "1", "none"])).toMatchObject({
+      code: 3,
+      out: { retried: 1, not_found: ["none"] },
+    });
+    for (const rest of [[], ["2", "--all"]]) {
+      expect((await cli.run(["queue", "remove", "q", ...rest])).code).toBe(2);
+    }
+    expect((await cli.run(["queue", "remove", "q", "2"])).out).toBe("removed 1 dead letter\n");
+    expect((await cli.run(["queue", "retry", "q", "--all"])).out).toBe("retried 68 dead letters\n");
+    expect((await cli.json(["queue", "show", "q"])).out).toMatchObject({ ready: 69, dead: 0 });
+  });
+});
+
+test("completion offers queues and dead letters, but none that a shell would expand", async () => {
+  const { cli } = await setUp(dead("mail", "a"), dead("mail", "$(x)"), ready("m`x`"), ready("z"));
+  const complete = async (...words: string[]) =>
+    (await cli.run(["complete", "--", "queue", ...words])).out;
+  expect(await complete("show", "m")).toBe("mail\n:4\n");
+  expect(await complete("retry", "mail", "")).toBe("a\n:4\n");
+});

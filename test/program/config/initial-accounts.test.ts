@@ -1,0 +1,94 @@
+import { afterAll, describe, expect, test } from "bun:test";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { noLeader } from "../../../src/model/errors";
+import { PASSWORD_LENGTH_MAX } from "../../../src/model/limits";
+import {
+  establishAccounts,
+  readInitialAccounts,
+} from "../../../src/program/config/initial-accounts";
+import { type TestNode, testNode } from "../../api/rest/test-node";
+
+const folder = mkdtempSync(join(tmpdir(), "balsa-passwords-"));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+/** Reads flags whose files have the given contents. */
+function read(passwords: { admin?: string; metrics?: string }) {
+  const flags = Object.entries(passwords).map(([name, text]) => {
+    writeFileSync(join(folder, name), text);
+    return [`${name}-password-file`, join(folder, name)] as const;
+  });
+  return readInitialAccounts(new Map(flags));
+}
+
+/** Returns the reasons for which the node had to wait. */
+async function establish(node: TestNode, admin: string, hasLeft = () => false): Promise<string[]> {
+  const reasons: string[] = [];
+  await establishAccounts(node.handle, read({ admin, metrics: "scrape" }), {
+    cryptography: { hashPassword: async (password) => `hash of ${password}` },
+    hasLeft,
+    onWaiting: (reason) => reasons.push(reason),
+    pause: async (delayMs) => node.run(delayMs),
+  });
+  return reasons;
+}
+
+describe("password files", () => {
+  test("give admin all rights and metrics none, without the final line break", () => {
+    expect(read({})).toEqual([]);
+    expect(read({ admin: "a b\r\n", metrics: "c" })).toEqual([
+      { name: "admin", password: "a b", read: [""], write: [""], cluster: "administer" },
+      { name: "metrics", password: "c", read: [], write: [], cluster: "none" },
+    ]);
+  });
+
+  test("are rejected if they are empty, too long, missing or lack an administrator", () => {
+    expect(() => read({ admin: "\n" })).toThrow("a password has 1 to");
+    expect(() => read({ admin: "x".repeat(PASSWORD_LENGTH_MAX + 1) })).toThrow("a password has");
+    expect(() => read({ metrics: "c" })).toThrow("needs --admin-password-file");
+    const missing = new Map([["admin-password-file", join(folder, "missing")]]);
+    expect(() => readInitialAccounts(missing)).toThrow("cannot be read");
+  });
+});
+
+describe("the first accounts", () => {
+  test("are created once if all nodes propose them together", async () => {
+    const node = testNode({ nodes: 3 });
+    const nodes = [node, node.peer(2), node.peer(3)];
+    await Promise.all(nodes.map((one, at) => establish(one, `password ${at}`)));
+    const { access, index } = node.projection.access;
+    expect(access).toMatchObject({ isEnabled: true, lastId: 2 });
+    expect(access.accounts.map(({ name }) => name)).toEqual(["admin", "metrics"]);
+    node.run(500);
+    for (const { projection } of nodes) expect(projection.access.index).toBe(index);
+  });
+
+  test("do not return after an administrator has changed the accounts", async () => {
+    const node = testNode();
+    await establish(node, "first");
+    await node.removeAccount("metrics");
+    await establish(node, "second");
+    expect(node.projection.access.access.accounts).toMatchObject([
+      { name: "admin", authMethod: { hash: "hash of first" } },
+    ]);
+  });
+
+  test("are no longer awaited by a node that was removed", async () => {
+    const node = testNode();
+    node.on("access", () => Promise.reject(noLeader("no quorum")));
+    expect(await establish(node, "secret", () => node.seen("access").length > 0)).toHaveLength(1);
+  });
+
+  test("are retried, and the reason is reported meanwhile", async () => {
+    const node = testNode();
+    node.on("access", () => {
+      node.intercept = null;
+      return Promise.reject(noLeader("no quorum"));
+    });
+    expect(await establish(node, "secret")).toEqual([
+      "waiting for the cluster's accounts: no quorum",
+    ]);
+    expect(node.handle.access.isEnabled).toBe(true);
+  });
+});

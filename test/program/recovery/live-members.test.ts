@@ -1,0 +1,39 @@
+/** The check that precedes a recovery, with scripted replies from the other four voters. */
+import { expect, test } from "bun:test";
+import { checkLiveMembers } from "../../../src/program/recovery/live-members";
+
+const voters = [..."abcde"].map((name, at) => ({
+  ...{ id: at + 1, name },
+  ...{ peerAddress: `${name}:1`, diskId: `disk ${at + 1}` },
+}));
+const configuration = { voters, learners: [], removed: [] };
+const member = (nodeId: number, change = {}) => ({
+  ...{ kind: "member", nodeId, diskId: `disk ${nodeId}`, clusterId: "one", hasLeader: false },
+  ...change,
+});
+const SILENT = { kind: "failed", reason: "no answer" };
+const check = (replies) =>
+  checkLiveMembers(
+    { self: voters[0], clusterId: "one", configuration },
+    async (_, { name }) => replies[name] ?? null,
+  );
+
+test.each([
+  [{ b: member(9, { hasLeader: true }) }, "still has a leader, according to node b at b:1"],
+  [{ b: member(2), c: member(3) }, "node b at b:1 and node c at c:1 are a majority"],
+  [{ b: member(2), c: SILENT }, "the state of node c at c:1 (no answer) is unknown"],
+])("warns of a cluster that may have a quorum (%#)", async (replies, warning) => {
+  expect(await check(replies)).toContain(warning);
+});
+
+test.each([
+  ["down", {}],
+  ["a minority", { b: member(2) }],
+  ["a silent minority", { b: SILENT }],
+  ["empty", { b: { kind: "empty" }, c: { kind: "empty" } }],
+  ["on other disks", { b: member(2), c: member(3, { diskId: "new" }) }],
+  ["other members", { b: member(2), c: member(7) }],
+  ["in another cluster", { b: member(2, { clusterId: "two", hasLeader: true }) }],
+])("allows a recovery if the other nodes are %s", async (_, replies) => {
+  expect(await check(replies)).toBeNull();
+});

@@ -1,0 +1,175 @@
+/** Requests to S3, against a server in this process. */
+import { afterEach, expect, test } from "bun:test";
+import { createHash } from "node:crypto";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { BackupBucket, PART_BYTES } from "../../../src/platform/backup-bucket";
+import { readS3Access } from "../../../src/program/config/backup-config";
+import { verifyBackup } from "../../../src/program/recovery/backups";
+import { projectRoot } from "../../architecture/source";
+import { foldOf, snapshotOf } from "../../store/snapshots/snapshot-rig";
+import { credentialsOf } from "../../support/certificates";
+import { runProgram } from "../../support/run-program";
+
+const servers: Bun.Server<undefined>[] = [];
+afterEach(() => Promise.all(servers.splice(0).map((server) => server.stop(true))));
+
+function serve(
+  respond: (request: Request, url: URL) => Response | Promise<Response>,
+  tls?: Bun.TLSOptions,
+) {
+  const fetch = (request: Request) => respond(request, new URL(request.url));
+  const server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch, ...(tls && { tls }) });
+  servers.push(server);
+  const variables = {
+    S3_ENDPOINT: server.url.origin,
+    S3_ACCESS_KEY_ID: "test-id",
+    S3_SECRET_ACCESS_KEY: "test-secret",
+  };
+  const open = (extra = {}) =>
+    new BackupBucket({ bucket: "b", path: "p" }, readS3Access({ ...variables, ...extra }));
+  return { open, variables };
+}
+
+const listing = (keys: readonly string[], extra = "") =>
+  new Response(
+    `<ListBucketResult><Key>${keys.join("</Key><Key>")}</Key>${extra}</ListBucketResult>`,
+  );
+const TRUNCATED = "<IsTruncated>true</IsTruncated>";
+const MORE = `${TRUNCATED}<NextContinuationToken>+/=</NextContinuationToken>`;
+const failure = (code: string, status: number) =>
+  new Response(`<Error><Code>${code}</Code><Message>No.</Message></Error>`, { status });
+
+async function* chunksOf(bytes: number) {
+  yield new Uint8Array(3).fill(1);
+  yield new Uint8Array(bytes - 3).fill(2);
+}
+
+test("sends a session token only with the key that it belongs to", async () => {
+  const tokens: (string | null)[] = [];
+  const { open } = serve(({ headers }) => {
+    tokens.push(headers.get("x-amz-security-token"));
+    return listing(["p/a"]);
+  });
+  const aws = { AWS_ACCESS_KEY_ID: "aws-id", AWS_SESSION_TOKEN: "aws" };
+  await open(aws).list("");
+  await open({ ...aws, S3_SESSION_TOKEN: "own" }).list("");
+  await open({ ...aws, S3_ACCESS_KEY_ID: "" }).list("");
+  expect(tokens).toEqual([null, "own", "aws"]);
+});
+
+test.each([
+  [10, [10]],
+  [PART_BYTES, [PART_BYTES]],
+  [PART_BYTES + 5, [PART_BYTES, 5]],
+])("every part of an upload of %d bytes has a checksum", async (bytes, expected) => {
+  const sizes: number[] = [];
+  const { open } = serve(async (request, { searchParams }) => {
+    if (request.method === "HEAD") return new Response(new Uint8Array(bytes));
+    if (searchParams.has("uploads")) return new Response("<InitiateMultipartUploadResult/>");
+    const body = await request.bytes();
+    const md5 = createHash("md5").update(body).digest("base64");
+    if (request.headers.get("content-md5") !== md5) return failure("InvalidRequest", 400);
+    if (request.method === "PUT") sizes.push(body.length);
+    return new Response("<CompleteMultipartUploadResult/>");
+  });
+  await open().upload("name", chunksOf(bytes));
+  expect(sizes).toEqual(expected);
+});
+
+test("aborts an upload whose completion fails with a status of 200", async () => {
+  const methods: string[] = [];
+  const { open } = serve(async (request, { searchParams }) => {
+    methods.push(request.method);
+    await request.bytes();
+    if (searchParams.has("uploads")) return new Response("<InitiateMultipartUploadResult/>");
+    return request.method === "POST" ? failure("InternalError", 200) : new Response();
+  });
+  await expect(open().upload("name", chunksOf(PART_BYTES))).rejects.toThrow("InternalError");
+  expect(methods).toEqual(["POST", "PUT", "POST", "DELETE"]);
+});
+
+test("lists all pages, and repeats a request after a transient error", async () => {
+  const responses = [failure("SlowDown", 503), listing(["p/a&amp;&#39;&#x41;"], MORE)];
+  const { open } = serve(
+    (_, url) => responses.shift() ?? listing([`p/${url.searchParams.get("continuation-token")}`]),
+  );
+  expect(await open().list("")).toEqual(["a&'A", "+/="]);
+});
+
+test.each([
+  [() => failure("NoSuchBucket", 404), /NoSuchBucket: GET http.*\/b\/: No; create the bucket/],
+  [() => failure("SignatureDoesNotMatch", 403), /check the access key ID and the secret/],
+  [() => new Response("<html>"), /HTTP 200: .* not an S3 document/],
+  [() => new Response(null, { status: 403 }), /HTTP 403: .* no body; the account must be allowed/],
+  [() => listing(["p/a"], TRUNCATED), /IncompleteListing: s3:\/\/b\/p\/ is listed only in part/],
+  [() => listing(["p/a"], MORE), /IncompleteListing/],
+  [
+    () => new Response(null, { status: 301, headers: { "x-amz-bucket-region": "eu-west-1" } }),
+    /the bucket is in eu-west-1\); check S3_REGION/,
+  ],
+])("an error names its cause (%#)", async (respond, message) => {
+  await expect(serve(respond).open().list("")).rejects.toThrow(message);
+});
+
+test("a failed download names its cause", async () => {
+  const { variables } = serve(() => failure("InvalidAccessKeyId", 403));
+  await expect(verifyBackup("s3://b/x", variables, () => {})).rejects.toThrow("InvalidAccessKeyId");
+});
+
+test("an interrupted response names its cause, and a listing is repeated", async () => {
+  let requests = 0;
+  using server = Bun.listen({
+    hostname: "127.0.0.1",
+    port: 0,
+    socket: {
+      data(socket) {
+        requests++;
+        socket.end("HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\n<ListBucketResult>");
+      },
+    },
+  });
+  const { open, variables } = serve(() => listing([]));
+  const endpoint = { S3_ENDPOINT: `http://127.0.0.1:${server.port}` };
+  const message = /S3 error \w+: .*127\.0\.0\.1/;
+  await expect(open(endpoint).list("")).rejects.toThrow(message);
+  expect(requests).toBe(3);
+  const verified = verifyBackup("s3://b/x", { ...variables, ...endpoint }, () => {});
+  await expect(verified).rejects.toThrow(message);
+});
+
+test("a private CA is trusted in the way that the error advises", async () => {
+  const { ca, cert, key } = credentialsOf({ hosts: ["127.0.0.1"] });
+  const name = "p/balsa-aa-01-000001-20260301T000000Z-r8-i9.backup";
+  const { open, variables } = serve(() => listing([name]), { cert, key });
+  await expect(open().list("")).rejects.toThrow("set NODE_EXTRA_CA_CERTS");
+  const folder = mkdtempSync(join(tmpdir(), "balsa-ca-"));
+  try {
+    const env = { ...variables, NODE_EXTRA_CA_CERTS: join(folder, "ca.crt") };
+    writeFileSync(env.NODE_EXTRA_CA_CERTS, ca);
+    const command = [process.execPath, "src/balsa.ts", "backup", "list", "s3://b/p"];
+    expect((await runProgram(command, { cwd: projectRoot, env })).stdout).toContain(name);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+});
+
+test("verifies the latest backup under a prefix, without a temporary folder", async () => {
+  const key = "p/balsa-aa-01-000001-20260301T000000Z-r8-i9.backup";
+  const { variables } = serve((_, { pathname, searchParams }) => {
+    if (searchParams.has("list-type")) return listing([key]);
+    if (pathname !== `/b/${key}`) return failure("NoSuchKey", 404);
+    return new Response(new Uint8Array(snapshotOf(foldOf(50)).bytes));
+  });
+  const { TMPDIR } = process.env;
+  process.env.TMPDIR = `${import.meta.dir}/missing`;
+  try {
+    for (const url of ["s3://b/p", "s3://b/p/", `s3://b/${key}`]) {
+      expect(await verifyBackup(url, variables, () => {})).toMatchObject({ file: `s3://b/${key}` });
+    }
+  } finally {
+    if (TMPDIR === undefined) delete process.env.TMPDIR;
+    else process.env.TMPDIR = TMPDIR;
+  }
+});

@@ -1,0 +1,23 @@
+import { expect, test } from "bun:test";
+import { entryHash, keyHash, parseRoute } from "../../../../src/ui/dashboard/view/route";
+
+test("a URL fragment encodes a view and any key", () => {
+  expect(parseRoute("#statecharts")).toEqual({ view: "statecharts", key: null });
+  for (const key of ["config/prod/mail", "50 %", "#1", "日本/🎈", "", null]) {
+    expect(parseRoute(keyHash(key))).toEqual({ view: "keys", key });
+  }
+});
+
+test("ignores a key with an invalid percent escape", () => {
+  expect(parseRoute("#keys/50%")).toEqual({ view: "keys", key: null });
+});
+
+test("ignores a URL fragment that is not a view", () => {
+  for (const hash of ["", "#", "#main", "#keysmith", "#cluster?"])
+    expect(parseRoute(hash)).toBeNull();
+});
+
+test("a fragment can select the log entry of a revision", () => {
+  expect(parseRoute(entryHash(42))).toEqual({ view: "cluster", key: null, revision: 42 });
+  expect(parseRoute("#cluster/revision/0x1")).toEqual({ view: "cluster", key: null });
+});

@@ -1,0 +1,109 @@
+/** A simulated cluster under a steady writer, whose records can be collected as a report's data. */
+import { drainMicrotasks } from "bun:jsc";
+import { NodeMonitor } from "../../../src/actors/observe/node-monitor";
+import { transitionJson } from "../../../src/actors/observe/transitions";
+import type { Transition } from "../../../src/client/index";
+import { type Simulation, type SimulationOptions, simulate } from "../../../src/simulation";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
+import type { NodeRecords, ReportData } from "../../../src/ui/report/data";
+
+export const WRITE_INTERVAL_MS = 40;
+
+export interface Collection {
+  /** Whether the journals of nodes that are down are read. */
+  readonly readsDirectories?: boolean;
+  /** Nodes that run but cannot be reached. */
+  readonly unreachable?: readonly SimulatedNode[];
+}
+
+export class RecordedCluster {
+  readonly sim: Simulation;
+  /** The times at which the writer saw that a write had succeeded. */
+  readonly acknowledgedMs: number[] = [];
+  value = "value";
+  readonly #monitors = new Map<SimulatedNode, NodeMonitor>();
+  readonly #epochMs: number;
+  #fromMs = 0;
+  #pending: ReturnType<Simulation["set"]>[] = [];
+  #writes = 0;
+
+  constructor(options: Partial<SimulationOptions> = {}, drawClockOffsetMs = () => 0) {
+    this.sim = simulate({
+      ...{ seed: 1, nodes: 3, streams: true, ...options },
+      watch: (node, { clock, identity, recovered }) => {
+        if (!this.#monitors.has(node)) node.wallOffsetMs = drawClockOffsetMs();
+        const monitor = new NodeMonitor({
+          ...{ identity, recovered, clock, files: node.disk.mount(clock), logger: () => {} },
+          diagnostics: () => node.running.actor.diagnostics(),
+        });
+        this.#monitors.set(node, monitor);
+        clock.defer(() => monitor.start());
+        return monitor.watch;
+      },
+    });
+    // A named node enrolls with promises.
+    if (options.named) this.sim.cluster.runMicrotasks = drainMicrotasks;
+    const [first] = this.sim.nodes;
+    this.#epochMs = first.wallMs - first.wallOffsetMs - this.sim.nowMs;
+    this.sim.leader();
+    this.sim.run(1_500);
+    this.#fromMs = this.nowMs;
+    this.write(200);
+  }
+
+  get nowMs(): number {
+    return this.#epochMs + this.sim.nowMs;
+  }
+
+  /** Advances time, and writes to every node that considers itself the leader. */
+  write(ms: number): void {
+    for (let passedMs = 0; passedMs < ms; passedMs += WRITE_INTERVAL_MS) {
+      for (const on of this.sim.nodes) {
+        if (on.isPaused || !on.running?.actor.raft.context.leadership) continue;
+        this.#pending.push(this.sim.set(`key-${this.#writes++}`, this.value, { on }));
+      }
+      this.sim.run(WRITE_INTERVAL_MS);
+      const isAcknowledged = this.#pending.some(({ error, isAnswered }) => isAnswered && !error);
+      if (isAcknowledged) this.acknowledgedMs.push(this.nowMs);
+      this.#pending = this.#pending.filter(({ isAnswered }) => !isAnswered);
+    }
+  }
+
+  /** The longest time without an acknowledged write, up to now. */
+  get longestGapMs(): number {
+    const times = [...this.acknowledgedMs, this.nowMs];
+    return Math.max(...times.slice(1).map((atMs, at) => atMs - times[at]));
+  }
+
+  /** Stops a node as SIGTERM does. */
+  shutDown(node: SimulatedNode): void {
+    if (node === this.sim.cluster.leader()) this.sim.transfer(null, { on: node }).wait();
+    this.#monitors.get(node).end("stopped", "this node shut down cleanly");
+    this.sim.kill(node);
+  }
+
+  collect({ readsDirectories = true, unreachable = [] }: Collection = {}): ReportData {
+    const nodes = this.sim.nodes.map((node): NodeRecords => {
+      const responded = node.running !== null && !node.isPaused && !unreachable.includes(node);
+      const isRead = responded || (readsDirectories && node.running === null);
+      const offsetMs = responded ? node.wallOffsetMs : 0;
+      const { items } = this.#monitors.get(node).transitions({ machine: null, from: null }, 1e9);
+      const transitions = items.map(
+        (each): Transition =>
+          JSON.parse(transitionJson({ ...each, wallMs: each.wallMs - offsetMs })),
+      );
+      return {
+        ...{ id: node.id, name: node.naming?.name ?? null, address: null, version: null },
+        ...{ responded, failure: responded ? null : "timeout", directories: [], omissions: [] },
+        ...{ status: null, why: null, live: null, machines: null, load: null, settings: null },
+        clock: responded ? { offset_ms: offsetMs, uncertainty_ms: 1 } : null,
+        transitions: isRead ? transitions : [],
+      };
+    });
+    return {
+      ...{ version: "test", has_keys: false, cluster_id: null, members: null, failed_sources: [] },
+      ...{ from_ms: this.#fromMs, to_ms: this.nowMs, created_ms: this.nowMs },
+      nodes: nodes.sort((a, b) => a.id - b.id),
+    };
+  }
+}

@@ -1,0 +1,222 @@
+/** The story of a report, compared with the faults that were injected into a simulated cluster. */
+import { expect, test } from "bun:test";
+import { FLAP_BURST } from "../../../src/actors/observe/flap-damper";
+import type { LoadAnswer } from "../../../src/client/index";
+import { type Story, writeStory } from "../../../src/ui/report/story/story";
+import { RecordedCluster } from "./recorded-cluster";
+import { expectOutageInBounds, playIncident } from "./seeded-incidents";
+
+const kindsIn = ({ incidents }: Story) => incidents.map(({ kind }) => kind);
+
+test.each([
+  ["kill", 0],
+  ["shutdown", 0],
+  ["freeze", 0],
+  ["partition", 1],
+] as const)("names a %s and bounds its outage (seed %d)", (name, seed) => playIncident(name, seed));
+
+test("reports a quiet cluster, and does not mistake missing records for one", () => {
+  const cluster = new RecordedCluster();
+  const { id } = cluster.sim.leader();
+  const { incidents, sentences } = writeStory(cluster.collect());
+  expect(incidents).toEqual([]);
+  expect(sentences.join()).toContain(`Node ${id} was the leader throughout.`);
+  const story = writeStory(cluster.collect({ unreachable: cluster.sim.nodes }));
+  expect(story.sentences[0]).toContain("cannot show what happened");
+  expect(story.caveats).toHaveLength(3);
+});
+
+test("reports no incident only for the time that the records cover, with dates", () => {
+  const data = new RecordedCluster().collect();
+  const dayMs = 86_400_000;
+  const format = (atMs: number) => new Date(atMs).toISOString().slice(0, 19).replace("T", " ");
+  const begin = format(Math.min(...data.nodes.map(({ transitions }) => transitions[0].wall_ms)));
+  const from_ms = data.to_ms - 7 * dayMs;
+  expect(writeStory({ ...data, from_ms }).sentences[0]).toContain(
+    `no incident between ${begin} and ${format(data.to_ms)} UTC. There are no earlier records.`,
+  );
+  expect(writeStory({ ...data, from_ms, to_ms: from_ms + dayMs }).sentences).toEqual([
+    `The records do not cover the time between ${format(from_ms)} and ` +
+      `${format(from_ms + dayMs)} UTC. They begin at ${begin}.`,
+  ]);
+});
+
+test("names the kill of a leader that was removed afterwards", () => {
+  const cluster = new RecordedCluster();
+  const { sim } = cluster;
+  const leader = sim.leader();
+  sim.kill(leader);
+  cluster.write(1_000);
+  sim.removeMember(leader).wait();
+  cluster.write(2_000);
+  const story = writeStory(cluster.collect());
+  expect(story.incidents[0]).toMatchObject({ kind: "killed", nodes: [leader.id] });
+  expect(story.incidents[0].text).toContain("did not return before it was removed");
+});
+
+test("describes several incidents in order, and leaves out those before the window", () => {
+  const cluster = new RecordedCluster();
+  const { sim } = cluster;
+  const first = sim.leader();
+  sim.kill(first);
+  cluster.write(600);
+  sim.boot(first);
+  cluster.write(600);
+  const middleMs = cluster.nowMs;
+  const second = sim.leader();
+  sim.transfer(first).wait();
+  cluster.write(200);
+  const story = writeStory(cluster.collect());
+  expect(kindsIn(story)).toEqual(["killed", "transfer"]);
+  expect(story.sentences[0]).toContain("Writes were unavailable 2 times");
+  expect(story.sentences[1]).toMatch(`Node ${second.id} was elected in term 2 by nodes`);
+  expect(story.sentences[1]).toContain("because it had lost its connections to the leader");
+  expect(story.sentences[2]).toContain("because leadership was transferred to it");
+  expect(kindsIn(writeStory({ ...cluster.collect(), from_ms: middleMs }))).toEqual(["transfer"]);
+});
+
+test("does not claim an outage of the cluster from the records of a minority", () => {
+  const cluster = new RecordedCluster();
+  const { sim } = cluster;
+  const leader = sim.leader();
+  sim.isolate(leader);
+  cluster.write(4_400);
+  const story = writeStory(cluster.collect({ unreachable: sim.others(leader) }));
+  expect(story.sentences[0]).toContain("may have kept a quorum");
+  expectOutageInBounds(story, cluster);
+});
+
+test("counts the writes through a node that was cut off until it had reconnected", () => {
+  const cluster = new RecordedCluster();
+  const { sim } = cluster;
+  const leader = sim.leader();
+  const cutMs = cluster.nowMs;
+  sim.isolate(leader);
+  cluster.write(3_000);
+  sim.heal();
+  cluster.write(2_000);
+  const interval = (endMs: number, failed: number) => ({
+    ...{ wall_ms: cutMs + endMs, interval_ms: 2_000, entries: 0 },
+    writes: { total: 10, failed, errors: failed > 0 ? { no_leader: failed } : {} },
+  });
+  const slow = { kind: "write", result: "no_leader", count: 9, total_ms: 4_000, leader_ms: 10 };
+  const load = {
+    intervals: [interval(2_000, 0), interval(4_000, 3), interval(8_000, 4), interval(11_000, 5)],
+    slow_requests: [{ ...slow, wall_ms: cutMs + 6_500 }],
+  } as unknown as LoadAnswer;
+  const data = cluster.collect();
+  const nodes = data.nodes.map((node) => (node.id === leader.id ? { ...node, load } : node));
+  const { caveats, sentences } = writeStory({ ...data, nodes });
+  expect(sentences[0]).toMatch(
+    new RegExp(`Writes through node ${leader.id} waited or failed for about [34]`),
+  );
+  expect(sentences[1]).toMatch(
+    /Of the 30 writes .* 7 failed \(no_leader\), and the slowest took 4 s/,
+  );
+  expect(caveats.join()).toMatch(/counts each write once.*the result of its slowest one/);
+});
+
+test("reports an outage that has not ended", () => {
+  const cluster = new RecordedCluster();
+  const { sim } = cluster;
+  for (const node of sim.others(sim.leader())) sim.kill(node);
+  cluster.write(1_000);
+  const story = writeStory(cluster.collect());
+  expect(story.sentences[0]).toContain("had not recovered");
+  expect(story.sentences.join()).toContain("so there was no quorum");
+  expectOutageInBounds(story, cluster);
+});
+
+test("bounds the outage of a single node, whose crash no peer has seen", () => {
+  const cluster = new RecordedCluster({ nodes: 1 });
+  cluster.sim.kill(1);
+  cluster.write(1_500);
+  cluster.sim.boot(1);
+  cluster.write(3_000);
+  const story = writeStory(cluster.collect());
+  expect(story.incidents).toMatchObject([
+    { kind: "killed", outages: [{ to_ms: expect.any(Number) }] },
+  ]);
+  expectOutageInBounds(story, cluster);
+});
+
+test("stays short and true after more elections than the replicators record", () => {
+  const cluster = new RecordedCluster();
+  for (let count = 0; count < FLAP_BURST; count++) {
+    cluster.sim.transfer(null).wait();
+    cluster.write(40);
+  }
+  cluster.write(1_000);
+  const story = writeStory(cluster.collect());
+  expect(new Set(kindsIn(story))).toEqual(new Set(["transfer"]));
+  expect(story.sentences.length).toBeLessThanOrEqual(8);
+  expectOutageInBounds(story, cluster);
+});
+
+test("does not mistake a gap in the records for a crash", () => {
+  const data = new RecordedCluster().collect();
+  const nodes = data.nodes.map((node) => ({
+    ...node,
+    transitions: node.transitions.filter(({ seq }) => seq !== 4),
+  }));
+  const story = writeStory({ ...data, nodes, from_ms: 0 });
+  expect(story.incidents).toEqual([]);
+  expect(story.caveats.join()).toContain("have a gap");
+});
+
+test("blames the disks, not the network, when the followers' syncs hang", () => {
+  const cluster = new RecordedCluster();
+  const followers = cluster.sim.others(cluster.sim.leader());
+  for (const { disk } of followers) disk.syncDelayMs = () => 3_000;
+  cluster.write(2_800);
+  for (const { disk } of followers) disk.syncDelayMs = () => 0;
+  cluster.write(1_200);
+  const story = writeStory(cluster.collect());
+  expect(kindsIn(story)).toEqual(["slow_disk"]);
+  expect(story.incidents[0].outages).toHaveLength(1);
+  expect(story.incidents[0].text).toMatch(
+    /The timeline shows this only from [\d:]+, after waiting/,
+  );
+  expect(story.caveats.join()).toContain("the shortest and the longest time");
+  expectOutageInBounds(story, cluster);
+});
+
+test("names a full quota", () => {
+  const cluster = new RecordedCluster({ limitsOf: () => ({ quotaBytes: 100_000 }) });
+  cluster.value = "x".repeat(4_000);
+  cluster.write(3_000);
+  const story = writeStory(cluster.collect());
+  expect(kindsIn(story)).toEqual(["quota_full"]);
+  expect(story.incidents[0].outages).toMatchObject([{ scope: "additions", to_ms: null }]);
+  expect(story.incidents[0].text).toMatch(/the data used [\d.]+ KiB of 97.7 KiB.*not disk space/);
+  expect(story.caveats.join()).toContain("which keys filled or freed the quota");
+  expectOutageInBounds(story, cluster);
+});
+
+test("names full disks", () => {
+  const cluster = new RecordedCluster();
+  for (const { disk } of cluster.sim.nodes) disk.capacityBytes = disk.usedBytes;
+  cluster.value = "x".repeat(20_000);
+  cluster.write(3_000);
+  const story = writeStory(cluster.collect());
+  expect(kindsIn(story)).toEqual(["disk_full"]);
+  expectOutageInBounds(story, cluster);
+});
+
+test("names a replaced disk, and calls nodes by their names", () => {
+  const cluster = new RecordedCluster({ named: true });
+  const { sim } = cluster;
+  const leader = sim.leader();
+  sim.wipe(leader);
+  cluster.write(1_000);
+  sim.boot(leader);
+  cluster.write(2_000);
+  sim.until(() => leader.running !== null);
+  cluster.write(1_000);
+  const story = writeStory(cluster.collect());
+  expect(kindsIn(story)).toEqual(["disk_replaced"]);
+  expect(story.incidents[0].title).toBe(
+    `The leader, node ${leader.name}, stopped and came back with an empty disk`,
+  );
+  expectOutageInBounds(story, cluster);
+});
