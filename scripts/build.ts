@@ -52,10 +52,12 @@ const NEEDS_BUN =
 const sharedClient = ({ script }: Format): BunPlugin => ({
   name: "shared-client",
   setup(build) {
-    build.onResolve({ filter: /\/client\/(index|client|errors)$/ }, () => ({
-      path: `../client/${script}`,
-      external: true,
-    }));
+    const shared = ["index", "client"].map((name) => join(root, "src/client", name));
+    build.onResolve({ filter: /\/(index|client)$/ }, ({ importer, path }) =>
+      shared.includes(join(dirname(importer), path))
+        ? { path: `../client/${script}`, external: true }
+        : undefined,
+    );
   },
 });
 

@@ -19,7 +19,7 @@ import { runTests } from "./mutate/test-process";
 import { createWorkspace, loadProgress, saveProgress } from "./mutate/workspace";
 import { tryLock } from "./run-tests/lock";
 
-const MUTATED_FILES = /^src\/(machines|store|actors|service)\//;
+const MUTATED_FILES = /^src\/(machines|store|actors(?!\/observe)|api\/service)\//;
 
 const { values } = parseArgs({
   options: {

@@ -3,7 +3,7 @@
 # `exec` leaves one process: signals reach the node itself, and nothing is left when it ends.
 
 # The command of `lock` and `elect` gets the caller's environment and limit of open files, which
-# the shell, this script and Bun change. program/inheritance.ts reads these variables.
+# the shell, this script and Bun change. program/process/inheritance.ts reads them.
 caller_environment() {
   if [ -r /proc/$$/environ ]; then cat /proc/$$/environ; else env -0; fi
   # An empty entry, so that an empty environment is saved too.
@@ -37,7 +37,7 @@ while [ -L "$self" ]; do
 done
 source=$(CDPATH= cd "$(dirname "$self")" && pwd -P) || exit 1
 set -- --no-env-file --config=/dev/null \
-  --tsconfig-override="$source/program/runtime-tsconfig.json" "$source/balsa.ts" "$@"
+  --tsconfig-override="$source/program/process/runtime-tsconfig.json" "$source/balsa.ts" "$@"
 
 case $(uname -s)-$(uname -m) in
   Darwin-arm64) platform=darwin-aarch64 ;;

@@ -16,6 +16,7 @@ import {
   findImportCycles,
   findPartCycles,
   importsGoDown,
+  moduleOf,
   PART_CYCLE_EXCEPTIONS,
   xstateStaysInItsFolders,
 } from "./architecture/imports";
@@ -93,38 +94,45 @@ describe("import layering", () => {
     ["src/model/types.ts", "../codec/entry", 1],
     ["src/model/errors.ts", "./types", 0],
     ["src/actors/node.actor.ts", "../machines/raft/raft.machine", 0],
-    ["src/actors/node.actor.ts", "../api/app", 1],
-    ["src/api/rest/app.ts", "../actors/node-handle", 0],
-    ["src/api/rest/app.ts", "../actors/node.actor", 1],
-    ["src/api/rest/app.ts", "../store/ports", 1],
+    ["src/actors/node.actor.ts", "../api/rest/app", 1],
+    ["src/api/rest/app.ts", "../../actors/node-handle", 0],
+    ["src/api/rest/app.ts", "../../actors/node.actor", 1],
+    ["src/api/rest/app.ts", "../../store/ports", 1],
     ["src/api/rest/app.ts", "../service/service", 0],
-    ["src/api/service/service.ts", "../api/replies", 1],
+    ["src/api/service/service.ts", "../rest/replies", 1],
     ["src/api/etcd/calls.ts", "../service/service", 0],
-    ["src/api/etcd/calls.ts", "../actors/node.actor", 1],
-    ["src/api/etcd/calls.ts", "../api/app", 1],
-    ["src/api/service/service.ts", "../actors/node-handle", 0],
-    ["src/api/service/service.ts", "../actors/node.actor", 1],
-    ["src/api/rest/routes/get.ts", "../../main", 1],
-    ["src/program/node/node-program.ts", "../net/tcp", 0],
+    ["src/api/etcd/calls.ts", "../../actors/node.actor", 1],
+    ["src/api/etcd/calls.ts", "../rest/app", 1],
+    ["src/api/service/service.ts", "../../actors/node-handle", 0],
+    ["src/api/service/service.ts", "../../actors/node.actor", 1],
+    ["src/api/rest/routes/get.ts", "../../../main", 1],
+    ["src/program/node-program.ts", "../platform/net/tcp", 0],
     ["src/main.ts", "../package.json", 0],
-    ["src/api/rest/app.ts", "../../package.json", 1],
-    ["src/actors/node.actor.ts", "../net/tcp", 1],
-    ["src/simulation/cluster/cluster.ts", "../net/tcp", 1],
-    ["src/simulation/cluster/cluster.ts", "../actors/node.actor", 0],
-    ["src/simulation/cluster/cluster.ts", "../api/app", 0],
-    ["src/simulation/cluster/cluster.ts", "../client/client", 0],
+    ["src/api/rest/app.ts", "../../../package.json", 1],
+    ["src/actors/node.actor.ts", "../platform/net/tcp", 1],
+    ["src/simulation/cluster.ts", "../platform/net/tcp", 1],
+    ["src/simulation/cluster.ts", "../actors/node.actor", 0],
+    ["src/simulation/cluster.ts", "../api/rest/app", 0],
+    ["src/simulation/cluster.ts", "../client/client", 0],
     ["src/api/grpc/grpc.ts", "../etcd/calls", 1],
-    ["src/api/grpc/grpc.ts", "../model/errors", 1],
+    ["src/api/grpc/grpc.ts", "../../model/errors", 1],
     ["src/api/etcd/grpc.ts", "../grpc/grpc", 0],
     ["src/base/addresses.ts", "../model/types", 1],
-    ["src/api/rest/app.ts", "../platform/clock", 1],
-    ["src/api/rest/app.ts", "../actors/node-handles", 1],
-    ["src/program/cli/get.ts", "../client/client", 0],
-    ["src/program/cli/get.ts", "../api/app", 1],
-    ["src/client/client.ts", "../cli/get", 1],
-    ["src/main.ts", "./cli/program", 0],
-    ["src/actors/observe/journal.ts", "../simulation/cluster", 1],
-    ["src/api/rest/app.ts", "../attic/trunk", 1],
+    ["src/api/rest/app.ts", "../../platform/clock", 1],
+    ["src/api/rest/app.ts", "../../actors/node-handles", 1],
+    ["src/program/cli/get.ts", "../../client/client", 0],
+    ["src/program/cli/get.ts", "../../api/rest/app", 1],
+    ["src/client/client.ts", "../program/cli/get", 1],
+    ["src/main.ts", "./program/cli/program", 0],
+    ["src/actors/observe/journal.ts", "../../simulation/cluster", 1],
+    ["src/api/rest/app.ts", "../../attic/trunk", 1],
+    ["src/actors/node.actor.ts", "./observe/journal", 1],
+    ["src/ui/playground/engine/run.ts", "../../../actors/observe/journal", 1],
+    ["src/client/client.ts", "./drivers/keyv", 1],
+    ["src/program/cli/get.ts", "../config/flags", 1],
+    ["src/simulation/index.ts", "./testing/index", 1],
+    ["src/platform/files.ts", "./net/tcp", 1],
+    ["src/api/loose.ts", "../model/types", 1],
     ["src/attic/trunk.ts", "../model/types", 1],
     ["src/store/log-store.ts", "../../bench/statistics", 1],
     ["bench/load/append.ts", "../../src/store/log-store", 0],
@@ -143,19 +151,23 @@ describe("import layering", () => {
       for (const form of forms) expect(objections(importsGoDown, path, form)).toBe(expected);
     });
   }
-  test("each folder may import only folders listed after it", () => {
+  test("each module may import only modules listed after it", () => {
     const folders = Object.keys(ALLOWED_IMPORTS);
     for (const [at, folder] of folders.entries()) {
       for (const allowed of ALLOWED_IMPORTS[folder]) {
-        expect(folders.slice(at + 1), folder).toContain(allowed.split("/")[0]);
+        expect(folders.slice(at + 1), folder).toContain(moduleOf(`src/${allowed}`));
       }
     }
+  });
+  test("the modules of a folder are listed together, so the folders form no cycle", () => {
+    const folders = Object.keys(ALLOWED_IMPORTS).map((name) => name.split("/")[0]);
+    expect(folders.filter((name, at) => name !== folders[at - 1])).toEqual([...new Set(folders)]);
   });
   test("the client may import only leaf modules", () => {
     const from = (text: string) => objections(importsGoDown, "src/client/client.ts", text);
     expect(from('import type { Outcome } from "../model/errors";')).toBe(0);
-    expect(from('import type { Api } from "../api/app";')).toBe(1);
-    expect(from('import type { Reads } from "../api/reads";')).toBe(1);
+    expect(from('import type { Api } from "../api/rest/app";')).toBe(1);
+    expect(from('import type { Reads } from "../api/rest/reads";')).toBe(1);
     expect(from('import type { NodeHandle } from "../actors/node-handle";')).toBe(1);
   });
   test("import cycles are rejected; only tests may have cycles of types", () => {
@@ -177,6 +189,11 @@ describe("import layering", () => {
     ];
     expect(findPartCycles(files, [])).toEqual(["actors/raft → actors/state → actors/raft"]);
     expect(findPartCycles(files, ["actors/raft → actors/state"])).toEqual([]);
+    const nested = [
+      parseSource("src/api/rest/keys/a.ts", `import { a } from "../batch/a";`),
+      parseSource("src/api/rest/batch/b.ts", `import { b } from "../keys/b";`),
+    ];
+    expect(findPartCycles(nested, [])).toHaveLength(1);
   });
   test("rejects xstate imports outside the allowed folders", () => {
     const text = `import { setup } from "xstate"; import { g } from "xstate/graph";`;
@@ -224,20 +241,20 @@ describe("the dashboard is browser code", () => {
   const cases: readonly (readonly [path: string, text: string, objections: number])[] = [
     [`${PAGE}view/ring.ts`, `import { a } from "./rows";`, 0],
     [`${PAGE}view/ring.ts`, `import { a } from "../live/clock";`, 1],
-    [`${PAGE}view/ring.ts`, `import type { Lease } from "../../client/index";`, 0],
+    [`${PAGE}view/ring.ts`, `import type { Lease } from "../../../client/index";`, 0],
     [`${PAGE}view/ring.ts`, `import { signal } from "@preact/signals";`, 1],
     [`${PAGE}view/ring.ts`, `import type { ElkNode } from "elkjs/lib/elk-api";`, 0],
     [`${PAGE}view/ring.ts`, "const now = Date.now(); document.title;", 2],
     [`${PAGE}live/clock.ts`, "const now = Date.now(); document.title;", 0],
     [`${PAGE}live/clock.ts`, "process.exit(1); Bun.sleep(1);", 2],
     [`${PAGE}live/clock.ts`, `import { a } from "../panels/panel";`, 1],
-    [`${PAGE}live/clock.ts`, `import { a } from "../../api/schemas";`, 1],
-    [`${PAGE}live/clock.ts`, `import { a } from "../../client/index";`, 0],
-    [`${PAGE}view/ring.ts`, `import { a } from "../../client/index";`, 1],
+    [`${PAGE}live/clock.ts`, `import { a } from "../../../api/rest/schemas";`, 1],
+    [`${PAGE}live/clock.ts`, `import { a } from "../../../client/index";`, 0],
+    [`${PAGE}view/ring.ts`, `import { a } from "../../../client/index";`, 1],
     [`${PAGE}panels/panel.tsx`, `import { a } from "node:fs";`, 1],
     [`${PAGE}panels/panel.tsx`, `import { a } from "lodash";`, 1],
     [`${PAGE}panels/panel.tsx`, `const a = <b class="c">{d}</b>;`, 0],
-    ["src/api/rest/app.ts", `import { a } from "../dashboard/view/ring";`, 1],
+    ["src/api/rest/app.ts", `import { a } from "../../ui/dashboard/view/ring";`, 1],
     ["src/api/rest/app.ts", `import { a } from "preact";`, 1],
   ];
   for (const [path, text, expected] of cases) {
@@ -249,8 +266,8 @@ describe("the dashboard is browser code", () => {
 
 test("only the playground and tests may import the rule switches", () => {
   for (const [path, imported, expected] of [
-    ["src/program/node/node-program.ts", "../playground/engine/switches", 1],
-    ["src/simulation/node/node.ts", "../playground/engine/world", 1],
+    ["src/program/node-program.ts", "../ui/playground/engine/switches", 1],
+    ["src/simulation/node.ts", "../ui/playground/engine/world", 1],
     ["scripts/build.ts", "../src/ui/playground/lessons/index", 1],
     ["src/ui/playground/engine/world.ts", "./switches", 0],
   ] as const) {

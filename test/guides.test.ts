@@ -123,7 +123,7 @@ async function startCluster(hasLearner: boolean) {
 
 describe("the client's JSDoc", () => {
   const files = readdirSync(`${import.meta.dir}/../src/client`, { recursive: true })
-    .filter((file) => file.endsWith(".ts"))
+    .filter((file) => file.endsWith(".ts") && !file.startsWith("drivers/"))
     .toSorted();
   const examples = files.flatMap(readDeclarations).filter(({ code }) => code !== undefined);
 

@@ -11,9 +11,10 @@ export interface TestFile {
 
 /** Tests of real processes, of the tools, and of source text or generated documents. */
 const EXCLUDED = [
-  /^test\/(cluster|kubernetes|process|scripts|bench)\//,
+  /^test\/(cluster|kubernetes|scripts|bench)\//,
+  /^test\/program\/process\/node-process\.test\.ts$/,
   /^test\/architecture/,
-  /^test\/machines\/(readme|raft-chart)\.test\.ts$/,
+  /^test\/machines\/(chart\/readme|raft\/raft-chart)\.test\.ts$/,
   /^test\/simulation\/sweep\/mutants\b/,
   // These compare a trace with that of a child process, in which no mutant is enabled.
   /^test\/simulation\/(determinism|on-node)\.test\.ts$/,

@@ -112,11 +112,13 @@ function sourceFacts(root: string): string[] {
   const codes = (type: string) =>
     find("model/errors.ts", RegExp(`type ${type} =[^;]+`), /"(\w+)"/g);
   const exits = (file: string) => find(file, /.*/s, /const (EXIT_\w+) = (\d+)/g);
-  const aliases = find("cli/aliases.ts", /const ALIASES[^;]+/, /^ +"?([^":]+)"?:/gm);
+  const aliases = find("program/cli/aliases.ts", /const ALIASES[^;]+/, /^ +"?([^":]+)"?:/gm);
   return [
     ...codes("StartupErrorCode").map((code) => `error ${code} at startup`),
     ...codes("FatalErrorCode").map((code) => `error ${code} is fatal`),
-    ...["program/exit.ts", "program/balsa-program.ts"].flatMap(exits).map((text) => `exit ${text}`),
+    ...["program/process/exit.ts", "program/balsa-program.ts"]
+      .flatMap(exits)
+      .map((text) => `exit ${text}`),
     ...aliases.flatMap((names) => names.split(", ")).map((name) => `command balsa ${name}`),
   ];
 }

@@ -3,7 +3,7 @@
  * implementation: that a test can reach them is a promise, but their members are not.
  */
 const INTERNAL_FILES = [
-  /\/src\/(actors|codec|etcd|grpc|machines|observe|service|store)\//,
+  /\/src\/(actors|api\/(etcd|grpc|service)|codec|machines|store)\//,
   /\/src\/(model\/)?messages\.ts$/,
   /\/node_modules\/(@types\/express[\w-]*|elysia|keyv|unstorage|xstate)\//,
 ];

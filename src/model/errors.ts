@@ -1,6 +1,6 @@
 /**
  * Operating errors, which can occur in a correct program. Each has a code, structured details and
- * an indication of whether a retry is safe. `api/http/problem.ts` maps them to HTTP responses.
+ * an indication of whether a retry is safe. `api/rest/http/problem.ts` maps them to responses.
  */
 import type { Key, Revision } from "./types";
 

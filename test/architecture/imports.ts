@@ -1,81 +1,73 @@
-/** Which folder of `src` may import which, and the search for import cycles. */
+/** Which module of `src` may import which, and the search for import cycles. */
 import { posix } from "node:path";
 import { type Rule, type Source, type SyntaxNode, violationAt, walk } from "./source";
 
 const CORE = ["actors", "machines", "store", "codec"];
 /** The front ends and the service use a node only through its interface. */
 const NODE = ["actors/node-handle", "actors/runtime/clock"];
+const FRONT_ENDS = ["api/rest", "api/etcd", "api/service", "actors/observe"];
 
 /**
- * The folders and files that each folder may import, besides itself, `model` and `base`. A folder
- * may only name folders that come after it, so imports go one way.
+ * The modules, and the modules, subfolders and files that each may import besides `model` and
+ * `base`. A module may only name those after it, so imports go one way. A module inside another is
+ * not part of it: to import `actors` does not allow `actors/observe`.
  */
 export const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   program: [
+    "program/cli",
+    "ui/report",
     "assembly",
-    "cli",
-    "report",
     "client",
-    "api",
-    "etcd",
-    "service",
-    "observe",
-    "net",
+    "platform/net",
     "platform",
-    "grpc",
+    "api/grpc",
+    ...FRONT_ENDS,
     ...CORE,
   ],
-  playground: ["simulation", "dashboard", "client", "actors", "machines", "codec"],
-  testing: ["simulation", "client", "actors/limits"],
-  drivers: ["client"],
+  "program/cli": ["ui/report", "client"],
+  "ui/playground": ["ui/dashboard", "simulation", "client", "actors", "machines", "codec"],
+  "ui/report": ["ui/dashboard", "client"],
+  "ui/dashboard": ["client"],
+  "simulation/testing": ["simulation", "client", "actors/limits"],
   simulation: [
     "assembly",
     "client",
-    "api",
-    "etcd",
-    "service",
-    "observe",
-    "grpc/calls",
-    "grpc/message-queue",
+    "api/grpc/calls",
+    "api/grpc/message-queue",
+    ...FRONT_ENDS,
     ...CORE,
   ],
-  assembly: ["service", "observe", ...CORE],
-  cli: ["report", "client"],
-  report: ["dashboard", "client"],
-  dashboard: ["client"],
+  assembly: ["api/service", "actors/observe", ...CORE],
+  "client/drivers": ["client"],
   client: [],
-  api: ["service", "observe", "codec", ...NODE],
-  etcd: ["service", "observe", "grpc", "codec", ...NODE],
-  net: ["platform", "grpc/h2", "actors/links/stream", "actors/runtime/logger"],
-  platform: [
-    "service/cryptography",
-    "actors/runtime/clock",
-    "actors/backups/backup-target",
-    "store",
-  ],
-  service: NODE,
-  observe: CORE,
+  "platform/net": ["platform", "api/grpc/h2", "actors/links/stream", "actors/runtime/logger"],
+  platform: ["actors/runtime/clock", "actors/backups/backup-target", "store"],
+  "api/rest": ["api/service", "actors/observe", "codec", ...NODE],
+  "api/etcd": ["api/service", "api/grpc", "actors/observe", "codec", ...NODE],
+  "api/service": NODE,
+  "api/grpc": [],
+  "actors/observe": CORE,
   actors: ["machines", "store", "codec"],
   machines: [],
   store: ["codec"],
   codec: [],
   model: [],
-  grpc: [],
   base: [],
 };
 
 /** These are independent of Balsa's data, so they do not import `model`. */
-const GENERAL_PURPOSE = ["grpc", "base"];
+const GENERAL_PURPOSE = ["api/grpc", "base"];
 /** The files outside any folder of `src`. They belong to `program`. */
 const PROGRAM_FILES = ["src/main", "src/balsa", "package.json", "dist/server/pages.json"];
 
 const withoutEnding = (path: string) => path.replace(/\.tsx?$/, "");
 
-/** `src/machines/raft/guards` is in `machines`. Returns null for a path in no listed folder. */
-function folderOf(path: string): string | null {
+/** Returns the innermost module that contains a path, or null. */
+export function moduleOf(path: string): string | null {
   if (PROGRAM_FILES.includes(withoutEnding(path))) return "program";
-  const [top, folder = "", ...rest] = path.split("/");
-  return top === "src" && rest.length > 0 && folder in ALLOWED_IMPORTS ? folder : null;
+  const [top, folder, subfolder] = path.split("/");
+  if (top !== "src") return null;
+  return [`${folder}/${subfolder}`, folder].find((name) => name in ALLOWED_IMPORTS) ?? null;
 }
 
 /** An import, export-from or dynamic import. */
@@ -125,18 +117,18 @@ export function importsOf(source: Source): readonly ImportArrow[] {
 }
 
 function mayImport(from: string, target: string): boolean {
-  const to = folderOf(target);
+  const to = moduleOf(target);
   if (to === from || to === "base") return true;
   if (to === "model") return !GENERAL_PURPOSE.includes(from);
-  return (ALLOWED_IMPORTS[from] ?? []).some((allowed) =>
-    `${target}/`.startsWith(`src/${allowed}/`),
+  return (ALLOWED_IMPORTS[from] ?? []).some(
+    (allowed) => moduleOf(`src/${allowed}`) === to && `${target}/`.startsWith(`src/${allowed}/`),
   );
 }
 
 /** Every import within `src` is listed in `ALLOWED_IMPORTS`. */
 export const importsGoDown: Rule = (source) => {
   if (!source.path.startsWith("src/")) return [];
-  const from = folderOf(source.path);
+  const from = moduleOf(source.path);
   const advice = "see ALLOWED_IMPORTS in test/architecture/imports.ts";
   if (from === null) return [{ path: source.path, line: 1, message: `unknown folder: ${advice}` }];
   return importsOf(source)
@@ -146,7 +138,7 @@ export const importsGoDown: Rule = (source) => {
 
 /** Only `machines` and `actors` use statecharts. */
 export const xstateStaysInItsFolders: Rule = (source) => {
-  const folder = folderOf(source.path);
+  const folder = moduleOf(source.path);
   if (folder === null || folder === "machines" || folder === "actors") return [];
   return importsOf(source)
     .filter(({ specifier }) => specifier === "xstate" || specifier.startsWith("xstate/"))
@@ -185,24 +177,30 @@ export function findImportCycles(sources: readonly Source[]) {
 }
 
 /**
- * Imports that close a cycle between the parts of a folder, as `from → to`. Do not add to this
+ * Imports that close a cycle between the parts of a module, as `from → to`. Do not add to this
  * list: move the shared code down instead.
  */
 export const PART_CYCLE_EXCEPTIONS: readonly string[] = [
-  "api/http → api/coordination",
-  "api/http → api/dashboard",
-  "api/http → api/keys",
-  "api/request-schemas → api/keys",
-  "api/watches → api/coordination",
+  "api/rest/http → api/rest/coordination",
+  "api/rest/http → api/rest/dashboard",
+  "api/rest/http → api/rest/keys",
+  "api/rest/request-schemas → api/rest/keys",
+  "api/rest/watches → api/rest/coordination",
   "machines/raft → machines/chart",
   "store/directory → store/log",
   "store/directory → store/snapshots",
 ];
 
-/** A part is a subfolder or a loose file: `src/actors/raft/module.ts` is in `actors/raft`. */
-const partOf = (path: string) => withoutEnding(path).split("/").slice(1, 3).join("/");
+/** A part is a subfolder or a loose file of a module, such as `actors/raft` or `api/rest/app`. */
+function partOf(path: string): string {
+  const depth = moduleOf(path)?.split("/").length ?? 1;
+  return withoutEnding(path)
+    .split("/")
+    .slice(1, depth + 2)
+    .join("/");
+}
 
-/** Finds cycles between the parts of the folders of `src`. */
+/** Finds cycles between the parts of the modules of `src`. */
 export function findPartCycles(sources: readonly Source[], exceptions: readonly string[]) {
   const arrows = new Map<string, string[]>();
   for (const source of sources.filter(({ path }) => path.startsWith("src/"))) {

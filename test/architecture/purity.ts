@@ -58,8 +58,8 @@ export const machinesArePure: Rule = (source) => {
 };
 
 /** The code that runs in the simulator, apart from `machines`, which has a stricter rule. */
-const SIMULATED = /^src\/(api|etcd|service|observe|actors|store|codec|model|simulation)\//;
-const PLAYGROUND_ENGINE = /^src\/playground\/(engine|lessons)\//;
+const SIMULATED = /^src\/(api(?!\/grpc)|actors|store|codec|model|simulation(?!\/testing))\//;
+const PLAYGROUND_ENGINE = /^src\/ui\/playground\/(engine|lessons)\//;
 const REAL_TIMERS = new Set(["performance", "setInterval", "setTimeout"]);
 const REAL_SOURCES = new Set(["Date.now", "Math.random", "AbortSignal.timeout"]);
 

@@ -182,9 +182,9 @@ describe("a runtime with other globals", () => {
 
 test("the client and the drivers use no global that jsdom hides", async () => {
   const cwd = join(import.meta.dir, "../../src");
-  const files = [...new Bun.Glob("{client,drivers}/**/*.ts").scanSync({ cwd })];
+  const files = [...new Bun.Glob("client/**/*.ts").scanSync({ cwd })];
   const bare = /new (TextEncoder|TextDecoder|ReadableStream)\b|[^.]structuredClone\(/;
   const texts = await Promise.all(files.map((file) => Bun.file(join(cwd, file)).text()));
-  expect(files).toContain("drivers/unstorage.ts");
+  expect(files).toContain("client/drivers/unstorage.ts");
   expect(files.filter((_, index) => bare.test(texts[index]))).toEqual([]);
 });

@@ -15,7 +15,7 @@ import { requires } from "../support/requirements";
 import { DataDirectory } from ${source("platform/files")};
 import { isShortOfFiles, reserveFileDescriptors, retryWithReservedFiles }
   from ${source("platform/open-files")};
-import { bunTcp } from ${source("net/tcp")};
+import { bunTcp } from ${source("platform/net/tcp")};
 import { readPem } from ${source("base/pem")};
 const directory = new DataDirectory(${JSON.stringify(folder)});
 const listener = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });

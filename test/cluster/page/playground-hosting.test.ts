@@ -40,7 +40,8 @@ test(
       nodes.variables = [`BUN_OPTIONS=--preload=${preload}`];
       nodes.start("a");
       await nodes.settled("a");
-      const isOfPages = (path: string) => /\/src\/(playground|dashboard|simulation)\//.test(path);
+      const isOfPages = (path: string) =>
+        /\/src\/(ui\/(playground|dashboard)|simulation)\//.test(path);
       const idle = await modulesOf(nodes.node("a"));
       expect(idle.loaded).toContain(join(projectRoot, "src/machines/raft/raft.machine.ts"));
       expect(idle.loaded.filter(isOfPages)).toEqual([]);

@@ -1,6 +1,7 @@
 /**
  * Replays figures 7 and 8 of the Raft paper and compares the result with the files in `traces/`. To
- * regenerate them, run `UPDATE_TRACES=1 bun test test/machines/raft/traces.test.ts` and review the diff.
+ * regenerate them, run `UPDATE_TRACES=1 bun test test/machines/raft/traces.test.ts` and review
+ * the diff.
  */
 import { test } from "bun:test";
 import { join } from "node:path";

@@ -2,7 +2,7 @@
 Bun.plugin({
   name: "stop while loading",
   setup(build) {
-    build.onLoad({ filter: /\/src\/program\/node-program\.ts$/ }, () => {
+    build.onLoad({ filter: /\/src\/program\/node\/node-program\.ts$/ }, () => {
       process.kill(process.pid, "SIGTERM");
       // Never resolves, so only the signal can end the process.
       return new Promise(() => {});
