@@ -6,6 +6,9 @@ import { withoutTuning } from "../../bench/peers/daemon";
 import { checkDisk, checkPrograms } from "../../bench/preflight";
 import { SCENARIO_NAMES } from "../../bench/results";
 import { orderOfRound } from "../../bench/rounds";
+import { requires } from "../support/requirements";
+
+const isLinux = requires(process.platform === "linux", "not Linux");
 
 describe("benchmark flags", () => {
   const read = (line: string) => readFlags(line.split(" "));
@@ -46,10 +49,10 @@ describe("preflight checks", () => {
   test("reject an in-memory file system", () => {
     expect(checkDisk("/tmp", "tmpfs")).toContain("set TMPDIR");
     expect(checkDisk("/tmp", "ext4")).toBeNull();
+  });
+  test.if(isLinux)("find the file system of a path, also through a symbolic link", () => {
     expect(findFileSystemType("/proc")).toBe("proc");
     expect(findFileSystemType("/proc/self")).toBe("proc");
-  });
-  test("follow a symbolic link to its file system", () => {
     expect(findFileSystemType("/proc/self/cwd")).toBe(findFileSystemType(process.cwd()));
   });
 });

@@ -6,6 +6,9 @@ import {
   readMemoryMiB,
   waitUntilIdle,
 } from "../../bench/peers/usage";
+import { requires } from "../support/requirements";
+
+const isLinux = requires(process.platform === "linux", "not Linux");
 
 test("parses user and system CPU time after a process name with spaces and parentheses", () => {
   const stat = "17 (a (bad) name) S 1 17 17 0 -1 4194560 900 0 0 0 250 150 0 0 20 0 5 0 777";
@@ -25,7 +28,7 @@ test("parses memory sizes in KiB", () => {
   expect(() => parseStatusBytes(status, "VmSwap")).toThrow("no VmSwap");
 });
 
-test("reads the usage of running processes", () => {
+test.if(isLinux)("reads the usage of running processes", () => {
   const [one, two] = [readCpuSeconds([process.pid]), readCpuSeconds([process.pid, process.pid])];
   expect(one).toBeGreaterThan(0);
   expect(two).toBeGreaterThanOrEqual(2 * one);

@@ -1,6 +1,8 @@
 /** Tests with real connections that break, stall, redirect or pass through a proxy. */
 import { afterEach, describe, expect, test } from "bun:test";
 import { type Client, createClient } from "../../../src/client";
+import { projectRoot } from "../../architecture/source";
+import { runProgram } from "../../support/run-program";
 import { realMs } from "../../support/timeouts";
 import { problem } from "../fake-network";
 import { answerText, type RawServer, rawServer } from "../raw-server";
@@ -83,22 +85,27 @@ describe("a write has an unknown outcome if the node dies after receiving it", (
   });
 });
 
-test("fails immediately if the server does not use HTTP", async () => {
-  const gzip = "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-encoding: gzip\r\n";
-  const answers: readonly (readonly [answer: string, args: string])[] = [
-    ["-ERR unknown command\r\n", "a response that is not HTTP"],
-    [`${gzip}content-length: 5\r\n\r\nhello`, "a body that cannot be decompressed"],
-  ];
-  for (const [answer, args] of answers) {
-    await using server = await rawServer((socket) => socket.end(answer));
-    const client = createClient({ endpoints: [server.endpoint] });
-    await expect(client.set("a", 1)).rejects.toMatchObject({
-      code: "unexpected_answer",
-      message: expect.stringContaining(args),
-      facts: { outcome: "unknown", status: null },
-    });
-    expect(server.requests.length).toBe(1);
-  }
+const GZIP = "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-encoding: gzip\r\n";
+/** Runs in a child process, because Bun itself prints every decompression error. */
+const FAILING_SET = `
+  import { createClient } from "./src/client";
+  const client = createClient({ endpoints: [process.argv[1]] });
+  const { code, facts, message } = await client.set("a", 1).catch((error) => error);
+  console.log(JSON.stringify({ code, facts, message }));`;
+
+test.each([
+  ["a response that is not HTTP", "-ERR unknown command\r\n"],
+  ["a body that cannot be decompressed", `${GZIP}content-length: 5\r\n\r\nhello`],
+])("fails immediately on %s", async (cause, response) => {
+  await using server = await rawServer((socket) => socket.end(response));
+  const command = [process.execPath, "-e", FAILING_SET, server.endpoint];
+  const { stdout } = await runProgram(command, { cwd: projectRoot });
+  expect(JSON.parse(stdout)).toMatchObject({
+    code: "unexpected_answer",
+    message: expect.stringContaining(cause),
+    facts: { outcome: "unknown", status: null },
+  });
+  expect(server.requests.length).toBe(1);
 });
 
 describe("a call times out wherever the response stalls", () => {
