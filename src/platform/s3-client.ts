@@ -2,7 +2,7 @@
  * Signed requests to one S3 bucket. Bun's own client cannot send the checksums that Object Lock
  * requires, adds `AWS_SESSION_TOKEN` to any credentials, and hides the cause of several errors.
  */
-import { createHash, createHmac } from "node:crypto";
+import { createHash } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 
 export interface S3Access {
@@ -84,12 +84,12 @@ export class S3Client {
   async #sendOnce(request: S3Request): Promise<Response> {
     const { body = null, method } = request;
     const url = this.#toUrl(request);
-    const headers = this.#sign(request, url);
     const timeout = new AbortController();
     const timer = globalThis.setTimeout(() => timeout.abort(), RESPONSE_TIMEOUT_MS);
     const { signal } = timeout;
-    // A redirect would send the session token and the backup to another host.
-    const response = await fetch(url, { body, headers, method, redirect: "manual", signal })
+    const response = await this.#sign(request, url)
+      // A redirect would send the session token and the backup to another host.
+      .then((headers) => fetch(url, { body, headers, method, redirect: "manual", signal }))
       .catch((error: NodeJS.ErrnoException) => {
         if (signal.aborted) throw new S3Error("Timeout", `${url.origin} has not responded`);
         const detail = `the request to ${url.origin} failed: ${error.message}`;
@@ -115,31 +115,16 @@ export class S3Client {
   }
 
   /** Returns the headers, with an AWS Signature Version 4. */
-  #sign({ body, method }: S3Request, url: URL): Record<string, string> {
-    const { accessKeyId, secretAccessKey, sessionToken } = this.#access;
-    const time = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, "");
-    // The signature covers the body through its MD5, so a large part is hashed only once.
-    const payload = body === undefined ? sha256("") : "UNSIGNED-PAYLOAD";
-    // In alphabetical order, as the signature requires.
+  async #sign({ body, method }: S3Request, url: URL): Promise<Headers> {
+    const { AwsV4Signer } = await import("aws4fetch");
     const headers = {
       ...(body && { "content-md5": createHash("md5").update(body).digest("base64") }),
-      host: url.host,
-      "x-amz-content-sha256": payload,
-      "x-amz-date": time,
-      ...(sessionToken && { "x-amz-security-token": sessionToken }),
+      // The signature covers the body through its MD5, so a large part is hashed only once.
+      "x-amz-content-sha256": body ? "UNSIGNED-PAYLOAD" : createHash("sha256").digest("hex"),
     };
-    const names = Object.keys(headers).join(";");
-    const lines = Object.entries(headers).map(([name, value]) => `${name}:${value}`);
-    const canonical = [method, url.pathname, url.search.slice(1), ...lines, "", names, payload];
-    const scope = [time.slice(0, 8), this.#region, "s3", "aws4_request"];
-    const signed = [ALGORITHM, time, scope.join("/"), sha256(canonical.join("\n"))].join("\n");
-    let digest: Buffer = Buffer.from(`AWS4${secretAccessKey}`);
-    for (const text of [...scope, signed]) {
-      digest = createHmac("sha256", digest).update(text).digest();
-    }
-    const credential = `Credential=${accessKeyId}/${scope.join("/")}`;
-    const signature = `SignedHeaders=${names}, Signature=${digest.toString("hex")}`;
-    return { ...headers, authorization: `${ALGORITHM} ${credential}, ${signature}` };
+    const scope = { region: this.#region, service: "s3" };
+    const signer = new AwsV4Signer({ ...this.#access, ...scope, headers, method, url: url.href });
+    return (await signer.sign()).headers;
   }
 
   #toError({ key, method }: S3Request, { headers, status }: Response, xml: string): S3Error {
@@ -180,10 +165,6 @@ async function readText(response: Response): Promise<string> {
   for await (const chunk of readBody(response)) chunks.push(chunk);
   return Buffer.concat(chunks).toString();
 }
-
-const ALGORITHM = "AWS4-HMAC-SHA256";
-
-const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
 
 /** Escapes everything but the unreserved characters of RFC 3986. */
 const encode = (text: string): string =>
