@@ -7,8 +7,6 @@ import { createGunzip, createInflate, createZstdDecompress } from "node:zlib";
 import { escapeControls } from "../../base/control-characters";
 import { type ScratchFile, type SourceFile, writeScratchFile } from "../scratch-file";
 import { CHUNK_BYTES, decompress, type Member } from "./members";
-import { listTar } from "./tar";
-import { listZip } from "./zip";
 
 /** Enough for a compressed file in a compressed archive. */
 export const PACKING_LAYERS_MAX = 3;
@@ -27,14 +25,18 @@ interface Packing {
   /** Matches the first bytes in hexadecimal. */
   readonly start: RegExp;
   /** Missing for a packing that Balsa only recognizes. */
-  readonly list?: (file: SourceFile) => readonly Member[];
+  readonly list?: (file: SourceFile) => Promise<readonly Member[]>;
 }
 
 const compressed =
   (createDecoder: (options: { chunkSize: number }) => Transform) =>
-  (file: SourceFile): readonly Member[] => [
+  async (file: SourceFile): Promise<readonly Member[]> => [
     { name: "", chunks: () => decompress(file, createDecoder({ chunkSize: CHUNK_BYTES })) },
   ];
+
+// A node starts faster without the libraries of these readers.
+const listTar = async (file: SourceFile) => (await import("./tar")).listTar(file);
+const listZip = async (file: SourceFile) => (await import("./zip")).listZip(file);
 
 const hex = (text: string): string => Buffer.from(text).toString("hex");
 const startsWith = (...texts: readonly string[]) => new RegExp(`^(${texts.map(hex).join("|")})`);
@@ -112,7 +114,7 @@ async function unpackLayer(
     onProgress(bytes);
   };
   try {
-    const member = await chooseMember(list(file), options);
+    const member = await chooseMember(await list(file), options);
     if (member.inPlace) return { ...file, ...member.inPlace };
     const copy = await writeScratchFile(member.chunks(), { folder, onGrown, path: file.path });
     await file[Symbol.asyncDispose]();

@@ -135,6 +135,38 @@ describe.skipIf(!hasPrograms({ tar: "tar", zip: "zip" }))("an archive", () => {
     expect(await verify(pack(command, files))).toEqual(expected);
   });
 
+  test.each([TAR, ZIP])("may be followed by padding: %s", async (command) => {
+    const padded = Buffer.concat([pack(command, files), Buffer.alloc(700, "padding")]);
+    expect(await verify(padded)).toEqual(expected);
+  });
+
+  test("is listed without reading the data of its files", async () => {
+    const file = fileOf(pack(TAR, { a: Buffer.alloc(1 << 20), b: Buffer.alloc(1 << 20) }));
+    let bytes = 0;
+    const read = (at: number, length: number) => {
+      bytes += length;
+      return file.read(at, length);
+    };
+    expect((await listTar({ ...file, read })).map(({ name }) => name)).toContain("./b");
+    expect(bytes).toBeLessThan(1 << 16);
+  });
+
+  test("with damage names the cause", async () => {
+    const [tar, zip] = [pack(TAR, { backup }), pack(ZIP, { backup })];
+    await expect(verify(tar.subarray(0, 700))).rejects.toThrow("tar: it is cut off");
+    await expect(verify(zip.subarray(0, -9))).rejects.toThrow("zip: it is cut off");
+    await expect(verify(tar.fill("x", 0, 1))).rejects.toThrow("a header has the wrong checksum");
+    const entry = zip.lastIndexOf("PK\x01\x02");
+    await expect(verify(zip.fill(0, entry + 16, entry + 20))).rejects.toThrow("checksum is wrong");
+    await expect(verify(zip.fill(0, entry, entry + 4))).rejects.toThrow("its directory is damaged");
+  });
+
+  test("with endless pax attributes is refused", () => {
+    const archive = pack("tar cf ../archive.out --format=pax *", { ["n".repeat(150)]: text });
+    const endless = Buffer.concat(Array(ARCHIVE_ENTRIES_MAX + 1).fill(archive.subarray(0, 1024)));
+    return expect(listTar(fileOf(endless))).rejects.toThrow(`over ${ARCHIVE_ENTRIES_MAX} entries`);
+  });
+
   test("may hold a compressed backup", async () => {
     expect(await verify(pack(ZIP, { a: gzipSync(backup), b: text }))).toEqual(expected);
   });
@@ -161,7 +193,7 @@ describe.skipIf(!hasPrograms({ tar: "tar", zip: "zip" }))("an archive", () => {
   test("with too many entries is refused", () => {
     const entry = pack("tar cf ../archive.out a", { a: Buffer.alloc(0) }).subarray(0, 512);
     const archive = Buffer.concat(Array(ARCHIVE_ENTRIES_MAX + 1).fill(entry));
-    expect(() => listTar(fileOf(archive))).toThrow(`over ${ARCHIVE_ENTRIES_MAX} entries`);
+    return expect(listTar(fileOf(archive))).rejects.toThrow(`over ${ARCHIVE_ENTRIES_MAX} entries`);
   });
 
   test("with damage is refused, or restores the right data", async () => {
