@@ -1,7 +1,6 @@
 /** Configures the three-node cluster of `balsa dev`. */
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { CertificateFolder } from "../cli/certs/folder";
 import { controlSocketPath, runNodes } from "./dev";
 
 const NODES = [1, 2, 3];
@@ -35,7 +34,7 @@ export async function runDev({ data, firstPort, hasTls }: DevClusterOptions): Pr
     throw new Error(`port ${taken} is in use: is a cluster running? --port chooses other ports`);
   }
   const folder = `${data}/certs`;
-  const ca = hasTls ? { ca: ensureCertificates(folder) } : {};
+  const ca = hasTls ? { ca: await ensureCertificates(folder) } : {};
   const nodes = NODES.map((id) => {
     const api = `127.0.0.1:${nodePort(id)}`;
     const flags = ["--id", `${id}`, "--cluster", cluster, "--api", api, "--data", `${data}/${id}`];
@@ -50,7 +49,8 @@ export async function runDev({ data, firstPort, hasTls }: DevClusterOptions): Pr
 }
 
 /** Returns the CA certificate, and first creates all certificates if the folder is missing. */
-function ensureCertificates(folder: string): string {
+async function ensureCertificates(folder: string): Promise<string> {
+  const { CertificateFolder } = await import("../cli/certs/folder");
   const holders = NODES.map((id) => {
     const name = `node-${id}`;
     return { name, hosts: [name, "localhost", "127.0.0.1"], isServer: true };

@@ -22,6 +22,17 @@ describe.skipIf(!hasOpenssl)("balsa certs beside another tool's files", () => {
     }
   });
 
+  test("keeps a private attribute in the CA's name, and an IPv4-mapped address", async () => {
+    using folder = new OpensslFolder();
+    const name = ["[name]", `0.2.25.${2n ** 127n}=private`, "CN=Acme"];
+    const request = ["[req]", "prompt=no", "distinguished_name=name"];
+    writeFileSync(folder.at("config"), [...request, ...name].join("\n"));
+    const files = ["-config", "config", "-keyout", "ca.key", "-out", "ca.crt"];
+    await folder.run("req", "-x509", "-newkey", "ed25519", "-nodes", "-addext", CA, ...files);
+    expect(await certs(folder, "1=[::ffff:10.0.0.1]")).toMatchObject({ code: 0, err: "" });
+    await folder.run("verify", "-verify_ip", "::ffff:10.0.0.1", "-CAfile", "ca.crt", "node-1.crt");
+  });
+
   test.each([
     ["not a CA", { extensions: ["basicConstraints=CA:FALSE"] }],
     ["not a CA", { extensions: [CA, "keyUsage=digitalSignature"] }],

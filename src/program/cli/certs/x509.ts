@@ -13,6 +13,8 @@ import {
   X509Certificate,
 } from "node:crypto";
 import { isIP, isIPv4 } from "node:net";
+import { AsnConvert, AsnProp, AsnPropTypes, OctetString } from "@peculiar/asn1-schema";
+import * as asn1 from "@peculiar/asn1-x509";
 import { assert } from "../../../base/assert";
 
 /** A certificate and its private key, as PEM. */
@@ -34,15 +36,26 @@ export interface CertificateOptions {
   readonly key?: string;
 }
 
+const COMMON_NAME = "2.5.4.3";
+
+/** The signature algorithm for each key type: ECDSA and RSA with SHA-256, and Ed25519. */
+const SIGNATURES: Readonly<
+  Record<string, { id: Partial<asn1.AlgorithmIdentifier>; hash: string | null }>
+> = {
+  ec: { id: { algorithm: "1.2.840.10045.4.3.2" }, hash: "sha256" },
+  rsa: { id: { algorithm: "1.2.840.113549.1.1.11", parameters: null }, hash: "sha256" },
+  ed25519: { id: { algorithm: "1.3.101.112" }, hash: null },
+};
+
 /** Creates a self-signed CA certificate. */
 export function makeAuthority(
   options: Pick<CertificateOptions, "name" | "notBefore" | "notAfter">,
 ): KeyAndCertificate {
   const key = newKey();
+  const constraints = new asn1.BasicConstraints({ cA: true, pathLenConstraint: 0 });
   const extensions = [
-    extension(OID.basicConstraints, sequence(boolean(true), integer(0)), "critical"),
-    // keyCertSign and cRLSign.
-    extension(OID.keyUsage, bits([0x06], 1), "critical"),
+    extension(asn1.id_ce_basicConstraints, constraints, { critical: true }),
+    keyUsage(asn1.KeyUsageFlags.keyCertSign | asn1.KeyUsageFlags.cRLSign),
   ];
   const issuer = { name: encodeName(options.name), key, keyId: deriveKeyId(key) };
   return {
@@ -58,14 +71,12 @@ export function issue(
 ): KeyAndCertificate {
   const { hosts, isServer } = options;
   const key = options.key === undefined ? newKey() : createPrivateKey(options.key);
-  const uses = [...(isServer ? [OID.serverAuth] : []), OID.clientAuth];
+  const uses = [...(isServer ? [asn1.id_kp_serverAuth] : []), asn1.id_kp_clientAuth];
+  const names = new asn1.SubjectAlternativeName(hosts.map(generalName));
   const extensions = [
-    // digitalSignature.
-    extension(OID.keyUsage, bits([0x80], 7), "critical"),
-    extension(OID.extendedKeyUsage, sequence(...uses.map((use) => der(0x06, use)))),
-    ...(hosts.length > 0
-      ? [extension(OID.subjectAltName, sequence(...hosts.map(generalName)))]
-      : []),
+    keyUsage(asn1.KeyUsageFlags.digitalSignature),
+    extension(asn1.id_ce_extKeyUsage, new asn1.ExtendedKeyUsage(uses)),
+    ...(hosts.length > 0 ? [extension(asn1.id_ce_subjectAltName, names)] : []),
   ];
   const issuer = parseIssuer(authority);
   return {
@@ -84,18 +95,28 @@ export function isMadeByBalsa(certificate: X509Certificate): boolean {
 export function findIssuerProblem(authority: X509Certificate): string | null {
   if (!authority.ca) return "it is not a CA certificate";
   if (authority.subject !== authority.issuer) return "it is an intermediate CA";
-  if (findExtension(authority, OID.nameConstraints) !== undefined) return "it has name constraints";
-  const usages = findExtension(authority, OID.extendedKeyUsage);
-  if (usages && !(usages.includes(OID.serverAuth) && usages.includes(OID.clientAuth))) {
+  if (findExtension(authority, asn1.id_ce_nameConstraints)) return "it has name constraints";
+  const encoded = findExtension(authority, asn1.id_ce_extKeyUsage);
+  const usages = encoded && AsnConvert.parse(encoded, asn1.ExtendedKeyUsage);
+  if (
+    usages &&
+    !(usages.includes(asn1.id_kp_serverAuth) && usages.includes(asn1.id_kp_clientAuth))
+  ) {
     return "its extended key usage lacks serverAuth or clientAuth";
   }
   const type = authority.publicKey.asymmetricKeyType ?? "unknown";
   return type in SIGNATURES ? null : `its key type, ${type}, is not supported`;
 }
 
+/** Leaves the names in DER, because decoding loses attribute types that are based on a UUID. */
+class SignedFields extends asn1.TBSCertificate {}
+for (const name of ["issuer", "subject"]) {
+  AsnProp({ type: AsnPropTypes.Any })(SignedFields.prototype, name);
+}
+
 interface Issuer {
   /** In DER, exactly as in the CA's certificate: some verifiers compare the bytes. */
-  readonly name: Buffer;
+  readonly name: ArrayBuffer;
   readonly key: KeyObject;
   readonly keyId: Buffer;
 }
@@ -103,41 +124,39 @@ interface Issuer {
 function parseIssuer(authority: KeyAndCertificate): Issuer {
   const certificate = new X509Certificate(authority.certificate);
   const key = createPrivateKey(authority.key);
-  const [_serial, _algorithm, _issuer, _validity, name] = readFields(certificate);
-  assert(name !== undefined, "a certificate has a subject field");
+  const name = readFields(certificate).subject;
+  assert(name instanceof ArrayBuffer, "the subject is in DER");
   return { name, key, keyId: findKeyId(certificate) ?? deriveKeyId(key) };
 }
 
 function signCertificate(
   subject: Pick<CertificateOptions, "name" | "notBefore" | "notAfter"> & { key: KeyObject },
   issuer: Issuer,
-  extensions: readonly Buffer[],
+  extensions: readonly asn1.Extension[],
 ): string {
   const scheme = SIGNATURES[issuer.key.asymmetricKeyType ?? ""];
   assert(scheme !== undefined, "the CA has a supported key type");
-  const algorithm = Buffer.from(scheme.algorithm, "hex");
-  const signed = sequence(
-    der(0xa0, integer(2)),
+  const signatureAlgorithm = new asn1.AlgorithmIdentifier(scheme.id);
+  const subjectId = new asn1.SubjectKeyIdentifier(deriveKeyId(subject.key));
+  const keyIdentifier = new asn1.KeyIdentifier(issuer.keyId);
+  const issuerId = new asn1.AuthorityKeyIdentifier({ keyIdentifier });
+  const tbsCertificate = new SignedFields({
+    version: asn1.Version.v3,
     // The serial number is random. Its first byte keeps it positive.
-    der(0x02, Buffer.concat([Buffer.from([0x01]), randomBytes(15)])),
-    algorithm,
-    issuer.name,
-    sequence(time(subject.notBefore), time(subject.notAfter)),
-    encodeName(subject.name),
-    exportPublicKey(subject.key),
-    der(
-      0xa3,
-      sequence(
-        ...extensions,
-        extension(OID.subjectKeyIdentifier, der(0x04, deriveKeyId(subject.key))),
-        extension(OID.authorityKeyIdentifier, sequence(der(0x80, issuer.keyId))),
-      ),
-    ),
-  );
-  const signature = sign(scheme.hash, signed, issuer.key);
-  const base64 = sequence(signed, algorithm, bits(signature, 0)).toString("base64");
-  const lines = base64.match(/.{1,64}/g) ?? [];
-  return ["-----BEGIN CERTIFICATE-----", ...lines, "-----END CERTIFICATE-----", ""].join("\n");
+    serialNumber: Uint8Array.of(1, ...randomBytes(15)).buffer,
+    signature: signatureAlgorithm,
+    validity: new asn1.Validity(subject),
+    subjectPublicKeyInfo: AsnConvert.parse(exportPublicKey(subject.key), asn1.SubjectPublicKeyInfo),
+    extensions: new asn1.Extensions([
+      ...extensions,
+      extension(asn1.id_ce_subjectKeyIdentifier, subjectId),
+      extension(asn1.id_ce_authorityKeyIdentifier, issuerId),
+    ]),
+  });
+  Object.assign(tbsCertificate, { issuer: issuer.name, subject: encodeName(subject.name) });
+  const signatureValue = Uint8Array.from(sign(scheme.hash, der(tbsCertificate), issuer.key)).buffer;
+  const certificate = new asn1.Certificate({ tbsCertificate, signatureAlgorithm, signatureValue });
+  return new X509Certificate(der(certificate)).toString();
 }
 
 const newKey = (): KeyObject => generateKeyPairSync("ec", { namedCurve: "prime256v1" }).privateKey;
@@ -152,109 +171,38 @@ const exportPublicKey = (key: KeyObject): Buffer =>
 const deriveKeyId = (key: KeyObject): Buffer =>
   createHash("sha256").update(exportPublicKey(key)).digest().subarray(0, 20);
 
-/** Object identifiers as DER encodes them. */
-const OID = {
-  commonName: Buffer.from("550403", "hex"),
-  subjectKeyIdentifier: Buffer.from("551d0e", "hex"),
-  keyUsage: Buffer.from("551d0f", "hex"),
-  subjectAltName: Buffer.from("551d11", "hex"),
-  basicConstraints: Buffer.from("551d13", "hex"),
-  authorityKeyIdentifier: Buffer.from("551d23", "hex"),
-  extendedKeyUsage: Buffer.from("551d25", "hex"),
-  serverAuth: Buffer.from("2b06010505070301", "hex"),
-  clientAuth: Buffer.from("2b06010505070302", "hex"),
-  nameConstraints: Buffer.from("551d1e", "hex"),
-} as const;
-
-/** By key type: the AlgorithmIdentifier in DER, and the hash that is signed. */
-const SIGNATURES: Readonly<Record<string, { algorithm: string; hash: string | null }>> = {
-  ec: { algorithm: "300a06082a8648ce3d040302", hash: "sha256" },
-  rsa: { algorithm: "300d06092a864886f70d01010b0500", hash: "sha256" },
-  ed25519: { algorithm: "300506032b6570", hash: null },
-};
-
-/** The content of the DER element at the start of `bytes`, and the offset of its end. */
-function readElement(bytes: Buffer): { readonly content: Buffer; readonly end: number } {
-  const first = bytes.readUInt8(1);
-  const lengthBytes = first < 0x80 ? 0 : first & 0x7f;
-  const start = 2 + lengthBytes;
-  const end = start + (lengthBytes === 0 ? first : bytes.readUIntBE(2, lengthBytes));
-  return { content: bytes.subarray(start, end), end };
+function readFields({ raw }: X509Certificate): SignedFields {
+  const { tbsCertificateRaw } = AsnConvert.parse(raw, asn1.Certificate);
+  assert(tbsCertificateRaw !== undefined, "a certificate has signed fields");
+  return AsnConvert.parse(tbsCertificateRaw, SignedFields);
 }
-
-/** The elements inside a constructed DER element, each with its tag and length. */
-function readChildren(element: Buffer | undefined): Buffer[] {
-  const children: Buffer[] = [];
-  let rest = element === undefined ? Buffer.alloc(0) : readElement(element).content;
-  while (rest.length > 0) {
-    const { end } = readElement(rest);
-    children.push(rest.subarray(0, end));
-    rest = rest.subarray(end);
-  }
-  return children;
-}
-
-/** The signed fields of a certificate, without the optional version. */
-const readFields = ({ raw }: X509Certificate): Buffer[] =>
-  readChildren(readChildren(raw)[0]).filter(([tag]) => tag !== 0xa0);
 
 /** The value of an extension, in DER. */
-function findExtension(certificate: X509Certificate, id: Buffer): Buffer | undefined {
-  const [list] = readChildren(readFields(certificate).find(([tag]) => tag === 0xa3));
-  const extensions = readChildren(list).map(readChildren);
-  const value = extensions.find(([oid]) => oid?.equals(der(0x06, id)))?.at(-1);
-  return value && readElement(value).content;
-}
+const findExtension = (certificate: X509Certificate, id: string): ArrayBuffer | undefined =>
+  readFields(certificate).extensions?.find(({ extnID }) => extnID === id)?.extnValue.buffer;
 
 function findKeyId(certificate: X509Certificate): Buffer | undefined {
-  const value = findExtension(certificate, OID.subjectKeyIdentifier);
-  return value && readElement(value).content;
+  const value = findExtension(certificate, asn1.id_ce_subjectKeyIdentifier);
+  return value && Buffer.from(AsnConvert.parse(value, asn1.SubjectKeyIdentifier).buffer);
 }
 
-/** Encodes a DER element as tag, length and content. */
-function der(tag: number, ...parts: readonly Uint8Array[]): Buffer {
-  const content = Buffer.concat(parts);
-  const { length } = content;
-  const head =
-    length < 0x80
-      ? [tag, length]
-      : length < 0x100
-        ? [tag, 0x81, length]
-        : [tag, 0x82, length >> 8, length & 0xff];
-  return Buffer.concat([Buffer.from(head), content]);
+const der = (value: object): Buffer => Buffer.from(AsnConvert.serialize(value));
+
+const extension = (extnID: string, value: object, { critical = false } = {}): asn1.Extension =>
+  new asn1.Extension({ extnID, critical, extnValue: new OctetString(der(value)) });
+
+const keyUsage = (flags: asn1.KeyUsageFlags): asn1.Extension =>
+  extension(asn1.id_ce_keyUsage, new asn1.KeyUsage(flags), { critical: true });
+
+function encodeName(name: string): ArrayBuffer {
+  const value = new asn1.AttributeValue({ utf8String: name });
+  const attribute = new asn1.AttributeTypeAndValue({ type: COMMON_NAME, value });
+  return AsnConvert.serialize(new asn1.Name([new asn1.RelativeDistinguishedName([attribute])]));
 }
 
-const sequence = (...parts: readonly Uint8Array[]): Buffer => der(0x30, ...parts);
-const boolean = (value: boolean): Buffer => der(0x01, Buffer.from([value ? 0xff : 0x00]));
-/** Encodes an integer from 0 to 127. */
-const integer = (value: number): Buffer => der(0x02, Buffer.from([value]));
-const bits = (bytes: Uint8Array | readonly number[], unused: number): Buffer =>
-  der(0x03, Buffer.from([unused]), Buffer.from(bytes));
-
-const encodeName = (name: string): Buffer =>
-  sequence(der(0x31, sequence(der(0x06, OID.commonName), der(0x0c, Buffer.from(name)))));
-
-/** RFC 5280 requires two-digit years until 2049, and four-digit years after that. */
-function time(date: Date): Buffer {
-  const digits = `${date.toISOString().slice(0, 19).replaceAll(/[-T:]/g, "")}Z`;
-  const isShort = date.getUTCFullYear() < 2050;
-  return der(isShort ? 0x17 : 0x18, Buffer.from(isShort ? digits.slice(2) : digits));
-}
-
-const extension = (id: Buffer, value: Buffer, critical?: "critical"): Buffer =>
-  sequence(der(0x06, id), ...(critical ? [boolean(true)] : []), der(0x04, value));
-
-const generalName = (host: string): Buffer =>
-  isIP(host) ? der(0x87, addressBytes(host)) : der(0x82, Buffer.from(host));
-
-function addressBytes(address: string): Buffer {
-  if (isIPv4(address)) return Buffer.from(address.split(".").map(Number));
-  // URL normalization leaves only hexadecimal groups, without an embedded IPv4 address.
-  const [before = "", after = ""] = new URL(`http://[${address}]`).hostname
-    .slice(1, -1)
-    .split("::");
-  const [left, right] = [before, after].map((text) => text.split(":").filter(Boolean));
-  const zeros = Array.from({ length: 8 - (left?.length ?? 0) - (right?.length ?? 0) }, () => "0");
-  const groups = [...(left ?? []), ...zeros, ...(right ?? [])];
-  return Buffer.from(groups.map((group) => group.padStart(4, "0")).join(""), "hex");
+function generalName(host: string): asn1.GeneralName {
+  if (!isIP(host)) return new asn1.GeneralName({ dNSName: host });
+  // The library misreads an embedded IPv4 address, which a URL converts to hexadecimal groups.
+  const iPAddress = isIPv4(host) ? host : new URL(`http://[${host}]`).hostname.slice(1, -1);
+  return new asn1.GeneralName({ iPAddress });
 }

@@ -3,7 +3,7 @@ import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { isWildcard, parseHostAndPort } from "../../../base/addresses";
 import { isNodeName } from "../../../model/enrollment";
 import { readPositive } from "../arguments";
-import { CertificateFolder, type CertificateSubject, type Issued } from "../certs/folder";
+import type { CertificateSubject, Issued } from "../certs/folder";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
@@ -48,6 +48,8 @@ async function makeCertificates(
   if (renew !== undefined && holders.length > 0) {
     throw new UsageError("--renew takes no nodes or clients; omit it to create new certificates");
   }
+  // Other commands start faster without the X.509 library.
+  const { CertificateFolder } = await import("../certs/folder");
   const folder = new CertificateFolder(out, context.wallMs());
   const issued = renew === undefined ? folder.add(holders, days) : folder.renew(days);
   const { files, notAfter, skipped } = issued;
