@@ -7,7 +7,7 @@ export type SpaceEffect = "stores" | "deletes" | "opensSession" | "maintains" | 
 export interface SpaceRules {
   /** Whether it may use a disk's reserve. */
   readonly onFullDisk: boolean;
-  /** Which share of the memory quota applies to it; see `actors/writes/memory-quota.ts`. */
+  /** Which share of the memory quota applies to it; see `actors/writes/quota-policy.ts`. */
   readonly quota: "data" | "session" | "delete" | "exempt";
   /** Alarms are checked when an entry is applied, so these two change only with a new level. */
   readonly underNoSpaceAlarm: boolean;

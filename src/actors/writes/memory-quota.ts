@@ -2,6 +2,7 @@
  * Keeps the state within the memory quota (`docs/sizing.md`). Every node holds all the data, so the
  * smallest quota of a voter applies. The leader enforces it before it appends a write. Applying an
  * entry never depends on it, so a state above the quota still loads and replicates.
+ * `quota-policy.ts` decides which writes fit.
  */
 import type { StoredCommand } from "../../codec/commands";
 import { bytesBetween } from "../../machines/raft/log-shape";
@@ -10,18 +11,26 @@ import type { QuotaStatus } from "../../model/cluster-status";
 import { outOfSpace, RequestError } from "../../model/errors";
 import { TXN_BYTES_MAX } from "../../model/limits";
 import type { Hello } from "../../model/messages";
-import { getSpaceRules } from "../../model/request-kinds";
-import { fitsShare } from "../../model/shares";
 import { indexPlus, type LogIndex, type NodeId, type Term } from "../../model/types";
-import type { DrainStep } from "../../store/kv/draining";
-import { LEASE_BYTES, measureHolding, RESULT_BYTES, SESSION_BYTES } from "../../store/kv/holdings";
+import { LEASE_BYTES, RESULT_BYTES, SESSION_BYTES } from "../../store/kv/holdings";
 import type { KvReader } from "../../store/kv/kv-reader";
-import { estimateResultBytes, KEY_BYTES, type MemoryUsage } from "../../store/kv/memory-usage";
+import { estimateResultBytes, KEY_BYTES } from "../../store/kv/memory-usage";
 import { every, type Interval, type Module } from "../raft/module";
 import type { RaftHost } from "../raft/raft-host";
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";
 import { formatBytes, quotaMessage } from "../runtime/phrases";
+import {
+  classifyWrite,
+  decideWrite,
+  fitsAnyKind,
+  type Growth,
+  locateReserve,
+  needsReserve,
+  SHARES,
+  type Usage,
+  type WriteKind,
+} from "./quota-policy";
 
 export const defaultQuotaLimits = {
   /** This node's quota. The program derives it from the memory limit. */
@@ -35,33 +44,6 @@ export const defaultQuotaLimits = {
   deleteResultsShareMax: Number.POSITIVE_INFINITY,
 };
 export type QuotaLimits = Readonly<typeof defaultQuotaLimits>;
-
-/** From this share of the quota or of a cap on, the rest is kept for accounts that hold little. */
-export const SHARED_FROM = 0.8;
-
-/** Thresholds, as shares of the quota. */
-const SHARES = {
-  /** From here on, cached results are kept only for their minimum age. */
-  evictResults: 0.75,
-  warn: SHARED_FROM,
-  /** The history is compacted to keep the total below this, so that writes rarely wait for it. */
-  compact: 0.9,
-  /** Data may grow up to here. The rest lets overwrites and watches continue. */
-  data: 0.95,
-  /** Beyond `data`, the steps of draining a backlog may add this much to the keys and leases. */
-  join: 0.02,
-  rename: 0.03,
-  shrink: 0.04,
-  /** The history is never compacted below this. */
-  historyMin: 0.025,
-  /** Deletes of nothing may add results up to here, and beyond it while those are a small part. */
-  deletes: 1.25,
-  resultsOfDeletes: 0.25,
-  /** Sessions may always occupy this much, because they make deleting many keys cheap. */
-  sessionsMin: 0.025,
-  /** An account whose leases, sessions and results stay below this is always within its share. */
-  heldMin: 0.01,
-} as const;
 
 /** Returns how much one write may add, or null while the quota has ample free space. */
 export function remainingQuotaBytes(status: QuotaStatus | null): number | null {
@@ -84,24 +66,15 @@ export type QuotaCheck = (
   isExecuted?: boolean,
 ) => QuotaDecision;
 
-/** The most that some writes can add to the data, and to the data and history together. */
-interface Growth {
-  dataBytes: number;
-  totalBytes: number;
-}
-
 /** A batch that is appended but not yet applied. */
 interface Reservation extends Growth {
   lastIndex: LogIndex;
 }
 
 /** The state of the quota while one batch is assembled. */
-interface Batch {
-  readonly quotaBytes: number;
-  readonly usage: MemoryUsage;
+interface Batch extends Usage {
   /** Includes the writes accepted into this batch. */
   readonly inFlight: Growth;
-  /** Once a write waits, later ones that need memory wait too, so a large one gets its turn. */
   isBlocked: boolean;
 }
 
@@ -161,7 +134,7 @@ export class MemoryQuota implements Module {
   get historyBytesMax(): number {
     const { quotaBytes } = this.#smallest();
     const { dataBytes } = this.#options.projection.memoryUsage;
-    return Math.max(SHARES.historyMin * quotaBytes, SHARES.compact * quotaBytes - dataBytes);
+    return limitHistory(quotaBytes, dataBytes);
   }
 
   /** Whether cached results should be evicted as soon as they reach their minimum age. */
@@ -172,11 +145,10 @@ export class MemoryQuota implements Module {
 
   /** Called on the leader before it assembles a batch. */
   beginBatch(): QuotaCheck {
-    const { host, projection } = this.#options;
+    const { host } = this.#options;
     const { nodeId, quotaBytes } = this.#smallest();
     if (nodeId === null) return acceptAll;
-    const inFlight = this.#sumReservations();
-    const batch = { quotaBytes, usage: projection.memoryUsage, inFlight, isBlocked: false };
+    const batch = this.#measure(quotaBytes);
     const reservation = { lastIndex: host.context.log.lastIndex, dataBytes: 0, totalBytes: 0 };
     return (command, account, isExecuted = true) => {
       if (isExecuted && batch.isBlocked && this.#delayed.has(command)) return "wait";
@@ -192,49 +164,58 @@ export class MemoryQuota implements Module {
       if (this.#reservations.at(-1) !== reservation) this.#reservations.push(reservation);
       reservation.lastIndex = indexPlus(reservation.lastIndex, 1);
       add(reservation, decision);
-      add(inFlight, decision);
+      add(batch.inFlight, decision);
       return "accept";
+    };
+  }
+
+  #measure(quotaBytes: number): Batch {
+    const { limits, projection } = this.#options;
+    const { dataBytes, historyBytes, resultBytes } = projection.memoryUsage;
+    return {
+      quotaBytes,
+      dataBytes,
+      historyBytes,
+      resultBytes,
+      inFlight: this.#sumReservations(),
+      isBlocked: false,
+      canShrinkHistory: this.#canShrinkHistoryTo(limitHistory(quotaBytes, dataBytes)),
+      totalHolding: projection.holdings.total,
+      reserveStartBytes: this.#reserve?.quotaBytes === quotaBytes ? this.#reserve.startBytes : null,
+      deleteResultsShareMax: limits.deleteResultsShareMax,
     };
   }
 
   /** Returns the memory to reserve if the command is accepted. */
   #decide(batch: Batch, command: StoredCommand, account: Owner): Growth | "wait" | RequestError {
     const { projection } = this.#options;
-    const { inFlight, quotaBytes, usage } = batch;
-    const writtenBytes = projection.estimateGrowth(command, "total");
-    const totalBytes = writtenBytes + holdingBytesMax(command);
-    const expectedBytes = usage.dataBytes + usage.historyBytes + inFlight.totalBytes + totalBytes;
-    const isShared =
-      account !== null &&
-      usage.dataBytes + inFlight.dataBytes + totalBytes > SHARED_FROM * quotaBytes;
-    const isFarBelow = !batch.isBlocked && !isShared && expectedBytes <= SHARES.data * quotaBytes;
-    if (isFarBelow || totalBytes === 0) return { dataBytes: totalBytes, totalBytes };
+    const growthMax = this.#growthMax(command);
+    if (fitsAnyKind(batch, growthMax.totalBytes, account !== null)) return growthMax;
 
-    const addedBytes = projection.estimateGrowth(command, "data");
     const heldBytes = projection.estimateHoldingGrowth(command);
-    const growth = { dataBytes: addedBytes + heldBytes, totalBytes };
-    let kind = this.#classify(command, addedBytes, quotaBytes);
-    const addsHistory = kind === "add" || kind === "overwrite";
-    if (growth.dataBytes > 0) {
-      if (addsHistory && growth.dataBytes > this.#freeFor(kind, batch, account)) {
-        kind = projection.findDrainStep(command) ?? kind;
-      }
-      const freeBytes = this.#freeFor(kind, batch, account);
-      if (growth.dataBytes > freeBytes) return rejection(kind, batch);
-      const fits = (pendingBytes: number) =>
-        !isShared ||
-        heldBytes === 0 ||
-        this.#fitsShare(kind, batch, account, heldBytes, pendingBytes);
-      if (!fits(0)) return shareRejection(batch);
-      if (inFlight.dataBytes + growth.dataBytes > freeBytes) return "wait";
-      if (!fits(inFlight.dataBytes)) return "wait";
+    const cost = {
+      dataBytes: projection.estimateGrowth(command, "data") + heldBytes,
+      totalBytes: growthMax.totalBytes,
+      heldBytes,
+      holding: account === null ? null : projection.holdings.of(account),
+    };
+    const kind = classifyWrite(projection, command, batch, cost);
+    let decision = decideWrite(kind, batch, cost);
+    const step = needsReserve(kind, decision) ? projection.findDrainStep(command) : null;
+    if (step !== null) {
+      decision = decideWrite(step, batch, cost);
+      this.#recordReserve(batch);
     }
-    if (!addsHistory) return growth;
-    if (batch.isBlocked) return "wait";
-    const ceiling = Math.max(quotaBytes, usage.dataBytes + (1 - SHARES.data) * quotaBytes);
-    // If waiting would free nothing, a single write may exceed the ceiling.
-    const canShrink = inFlight.totalBytes > 0 || this.#canShrinkHistory;
-    return expectedBytes > ceiling && canShrink ? "wait" : growth;
+    if (decision === "exceedsQuota") return rejection(kind, batch);
+    if (decision === "exceedsShare") return shareRejection(batch);
+    return decision === "accept" ? cost : decision;
+  }
+
+  #recordReserve(usage: Usage): void {
+    const { host, projection } = this.#options;
+    // A leader that is still applying earlier entries does not know the size yet.
+    if (projection.appliedTerm !== host.context.currentTerm) return;
+    this.#reserve = { quotaBytes: usage.quotaBytes, startBytes: locateReserve(usage) };
   }
 
   #growthMax(command: StoredCommand): Growth {
@@ -243,98 +224,10 @@ export class MemoryQuota implements Module {
     return { dataBytes: bytes, totalBytes: bytes };
   }
 
-  #classify(command: StoredCommand, addedBytes: number, quotaBytes: number): WriteKind {
-    const { projection } = this.#options;
-    const { quota } = getSpaceRules(command);
-    if (quota === "data") return addedBytes > 0 || command.op === "grant" ? "add" : "overwrite";
-    if (quota === "delete") return projection.mayFreeData(command) ? "delete" : "emptyDelete";
-    if (quota === "exempt") return "exempt";
-    const sessionBytes = (projection.holdings.total.sessions + 1) * SESSION_BYTES;
-    return sessionBytes <= SHARES.sessionsMin * quotaBytes ? "firstSessions" : "add";
-  }
-
-  /** Returns how much a write may add. Overwrites and deletes add only their cached result. */
-  #freeFor(kind: WriteKind, batch: Batch, account: Owner): number {
-    const { holdings } = this.#options.projection;
-    const { quotaBytes, usage } = batch;
-    const upTo = (share: number, usedBytes = usage.dataBytes) => share * quotaBytes - usedBytes;
-    switch (kind) {
-      case "add":
-        return upTo(SHARES.data);
-      case "overwrite":
-        return upTo(1);
-      case "join":
-      case "rename":
-      case "shrink": {
-        const keyBytes = usage.dataBytes - usage.resultBytes;
-        const reserveBytes = upTo(
-          SHARES[kind],
-          keyBytes - this.#locateReserve(quotaBytes, keyBytes),
-        );
-        return Math.min(reserveBytes, this.#freeFor("emptyDelete", batch, account));
-      }
-      case "firstSessions":
-        return upTo(SHARES.sessionsMin, holdings.total.sessions * SESSION_BYTES);
-      case "emptyDelete":
-        return Math.max(upTo(SHARES.deletes), upTo(SHARES.resultsOfDeletes, usage.resultBytes));
-      case "delete": {
-        // The number of keys bounds these results, but tiny keys are smaller than their results.
-        const { resultBytes } = account === null ? holdings.total : holdings.of(account);
-        const countedBytes = Math.min(resultBytes, usage.resultBytes);
-        return upTo(this.#options.limits.deleteResultsShareMax, countedBytes);
-      }
-      case "exempt":
-        return Number.POSITIVE_INFINITY;
-    }
-  }
-
-  /**
-   * Returns the size of the keys and leases at which the reserve for draining begins. If this node
-   * first finds them beyond the reserve, the quota was lowered, and the reserve begins at their
-   * size. From then on it only moves down, so no sequence of writes can enlarge it.
-   */
-  #locateReserve(quotaBytes: number, keyBytes: number): number {
-    const { host, projection } = this.#options;
-    const usualBytes = SHARES.data * quotaBytes;
-    const isBeyond = keyBytes > usualBytes + SHARES.rename * quotaBytes;
-    const firstBytes = isBeyond ? keyBytes : usualBytes;
-    const lastBytes = this.#reserve?.quotaBytes === quotaBytes ? this.#reserve.startBytes : null;
-    const startBytes = Math.min(lastBytes ?? firstBytes, Math.max(usualBytes, keyBytes));
-    // A leader that is still applying earlier entries does not know the size yet.
-    const isCurrent = projection.appliedTerm === host.context.currentTerm;
-    if (isCurrent) this.#reserve = { quotaBytes, startBytes };
-    return startBytes;
-  }
-
-  /**
-   * Whether an account may add `wanted` to its leases, sessions and results. They cannot be taken
-   * back early, so an account that holds much must leave space. It may own all of `pendingBytes`.
-   */
-  #fitsShare(
-    kind: WriteKind,
-    { quotaBytes, usage }: Batch,
-    account: Owner,
-    wanted: number,
-    pendingBytes: number,
-  ): boolean {
-    if (kind === "delete" || kind === "exempt" || kind === "firstSessions") return true;
-    const holding = this.#options.projection.holdings.of(account);
-    // The results of an account's producers must not stop its consumers.
-    if (kind === "rename" || kind === "shrink") return true;
-    if (kind === "join") return holding.leases * LEASE_BYTES <= SHARES.heldMin * quotaBytes;
-    const held = measureHolding(holding) + pendingBytes;
-    // Other limits apply to an account that holds little, and to deletes once no data is accepted.
-    if (held + wanted <= SHARES.heldMin * quotaBytes) return true;
-    if (kind === "emptyDelete" && usage.dataBytes >= SHARES.data * quotaBytes) return true;
-    const capacity = SHARED_FROM * quotaBytes;
-    const reserve = (kind === "add" ? SHARES.data : 1) * quotaBytes - capacity;
-    return fitsShare({ capacity, reserve, used: usage.dataBytes + pendingBytes, held, wanted });
-  }
-
-  get #canShrinkHistory(): boolean {
+  #canShrinkHistoryTo(bytesMax: number): boolean {
     const { compactedRevision, hasHistoryToFree, historyBytes, revision } =
       this.#options.projection;
-    if (historyBytes <= this.historyBytesMax) return false;
+    if (historyBytes <= bytesMax) return false;
     return hasHistoryToFree || compactedRevision < revision;
   }
 
@@ -381,18 +274,8 @@ export class MemoryQuota implements Module {
   }
 }
 
-/**
- * `delete` frees data, and `emptyDelete` finds nothing to free. `firstSessions` opens one of the
- * sessions that always fit. A write counts as a `DrainStep` only if it would otherwise be rejected.
- */
-type WriteKind =
-  | "add"
-  | "overwrite"
-  | "firstSessions"
-  | "delete"
-  | "emptyDelete"
-  | "exempt"
-  | DrainStep;
+const limitHistory = (quotaBytes: number, dataBytes: number): number =>
+  Math.max(SHARES.historyMin * quotaBytes, SHARES.compact * quotaBytes - dataBytes);
 
 /** An upper bound of `estimateHoldingGrowth` that needs no lookup. */
 function holdingBytesMax(command: StoredCommand): number {

@@ -18,7 +18,8 @@ import type { KvReader } from "../../store/kv/kv-reader";
 import type { DiskMonitor } from "../health/disk-monitor";
 import type { RaftHost } from "../raft/raft-host";
 import type { Reads } from "../requests/reads";
-import { type MemoryQuota, SHARED_FROM } from "./memory-quota";
+import type { MemoryQuota } from "./memory-quota";
+import { SHARED_FROM } from "./quota-policy";
 
 export interface CheckedWrite {
   readonly bytes: Uint8Array;

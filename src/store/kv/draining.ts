@@ -14,29 +14,33 @@ import { estimateOperation, KEY_BYTES } from "./memory-usage";
 /** How much a key may grow when it is moved, or is deleted and set under another name. */
 export const RENAME_GROWTH_BYTES_MAX = 128;
 /** The size of the value with which a consumer announces itself. */
-export const JOIN_VALUE_BYTES_MAX = 256;
+export const WORKER_VALUE_BYTES_MAX = 256;
 
 /**
- * `join`: a lease, or its only key. `rename`: a transaction that adds about what it removes.
- * `shrink`: one that adds no more than it removes, so it may continue when the others cannot.
+ * The steps of a queue worker. Any other write of the same shape counts too.
+ *
+ * - `registerWorker`: a lease, or its only key.
+ * - `claimJob`: a transaction that adds about what it removes.
+ * - `finishJob`: one that adds no more than it removes, so it may continue when the others cannot.
  */
-export type DrainStep = "join" | "rename" | "shrink";
+export type DrainStep = "registerWorker" | "claimJob" | "finishJob";
 
 export function findDrainStep(state: KvState, command: StoredCommand): DrainStep | null {
-  if (command.op === "grant") return "join";
+  if (command.op === "grant") return "registerWorker";
   if (command.op !== "txn") return null;
   const { failure, success } = fromLongForm(command);
   const [first, ...others] = [...success, ...failure];
-  if (first?.op === "put" && others.length === 0) return isJoin(state, first) ? "join" : null;
+  if (first?.op === "put" && others.length === 0)
+    return isWorkerKey(state, first) ? "registerWorker" : null;
   if (!removesKeys(command) || measureExcess(state, command, RENAME_GROWTH_BYTES_MAX) > 0) {
     return null;
   }
-  return measureExcess(state, command, 0) > 0 ? "rename" : "shrink";
+  return measureExcess(state, command, 0) > 0 ? "claimJob" : "finishJob";
 }
 
-function isJoin({ leases, versions }: KvState, { key, lease, value }: PutOperation): boolean {
+function isWorkerKey({ leases, versions }: KvState, { key, lease, value }: PutOperation): boolean {
   if (!lease || value === null) return false;
-  if (key.length > SHORT_KEY_BYTES_MAX || valueBytes(value) > JOIN_VALUE_BYTES_MAX) return false;
+  if (key.length > SHORT_KEY_BYTES_MAX || valueBytes(value) > WORKER_VALUE_BYTES_MAX) return false;
   const attached = leases.keysOf(lease);
   return attached.size === 0 || (attached.size === 1 && [...attached][0] === versions.idOf(key));
 }

@@ -193,9 +193,9 @@ describe("the reserve for draining", () => {
   const drain = (step: string, data: number) => ({ ...toCommand([data, data]), step });
 
   test.each([
-    ["join", 97_000],
-    ["rename", 98_000],
-  ])("admits a %s up to %d bytes of keys and leases", (step, end) => {
+    ["registerWorker", 97_000],
+    ["claimJob", 98_000],
+  ])("admits %s up to %d bytes of keys and leases", (step, end) => {
     const { decide } = leading({ dataBytes: end - 100 + 5000, resultBytes: 5000 });
     expect(decide([drain(step, 101), drain(step, 100), drain(step, 1), [1, 1]])).toBe(
       "reject accept wait reject",
@@ -204,7 +204,7 @@ describe("the reserve for draining", () => {
 
   test("does not let results grow without bound", () => {
     const { decide } = leading({ dataBytes: 124_900, resultBytes: 30_000 });
-    expect(decide([drain("rename", 101), drain("rename", 100)])).toBe("reject accept");
+    expect(decide([drain("claimJob", 101), drain("claimJob", 100)])).toBe("reject accept");
   });
 
   test("begins at the size of data above the quota, and then only moves down", () => {
@@ -212,7 +212,7 @@ describe("the reserve for draining", () => {
     const at = (dataBytes: number, freeBytes: number) => {
       memoryUsage.dataBytes = dataBytes;
       projection.appliedIndex = log.lastIndex;
-      return decide([drain("rename", freeBytes + 1), drain("rename", freeBytes)]);
+      return decide([drain("claimJob", freeBytes + 1), drain("claimJob", freeBytes)]);
     };
     const ends = [at(200_000, 3000), at(202_900, 100), at(150_000, 3000), at(152_000, 1000)];
     expect(new Set([...ends, at(95_000, 3000), at(97_999, 1)])).toEqual(new Set(["reject accept"]));
@@ -221,16 +221,16 @@ describe("the reserve for draining", () => {
   test("is not located while a new leader applies earlier entries", () => {
     const { decide, memoryUsage, projection } = leading({ dataBytes: 96_000 });
     projection.appliedTerm = 0;
-    expect(decide([drain("rename", 2001)])).toBe("reject");
+    expect(decide([drain("claimJob", 2001)])).toBe("reject");
     projection.appliedTerm = 1;
     memoryUsage.dataBytes = 200_000;
-    expect(decide([drain("rename", 2001)])).toBe("accept");
+    expect(decide([drain("claimJob", 2001)])).toBe("accept");
   });
 
   test("takes no further lease of an account that holds many", () => {
     const decide = (leases: number) =>
       leading({ dataBytes: 95_000, resultBytes: 20_000 }, {}, { leases }).decide(
-        [{ ...GRANT, step: "join" }],
+        [{ ...GRANT, step: "registerWorker" }],
         "large",
       );
     expect([decide(2), decide(3)]).toEqual(["accept", "reject"]);

@@ -1,6 +1,6 @@
 /** How the front ends report the memory quota. */
 import { expect, test } from "bun:test";
-import { JOIN_VALUE_BYTES_MAX, RENAME_GROWTH_BYTES_MAX } from "../../../../src/store/kv/draining";
+import { RENAME_GROWTH_BYTES_MAX, WORKER_VALUE_BYTES_MAX } from "../../../../src/store/kv/draining";
 import { healthyDiagnostics, stubMonitor } from "../../../actors/observe/static-diagnostics";
 import { TestCli } from "../../../program/cli/command-line";
 import { testEtcd } from "../../etcd/test-calls";
@@ -38,8 +38,8 @@ test("at the quota, a lease and its one small key fit", async () => {
   const { grant, send, status } = await fullApi();
   const lease = await grant();
   const join = (set, bytes) => status({ then: [{ set, value: "x".repeat(bytes), lease }] });
-  expect(await join("w/1", JOIN_VALUE_BYTES_MAX + 1)).toBe(507);
-  expect([await join("w/1", 0), await join("w/1", JOIN_VALUE_BYTES_MAX)]).toEqual([200, 200]);
+  expect(await join("w/1", WORKER_VALUE_BYTES_MAX + 1)).toBe(507);
+  expect([await join("w/1", 0), await join("w/1", WORKER_VALUE_BYTES_MAX)]).toEqual([200, 200]);
   expect(await join("w/2", 0)).toBe(507);
   expect((await send("PUT", `/v1/kv/w2?lease=${await grant()}`, { body: "1" })).status).toBe(200);
 });
