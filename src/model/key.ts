@@ -8,7 +8,6 @@ import { web } from "../base/web-globals";
 import type { Key } from "./types";
 
 const NOT_ASCII = /[^\0-\x7f]/;
-const NOT_A_BYTE = /[^\0-\xff]/;
 const encoder = new web.TextEncoder();
 /** `ignoreBOM` preserves a leading byte order mark. */
 const decoder = new web.TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -34,9 +33,6 @@ export function textOfKey(key: Key): string | null {
     return null;
   }
 }
-
-/** Whether every character is in the byte range. */
-export const isKey = (text: string): text is Key => !NOT_A_BYTE.test(text);
 
 /** Returns the exclusive upper bound of the keys with `prefix`, or "" if there is none. */
 export function endOfPrefix(prefix: Key): Key {

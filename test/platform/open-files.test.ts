@@ -15,7 +15,7 @@ import { requires } from "../support/requirements";
 import { DataDirectory } from ${source("platform/files")};
 import { isShortOfFiles, reserveFileDescriptors, retryWithReservedFiles }
   from ${source("platform/open-files")};
-import { bunTcp } from ${source("platform/net/tcp")};
+import { plainTcp } from ${JSON.stringify(import.meta.resolve("../support/plain-tcp"))};
 import { readPem } from ${source("base/pem")};
 const directory = new DataDirectory(${JSON.stringify(folder)});
 const listener = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
@@ -34,7 +34,7 @@ file.write(0, new Uint8Array(3));
 const certificate = retryWithReservedFiles(() => readPem(${source("base/pem.ts")}));
 directory.syncDirectory();
 const link = await new Promise((resolve) =>
-  bunTcp.dial("127.0.0.1:" + listener.port, { onOpen: () => resolve("open"), onClose: resolve }));
+  plainTcp.dial("127.0.0.1:" + listener.port, { onOpen: () => resolve("open"), onClose: resolve }));
 const found = [before, code, isShortOfFiles(), directory.list(), certificate !== "", link];
 console.log(JSON.stringify(found));
 process.exit();

@@ -70,8 +70,6 @@ export function tcpNetwork(
   };
 }
 
-export const bunTcp: StreamNetwork = tcpNetwork(null, { acceptsPlain: true });
-
 /** One TCP connection, from the dial or the accept to its close. */
 class TcpStream implements ByteStream {
   /** Called if the connection closes before any data was received. */

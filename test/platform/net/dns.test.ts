@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { HostResolver } from "../../../src/platform/net/dns";
-import { bunTcp } from "../../../src/platform/net/tcp";
+import { plainTcp } from "../../support/plain-tcp";
 
 test("each dial gets the current address, and concurrent dials share one lookup", async () => {
   let lookups = 0;
@@ -29,7 +29,7 @@ test("a peer is dialled by name without Bun's cache", async () => {
   for (let dial = 0; dial < 2; dial++) {
     const { promise, resolve: onOpen, reject: onClose } = Promise.withResolvers<void>();
     const handlers = { onOpen, onClose, onData() {}, onDrain() {} };
-    const stream = bunTcp.dial(`localhost:${listener.port}`, handlers);
+    const stream = plainTcp.dial(`localhost:${listener.port}`, handlers);
     await promise;
     stream.terminate();
   }

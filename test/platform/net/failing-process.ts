@@ -3,8 +3,8 @@
 import type { StreamHandlers } from "../../../src/actors/links/stream";
 import { assert } from "../../../src/base/assert";
 import { bunClock } from "../../../src/platform/clock";
-import { bunTcp } from "../../../src/platform/net/tcp";
 import { exitWith } from "../../../src/program/process/exit";
+import { plainTcp } from "../../support/plain-tcp";
 
 process.on("uncaughtException", exitWith);
 process.on("unhandledRejection", exitWith);
@@ -22,13 +22,13 @@ const handlersOf = (side: string): StreamHandlers => ({
   onClose: () => reach(`${side} close`),
 });
 
-const listener = bunTcp.listen("127.0.0.1:0", (stream) => {
+const listener = plainTcp.listen("127.0.0.1:0", (stream) => {
   reach("accept");
   // Not before it has been accepted.
   bunClock.setTimeout(() => stream.write(flood), 10);
   return handlersOf("accepted");
 });
-const dialled = bunTcp.dial(listener.address, handlersOf("dialled"));
+const dialled = plainTcp.dial(listener.address, handlersOf("dialled"));
 bunClock.setTimeout(() => dialled.write(flood), 10);
 bunClock.setTimeout(() => {
   if (place === "accepted close") dialled.terminate();
@@ -36,7 +36,10 @@ bunClock.setTimeout(() => {
 }, 200);
 if (place === "refused dial") {
   listener.stop();
-  bunTcp.dial(listener.address, { ...handlersOf("refused"), onClose: () => reach("refused dial") });
+  plainTcp.dial(listener.address, {
+    ...handlersOf("refused"),
+    onClose: () => reach("refused dial"),
+  });
 }
 bunClock.setTimeout(() => reach("timer"), 10);
 bunClock.defer(() => reach("deferred callback"));

@@ -6,8 +6,8 @@ import { StartupError } from "../../../src/model/errors";
 import type { Hello, Refusal } from "../../../src/model/messages";
 import { clusterId, nodeId } from "../../../src/model/types";
 import { bunClock } from "../../../src/platform/clock";
-import { bunTcp } from "../../../src/platform/net/tcp";
 import { helloOf } from "../../codec/hello-fixture";
+import { plainTcp } from "../../support/plain-tcp";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 
 /** Generous timeouts, so that a busy machine does not drop links. */
@@ -65,7 +65,7 @@ interface Node {
 async function startNode(hello: Hello, checkHello: (hello: Hello) => Refusal | null = () => null) {
   const links = new PeerLinks({
     listen: "127.0.0.1:0",
-    network: bunTcp,
+    network: plainTcp,
     clock: bunClock,
     seed: hello.nodeId,
     limits,
@@ -148,7 +148,7 @@ describe("two transports over TCP", () => {
     const address = two.links.address ?? "";
     const again = new PeerLinks({
       listen: address,
-      network: bunTcp,
+      network: plainTcp,
       clock: bunClock,
       seed: 3,
       limits,
@@ -203,7 +203,7 @@ function rawStream(address: string, script: (stream: ByteStream) => void) {
     onDrain() {},
     onClose: (reason) => closed.resolve(reason),
   };
-  const stream = bunTcp.dial(address, handlers);
+  const stream = plainTcp.dial(address, handlers);
   closers.push(() => stream.terminate());
   return closed.promise;
 }
@@ -244,7 +244,7 @@ describe("the peer port", () => {
 describe("listening and dialling", () => {
   const deaf: StreamHandlers = { onOpen() {}, onData() {}, onDrain() {}, onClose() {} };
   const listen = async (address: string): Promise<StreamListener> => {
-    const listener = bunTcp.listen(address, () => deaf);
+    const listener = plainTcp.listen(address, () => deaf);
     closers.push(() => listener.stop());
     return listener;
   };
@@ -270,7 +270,7 @@ describe("listening and dialling", () => {
     const { address } = await listen("[::1]:0");
     expect(address).toMatch(/^\[::1\]:\d+$/);
     const opened = Promise.withResolvers<void>();
-    const stream = bunTcp.dial(address, { ...deaf, onOpen: () => opened.resolve() });
+    const stream = plainTcp.dial(address, { ...deaf, onOpen: () => opened.resolve() });
     await opened.promise;
     stream.terminate();
   });

@@ -9,10 +9,10 @@ import { assert } from "../../../src/base/assert";
 import { main } from "../../../src/main";
 import { textToKey } from "../../../src/model/key";
 import { DataDirectory } from "../../../src/platform/files";
-import { bunTcp } from "../../../src/platform/net/tcp";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { KvState } from "../../../src/store/kv/kv-state";
 import { memoryOf } from "../../store/kv/memory-of";
+import { plainTcp } from "../../support/plain-tcp";
 
 /** The key whose value changes in memory. */
 const SPOILED_KEY = "spoiled";
@@ -53,7 +53,7 @@ if (fault === "partition") {
   // The class of peer streams is private. A dial without an address returns one without a socket.
   const ignore = () => {};
   const handlers = { onOpen: ignore, onData: ignore, onDrain: ignore, onClose: ignore };
-  const streams = Object.getPrototypeOf(bunTcp.dial("", handlers));
+  const streams = Object.getPrototypeOf(plainTcp.dial("", handlers));
   for (const method of ["write", "received", "lost"]) {
     const original = streams[method];
     streams[method] = function holding(argument: Uint8Array | string) {
