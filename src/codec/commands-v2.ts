@@ -20,7 +20,6 @@ import {
   COMPARE_TARGETS,
   type Compare,
   KEEP_TTL,
-  type KeySpan,
   type NewKeyTtl,
   type Operation,
   type PutOperation,
@@ -77,7 +76,8 @@ const COMMANDS: CommandForms = {
     read(reader, depth) {
       const idempotencyKey = readIdempotencyKey(reader);
       reader.list(3);
-      return { op: "txn", idempotencyKey, ...readTxn(reader, depth) };
+      const { compares, failure, success } = readTxn(reader, depth);
+      return { op: "txn", idempotencyKey, compares, success, failure };
     },
   },
   grant: {
@@ -199,7 +199,8 @@ const OPERATIONS: OperationForms = {
     ],
     read: (reader) => ({
       op: "range",
-      ...readSpan(reader),
+      key: readKey(reader),
+      end: readOptionalKey(reader),
       options: {
         limit: reader.integer(),
         revision: reader.integer(),
@@ -213,7 +214,12 @@ const OPERATIONS: OperationForms = {
     tag: 2,
     length: 3,
     write: ({ end, key, wantsPrevious }) => [keyToBytes(key), optionalKey(end), wantsPrevious],
-    read: (reader) => ({ op: "delete", ...readSpan(reader), wantsPrevious: reader.boolean() }),
+    read: (reader) => ({
+      op: "delete",
+      key: readKey(reader),
+      end: readOptionalKey(reader),
+      wantsPrevious: reader.boolean(),
+    }),
   },
   txn: {
     tag: 3,
@@ -276,11 +282,12 @@ const OPERATIONS: OperationForms = {
     ],
     read: (reader) => ({
       op: "move",
-      ...readSpan(reader),
+      key: readKey(reader),
+      end: readOptionalKey(reader),
       prefixLength: reader.integer(),
       strip: reader.integer(),
       to: readKey(reader),
-      lookup: reader.nil() ? null : readKey(reader),
+      lookup: readOptionalKey(reader),
       limit: reader.positive(),
       where: reader.nil() ? null : new Uint8Array(reader.bytesField()),
       value: readValue(reader),
@@ -364,8 +371,13 @@ function readCompare(reader: ByteReader): Compare {
   reader.list(5);
   const target = COMPARE_TARGETS[reader.integer()] ?? reader.fail("an unknown target");
   const relation = RELATIONS[reader.integer()] ?? reader.fail("an unknown relation");
-  const span = readSpan(reader);
-  return { target, relation, ...span, operand: readOperand(reader, target) };
+  return {
+    target,
+    relation,
+    key: readKey(reader),
+    end: readOptionalKey(reader),
+    operand: readOperand(reader, target),
+  };
 }
 
 function readOperand(reader: ByteReader, target: Compare["target"]): Compare["operand"] {
@@ -402,10 +414,7 @@ function readKey(reader: ByteReader): Key {
   return readLatin1(reader.bytes, start, reader.position) as Key;
 }
 
-const readSpan = (reader: ByteReader): KeySpan => ({
-  key: readKey(reader),
-  end: reader.nil() ? null : readKey(reader),
-});
+const readOptionalKey = (reader: ByteReader): Key | null => (reader.nil() ? null : readKey(reader));
 
 const toKind = (value: Value | null): number | null =>
   value === null ? null : VALUE_KINDS.indexOf(value.kind);
