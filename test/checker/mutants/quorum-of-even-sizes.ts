@@ -2,8 +2,8 @@ import { NO_UPDATE } from "../../../src/machines/raft/context";
 import { termAt } from "../../../src/machines/raft/log-shape";
 import { logIndex } from "../../../src/model/types";
 import { committingBy } from "./commit-rule";
-import { heldBy } from "./m14-old-term-committed";
 import type { Mutant } from "./mutant";
+import { heldBy } from "./old-term-committed";
 
 export const quorumOfEvenSizes: Mutant = {
   id: "M24",
