@@ -1,9 +1,10 @@
 /** Prints each mutant and the check that caught it. */
-import { inapplicableMutants, mutants, waiting } from "../../test/checker/mutants";
+import { checkNames } from "../../test/checker/checks";
+import { inapplicableMutants, mutants } from "../../test/checker/mutants";
 import { failureOf, hunt } from "../../test/checker/mutants/hunt";
 
 const ID_WIDTH = Math.max(...mutants.map(({ id }) => id.length)) + 1;
-const CAUGHT_WIDTH = 36;
+const CAUGHT_WIDTH = Math.max(...checkNames.map((name) => name.length)) + "! ".length + 1;
 const SEEDS_WIDTH = 12;
 
 const row = (id: string, caughtBy: string, seeds: string, bug: string) =>
@@ -24,7 +25,6 @@ export function printMutants(seedsMax: number, onlyId?: string): boolean {
     row(mutant.id, by, seedsText, failure === null ? mutant.bug : `${mutant.bug} (${failure})`);
   }
   if (onlyId !== undefined) return allCaught;
-  for (const [id, reason] of Object.entries(waiting)) row(id, "waiting", "", reason);
   for (const [id, reason] of Object.entries(inapplicableMutants))
     row(id, "cannot apply", "", reason);
   return allCaught;

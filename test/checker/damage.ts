@@ -3,8 +3,9 @@ import type { SimulatedNode } from "../../src/simulation/node/node";
 import { Seeded } from "../../src/simulation/runtime/seeded";
 import { ROLLBACK_FILE } from "../../src/store/directory/damage-records";
 import { IDENTITY_FILE } from "../../src/store/directory/identity";
+import { DAMAGED_NODE_REPLACED, ENROLLMENT, ROLLBACK_DETECTED } from "./check-names";
 import { corruptions, FATAL_CORRUPTIONS } from "./environment/corruptions";
-import { areVoters, ENROLLMENT } from "./liveness/named-nodes";
+import { areVoters } from "./liveness/named-nodes";
 import { CLIENT_TIMEOUT_MS, plainWrite, playScript, type Stage } from "./mutants/script";
 
 const SETTLE_MS_MAX = 30_000;
@@ -12,9 +13,6 @@ const SETTLE_MS_MAX = 30_000;
 const FIRST_LOAD_CLIENT = 100_000;
 /** The mean pause between two requests. */
 const REQUEST_PAUSE_MS = 60;
-
-/** Violated by a rolled-back node that keeps running although a peer has the evidence. */
-export const ROLLBACK_DETECTED = "L a rollback is detected";
 
 /** Plays one history with all checks. Throws `InvariantViolation`. */
 export function playDamage(seed: string): void {
@@ -75,7 +73,7 @@ function playRound(stage: Stage, random: Seeded): void {
     victim.running !== null &&
     victim.id !== formerId &&
     victim.disk.has(`removed-${IDENTITY_FILE}`);
-  stage.demand("a damaged node is replaced and keeps its files", isReplaced, SETTLE_MS_MAX);
+  stage.demand(DAMAGED_NODE_REPLACED, isReplaced, SETTLE_MS_MAX);
   settle(stage);
 }
 

@@ -2,6 +2,7 @@
 
 import { REQUEST_LIMIT_CEILINGS, type RequestLimits } from "../../src/model/request-limits";
 import type { Seeded } from "../../src/simulation/runtime/seeded";
+import { REQUEST_LIMITS } from "./check-names";
 
 /** A missing limit has its default. */
 export interface DrawnLimits {
@@ -32,7 +33,7 @@ const EXTRA_QUOTA_CHANCE = 0.2;
 export function drawLimits(random: Seeded, isEarlier: boolean): DrawnLimits {
   if (isEarlier) return {};
   const quota = drawQuota(random.fork("quota"), QUOTA_CHANCE);
-  const sizes = random.fork("request limits");
+  const sizes = random.fork(REQUEST_LIMITS);
   if (!sizes.chance(REQUEST_LIMITS_CHANCE)) return quota;
   const drawFlag = (name: keyof RequestLimits) => {
     const [lowest, highest] = [LOWEST_LIMITS[name], SCALED_CEILINGS[name]];

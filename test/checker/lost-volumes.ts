@@ -5,11 +5,10 @@ import type { SimulatedDisk } from "../../src/simulation/disk/disk";
 import { NO_NODE } from "../../src/simulation/network/network";
 import type { SimulatedNode } from "../../src/simulation/node/node";
 import { Seeded } from "../../src/simulation/runtime/seeded";
+import { LATE_MOUNT } from "./check-names";
 import { playUnderLoad, settle } from "./damage";
 import type { Stage } from "./mutants/script";
 
-/** Violated by a waiting node that does not start from a volume that is mounted late. */
-export const LATE_MOUNT = "L a late volume is noticed";
 /** A survey takes at most a handshake timeout, and the next one follows half a second later. */
 const NOTICE_MS_MAX = 5_000;
 

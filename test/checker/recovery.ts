@@ -11,10 +11,15 @@ import type { SimulatedNode } from "../../src/simulation/node/node";
 import { SimulatedProcess } from "../../src/simulation/runtime/simulated-process";
 import { openStore } from "../../src/store/directory/open-store";
 import { inspect } from "../support/inspect";
+import {
+  HISTORIES_APART,
+  NO_SIDE_CHOSEN,
+  RIVAL_REPORTED,
+  SIDE_HAS_LEADER,
+  SIDE_VOTES,
+  WRITE_REACHES_SIDE,
+} from "./check-names";
 
-export const HISTORIES_APART = "I40 two histories never merge";
-export const NO_SIDE_CHOSEN = "I40 a node does not choose between two histories";
-const RIVAL_REPORTED = "I40 a rival is reported";
 const SETTLE_MS = 30_000;
 
 /** Runs `balsa recover --yes --force` on a stopped node. */
@@ -71,19 +76,19 @@ class Fork {
 
   leaderOf(side: readonly SimulatedNode[]): SimulatedNode {
     const find = () => side.find(({ running }) => running?.actor.raft.isServing);
-    this.demand("each side has a leader", () => find() !== undefined);
-    return find() ?? this.sim.cluster.violate("each side has a leader", "it is gone");
+    this.demand(SIDE_HAS_LEADER, () => find() !== undefined);
+    return find() ?? this.sim.cluster.violate(SIDE_HAS_LEADER, "it is gone");
   }
 
   write(side: readonly SimulatedNode[], key: string): void {
     this.sim.set(key, key, { on: this.leaderOf(side) }).wait();
-    this.demand("a write reaches its side", () => side.every((one) => this.sim.textAt(one, key)));
+    this.demand(WRITE_REACHES_SIDE, () => side.every((one) => this.sim.textAt(one, key)));
   }
 
   awaitVoters(side: readonly SimulatedNode[]): void {
     const knowsAll = ({ running }: SimulatedNode) =>
       side.every(({ id }) => running?.actor.raft.configuration.voters.some((one) => one.id === id));
-    this.demand("all nodes of a side vote", () => side.every(knowsAll));
+    this.demand(SIDE_VOTES, () => side.every(knowsAll));
   }
 
   /** Adds a voter that knows only this side. */

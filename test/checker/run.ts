@@ -10,17 +10,18 @@ import type { ClusterObserver, NodeRecipe, SimulatedNode } from "../../src/simul
 import type { Seeded } from "../../src/simulation/runtime/seeded";
 import { inspect } from "../support/inspect";
 import { actionKinds } from "./actions";
+import { FAILS_ON_STEP_DOWN, LINEARIZABLE, LOG_ORDER } from "./check-names";
 import { EarlierVersion } from "./environment/earlier-version";
 import { invariants } from "./invariants";
 import { isNewMember, type World } from "./invariants/invariant";
 import { WantedChanges } from "./invariants/requested-changes";
 import { limitsOf, quotaLimitsOf } from "./limits-of";
 import { checkLiveness } from "./liveness/liveness";
-import { FAILS_ON_STEP_DOWN, watchSteppedDown } from "./liveness/step-down-responses";
+import { watchSteppedDown } from "./liveness/step-down-responses";
 import { WrongCopies } from "./liveness/wrong-copies";
 import { Fold } from "./models/fold";
 import { Freshness } from "./models/freshness";
-import { LOG_ORDER, LogOrder } from "./models/log-order";
+import { LogOrder } from "./models/log-order";
 import type { Action, Scenario, Target } from "./scenario";
 import { AccountHolders, withAccounts } from "./workloads/account-holders";
 import { Clients } from "./workloads/clients";
@@ -38,9 +39,6 @@ import { SessionWriters } from "./workloads/session-writers";
 import { Transactors } from "./workloads/transactors";
 import { TtlClients } from "./workloads/ttl-clients";
 import { Watchers } from "./workloads/watchers";
-
-/** Violated by a history that is not linearizable or whose check is inconclusive. */
-export const LINEARIZABLE = "linearizability";
 
 export class Run implements World {
   readonly cluster: SimulatedCluster;

@@ -8,7 +8,7 @@ const folder = join(import.meta.dir, "scenarios");
 export interface ScenarioFile {
   /** A short description of the original failure. */
   readonly story: string;
-  /** The name of the invariant. */
+  /** The check that failed. Like `story` and `mutant`, it has no effect on a replay. */
   readonly invariant: string;
   /** The mutant that it was found with, or null for a real bug. */
   readonly mutant: string | null;

@@ -28,9 +28,9 @@ describe("npm run simulate", () => {
   });
 
   test("reports the invariant that a mutant violates, and fails", async () => {
-    const { exitCode, stdout: told } = await simulate("--seed", "1", "--mutant", "M02");
+    const { exitCode, stdout: told } = await simulate("--seed", "1", "--mutant", "vote-forgotten");
     expect(exitCode).toBe(1);
-    expect(told).toMatch(/\nI3 monotonic state: node \d changes its vote/);
+    expect(told).toMatch(/\nmonotonic state: node \d changes its vote/);
   });
 
   test("searches on all cores and prints a summary", async () => {
@@ -43,7 +43,7 @@ describe("npm run simulate", () => {
   });
 
   test("rejects invalid arguments", async () => {
-    for (const args of [[], ["--seeds", "none"], ["--seed", "1", "--mutant", "M99"]]) {
+    for (const args of [[], ["--seeds", "none"], ["--seed", "1", "--mutant", "no-such-mutant"]]) {
       expect((await simulate(...args)).exitCode).toBe(2);
     }
   });

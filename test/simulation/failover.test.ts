@@ -1,6 +1,7 @@
 /** A dead leader is replaced without an election timeout, and a healthy one stays in office. */
 import { describe, expect, test } from "bun:test";
 import { PeerLinks } from "../../src/actors/links/peer-links";
+import { STABLE_TERMS } from "../checker/check-names";
 import {
   brokenLink,
   flappingLink,
@@ -35,7 +36,7 @@ test("detects a follower that gives up on its leader without reconnecting", () =
   const restore = replace(PeerLinks.prototype, "redial", () => reportUnreachable);
   const script = { ...resetConnections, setup: { ...resetConnections.setup, streams: true } };
   try {
-    expect(() => playScript(script, "failover", {})).toThrow("L stable terms");
+    expect(() => playScript(script, "failover", {})).toThrow(STABLE_TERMS);
   } finally {
     restore();
   }

@@ -1,13 +1,14 @@
 /** Requests at the drawn limits on a healthy cluster, and proof that their checks can fail. */
 import { expect, test } from "bun:test";
 import { LEVEL_MAX } from "../../src/model/levels";
+import { LIMITS_SERVED, REQUEST_LIMITS } from "../checker/check-names";
 import { LOWEST_LIMITS, SCALED_CEILINGS } from "../checker/draw-limits";
 import { fitsFrame } from "../checker/invariants/fits-frame";
 import { limitsOf } from "../checker/limits-of";
-import { demandDecisions, LIMITS_SERVED } from "../checker/liveness/limit-liveness";
+import { demandDecisions } from "../checker/liveness/limit-liveness";
 import { playScript } from "../checker/mutants/script";
 import { AMPLIFIED_OUTCOMES, startAmplifiedWrite } from "../checker/workloads/amplified-writes";
-import { LIMIT_OUTCOMES, REQUEST_LIMITS } from "../checker/workloads/key-clients";
+import { LIMIT_OUTCOMES } from "../checker/workloads/key-clients";
 import { SHAPES } from "../checker/workloads/limit-requests";
 import { inspect } from "../support/inspect";
 

@@ -1,8 +1,8 @@
 import type { SafetyProperty } from "./safety-property";
 
-/** I1: "at most one leader can be elected in a given term" (Raft figure 3). */
-export const electionSafety: SafetyProperty = {
-  name: "I1 election safety",
+/** "at most one leader can be elected in a given term" (Raft figure 3). */
+export const electionSafety = {
+  name: "election safety",
   watch: ({ globalState }, violate) => ({
     onChanged(node, { currentTerm, leadership }) {
       if (leadership === null) return;
@@ -13,4 +13,4 @@ export const electionSafety: SafetyProperty = {
       }
     },
   }),
-};
+} as const satisfies SafetyProperty;

@@ -3,12 +3,12 @@ import type { SimulatedNode } from "../node/node";
 import type { SafetyProperty } from "./safety-property";
 
 /**
- * I6: a committed entry is in the log of every leader of a later term (Raft figure 3). A node that
+ * A committed entry is in the log of every leader of a later term (Raft figure 3). A node that
  * was paused during its election may resume as the leader of an old term, and need not have later
  * commits.
  */
-export const leaderCompleteness: SafetyProperty = {
-  name: "I6 leader completeness",
+export const leaderCompleteness = {
+  name: "leader completeness",
   watch: ({ cluster, globalState }, violate) => {
     let checkedIndex = globalState.committedIndex;
     const check = (leader: SimulatedNode, term: Term) => {
@@ -34,4 +34,4 @@ export const leaderCompleteness: SafetyProperty = {
       },
     };
   },
-};
+} as const satisfies SafetyProperty;

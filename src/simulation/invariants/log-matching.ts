@@ -1,11 +1,11 @@
 import type { SafetyProperty } from "./safety-property";
 
 /**
- * I5: "if two logs contain an entry with the same index and term, then the logs are identical in
+ * "if two logs contain an entry with the same index and term, then the logs are identical in
  * all entries up through the given index" (Raft figure 3): payloads and times included.
  */
-export const logMatching: SafetyProperty = {
-  name: "I5 log matching",
+export const logMatching = {
+  name: "log matching",
   watch: ({ globalState }, violate) => ({
     onAppended(node, entries) {
       for (const { index, term } of entries) {
@@ -17,4 +17,4 @@ export const logMatching: SafetyProperty = {
       }
     },
   }),
-};
+} as const satisfies SafetyProperty;

@@ -7,7 +7,7 @@ import type { GlobalState } from "./global-state";
  * share these. The other invariants are in `test/checker/invariants`.
  */
 export interface SafetyProperty {
-  /** As "I1 election safety". */
+  /** Such as "election safety". */
   readonly name: string;
   /** Returns the observer that checks it. `violate` may throw or return. */
   watch(

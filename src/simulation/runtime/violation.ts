@@ -2,7 +2,7 @@
 export class InvariantViolation extends Error {
   override readonly name = "InvariantViolation";
   constructor(
-    /** The invariant's ID and name, such as "I1 election safety". */
+    /** The invariant's name, such as "election safety". */
     readonly invariant: string,
     readonly detail: string,
   ) {

@@ -4,6 +4,7 @@ import type { Done } from "../../../src/model/request";
 import { indexPlus, logIndex } from "../../../src/model/types";
 import { trusted } from "../../../src/simulation/cluster/pending-request";
 import { extendChain } from "../../../src/simulation/node/log-tracker";
+import { COMMITTED_ENTRIES_ONLY } from "../check-names";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params {
@@ -12,8 +13,6 @@ interface Params {
   readonly share: number;
   readonly limit: number;
 }
-
-const NAME = "I8 committed entries only";
 
 /**
  * A client reads a node's log. It must get only committed entries, or an error if they are
@@ -38,13 +37,16 @@ export const readLog: ActionKind<Params> = {
       actor.handle.execute({ kind: "log", from, limit }, trusted(0), done),
     );
     if (isCompacted !== (page === "compacted")) {
-      cluster.violate(NAME, `node ${target.id} reports a wrong first log index`);
+      cluster.violate(COMMITTED_ENTRIES_ONLY, `node ${target.id} reports a wrong first log index`);
     }
     if (page === "compacted") return;
     const { commitIndex, items: entries } = page;
     const isMissing = from <= commitIndex && entries.length === 0;
     if (isMissing || entries.length > limit || commitIndex > globalState.committedIndex) {
-      cluster.violate(NAME, `node ${target.id} returns ${entries.length} entries from ${from}`);
+      cluster.violate(
+        COMMITTED_ENTRIES_ONLY,
+        `node ${target.id} returns ${entries.length} entries from ${from}`,
+      );
     }
     entries.forEach(({ entry, outcome }, position) => {
       const index = indexPlus(from, position);
@@ -52,7 +54,10 @@ export const readLog: ActionKind<Params> = {
       const before = globalState.committedChain(indexPlus(index, -1)) ?? Number.NaN;
       if (entry.index === index && extendChain(before, entry) === globalState.committedChain(index))
         return;
-      cluster.violate(NAME, `node ${target.id} returns a wrong entry at ${index}`);
+      cluster.violate(
+        COMMITTED_ENTRIES_ONLY,
+        `node ${target.id} returns a wrong entry at ${index}`,
+      );
     });
   },
 };

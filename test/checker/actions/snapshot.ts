@@ -2,6 +2,7 @@ import { RequestError } from "../../../src/model/errors";
 import type { SnapshotInfo } from "../../../src/model/types";
 import { trusted } from "../../../src/simulation/cluster/pending-request";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { SNAPSHOT_MATCHES_LOG } from "../check-names";
 import { checkResponseTime } from "../liveness/response-time";
 import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
@@ -39,7 +40,7 @@ export function takeSnapshot(
       if (typeof end === "string" || end instanceof RequestError || end.lastIndex >= applied)
         return;
       const detail = `node ${node.id} applied ${applied} but took a snapshot at ${end.lastIndex}`;
-      cluster.violate("I13 snapshot matches the log", detail);
+      cluster.violate(SNAPSHOT_MATCHES_LOG, detail);
     },
     (actor, answer) => {
       checkResponseTime(cluster, { node, timeoutMs, isAnswered: () => isAnswered });

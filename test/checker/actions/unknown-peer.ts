@@ -1,6 +1,7 @@
 import { configurationAt } from "../../../src/machines/raft/context";
 import { clusterId, nodeId } from "../../../src/model/types";
 import { inspect } from "../../support/inspect";
+import { UNKNOWN_PEERS_REJECTED } from "../check-names";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params {
@@ -8,7 +9,7 @@ interface Params {
   readonly who: "ofAnotherCluster" | "removed" | "itself" | "ofAnotherProtocol";
 }
 
-/** A node from outside the cluster sends a handshake, which must be rejected (I18). */
+/** A node from outside the cluster sends a handshake, which must be rejected. */
 export const unknownPeer: ActionKind<Params> = {
   name: "unknownPeer",
   group: "fault",
@@ -33,10 +34,7 @@ export const unknownPeer: ActionKind<Params> = {
     const peer = outsiders[who];
     if (peer === null) return;
     const isAccepted = () =>
-      run.cluster.violate(
-        "I18 unknown peers are rejected",
-        `node ${target.id} accepts the peer "${who}"`,
-      );
+      run.cluster.violate(UNKNOWN_PEERS_REJECTED, `node ${target.id} accepts the peer "${who}"`);
     run.cluster.network.knock(target.host, peer, (refusal) => {
       if (refusal === null) isAccepted();
     });

@@ -6,11 +6,7 @@ import type { Clock } from "../../../src/actors/runtime/clock";
 import type { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
-
-export const RETAINED = "BK1 the newest backups are retained";
-export const RESTORABLE = "a stored backup restores";
-export const UP_TO_DATE = "BK2 every change reaches a backup";
-export const NOT_REPEATED = "BK3 an unchanged cluster is not backed up again";
+import { BACKUP_RESTORES, BACKUPS_RETAINED } from "../check-names";
 
 export type TargetCall = "list" | "chunk" | "commit" | "remove";
 /** `lost` applies the call, but reports a failure. */
@@ -90,20 +86,21 @@ export class BackupStore {
       const { revision } = this.load(name);
       if (!name.includes(`-r${revision}-`)) throw new Error(`it has revision ${revision}`);
     } catch (error) {
-      this.cluster.violate(RESTORABLE, `${name}: ${error}`);
+      this.cluster.violate(BACKUP_RESTORES, `${name}: ${error}`);
     }
   }
 
   #remove(name: string): void {
     if (!this.files.delete(name) || name.endsWith(PARTIAL_SUFFIX)) return;
-    if (!this.uploads.includes(name)) this.cluster.violate(RETAINED, `${name} is a foreign file`);
+    if (!this.uploads.includes(name))
+      this.cluster.violate(BACKUPS_RETAINED, `${name} is a foreign file`);
     const left = this.uploads.filter((one) => this.files.has(one));
     if (left.length < this.settings.keep) {
-      this.cluster.violate(RETAINED, `${left.length} are left after ${name} was deleted`);
+      this.cluster.violate(BACKUPS_RETAINED, `${left.length} are left after ${name} was deleted`);
     }
     const revisionOf = (one: string) => Number(/-r(\d+)-/.exec(one)?.[1]);
     if (left.every((one) => revisionOf(one) < revisionOf(name))) {
-      this.cluster.violate(RETAINED, `${name} had the highest revision`);
+      this.cluster.violate(BACKUPS_RETAINED, `${name} had the highest revision`);
     }
   }
 }

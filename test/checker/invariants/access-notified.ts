@@ -1,5 +1,6 @@
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
+import { ACCESS_NOTIFIED } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /**
@@ -7,7 +8,7 @@ import type { Invariant } from "./invariant";
  * change of the accounts, whether that comes from an entry or from a snapshot.
  */
 export const accessNotified: Invariant = {
-  name: "streams learn of changed rights",
+  name: ACCESS_NOTIFIED,
   watch(_, violate) {
     /** For each running node, the index of the accounts at its last notification. */
     const notified = new Map<SimulatedNode, number>();

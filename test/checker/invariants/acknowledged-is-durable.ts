@@ -1,9 +1,10 @@
 import { raftKinds } from "../../../src/codec/messages";
+import { ACKNOWLEDGED_IS_DURABLE } from "../check-names";
 import type { Invariant } from "./invariant";
 
-/** I11: every entry that a node acknowledges would survive a power loss. */
+/** Every entry that a node acknowledges would survive a power loss. */
 export const acknowledgedIsDurable: Invariant = {
-  name: "I11 acknowledged is durable",
+  name: ACKNOWLEDGED_IS_DURABLE,
   watch: (_, violate) => ({
     onSent(sender, sent) {
       if (sent.kind !== raftKinds.AppendEntriesReply || sent.decoded.kind !== "raft") return;

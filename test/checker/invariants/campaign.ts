@@ -2,6 +2,7 @@ import { raftKinds } from "../../../src/codec/messages";
 import { configurationAt, majority, votersOf } from "../../../src/machines/raft/context";
 import type { RaftContext } from "../../../src/machines/raft/types";
 import type { NodeId, Term } from "../../../src/model/types";
+import { PRE_VOTE_REQUIRED } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /** Whether the node is a voter in its latest or its last committed configuration. */
@@ -17,7 +18,7 @@ const isStillVoter = (context: RaftContext, id: NodeId): boolean =>
  * known to be committed may still be a candidate (§4.2.2), but its own vote does not count.
  */
 export const campaignRequiresPreVote: Invariant = {
-  name: "I2 campaign requires a pre-vote",
+  name: PRE_VOTE_REQUIRED,
   watch: (_, violate) => {
     /** The granted pre-votes, by candidate and term. */
     const preVotes = new Map<string, Set<NodeId>>();

@@ -1,5 +1,6 @@
 import type { NodeId } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { CLOSED_LINKS_REPORTED } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /** Each peer's current connection, whose close has not been reported. */
@@ -10,7 +11,7 @@ type InUse = Map<NodeId, number>;
  * Otherwise, requests on the old link would hang.
  */
 export const closedLinksReported: Invariant = {
-  name: "T2 closed links are reported",
+  name: CLOSED_LINKS_REPORTED,
   watch: ({ cluster }, violate) => {
     const outbound = new Map<SimulatedNode, InUse>();
     const inbound = new Map<SimulatedNode, InUse>();

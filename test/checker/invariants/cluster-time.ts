@@ -3,6 +3,7 @@ import { termAt } from "../../../src/machines/raft/log-shape";
 import { indexPlus, type Term } from "../../../src/model/types";
 import type { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { CLUSTER_TIME } from "../check-names";
 import { contextOf, type Invariant } from "./invariant";
 
 /** Tolerance for rounding, because log times are whole milliseconds. */
@@ -57,12 +58,12 @@ class Stalls {
 }
 
 /**
- * I14: cluster time advances no faster than real time with a leader, and at the same rate under one
+ * Cluster time advances no faster than real time with a leader, and at the same rate under one
  * running leader that is not stalled. Clock changes and leaderless periods therefore never expire a
  * lease or an idempotency key early.
  */
 export const clusterTime: Invariant = {
-  name: "I14 cluster time",
+  name: CLUSTER_TIME,
   watch: ({ cluster, earlier }, violate) => {
     /** The latest entry created at each index. */
     const origin: EntryOrigin[] = [];

@@ -1,15 +1,16 @@
 import { type ConfigurationEntry, type LogIndex, logIndex } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { EntrySummary } from "../../../src/store/ports";
+import { CONFIGURATION_MATCHES_LOG } from "../check-names";
 import { configurationText } from "../models/fold";
 import type { Invariant } from "./invariant";
 
 /**
- * I12: a node uses the latest configuration in its log, committed or not (Raft §6), and reverts it
+ * A node uses the latest configuration in its log, committed or not (Raft §6), and reverts it
  * if the entry is truncated. A snapshot keeps the configuration in effect at its last index.
  */
 export const configurationsOfLog: Invariant = {
-  name: "I12 configurations of the log",
+  name: CONFIGURATION_MATCHES_LOG,
   watch: ({ fold }, violate) => {
     const inLog = new Map<SimulatedNode, readonly ConfigurationEntry[]>();
     const note = (node: SimulatedNode, first: number, entries: readonly InLog[]) => {

@@ -1,6 +1,7 @@
 import { configurationOf, majority } from "../../../src/machines/raft/context";
 import type { RaftContext } from "../../../src/machines/raft/types";
 import { type Configuration, membersOf } from "../../../src/model/types";
+import { CONFIGURATION_CHANGES } from "../check-names";
 import type { Invariant } from "./invariant";
 
 const isPlain = ({ voters }: Configuration) => voters.every(({ diskId }) => diskId === null);
@@ -71,13 +72,13 @@ function faultOf(before: Configuration, after: Configuration): string | null {
 }
 
 /**
- * I12: configurations change one at a time, with intersecting quorums. Except for the first
+ * Configurations change one at a time, with intersecting quorums. Except for the first
  * bindings, a leader changes none before it has committed in its own term (Ongaro 2015). Node and
  * disk IDs are never reused. A learner is promoted only after it has caught up to the start of the
  * leader's term (Thesis §4.2.1).
  */
 export const configurations: Invariant = {
-  name: "I12 configurations",
+  name: CONFIGURATION_CHANGES,
   watch: (_, violate) => ({
     onChanged(node, after, before) {
       if (before === null || after.configurations === before.configurations) return;

@@ -2,6 +2,7 @@ import { raftKinds } from "../../../src/codec/messages";
 import type { LogIndex, Term } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
+import { CONFIRMED_AGE } from "../check-names";
 import type { Invariant } from "./invariant";
 import { roundOf } from "./numeric-keys";
 
@@ -9,12 +10,12 @@ import { roundOf } from "./numeric-keys";
 const ROUNDING_MS = 1;
 
 /**
- * I15: the age that a leader reports is accurate. A majority confirmed a round of that age, and
+ * The age that a leader reports is accurate. A majority confirmed a round of that age, and
  * nothing beyond the accompanying commit index was committed at that time. Stale reads derive their
  * age from it.
  */
 export const confirmedAge: Invariant = {
-  name: "I15 confirmed age",
+  name: CONFIRMED_AGE,
   watch: ({ cluster, globalState }, violate) => {
     /** Each advance of the commit index, in time order. */
     const history: { readonly atMs: number; readonly committed: LogIndex }[] = [];

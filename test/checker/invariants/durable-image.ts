@@ -7,6 +7,7 @@ import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { IDENTITY_FILE } from "../../../src/store/directory/identity";
 import { openStore } from "../../../src/store/directory/open-store";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { DURABLE_IMAGE } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /** Recovery is slow, so only a sample of operations is checked. */
@@ -20,11 +21,11 @@ const turns: ReadonlySet<DiskOperation["kind"]> = new Set([
 ]);
 
 /**
- * I17: after a power loss at any moment, the durable image recovers without errors to a snapshot
+ * After a power loss at any moment, the durable image recovers without errors to a snapshot
  * and a contiguous log that contain every durable entry.
  */
 export const durableImage: Invariant = {
-  name: "I17 durable image",
+  name: DURABLE_IMAGE,
   watch: ({ cluster, fold, globalState, mayForget, rottenOf }, violate) => {
     const random = cluster.random.fork("durable images");
     const check = (node: SimulatedNode, image: SimulatedDisk) => {

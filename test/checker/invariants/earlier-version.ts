@@ -7,6 +7,7 @@ import { summarize } from "../../../src/model/txn-summary";
 import type { LogEntry, NodeId } from "../../../src/model/types";
 import { encodePreamble } from "../../../src/store/directory/data-files";
 import { formatForLevel } from "../../../src/store/snapshots/snapshot-format";
+import { BACKWARD_COMPATIBILITY } from "../check-names";
 import { THIRD_RELEASE_LEVEL } from "../environment/earlier-version";
 import { contextOf, type Invariant } from "./invariant";
 
@@ -84,12 +85,12 @@ function raisesAbove(entry: LogEntry, level: number): boolean {
 }
 
 /**
- * U1: an earlier version is sent nothing that it does not understand. The exception is a member
+ * An earlier version is sent nothing that it does not understand. The exception is a member
  * that was not connected to the leader when a cluster without any write raised its level. Such a
  * cluster counts as new, and the member must be upgraded.
  */
 export const earlierVersion: Invariant = {
-  name: "U1 backward compatibility",
+  name: BACKWARD_COMPATIBILITY,
   watch: ({ cluster, earlier }, violate) => {
     const leftBehind = new Set<NodeId>();
     const isLinked = (one: NodeId, other: NodeId) =>

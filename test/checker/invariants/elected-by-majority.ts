@@ -1,14 +1,15 @@
 import { raftKinds } from "../../../src/codec/messages";
 import { majority, votersOf } from "../../../src/machines/raft/context";
 import type { NodeId, Term } from "../../../src/model/types";
+import { ELECTED_BY_MAJORITY } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /**
- * I1: a leader was elected by a majority of voters in its term (Raft §5.2). This counts the votes
+ * A leader was elected by a majority of voters in its term (Raft §5.2). This counts the votes
  * really sent, and the candidate's own only once it is durable.
  */
 export const electedByMajority: Invariant = {
-  name: "I1 elected by a majority",
+  name: ELECTED_BY_MAJORITY,
   watch: (_, violate) => {
     const grants = new Map<Term, Map<NodeId, NodeId>>();
     return {

@@ -1,6 +1,7 @@
 import { raftKinds } from "../../../src/codec/messages";
 import type { LogIndex, NodeId, Term } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { ELECTION_RESTRICTION } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /** The end of a log. */
@@ -26,11 +27,11 @@ const heldBy = ({ witness }: SimulatedNode): End => ({
 });
 
 /**
- * I6: "the voter denies its vote if its own log is more up-to-date than that of the candidate"
+ * "the voter denies its vote if its own log is more up-to-date than that of the candidate"
  * (Raft §5.4.1); and says so when it is asked before an election (Thesis §9.6).
  */
 export const electionRestriction: Invariant = {
-  name: "I6 election restriction",
+  name: ELECTION_RESTRICTION,
   watch: ({ cluster, mayForget }, violate) => {
     const claims = new Map<string, Claim[]>();
     const check = (voter: SimulatedNode, candidate: NodeId, term: Term, own?: End) => {

@@ -1,4 +1,5 @@
 import { defaultFrameLimits } from "../../../src/codec/frames";
+import { FITS_FRAME } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /**
@@ -6,7 +7,7 @@ import type { Invariant } from "./invariant";
  * On streams that shows as a lack of progress. The message network has no frames, and needs this.
  */
 export const fitsFrame: Invariant = {
-  name: "every message fits into a frame",
+  name: FITS_FRAME,
   watch({ cluster }, violate) {
     const { frameBytesMax } = { ...defaultFrameLimits, ...cluster.recipe.linkLimits };
     return {

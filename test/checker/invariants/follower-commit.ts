@@ -1,10 +1,11 @@
+import { FOLLOWER_COMMIT } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /**
- * I9: a follower commits only entries that a leader has committed and that match the leader's log.
+ * A follower commits only entries that a leader has committed and that match the leader's log.
  */
 export const followerCommit: Invariant = {
-  name: "I9 follower commit",
+  name: FOLLOWER_COMMIT,
   watch: ({ globalState }, violate) => ({
     onChanged(node, { commitIndex, leadership, verifiedIndex }, before) {
       if (leadership !== null || commitIndex === (before?.commitIndex ?? 0)) return;

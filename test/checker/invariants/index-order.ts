@@ -1,10 +1,12 @@
+import { INDEX_ORDER } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /**
- * I10: base <= snapshot <= applied <= commit <= last, and the Raft context matches the stored log.
+ * Indexes obey base <= snapshot <= applied <= commit <= last, and the Raft context matches the
+ * stored log.
  */
 export const indexOrder: Invariant = {
-  name: "I10 order of indexes",
+  name: INDEX_ORDER,
   watch: (_, violate) => ({
     onChanged(node, { commitIndex, durableIndex, log, snapshot }) {
       // A node killed during a step has not performed all its effects.

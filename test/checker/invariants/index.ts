@@ -27,6 +27,7 @@ import { matchIndexIsTrue } from "./match-index";
 import { membersOnly } from "./members-only";
 import { monotonicState } from "./monotonic-state";
 import { foundersAgree, keepsToPin, learnerFirst, oneCluster, oneDiskPerId } from "./named-nodes";
+import { noUnexpectedStop } from "./no-unexpected-stop";
 import { oldIncarnations } from "./old-incarnations";
 import { olderSnapshot } from "./older-snapshot";
 import { plannedTransfer } from "./planned-transfer";
@@ -42,7 +43,6 @@ import { stateMachineSafety } from "./state-machine-safety";
 import { timeAdvances } from "./time-advances";
 import { transferTarget } from "./transfer-target";
 import { trustedDisks } from "./trusted-disks";
-import { typedStopReason } from "./typed-stop-reason";
 import { verifiedIndexIsTrue } from "./verified-index";
 import { voteOnce } from "./vote-once";
 import { withinQuota } from "./within-quota";
@@ -86,7 +86,7 @@ export const invariants: readonly Invariant[] = [
   recoveryKeeps,
   olderSnapshot,
   durableImage,
-  typedStopReason,
+  noUnexpectedStop,
   membersOnly,
   removal,
   linkIntegrity,

@@ -2,6 +2,7 @@ import type { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
 import type { GlobalState } from "../../../src/simulation/invariants/global-state";
 import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
+import type { CheckName } from "../checks";
 import type { EarlierVersion } from "../environment/earlier-version";
 import type { WrongCopies } from "../liveness/wrong-copies";
 import type { Fold } from "../models/fold";
@@ -30,8 +31,7 @@ export interface World {
 
 /** Something that must be true after every event. */
 export interface Invariant {
-  /** As "I1 election safety". */
-  readonly name: string;
+  readonly name: CheckName;
   /** Installs the observers. `violate` stops the simulation. */
   watch(world: World, violate: (detail: string) => never): ClusterObserver;
 }

@@ -1,13 +1,14 @@
 import { raftKinds } from "../../../src/codec/messages";
 import type { NodeId, Term } from "../../../src/model/types";
+import { KNOWN_LEADER } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /**
- * I1: a node's known leader has acted as the leader of the node's current term (Raft §5.2). A
+ * A node's known leader has acted as the leader of the node's current term (Raft §5.2). A
  * leader names itself, and a node with a known leader is not campaigning.
  */
 export const knownLeader: Invariant = {
-  name: "I1 known leader",
+  name: KNOWN_LEADER,
   watch: (_, violate) => {
     const senders = new Map<Term, Set<NodeId>>();
     return {

@@ -1,12 +1,13 @@
 import type { LogIndex, Term } from "../../../src/model/types";
+import { LEADER_APPEND_ONLY } from "../check-names";
 import { contextOf, type Invariant } from "./invariant";
 
 /**
- * I4: a leader never overwrites or deletes its entries (Raft figure 3), and appends only entries of
+ * A leader never overwrites or deletes its entries (Raft figure 3), and appends only entries of
  * its own term. Every entry first appears in its leader's log.
  */
 export const leaderAppendOnly: Invariant = {
-  name: "I4 leader append-only",
+  name: LEADER_APPEND_ONLY,
   watch: (_, violate) => {
     /** The terms of the entries created at each index. */
     const created: Set<Term>[] = [];

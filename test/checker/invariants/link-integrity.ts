@@ -1,6 +1,7 @@
 import { crc32 } from "../../../src/base/crc32";
 import type { Incarnation, NodeId } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { LINK_INTEGRITY } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /** The messages sent on a connection, and how many have been received. */
@@ -18,7 +19,7 @@ interface SentMessages {
  * performed its handshake. A node receives from a peer only on their newest link.
  */
 export const linkIntegrity: Invariant = {
-  name: "T1 link integrity",
+  name: LINK_INTEGRITY,
   watch: ({ cluster }, violate) => {
     const sentMessages = new Map<number, SentMessages>();
     /** The connection of the last delivery, by sender and receiver. */

@@ -2,6 +2,7 @@ import { configurationOf } from "../../../src/machines/raft/context";
 import { membersOf } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
+import { MATCH_INDEX } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /** Returns a peer's current term, or its durable term if it is down. */
@@ -9,12 +10,12 @@ const termOf = ({ durableHardState, running }: SimulatedNode): number =>
   Math.max(durableHardState.term, inspect(running)?.context.currentTerm ?? 0);
 
 /**
- * I16: `matchIndex` covers only the leader's entries that are durable on the peer, and never
- * decreases within a term. A later leader may overwrite them before the acknowledgment arrives. I7
- * checks that this commits nothing.
+ * `matchIndex` covers only the leader's entries that are durable on the peer, and never
+ * decreases within a term. A later leader may overwrite them before the acknowledgment arrives.
+ * The commit rule checks that this commits nothing.
  */
 export const matchIndexIsTrue: Invariant = {
-  name: "I16 match index",
+  name: MATCH_INDEX,
   watch: ({ cluster, mayForget }, violate) => ({
     onChanged(node, after, before) {
       const { leadership } = after;
@@ -29,7 +30,7 @@ export const matchIndexIsTrue: Invariant = {
         if (after.currentTerm === before?.currentTerm && match < known) {
           violate(`leader ${node.id} lowers the matchIndex of ${id} from ${known} to ${match}`);
         }
-        // The log of a replaced member is gone. I7 checks commits against what it held.
+        // The log of a replaced member is gone. Commits are checked against what it held.
         if (peer === null) continue;
         if (mayForget(peer) || match === before?.leadership?.matchIndex.get(id)) continue;
         if (termOf(peer) > after.currentTerm) continue;

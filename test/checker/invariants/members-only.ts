@@ -3,6 +3,7 @@ import type { RaftContext } from "../../../src/machines/raft/types";
 import { membersOf, type NodeId } from "../../../src/model/types";
 import { isRaftMessage } from "../../../src/simulation/node/observer";
 import { inspect } from "../../support/inspect";
+import { MEMBERS_ONLY } from "../check-names";
 import { contextOf, type Invariant } from "./invariant";
 
 const committedIn = (context: RaftContext) =>
@@ -12,12 +13,12 @@ const isGone = (context: RaftContext, id: NodeId): boolean =>
   committedIn(context).removed.some((member) => member.id === id);
 
 /**
- * I18: a node accepts handshakes only from its own cluster, and from members only with their bound
+ * A node accepts handshakes only from its own cluster, and from members only with their bound
  * disk IDs. An unknown node may have joined in its absence (Thesis §4.1). Messages from a node that
  * it has seen removed have no effect.
  */
 export const membersOnly: Invariant = {
-  name: "I18 members only",
+  name: MEMBERS_ONLY,
   watch: ({ cluster }, violate) => {
     let before: RaftContext | undefined;
     return {

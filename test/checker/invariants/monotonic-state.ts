@@ -1,14 +1,15 @@
 import type { RaftContext } from "../../../src/machines/raft/types";
 import type { HardState } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { MONOTONIC_STATE } from "../check-names";
 import { type Invariant, isNewMember } from "./invariant";
 
 /**
- * I3: the term and the commit, snapshot and applied indexes never decrease, and a vote never
+ * The term and the commit, snapshot and applied indexes never decrease, and a vote never
  * changes within a term. For durable values, this also holds across restarts.
  */
 export const monotonicState: Invariant = {
-  name: "I3 monotonic state",
+  name: MONOTONIC_STATE,
   watch: ({ mayForget }, violate) => {
     const durableAtEnd = new Map<SimulatedNode, HardState>();
     const compare = (node: SimulatedNode, after: HardState, before: HardState) => {

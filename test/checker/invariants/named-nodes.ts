@@ -2,14 +2,21 @@
 import { pledgeFor } from "../../../src/machines/enrollment/survey";
 import { configurationOf } from "../../../src/machines/raft/context";
 import { type ClusterId, type DiskId, membersOf } from "../../../src/model/types";
+import {
+  FOUNDERS_AGREE,
+  LEARNER_FIRST,
+  ONE_CLUSTER,
+  ONE_DISK_PER_ID,
+  PINNED_CLUSTER,
+} from "../check-names";
 import { type Invariant, isNewMember } from "./invariant";
 
 /**
- * I21: there is never a second cluster. Founders may start over, but only before any has led, and
+ * There is never a second cluster. Founders may start over, but only before any has led, and
  * only after all have left the first attempt.
  */
 export const oneCluster: Invariant = {
-  name: "I21 one cluster",
+  name: ONE_CLUSTER,
   watch: ({ cluster }, violate) => {
     let led: ClusterId | undefined;
     return {
@@ -28,11 +35,11 @@ export const oneCluster: Invariant = {
 };
 
 /**
- * I21: a disk ID pledges itself to one set of founders, and a node founds a cluster only when all
+ * A disk ID pledges itself to one set of founders, and a node founds a cluster only when all
  * other founders have pledged themselves to it. Two clusters therefore never share a founder.
  */
 export const foundersAgree: Invariant = {
-  name: "I21 founders agree",
+  name: FOUNDERS_AGREE,
   watch: ({ cluster }, violate) => {
     const pledges = new Map<DiskId | null, string>();
     const founded = new Set<ClusterId>();
@@ -61,9 +68,9 @@ export const foundersAgree: Invariant = {
   },
 };
 
-/** I21: a named node with an empty disk never resumes an ID, whose votes it would not know. */
+/** A named node with an empty disk never resumes an ID, whose votes it would not know. */
 export const oneDiskPerId: Invariant = {
-  name: "I21 an ID has one disk",
+  name: ONE_DISK_PER_ID,
   watch: (_, violate) => {
     const started = new Set<string>();
     return {
@@ -78,9 +85,9 @@ export const oneDiskPerId: Invariant = {
   },
 };
 
-/** I21: a pinned node runs only in the cluster that it is pinned to. */
+/** A pinned node runs only in the cluster that it is pinned to. */
 export const keepsToPin: Invariant = {
-  name: "I21 the pinned cluster",
+  name: PINNED_CLUSTER,
   watch: (_, violate) => ({
     onBooted({ foundingRules, name, running }) {
       const pinned = foundingRules?.pinnedCluster;
@@ -90,9 +97,9 @@ export const keepsToPin: Invariant = {
   }),
 };
 
-/** I12: a new member has no data and may never start, so it cannot vote yet (Thesis §4.2.1). */
+/** A new member has no data and may never start, so it cannot vote yet (Thesis §4.2.1). */
 export const learnerFirst: Invariant = {
-  name: "I12 a new member is a learner first",
+  name: LEARNER_FIRST,
   watch: (_, violate) => ({
     onChanged(node, after, before) {
       if (!after.leadership || !before?.leadership) return;

@@ -5,17 +5,18 @@ import type { NodeId } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { isRaftMessage } from "../../../src/simulation/node/observer";
 import { inspect } from "../../support/inspect";
+import { OLD_INCARNATIONS_IGNORED } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /** The newest incarnation and disk ID that a process has seen of a peer. */
 type KnownPeer = Pick<Hello, "nodeId" | "diskId" | "incarnation">;
 
 /**
- * I18: a node ignores messages from a peer's earlier incarnation or from a wrong disk. It knows the
+ * A node ignores messages from a peer's earlier incarnation or from a wrong disk. It knows the
  * current incarnation while its own link to the peer is open.
  */
 export const oldIncarnations: Invariant = {
-  name: "I18 old incarnations are ignored",
+  name: OLD_INCARNATIONS_IGNORED,
   watch: (_, violate) => {
     const knownPeers = new Map<SimulatedNode, Map<NodeId, KnownPeer>>();
     const isOver = (node: SimulatedNode, { diskId, incarnation, nodeId }: KnownPeer): boolean => {

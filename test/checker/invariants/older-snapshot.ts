@@ -1,13 +1,14 @@
 import { isSameSnapshot } from "../../../src/model/types";
+import { OLDER_SNAPSHOT_COVERED } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /**
- * I17: the log is truncated only up to the older of the two retained snapshots, and not at all
+ * The log is truncated only up to the older of the two retained snapshots, and not at all
  * while there is one, so that a node can recover if the newest is damaged. The exception is a log
  * that was reset by an installed snapshot.
  */
 export const olderSnapshot: Invariant = {
-  name: "I17 log covers the older snapshot",
+  name: OLDER_SNAPSHOT_COVERED,
   watch: (_, violate) => ({
     onChanged(node, after, before) {
       const { baseIndex } = after.log;

@@ -1,14 +1,15 @@
 import { raftKinds } from "../../../src/codec/messages";
 import type { Term } from "../../../src/model/types";
+import { PLANNED_TRANSFER } from "../check-names";
 import { contextOf, type Invariant } from "./invariant";
 
 /**
- * I14: a planned transfer leaves no write with an unknown outcome. TimeoutNow can arrive
+ * A planned transfer leaves no write with an unknown outcome. TimeoutNow can arrive
  * arbitrarily late and end the sender's term, so a leader sends it only when its whole log is
  * committed, and appends nothing more in that term.
  */
 export const plannedTransfer: Invariant = {
-  name: "I14 planned transfer",
+  name: PLANNED_TRANSFER,
   watch: (_, violate) => {
     const terms = new Set<Term>();
     return {

@@ -9,6 +9,7 @@ import {
 import type { GlobalState } from "../../../src/simulation/invariants/global-state";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
+import { QUARANTINE } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /** The entries that one disk has acknowledged. `open` holds those not yet committed. */
@@ -38,11 +39,11 @@ function settle(promised: Obligation, globalState: GlobalState, own: NodeId): Lo
 }
 
 /**
- * I17: a node that has lost a committed entry that it acknowledged gives no vote and no counted
+ * A node that has lost a committed entry that it acknowledged gives no vote and no counted
  * acknowledgment until it has the entry again.
  */
 export const quarantine: Invariant = {
-  name: "I17 quarantine",
+  name: QUARANTINE,
   watch: ({ globalState }, violate) => {
     const promises = new Map<DiskId, Obligation>();
     const check = (node: SimulatedNode, promised: Obligation, what: string) => {

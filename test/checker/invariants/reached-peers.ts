@@ -1,14 +1,15 @@
 import type { NodeId } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
+import { REACHED_PEERS } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /**
- * I18: a node stops treating a peer as reachable when its link closes. Otherwise it could transfer
+ * A node stops treating a peer as reachable when its link closes. Otherwise it could transfer
  * leadership to a dead node or rely on state from before a restart.
  */
 export const reachedPeers: Invariant = {
-  name: "I18 reached peers",
+  name: REACHED_PEERS,
   watch: (_, violate) => {
     const lost = new Map<SimulatedNode, Set<NodeId>>();
     /** Peers that reconnected in the same event, so the closed link was an old one. */

@@ -1,11 +1,12 @@
+import { READ_INDEX } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /**
- * I15: "the leader saves its current commitIndex" as the read index once it has committed an entry
+ * "the leader saves its current commitIndex" as the read index once it has committed an entry
  * of its own term, and confirms it by "a new round of heartbeats", issued afterwards (Thesis §6.4).
  */
 export const readIndexRule: Invariant = {
-  name: "I15 read index",
+  name: READ_INDEX,
   watch: (_, violate) => ({
     onChanged(node, { commitIndex, currentTerm, leadership }, before) {
       if (leadership === null || leadership.waitingReads === before?.leadership?.waitingReads) {

@@ -2,6 +2,7 @@ import { raftKinds } from "../../../src/codec/messages";
 import { majority, votersOf } from "../../../src/machines/raft/context";
 import type { Leadership } from "../../../src/machines/raft/types";
 import type { NodeId, Term } from "../../../src/model/types";
+import { READ_ROUNDS } from "../check-names";
 import type { Invariant } from "./invariant";
 import { wayOf } from "./numeric-keys";
 
@@ -14,11 +15,11 @@ const carriers: ReadonlySet<number> = new Set([
 ]);
 
 /**
- * I15: a read is confirmed only when a majority has received and acknowledged a new heartbeat round
+ * A read is confirmed only when a majority has received and acknowledged a new heartbeat round
  * of the current term (Thesis §6.4).
  */
 export const readRounds: Invariant = {
-  name: "I15 read rounds",
+  name: READ_ROUNDS,
   watch: (_, violate) => {
     /** The last round sent, and the last one answered, by term and direction. */
     const sentRounds = new Map<number, number>();

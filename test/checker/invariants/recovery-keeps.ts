@@ -3,6 +3,7 @@ import type { LogTracker } from "../../../src/simulation/node/log-tracker";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { Recovered } from "../../../src/store/ports";
 import { snapshotName } from "../../../src/store/snapshots/snapshot-file";
+import { RECOVERY_KEEPS_DATA } from "../check-names";
 import { type Invariant, isNewMember } from "./invariant";
 
 /** The durable state left by the previous process. */
@@ -14,12 +15,12 @@ interface DiskState {
 }
 
 /**
- * I17: a restart recovers all durable state from the snapshot and the log. A damaged snapshot is
+ * A restart recovers all durable state from the snapshot and the log. A damaged snapshot is
  * reported and replaced by the older one plus the log. Data is lost only after disk damage, and the
  * node then records an index that covers everything it may have acknowledged.
  */
 export const recoveryKeeps: Invariant = {
-  name: "I17 recovery keeps durable data",
+  name: RECOVERY_KEEPS_DATA,
   watch: ({ isRolledBack, mayForget, rottenOf }, violate) => {
     const left = new Map<SimulatedNode, DiskState>();
     const checkSnapshots = (node: SimulatedNode, recovered: Recovered, { snapshot }: DiskState) => {

@@ -1,12 +1,13 @@
 import { configurationAt } from "../../../src/machines/raft/context";
+import { REMOVAL } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /**
- * I19: a node stops as removed only after its removal is committed, and a removed leader steps down
+ * A node stops as removed only after its removal is committed, and a removed leader steps down
  * at that point (Thesis §4.2.2).
  */
 export const removal: Invariant = {
-  name: "I19 removal",
+  name: REMOVAL,
   watch: ({ globalState }, violate) => ({
     onEnded({ id }, { kind }) {
       if (kind !== "removed") return;

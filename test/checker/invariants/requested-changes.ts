@@ -6,9 +6,8 @@ import { configurationOf, majority } from "../../../src/machines/raft/context";
 import type { RaftContext } from "../../../src/machines/raft/types";
 import { type Configuration, membersOf, type NodeId } from "../../../src/model/types";
 import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
+import { REQUESTED_CHANGES_ONLY } from "../check-names";
 import type { Run } from "../run";
-
-const NAME = "I12 requested changes only";
 
 export class WantedChanges {
   readonly #run: Run;
@@ -58,7 +57,10 @@ export class WantedChanges {
     const reached = voters.filter(({ id }) => id === node.id || (heard?.get(id) ?? -1) >= sinceMs);
     if (reached.length >= majority(voters.length)) return;
     const remaining = `${reached.length} of ${voters.length} voters are left`;
-    cluster.violate(NAME, `leader ${node.id} removes ${gone.id}, and ${remaining}`);
+    cluster.violate(
+      REQUESTED_CHANGES_ONLY,
+      `leader ${node.id} removes ${gone.id}, and ${remaining}`,
+    );
   }
 
   #recordMessage(node: SimulatedNode, peer: NodeId): void {
@@ -66,6 +68,9 @@ export class WantedChanges {
   }
 
   #violate(verb: string, id: NodeId): never {
-    return this.#run.cluster.violate(NAME, `a leader ${verb} node ${id} without a request`);
+    return this.#run.cluster.violate(
+      REQUESTED_CHANGES_ONLY,
+      `a leader ${verb} node ${id} without a request`,
+    );
   }
 }

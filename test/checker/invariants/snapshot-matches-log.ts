@@ -4,16 +4,17 @@ import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { SnapshotDamagedError } from "../../../src/store/ports";
 import { snapshotName } from "../../../src/store/snapshots/snapshot-file";
 import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
+import { SNAPSHOT_MATCHES_LOG } from "../check-names";
 import { configurationText } from "../models/fold";
 import type { Invariant } from "./invariant";
 
 /**
- * I13: a snapshot equals the state of the committed log at its last index, including keys,
+ * A snapshot equals the state of the committed log at its last index, including keys,
  * revisions, cached results and the configuration. Each file's durable image is checked as soon as
  * it is published.
  */
 export const snapshotMatchesLog: Invariant = {
-  name: "I13 snapshot matches the log",
+  name: SNAPSHOT_MATCHES_LOG,
   watch: ({ cluster, fold }, violate) => {
     const { idempotencyLimits } = cluster.recipe;
     const read = (node: SimulatedNode, info: SnapshotInfo) => {

@@ -1,12 +1,13 @@
 import { inspect } from "../../support/inspect";
+import { STALENESS_BOUND } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /**
- * I15: every node's reported staleness is a true upper bound. It is checked whenever a message from
+ * Every node's reported staleness is a true upper bound. It is checked whenever a message from
  * the leader lowers it.
  */
 export const stalenessBound: Invariant = {
-  name: "I15 staleness bound",
+  name: STALENESS_BOUND,
   watch: ({ freshness }, violate) => ({
     onChanged(node, after, before) {
       const isNew =

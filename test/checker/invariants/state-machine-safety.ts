@@ -1,17 +1,18 @@
 import { logIndex } from "../../../src/model/types";
 import { extendChain } from "../../../src/simulation/node/log-tracker";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { STATE_MACHINE_SAFETY } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /** States are compared at every multiple of this index. */
 const STATE_HASH_EVERY = 8;
 
 /**
- * I8: all nodes apply the same entry at each index (Raft figure 3), and their state matches the
+ * All nodes apply the same entry at each index (Raft figure 3), and their state matches the
  * reference, whether it came from entries or from a snapshot.
  */
 export const stateMachineSafety: Invariant = {
-  name: "I8 state machine safety",
+  name: STATE_MACHINE_SAFETY,
   watch: ({ fold, globalState, wrongCopies }, violate) => {
     const appliedChains: number[] = [];
     const checkState = (node: SimulatedNode) => {

@@ -1,3 +1,4 @@
+import { TIME_ADVANCES } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /** Limit on events per second of virtual time, far above any real workload. */
@@ -6,7 +7,7 @@ const SECOND_MS = 1000;
 
 /** L: detects livelocks, such as a timer that keeps firing immediately. */
 export const timeAdvances: Invariant = {
-  name: "L time advances",
+  name: TIME_ADVANCES,
   watch: ({ cluster }, violate) => {
     let sinceMs = 0;
     let events = 0;

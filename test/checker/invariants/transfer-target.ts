@@ -1,5 +1,6 @@
 import { raftKinds } from "../../../src/codec/messages";
 import { isVoter } from "../../../src/machines/raft/context";
+import { TRANSFER_TARGET } from "../check-names";
 import { contextOf, type Invariant } from "./invariant";
 
 /**
@@ -7,7 +8,7 @@ import { contextOf, type Invariant } from "./invariant";
  * target would lose the election and leave the cluster without a leader.
  */
 export const transferTarget: Invariant = {
-  name: "L transfer to an up-to-date server",
+  name: TRANSFER_TARGET,
   watch: ({ cluster, mayForget }, violate) => ({
     onSent(sender, sent) {
       if (sent.kind !== raftKinds.TimeoutNow) return;

@@ -8,6 +8,7 @@ import {
   type NodeId,
 } from "../../../src/model/types";
 import { isRaftMessage } from "../../../src/simulation/node/observer";
+import { TRUSTED_DISKS } from "../check-names";
 import type { Invariant } from "./invariant";
 import { wayOf } from "./numeric-keys";
 
@@ -44,11 +45,11 @@ function grantIn(message: RaftMessage): Grant | null {
 }
 
 /**
- * I16, I18: votes and acknowledgments count only if they are from the current term, are marked as
+ * Votes and acknowledgments count only if they are from the current term, are marked as
  * counting, and come from the voter's bound disk.
  */
 export const trustedDisks: Invariant = {
-  name: "I16 trusted disks",
+  name: TRUSTED_DISKS,
   watch: (_, violate) => {
     const given: Readonly<Record<Grant["what"], Map<number, SentGrant>>> = {
       match: new Map(),

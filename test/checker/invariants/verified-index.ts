@@ -1,12 +1,13 @@
 import { inspect } from "../../support/inspect";
+import { VERIFIED_INDEX } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /**
- * I9: a follower's log up to its verified index matches its leader's log (§5.3), because it will
+ * A follower's log up to its verified index matches its leader's log (§5.3), because it will
  * acknowledge and commit those entries.
  */
 export const verifiedIndexIsTrue: Invariant = {
-  name: "I9 verified index",
+  name: VERIFIED_INDEX,
   watch: ({ cluster, globalState }, violate) => ({
     onChanged(node, { commitIndex, currentTerm, leadership, verifiedIndex }, before) {
       if (leadership !== null || verifiedIndex === 0 || node.process.isOver) return;

@@ -2,6 +2,7 @@ import type { RaftMessage } from "../../../src/model/messages";
 import type { NodeId } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { isRaftMessage } from "../../../src/simulation/node/observer";
+import { VOTE_ONCE } from "../check-names";
 import type { Invariant } from "./invariant";
 
 /** Returns the vote that a message implies for its term, or null. */
@@ -15,11 +16,11 @@ const isAboutFuture = (message: RaftMessage): boolean =>
   message.type === "PreVote" || (message.type === "PreVoteReply" && message.granted);
 
 /**
- * I2: a node votes for at most one candidate per term, even across restarts, and sends a term or
+ * A node votes for at most one candidate per term, even across restarts, and sends a term or
  * vote only after it is durable.
  */
 export const voteOnce: Invariant = {
-  name: "I2 vote once, durably",
+  name: VOTE_ONCE,
   watch: ({ mayForget }, violate) => {
     const votes = new Map<string, NodeId>();
     const checkDurable = (sender: SimulatedNode, message: RaftMessage, vote: NodeId | null) => {

@@ -1,9 +1,10 @@
 import { inspect } from "../../support/inspect";
+import { WITHIN_QUOTA } from "../check-names";
 import type { Invariant } from "./invariant";
 
-/** Q1: while a leader has a quota, its keys and leases stay within it. */
+/** While a leader has a quota, its keys and leases stay within it. */
 export const withinQuota: Invariant = {
-  name: "Q1 within the quota",
+  name: WITHIN_QUOTA,
   watch: (_, violate) => ({
     onApplied({ id, running }) {
       if (running === null || inspect(running).host.role !== "Leader") return;

@@ -7,15 +7,12 @@ import { textToKey } from "../../../src/model/key";
 import { type ClientHost, endpointOf } from "../../../src/simulation/clients/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
+import { LEASE_KEPT, WAITERS_LEAVE, WATCH_ADVANCES } from "../check-names";
 import { WatchCheck } from "../models/watch-check";
 import type { Run } from "../run";
 import { LATE_MS_MAX } from "../workloads/lease-holders";
 import { ADMIN_TOKEN, type Via } from "../workloads/programs";
 import { watchByRest } from "../workloads/watch-programs";
-
-export const LEASE_KEPT = "L a client keeps its lease";
-export const WATCH_ADVANCES = "L a client's watch makes progress";
-export const WAITERS_LEAVE = "L dead waiters leave the queue";
 
 /** Long enough for one renewal to time out at the failed node and succeed at the next. */
 const TTL_MS = 3000;

@@ -7,6 +7,12 @@ import type { RequestError } from "../../../src/model/errors";
 import { membersOf, type NodeId } from "../../../src/model/types";
 import { trusted } from "../../../src/simulation/cluster/pending-request";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import {
+  ADDRESSES_UPDATED,
+  LEARNERS_PROMOTED,
+  MEMBERSHIP_CHANGES_SUCCEED,
+  REMOVED_NODES_STOP,
+} from "../check-names";
 import type { Run } from "../run";
 import { leaversOf } from "./core";
 
@@ -31,7 +37,7 @@ export function checkLearnersPromoted(run: Run, core: Core): void {
     );
   if (run.cluster.runUntil(() => waiting().length === 0, PROMOTED_MS_MAX)) return;
   const ids = waiting().map(({ id }) => id);
-  run.cluster.violate("L promotions", `up-to-date learners were not promoted: ${ids}`);
+  run.cluster.violate(LEARNERS_PROMOTED, `up-to-date learners were not promoted: ${ids}`);
 }
 
 /** Checks that the log records the new address of every moved node. */
@@ -42,7 +48,7 @@ export function checkAddressesUpdated(run: Run, core: Core): void {
     );
   if (run.cluster.runUntil(() => lost().length === 0, MOVED_MS_MAX)) return;
   const addresses = lost().map(({ id, peerAddress }) => `${id} at ${peerAddress}`);
-  run.cluster.violate("L addresses", `members have outdated addresses: ${addresses}`);
+  run.cluster.violate(ADDRESSES_UPDATED, `members have outdated addresses: ${addresses}`);
 }
 
 /** Checks that removed nodes that reach the core stop instead of campaigning forever. */
@@ -50,7 +56,7 @@ export function checkRemovedNodesStop(run: Run, core: Core): void {
   const left = () => leaversOf(run, core).filter(({ isPaused }) => !isPaused);
   if (run.cluster.runUntil(() => left().length === 0, GONE_MS_MAX)) return;
   const ids = left().map(({ id }) => id);
-  run.cluster.violate("L departures", `removed nodes are still running: ${ids}`);
+  run.cluster.violate(REMOVED_NODES_STOP, `removed nodes are still running: ${ids}`);
 }
 
 /** Removes the members outside the core one by one, as an operator would. */
@@ -59,7 +65,8 @@ export function removeAbsentMembers(run: Run, core: Core): void {
   const isMember = (id: NodeId) => membersOf(run.configuration).some((one) => one.id === id);
   for (const { id } of cluster.nodes.filter((node) => !core.includes(node))) {
     for (const endMs = cluster.clock.nowMs + CHANGED_MS_MAX; isMember(id); ) {
-      if (cluster.clock.nowMs > endMs) cluster.violate("L changes", `node ${id} is not removed`);
+      if (cluster.clock.nowMs > endMs)
+        cluster.violate(MEMBERSHIP_CHANGES_SUCCEED, `node ${id} is not removed`);
       const node = core.find((one) => one === cluster.leader()) ?? core[0] ?? cluster.first;
       cluster.act(() => operators.change(node, { kind: "remove", id, force: false }, ATTEMPT_MS));
       cluster.runUntil(() => !isMember(id), ATTEMPT_MS);
@@ -90,5 +97,5 @@ export function checkMembershipChange({ cluster, configuration }: Run, core: Cor
     );
   cluster.act(request);
   if (cluster.runUntil(isDone, CHANGED_MS_MAX)) return;
-  cluster.violate("L changes", `no membership change succeeds: ${end}`);
+  cluster.violate(MEMBERSHIP_CHANGES_SUCCEED, `no membership change succeeds: ${end}`);
 }

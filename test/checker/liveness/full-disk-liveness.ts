@@ -6,10 +6,9 @@ import { trusted } from "../../../src/simulation/cluster/pending-request";
 import { toCommand, type WriteCall } from "../../../src/simulation/cluster/write-call";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
+import { FULL_DISK_LIVENESS } from "../check-names";
 import type { Run } from "../run";
 
-/** The invariant that a leader with a full disk hands over. */
-export const FULL_DISK_LIVENESS = "L full disk";
 /** Only some runs fill a disk, because the check is slow. */
 const FULL_CHANCE = 0.25;
 /** Time for a transfer and the write. A full leader tries each successor in turn. */

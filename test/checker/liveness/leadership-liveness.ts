@@ -6,6 +6,13 @@ import { configurationOf, majority } from "../../../src/machines/raft/context";
 import { membersOf } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
+import {
+  CHECK_QUORUM,
+  DISKS_BOUND,
+  STABLE_TERMS,
+  STALENESS_KNOWN,
+  TRANSFER_COMPLETES,
+} from "../check-names";
 import type { Run } from "../run";
 import type { Question } from "./liveness";
 
@@ -32,7 +39,7 @@ const contextOf = ({ running }: SimulatedNode) => inspect(running)?.context ?? n
 export function checkLeaderStepsDown({ cluster }: Run, core: Core): void {
   for (const node of cluster.nodes) {
     if (core.includes(node) || node.isPaused || !contextOf(node)?.leadership) continue;
-    cluster.violate("L check-quorum", `node ${node.id} stays leader while isolated`);
+    cluster.violate(CHECK_QUORUM, `node ${node.id} stays leader while isolated`);
   }
 }
 
@@ -47,7 +54,7 @@ export function checkDisksBound({ cluster }: Run, core: Core): void {
     return core.every(({ id }) => bound.some((member) => member.id === id));
   };
   if (cluster.runUntil(areBound, SOON_MS)) return;
-  cluster.violate("L bindings", "a core node is never bound to its disk");
+  cluster.violate(DISKS_BOUND, "a core node is never bound to its disk");
 }
 
 /** Checks that every node reports a staleness below the election timeout. */
@@ -57,7 +64,7 @@ export function checkStalenessKnown({ cluster, scenario }: Run, core: Core): voi
     ((running && inspect(running).rounds.stalenessMs(running.actor.appliedIndex)) ??
       Number.POSITIVE_INFINITY) <= electionTimeoutMs;
   if (cluster.runUntil(() => core.every(isFresh), SOON_MS)) return;
-  cluster.violate("L freshness", "a core node reports unknown staleness");
+  cluster.violate(STALENESS_KNOWN, "a core node reports unknown staleness");
 }
 
 /**
@@ -87,7 +94,7 @@ export function checkLeadershipTransfer(run: Run, core: Core, write: WriteOn): v
     if (hasMoved && isAnswered) return;
     cluster.run(SOON_MS);
   }
-  cluster.violate("L transfer", `leadership transfer failed ${TRANSFERS_MAX} times`);
+  cluster.violate(TRANSFER_COMPLETES, `leadership transfer failed ${TRANSFERS_MAX} times`);
 }
 
 const requestTransfer = ({ process, running }: SimulatedNode): void =>
@@ -112,5 +119,5 @@ export function checkStableTerms(run: Run, core: Core): boolean {
   const before = highest();
   cluster.run(scenario.setup.timing.electionTimeoutMs * IDLE_TIMEOUTS);
   if (highest() - before <= TERMS_MAX && cluster.leader() !== null) return true;
-  return cluster.violate("L stable terms", `the term rose from ${before} to ${highest()}`);
+  return cluster.violate(STABLE_TERMS, `the term rose from ${before} to ${highest()}`);
 }

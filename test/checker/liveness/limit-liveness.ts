@@ -1,11 +1,10 @@
 /** A healthy cluster applies a request at a limit, and definitely refuses one beyond it. */
 import type { ClientHost } from "../../../src/simulation/clients/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { LIMITS_SERVED } from "../check-names";
 import type { Run } from "../run";
 import { type LimitRequest, limitTxn, SHAPES } from "../workloads/limit-requests";
 import type { Via } from "../workloads/programs";
-
-export const LIMITS_SERVED = "L requests at a limit are decided";
 
 /** Written values contain an ID. These lie above those of all actions and batches. */
 const FIRST_ID = 1_000_000;

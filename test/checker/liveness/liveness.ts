@@ -12,6 +12,7 @@ import { toCommand, type WriteCall } from "../../../src/simulation/cluster/write
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import { SLOW_SYNC_MS_MAX } from "../actions/slow-disk";
+import { LEVEL_RISES, PROGRESS } from "../check-names";
 import type { Run } from "../run";
 import { checkClientProgress } from "./client-progress";
 import { coreOf, leaversOf } from "./core";
@@ -47,8 +48,6 @@ const LEADER_CHANGES_MAX = 3;
 const PENDING_CHANGES_MS = 3000;
 /** Time for a node to start, and to find that its data is damaged. */
 const DIAGNOSIS_MS = 100;
-/** Violated by a cluster that does not recover. */
-export const PROGRESS = "L progress";
 
 /** Heals the scenario's core, or `chosen`, and checks that the cluster recovers. */
 export function checkLiveness(run: Run, chosen?: Core): void {
@@ -264,7 +263,7 @@ function checkEqualStates(run: Run, core: Core): void {
   checkConvergence(run, core, PROGRESS_MS_MAX);
   const states = new Set(core.map(({ running }) => running?.projection.stateHash));
   if (states.size !== 1) cluster.violate(PROGRESS, "the core's states differ");
-  // A snapshot represents the committed log for truncated entries. See I13.
+  // A snapshot represents the committed log for truncated entries.
   const logs = new Set(core.map(({ witness }) => witness.chainAt(witness.lastIndex)));
   if (logs.size !== 1) cluster.violate(PROGRESS, "the core's logs differ");
 }
@@ -296,7 +295,7 @@ const hasHighestLevel = (core: Core): boolean =>
 
 function checkLevelRises({ cluster }: Run, core: Core): void {
   if (cluster.runUntil(() => hasHighestLevel(core), PROGRESS_MS_MAX)) return;
-  cluster.violate("L level", "the command level is not raised although all members support it");
+  cluster.violate(LEVEL_RISES, "the command level is not raised although all members support it");
 }
 
 function describe({ end, id, running, witness }: SimulatedNode): string {

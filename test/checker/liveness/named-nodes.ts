@@ -1,10 +1,9 @@
 /** Named nodes found their cluster, join it and replace themselves without an operator. */
 import { LEVEL_MAX } from "../../../src/model/levels";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { ENROLLMENT } from "../check-names";
 import type { Run } from "../run";
 
-/** Violated by a named node that does not become a voter. */
-export const ENROLLMENT = "L listed nodes become the voters";
 /** Time for every node to enroll, catch up and be promoted, one after another. */
 const ENROLLED_MS_MAX = 60_000;
 /** The leader removes a node only after a long absence, so only some runs wait for that. */

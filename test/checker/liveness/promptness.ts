@@ -1,6 +1,7 @@
 /** Liveness check that responses do not wait for a heartbeat. */
 
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { PROMPTNESS } from "../check-names";
 import type { Run } from "../run";
 import type { Question } from "./liveness";
 
@@ -35,6 +36,6 @@ export function checkPromptness(
     const late = tookMs.filter((ms) => ms > heartbeatIntervalMs / 2).length;
     if (late <= LATE_MAX) continue;
     const latencies = tookMs.map(Math.round).join(" ");
-    cluster.violate("L promptness", `a ${kind} waits for the next heartbeat: ${latencies} ms`);
+    cluster.violate(PROMPTNESS, `a ${kind} waits for the next heartbeat: ${latencies} ms`);
   }
 }

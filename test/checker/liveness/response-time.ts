@@ -2,9 +2,8 @@
 import { DEADLINE_TICK_MS } from "../../../src/actors/runtime/deadlines";
 import type { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { RESPONSE_IN_TIME } from "../check-names";
 
-/** Violated by a request that does not complete. */
-export const RESPONSE_IN_TIME = "L response within the timeout";
 /** How long after its timeout a request may complete. */
 const LATE_MS_MAX = 2 * DEADLINE_TICK_MS;
 

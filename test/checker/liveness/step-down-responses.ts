@@ -10,9 +10,6 @@ import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/nod
 import { contextOf } from "../invariants/invariant";
 import type { Clients } from "../workloads/clients";
 
-/** Violated by a former leader that makes callers wait until their deadline. */
-export const FAILS_ON_STEP_DOWN = "L requests fail on step-down";
-
 export function watchSteppedDown(
   clients: Clients,
   violate: (detail: string) => never,

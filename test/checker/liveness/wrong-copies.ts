@@ -1,9 +1,9 @@
 /** Checks that nodes with corrupted memory detect it and stop serving. */
 import type { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
 import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
+import { CORRUPTION_DETECTED } from "../check-names";
 import { installs } from "../marks";
 
-export const WRONG_COPY = "I20 corrupt state is detected";
 /** Deadline for detecting the corruption. */
 const DETECTION_MS_MAX = 3000;
 
@@ -41,7 +41,7 @@ export class WrongCopies {
     const ms = this.#cluster.clock.nowMs - sinceMs;
     if (ms <= DETECTION_MS_MAX) return true;
     return this.#cluster.violate(
-      WRONG_COPY,
+      CORRUPTION_DETECTED,
       `node ${node.id} still serves wrong data after ${ms} ms`,
     );
   }

@@ -26,7 +26,7 @@ export class Fold {
     this.#states = [stateText(this.#projection)];
   }
 
-  /** Takes each entry from the first node to apply it. I8 checks that the others agree. */
+  /** Takes each entry from the first node to apply it. State machine safety covers the others. */
   readonly observer: ClusterObserver = { onApplied: (_, entry) => this.#apply(entry) };
 
   /** Whether the projection matches the reference at its applied index. */

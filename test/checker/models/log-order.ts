@@ -17,8 +17,6 @@ import { canonicalResult, KvModel } from "./kv-model";
 import { requestFingerprint, valueText } from "./result-cache-model";
 import { canonicalItem, itemText, resultsText } from "./txn-model";
 
-export const LOG_ORDER = "I14 I15 order of the log";
-
 /** Lower bounds recorded when an operation began. */
 export interface Floor {
   /** The highest index that any client had observed. */

@@ -4,10 +4,8 @@
  */
 import { textToKey } from "../../../src/model/key";
 import { spanOfPrefix, type Txn } from "../../../src/model/txn";
+import { QUEUE_SAFETY } from "../check-names";
 import type { Run } from "../run";
-
-/** Violated by a job that is lost, duplicated, completed without its claim or claimed twice. */
-export const QUEUE_SAFETY = "I30 queues";
 
 export const QUEUE = "queue";
 export const ATTEMPTS_MAX = 2;

@@ -1,9 +1,7 @@
 /** Checks one watch against the model: every change arrives once, in order, in whole revisions. */
 import type { KeySpan } from "../../../src/model/txn";
+import { WATCHES } from "../check-names";
 import type { Run } from "../run";
-
-/** Violated by a watch that delivers too much, too little, or out of order. */
-export const WATCHES = "I21 watches";
 
 export interface Watched {
   readonly spans: readonly KeySpan[];

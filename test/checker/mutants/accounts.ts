@@ -13,9 +13,9 @@ import { accountId, type LogEntry } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { inspect } from "../../support/inspect";
+import { LOG_ORDER, RIGHTS, STATE_MACHINE_SAFETY } from "../check-names";
 import {
   type AccountOperationKind,
-  RIGHTS,
   type RightsChangeOptions,
   ROLE_HOLDER,
 } from "../workloads/account-holders";
@@ -23,8 +23,6 @@ import { leaveBehind } from "./lagging";
 import { type Mutant, replace } from "./mutant";
 import type { Script, Stage } from "./script";
 
-/** The invariant that fails when the model and a node authorize a command differently. */
-const ORDER = "I14 I15";
 /** Number of event orders to try when the paused node resumes. */
 const SEEDS_MAX = 20;
 
@@ -144,18 +142,18 @@ const sparing =
 
 export const accountMutants: readonly Mutant[] = [
   {
-    id: "A1",
+    id: "applied-without-authorization",
     bug: "Writes are authorized on the receiving node, but not when they are applied.",
     source: "ours: each command carries its account",
-    caughtBy: [RIGHTS, ORDER],
+    caughtBy: [LOG_ORDER],
     ports: sparing(({ op }) => op !== "access"),
     script: requestOnPausedNode("set", { read: ["acl/"], write: [] }),
   },
   {
-    id: "A2",
+    id: "snapshot-omits-rights",
     bug: "Rights are missing in a snapshot that another node installs.",
     source: "ours: accounts are replicated state",
-    caughtBy: [RIGHTS, "I8"],
+    caughtBy: [STATE_MACHINE_SAFETY],
     ports: (countCall) => ({
       makeProjection: (limits) =>
         new (class extends KvProjection {
@@ -177,7 +175,7 @@ export const accountMutants: readonly Mutant[] = [
     },
   },
   {
-    id: "A3",
+    id: "watch-outlives-rights",
     bug: "A watch stays open after its account loses the right to its keys.",
     source: "ours: streams end within a second",
     caughtBy: [RIGHTS],
@@ -202,10 +200,10 @@ export const accountMutants: readonly Mutant[] = [
     },
   },
   {
-    id: "A4",
+    id: "conditions-revealed",
     bug: "A transaction reveals its conditions' result to an account without read access.",
     source: "ours: a condition reads its key",
-    caughtBy: [RIGHTS, ORDER],
+    caughtBy: [LOG_ORDER],
     ports: sparing(
       (command, account) =>
         command.op === "txn" && mayTransact(account, summarize({ ...command, compares: [] })),
@@ -213,7 +211,7 @@ export const accountMutants: readonly Mutant[] = [
     script: requestOnPausedNode("change", { read: ["acl/a"], write: ["acl/"] }),
   },
   {
-    id: "A5",
+    id: "reads-use-cached-rights",
     bug: "A node authorizes reads with cached rights.",
     source: "ours: a read is authorized again before it returns",
     caughtBy: [RIGHTS],
@@ -242,7 +240,7 @@ export const accountMutants: readonly Mutant[] = [
     },
   },
   {
-    id: "A6",
+    id: "forwarded-as-node",
     bug: "A node forwards a request under its own identity instead of the client's.",
     source: "ours: a forwarded request carries its identity",
     caughtBy: [RIGHTS],
@@ -258,10 +256,10 @@ export const accountMutants: readonly Mutant[] = [
     script: requestOnPausedNode("set", { read: ["acl/"], write: [] }),
   },
   {
-    id: "A7",
+    id: "open-delete-checks-first-key",
     bug: "A delete without an end is authorized by its first key, so it removes all later keys.",
     source: "ours: an empty end sorts before the end of every prefix",
-    caughtBy: [RIGHTS, ORDER, "I8"],
+    caughtBy: [RIGHTS, LOG_ORDER, STATE_MACHINE_SAFETY],
     firstSeed: 2,
     ports: sparing(
       (command, account) =>
@@ -281,7 +279,7 @@ export const accountMutants: readonly Mutant[] = [
     ],
   },
   {
-    id: "A7r",
+    id: "open-read-checks-first-key",
     bug: "A read of a range without an end is authorized by its first key.",
     source: "ours: an empty end sorts before the end of every prefix",
     caughtBy: [RIGHTS],
@@ -294,7 +292,7 @@ export const accountMutants: readonly Mutant[] = [
     ],
   },
   {
-    id: "A8",
+    id: "any-account-reads-log",
     bug: "Any account can read the log.",
     source: "ours: a node authorizes requests for its own log by the rights that it has applied",
     caughtBy: [RIGHTS],
@@ -302,7 +300,7 @@ export const accountMutants: readonly Mutant[] = [
     script: operating,
   },
   {
-    id: "A8s",
+    id: "any-account-takes-snapshot",
     bug: "Any account can make a node take a snapshot.",
     source: "ours: a node authorizes its own snapshots by the rights that it has applied",
     caughtBy: [RIGHTS],
@@ -310,10 +308,10 @@ export const accountMutants: readonly Mutant[] = [
     script: operating,
   },
   {
-    id: "A9",
+    id: "role-rights-cached",
     bug: "An account keeps the rights that its role had when it was first used.",
     source: "ours: effective rights are cached only until the next change of accounts or roles",
-    caughtBy: [RIGHTS, ORDER],
+    caughtBy: [LOG_ORDER],
     patches(countCall) {
       const cached = new Map<string, Role>();
       return [
@@ -334,7 +332,7 @@ export const accountMutants: readonly Mutant[] = [
     script: narrowRole("read"),
   },
   {
-    id: "A9w",
+    id: "watch-ignores-role-change",
     bug: "Open watches are checked when an account changes, but not when only a role does.",
     source: "ours: streams end within a second",
     caughtBy: [RIGHTS],

@@ -1,13 +1,14 @@
 import { noteDurable } from "../../../src/machines/raft/follower";
+import { PROMPTNESS } from "../check-names";
 import { asking } from "../liveness/liveness";
 import { checkPromptness } from "../liveness/promptness";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const acknowledgedByHeartbeat: Mutant = {
-  id: "M54w",
+  id: "acknowledged-by-heartbeat",
   bug: "A follower acknowledges durable entries only at the next heartbeat.",
   source: "ours: a bug that no other test detected",
-  caughtBy: ["L promptness"],
+  caughtBy: [PROMPTNESS],
   actions: { acknowledgeDurable: ruleOn(["log.durable"], noteDurable) },
   script: {
     seedsMax: 1,

@@ -7,6 +7,7 @@ import { ALARM_LEVEL } from "../../../src/model/levels";
 import type { LogEntry } from "../../../src/model/types";
 import type { WriteCall } from "../../../src/simulation/cluster/write-call";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { LOG_ORDER, SNAPSHOT_MATCHES_LOG } from "../check-names";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";
 
@@ -48,10 +49,10 @@ const writingUnderAlarms: Script = {
 
 export const alarmMutants: readonly Mutant[] = [
   {
-    id: "AL1",
+    id: "snapshot-omits-alarms",
     bug: "A node that loads a snapshot forgets its alarms.",
     source: "ours: alarms are replicated state",
-    caughtBy: ["I13"],
+    caughtBy: [SNAPSHOT_MATCHES_LOG],
     patches: (countCall) => [
       replace<KvProjection["restore"]>(
         KvProjection.prototype,
@@ -67,10 +68,10 @@ export const alarmMutants: readonly Mutant[] = [
     script: writingUnderAlarms,
   },
   {
-    id: "AL2",
+    id: "all-alarms-cleared",
     bug: "Clearing one alarm clears all of them.",
     source: "ours: each alarm is cleared separately",
-    caughtBy: ["I14 I15"],
+    caughtBy: [LOG_ORDER],
     ports: (countCall) => ({
       makeProjection: (limits) =>
         new (class extends KvProjection {

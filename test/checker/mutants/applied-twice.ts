@@ -1,6 +1,7 @@
 import { indexPlus } from "../../../src/model/types";
 import type { OpenedStore } from "../../../src/store/directory/open-store";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { LOG_ORDER, STATE_MACHINE_SAFETY } from "../check-names";
 import type { Mutant } from "./mutant";
 
 /** Reapplies the log entries that the snapshot already contains. */
@@ -18,10 +19,10 @@ function applyAgain({ projection, recovered, store }: OpenedStore): boolean {
 }
 
 export const appliedTwice: Mutant = {
-  id: "M44",
+  id: "applied-twice",
   bug: "A crash leaves a snapshot and a log that was not cut yet: their entries are applied twice.",
   source: "RayforceDB/rayforce#420",
-  caughtBy: ["I8", "I14"],
+  caughtBy: [STATE_MACHINE_SAFETY, LOG_ORDER],
   ports: (countCall) => ({
     wrapOpened(opened) {
       if (applyAgain(opened)) countCall();

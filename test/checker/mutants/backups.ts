@@ -1,7 +1,8 @@
 import { findBackups } from "../../../src/actors/backups/backup-names";
 import { BackupRun } from "../../../src/actors/backups/backup-run";
 import { BACKUP_STALL_MS } from "../../../src/actors/backups/backup-scheduler";
-import { BackupStore, NOT_REPEATED, RETAINED, UP_TO_DATE } from "../environment/backup-store";
+import { BACKUP_NOT_REPEATED, BACKUP_UP_TO_DATE, BACKUPS_RETAINED } from "../check-names";
+import { BackupStore } from "../environment/backup-store";
 import { type Mutant, replace } from "./mutant";
 import type { Script, Stage } from "./script";
 
@@ -17,7 +18,7 @@ function startBackups({ kit, run }: Stage): BackupStore {
 
 function demandCurrent({ demand, kit }: Stage, store: BackupStore, ms: number): void {
   const revision = () => kit.cluster.leader()?.running?.projection.revision;
-  demand(UP_TO_DATE, () => store.backups[0]?.revision === (revision() ?? -1), ms);
+  demand(BACKUP_UP_TO_DATE, () => store.backups[0]?.revision === (revision() ?? -1), ms);
 }
 
 function writeAndBackUp(stage: Stage, store: BackupStore, text: string): void {
@@ -56,15 +57,15 @@ export const backupsUnderFaults: Script = {
     writeAndBackUp(stage, store, "last");
     kit.run(500);
     // The other cluster's file remains, and nothing of an interrupted upload.
-    stage.demand(RETAINED, () => store.files.size === SETTINGS.keep + 1, 0);
+    stage.demand(BACKUPS_RETAINED, () => store.files.size === SETTINGS.keep + 1, 0);
   },
 };
 
 const deletedBeforeUpload: Mutant = {
-  id: "BK1",
+  id: "backup-deleted-before-upload",
   bug: "The oldest backup is deleted to make space before the upload, which then fails.",
   source: "ours: a failed upload deletes no older backup",
-  caughtBy: [RETAINED],
+  caughtBy: [BACKUPS_RETAINED],
   patches: (countCall) => [
     replace<BackupRun["upload"]>(
       BackupRun.prototype,
@@ -83,10 +84,10 @@ const deletedBeforeUpload: Mutant = {
 };
 
 const uploadNeverTimesOut: Mutant = {
-  id: "BK2",
+  id: "upload-never-times-out",
   bug: "An upload that hangs is never given up, so no further backup is taken.",
   source: "ours: every call to the target has a timeout",
-  caughtBy: [UP_TO_DATE],
+  caughtBy: [BACKUP_UP_TO_DATE],
   patches: (countCall) => [replace(BackupRun.prototype, "abortIfStalled", () => countCall)],
   script: {
     setup: { nodes: 1 },
@@ -104,10 +105,10 @@ const uploadNeverTimesOut: Mutant = {
 };
 
 const listingIgnored: Mutant = {
-  id: "BK3",
+  id: "earlier-backups-ignored",
   bug: "A leader does not see earlier backups, so copies of one state push out the older ones.",
   source: "ours: the target is the record of earlier backups",
-  caughtBy: [NOT_REPEATED],
+  caughtBy: [BACKUP_NOT_REPEATED],
   patches: (countCall) => [
     replace<BackupRun["list"]>(BackupRun.prototype, "list", () => async () => {
       countCall();
@@ -123,7 +124,7 @@ const listingIgnored: Mutant = {
       const uploads = store.uploads.length;
       kit.kill(kit.leader());
       kit.run(4000);
-      stage.demand(NOT_REPEATED, () => store.uploads.length === uploads, 0);
+      stage.demand(BACKUP_NOT_REPEATED, () => store.uploads.length === uploads, 0);
     },
   },
 };

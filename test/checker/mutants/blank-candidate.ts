@@ -1,12 +1,13 @@
 import { majority, votersOf } from "../../../src/machines/raft/context";
 import { inspect } from "../../support/inspect";
+import { LOG_MATCHING } from "../check-names";
 import type { Mutant } from "./mutant";
 
 export const blankCandidate: Mutant = {
-  id: "M39b",
+  id: "blank-candidate",
   bug: "A blank founder campaigns although it has seen nodes with logs, and a wiped one votes.",
   source: "databendlabs/openraft#2002, ours",
-  caughtBy: ["I1", "I5", "I6"],
+  caughtBy: [LOG_MATCHING],
   guards: {
     hasVoteQuorum: ({ context }) => {
       const granted = context.election?.granted;

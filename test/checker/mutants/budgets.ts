@@ -1,10 +1,10 @@
 /** A bug in the fair shares of a node's budgets. */
 import { Budget } from "../../../src/actors/requests/budget";
 import { OWNER_LEVEL } from "../../../src/model/levels";
+import { BUDGET_SHARES } from "../check-names";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";
 
-const SHARES = "FS fair shares of budgets";
 const WATCHES_MAX = 4;
 
 /** Two accounts try to take all watches of a node, one after the other. Each must keep half. */
@@ -29,16 +29,16 @@ const competingForWatches: Script = {
       const holders = budgets.find(({ name }) => name === "watches")?.holders ?? [];
       const held = holders.map(({ amount }) => amount);
       if (held.join() !== expected.join())
-        run.cluster.violate(SHARES, `the accounts hold ${held} watches, not ${expected}`);
+        run.cluster.violate(BUDGET_SHARES, `the accounts hold ${held} watches, not ${expected}`);
     }
   },
 };
 
 export const firstCallerKeepsBudget: Mutant = {
-  id: "FS1",
+  id: "first-caller-keeps-budget",
   bug: "A full budget refuses every caller, so one account's leaked watches block all others.",
   source: "ours: fair shares",
-  caughtBy: [SHARES],
+  caughtBy: [BUDGET_SHARES],
   patches: (countCall) => [
     replace<Budget["claim"]>(
       Budget.prototype,

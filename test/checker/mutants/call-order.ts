@@ -5,7 +5,7 @@ import { Order, type Turn } from "../../../src/client/order/order";
 import { overloaded } from "../../../src/model/errors";
 import { LEVEL_MAX } from "../../../src/model/levels";
 import { inspect } from "../../support/inspect";
-import { CALL_ORDER } from "../workloads/ordered-callers";
+import { CALL_ORDER } from "../check-names";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";
 
@@ -43,7 +43,7 @@ const retrying: Script = {
 
 export const callOrderMutants: readonly Mutant[] = [
   {
-    id: "Y1",
+    id: "writes-rely-on-batch-order",
     bug: "Writes of one key rely on the order of a batch's lines, which their retries lose.",
     source: "ours",
     caughtBy: [CALL_ORDER],
@@ -62,7 +62,7 @@ export const callOrderMutants: readonly Mutant[] = [
     script: refusingSome,
   },
   {
-    id: "Y2",
+    id: "write-overtakes-read",
     bug: "A write does not wait for an earlier read, which then sees it.",
     source: "ours",
     caughtBy: [CALL_ORDER],

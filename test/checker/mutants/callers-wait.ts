@@ -1,12 +1,13 @@
 import { stepDown } from "../../../src/machines/raft/leadership";
 import { inspect } from "../../support/inspect";
+import { FAILS_ON_STEP_DOWN } from "../check-names";
 import { type Mutant, rule } from "./mutant";
 
 export const callersWait: Mutant = {
-  id: "M51w",
+  id: "callers-wait",
   bug: "A leader that steps down leaves pending writes waiting until they time out.",
   source: "ours: a bug that no other test detected",
-  caughtBy: ["L requests fail on step-down"],
+  caughtBy: [FAILS_ON_STEP_DOWN],
   actions: {
     stepDown: rule((context) => {
       const { effects = [], ...rest } = stepDown(context);

@@ -1,13 +1,14 @@
 import { configurationOf, hasBindings, NO_UPDATE } from "../../../src/machines/raft/context";
 import { appendDrafts } from "../../../src/machines/raft/leader";
 import { bindFounders, bindNext } from "../../../src/machines/raft/membership";
+import { CONFIGURATION_CHANGES } from "../check-names";
 import { type Mutant, rule } from "./mutant";
 
 export const changeBeforeCommit: Mutant = {
-  id: "M33",
+  id: "change-before-commit",
   bug: "A configuration is appended before the one before it is committed.",
   source: "groups.google.com/g/raft-dev/c/t4xj6dJTP6E, hydro-project/hydro#3192",
-  caughtBy: ["I12"],
+  caughtBy: [CONFIGURATION_CHANGES],
   actions: {
     bindNewMembers: rule((context) => {
       if (context.leadership === null) return NO_UPDATE;

@@ -1,12 +1,13 @@
 import { changeMembers } from "../../../src/machines/raft/change-members";
+import { CONFIGURATION_CHANGES } from "../check-names";
 import { addLearner } from "./growing";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const changeInNewTerm: Mutant = {
-  id: "M33m",
+  id: "change-in-new-term",
   bug: "A leader changes the members before it has committed an entry of its own term.",
   source: "groups.google.com/g/raft-dev/c/t4xj6dJTP6E",
-  caughtBy: ["I12"],
+  caughtBy: [CONFIGURATION_CHANGES],
   // As if all that it has were committed.
   actions: {
     changeMembers: ruleOn(["member.changeRequested"], (context, event) => {

@@ -1,13 +1,14 @@
 import { receiveChunkReply } from "../../../src/machines/raft/leader";
+import { MATCH_INDEX } from "../check-names";
 import { leaveBehind } from "./lagging";
 import { type Mutant, ruleOn } from "./mutant";
 import { onRequest } from "./script";
 
 export const chunksCounted: Mutant = {
-  id: "M22s",
+  id: "chunks-counted",
   bug: "A reply to any snapshot chunk is treated as a completed install.",
   source: "openraft@cecb5de8, openraft@fbbf37b1, etcd-io/raft@91ff7cd",
-  caughtBy: ["I16"],
+  caughtBy: [MATCH_INDEX],
   actions: {
     receiveChunkReply: ruleOn(["InstallSnapshotReply"], (context, event) => {
       const original = receiveChunkReply(context, event);

@@ -8,14 +8,9 @@ import type { Call } from "../../../src/client/http/call";
 import { clientError } from "../../../src/client/http/error-mapping";
 import { textToKey } from "../../../src/model/key";
 import { NO_LEASE } from "../../../src/model/types";
-import {
-  checkClientFailover,
-  LEASE_KEPT,
-  type NodeFailure,
-  WATCH_ADVANCES,
-} from "../liveness/client-progress";
+import { LEASE_KEPT, RESPONSES, WATCH_ADVANCES } from "../check-names";
+import { checkClientFailover, type NodeFailure } from "../liveness/client-progress";
 import { txnOf } from "../workloads/key-apis";
-import { RESPONSES } from "../workloads/programs";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";
 
@@ -47,7 +42,7 @@ const retryingInPart: Script = {
 
 export const clientMutants: readonly Mutant[] = [
   {
-    id: "K1",
+    id: "renewal-never-fails-over",
     bug: "A renewal that times out is not tried elsewhere, and the next one uses the same node.",
     source: "ours: clients of a follower that was cut off lost their locks",
     caughtBy: [LEASE_KEPT],
@@ -71,7 +66,7 @@ export const clientMutants: readonly Mutant[] = [
     script: failingOver("isolated"),
   },
   {
-    id: "K2",
+    id: "stuck-node-sends-progress",
     bug: "A node that applies nothing keeps sending progress, so its watches miss changes.",
     source: "ours: a follower with a full disk",
     caughtBy: [WATCH_ADVANCES],
@@ -84,7 +79,7 @@ export const clientMutants: readonly Mutant[] = [
     script: failingOver("fullDisk"),
   },
   {
-    id: "B1",
+    id: "batch-retried-without-keys",
     bug: "The part of a batch that is retried is sent without its idempotency keys.",
     source: "ours",
     caughtBy: [RESPONSES],
@@ -111,7 +106,7 @@ export const clientMutants: readonly Mutant[] = [
     script: retryingInPart,
   },
   {
-    id: "B2",
+    id: "missing-outcome-not-applied",
     bug: "An operation whose outcome is missing from a batch's response counts as not applied.",
     source: "ours",
     caughtBy: [RESPONSES],

@@ -1,12 +1,14 @@
 import { receiveEntries } from "../../../src/machines/raft/follower";
 import { calmNetwork } from "../../../src/simulation/network/network";
+import { NO_UNEXPECTED_STOP } from "../check-names";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const compactedInConflict: Mutant = {
-  id: "M19",
+  id: "compacted-in-conflict",
   bug: "A compacted entry is treated as a conflict and replaced.",
   source: "databendlabs/openraft#511",
-  caughtBy: ["I8", "I11", "I19"],
+  caughtBy: [NO_UNEXPECTED_STOP],
+  stopsWith: "a committed entry is never replaced",
   actions: {
     receiveEntries: ruleOn(["AppendEntries"], (context, event) => {
       const { entries } = event.message;

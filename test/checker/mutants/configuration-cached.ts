@@ -1,12 +1,13 @@
 import { installSnapshot } from "../../../src/machines/raft/snapshots";
+import { CONFIGURATION_MATCHES_LOG } from "../check-names";
 import { compact } from "./lagging";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const configurationCached: Mutant = {
-  id: "M37",
+  id: "configuration-cached",
   bug: "The configuration that was in force before an installed snapshot stays in force.",
   source: "databendlabs/openraft#1808",
-  caughtBy: ["I12", "I13"],
+  caughtBy: [CONFIGURATION_MATCHES_LOG],
   actions: {
     installSnapshot: ruleOn(["snapshot.loaded"], (context, event) => {
       const original = installSnapshot(context, event);

@@ -1,11 +1,12 @@
 import { receiveEntries } from "../../../src/machines/raft/follower";
+import { CONFIGURATION_MATCHES_LOG } from "../check-names";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const configurationKept: Mutant = {
-  id: "M36",
+  id: "configuration-kept",
   bug: "A configuration stays in force although its entry was truncated.",
   source: "canonical/raft#250",
-  caughtBy: ["I12", "I13"],
+  caughtBy: [CONFIGURATION_MATCHES_LOG],
   actions: {
     receiveEntries: ruleOn(["AppendEntries"], (context, event) => {
       const original = receiveEntries(context, event);

@@ -1,12 +1,13 @@
 import { logIndex } from "../../../src/model/types";
 import { overriding } from "../../../src/simulation/runtime/overriding";
+import { SNAPSHOT_MATCHES_LOG } from "../check-names";
 import type { Mutant } from "./mutant";
 
 export const configurationLeftOut: Mutant = {
-  id: "M35",
+  id: "configuration-left-out",
   bug: "A snapshot omits the configuration, so a restore uses the initial one.",
   source: "etcd-io/raft@e515a67, @bd3c759",
-  caughtBy: ["I13"],
+  caughtBy: [SNAPSHOT_MATCHES_LOG],
   ports: (countCall) => ({
     wrapSnapshots: (snapshots, node) =>
       overriding(snapshots, {

@@ -3,6 +3,7 @@ import { logIndex } from "../../../src/model/types";
 import { HARD_STATE_FILE, MARK_OFFSET } from "../../../src/store/directory/hard-state";
 import { decodeSlot, encodeSlot } from "../../../src/store/directory/hard-state-slot";
 import type { FileSystem } from "../../../src/store/ports";
+import { RECOVERY_KEEPS_DATA } from "../check-names";
 import { isSegment, newestSegment, readSegment } from "../invariants/stored-log";
 import type { Mutant } from "./mutant";
 import { MARKED_MS } from "./tail-lost";
@@ -35,10 +36,10 @@ function without(damage: Damage, name: string, position: number, bytes: Uint8Arr
 }
 
 export const damageTrimmed: Mutant = {
-  id: "M56",
+  id: "damage-trimmed",
   bug: "A bit that flipped in the middle of the log is taken for a torn tail: the rest is dropped.",
   source: "Protocol-Aware Recovery (FAST 2018), cockroachdb/pebble#453, NATS (Jepsen)",
-  caughtBy: ["I17"],
+  caughtBy: [RECOVERY_KEEPS_DATA],
   ports: (countCall) => ({
     wrapFiles(files) {
       const damage = damageOf(files);

@@ -3,17 +3,17 @@ import { Applier } from "../../../src/actors/state/applier";
 import { revision } from "../../../src/model/types";
 import { IdempotencyTable } from "../../../src/store/kv/idempotency";
 import { ReadView } from "../../../src/store/kv/read-view";
-import { accessNotified } from "../invariants/access-notified";
+import { ACCESS_NOTIFIED, LOG_ORDER } from "../check-names";
 import { compact } from "./lagging";
 import { type Mutant, replace } from "./mutant";
 import { compactHistory, get, put, transact } from "./transacting";
 
 export const discardedDataMutants: readonly Mutant[] = [
   {
-    id: "DD1",
+    id: "results-evicted-early",
     bug: "Eviction for the quota removes cached results before their minimum age.",
     source: "ours: a result is retained for ten minutes",
-    caughtBy: ["I14 I15"],
+    caughtBy: [LOG_ORDER],
     patches: (countCall) => [
       replace<IdempotencyTable["evictExpired"]>(
         IdempotencyTable.prototype,
@@ -38,10 +38,10 @@ export const discardedDataMutants: readonly Mutant[] = [
     },
   },
   {
-    id: "DD2",
+    id: "retry-reads-compacted-revision",
     bug: "A retried transaction reads the revision before its own, although that is compacted.",
     source: "ours: results are null once their history is gone",
-    caughtBy: ["I14 I15"],
+    caughtBy: [LOG_ORDER],
     patches: (countCall) => [
       replace<ReadView["include"]>(
         ReadView.prototype,
@@ -64,10 +64,10 @@ export const discardedDataMutants: readonly Mutant[] = [
     },
   },
   {
-    id: "DD3",
+    id: "snapshot-skips-stream-rights",
     bug: "Streams do not check their rights again after a snapshot has replaced the accounts.",
     source: "ours: a revoked right ends its streams",
-    caughtBy: [accessNotified.name],
+    caughtBy: [ACCESS_NOTIFIED],
     patches: (countCall) => [
       replace<Applier["onInstalled"]>(
         Applier.prototype,

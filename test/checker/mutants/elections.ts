@@ -4,13 +4,13 @@ import type { Handler } from "../../../src/api/service/caller";
 import { HANDLERS } from "../../../src/api/service/handlers";
 import type { Operation } from "../../../src/model/txn";
 import { NO_LEASE } from "../../../src/model/types";
-import { checkDeadWaitersLeave, WAITERS_LEAVE } from "../liveness/client-progress";
-import { LOCKS } from "../workloads/lock-clients";
+import { LOCKS, WAITERS_LEAVE } from "../check-names";
+import { checkDeadWaitersLeave } from "../liveness/client-progress";
 import { type Mutant, replace } from "./mutant";
 
 export const electionMutants: readonly Mutant[] = [
   {
-    id: "E1",
+    id: "proclamation-detaches-lease",
     bug: "A proclamation detaches the leader's key from its lease, so the key leaves the queue.",
     source: "ours: a put that names no lease removes the present one",
     caughtBy: [LOCKS],
@@ -31,7 +31,7 @@ export const electionMutants: readonly Mutant[] = [
   },
   ...(["rest", "etcd"] as const).map(
     (via): Mutant => ({
-      id: via === "rest" ? "E2" : "E2e",
+      id: `${via}-dead-waiter-renewed`,
       bug: `A node renews the lease that a waiter brought, even if the waiter is dead (${via}).`,
       source: "ours: six dead waiters left a lock idle for 18 s",
       caughtBy: [WAITERS_LEAVE],

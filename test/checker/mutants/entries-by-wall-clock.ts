@@ -2,6 +2,7 @@ import { COMMAND_OVERHEAD_BYTES, encodeEntry } from "../../../src/codec/entries"
 import type { LogEntry } from "../../../src/model/types";
 import { overriding } from "../../../src/simulation/runtime/overriding";
 import { inspect } from "../../support/inspect";
+import { CLUSTER_TIME } from "../check-names";
 import type { Mutant } from "./mutant";
 
 /** Returns the entry with a different timestamp. */
@@ -12,10 +13,10 @@ function dated(entry: LogEntry, timeMs: number): LogEntry {
 }
 
 export const entriesByWallClock: Mutant = {
-  id: "L1",
+  id: "entries-by-wall-clock",
   bug: "Entries use the leader's wall clock, so a clock jump applies retried writes twice.",
   source: "etcd-io/etcd#7565",
-  caughtBy: ["I14 cluster time"],
+  caughtBy: [CLUSTER_TIME],
   ports: (countCall) => ({
     wrapLog: (log, node) => {
       let lastMs = 0;

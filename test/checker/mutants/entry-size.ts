@@ -6,9 +6,8 @@ import { LEVEL_MAX } from "../../../src/model/levels";
 import { trusted } from "../../../src/simulation/cluster/pending-request";
 import { toCommand } from "../../../src/simulation/cluster/write-call";
 import { inspect } from "../../support/inspect";
+import { FITS_FRAME, REQUEST_LIMITS } from "../check-names";
 import { SCALED_CEILINGS } from "../draw-limits";
-import { fitsFrame } from "../invariants/fits-frame";
-import { REQUEST_LIMITS } from "../workloads/key-clients";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";
 
@@ -35,10 +34,10 @@ const oversizedCommand: Script = {
 };
 
 export const oversizedEntryAppended: Mutant = {
-  id: "ES1",
+  id: "oversized-entry-appended",
   bug: "A leader appends a command without checking its encoded size, and cannot replicate it.",
   source: "ours: one entry that fitted no frame stopped all writes",
-  caughtBy: [fitsFrame.name],
+  caughtBy: [FITS_FRAME],
   patches: (countCall) => [
     replace<Proposals["submit"]>(
       Proposals.prototype,

@@ -1,10 +1,11 @@
+import { PROGRESS } from "../check-names";
 import { type Mutant, rule } from "./mutant";
 
 export const equalTimeouts: Mutant = {
-  id: "M13",
+  id: "equal-timeouts",
   bug: "All nodes draw the same election timeouts, and split the vote again and again.",
   source: "hashicorp/raft@cda1ee8",
-  caughtBy: ["L progress"],
+  caughtBy: [PROGRESS],
   actions: {
     drawElectionTimeout: rule(({ timing }) => ({
       context: { electionDelayMs: timing.electionTimeoutMs },
@@ -18,7 +19,7 @@ export const equalTimeouts: Mutant = {
       const { electionTimeoutMs } = run.scenario.setup.timing;
       const ms = ATTEMPTS_MAX * 2 * electionTimeoutMs;
       if (run.cluster.runUntil(() => run.cluster.leader() !== null, ms)) return;
-      run.cluster.violate("L progress", `nobody is elected within ${ms} ms`);
+      run.cluster.violate(PROGRESS, `nobody is elected within ${ms} ms`);
     },
   },
 };

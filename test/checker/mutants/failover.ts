@@ -1,9 +1,8 @@
 /** Scripts for the election that follows when the leader becomes unreachable. */
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { FAILOVER } from "../check-names";
 import type { Script, Stage } from "./script";
 import { stableTerms } from "./stable-terms";
-
-export const FAILOVER = "L failover";
 
 /** The default timing of a real node. */
 const timing = { electionTimeoutMs: 500, heartbeatIntervalMs: 100 };

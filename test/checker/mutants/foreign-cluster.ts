@@ -1,11 +1,12 @@
 import { unknownPeer } from "../actions/unknown-peer";
+import { UNKNOWN_PEERS_REJECTED } from "../check-names";
 import type { Mutant } from "./mutant";
 
 export const foreignCluster: Mutant = {
-  id: "M40",
+  id: "foreign-cluster",
   bug: "Nodes of a foreign cluster are let in.",
   source: "cockroachdb/cockroach#37907, moby/swarmkit#1148",
-  caughtBy: ["I18"],
+  caughtBy: [UNKNOWN_PEERS_REJECTED],
   ports: (countCall) => ({
     wrapTransport: (transport) => ({
       ...transport,

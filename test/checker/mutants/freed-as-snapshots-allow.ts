@@ -1,14 +1,16 @@
 import type { CommandResult } from "../../../src/model/command";
 import type { LogEntry } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { NO_UNEXPECTED_STOP } from "../check-names";
 import type { Mutant } from "./mutant";
 import { compactHistory, put, transact } from "./transacting";
 
 export const freedAsSnapshotsAllow: Mutant = {
-  id: "H2",
+  id: "freed-as-snapshots-allow",
   bug: "A node frees no history while it writes a snapshot, so its state diverges.",
   source: "ours: the log alone determines which history is freed",
-  caughtBy: ["I8", "I13", "I19"],
+  caughtBy: [NO_UNEXPECTED_STOP],
+  stopsWith: "differs from the one that nodes",
   ports: (countCall) => ({
     makeProjection: (limits) =>
       new (class extends KvProjection {

@@ -1,14 +1,16 @@
 import type { CommandResult } from "../../../src/model/command";
 import type { LogEntry } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { NO_UNEXPECTED_STOP } from "../check-names";
 import type { Mutant } from "./mutant";
 import { compactHistory, put, remove, transact } from "./transacting";
 
 export const freedTwice: Mutant = {
-  id: "H1",
+  id: "freed-twice",
   bug: "A recreated key links to a freed tombstone, which is then freed twice.",
   source: "ours: a tombstone that a snapshot still needs",
-  caughtBy: ["I8", "I13", "I19"],
+  caughtBy: [NO_UNEXPECTED_STOP],
+  stopsWith: "the state in memory is corrupt",
   ports: (countCall) => ({
     makeProjection: (limits) =>
       new (class extends KvProjection {

@@ -1,11 +1,12 @@
+import { FULL_DISK_LIVENESS } from "../check-names";
 import { checkSuccessorElected } from "../liveness/full-disk-liveness";
 import type { Mutant } from "./mutant";
 
 export const fullDiskLeads: Mutant = {
-  id: "M59f",
+  id: "full-disk-leads",
   bug: "A leader with a full disk keeps leading although the others have free space.",
   source: "ours: a gap in a guarantee, found by testing",
-  caughtBy: ["L full disk"],
+  caughtBy: [FULL_DISK_LIVENESS],
   guards: { shouldLeaveFullDisk: () => false },
   script: {
     seedsMax: 1,

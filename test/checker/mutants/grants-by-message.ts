@@ -1,13 +1,14 @@
 import { NO_UPDATE, votersOf } from "../../../src/machines/raft/context";
 import { recordGrant } from "../../../src/machines/raft/election";
 import { inspect } from "../../support/inspect";
+import { ELECTED_BY_MAJORITY } from "../check-names";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const grantsByMessage: Mutant = {
-  id: "M04",
+  id: "grants-by-message",
   bug: "Granted votes are counted by message: one that arrives twice counts twice.",
   source: "xnnyygn/xraft#27, ktoso/akka-raft#45, andreev-io/little-raft#44",
-  caughtBy: ["I1"],
+  caughtBy: [ELECTED_BY_MAJORITY],
   actions: {
     recordVote: ruleOn(["RequestVoteReply"], (context, { message }) => {
       const granted = context.election?.granted;

@@ -1,13 +1,14 @@
 import { answerPreVote } from "../../../src/machines/raft/election";
 import { term } from "../../../src/model/types";
+import { PROGRESS } from "../check-names";
 import { longLogBehindInTerm } from "./long-log-behind-in-term";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const termKeptToItself: Mutant = {
-  id: "M07",
+  id: "higher-term-not-reported",
   bug: "A pre-vote rejection echoes the sender's term, so a higher term never spreads.",
   source: "databendlabs/openraft#1796, etcd-io/etcd#8501",
-  caughtBy: ["L progress"],
+  caughtBy: [PROGRESS],
   actions: {
     answerPreVote: ruleOn(["PreVote"], (context, event) => {
       const { effects = [] } = answerPreVote(context, event);

@@ -1,12 +1,13 @@
 import { defaultProgressLimits } from "../../../src/actors/health/progress-monitor";
 import { majority, votersOf } from "../../../src/machines/raft/context";
+import { HUNG_LEADER_STEPS_DOWN } from "../check-names";
 import type { Mutant } from "./mutant";
 
 export const hungDiskLeads: Mutant = {
-  id: "M59",
+  id: "hung-disk-leads",
   bug: "A leader whose disk hangs still counts itself in the quorum check.",
   source: "hashicorp/raft#503, tarantool/tarantool#12292",
-  caughtBy: ["L leadership"],
+  caughtBy: [HUNG_LEADER_STEPS_DOWN],
   guards: {
     hasHeardQuorum: ({ context }) => {
       const voters = votersOf(context);
@@ -30,7 +31,7 @@ export const hungDiskLeads: Mutant = {
       // Later, the leader would also step down because nothing commits.
       kit.run(defaultProgressLimits.leaderStallMsMax / 2);
       if (kit.leader().id !== leader.id) return;
-      run.cluster.violate("L leadership", `node ${leader.id} leads with a disk that hangs`);
+      run.cluster.violate(HUNG_LEADER_STEPS_DOWN, `node ${leader.id} leads with a disk that hangs`);
     },
   },
 };

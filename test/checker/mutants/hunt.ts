@@ -1,6 +1,7 @@
 /** Tries to catch a mutant with its script or with random scenarios. */
 
 import { InvariantViolation } from "../../../src/simulation/runtime/violation";
+import { NO_UNEXPECTED_STOP } from "../check-names";
 import { drawScenario } from "../draw-scenario";
 import { Run } from "../run";
 import { type Mutant, type Runs, recipeOf, whilePatched } from "./mutant";
@@ -40,10 +41,20 @@ export function hunt(mutant: Mutant, seedsMax: number): Hunt {
  * Explains why the hunt failed. Returns null if the expected invariant caught the mutant and every
  * override ran. An override with a wrong name never runs.
  */
-export function failureOf({ caughtBy }: Mutant, { runs, seeds, violation }: Hunt): string | null {
+export function failureOf(
+  { caughtBy, stopsWith }: Mutant,
+  { runs, seeds, violation }: Hunt,
+): string | null {
   if (violation === null) return `no violation in ${seeds} seeds`;
-  if (!caughtBy.some((name) => violation.invariant.startsWith(name))) {
+  if (!caughtBy.some((name) => name === violation.invariant)) {
     return `expected ${caughtBy.join(" or ")}, but got ${violation.message}`;
+  }
+  // Any crash violates this check, including one that a mistake in the mutant itself causes.
+  if (
+    violation.invariant === NO_UNEXPECTED_STOP &&
+    !(stopsWith && violation.detail.includes(stopsWith))
+  ) {
+    return `expected a stop with "${stopsWith}", but got ${violation.message}`;
   }
   const unused = [...runs].find(([, count]) => count === 0);
   return unused === undefined ? null : `the override ${unused[0]} never ran`;

@@ -1,12 +1,13 @@
 import { changeMembers } from "../../../src/machines/raft/change-members";
 import type { RaftContext } from "../../../src/machines/raft/types";
+import { CONFIGURATION_CHANGES } from "../check-names";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const idUsedAgain: Mutant = {
-  id: "M23",
+  id: "id-used-again",
   bug: "A removed node's ID is reused, and its old acknowledgments still count.",
   source: "tikv/raft-rs#571, drmingdrmer/raft-rejoin-bug",
-  caughtBy: ["I12", "I16"],
+  caughtBy: [CONFIGURATION_CHANGES],
   // Removed IDs are not recorded.
   actions: {
     changeMembers: ruleOn(["member.changeRequested"], (context, event) =>

@@ -2,9 +2,9 @@
 import { NO_LEASE } from "../../../src/model/types";
 import { trusted } from "../../../src/simulation/cluster/pending-request";
 import { inspect } from "../../support/inspect";
+import { LIVED_TIME } from "../check-names";
 import type { Script } from "./script";
 
-export const LIVED_TIME = "L time counts across restarts";
 const TTL_MS = 8000;
 const UPTIME_MS = 5000;
 

@@ -1,5 +1,6 @@
 import { wouldElect } from "../../../src/machines/raft/election";
 import type { RaftContext } from "../../../src/machines/raft/types";
+import { ELECTION_RESTRICTION } from "../check-names";
 import { type Mutant, ruleOn } from "./mutant";
 
 /** The longer log wins, whatever its last term. */
@@ -12,10 +13,10 @@ const electsLonger = (
     : candidate.lastLogIndex > context.log.lastIndex;
 
 export const indexBeforeTerm: Mutant = {
-  id: "M05",
+  id: "index-before-term",
   bug: "The up-to-date check compares lengths before terms.",
   source: "Raft §5.4.1",
-  caughtBy: ["I6"],
+  caughtBy: [ELECTION_RESTRICTION],
   guards: {
     grantsVote: ({ context, event }) =>
       event.type === "RequestVote" &&

@@ -1,16 +1,17 @@
 import { encodeEntry } from "../../../src/codec/entries";
 import { overriding } from "../../../src/simulation/runtime/overriding";
 import { inspect } from "../../support/inspect";
+import { LOG_MATCHING } from "../check-names";
 import type { Mutant } from "./mutant";
 
 /** Which append fails. */
 const FAILING = 4;
 
 export const indexReused: Mutant = {
-  id: "M26",
+  id: "index-reused",
   bug: "A leader whose disk failed uses the same index and term for another payload.",
   source: "canonical/raft#320",
-  caughtBy: ["I5"],
+  caughtBy: [LOG_MATCHING],
   ports: (countCall) => ({
     wrapLog: (log, node) => {
       let appends = 0;

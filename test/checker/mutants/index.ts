@@ -211,15 +211,13 @@ export const mutants: readonly Mutant[] = [
   ...omitted,
 ];
 
-/** Bugs of features that are not built yet. */
-export const waiting: Readonly<Record<string, string>> = {
-  M53: "expiry: nothing that `apply` decides hangs on a time yet that a run would live to see",
-};
-
 /** Bugs that have no place in this design. */
 export const inapplicableMutants: Readonly<Record<string, string>> = {
-  M09: "the chart itself ignores pre-votes in these roles, so there is no rule to override",
-  M28: "a leader's entry actions run in the step that elects it, so no event can intervene",
-  M34: "it needs joint consensus, but Balsa changes one member at a time",
-  M50: "leases: no read is answered by one, every read waits for its own round",
+  "pre-vote-completes-after-election":
+    "the chart itself ignores pre-votes in these roles, so there is no rule to override",
+  "proposal-before-leader-setup":
+    "a leader's entry actions run in the step that elects it, so no event can intervene",
+  "joint-configuration-left-early":
+    "it needs joint consensus, but Balsa changes one member at a time",
+  "lease-read-after-pause": "no read relies on a leader lease; each waits for its own round",
 };

@@ -1,5 +1,6 @@
 import { isAwaited } from "../../../src/machines/raft/snapshots";
 import { inspect } from "../../support/inspect";
+import { PROGRESS } from "../check-names";
 import { checkLiveness } from "../liveness/liveness";
 import { leaveBehind } from "./lagging";
 import type { Mutant } from "./mutant";
@@ -8,10 +9,10 @@ import type { Mutant } from "./mutant";
 const SLOW_SYNC_MS = 1000;
 
 export const installLostInCampaign: Mutant = {
-  id: "M45",
+  id: "install-lost-in-campaign",
   bug: "A node that campaigns while a snapshot comes in never installs it.",
   source: "canonical/raft@4fbd3c0",
-  caughtBy: ["L"],
+  caughtBy: [PROGRESS],
   guards: {
     isAwaited: ({ context, event }) =>
       event.type === "snapshot.loaded" &&

@@ -3,7 +3,7 @@ import { TransactionState } from "../../../src/client/keys/transact-state";
 import { Adder } from "../../../src/client/queue/jobs";
 import { StateSearch } from "../../../src/client/queue/search";
 import { TransactionQueue } from "../../../src/client/queue/transaction-queue";
-import { JOB_EDITS } from "../workloads/job-editors";
+import { JOB_EDITS } from "../check-names";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";
 
@@ -46,12 +46,15 @@ const mutant = (
 
 export const jobEditMutants: readonly Mutant[] = [
   mutant(
-    ["JE1", "A change of a job commits although a worker has moved the job meanwhile."],
+    [
+      "job-edit-ignores-conflict",
+      "A change of a job commits although a worker has moved the job meanwhile.",
+    ],
     [TransactionState.prototype, "expect"],
     () => {},
   ),
   mutant(
-    ["JE2", "The search for a job omits the running ones."],
+    ["job-search-omits-running", "The search for a job omits the running ones."],
     [StateSearch.prototype, "check"],
     (proceed) => {
       const found = proceed();
@@ -59,7 +62,7 @@ export const jobEditMutants: readonly Mutant[] = [
     },
   ),
   mutant(
-    ["JE3", "addMany drops the other jobs of a transaction in which one exists."],
+    ["add-many-drops-jobs", "addMany drops the other jobs of a transaction in which one exists."],
     [Adder.prototype, "send"],
     async (proceed) => {
       await proceed();
@@ -67,7 +70,7 @@ export const jobEditMutants: readonly Mutant[] = [
     },
   ),
   mutant(
-    ["JE4", "A job that is rescheduled or canceled keeps its old state."],
+    ["edited-job-keeps-state", "A job that is rescheduled or canceled keeps its old state."],
     [TransactionQueue.prototype, "leaveState"],
     () => {},
   ),

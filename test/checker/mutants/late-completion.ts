@@ -1,11 +1,12 @@
 import { acknowledgeDurable } from "../../../src/machines/raft/follower";
+import { INDEX_ORDER } from "../check-names";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const lateCompletion: Mutant = {
-  id: "M29",
+  id: "late-completion",
   bug: "A late sync of overwritten entries marks their replacements as durable.",
   source: "etcd-io/raft testdata/async_storage_writes_append_aba_race.txt, openraft@2af491fb",
-  caughtBy: ["I11", "I10", "I16", "I7"],
+  caughtBy: [INDEX_ORDER],
   actions: {
     acknowledgeDurable: ruleOn(["log.durable"], (context, event) =>
       acknowledgeDurable(context, { ...event, generation: context.generation }),

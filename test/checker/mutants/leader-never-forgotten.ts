@@ -1,12 +1,13 @@
 import { beginPreCampaign } from "../../../src/machines/raft/election";
 import { inspect } from "../../support/inspect";
+import { PROGRESS } from "../check-names";
 import { type Mutant, rule } from "./mutant";
 
 export const leaderNeverForgotten: Mutant = {
-  id: "M08",
+  id: "leader-never-forgotten",
   bug: "A candidate keeps its lost leader's lease and ignores other candidates.",
   source: "etcd-io/etcd#8334, tikv/raft-rs#84",
-  caughtBy: ["L progress"],
+  caughtBy: [PROGRESS],
   actions: {
     beginPreCampaign: rule((context) => {
       const consequence = beginPreCampaign(context);
@@ -24,7 +25,7 @@ export const leaderNeverForgotten: Mutant = {
       kit.pause(leader);
       const hasSuccessor = () =>
         kit.others(leader).some(({ running }) => inspect(running)?.context.leadership);
-      demand("L progress", hasSuccessor, 3000);
+      demand(PROGRESS, hasSuccessor, 3000);
     },
   },
 };

@@ -1,3 +1,4 @@
+import { PRE_VOTE_REQUIRED } from "../check-names";
 import { addLearner } from "./growing";
 import type { Mutant } from "./mutant";
 
@@ -5,10 +6,10 @@ import type { Mutant } from "./mutant";
 const ROUNDS = 12;
 
 export const learnerCampaigns: Mutant = {
-  id: "M61",
+  id: "learner-campaigns",
   bug: "A learner that hears no leader campaigns.",
   source: "hashicorp/raft#398",
-  caughtBy: ["I2 campaign"],
+  caughtBy: [PRE_VOTE_REQUIRED],
   guards: { mayCampaign: () => true },
   // Leaders die repeatedly, and all other nodes detect it at the same time.
   script: {

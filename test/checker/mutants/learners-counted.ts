@@ -1,15 +1,16 @@
 import { configurationOf, NO_UPDATE, quorumValue } from "../../../src/machines/raft/context";
 import { termAt } from "../../../src/machines/raft/log-shape";
 import { logIndex, membersOf } from "../../../src/model/types";
+import { COMMIT_RULE } from "../check-names";
 import { committingBy } from "./commit-rule";
 import { addLearner } from "./growing";
 import type { Mutant } from "./mutant";
 
 export const learnersCounted: Mutant = {
-  id: "M24l",
+  id: "learners-counted",
   bug: "Learners are counted like voters: an entry is committed that no majority of voters has.",
   source: "MicroRaft@c768342",
-  caughtBy: ["I7"],
+  caughtBy: [COMMIT_RULE],
   actions: committingBy((context) => {
     const { leadership } = context;
     if (leadership === null) return NO_UPDATE;

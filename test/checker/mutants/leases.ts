@@ -8,7 +8,8 @@ import type { LogEntry } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { inspect } from "../../support/inspect";
-import { LEASES, LEASES_EXPIRE, type LeaseHolderOptions } from "../workloads/lease-holders";
+import { CLUSTER_TIME, LEASES, LEASES_EXPIRE, LOG_ORDER } from "../check-names";
+import type { LeaseHolderOptions } from "../workloads/lease-holders";
 import type { Mutant } from "./mutant";
 import type { Stage } from "./script";
 
@@ -31,7 +32,7 @@ const timeMsOf = ({ running }: SimulatedNode): number =>
 
 export const leaseMutants: readonly Mutant[] = [
   {
-    id: "L2",
+    id: "renewal-acknowledged-early",
     bug: "A renewal is acknowledged before it is committed, and is lost with the leader.",
     source: "ours: etcd renews in the leader's memory",
     caughtBy: [LEASES],
@@ -58,10 +59,10 @@ export const leaseMutants: readonly Mutant[] = [
     },
   },
   {
-    id: "L3",
+    id: "renewed-lease-expires",
     bug: "A lease expires although it was renewed after the leader proposed the expiry.",
     source: "ours: the time in the log determines expiry",
-    caughtBy: [LEASES, "I14 I15"],
+    caughtBy: [LOG_ORDER],
     ports: (countCall) => ({
       makeProjection: (limits) =>
         new (class extends KvProjection {
@@ -92,7 +93,7 @@ export const leaseMutants: readonly Mutant[] = [
     },
   },
   {
-    id: "L4",
+    id: "new-leader-resets-leases",
     bug: "A new leader resets every lease to its full TTL.",
     source: "etcd: the behavior of its lessor",
     caughtBy: [LEASES_EXPIRE],
@@ -126,10 +127,10 @@ export const leaseMutants: readonly Mutant[] = [
     },
   },
   {
-    id: "L5",
+    id: "time-advances-without-leader",
     bug: "Cluster time advances without a leader, expiring leases that cannot be renewed.",
     source: "ours: leases do not expire while there is no quorum",
-    caughtBy: ["I14 cluster time"],
+    caughtBy: [CLUSTER_TIME],
     ports: (countCall) => ({
       changeActor(actor) {
         const { time } = inspect(actor);
@@ -163,10 +164,10 @@ export const leaseMutants: readonly Mutant[] = [
     },
   },
   {
-    id: "L6",
+    id: "highest-time-adopted",
     bug: "Nodes adopt the highest time received, so an isolated leader moves time ahead.",
     source: "ours: the current leader determines the time",
-    caughtBy: ["I14 cluster time"],
+    caughtBy: [CLUSTER_TIME],
     ports: (countCall) => ({
       changeActor(actor) {
         const { time } = inspect(actor);
@@ -194,10 +195,10 @@ export const leaseMutants: readonly Mutant[] = [
     },
   },
   {
-    id: "L7",
+    id: "time-of-unaccepted-leader",
     bug: "A new leader resumes from the time of a leader whose entries it never accepted.",
     source: "ours: time is counted along one log",
-    caughtBy: ["I14 cluster time"],
+    caughtBy: [CLUSTER_TIME],
     ports: (countCall) => ({
       changeActor(actor) {
         const { time } = inspect(actor);

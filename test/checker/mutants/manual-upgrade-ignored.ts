@@ -1,15 +1,14 @@
 import { HISTORY_LEVEL, LEVEL_MAX } from "../../../src/model/levels";
 import { trusted } from "../../../src/simulation/cluster/pending-request";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { MANUAL_UPGRADE_WAITS, UPGRADE_FINISHES } from "../check-names";
 import type { Mutant } from "./mutant";
 
-const HELD = "U2 a manual upgrade waits for the operator";
-
 export const manualUpgradeIgnored: Mutant = {
-  id: "U2",
+  id: "manual-upgrade-ignored",
   bug: "A leader without --upgrade manual raises the level, although another member has the flag.",
   source: "ours: members can disagree while their flags are changed one by one",
-  caughtBy: [HELD],
+  caughtBy: [MANUAL_UPGRADE_WAITS],
   ports: (countCall) => ({
     wrapTransport: (transport) => ({
       ...transport,
@@ -45,7 +44,7 @@ export const manualUpgradeIgnored: Mutant = {
         );
       write(kit.leader(), "before the upgrade");
       for (const node of kit.nodes) {
-        // It must be refused while an old member remains, which U1 checks.
+        // It must be refused while an old member remains, for backward compatibility.
         finish();
         kit.run(500);
         run.earlier.upgrade(node);
@@ -62,9 +61,9 @@ export const manualUpgradeIgnored: Mutant = {
       kit.run(2500);
       kit.boot(manual);
       kit.run(2500);
-      demand(HELD, () => levels().every((level) => level < HISTORY_LEVEL), 0);
+      demand(MANUAL_UPGRADE_WAITS, () => levels().every((level) => level < HISTORY_LEVEL), 0);
       finish();
-      demand("the upgrade finishes", () => levels().every((level) => level === LEVEL_MAX), 2000);
+      demand(UPGRADE_FINISHES, () => levels().every((level) => level === LEVEL_MAX), 2000);
     },
   },
 };

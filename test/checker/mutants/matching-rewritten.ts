@@ -1,12 +1,20 @@
 import { receiveEntries } from "../../../src/machines/raft/follower";
 import { truncateFrom } from "../../../src/machines/raft/log-shape";
+import {
+  ACKNOWLEDGED_IS_DURABLE,
+  COMMIT_RULE,
+  DURABLE_IMAGE,
+  MATCH_INDEX,
+  NO_UNEXPECTED_STOP,
+} from "../check-names";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const matchingRewritten: Mutant = {
-  id: "M18",
+  id: "matching-rewritten",
   bug: "Entries that match already are deleted and written again.",
   source: "databendlabs/databend#3914",
-  caughtBy: ["I11", "I16", "I17", "I7", "I19"],
+  caughtBy: [ACKNOWLEDGED_IS_DURABLE, MATCH_INDEX, DURABLE_IMAGE, COMMIT_RULE, NO_UNEXPECTED_STOP],
+  stopsWith: "a committed entry is never replaced",
   actions: {
     receiveEntries: ruleOn(["AppendEntries"], (context, event) => {
       const [first] = event.message.entries;

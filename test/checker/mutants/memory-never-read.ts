@@ -1,13 +1,14 @@
 import { textToKey } from "../../../src/model/key";
 import { memoryOf } from "../../store/kv/memory-of";
+import { CORRUPTION_DETECTED } from "../check-names";
 import type { Mutant } from "./mutant";
 import { wrongCopy } from "./wrong-copy";
 
 export const memoryNeverRead: Mutant = {
-  id: "C2",
+  id: "memory-never-read",
   bug: "A bit flip in memory, in a value that is never rewritten, goes undetected.",
   source: "cockroachdb/pebble#6175",
-  caughtBy: ["I20 corrupt state is detected"],
+  caughtBy: [CORRUPTION_DETECTED],
   ports: (countCall) => ({
     wrapOpened(opened) {
       opened.projection.scrub = () => {

@@ -2,7 +2,8 @@
 import { MOVE_LEVEL } from "../../../src/model/levels";
 import { MovePlanner } from "../../../src/store/kv/move-plan";
 import { StepReader } from "../../../src/store/kv/txn-results";
-import { MOVES, send, startMovers } from "../workloads/movers";
+import { LOG_ORDER, MOVES } from "../check-names";
+import { send, startMovers } from "../workloads/movers";
 import { type Mutant, replace } from "./mutant";
 import type { Script, Stage } from "./script";
 
@@ -49,10 +50,10 @@ const losingResponse: Script = {
 
 export const moveMutants: readonly Mutant[] = [
   {
-    id: "MV1",
+    id: "move-overwrites-target",
     bug: "A move overwrites a key that exists under the new name.",
     source: "Redis: RENAME instead of RENAMENX",
-    caughtBy: ["I14 I15", MOVES],
+    caughtBy: [MOVES],
     patches: (countCall) => [
       replace<MovePlanner["isFree"]>(MovePlanner.prototype, "isFree", () => () => {
         countCall();
@@ -62,10 +63,10 @@ export const moveMutants: readonly Mutant[] = [
     script: competing,
   },
   {
-    id: "MV2",
+    id: "move-ignores-filter",
     bug: "A move takes keys that `where` excludes.",
     source: "ours",
-    caughtBy: ["I14 I15"],
+    caughtBy: [LOG_ORDER],
     patches: (countCall) => [
       replace<MovePlanner["plan"]>(
         MovePlanner.prototype,
@@ -80,7 +81,7 @@ export const moveMutants: readonly Mutant[] = [
     script: competing,
   },
   {
-    id: "MV3",
+    id: "move-retry-selects-again",
     bug: "The retry of a move selects its keys again, from a later state.",
     source: "ours: results are computed from the history",
     caughtBy: [MOVES],

@@ -7,6 +7,7 @@ import { raftMachine } from "../../../src/machines/raft/raft.machine";
 import { action, actionOn } from "../../../src/machines/raft/setup";
 import type { RaftContext, RaftEvent, RaftUpdate } from "../../../src/machines/raft/types";
 import type { NodeRecipe } from "../../../src/simulation/node/node";
+import type { CheckName } from "../checks";
 import type { Script } from "./script";
 
 /** Called each time an override runs. */
@@ -33,14 +34,16 @@ export type Ports = Pick<
 >;
 
 export interface Mutant {
-  /** The bug's ID, such as "M14". A letter suffix marks a variant. */
+  /** The name of the bug, such as "old-term-committed". */
   readonly id: string;
   /** What is wrong, in a sentence. */
   readonly bug: string;
   /** Where the bug occurred or was described. */
   readonly source: string;
-  /** Name prefixes of the invariants that are expected to catch it. */
-  readonly caughtBy: readonly string[];
+  /** The checks that may catch it. A violation of any other check fails its test. */
+  readonly caughtBy: readonly CheckName[];
+  /** Part of the error that stops the node. `NO_UNEXPECTED_STOP` requires it. */
+  readonly stopsWith?: string;
   readonly actions?: Readonly<Record<string, (countCall: Ran) => BoundAction>>;
   readonly guards?: Readonly<Record<string, (asked: MutantGuardArgs) => boolean>>;
   readonly ports?: (countCall: Ran) => Ports;

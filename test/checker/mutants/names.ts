@@ -13,11 +13,21 @@ import { configurationOf, inOrder, NO_UPDATE } from "../../../src/machines/raft/
 import { appendConfiguration, withVoter } from "../../../src/machines/raft/membership";
 import { clusterId as toClusterId } from "../../../src/model/types";
 import { Seeded } from "../../../src/simulation/runtime/seeded";
-import { ROLLBACK_DETECTED, rollBack, settle } from "../damage";
+import {
+  ENROLLMENT,
+  FOUNDERS_AGREE,
+  LATE_MOUNT,
+  LEARNER_FIRST,
+  ONE_CLUSTER,
+  ONE_DISK_PER_ID,
+  PINNED_CLUSTER,
+  ROLLBACK_DETECTED,
+} from "../check-names";
+import { rollBack, settle } from "../damage";
 import { corruptions } from "../environment/corruptions";
 import { playFounding } from "../founding";
-import { areVoters, ENROLLMENT } from "../liveness/named-nodes";
-import { LATE_MOUNT, loseVolumes, pinnedTo } from "../lost-volumes";
+import { areVoters } from "../liveness/named-nodes";
+import { loseVolumes, pinnedTo } from "../lost-volumes";
 import { type Mutant, replace, ruleOn } from "./mutant";
 import type { Script, Stage } from "./script";
 
@@ -29,10 +39,10 @@ const awaitVoters = ({ demand, kit, run }: Stage): void =>
   demand(ENROLLMENT, () => areVoters(run, kit.nodes), 20_000);
 
 const silenceFounds: Mutant = {
-  id: "N1",
+  id: "founds-without-silent-peers",
   bug: "An empty node founds a cluster with the peers that answer, and ignores the silent ones.",
   source: "bitnami/charts#31161",
-  caughtBy: ["I21 one cluster"],
+  caughtBy: [ONE_CLUSTER],
   patches: (countCall) => [
     replace(actions, "noteSurvey", () =>
       assign(({ event }) => {
@@ -56,10 +66,10 @@ const silenceFounds: Mutant = {
 };
 
 const joinsAsVoter: Mutant = {
-  id: "N2",
+  id: "joins-as-voter",
   bug: "A node with a new name joins as a voter, although it has no data and may never start.",
   source: "Thesis §4.2.1",
-  caughtBy: ["I12 a new member is a learner first"],
+  caughtBy: [LEARNER_FIRST],
   actions: {
     changeMembers: ruleOn(["member.changeRequested"], (context, event) => {
       const correct = inOrder(context, event, changeMembers);
@@ -81,10 +91,10 @@ const joinsAsVoter: Mutant = {
 };
 
 const keepsIdentity: Mutant = {
-  id: "N3",
+  id: "empty-disk-keeps-identity",
   bug: "A node with an empty disk resumes the identity of the member that has its name.",
   source: "tigerbeetle/tigerbeetle#2767",
-  caughtBy: ["I21 an ID has one disk"],
+  caughtBy: [ONE_DISK_PER_ID],
   patches: (countCall) => {
     const formerSelf = (context: Context) => findFormerSelf(context.survey, context);
     return [
@@ -119,10 +129,10 @@ const keepsIdentity: Mutant = {
 };
 
 const foundsOnAnyPledge: Mutant = {
-  id: "N4",
+  id: "founds-on-any-pledge",
   bug: "A node founds a cluster once its peers have pledged, even if to other founders.",
   source: "docs/membership.md",
-  caughtBy: ["I21 founders agree"],
+  caughtBy: [FOUNDERS_AGREE],
   patches: (countCall) => [
     replace(guards, "haveAllPledged", () => ({ context }: { context: Context }) => {
       countCall();
@@ -133,10 +143,10 @@ const foundsOnAnyPledge: Mutant = {
 };
 
 const replacesAlone: Mutant = {
-  id: "N5",
+  id: "replaced-without-majority",
   bug: "A damaged node sets its files aside and starts empty, without a healthy majority.",
   source: "docs/storage.md",
-  caughtBy: ["I21 one cluster"],
+  caughtBy: [ONE_CLUSTER],
   patches: (countCall) => [
     replace(actions, "noteDamage", () =>
       assign(() => {
@@ -162,7 +172,7 @@ const replacesAlone: Mutant = {
 };
 
 const trustsShortLog: Mutant = {
-  id: "N6",
+  id: "short-log-trusted",
   bug: "The leader accepts a node whose log lacks entries that it has acknowledged.",
   source: "docs/storage.md",
   caughtBy: [ROLLBACK_DETECTED],
@@ -207,19 +217,19 @@ const surveyingWith = (changes: object) => (countCall: () => void) => [
 ];
 
 const ignoresEvidence: Mutant = {
-  id: "N7",
+  id: "founds-despite-evidence",
   bug: "Empty nodes found a cluster despite the evidence of an earlier one.",
   source: "docs/membership.md",
-  caughtBy: ["I21 one cluster"],
+  caughtBy: [ONE_CLUSTER],
   patches: surveyingWith({ objection: null }),
   script: lateVolumes,
 };
 
 const ignoresPin: Mutant = {
-  id: "N8",
+  id: "cluster-pin-ignored",
   bug: "An empty node joins a cluster other than the one that it is pinned to.",
   source: "docs/membership.md",
-  caughtBy: ["I21 the pinned cluster"],
+  caughtBy: [PINNED_CLUSTER],
   patches: surveyingWith({ pinnedCluster: null }),
   script: {
     seedsMax: 1,
@@ -236,7 +246,7 @@ const ignoresPin: Mutant = {
 };
 
 const missesLateVolume: Mutant = {
-  id: "N9",
+  id: "late-volume-missed",
   bug: "A waiting node ignores the data that appears in its directory.",
   source: "docs/membership.md",
   caughtBy: [LATE_MOUNT],

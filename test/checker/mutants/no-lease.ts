@@ -1,11 +1,12 @@
+import { STABLE_TERMS } from "../check-names";
 import type { Mutant } from "./mutant";
 import { stableTerms } from "./stable-terms";
 
 export const noLease: Mutant = {
-  id: "M11",
+  id: "no-lease",
   bug: "Followers with a live leader grant votes, so two nodes keep deposing each other.",
   source: "blog.cloudflare.com/a-byzantine-failure-in-the-real-world",
-  caughtBy: ["L stable terms"],
+  caughtBy: [STABLE_TERMS],
   guards: { isWithinLease: () => false },
   // Two nodes reach the third and not each other.
   script: {

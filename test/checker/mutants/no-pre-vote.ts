@@ -1,13 +1,14 @@
 import { peersOf } from "../../../src/machines/raft/context";
 import { beginPreCampaign } from "../../../src/machines/raft/election";
+import { PRE_VOTE_REQUIRED } from "../check-names";
 import { type Mutant, rule } from "./mutant";
 import { stableTerms } from "./stable-terms";
 
 export const noPreVote: Mutant = {
-  id: "M12",
+  id: "no-pre-vote",
   bug: "A node that receives no messages campaigns forever and keeps raising the term.",
   source: "tigerbeetle.com/blog/2023-07-06-simulation-testing-for-liveness",
-  caughtBy: ["I2 campaign", "L stable terms"],
+  caughtBy: [PRE_VOTE_REQUIRED],
   actions: {
     beginPreCampaign: rule((context) => {
       const { context: begun } = beginPreCampaign(context);

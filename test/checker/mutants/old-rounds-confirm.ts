@@ -2,13 +2,14 @@ import { receiveReply } from "../../../src/machines/raft/leader";
 import type { Simulation } from "../../../src/simulation/cluster/simulation";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
+import { LOG_ORDER } from "../check-names";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const oldRoundsConfirm: Mutant = {
-  id: "M49",
+  id: "old-rounds-confirm",
   bug: "An answer to an old heartbeat confirms a read that came after it.",
   source: "etcd-io/etcd#20418, etcd-io/raft#397",
-  caughtBy: ["I15 read rounds", "I14 I15"],
+  caughtBy: [LOG_ORDER],
   actions: {
     receiveReply: ruleOn(["AppendEntriesReply"], (context, event) => {
       const round = context.leadership?.round ?? 0;

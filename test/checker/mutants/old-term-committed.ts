@@ -1,6 +1,7 @@
 import { NO_UPDATE, quorumValue, votersOf } from "../../../src/machines/raft/context";
 import type { RaftContext } from "../../../src/machines/raft/types";
 import { logIndex } from "../../../src/model/types";
+import { COMMIT_RULE } from "../check-names";
 import { committingBy } from "./commit-rule";
 import type { Mutant } from "./mutant";
 
@@ -10,10 +11,10 @@ export const heldBy = (context: RaftContext): number[] =>
   );
 
 export const oldTermCommitted: Mutant = {
-  id: "M14",
+  id: "old-term-committed",
   bug: "An entry of an earlier term is committed by counting (Raft figure 8).",
   source: "logcabin/logcabin#44, canonical/raft#220, bakwc/PySyncObj#169",
-  caughtBy: ["I7"],
+  caughtBy: [COMMIT_RULE],
   actions: committingBy((context) => {
     if (context.leadership === null) return NO_UPDATE;
     const commitIndex = logIndex(quorumValue(heldBy(context)));

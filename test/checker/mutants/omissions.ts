@@ -6,22 +6,51 @@
 import { NO_UPDATE } from "../../../src/machines/raft/context";
 import { calmNetwork } from "../../../src/simulation/network/network";
 import { inspect } from "../../support/inspect";
+import {
+  ADDRESSES_UPDATED,
+  CHECK_QUORUM,
+  DISKS_BOUND,
+  ELECTED_BY_MAJORITY,
+  ELECTION_RESTRICTION,
+  ENROLLMENT,
+  FAILOVER,
+  FULL_DISK_LIVENESS,
+  KNOWN_LEADER,
+  LEARNERS_PROMOTED,
+  LIVED_TIME,
+  LOG_TRUNCATED,
+  LONE_VOTER_LEADS,
+  LOST_LEADER_FORGOTTEN,
+  MEMBERSHIP_CHANGES_SUCCEED,
+  NO_UNEXPECTED_STOP,
+  OLD_INCARNATIONS_IGNORED,
+  OLD_LEADER_STEPS_DOWN,
+  PROGRESS,
+  PROMPT_READS,
+  PROMPTNESS,
+  REACHED_PEERS,
+  REMOVAL,
+  REMOVED_LEADER_TRANSFERS,
+  STABLE_TERMS,
+  STALLS,
+  TRANSFER_COMPLETES,
+} from "../check-names";
+import type { CheckName } from "../checks";
 import { checkLearnersPromoted, checkMembershipChange } from "../liveness/departures";
 import { checkSuccessorElected } from "../liveness/full-disk-liveness";
 import { checkDisksBound, checkLeaderStepsDown } from "../liveness/leadership-liveness";
 import { checkLiveness } from "../liveness/liveness";
-import { ENROLLMENT } from "../liveness/named-nodes";
-import { FAILOVER, flappingLink, killedLeader, lateFollower } from "./failover";
+import { flappingLink, killedLeader, lateFollower } from "./failover";
 import { addLearner } from "./growing";
-import { LIVED_TIME, repeatedPowerLoss } from "./idle-restarts";
+import { repeatedPowerLoss } from "./idle-restarts";
 import { compact, leaveBehind } from "./lagging";
 import { type Mutant, rule } from "./mutant";
-import { PROMPT_READS, stalledFastestPeer } from "./read-rounds";
+import { stalledFastestPeer } from "./read-rounds";
 import { onRequest, type Stage } from "./script";
-import { STALLS, undeliverableEntry } from "./stalls";
+import { undeliverableEntry } from "./stalls";
 
-/** Name prefixes of the checks that detect the omission. */
-type Detection = Pick<Mutant, "caughtBy" | "firstSeed" | "script">;
+/** The checks that detect the omission. */
+type Detection = Pick<Mutant, "caughtBy" | "firstSeed" | "script" | "stopsWith">;
 
 /** Long enough for disks to be bound. Units: ms. */
 const SETTLING_MS = 1000;
@@ -29,14 +58,18 @@ const ELECTION_TIMEOUT_MS = 150;
 /** More than the reserve of a simulated node. */
 const HUGE_CHARS = 20_000;
 
-const detectedBy = (...caughtBy: readonly string[]): Detection => ({ caughtBy });
+const detectedBy = (...caughtBy: readonly CheckName[]): Detection => ({ caughtBy });
+const detectedByAssertion = (stopsWith: string): Detection => ({
+  caughtBy: [NO_UNEXPECTED_STOP],
+  stopsWith,
+});
 /** By the liveness phase alone, which is much faster than a whole random scenario. */
-const withoutFaults = (...caughtBy: readonly string[]): Detection => ({
+const withoutFaults = (...caughtBy: readonly CheckName[]): Detection => ({
   caughtBy,
   script: { seedsMax: 1, play: ({ run }) => checkLiveness(run) },
 });
 /** In a settled cluster of three. */
-const detectedByScript = (check: string, play: (stage: Stage) => void): Detection => ({
+const detectedByScript = (check: CheckName, play: (stage: Stage) => void): Detection => ({
   caughtBy: [check],
   script: {
     seedsMax: 1,
@@ -49,7 +82,7 @@ const detectedByScript = (check: string, play: (stage: Stage) => void): Detectio
 });
 
 /** In a cluster of one that has just started. */
-const alone = (check: string, play: (stage: Stage) => void): Detection => ({
+const alone = (check: CheckName, play: (stage: Stage) => void): Detection => ({
   caughtBy: [check],
   script: { setup: { nodes: 1 }, seedsMax: 1, play },
 });
@@ -71,14 +104,14 @@ function fillFollowers(stage: Stage) {
 }
 
 // A graceful stop must not cost an election timeout.
-const passedOn = detectedByScript("L leadership", (stage) => {
+const passedOn = detectedByScript(REMOVED_LEADER_TRANSFERS, (stage) => {
   const { kit } = stage;
   const { leader } = threeOf(stage);
   kit.removeMember(leader, { on: leader }).wait();
   const isSucceeded = () => ![null, leader].includes(kit.cluster.leader());
-  stage.demand("L leadership", isSucceeded, ELECTION_TIMEOUT_MS / 2);
+  stage.demand(REMOVED_LEADER_TRANSFERS, isSucceeded, ELECTION_TIMEOUT_MS / 2);
 });
-const steppedDown = detectedByScript("L check-quorum", (stage) => {
+const steppedDown = detectedByScript(CHECK_QUORUM, (stage) => {
   const { leader, near, far } = threeOf(stage);
   stage.kit.isolate(leader);
   stage.kit.run(SETTLING_MS);
@@ -87,7 +120,7 @@ const steppedDown = detectedByScript("L check-quorum", (stage) => {
 
 // The snapshot takes several chunks.
 const caughtUpBySnapshot: Detection = {
-  caughtBy: ["L progress"],
+  caughtBy: [PROGRESS],
   script: {
     setup: { snapshots: { ...onRequest, chunkBytes: 64 } },
     seedsMax: 1,
@@ -98,90 +131,87 @@ const caughtUpBySnapshot: Detection = {
   },
 };
 
-const progress = detectedBy("L progress");
-const stalled = withoutFaults("L progress");
-// Each heartbeat advances the cluster time that expires leases.
-const beating = withoutFaults("L progress", "L leases", "L freshness");
+const progress = detectedBy(PROGRESS);
+const stalled = withoutFaults(PROGRESS);
 
 export const omissions: Readonly<Record<string, Detection | string>> = {
   deliver: stalled,
-  supersedeTerm: detectedBy("I1"),
-  adoptTerm: detectedBy("I6", "I1", "I3"),
+  supersedeTerm: detectedBy(ELECTED_BY_MAJORITY),
+  adoptTerm: detectedBy(ELECTION_RESTRICTION),
   // A resumed leader gets the new term from its followers' replies.
-  answerWithOwnTerm: detectedByScript("L leadership", (stage) => {
+  answerWithOwnTerm: detectedByScript(OLD_LEADER_STEPS_DOWN, (stage) => {
     const { kit } = stage;
     const { leader } = threeOf(stage);
     kit.pause(leader);
     const successor = kit.leader({ except: [leader] });
     kit.cut(successor, leader);
     kit.resume(leader);
-    stage.demand("L leadership", () => inspect(leader)?.host.role !== "Leader", 100);
+    stage.demand(OLD_LEADER_STEPS_DOWN, () => inspect(leader)?.host.role !== "Leader", 100);
   }),
 
-  drawElectionTimeout: "M13 is this bug",
-  forgetLeader: detectedByScript("L no leader", (stage) => {
+  drawElectionTimeout: "the mutant equal-timeouts is this bug",
+  forgetLeader: detectedByScript(LOST_LEADER_FORGOTTEN, (stage) => {
     const learner = addLearner(stage.kit);
     stage.kit.isolate(learner);
     const hasForgotten = () => inspect(learner)?.host.roleStatus.leaderId === null;
-    stage.demand("L no leader", hasForgotten, 5 * ELECTION_TIMEOUT_MS);
+    stage.demand(LOST_LEADER_FORGOTTEN, hasForgotten, 5 * ELECTION_TIMEOUT_MS);
   }),
   awaitFailoverTurn: { caughtBy: [FAILOVER], script: killedLeader },
   shortenTimeouts: { caughtBy: [FAILOVER], script: lateFollower },
   grantVote: stalled,
   denyVote: "a candidate counts only grants, so a rejection has the same effect as no reply",
-  beginCampaign: detectedBy("I1"),
+  beginCampaign: detectedBy(ELECTED_BY_MAJORITY),
   recordOwnVote: stalled,
   recordVote: stalled,
-  campaignAtOnce: withoutFaults("L transfer"),
-  endCampaign: detectedBy("I1 known leader"),
+  campaignAtOnce: withoutFaults(TRANSFER_COMPLETES),
+  endCampaign: detectedBy(KNOWN_LEADER),
 
   postponeCampaign: { caughtBy: [STALLS], script: undeliverableEntry },
   beginPreCampaign: stalled,
   answerPreVote: stalled,
   recordPreVote: stalled,
 
-  becomeLeader: detectedBy("I19"),
-  stepDown: detectedBy("I1 known leader"),
+  becomeLeader: detectedByAssertion("only a leader appends entries of its own"),
+  stepDown: detectedBy(KNOWN_LEADER),
   // Without an entry of its own term, a leader can neither serve reads nor change the membership.
-  appendFirstEntry: detectedBy("L progress", ENROLLMENT),
-  // Neither appended nor declined, a write waits for ever.
-  appendProposals: withoutFaults("L progress", "L response within the timeout"),
+  appendFirstEntry: detectedBy(PROGRESS, ENROLLMENT),
+  appendProposals: stalled,
   appendNoop: { caughtBy: [LIVED_TIME], script: repeatedPowerLoss },
   notifyCommit:
     "the next heartbeat carries the commit index; a test of the actors counts the delay",
   declineProposals: "commands are proposed only to a leader that accepts them",
 
-  notePeerMet: detectedBy("I18", "L bindings"),
-  notePeerLost: detectedBy("I18 reached peers"),
+  notePeerMet: detectedBy(OLD_INCARNATIONS_IGNORED, DISKS_BOUND),
+  notePeerLost: detectedBy(REACHED_PEERS),
   // With two of three disks full, a set must get a definite rejection.
-  noteFilled: detectedByScript("L full disk", (stage) => {
+  noteFilled: detectedByScript(FULL_DISK_LIVENESS, (stage) => {
     const { leader } = fillFollowers(stage);
     const refused = stage.kit.set("key", "no room", { on: leader });
     const isRefused = () => String(refused.error).includes("short of disk space");
-    stage.demand("L full disk", isRefused, ELECTION_TIMEOUT_MS);
+    stage.demand(FULL_DISK_LIVENESS, isRefused, ELECTION_TIMEOUT_MS);
   }),
   // Once those disks have free space again, a set must succeed.
-  noteFreed: detectedByScript("L full disk", (stage) => {
+  noteFreed: detectedByScript(FULL_DISK_LIVENESS, (stage) => {
     const { kit } = stage;
     const { far, near } = fillFollowers(stage);
     for (const { disk } of [near, far]) disk.capacityBytes = Number.POSITIVE_INFINITY;
     kit.run(5 * SETTLING_MS);
     const written = kit.set("key", "text");
-    stage.demand("L full disk", () => written.isAnswered && !written.error, SETTLING_MS);
+    stage.demand(FULL_DISK_LIVENESS, () => written.isAnswered && !written.error, SETTLING_MS);
   }),
-  leaveFullDisk: detectedByScript("L full disk", ({ kit, run }) =>
+  leaveFullDisk: detectedByScript(FULL_DISK_LIVENESS, ({ kit, run }) =>
     checkSuccessorElected(run, kit.nodes),
   ),
-  bindNewMembers: detectedByScript("L bindings", ({ kit, run }) => {
+  bindNewMembers: detectedByScript(DISKS_BOUND, ({ kit, run }) => {
     addLearner(kit);
     checkDisksBound(run, kit.nodes);
   }),
-  moveMembers: detectedBy("L addresses"),
-  promoteLearners: detectedByScript("L promotions", ({ kit, run }) => {
+  moveMembers: detectedBy(ADDRESSES_UPDATED),
+  promoteLearners: detectedByScript(LEARNERS_PROMOTED, ({ kit, run }) => {
     kit.addMember(kit.join()).wait();
     checkLearnersPromoted(run, kit.nodes);
   }),
-  changeMembers: detectedByScript("L changes", ({ kit, run }) =>
+  changeMembers: detectedByScript(MEMBERSHIP_CHANGES_SUCCEED, ({ kit, run }) =>
     checkMembershipChange(run, kit.nodes),
   ),
   declineChange: "changes are proposed only to a leader that accepts them",
@@ -193,69 +223,70 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
   noteDurable: "a new leader's first entry is durable together with all before it",
   receiveReply: stalled,
   receiveChunkReply: caughtUpBySnapshot,
-  countOwnDisk: alone("L progress", ({ run }) => checkLiveness(run)),
-  skipCompacted: detectedBy("L", "I19"),
+  countOwnDisk: alone(PROGRESS, ({ run }) => checkLiveness(run)),
+  skipCompacted: detectedByAssertion("a peer's progress stays within the log"),
 
-  cutLog: detectedByScript("L compaction", (stage) => {
+  cutLog: detectedByScript(LOG_TRUNCATED, (stage) => {
     const { leader } = threeOf(stage);
     compact(stage.kit, leader);
     const isCut = () => (leader.running?.log.baseIndex ?? 0) > 0;
-    stage.demand("L compaction", isCut, 1000);
+    stage.demand(LOG_TRUNCATED, isCut, 1000);
   }),
 
   refuseSnapshot: "the next heartbeat has the same effect",
   receiveChunk: caughtUpBySnapshot,
   installSnapshot: caughtUpBySnapshot,
   // At first there is no room for a log behind the snapshot, the reserve included.
-  forgetReceiving: detectedByScript("L progress", (stage) => {
+  forgetReceiving: detectedByScript(PROGRESS, (stage) => {
     const { kit } = stage;
     const { laggard } = leaveBehind(kit);
     laggard.disk.capacityBytes = laggard.disk.usedBytes / 2;
     kit.heal();
     kit.run(SETTLING_MS);
     laggard.disk.capacityBytes = Number.POSITIVE_INFINITY;
-    stage.demand("L progress", () => kit.isAgreed, 5000);
+    stage.demand(PROGRESS, () => kit.isAgreed, 5000);
   }),
 
   requestRead: stalled,
   startReads: progress,
   widenReadRound: { caughtBy: [PROMPT_READS], script: stalledFastestPeer },
-  sendHeartbeats: beating,
+  sendHeartbeats: stalled,
   declineRead: "a read index is requested only from a leader",
 
   forgetHeard: steppedDown,
 
-  awaitHeartbeat: beating,
+  awaitHeartbeat: stalled,
   awaitQuorumCheck: steppedDown,
   cancelHeartbeat: "only a leader acts on it, and each new leader resets it",
   cancelQuorumCheck: "only a leader acts on it, and each new leader resets it",
 
-  beginTransfer: withoutFaults("L transfer"),
+  beginTransfer: withoutFaults(TRANSFER_COMPLETES),
   // The target lacks an entry until the transfer is given up.
-  endTransfer: detectedByScript("L transfer", (stage) => {
+  endTransfer: detectedByScript(TRANSFER_COMPLETES, (stage) => {
     const { kit } = stage;
     const { leader, near } = threeOf(stage);
     near.disk.syncDelayMs = () => 2 * ELECTION_TIMEOUT_MS;
     kit.set("key", "what the target lacks", { on: leader }).wait();
     const transfer = kit.transfer(near, { on: leader });
-    stage.demand("L transfer", () => transfer.isAnswered, 2 * ELECTION_TIMEOUT_MS);
+    stage.demand(TRANSFER_COMPLETES, () => transfer.isAnswered, 2 * ELECTION_TIMEOUT_MS);
   }),
-  sendTimeoutNow: withoutFaults("L transfer"),
+  sendTimeoutNow: withoutFaults(TRANSFER_COMPLETES),
   transferOnRemoval: passedOn,
   assertSoleLeader: "it is reached only after another invariant is violated",
 };
 
 /** Guards that are replaced by a constant. */
 export const fixedAnswers: Readonly<Record<string, Detection & { readonly answer: boolean }>> = {
-  hasLeft: { answer: false, ...passedOn, caughtBy: ["I19 removal"] },
+  hasLeft: { answer: false, ...passedOn, caughtBy: [REMOVAL] },
   isAboutLeader: { answer: false, caughtBy: [FAILOVER], script: killedLeader },
   // The other followers would support a node that lost only its own link to the leader.
-  isWithinLease: { answer: false, caughtBy: ["L stable terms"], script: flappingLink },
+  isWithinLease: { answer: false, caughtBy: [STABLE_TERMS], script: flappingLink },
   hasHeardQuorum: { answer: true, ...steppedDown },
   // Chunks come again, long after their snapshot was installed.
   isStaleSnapshot: {
     answer: false,
-    ...detectedByScript("I19 typed stop reason", ({ kit, run }) => {
+    stopsWith: "a snapshot is ahead of the commit index",
+    ...detectedByScript(NO_UNEXPECTED_STOP, ({ kit, run }) => {
       leaveBehind(kit);
       run.cluster.network.faults = { ...calmNetwork, repeatProbability: 1, repeatDelayMsMax: 500 };
       kit.heal();
@@ -264,17 +295,17 @@ export const fixedAnswers: Readonly<Record<string, Detection & { readonly answer
   },
   isLoneVoter: {
     answer: false,
-    ...alone("L leadership", ({ demand, kit }) =>
-      demand("L leadership", () => kit.cluster.leader() !== null, ELECTION_TIMEOUT_MS / 2),
+    ...alone(LONE_VOTER_LEADS, ({ demand, kit }) =>
+      demand(LONE_VOTER_LEADS, () => kit.cluster.leader() !== null, ELECTION_TIMEOUT_MS / 2),
     ),
   },
   hasTransferTarget: {
     answer: true,
-    ...alone("L promptness", ({ demand, kit }) => {
+    ...alone(PROMPTNESS, ({ demand, kit }) => {
       kit.leader();
       kit.transfer(null);
       const written = kit.set("key", "text");
-      demand("L promptness", () => written.isAnswered, ELECTION_TIMEOUT_MS / 2);
+      demand(PROMPTNESS, () => written.isAnswered, ELECTION_TIMEOUT_MS / 2);
     }),
   },
 };

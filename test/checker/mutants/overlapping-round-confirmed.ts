@@ -1,4 +1,5 @@
 import { Reads } from "../../../src/actors/requests/reads";
+import { LOG_ORDER } from "../check-names";
 import { type Mutant, replace } from "./mutant";
 
 /** Shorter than an election timeout, and longer than the two steps that follow. */
@@ -6,10 +7,10 @@ const CLOG_MS = 60;
 const STEP_MS = 20;
 
 export const overlappingRoundConfirmed: Mutant = {
-  id: "M49o",
+  id: "overlapping-round-confirmed",
   bug: "The read index of one round also confirms a later round that overlaps it.",
   source: "ours: a node has up to two read rounds in flight",
-  caughtBy: ["I14 I15"],
+  caughtBy: [LOG_ORDER],
   patches: (countCall) => [
     replace<Reads["onConfirmed"]>(
       Reads.prototype,

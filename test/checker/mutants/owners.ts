@@ -5,16 +5,11 @@ import { OWNER_LEVEL, REMOVED_OWNER_LEVEL } from "../../../src/model/levels";
 import type { LogEntry } from "../../../src/model/types";
 import type { CachedResult } from "../../../src/store/kv/cached-result";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import {
-  type AccountOperationKind,
-  RIGHTS,
-  type RightsChangeOptions,
-} from "../workloads/account-holders";
+import { LOG_ORDER, RIGHTS } from "../check-names";
+import type { AccountOperationKind, RightsChangeOptions } from "../workloads/account-holders";
 import type { Mutant } from "./mutant";
 import type { Script } from "./script";
 
-/** The model of the log computes another result. */
-const ORDER = "I14 I15";
 const PREFIXES = { first: "acl/a", related: "acl/a", unrelated: "acl/b" };
 type Who = keyof typeof PREFIXES;
 
@@ -89,23 +84,23 @@ const ignoringOwner =
 
 export const ownerMutants: readonly Mutant[] = [
   {
-    id: "O1",
+    id: "foreign-lease-revoked",
     bug: "An account revokes the lease of an unrelated account before it has keys.",
     source: "ours: a lease has an owner",
-    caughtBy: [ORDER],
+    caughtBy: [LOG_ORDER],
     ports: ignoringOwner("revoke"),
     script: inTurn(["first", "grant"], ["unrelated", "end"]),
   },
   {
-    id: "O2",
+    id: "foreign-lease-attached",
     bug: "An account attaches the first key to the lease of an unrelated account.",
     source: "ours: a lease has an owner",
-    caughtBy: [ORDER],
+    caughtBy: [LOG_ORDER],
     ports: ignoringOwner("txn"),
     script: inTurn(["first", "grant"], ["unrelated", "attach"]),
   },
   {
-    id: "O3",
+    id: "foreign-lease-renewed",
     bug: "A node renews a lease for an unrelated account, which the log cannot check.",
     source: "ours: renewals of many accounts share an entry",
     caughtBy: [RIGHTS],
@@ -126,28 +121,28 @@ export const ownerMutants: readonly Mutant[] = [
     script: inTurn(["first", "grant"], ["unrelated", "renew"]),
   },
   {
-    id: "O4",
+    id: "idempotency-keys-shared",
     bug: "All accounts share idempotency keys, so one uses up the key of another.",
     source: "ours: an idempotency key has an owner",
-    caughtBy: [ORDER],
+    caughtBy: [LOG_ORDER],
     ports: distortingAnswers((answers) => answers.map((answer) => ({ ...answer, owner: null }))),
     script: inTurn(["unrelated", "retry"], ["first", "retry"]),
   },
   {
-    id: "O5",
+    id: "idempotency-keys-per-name",
     bug: "Idempotency keys are private to one name, so a retry after a change of token runs twice.",
     source: "ours: a token is replaced by adding an account with the same rights",
-    caughtBy: [ORDER],
+    caughtBy: [LOG_ORDER],
     ports: distortingAnswers((answers, name) =>
       answers.filter(({ owner }) => owner === null || owner === name),
     ),
     script: inTurn(["first", "retry"], ["related", "retry"]),
   },
   {
-    id: "O6",
+    id: "leases-outlive-account",
     bug: "The leases of an account without rights outlive it.",
     source: "ours: removing an account frees what it holds",
-    caughtBy: [ORDER],
+    caughtBy: [LOG_ORDER],
     ports: (countCall) => ({
       makeProjection: (limits) =>
         new (class extends KvProjection {

@@ -1,4 +1,5 @@
 import { type File, NoSpaceError } from "../../../src/store/ports";
+import { NO_UNEXPECTED_STOP } from "../check-names";
 import { isSegment } from "../invariants/stored-log";
 import type { Mutant } from "./mutant";
 import { MARKED_MS } from "./tail-lost";
@@ -31,10 +32,11 @@ function appending(real: File, countCall: () => void): File {
 }
 
 export const partialAppendKept: Mutant = {
-  id: "M58",
+  id: "partial-append-kept",
   bug: "A partial append on a full disk stays in the log, and later appends follow it.",
   source: "timeplus-io/proton#1229, hashicorp/raft-wal#32",
-  caughtBy: ["I17", "I19"],
+  caughtBy: [NO_UNEXPECTED_STOP],
+  stopsWith: "record checksum mismatch",
   ports: (countCall) => ({
     wrapFiles: (files) =>
       filesThrough(files, (file, name) => (isSegment(name) ? appending(file, countCall) : file)),

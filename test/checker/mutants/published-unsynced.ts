@@ -1,13 +1,14 @@
+import { DURABLE_IMAGE, SNAPSHOT_MATCHES_LOG } from "../check-names";
 import type { Mutant } from "./mutant";
 import { filesThrough, fileWith } from "./wrapped-files";
 
 const isSnapshot = (name: string): boolean => name.startsWith("snapshot-");
 
 export const publishedUnsynced: Mutant = {
-  id: "M43",
+  id: "published-unsynced",
   bug: "A snapshot is published before it is synced, and the log is truncated up to it.",
   source: "ClickHouse/ClickHouse#111339, hashicorp/consul#3362",
-  caughtBy: ["I13", "I17"],
+  caughtBy: [SNAPSHOT_MATCHES_LOG, DURABLE_IMAGE],
   ports: (countCall) => ({
     wrapFiles: (files) =>
       filesThrough(files, (file, name) =>

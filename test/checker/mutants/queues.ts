@@ -7,8 +7,8 @@ import { ClusterLimits } from "../../../src/client/queue/cluster-limits";
 import { HeldClaims } from "../../../src/client/queue/held-claims";
 import { JobRunner } from "../../../src/client/queue/job-runner";
 import { WorkerSession } from "../../../src/client/queue/worker-session";
-import { QUEUE_SAFETY } from "../models/queue-model";
-import { type JobPlan, MIRRORS, QUEUE_DRAINS } from "../workloads/queue-programs";
+import { MIRRORS, QUEUE_DRAINS, QUEUE_SAFETY } from "../check-names";
+import type { JobPlan } from "../workloads/queue-programs";
 import { type Mutant, replace } from "./mutant";
 import type { Script, Stage } from "./script";
 
@@ -121,7 +121,7 @@ const constant = (owner: object, name: string, countCall: () => void, result: un
 
 export const queueMutants: readonly Mutant[] = [
   {
-    id: "J1",
+    id: "job-completed-without-lease",
     bug: "A worker completes a job although its lease is gone.",
     source: "ours",
     caughtBy: [QUEUE_SAFETY],
@@ -131,7 +131,7 @@ export const queueMutants: readonly Mutant[] = [
     script: runningOneJob({}, 1, revokeUnnoticed),
   },
   {
-    id: "J2",
+    id: "job-claimed-twice",
     bug: "A claim does not check that the job is still waiting, so two workers get it.",
     source: "ours",
     caughtBy: [QUEUE_SAFETY],
@@ -142,7 +142,7 @@ export const queueMutants: readonly Mutant[] = [
     script: runningOneJob({ delayMs: 50 }, 3),
   },
   {
-    id: "J3",
+    id: "job-lost-with-worker",
     bug: "A claim is attached to the worker's lease, so the job is lost with the worker.",
     source: "ours",
     caughtBy: [QUEUE_SAFETY],
@@ -160,7 +160,7 @@ export const queueMutants: readonly Mutant[] = [
     script: runningOneJob({ outcomes: ["crash", "succeed"] }, 1),
   },
   {
-    id: "J4",
+    id: "poison-job-requeued",
     bug: "A job that has killed its worker on every attempt is enqueued again.",
     source: "ours",
     caughtBy: [QUEUE_SAFETY],
@@ -179,7 +179,7 @@ export const queueMutants: readonly Mutant[] = [
     script: runningOneJob({ outcomes: ["crash", "crash"] }, 1),
   },
   {
-    id: "J5",
+    id: "idle-worker-misses-jobs",
     bug: "An idle worker does not notice new jobs.",
     source: "ours",
     caughtBy: [QUEUE_DRAINS],
@@ -187,7 +187,7 @@ export const queueMutants: readonly Mutant[] = [
     script: runningOneJob({}, 1),
   },
   {
-    id: "J6",
+    id: "orphaned-jobs-ignored",
     bug: "A worker recovers only the jobs of workers that die while it is watching.",
     source: "ours",
     caughtBy: [QUEUE_DRAINS],
@@ -205,7 +205,7 @@ export const queueMutants: readonly Mutant[] = [
     script: runningOneJob({}, 1, awaitExpiry),
   },
   {
-    id: "J7",
+    id: "lost-claim-not-aborted",
     bug: "The signal of a handler is not aborted when its claim is lost.",
     source: "ours",
     caughtBy: [QUEUE_SAFETY],
@@ -223,7 +223,7 @@ export const queueMutants: readonly Mutant[] = [
     script: runningOneJob({ workMs: 4000 }, 1, cutOff),
   },
   {
-    id: "J8",
+    id: "mirror-splits-revision",
     bug: "A mirror applies the changes of a revision one at a time.",
     source: "ours",
     caughtBy: [MIRRORS],
@@ -242,7 +242,7 @@ export const queueMutants: readonly Mutant[] = [
     script: runningOneJob({}, 1),
   },
   {
-    id: "J9",
+    id: "unknown-claims-not-adopted",
     bug: "A worker does not adopt the claims of a request whose outcome was unknown.",
     source: "ours",
     caughtBy: [QUEUE_DRAINS],
@@ -250,7 +250,7 @@ export const queueMutants: readonly Mutant[] = [
     script: losingAClaim,
   },
   {
-    id: "J10",
+    id: "claim-attempt-not-counted",
     bug: "A claim by `move` does not count the attempt in the job's state.",
     source: "ours",
     caughtBy: [QUEUE_SAFETY],
@@ -260,7 +260,7 @@ export const queueMutants: readonly Mutant[] = [
     script: runningOneJob({ outcomes: ["crash", "succeed"] }, 1),
   },
   {
-    id: "J11",
+    id: "release-uses-attempt",
     bug: "A job that a closed worker releases has used an attempt.",
     source: "ours",
     caughtBy: [QUEUE_SAFETY],

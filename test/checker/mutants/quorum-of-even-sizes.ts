@@ -1,15 +1,16 @@
 import { NO_UPDATE } from "../../../src/machines/raft/context";
 import { termAt } from "../../../src/machines/raft/log-shape";
 import { logIndex } from "../../../src/model/types";
+import { COMMIT_RULE } from "../check-names";
 import { committingBy } from "./commit-rule";
 import type { Mutant } from "./mutant";
 import { heldBy } from "./old-term-committed";
 
 export const quorumOfEvenSizes: Mutant = {
-  id: "M24",
+  id: "quorum-of-even-sizes",
   bug: "Half of an even number of voters is taken for a majority.",
   source: "hashicorp/raft@163a55f, openraft#1802, MicroRaft@c768342",
-  caughtBy: ["I7", "I1"],
+  caughtBy: [COMMIT_RULE],
   actions: committingBy((context) => {
     const held = heldBy(context).sort((a, b) => b - a);
     const commitIndex = logIndex(held[Math.ceil(held.length / 2) - 1] ?? 0);

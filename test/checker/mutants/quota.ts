@@ -8,13 +8,11 @@ import { toCommand } from "../../../src/simulation/cluster/write-call";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { inspect } from "../../support/inspect";
+import { QUOTA_DRAINS, QUOTA_SHARES, RETRY_GETS_RESULT, WITHIN_QUOTA } from "../check-names";
 import { type Mutant, replace } from "./mutant";
 import type { Script, Stage } from "./script";
 
 const setup = { quotaBytes: 10_000 };
-const RETRY = "Q2 a retry gets its result";
-const SHARE = "Q4 fair shares";
-const DRAINS = "Q6 a full quota can be drained";
 
 /** Sends a set. The returned list receives its result. */
 function set({ run }: Stage, node: SimulatedNode, key: string, bytes: number): unknown[] {
@@ -37,7 +35,7 @@ const isRejected = (ends: readonly unknown[]): boolean =>
 function expectNoRejection({ kit, run }: Stage, ends: readonly unknown[]): void {
   kit.run(2500);
   if (isRejected(ends)) {
-    run.cluster.violate(RETRY, "an applied write was reported as not applied");
+    run.cluster.violate(RETRY_GETS_RESULT, "an applied write was reported as not applied");
   }
 }
 
@@ -46,10 +44,10 @@ const patch = <Member>(name: string, wrap: (original: Member) => Member) => [
 ];
 
 const writesInFlightIgnored: Mutant = {
-  id: "Q1",
+  id: "quota-ignores-writes-in-flight",
   bug: "The quota is checked against the applied state, without the other writes of a batch.",
   source: "ours: writes in flight count",
-  caughtBy: ["Q1"],
+  caughtBy: [WITHIN_QUOTA],
   patches: (countCall) =>
     patch<MemoryQuota["beginBatch"]>(
       "beginBatch",
@@ -72,10 +70,10 @@ const writesInFlightIgnored: Mutant = {
 };
 
 const retryRejected: Mutant = {
-  id: "Q2",
+  id: "quota-rejects-retry",
   bug: "The quota rejects the retry of a write that was applied.",
   source: "ours: outcomes are accurate",
-  caughtBy: [RETRY],
+  caughtBy: [RETRY_GETS_RESULT],
   ports: (countCall) => ({
     changeActor(_, projection) {
       projection.findEarlierResult = () => {
@@ -109,10 +107,10 @@ function deleteKey(node: SimulatedNode, key: string): void {
 }
 
 const deposedLeaderRejects: Mutant = {
-  id: "Q3",
+  id: "deposed-leader-rejects-retry",
   bug: "A deposed leader rejects a retry by its outdated state, although its successor applied it.",
   source: "ours: outcomes are accurate",
-  caughtBy: [RETRY],
+  caughtBy: [RETRY_GETS_RESULT],
   patches: (countCall) => [
     replace<SpaceCheck["beginBatch"]>(
       SpaceCheck.prototype,
@@ -157,10 +155,10 @@ const deposedLeaderRejects: Mutant = {
 };
 
 const sharesIgnored: Mutant = {
-  id: "Q4",
+  id: "quota-shares-ignored",
   bug: "An account without rights fills the quota with leases, so that no other one can write.",
   source: "ours: fair shares",
-  caughtBy: [SHARE],
+  caughtBy: [QUOTA_SHARES],
   patches: (countCall) =>
     patch<MemoryQuota["beginBatch"]>(
       "beginBatch",
@@ -187,14 +185,15 @@ const sharesIgnored: Mutant = {
       kit.run(400);
       const ends = set(stage, kit.leader(), "other", 2000);
       kit.run(400);
-      if (isRejected(ends)) run.cluster.violate(SHARE, "one account's leases fill the quota");
+      if (isRejected(ends))
+        run.cluster.violate(QUOTA_SHARES, "one account's leases fill the quota");
     },
   },
 };
 
 const retryRejectedOnFullDisk: Mutant = {
   ...retryRejected,
-  id: "Q5",
+  id: "full-disk-rejects-retry",
   bug: "Full disks reject the retry of a write that was applied.",
   script: {
     seedsMax: 1,
@@ -242,15 +241,15 @@ const renaming: Script = {
       renames = count;
     });
     kit.until(() => renames !== null, 20_000);
-    if (renames === 0) run.cluster.violate(DRAINS, "the first rename is rejected");
+    if (renames === 0) run.cluster.violate(QUOTA_DRAINS, "the first rename is rejected");
   },
 };
 
 const reserveMissing: Mutant = {
-  id: "Q6",
+  id: "quota-reserve-missing",
   bug: "A full quota rejects the renames with which a consumer would free memory.",
   source: "ours: workers can drain a backlog",
-  caughtBy: [DRAINS],
+  caughtBy: [QUOTA_DRAINS],
   patches: (countCall) => [
     replace<KvProjection["findDrainStep"]>(KvProjection.prototype, "findDrainStep", () => () => {
       countCall();
@@ -261,10 +260,10 @@ const reserveMissing: Mutant = {
 };
 
 const reserveUnbounded: Mutant = {
-  id: "Q7",
+  id: "quota-reserve-unbounded",
   bug: "The steps of draining are exempt from the quota, so renames can grow a key without bound.",
   source: "ours: the reserve is bounded",
-  caughtBy: ["Q1"],
+  caughtBy: [WITHIN_QUOTA],
   patches: (countCall) => [
     replace<(...args: unknown[]) => string | null>(
       KvProjection.prototype,

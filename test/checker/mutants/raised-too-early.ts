@@ -1,4 +1,5 @@
 import { LEVEL_MAX } from "../../../src/model/levels";
+import { BACKWARD_COMPATIBILITY } from "../check-names";
 import type { Mutant } from "./mutant";
 import type { Script } from "./script";
 
@@ -19,10 +20,10 @@ const leadingFirst: Script = {
 };
 
 export const raisedTooEarly: Mutant = {
-  id: "U1",
+  id: "raised-too-early",
   bug: "A leader sends new commands before every member has been upgraded.",
   source: "ours: release 30e57bf stops on an unknown command",
-  caughtBy: ["U1"],
+  caughtBy: [BACKWARD_COMPATIBILITY],
   ports: (countCall) => ({
     wrapTransport: (transport) => ({
       ...transport,
@@ -41,7 +42,7 @@ export const raisedTooEarly: Mutant = {
 
 export const raisedAboveLevel5: Mutant = {
   ...raisedTooEarly,
-  id: "U1b",
+  id: "raised-above-level-5",
   bug: "A leader raises the level although a member supports only level 5.",
   source: "ours: release 1af1e7d stops on a higher level",
   script: { ...leadingFirst, setup: { isEarlier: true, earlierLevel: 5 } },

@@ -2,7 +2,7 @@
 import { RateLimitCall } from "../../../src/client/keys/rate-limit";
 import type { Operation } from "../../../src/client/keys/txn";
 import { TTL_LEVEL } from "../../../src/model/levels";
-import { RATE_LIMITS } from "../workloads/rate-limiters";
+import { RATE_LIMITS } from "../check-names";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";
 
@@ -18,7 +18,7 @@ const limiting: Script = {
 
 export const rateLimitMutants: readonly Mutant[] = [
   {
-    id: "RL1",
+    id: "counter-ttl-set-separately",
     bug: "A new counter gets its TTL in a second request, which a crash can prevent.",
     source: "Redis: the pattern of INCR followed by EXPIRE",
     caughtBy: [RATE_LIMITS],
@@ -36,7 +36,7 @@ export const rateLimitMutants: readonly Mutant[] = [
     script: limiting,
   },
   {
-    id: "RL2",
+    id: "counter-without-ttl-kept",
     bug: "A counter that a set has left without a TTL stays, and refuses calls forever.",
     source: "ours",
     caughtBy: [RATE_LIMITS],

@@ -1,13 +1,14 @@
 import { requestRead } from "../../../src/machines/raft/leader";
 import type { RaftContext, RaftUpdate } from "../../../src/machines/raft/types";
 import { logIndex } from "../../../src/model/types";
+import { READ_INDEX } from "../check-names";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const readBeforeCommit: Mutant = {
-  id: "M47",
+  id: "read-before-commit",
   bug: "A new leader takes a read index before it has committed anything in its term.",
   source: "etcd-io/etcd#7331, RedisLabs/redisraft#22",
-  caughtBy: ["I15 read index", "I14 I15"],
+  caughtBy: [READ_INDEX],
   actions: {
     requestRead: ruleOn(["client.readRequested"], (context, event) =>
       withTruth(context, requestRead(withoutFirstIndex(context), event)),

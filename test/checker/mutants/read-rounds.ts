@@ -1,9 +1,8 @@
 /** A script for read rounds that go only to the fastest majority. */
 
 import { inspect } from "../../support/inspect";
+import { PROMPT_READS } from "../check-names";
 import type { Script } from "./script";
-
-export const PROMPT_READS = "L prompt reads";
 
 /** The follower that confirmed the last round stalls. A read must not wait for a heartbeat. */
 export const stalledFastestPeer: Script = {

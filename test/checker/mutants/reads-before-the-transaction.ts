@@ -1,12 +1,13 @@
+import { LOG_ORDER } from "../check-names";
 import type { Mutant } from "./mutant";
 import { readingAt } from "./reading-elsewhere";
 import { get, put, transact } from "./transacting";
 
 export const readsBeforeTheTransaction: Mutant = {
-  id: "T1",
+  id: "reads-before-the-transaction",
   bug: "A transaction reads the state before it, and not what it has written itself.",
   source: "ours: operations run in order",
-  caughtBy: ["I14 I15"],
+  caughtBy: [LOG_ORDER],
   patches: readingAt(({ changes, revision }) => revision - Math.sign(changes)),
   script: {
     seedsMax: 1,

@@ -4,11 +4,12 @@ import { Handshake } from "../../../src/actors/links/handshake";
 import { enrollmentMachine } from "../../../src/machines/enrollment/enrollment.machine";
 import type { Survey } from "../../../src/machines/enrollment/survey";
 import { isSuccessor } from "../../../src/model/lineage";
-import { HISTORIES_APART, NO_SIDE_CHOSEN, playRecovery } from "../recovery";
+import { HISTORIES_APART, NO_SIDE_CHOSEN } from "../check-names";
+import { playRecovery } from "../recovery";
 import { type Mutant, replace } from "./mutant";
 
 const acceptsOldSide: Mutant = {
-  id: "RC1",
+  id: "recovery-accepts-old-side",
   bug: "The two sides of a recovery take each other for the same cluster.",
   source: "docs/recovery.md",
   caughtBy: [HISTORIES_APART],
@@ -27,7 +28,7 @@ const acceptsOldSide: Mutant = {
 };
 
 const prefersRecovered: Mutant = {
-  id: "RC2",
+  id: "recovered-side-preferred",
   bug: "An empty node that sees both sides of a recovery joins the recovered one.",
   source: "docs/recovery.md",
   caughtBy: [NO_SIDE_CHOSEN],

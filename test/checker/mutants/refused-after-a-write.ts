@@ -5,14 +5,15 @@ import { textToKey } from "../../../src/model/key";
 import type { LogEntry } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { TxnApplier } from "../../../src/store/kv/txn-applier";
+import { LOG_ORDER } from "../check-names";
 import type { Mutant } from "./mutant";
 import { put, transact } from "./transacting";
 
 export const refusedAfterAWrite: Mutant = {
-  id: "T3",
+  id: "refused-after-a-write",
   bug: "A transaction is rejected at its second operation after the first was applied.",
   source: "ours: transactions are atomic",
-  caughtBy: ["I14 I15", "I15 the past"],
+  caughtBy: [LOG_ORDER],
   ports: (countCall) => ({
     makeProjection: (limits) =>
       new (class extends KvProjection {

@@ -1,12 +1,14 @@
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import type { StateView } from "../../../src/store/kv/state-view";
+import { NO_UNEXPECTED_STOP, SNAPSHOT_MATCHES_LOG } from "../check-names";
 import type { Mutant } from "./mutant";
 
 export const releasedUnderAPin: Mutant = {
-  id: "H3",
+  id: "released-under-a-pin",
   bug: "Compacted history is released while a snapshot of it is still being written.",
   source: "ours: a pin keeps history in memory",
-  caughtBy: ["I13", "I19"],
+  caughtBy: [SNAPSHOT_MATCHES_LOG, NO_UNEXPECTED_STOP],
+  stopsWith: "an allocated slot has a chunk",
   firstSeed: 11,
   ports: (countCall) => ({
     makeProjection: (limits) =>

@@ -1,12 +1,13 @@
 import { trustedDisk } from "../../../src/machines/raft/context";
+import { MEMBERS_ONLY } from "../check-names";
 import type { Mutant } from "./mutant";
 import { stableTerms } from "./stable-terms";
 
 export const removedHeard: Mutant = {
-  id: "M10",
+  id: "removed-node-accepted",
   bug: "A removed server is still accepted and disrupts the cluster.",
   source: "logcabin/logcabin#56, hashicorp/raft#524",
-  caughtBy: ["I18", "L stable terms", "L departures"],
+  caughtBy: [MEMBERS_ONLY],
   guards: {
     isUntrusted: ({ context, event }) => {
       if (event.type !== "received" || event.from === context.id) return event.type === "received";

@@ -1,15 +1,16 @@
 import { decodePeerMessage, encodePeerMessage } from "../../../src/codec/messages";
 import { inspect } from "../../support/inspect";
+import { LOG_ORDER } from "../check-names";
 import type { Mutant } from "./mutant";
 
 /** Between a write and its end. Units: ms. */
 const SLOW_SYNC_MS = 300;
 
 export const replyToEarlierProcess: Mutant = {
-  id: "M23r",
+  id: "reply-to-old-incarnation",
   bug: "Request IDs restart at 1 after a reboot, so an old response matches a new request.",
   source: "ours: a bug that no other test detected",
-  caughtBy: ["I14 I15", "I11"],
+  caughtBy: [LOG_ORDER],
   ports: (countCall) => ({
     wrapTransport(transport) {
       const ids: number[] = [];

@@ -1,14 +1,15 @@
 import type { CommandResult } from "../../../src/model/command";
 import { type LogEntry, revision } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { LOG_ORDER } from "../check-names";
 import type { Mutant } from "./mutant";
 import { remove, transact } from "./transacting";
 
 export const revisionWithoutAChange: Mutant = {
-  id: "T2",
+  id: "revision-without-a-change",
   bug: "A transaction that changes nothing takes a revision all the same.",
   source: "ours: a revision is a change",
-  caughtBy: ["I14 I15"],
+  caughtBy: [LOG_ORDER],
   ports: (countCall) => ({
     makeProjection: (limits) =>
       new (class extends KvProjection {

@@ -6,6 +6,7 @@ import { Simulation } from "../../../src/simulation/cluster/simulation";
 import type { WriteCall } from "../../../src/simulation/cluster/write-call";
 import { calmNetwork } from "../../../src/simulation/network/network";
 import type { NodeRecipe, SimulatedNode } from "../../../src/simulation/node/node";
+import type { CheckName } from "../checks";
 import { Run } from "../run";
 import type { Scenario, Setup, SnapshotSetup } from "../scenario";
 
@@ -17,8 +18,8 @@ export interface Stage {
   read(node: SimulatedNode): void;
   /** Sends a write without an idempotency key and checks it against the log order. */
   write(node: SimulatedNode, text: string): void;
-  /** Advances time until the condition holds. Violates `promise` if that takes over `ms`. */
-  demand(promise: string, condition: () => boolean, ms: number): void;
+  /** Advances time until the condition holds. Violates `check` if that takes over `ms`. */
+  demand(check: CheckName, condition: () => boolean, ms: number): void;
 }
 
 export interface Script {
@@ -74,8 +75,8 @@ export function playScript(script: Script, seed: string, recipe: Partial<NodeRec
     run.cluster.act(() => run.clients.write(++clients, node, plainWrite(text), CLIENT_TIMEOUT_MS));
   const read = (node: SimulatedNode) =>
     run.cluster.act(() => run.clients.read(++clients, node, "key", CLIENT_TIMEOUT_MS));
-  const demand = (promise: string, condition: () => boolean, ms: number) => {
-    if (!run.cluster.runUntil(condition, ms)) run.cluster.violate(promise, `not within ${ms} ms`);
+  const demand = (check: CheckName, condition: () => boolean, ms: number) => {
+    if (!run.cluster.runUntil(condition, ms)) run.cluster.violate(check, `not within ${ms} ms`);
   };
   try {
     script.play({ kit: new Simulation(run.cluster), run, read, write, demand });

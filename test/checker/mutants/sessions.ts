@@ -2,7 +2,7 @@
 import { RetryState } from "../../../src/client/calls/retry-state";
 import { Sessions } from "../../../src/client/calls/sessions";
 import { SessionTable } from "../../../src/store/kv/sessions";
-import { EXACTLY_ONCE } from "../workloads/session-writers";
+import { EXACTLY_ONCE, LOG_ORDER } from "../check-names";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";
 
@@ -36,10 +36,10 @@ const losingResponse = (isCramped: boolean, timeoutMs: number): Script => ({
 
 export const sessionMutants: readonly Mutant[] = [
   {
-    id: "X1",
+    id: "expired-session-reopened",
     bug: "A write to an expired session reopens it, so a retry is applied again.",
     source: "Raft thesis §6.3",
-    caughtBy: ["I14", EXACTLY_ONCE],
+    caughtBy: [LOG_ORDER],
     patches: (countCall) => [
       replace<SessionTable["get"]>(
         SessionTable.prototype,
@@ -56,7 +56,7 @@ export const sessionMutants: readonly Mutant[] = [
     script: losingResponse(true, 5000),
   },
   {
-    id: "X2",
+    id: "resent-under-new-key",
     bug: "After its session has expired, the client resends a write in doubt under a new key.",
     source: "ours: the client may only do so if no attempt can have been applied",
     caughtBy: [EXACTLY_ONCE],
@@ -74,7 +74,7 @@ export const sessionMutants: readonly Mutant[] = [
     script: losingResponse(true, 5000),
   },
   {
-    id: "X3",
+    id: "slot-in-doubt-reused",
     bug: "The client reuses the slot of a write in doubt, which invalidates the reported key.",
     source: "ours: a slot's next write acknowledges the previous one",
     caughtBy: [EXACTLY_ONCE],

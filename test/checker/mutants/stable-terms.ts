@@ -1,6 +1,7 @@
 /** Checks that no election happens while a majority can reach the leader. */
 
 import { inspect } from "../../support/inspect";
+import { STABLE_TERMS } from "../check-names";
 import type { Stage } from "./script";
 
 /** Errors: `InvariantViolation`. */
@@ -10,5 +11,5 @@ export function stableTerms({ kit, run }: Stage, ms: number): void {
   const before = highest();
   kit.run(ms);
   const after = highest();
-  if (after > before) run.cluster.violate("L stable terms", `terms ran from ${before} to ${after}`);
+  if (after > before) run.cluster.violate(STABLE_TERMS, `terms ran from ${before} to ${after}`);
 }

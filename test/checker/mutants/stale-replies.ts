@@ -1,11 +1,12 @@
 import { receiveReply } from "../../../src/machines/raft/leader";
+import { MATCH_INDEX } from "../check-names";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const staleReplies: Mutant = {
-  id: "M22",
+  id: "stale-replies",
   bug: "A late reply moves matchIndex back.",
   source: "openraft@cecb5de8, openraft@fbbf37b1, etcd-io/raft@91ff7cd",
-  caughtBy: ["I16", "L"],
+  caughtBy: [MATCH_INDEX],
   actions: {
     receiveReply: ruleOn(["AppendEntriesReply"], (context, event) => {
       const { message, sender } = event;

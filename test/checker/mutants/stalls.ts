@@ -3,10 +3,10 @@ import { ProgressMonitor } from "../../../src/actors/health/progress-monitor";
 import { RaftHost } from "../../../src/actors/raft/raft-host";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
+import { STALLS } from "../check-names";
 import { type Mutant, replace } from "./mutant";
 import type { Script, Stage } from "./script";
 
-export const STALLS = "L stalls";
 /** By then every node reports a stall, and the leader has not stepped down yet. Units: ms. */
 const REPORTED_MS = 5800;
 /** The time from there until the leader must have stepped down. */
@@ -96,7 +96,7 @@ export const slowFollowerDisks: Script = {
 
 export const stallMutants: readonly Mutant[] = [
   {
-    id: "PR1",
+    id: "stalled-leader-stays",
     bug: "A leader keeps its role as long as heartbeats succeed, although nothing commits.",
     source: "ours: one entry that fitted no frame stopped all writes",
     caughtBy: [STALLS],
@@ -114,7 +114,7 @@ export const stallMutants: readonly Mutant[] = [
     script: hungFollowerDisks,
   },
   {
-    id: "PR2",
+    id: "stall-report-ignored",
     bug: "Followers ignore the leader's report of a stall, and stay ready.",
     source: "ours: a follower cannot see an entry that it never receives",
     caughtBy: [STALLS],

@@ -1,5 +1,6 @@
 import { kindOf } from "../../../src/codec/messages";
 import type { KvState } from "../../../src/store/kv/kv-state";
+import { CORRUPTION_DETECTED } from "../check-names";
 import type { Mutant } from "./mutant";
 import { wrongCopy } from "./wrong-copy";
 
@@ -7,10 +8,10 @@ import { wrongCopy } from "./wrong-copy";
 const STATE_MARKS = 37;
 
 export const statesNeverCompared: Mutant = {
-  id: "C1",
+  id: "states-never-compared",
   bug: "Members never compare their states, so a diverged node keeps serving.",
   source: "etcd-io/etcd#13766",
-  caughtBy: ["I20 corrupt state is detected"],
+  caughtBy: [CORRUPTION_DETECTED],
   ports: (countCall) => ({
     wrapTransport: (transport) => ({
       ...transport,

@@ -1,12 +1,13 @@
 import { installSnapshot } from "../../../src/machines/raft/snapshots";
+import { ACKNOWLEDGED_IS_DURABLE } from "../check-names";
 import { compact } from "./lagging";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const suffixKept: Mutant = {
-  id: "M41",
+  id: "suffix-kept",
   bug: "Entries after an installed snapshot are kept although the log conflicts with it.",
   source: "hashicorp/raft#697, databendlabs/openraft#559",
-  caughtBy: ["I5", "I9", "I10", "I11", "L"],
+  caughtBy: [ACKNOWLEDGED_IS_DURABLE],
   actions: {
     installSnapshot: ruleOn(["snapshot.loaded"], (context, event) => {
       const original = installSnapshot(context, event);

@@ -1,12 +1,13 @@
 import { failedSync } from "../actions/failed-sync";
+import { ACKNOWLEDGED_IS_DURABLE } from "../check-names";
 import type { Mutant } from "./mutant";
 import { filesThrough, fileWith } from "./wrapped-files";
 
 export const syncRetried: Mutant = {
-  id: "M55",
+  id: "sync-retried",
   bug: "A failed sync is retried, and the retry's success is trusted.",
   source: "cockroachdb/cockroach#37102, tikv/raft-engine#131",
-  caughtBy: ["I11", "I16", "I7", "I17", "I2", "I3"],
+  caughtBy: [ACKNOWLEDGED_IS_DURABLE],
   ports: (countCall) => ({
     wrapFiles: (files) =>
       filesThrough(files, (file) =>

@@ -1,12 +1,13 @@
 import { indexPlus } from "../../../src/model/types";
 import { overriding } from "../../../src/simulation/runtime/overriding";
+import { LOG_MATCHING } from "../check-names";
 import type { Mutant } from "./mutant";
 
 export const tailKept: Mutant = {
-  id: "M20",
+  id: "tail-kept",
   bug: "A conflicting entry is overwritten, but the entries after it remain.",
   source: "mofa-org/mofa#1150",
-  caughtBy: ["I5"],
+  caughtBy: [LOG_MATCHING],
   ports: (countCall) => ({
     wrapLog: (log) =>
       overriding(log, {

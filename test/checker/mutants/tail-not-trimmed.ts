@@ -1,5 +1,6 @@
 import { RECORD_HEADER_BYTES } from "../../../src/codec/byte-writer";
 import type { File } from "../../../src/store/ports";
+import { NO_UNEXPECTED_STOP } from "../check-names";
 import { isSegment, newestSegment } from "../invariants/stored-log";
 import type { Mutant } from "./mutant";
 import { MARKED_MS } from "./tail-lost";
@@ -20,10 +21,11 @@ function untrimmed(real: File, countCall: () => void): File {
 }
 
 export const tailNotTrimmed: Mutant = {
-  id: "M57",
+  id: "tail-not-trimmed",
   bug: "A torn tail is not trimmed at startup, so later appends are unreadable.",
   source: "amelielabs/amelie#17, etcd-io/etcd#6515",
-  caughtBy: ["I17", "I19"],
+  caughtBy: [NO_UNEXPECTED_STOP],
+  stopsWith: "record checksum mismatch",
   ports: (countCall) => ({
     wrapFiles: (files) =>
       filesThrough(files, (file, name) => (isSegment(name) ? untrimmed(file, countCall) : file)),

@@ -1,14 +1,15 @@
 import type { LogEntry } from "../../../src/model/types";
+import { STATE_MACHINE_SAFETY } from "../check-names";
 import { leaveBehind } from "./lagging";
 import type { Mutant } from "./mutant";
 
 const DAY_MS = 86_400_000;
 
 export const timeKept: Mutant = {
-  id: "M37t",
+  id: "time-kept",
   bug: "A node ignores an installed snapshot's time, so time goes back when it leads.",
   source: "ours: a bug that no other test detected",
-  caughtBy: ["I8", "I14"],
+  caughtBy: [STATE_MACHINE_SAFETY],
   ports: (countCall) => ({
     wrapOpened(opened) {
       const { projection } = opened;

@@ -3,7 +3,8 @@ import { type Condition, isClientError } from "../../../src/client";
 import { KeyCalls } from "../../../src/client/keys/key-calls";
 import { RevisionReader } from "../../../src/client/keys/revision-reader";
 import { TransactionState } from "../../../src/client/keys/transact-state";
-import { PREFIX, SERIALIZABLE, type Step } from "../workloads/transactors";
+import { SERIALIZABLE } from "../check-names";
+import { PREFIX, type Step } from "../workloads/transactors";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";
 
@@ -54,7 +55,7 @@ const withoutConditions =
 
 export const transactMutants: readonly Mutant[] = [
   {
-    id: "TF1",
+    id: "transact-ignores-absent-key",
     bug: "A key that was read as absent has no condition, so its creation is no conflict.",
     source: "Berenson et al., A Critique of ANSI SQL Isolation Levels: write skew",
     caughtBy: [SERIALIZABLE],
@@ -62,7 +63,7 @@ export const transactMutants: readonly Mutant[] = [
     script: interrupting([{ op: "get", key: SECOND }, WRITE], [{ op: "set", key: SECOND }]),
   },
   {
-    id: "TF2",
+    id: "transact-ignores-count",
     bug: "A listed prefix has no condition on its count, so a deletion is no conflict.",
     source: "ours: a deleted key has no revision to compare",
     caughtBy: [SERIALIZABLE],
@@ -70,7 +71,7 @@ export const transactMutants: readonly Mutant[] = [
     script: interrupting([{ op: "list" }, WRITE], [{ op: "delete", key: FIRST }]),
   },
   {
-    id: "TF3",
+    id: "transact-checks-only-count",
     bug: "A listed prefix has only a condition on its count, so a replaced key is no conflict.",
     source: "Berenson et al., A Critique of ANSI SQL Isolation Levels: phantoms",
     caughtBy: [SERIALIZABLE],
@@ -84,7 +85,7 @@ export const transactMutants: readonly Mutant[] = [
     ),
   },
   {
-    id: "TF4",
+    id: "transact-reads-latest",
     bug: "Each read sees the current revision instead of the transaction's.",
     source: "Berenson et al., A Critique of ANSI SQL Isolation Levels: read skew",
     caughtBy: [SERIALIZABLE],
@@ -112,7 +113,7 @@ export const transactMutants: readonly Mutant[] = [
     ),
   },
   {
-    id: "TF5",
+    id: "transact-retries-unknown",
     bug: "A commit with an unknown outcome counts as a conflict.",
     source: "ours: the commit may have been applied",
     caughtBy: [SERIALIZABLE],

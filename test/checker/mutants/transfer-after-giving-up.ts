@@ -1,10 +1,11 @@
+import { PLANNED_TRANSFER } from "../check-names";
 import type { Mutant } from "./mutant";
 
 export const transferAfterGivingUp: Mutant = {
-  id: "M62",
+  id: "transfer-after-giving-up",
   bug: "A transfer that was given up happens later, when the target wakes up.",
   source: "ours: a frozen target, and a TimeoutNow in its socket",
-  caughtBy: ["I14 planned transfer"],
+  caughtBy: [PLANNED_TRANSFER],
   guards: { hasSentTimeoutNow: () => false },
   script: {
     seedsMax: 1,

@@ -1,11 +1,12 @@
 import { NO_UPDATE } from "../../../src/machines/raft/context";
+import { PLANNED_TRANSFER } from "../check-names";
 import { type Mutant, rule } from "./mutant";
 
 export const transferInDoubt: Mutant = {
-  id: "M38d",
+  id: "transfer-in-doubt",
   bug: "Leadership is transferred with uncommitted writes, whose outcome is then unknown.",
   source: "ours: a bug that no other test detected",
-  caughtBy: ["I14 planned transfer"],
+  caughtBy: [PLANNED_TRANSFER],
   actions: {
     sendTimeoutNow: rule(({ currentTerm: term, leadership, log }) => {
       const to = leadership?.transferTo ?? null;

@@ -1,11 +1,12 @@
 import { NO_UPDATE } from "../../../src/machines/raft/context";
+import { PLANNED_TRANSFER, TRANSFER_TARGET } from "../check-names";
 import { type Mutant, rule } from "./mutant";
 
 export const transferToLaggard: Mutant = {
-  id: "M38",
+  id: "transfer-to-laggard",
   bug: "Leadership is transferred to a server that lacks entries.",
   source: "databendlabs/openraft#1805, etcd-io/etcd#11326, hashicorp/raft#581",
-  caughtBy: ["L transfer", "I14 planned transfer"],
+  caughtBy: [TRANSFER_TARGET, PLANNED_TRANSFER],
   actions: {
     sendTimeoutNow: rule(({ currentTerm: term, leadership }) => {
       const to = leadership?.transferTo ?? null;

@@ -1,13 +1,14 @@
 import type { NodeId } from "../../../src/model/types";
 import { inspect } from "../../support/inspect";
+import { TRANSFER_TARGET } from "../check-names";
 import { addLearner } from "./growing";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const transferToLearner: Mutant = {
-  id: "M38l",
+  id: "transfer-to-learner",
   bug: "Leadership is transferred to a learner, for which nobody may vote.",
   source: "databendlabs/openraft#1805, etcd-io/etcd#11326",
-  caughtBy: ["L transfer"],
+  caughtBy: [TRANSFER_TARGET],
   guards: { hasTransferTarget: ({ event }) => "to" in event && event.to !== null },
   actions: {
     beginTransfer: ruleOn(["transfer.requested"], ({ leadership }, { to }) => ({

@@ -12,7 +12,7 @@ import type { ClientHost } from "../../../src/simulation/clients/client-network"
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { KvState } from "../../../src/store/kv/kv-state";
 import { TxnApplier } from "../../../src/store/kv/txn-applier";
-import { COUNTERS, KEY_TTLS, KEYS_EXPIRE } from "../workloads/ttl-clients";
+import { COUNTERS, KEY_TTLS, KEYS_EXPIRE, LOG_ORDER } from "../check-names";
 import { type Mutant, replace } from "./mutant";
 import type { Script, Stage } from "./script";
 
@@ -56,10 +56,10 @@ const losingResponse: Script = {
 
 export const ttlMutants: readonly Mutant[] = [
   {
-    id: "TT1",
+    id: "touched-key-expires",
     bug: "A key expires although it was touched after the leader proposed the expiry.",
     source: "ours: the time in the log determines expiry",
-    caughtBy: ["I14 I15"],
+    caughtBy: [LOG_ORDER],
     ports: (countCall) => ({
       makeProjection: (limits) =>
         new (class extends KvProjection {
@@ -94,7 +94,35 @@ export const ttlMutants: readonly Mutant[] = [
     },
   },
   {
-    id: "TT2",
+    id: "expiry-by-local-clock",
+    bug: "A node applies an expiry by its own clock, so one whose clock is behind keeps the key.",
+    source: "ours: the time in the log determines expiry",
+    caughtBy: [LOG_ORDER],
+    ports: (countCall) => ({
+      wrapOpened(opened, node) {
+        const { projection } = opened;
+        const apply = projection.apply.bind(projection);
+        projection.apply = (entry: LogEntry) => {
+          const command = entry.kind === "command" ? decodeEntryCommand(entry) : null;
+          if (command?.op !== "expireKeys") return apply(entry);
+          countCall();
+          return apply({ ...entry, timeMs: entry.timeMs + node.wallOffsetMs });
+        };
+        return opened;
+      },
+    }),
+    script: {
+      seedsMax: 1,
+      play(stage) {
+        const { kit, run } = stage;
+        runProgram(stage, (client) => run.ttlClients.startTtl(client, SET, TTL_MS, TIMEOUT_MS));
+        for (const follower of kit.others(kit.leader())) follower.wallOffsetMs = -TTL_MS / 2;
+        kit.run(2 * TTL_MS);
+      },
+    },
+  },
+  {
+    id: "loaded-keys-never-expire",
     bug: "Keys that are loaded from a snapshot are missing from the index of deadlines.",
     source: "ours: the index is derived state",
     caughtBy: [KEYS_EXPIRE],
@@ -126,7 +154,7 @@ export const ttlMutants: readonly Mutant[] = [
     },
   },
   {
-    id: "TT3",
+    id: "ttl-rounded-down",
     bug: "A TTL is rounded down to whole seconds before it is proposed.",
     source: "ours: etcd's leases count whole seconds, but the TTLs of keys do not",
     caughtBy: [KEY_TTLS],
@@ -157,7 +185,7 @@ export const ttlMutants: readonly Mutant[] = [
     },
   },
   {
-    id: "TT4",
+    id: "new-key-ttl-ignored",
     bug: "A set that keeps the TTL creates a permanent key although it names a TTL for a new one.",
     source: "Redis: SET with KEEPTTL after the key has expired",
     caughtBy: [KEYS_EXPIRE],
@@ -189,17 +217,17 @@ export const ttlMutants: readonly Mutant[] = [
     },
   },
   {
-    id: "IN1",
+    id: "increment-not-cached",
     bug: "The result of an increment is not cached, so a retry adds again.",
     source: "Raft thesis §6.3",
-    caughtBy: ["I14 I15"],
+    caughtBy: [LOG_ORDER],
     patches: (countCall) => [
       replace<KvState["remember"]>(KvState.prototype, "remember", () => countCall),
     ],
     script: losingResponse,
   },
   {
-    id: "IN2",
+    id: "increment-retry-reads-latest",
     bug: "The retry of an increment returns the counter's current value.",
     source: "ours: the new value is stored with the result",
     caughtBy: [COUNTERS],
@@ -221,10 +249,10 @@ export const ttlMutants: readonly Mutant[] = [
     script: losingResponse,
   },
   {
-    id: "IN3",
+    id: "increment-extends-ttl",
     bug: "Every increment extends the TTL, so the window of a busy rate limit never ends.",
     source: "Redis: the pattern of INCR followed by EXPIRE",
-    caughtBy: ["I14 I15"],
+    caughtBy: [LOG_ORDER],
     patches: (countCall) => [
       replace<KvState["put"]>(
         KvState.prototype,

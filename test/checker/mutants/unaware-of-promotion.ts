@@ -1,14 +1,15 @@
 import { mayVote } from "../../../src/machines/raft/context";
 import { answerPreVote, grantsVote } from "../../../src/machines/raft/election";
+import { PROGRESS } from "../check-names";
 import { checkLiveness } from "../liveness/liveness";
 import { addLearner } from "./growing";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const unawareOfPromotion: Mutant = {
-  id: "M61u",
+  id: "unaware-of-promotion",
   bug: "A voter that has not heard of its promotion refuses the vote that is needed.",
   source: "hashicorp/raft#398, etcd-io/raft testdata/campaign_learner_must_vote.txt",
-  caughtBy: ["L progress"],
+  caughtBy: [PROGRESS],
   guards: {
     grantsVote: ({ context, event }) =>
       event.type === "RequestVote" &&

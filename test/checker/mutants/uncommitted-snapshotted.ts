@@ -1,12 +1,13 @@
 import { overriding } from "../../../src/simulation/runtime/overriding";
 import { inspect } from "../../support/inspect";
+import { SNAPSHOT_MATCHES_LOG } from "../check-names";
 import type { Mutant } from "./mutant";
 
 export const uncommittedSnapshotted: Mutant = {
-  id: "M36s",
+  id: "uncommitted-snapshotted",
   bug: "A snapshot holds the latest configuration, though its entry is not committed yet.",
   source: "canonical/raft#250",
-  caughtBy: ["I13"],
+  caughtBy: [SNAPSHOT_MATCHES_LOG],
   ports: (countCall) => ({
     wrapSnapshots: (snapshots, node) =>
       overriding(snapshots, {

@@ -5,9 +5,9 @@ import { textToKey } from "../../../src/model/key";
 import { spanOfPrefix } from "../../../src/model/txn";
 import { revision } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { WATCHES } from "../models/watch-check";
+import { LOG_ORDER, RESPONSES, WATCHES } from "../check-names";
 import { rangeOf, txnOf } from "../workloads/key-apis";
-import { RESPONSES, type Via } from "../workloads/programs";
+import type { Via } from "../workloads/programs";
 import { type Mutant, replace } from "./mutant";
 import type { Script, Stage } from "./script";
 import { put, transact } from "./transacting";
@@ -60,15 +60,15 @@ const overtakesAnything: Mutant["ports"] = (countCall) => ({
 
 export const unfinishedEntryMutants: readonly Mutant[] = [
   {
-    id: "UE1",
+    id: "read-overtakes-delete",
     bug: "A read overtakes a committed delete of its own key that is still being applied.",
     source: "ours: only reads of other keys may overtake an entry",
-    caughtBy: ["I14 I15"],
+    caughtBy: [LOG_ORDER],
     ports: overtakesAnything,
     script: duringDelete("", ({ kit, read }) => read(kit.leader())),
   },
   {
-    id: "UE1r",
+    id: "rest-read-overtakes-delete",
     bug: "A REST read, which reports no revision, overtakes a committed delete of its own key.",
     source: "ours: only reads of other keys may overtake an entry",
     caughtBy: [RESPONSES],
@@ -76,7 +76,7 @@ export const unfinishedEntryMutants: readonly Mutant[] = [
     script: duringDelete("", readVia("rest")),
   },
   {
-    id: "UE1e",
+    id: "etcd-read-overtakes-delete",
     bug: "An etcd read reports the revision of an unfinished delete, and returns a deleted key.",
     source: "ours: only reads of other keys may overtake an entry",
     caughtBy: [RESPONSES],
@@ -84,7 +84,7 @@ export const unfinishedEntryMutants: readonly Mutant[] = [
     script: duringDelete("", readVia("etcd")),
   },
   {
-    id: "UE2",
+    id: "watch-sees-unfinished-entry",
     bug: "A watch receives the first changes of an unfinished entry as a whole revision.",
     source: "ours: a watch delivers each revision completely",
     caughtBy: [WATCHES],
@@ -108,7 +108,7 @@ export const unfinishedEntryMutants: readonly Mutant[] = [
     }),
   },
   {
-    id: "UE3",
+    id: "read-reports-old-revision",
     bug: "A read that overtakes an unfinished entry reports the revision before that entry.",
     source: "ours: such a read reports the entry's revision",
     caughtBy: [RESPONSES],

@@ -1,12 +1,13 @@
 import { receiveEntries } from "../../../src/machines/raft/follower";
 import { logIndex } from "../../../src/model/types";
+import { FOLLOWER_COMMIT } from "../check-names";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const unverifiedCommit: Mutant = {
-  id: "M15",
+  id: "unverified-commit",
   bug: "A follower commits what it has up to leaderCommit, verified or not.",
   source: "microsoft/CCF#8172, scylladb/scylladb#9965, atomix/copycat#265, rabbitmq/ra#508",
-  caughtBy: ["I9"],
+  caughtBy: [FOLLOWER_COMMIT],
   actions: {
     receiveEntries: ruleOn(["AppendEntries"], (context, event) => {
       const original = receiveEntries(context, event);

@@ -1,11 +1,12 @@
 import { hasCommittedInTerm, requestRead } from "../../../src/machines/raft/leader";
+import { LOG_ORDER } from "../check-names";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const verifiedBeforeRead: Mutant = {
-  id: "M48",
+  id: "verified-before-read",
   bug: "A read relies on a leadership check from before it arrived.",
   source: "hashicorp/raft#603, rqlite/rqlite#1950",
-  caughtBy: ["I14 I15"],
+  caughtBy: [LOG_ORDER],
   actions: {
     requestRead: ruleOn(["client.readRequested"], (context, event) => {
       const { commitIndex: readIndex } = context;

@@ -1,6 +1,7 @@
 import { isAtLeastAsUpToDate } from "../../../src/machines/raft/election";
 import type { RaftContext } from "../../../src/machines/raft/types";
 import type { LogIndex, Term } from "../../../src/model/types";
+import { QUARANTINE } from "../check-names";
 import { type Mutant, ruleOn } from "./mutant";
 import { tailLost } from "./tail-lost";
 
@@ -11,10 +12,10 @@ const elects = (
   isAtLeastAsUpToDate(candidate, { lastLogIndex: log.lastIndex, lastLogTerm: log.lastTerm });
 
 export const forgottenStillVotes: Mutant = {
-  id: "M32",
+  id: "votes-after-data-loss",
   bug: "A node that lost acknowledged entries votes before it has them again.",
   source: "nats-io/nats-server#6944",
-  caughtBy: ["I17 quarantine", "I6"],
+  caughtBy: [QUARANTINE],
   guards: {
     grantsVote: ({ context, event }) =>
       event.type === "RequestVote" &&

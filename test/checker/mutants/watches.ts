@@ -9,7 +9,8 @@ import type { Watch, WatchSink } from "../../../src/model/watch";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { ChangeReader } from "../../../src/store/kv/change-reader";
 import { inspect } from "../../support/inspect";
-import { WATCHES, WatchCheck } from "../models/watch-check";
+import { WATCHES } from "../check-names";
+import { WatchCheck } from "../models/watch-check";
 import { shareStreams } from "../workloads/shared-streams";
 import { watchByRest } from "../workloads/watch-programs";
 import type { WatcherOptions } from "../workloads/watchers";
@@ -88,11 +89,11 @@ const movingWatch = playing((stage) => {
   }
   kit.run(50);
 });
-const caughtBy = [WATCHES];
+const caughtBy = [WATCHES] as const;
 
 export const watchMutants: readonly Mutant[] = [
   {
-    id: "W1",
+    id: "progress-before-changes",
     bug: "Progress for a revision is sent before that revision's changes.",
     source: "etcd-io/etcd#15220",
     caughtBy,
@@ -108,7 +109,7 @@ export const watchMutants: readonly Mutant[] = [
     }),
   },
   {
-    id: "W2",
+    id: "watch-skips-on-snapshot",
     bug: "A watch skips to the latest revision when its node installs a snapshot.",
     source: "etcd-io/etcd#15271",
     caughtBy,
@@ -152,7 +153,7 @@ export const watchMutants: readonly Mutant[] = [
     }),
   },
   {
-    id: "W3",
+    id: "delete-at-compaction-lost",
     bug: "A delete at exactly the compaction revision is not sent.",
     source: "etcd-io/etcd#19179",
     caughtBy,
@@ -175,7 +176,7 @@ export const watchMutants: readonly Mutant[] = [
     }),
   },
   {
-    id: "W4",
+    id: "split-revision-looks-complete",
     bug: "A revision too large for one message is split into parts that appear complete.",
     source: "ours: a watch delivers each revision completely",
     caughtBy,
@@ -197,7 +198,7 @@ export const watchMutants: readonly Mutant[] = [
     ),
   },
   {
-    id: "W5",
+    id: "backpressure-drops-changes",
     bug: "Changes are dropped under backpressure.",
     source: "etcd-io/etcd#17529",
     caughtBy,
@@ -223,7 +224,7 @@ export const watchMutants: readonly Mutant[] = [
     }),
   },
   {
-    id: "W6",
+    id: "future-watch-starts-early",
     bug: "A watch that starts at a future revision receives earlier ones.",
     source: "etcd-io/etcd#20221",
     caughtBy,
@@ -241,7 +242,7 @@ export const watchMutants: readonly Mutant[] = [
     }),
   },
   {
-    id: "W7",
+    id: "previous-value-compacted",
     bug: "The previous value is missing at the compaction revision.",
     source: "ours: previous values that kube-apiserver requires",
     caughtBy,
@@ -261,7 +262,7 @@ export const watchMutants: readonly Mutant[] = [
     }),
   },
   {
-    id: "W8",
+    id: "idle-watch-canceled",
     bug: "A compaction cancels an up-to-date watch whose keys have not changed recently.",
     source: "ours: a watch that has kept up needs no history",
     caughtBy,
@@ -291,7 +292,7 @@ export const watchMutants: readonly Mutant[] = [
     }),
   },
   {
-    id: "W9",
+    id: "moved-watch-repeats",
     bug: "A watch that moves to another connection repeats what the old one has delivered.",
     source: "ours: both connections are open during a move",
     caughtBy,

@@ -1,13 +1,14 @@
 import type { TransportHandlers } from "../../../src/actors/links/transport";
 import type { Hello } from "../../../src/model/messages";
 import { diskId } from "../../../src/model/types";
+import { MEMBERS_ONLY } from "../check-names";
 import type { Mutant } from "./mutant";
 
 export const wipedDisk: Mutant = {
-  id: "M39",
+  id: "wiped-disk",
   bug: "A wiped node votes under its old ID, without its earlier votes and entries.",
   source: "databendlabs/openraft#2002, restatedev/restate#2415",
-  caughtBy: ["I6", "I2", "I11", "I16 trusted disks", "I18"],
+  caughtBy: [MEMBERS_ONLY],
   // Every disk passes for the first one of its node.
   ports: (countCall) => {
     const original = (hello: Hello): Hello => {

@@ -1,13 +1,14 @@
 import { stepDown } from "../../../src/machines/raft/leadership";
 import { append } from "../../../src/machines/raft/log-shape";
 import { indexPlus } from "../../../src/model/types";
+import { ELECTION_SAFETY, LEADER_APPEND_ONLY, STATE_MACHINE_SAFETY } from "../check-names";
 import { type Mutant, rule } from "./mutant";
 
 export const writtenInAnotherTerm: Mutant = {
-  id: "M27",
+  id: "written-in-another-term",
   bug: "A deposed leader writes its pending entries under the new term.",
   source: "hashicorp/raft#695, camunda/camunda#5360, camunda/camunda#6346, redpanda#3003",
-  caughtBy: ["I4", "I8", "I1"],
+  caughtBy: [LEADER_APPEND_ONLY, STATE_MACHINE_SAFETY, ELECTION_SAFETY],
   actions: {
     stepDown: rule((context) => {
       const { currentTerm: term, generation } = context;

@@ -30,13 +30,11 @@ import { type ClientHost, endpointOf } from "../../../src/simulation/clients/cli
 import type { ClusterObserver, NodeRecipe, SimulatedNode } from "../../../src/simulation/node/node";
 import type { SimulatedProcess } from "../../../src/simulation/runtime/simulated-process";
 import { inspect } from "../../support/inspect";
+import { RIGHTS } from "../check-names";
 import { type Demand, demandOf, reading, writing } from "../models/rights-model";
 import type { Run } from "../run";
 import { fitsRest, rangeOf, sendByEtcd, sendByRest, txnOf } from "./key-apis";
 import { ADMIN_TOKEN, type Via } from "./programs";
-
-/** Violated by a right that outlives its removal, or that never takes effect. */
-export const RIGHTS = "I24 rights";
 
 export interface RightsChangeOptions {
   readonly holder: number;

@@ -2,9 +2,9 @@
 import { type ClientHost, endpointOf } from "../../../src/simulation/clients/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { defaultStoreLimits } from "../../../src/store/limits";
+import { REQUEST_LIMITS, RESPONSES } from "../check-names";
 import type { Run } from "../run";
-import { REQUEST_LIMITS } from "./key-clients";
-import { ADMIN_TOKEN, RESPONSES } from "./programs";
+import { ADMIN_TOKEN } from "./programs";
 
 /** How their successes are counted among the outcomes of a run. */
 export const AMPLIFIED_OUTCOMES = {

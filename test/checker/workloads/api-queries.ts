@@ -5,10 +5,11 @@ import { spanOfPrefix } from "../../../src/model/txn";
 import { leaseId } from "../../../src/model/types";
 import type { ClientHost } from "../../../src/simulation/clients/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { RESPONSES } from "../check-names";
 import { itemText } from "../models/txn-model";
 import type { Run } from "../run";
 import { etcdItemText, etcdSpan, rangeOf, restItemText, revisionIn, txnOf } from "./key-apis";
-import { ADMIN_TOKEN, RESPONSES } from "./programs";
+import { ADMIN_TOKEN } from "./programs";
 
 export interface Query {
   readonly run: Run;

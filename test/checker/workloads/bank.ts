@@ -15,6 +15,7 @@ import type { KvProjection } from "../../../src/store/kv/kv-projection";
 import { pageOf } from "../../store/kv/pages";
 import { inspect } from "../../support/inspect";
 import { buildTxnResult, readTxn } from "../../support/projection-reads";
+import { CONSTANT_BALANCE } from "../check-names";
 import type { Run } from "../run";
 
 const ACCOUNTS = 100;
@@ -28,9 +29,6 @@ const PAUSE_MS = 250;
 /** Number of accounts that an auditor reads per request. */
 const PAGE = 30;
 const PREFIX = "account-";
-
-/** Violated if the total changes. */
-export const SUM = "constant total balance";
 
 export class Bank {
   transfers = 0;
@@ -114,7 +112,10 @@ export class Bank {
       const total = items.reduce((all, item) => all + balanceOf(item), sum);
       if (more) return this.#addUp({ revision, after: last, sum: total }, again);
       if (total !== ACCOUNTS * BALANCE) {
-        this.#run.cluster.violate(SUM, `the accounts hold ${total} at revision ${revision}`);
+        this.#run.cluster.violate(
+          CONSTANT_BALANCE,
+          `the accounts hold ${total} at revision ${revision}`,
+        );
       }
       this.audits++;
       again();

@@ -13,6 +13,7 @@ import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { type KeyRange, pageOf } from "../../store/kv/pages";
 import { inspect } from "../../support/inspect";
 import { buildTxnResult } from "../../support/projection-reads";
+import { ACKNOWLEDGED_IS_DURABLE } from "../check-names";
 import { contextOf } from "../invariants/invariant";
 import { HistoryRecorder, type PendingOperation } from "../linearizability/history";
 import {
@@ -227,7 +228,7 @@ export class Clients extends RequestTracker {
     const chain = globalState.committedChain(index) ?? node.witness.chainAt(index);
     const voters = globalState.votersOf(index) ?? votersOf(contextOf(node));
     if (!globalState.isOnQuorum(voters, index, chain)) {
-      cluster.violate("I11 acknowledged is durable", `no quorum holds entry ${index}`);
+      cluster.violate(ACKNOWLEDGED_IS_DURABLE, `no quorum holds entry ${index}`);
     }
     const isFirst = !logicalWrite.isSettled;
     logicalWrite.isSettled = true;

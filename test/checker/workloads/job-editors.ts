@@ -7,11 +7,9 @@ import { textToKey } from "../../../src/model/key";
 import { spanOfPrefix } from "../../../src/model/txn";
 import type { ClientHost } from "../../../src/simulation/clients/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { JOB_EDITS } from "../check-names";
 import type { Run } from "../run";
 import { plannedError } from "./planned-error";
-
-/** Violated by a wrong result, or by a job that does not have exactly one state. */
-export const JOB_EDITS = "I30 edits of jobs";
 
 const QUEUE = "edited";
 const SPANS = [spanOfPrefix(textToKey(`${QUEUE}/`))];

@@ -9,15 +9,13 @@ import { summarize } from "../../../src/model/txn-summary";
 import { type Key, type LogIndex, logIndex } from "../../../src/model/types";
 import type { ClientHost } from "../../../src/simulation/clients/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { REQUEST_LIMITS, RESPONSES } from "../check-names";
 import type { Answer, Call, PendingOperation } from "../linearizability/history";
 import { type Excess, exceedsEtcdNesting, excessOf } from "../models/request-size";
 import { inSpan, type Plan, textOf } from "../models/txn-model";
 import type { Run } from "../run";
 import { fitsRest, type Observed, sendByEtcd, sendByRest } from "./key-apis";
-import { ADMIN_TOKEN, RESPONSES, type Via } from "./programs";
-
-/** Violated if a request beyond a limit succeeds, or if a limit refuses one within all limits. */
-export const REQUEST_LIMITS = "request limits";
+import { ADMIN_TOKEN, type Via } from "./programs";
 
 /** How requests at a limit and beyond it are counted among the outcomes of a run. */
 export const LIMIT_OUTCOMES = {

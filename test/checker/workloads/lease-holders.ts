@@ -6,14 +6,10 @@ import { isClientError } from "../../../src/client";
 import { type LeaseId, leaseId } from "../../../src/model/types";
 import type { ClientHost } from "../../../src/simulation/clients/client-network";
 import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
+import { LEASES, LEASES_EXPIRE } from "../check-names";
 import type { Run } from "../run";
 import { keyBytes } from "./key-apis";
 import { ADMIN_TOKEN, type Via } from "./programs";
-
-/** Violated by a lease that expires early, or that is reported missing while it exists. */
-export const LEASES = "I22 leases";
-/** Violated by a lease that does not expire in time. */
-export const LEASES_EXPIRE = "L leases";
 
 export interface LeaseHolderOptions {
   readonly via?: Via;

@@ -6,13 +6,11 @@ import { spanOfPrefix } from "../../../src/model/txn";
 import { logIndex } from "../../../src/model/types";
 import { type ClientHost, endpointOf } from "../../../src/simulation/clients/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { LOCKS } from "../check-names";
 import type { Run } from "../run";
 import { keyBytes, keyOfEtcd, rangeOf, revisionIn, txnOf } from "./key-apis";
 import { ADMIN_TOKEN, type Via } from "./programs";
 import { maybeShareStreams } from "./shared-streams";
-
-/** Violated by a lock that is given out of turn, or by a holder that loses its position. */
-export const LOCKS = "I23 locks";
 
 export interface LockClientOptions {
   /** `curl` sends plain HTTP requests, and lets the node grant the lease. */

@@ -11,11 +11,9 @@ import {
 import { logIndex } from "../../../src/model/types";
 import type { ClientHost } from "../../../src/simulation/clients/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { MOVES } from "../check-names";
 import type { Run } from "../run";
 import { restItemText } from "./key-apis";
-
-/** Violated by the result of a move that differs from what its entry did. */
-export const MOVES = "I38 moves";
 
 export interface MoverOptions {
   readonly rounds: number;

@@ -8,10 +8,9 @@ import {
 } from "../../../src/model/types";
 import { trusted } from "../../../src/simulation/cluster/pending-request";
 import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
+import { MEMBERSHIP_RESPONSES } from "../check-names";
 import { checkResponseTime } from "../liveness/response-time";
 import type { Run } from "../run";
-
-const INVARIANT = "I14 membership responses";
 
 /** Timeouts of operators' requests. */
 export const OPERATOR_TIMEOUTS_MS = [100, 500, 1000] as const;
@@ -126,7 +125,7 @@ export class Operators {
   }
 
   #violate(detail: string): never {
-    return this.#run.cluster.violate(INVARIANT, detail);
+    return this.#run.cluster.violate(MEMBERSHIP_RESPONSES, detail);
   }
 }
 

@@ -2,9 +2,8 @@
 import { type Client, isClientError, JsonText } from "../../../src/client";
 import type { ClientHost } from "../../../src/simulation/clients/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { CALL_ORDER } from "../check-names";
 import type { Run } from "../run";
-
-export const CALL_ORDER = "I32 call order";
 
 /** A call's position in its program is also the value that it writes. */
 interface Call {

@@ -15,6 +15,7 @@ import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { KvProjection } from "../../../src/store/kv/kv-projection";
 import { type KeyRange, pageOf } from "../../store/kv/pages";
 import { buildTxnResult, readTxn } from "../../support/projection-reads";
+import { HISTORICAL_READS } from "../check-names";
 import { changeText, textOf } from "../models/txn-model";
 import type { Run } from "../run";
 
@@ -154,7 +155,7 @@ export class Past {
   }
 
   #violate(detail: string): never {
-    return this.#run.cluster.violate("I15 the past", detail);
+    return this.#run.cluster.violate(HISTORICAL_READS, detail);
   }
 }
 

@@ -12,11 +12,10 @@ import {
 import { NODES_MAX } from "../../../src/simulation/cluster/cluster";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { InvariantViolation } from "../../../src/simulation/runtime/violation";
+import { RESPONSES } from "../check-names";
 import type { Run } from "../run";
 import { hostCount } from "../scenario";
 
-/** Violated by a response or an error that a correct cluster never gives to this request. */
-export const RESPONSES = "I25 responses";
 /** The token of the administrator. Nodes ignore it until accounts exist. */
 export const ADMIN_TOKEN = "balsa_administrator";
 

@@ -2,6 +2,7 @@
 import type { Client, Job, Mirror, QueueWorker } from "../../../src/client";
 import type { ClientHost } from "../../../src/simulation/clients/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { MIRROR_ADVANCES, MIRRORS, QUEUE_DRAINS } from "../check-names";
 import {
   ATTEMPTS_MAX,
   type Attempt,
@@ -11,11 +12,6 @@ import {
 } from "../models/queue-model";
 import type { Run } from "../run";
 import { plannedError } from "./planned-error";
-
-export const QUEUE_DRAINS = "L every job is completed or dead";
-/** Violated by a mirror whose content is not that of its revision. */
-export const MIRRORS = "I31 mirrors";
-export const MIRROR_ADVANCES = "L a mirror catches up";
 
 /** A worker leaves a silent stream after 15 s, and a request times out after 10 s. */
 const DRAIN_MS_MAX = 30_000;

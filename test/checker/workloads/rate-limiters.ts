@@ -2,10 +2,8 @@
 import type { Client } from "../../../src/client";
 import { logIndex } from "../../../src/model/types";
 import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
+import { RATE_LIMITS } from "../check-names";
 import type { Run } from "../run";
-
-/** Violated by a counter without a TTL, and by a result that no log entry justifies. */
-export const RATE_LIMITS = "I35 rate limits";
 
 export interface RateLimiterOptions {
   readonly rounds: number;

@@ -4,13 +4,11 @@ import { SESSION_LEVEL } from "../../../src/model/levels";
 import { type ClientHost, endpointOf } from "../../../src/simulation/clients/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { tuneSessions } from "../../support/client-tuning";
+import { EXACTLY_ONCE, SESSION_WORKS } from "../check-names";
 import { slotWriteOf } from "../models/session-model";
 import type { Run } from "../run";
 import { ADMIN_TOKEN } from "./programs";
 
-export const EXACTLY_ONCE = "I26 exactly once";
-
-export const SESSION_WORKS = "L a client writes in a session";
 const PROGRESS_MS_MAX = 20_000;
 
 export interface WriterOptions {

@@ -6,9 +6,8 @@ import { type Client, isClientError, type Transaction } from "../../../src/clien
 import { type LogIndex, logIndex } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { Seeded } from "../../../src/simulation/runtime/seeded";
+import { SERIALIZABLE } from "../check-names";
 import type { Run } from "../run";
-
-export const SERIALIZABLE = "transact is serializable";
 
 export const PREFIX = "tx/p/";
 const COUNTER = "tx/counter";

@@ -6,19 +6,12 @@ import { type Client, isClientError, type Operation } from "../../../src/client"
 import { logIndex } from "../../../src/model/types";
 import type { ClientHost } from "../../../src/simulation/clients/client-network";
 import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
+import { COUNTERS, KEY_TTLS, KEYS_EXPIRE, RESPONSES } from "../check-names";
 import { deletesRange } from "../models/queue-model";
 import { slotWriteOf } from "../models/session-model";
 import type { Version } from "../models/txn-model";
 import type { Run } from "../run";
 import { LATE_MS_MAX } from "./lease-holders";
-import { RESPONSES } from "./programs";
-
-/** Violated by a key that expires early, or that reports a wrong remaining time. */
-export const KEY_TTLS = "I27 key TTLs";
-/** Violated by a key that does not expire in time. */
-export const KEYS_EXPIRE = "L keys expire";
-/** Violated by an increment that is lost, is applied twice or returns a wrong number. */
-export const COUNTERS = "I28 counters";
 
 export interface TtlClientOptions {
   readonly rounds: number;

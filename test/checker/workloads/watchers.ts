@@ -10,15 +10,13 @@ import type { Watch, WatchMessage } from "../../../src/model/watch";
 import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
 import type { Seeded } from "../../../src/simulation/runtime/seeded";
 import type { SimulatedProcess } from "../../../src/simulation/runtime/simulated-process";
+import { WATCH_DELIVERY } from "../check-names";
 import { installs } from "../marks";
 import { changeText } from "../models/txn-model";
 import { WatchCheck, type Watched } from "../models/watch-check";
 import type { Run } from "../run";
 import { maybeShareStreams } from "./shared-streams";
 import { mirrorByRest, watchByEtcd, watchByRest } from "./watch-programs";
-
-/** Violated by a watcher that does not receive the latest changes. */
-export const WATCH_DELIVERY = "L watches";
 
 export interface WatcherOptions extends Watched {
   /** `mirror` is the REST client with `initial`. The default is `node`. */

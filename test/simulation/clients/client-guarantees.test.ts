@@ -10,6 +10,7 @@ import { toCommand, type WriteCall } from "../../../src/simulation/cluster/write
 import { GlobalState } from "../../../src/simulation/invariants/global-state";
 import { IDEMPOTENCY_LIMITS, type IdempotencyLimits } from "../../../src/store/kv/idempotency";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { RESPONSE_IN_TIME } from "../../checker/check-names";
 import { checkResponseTime } from "../../checker/liveness/response-time";
 import { Freshness } from "../../checker/models/freshness";
 import { LogOrder } from "../../checker/models/log-order";
@@ -132,9 +133,7 @@ describe("the response deadline", () => {
   };
 
   test("applies to a running node", () => {
-    expect(() => startRequest(() => false).cluster.run(200)).toThrow(
-      "L response within the timeout",
-    );
+    expect(() => startRequest(() => false).cluster.run(200)).toThrow(RESPONSE_IN_TIME);
     startRequest(() => true).cluster.run(200);
   });
 
@@ -146,6 +145,6 @@ describe("the response deadline", () => {
     paused.node.pause();
     paused.cluster.run(1000);
     paused.node.resume();
-    expect(() => paused.cluster.run(100)).toThrow("L response within the timeout");
+    expect(() => paused.cluster.run(100)).toThrow(RESPONSE_IN_TIME);
   });
 });

@@ -148,7 +148,7 @@ describe("a simulated cluster", () => {
 
   test("stops on an invariant violation even if the error is caught", () => {
     const cluster = started();
-    cluster.observe({ onSent: () => cluster.violate("I0 silence", "somebody spoke") });
-    expect(() => cluster.run(1000)).toThrow("I0 silence: somebody spoke");
+    cluster.observe({ onSent: () => cluster.violate("silence", "somebody spoke") });
+    expect(() => cluster.run(1000)).toThrow("silence: somebody spoke");
   });
 });

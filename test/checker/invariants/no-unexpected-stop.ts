@@ -1,9 +1,10 @@
 import { FatalError, StartupError } from "../../../src/model/errors";
+import { NO_UNEXPECTED_STOP } from "../check-names";
 import type { Invariant } from "./invariant";
 
-/** I19: a node stops only with a typed error, and only after an injected fault. */
-export const typedStopReason: Invariant = {
-  name: "I19 typed stop reason",
+/** A node stops only with a typed error, and only after an injected fault. */
+export const noUnexpectedStop: Invariant = {
+  name: NO_UNEXPECTED_STOP,
   watch: ({ mayStop }, violate) => ({
     onEnded(node, end) {
       if (end.kind !== "stopped") return;
