@@ -12,12 +12,12 @@ export interface TestFile {
 /** Tests of real processes, of the tools, and of source text or generated documents. */
 const EXCLUDED = [
   /^test\/(cluster|kubernetes|scripts|bench)\//,
-  /^test\/program\/process\/node-process\.test\.ts$/,
+  /^test\/program\/process\/node-process\.slow\.test\.ts$/,
   /^test\/architecture/,
   /^test\/machines\/(chart\/readme|raft\/raft-chart)\.test\.ts$/,
   /^test\/simulation\/sweep\/mutants\b/,
   // These compare a trace with that of a child process, in which no mutant is enabled.
-  /^test\/simulation\/(determinism|on-node)\.test\.ts$/,
+  /^test\/simulation\/(determinism|on-node)\.slow\.test\.ts$/,
 ];
 
 /** Estimates the duration of a file that has no recorded one. */

@@ -15,7 +15,8 @@ const GUARANTEE_TIMEOUT_MS = 10 * 60_000;
 const SEED_BATCHES = 10;
 const SEEDS_PER_BATCH = 100;
 
-const SWEEP = "test/simulation/sweep";
+/** The ending of the files that `npm run test:sweep` runs. */
+const SLOW_TEST = ".slow.test.ts";
 const KUBERNETES = "test/kubernetes";
 /** The file names that `bun test` runs. */
 const TEST_FILE = /[._](test|spec)\.[cm]?[jt]sx?$/;
@@ -29,7 +30,7 @@ const npmScript = (name: string, script: string, kind: Step["kind"]): Step => ({
 
 export const QUICK_TESTS = npmScript("quick", "test", "tests");
 const CHECKS = npmScript("check", "check", "command");
-const SWEEP_TESTS = npmScript(SWEEP, "test:sweep", "requiredTests");
+const SWEEP_TESTS = npmScript("sweep", "test:sweep", "requiredTests");
 const KUBERNETES_TESTS = { ...npmScript(KUBERNETES, "test:kubernetes", "tests"), skipExitCode: 2 };
 
 /** The limit for each test and hook is that of `test:etcd` and `test:install`. */
@@ -73,7 +74,7 @@ function separateTestFiles(root: string): readonly string[] {
   return listFiles(root).filter((path) => {
     const isIn = (folder: string) => path.startsWith(`${folder}/`);
     if (!TEST_FILE.test(path) || !existsSync(join(root, path))) return false;
-    if (isIn(SWEEP) || isIn(KUBERNETES)) return false;
+    if (path.endsWith(SLOW_TEST) || isIn(KUBERNETES)) return false;
     return isIn("test/cluster") || !isIn(test.root) || isIgnored(path);
   });
 }

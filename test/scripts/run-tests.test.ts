@@ -245,7 +245,8 @@ describe("the plans", () => {
   test("the release check runs each test file that no other command runs", async () => {
     write("bunfig.toml", '[test]\nroot = "test"\npathIgnorePatterns = ["test/slow/**"]');
     const separate = ["src/a.spec.tsx", "test/cluster/new/a.test.ts", "test/slow/a.test.ts"];
-    for (const path of [...separate, "test/a.test.ts", "test/slow/helper.ts"]) write(path, "");
+    const others = ["test/a.test.ts", "test/slow/a.slow.test.ts", "test/slow/helper.ts"];
+    for (const path of [...separate, ...others]) write(path, "");
     await git("init");
     const steps = selectSteps(releaseSteps(root, 1), [".ts"]);
     expect(steps.map(({ name }) => name)).toEqual(separate);

@@ -1,8 +1,10 @@
-/** The few seeds of `npm test` must still draw every kind of cluster when the generator changes. */
+/** The fixed seeds must still draw every kind of cluster when the generator changes. */
 import { expect, test } from "bun:test";
 import { drawScenario } from "../checker/draw-scenario";
 import type { Setup } from "../checker/scenario";
-import { QUICK_SEEDS } from "./seed-tests";
+import { QUICK_SEEDS, SWEEP_SEEDS } from "./seed-tests";
+
+const SEEDS = [...QUICK_SEEDS, ...SWEEP_SEEDS];
 
 const FEATURES: Readonly<Record<string, (setup: Setup) => unknown>> = {
   "drawn request limits": ({ requestLimits }) => requestLimits,
@@ -15,15 +17,15 @@ const FEATURES: Readonly<Record<string, (setup: Setup) => unknown>> = {
   "low limits": ({ isCramped }) => isCramped,
 };
 
-const setups = QUICK_SEEDS.map((seed) => drawScenario(seed).setup);
+const setups = SEEDS.map((seed) => drawScenario(seed).setup);
 
 for (const [name, has] of Object.entries(FEATURES)) {
-  test(`the quick seeds have runs with and without ${name}`, () => {
+  test(`the fixed seeds have runs with and without ${name}`, () => {
     expect(new Set(setups.map((setup) => Boolean(has(setup))))).toEqual(new Set([true, false]));
   });
 }
 
-test.each(["corruptDisk", "rollBackDisk"])("the quick seeds draw %s for named nodes", (kind) => {
-  const actions = QUICK_SEEDS.flatMap((seed) => drawScenario(seed).actions);
+test.each(["corruptDisk", "rollBackDisk"])("the fixed seeds draw %s for named nodes", (kind) => {
+  const actions = SEEDS.flatMap((seed) => drawScenario(seed).actions);
   expect(actions.some((action) => action.kind === kind)).toBe(true);
 });

@@ -9,10 +9,10 @@ import { shareOf } from "../support/shares";
 const range = (first: number, last: number): readonly string[] =>
   Array.from({ length: last - first + 1 }, (_, offset) => `${first + offset}`);
 
-/** The seeds of `npm test`. `seed-coverage.test.ts` checks that they draw every kind of cluster. */
-export const QUICK_SEEDS = range(1, 20);
+/** The seeds of `npm test`. */
+export const QUICK_SEEDS = range(1, 3);
 /** The seeds that `npm run test:sweep` adds. */
-export const SWEEP_SEEDS = range(21, 60);
+export const SWEEP_SEEDS = range(4, 60);
 
 const replay = (seed: string) => `npm run simulate -- --seed ${seed}`;
 

@@ -2,11 +2,11 @@
 import { readdirSync } from "node:fs";
 import { basename, dirname } from "node:path";
 
-const withoutNumber = (name: string): string => name.replace(/-\d+\.test\.ts$/, "");
+const withoutNumber = (name: string): string => name.replace(/-\d+\./, ".");
 
 /**
- * Returns the cases of a file such as `seeds-2.test.ts`. The files that differ from it only in
- * their number take the others, so adding or removing a file loses no case.
+ * Returns the cases of a file such as `seeds-2.slow.test.ts`. The files that differ from it only
+ * in their number take the others, so adding or removing a file loses no case.
  */
 export function shareOf<Case>(cases: readonly Case[], testFile: string): readonly Case[] {
   const name = basename(testFile);
