@@ -1,6 +1,6 @@
 /**
  * The typed programs of all releases also compile against the declarations that `npm run build`
- * writes, which leave out the members marked `@internal`. `test/released/types.test.ts` is the
+ * writes, which leave out the members marked `@internal`. `test/released/types.slow.test.ts` is the
  * quick check against the source.
  */
 import { expect, test } from "bun:test";

@@ -1,4 +1,4 @@
-/** `test/simulation/sweep/limits.test.ts` runs more rounds, and the highest limits. */
+/** `test/simulation/sweep/limits.slow.test.ts` runs more rounds, and the highest limits. */
 import { test } from "bun:test";
 import { DEFAULT_REQUEST_LIMITS } from "../../../../src/model/request-limits";
 import { seededRandom } from "../../../support/seeded-random";
