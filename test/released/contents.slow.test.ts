@@ -1,7 +1,7 @@
 /**
  * The data directories and the backup of each release since 4782e54 must open with all their
  * contents. Each kind of content occurs both in the snapshot and in the log after it.
- * `data.test.ts` has the first release, which recorded less.
+ * `data.slow.test.ts` has the first release, which recorded less.
  */
 import { describe, expect, test } from "bun:test";
 import { cpSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** Bundled and run by `on-node.test.ts`. Prints the results of three simulated runs. */
+/** Bundled and run by `on-node.slow.test.ts`. Prints the results of three simulated runs. */
 import { simulate } from "balsa/simulation";
 import { runScenario } from "./portable-scenario";
 

@@ -41,7 +41,8 @@ const STALLED_PENALTY_TIMEOUTS = 4;
 
 /**
  * Deviation: a leader that stepped down because nothing committed lets the others campaign first.
- * It has the longest log, so it would often win again. Tested in `test/simulation/stalls.slow.test.ts`.
+ * It has the longest log, so it would often win again. Tested in
+ * `test/simulation/stalls.slow.test.ts`.
  */
 export const postponeCampaign = ({ timing }: RaftContext): RaftUpdate => ({
   context: { electionPenaltyMs: STALLED_PENALTY_TIMEOUTS * timing.electionTimeoutMs },

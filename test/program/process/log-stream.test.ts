@@ -75,7 +75,7 @@ test("does not block when the pipe's reader stalls", async () => {
   openPipe("still");
   // Runs in a separate process, which can be killed if it blocks.
   const program =
-    'import { logStreamAt } from "./src/program/log-stream";' +
+    'import { logStreamAt } from "./src/program/process/log-stream";' +
     'logStreamAt(process.env.PIPE).write("z".repeat(200_000)); console.log("goes on")';
   const child = Bun.spawn([process.execPath, "-e", program], {
     cwd: projectRoot,
