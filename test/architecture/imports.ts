@@ -65,7 +65,7 @@ const withoutEnding = (path: string) => path.replace(/\.tsx?$/, "");
 /** Returns the innermost module that contains a path, or null. */
 export function moduleOf(path: string): string | null {
   if (PROGRAM_FILES.includes(withoutEnding(path))) return "program";
-  const [top, folder, subfolder] = path.split("/");
+  const [top, folder = "", subfolder] = path.split("/");
   if (top !== "src") return null;
   return [`${folder}/${subfolder}`, folder].find((name) => name in ALLOWED_IMPORTS) ?? null;
 }

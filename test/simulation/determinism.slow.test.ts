@@ -42,7 +42,7 @@ describe("determinism", () => {
 
   test("another process gives the same trace", async () => {
     const script = `
-      import { TraceHash } from "./src/simulation/trace-hash";
+      import { TraceHash } from "./src/simulation/cluster/trace-hash";
       import { drawScenario } from "./test/checker/draw-scenario";
       import { Run } from "./test/checker/run";
       import { cutAt } from "./test/checker/shrink";
