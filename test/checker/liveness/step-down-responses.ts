@@ -5,8 +5,8 @@
 
 import { decodeEntryCommand } from "../../../src/codec/entries";
 import type { LogEntry } from "../../../src/model/types";
-import { fromCommand } from "../../../src/simulation/cluster/write-call";
 import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
+import { fromCommand } from "../../support/write-call";
 import { contextOf } from "../invariants/invariant";
 import type { Clients } from "../workloads/clients";
 

@@ -27,10 +27,11 @@ import {
   logIndex,
   NO_LEASE,
 } from "../../../src/model/types";
-import { fromCommand, type WriteCall } from "../../../src/simulation/cluster/write-call";
+import type { WriteCall } from "../../../src/simulation/cluster/write-call";
 import type { IdempotencyLimits } from "../../../src/store/kv/idempotency";
 import { SESSION_LIMITS } from "../../../src/store/kv/sessions";
 import type { KeyRange } from "../../store/kv/pages";
+import { fromCommand } from "../../support/write-call";
 import { ChangeModel } from "./change-model";
 import { LeaseModel } from "./lease-model";
 import {

@@ -9,12 +9,13 @@ import {
   revision,
   term,
 } from "../../../src/model/types";
-import { fromCommand, type WriteCall } from "../../../src/simulation/cluster/write-call";
+import type { WriteCall } from "../../../src/simulation/cluster/write-call";
 import type { IdempotencyLimits } from "../../../src/store/kv/idempotency";
 import { NO_KEY } from "../../../src/store/kv/key-index";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { KvState } from "../../../src/store/kv/kv-state";
 import { type SeededRandom, seededRandom } from "../../support/seeded-random";
+import { fromCommand } from "../../support/write-call";
 import { AppliedLog, deleteCommand, type Fold, keyIsAbsent, setCommand, text } from "./applied-log";
 import { newItem } from "./new-item";
 import { pageOf } from "./pages";
