@@ -2,10 +2,10 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { hasPrograms } from "./requirements";
+import { hasImplementation } from "./requirements";
 import { runProgram } from "./run-program";
 
-export const hasOpenssl = hasPrograms({ openssl: "openssl" });
+export const hasOpenssl = hasImplementation(["openssl", "version"], "OpenSSL");
 
 /** The command that writes each kind of key: SEC1, PKCS#1 and PKCS#8. */
 const KEYS = {

@@ -25,3 +25,14 @@ export function hasPrograms(
   const reason = `${missing.join(", ")} missing (${INSTALL[source]} ${names})`;
   return requires(missing.length === 0, reason);
 }
+
+/**
+ * Requires the implementation of a program whose version output starts with `name`. macOS has
+ * other implementations of `tar` and `openssl`, with different options.
+ */
+export function hasImplementation(versionCommand: readonly string[], name: string): boolean {
+  const isMet =
+    Bun.which(versionCommand[0]) !== null &&
+    `${Bun.spawnSync([...versionCommand]).stdout}`.startsWith(name);
+  return requires(isMet, `${name} missing`);
+}

@@ -14,7 +14,7 @@ import { verifyBackup } from "../../../src/program/recovery/backups";
 import { SnapshotDamagedError } from "../../../src/store/ports";
 import { fileOf, writeSnapshot } from "../../api/etcd/snapshot/files";
 import { foldOf, snapshotOf } from "../../store/snapshots/snapshot-rig";
-import { hasPrograms } from "../../support/requirements";
+import { hasImplementation, hasPrograms } from "../../support/requirements";
 import { seededRandom } from "../../support/seeded-random";
 
 const root = mkdtempSync(join(tmpdir(), "balsa-packed-"));
@@ -122,7 +122,9 @@ describe("a compressed file", () => {
   });
 });
 
-describe.skipIf(!hasPrograms({ tar: "tar", zip: "zip" }))("an archive", () => {
+const hasGnuTar = hasImplementation(["tar", "--version"], "tar (GNU tar)");
+
+describe.if(hasGnuTar && hasPrograms({ zip: "zip" }))("an archive", () => {
   const files = { "a.rkestate": text, [`backup/${"n".repeat(150)}`]: snapshot, z: gzipSync(text) };
   test.each([
     TAR,
