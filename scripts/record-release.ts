@@ -1,6 +1,7 @@
 /**
  * `bun scripts/record-release.ts <name> <checkout>` records what programs can rely on in a release,
- * for the tests in `test/released`. The checkout must have its dependencies installed.
+ * for the tests in `test/released`. The checkout must have its dependencies installed, and the same
+ * layout of `src` as this tree.
  *
  * - `<name>.program.txt` uses every export of the package. Every release keeps its file.
  * - `surface.txt` lists the routes, fields, commands, flags, codes, metrics and chart values. It

@@ -1,2 +1,2 @@
-/** Includes the tests of `examples/` in `npm test`. */
+/** Includes the tests of `examples/` in `npm run test:sweep`. */
 import "../examples/reports/app.test";

@@ -49,7 +49,7 @@ describe("the client bundle", () => {
 
   test("contains no server code", () => {
     const brought = files.map((file) =>
-      file.replace(/.*?(node_modules\/(@[^/]+\/)?[^/]+|src\/client|src\/.+).*/, "$1"),
+      file.replace(/.*?(node_modules\/(@[^/]+\/)?[^/]+|src\/client(?!\/drivers)|src\/.+).*/, "$1"),
     );
     expect(new Set(brought)).toEqual(
       new Set([

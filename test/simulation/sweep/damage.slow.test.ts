@@ -1,4 +1,4 @@
-/** More histories with corrupt, rolled-back and late disks than the quick tests play. */
+/** More histories with corrupt, rolled-back and late disks than the tests in `../names` play. */
 import { expect, test } from "bun:test";
 import { playDamage } from "../../checker/damage";
 import { playLostVolumes } from "../../checker/lost-volumes";

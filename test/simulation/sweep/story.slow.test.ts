@@ -1,4 +1,4 @@
-/** The story of an incident report, for more faults and seeds than the quick tests play. */
+/** The story of an incident report, for more faults and seeds than `test/ui/report` plays. */
 import { describe, test } from "bun:test";
 import { FAULTS, playIncident } from "../../ui/report/seeded-incidents";
 
