@@ -5,13 +5,19 @@ import { checkEntryCount, chunksOf, type Member, readExactly, sliceOf } from "./
 
 const BLOCK_BYTES = 512;
 const TYPE_OFFSET = 156;
+/** Volume labels and the headers of some writers lack the ustar magic, but have a checksum. */
+const OPTIONS = { allowUnknownFormat: true, highWaterMark: 1 };
+
+type Entry = Header & { readonly start: number };
 
 export async function listTar(file: SourceFile): Promise<readonly Member[]> {
   const members: Member[] = [];
   for (let at = 0, count = 1; at < file.size(); count++) {
     if (readExactly(file, at, BLOCK_BYTES).every((byte) => byte === 0)) break;
     checkEntryCount(count);
-    const { name, pax, size, start, type } = await readHeader(file, at);
+    const entry = await readHeader(file, at);
+    if (entry === null) break;
+    const { name, pax, size, start, type } = entry;
     // The library has no name for GNU's type of sparse files.
     const isSparse =
       readExactly(file, start - BLOCK_BYTES + TYPE_OFFSET, 1).toString() === "S" ||
@@ -27,19 +33,20 @@ export async function listTar(file: SourceFile): Promise<readonly Member[]> {
   return members;
 }
 
-/** The parser cannot seek. With a new one for each entry, listing skips the files' data. */
-async function readHeader(file: SourceFile, at: number): Promise<Header & { start: number }> {
-  const parser = extract({ highWaterMark: 1 });
-  const parsed = new Promise<Header & { start: number }>((resolve, reject) => {
+/**
+ * The parser cannot seek. With a new one for each entry, listing skips the files' data.
+ * Returns null if no entry follows, as after a final global pax header.
+ */
+async function readHeader(file: SourceFile, at: number): Promise<Entry | null> {
+  const parser = extract(OPTIONS);
+  const parsed = new Promise<Entry | null>((resolve, reject) => {
     parser.on("entry", (header, { offset }) =>
       resolve({ ...header, start: at + offset + BLOCK_BYTES }),
     );
-    parser.on("error", (cause) => {
-      const isChecksum = cause.message.includes("corrupted");
-      reject(isChecksum ? new Error("a header has the wrong checksum", { cause }) : cause);
-    });
-  });
-  for (let blocks = 0; ; blocks++) {
+    parser.on("finish", () => resolve(null));
+    parser.on("error", reject);
+  }).catch(refuse);
+  for (let blocks = 0; at + blocks * BLOCK_BYTES < file.size(); blocks++) {
     // Bounds the pax attributes and long names that precede the entry.
     checkEntryCount(blocks);
     const drained = new Promise<void>((resolve) => parser.once("drain", resolve));
@@ -47,4 +54,13 @@ async function readHeader(file: SourceFile, at: number): Promise<Header & { star
     const header = await Promise.race([parsed, drained]);
     if (header) return header;
   }
+  parser.end(null);
+  return parsed;
+}
+
+/** Rewords the library's errors about damage. */
+function refuse(cause: Error): never {
+  if (/end of data/.test(cause.message)) throw new Error("it is cut off", { cause });
+  if (!/corrupted/.test(cause.message)) throw cause;
+  throw new Error("a header has the wrong checksum", { cause });
 }

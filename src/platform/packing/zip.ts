@@ -20,7 +20,8 @@ const STORED = 0;
 const OPTIONS = { autoClose: false, decodeStrings: false, validateEntrySizes: false };
 
 export async function listZip(file: SourceFile): Promise<readonly Member[]> {
-  const opening = fromRandomAccessReaderPromise(new Reader(file), findEnd(file), OPTIONS);
+  const archive = withoutTrailer(file);
+  const opening = fromRandomAccessReaderPromise(new Reader(archive), archive.size(), OPTIONS);
   const zip = await opening.catch(refuse);
   checkEntryCount(zip.entryCount);
   const entries = await Array.fromAsync(zip.eachEntry()).catch(refuse);
@@ -47,13 +48,23 @@ class Reader extends RandomAccessReader {
   }
 }
 
-/** `yauzl` refuses padding after the archive, which bsdtar adds when it writes to a pipe. */
-function findEnd(file: SourceFile): number {
+/**
+ * Hides what follows the last record, and sets the comment's length to 0. `yauzl` refuses a comment
+ * that is cut off, and the padding that bsdtar adds when it writes to a pipe.
+ */
+function withoutTrailer(file: SourceFile): SourceFile {
   const start = Math.max(0, file.size() - END.bytes - END.commentBytesMax);
   const tail = readExactly(file, start, file.size() - start);
   const at = tail.lastIndexOf(END.signature, -END.bytes);
   if (at < 0) throw new Error("it is cut off");
-  return start + at + END.bytes + tail.readUInt16LE(at + END.bytes - 2);
+  const size = start + at + END.bytes;
+  const kept = sliceOf(file, 0, size - 2);
+  return {
+    path: file.path,
+    size: () => size,
+    // `concat` pads its result with zeros.
+    read: (from, length) => Buffer.concat([kept.read(from, length)], Math.min(length, size - from)),
+  };
 }
 
 /** Rewords the library's errors about records. Others, such as disk errors, pass unchanged. */

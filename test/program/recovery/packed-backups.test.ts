@@ -142,6 +142,26 @@ describe.if(hasGnuTar && hasPrograms({ zip: "zip" }))("an archive", () => {
     expect(await verify(padded)).toEqual(expected);
   });
 
+  test("may have tar headers without the ustar magic after the first", async () => {
+    const first = pack("tar cf ../archive.out --format=ustar text", { text }).subarray(0, 1024);
+    const rest = pack("tar cf ../archive.out --format=v7 backup", { backup });
+    expect(await verify(Buffer.concat([first, rest]))).toEqual(expected);
+  });
+
+  test("may end with pax attributes, unless they are cut off", async () => {
+    const entries = pack("tar -b 1 -cf ../archive.out .", { backup }).subarray(0, -1024);
+    const pax = pack("tar cf ../archive.out --format=pax *", { ["n".repeat(150)]: text });
+    const archive = Buffer.concat([entries, pax.subarray(0, 1024), Buffer.alloc(1024)]);
+    expect(await verify(archive)).toEqual(expected);
+    await expect(verify(archive.subarray(0, -1536))).rejects.toThrow("tar: it is cut off");
+  });
+
+  test("may have a zip comment, even one that is cut off", async () => {
+    const archive = pack(`echo nightly backup | ${ZIP} -z`, { backup });
+    expect(await verify(archive)).toEqual(expected);
+    expect(await verify(archive.subarray(0, -5))).toEqual(expected);
+  });
+
   test("is listed without reading the data of its files", async () => {
     const file = fileOf(pack(TAR, { a: Buffer.alloc(1 << 20), b: Buffer.alloc(1 << 20) }));
     let bytes = 0;
