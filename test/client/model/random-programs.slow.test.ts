@@ -17,7 +17,7 @@ const folder = mkdtempSync(join(tmpdir(), "balsa-programs-"));
 let server: Server;
 
 beforeAll(async () => {
-  server = await startServer({ data: join(folder, "data") });
+  server = await startServer({ data: join(folder, "data"), flags: ["--log-level", "error"] });
 });
 afterAll(async () => {
   await server.close();

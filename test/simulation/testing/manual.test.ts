@@ -40,7 +40,11 @@ test("the embedding example serves until SIGTERM, and keeps its data", async () 
       return server;
     };
     const process = { once: (_: string, listener: typeof stop) => (stop = listener) };
-    await run(code, { Bun: { serve }, process, startServer: () => startServer({ data }) });
+    await run(code, {
+      Bun: { serve },
+      process,
+      startServer: () => startServer({ data, log() {} }),
+    });
     return fetch(url)
       .then((response) => response.text())
       .finally(stop);
