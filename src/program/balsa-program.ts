@@ -50,12 +50,12 @@ export function runBalsa(args: readonly string[], inheritance: Inheritance): Pro
         (await import("./recovery/backups")).listBackups(readLocation(location), process.env),
       verifyBackup: async (path, onProgress) =>
         (await import("./recovery/backups")).verifyBackup(path, process.env, onProgress),
-      runDev: async (options) => {
+      runDev: async (options, only) => {
         listenForStop();
         handOver();
-        return (await import("./dev/dev-cluster")).runDev(options);
+        return (await import("./dev/dev-cluster")).runDev(options, only);
       },
-      controlDev: async (...request) => (await import("./dev/dev")).controlDev(...request),
+      controlDev: async (request) => (await import("./dev/control")).controlDev(request),
       servePlayground: async (port) => (await import("./pages/playground")).servePlayground(port),
       loadReportTools: () => import("./pages/report"),
       run: async (args) => {

@@ -18,7 +18,7 @@ const TAKE_FILE = ["txn", "backup", "restore"];
 const TAKE_LEASE = /^(lease (keep|revoke|show)|set .+ --lease)$/;
 const TAKE_QUEUE = /^queue (list|show|dead|retry|remove)$/;
 const TAKE_DEAD_LETTER = /^queue (?:retry|remove) ([^-]\S*)/;
-const TAKE_NODE = /^(transfer|members (promote|move|remove)|dev (kill|start))$/;
+const TAKE_NODE = /^(transfer|members (promote|move|remove)|dev (kill|start|isolate))$/;
 
 /**
  * Returns completions for the last of `words` in the format of the shell script. Returns null if

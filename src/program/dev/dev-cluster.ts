@@ -1,70 +1,79 @@
-/** Configures the three-node cluster of `balsa dev`. */
-import { existsSync, mkdirSync, readFileSync } from "node:fs";
-import { join, resolve } from "node:path";
-import { controlSocketPath, runNodes } from "./dev";
+/**
+ * Runs a local cluster. It has three supervisors, one for each founder. `balsa dev` and `npm start`
+ * run all three in one process, and each line of the Procfile runs one. A process manager therefore
+ * sees no exit when a node is killed.
+ *
+ * The `dev` commands reach the supervisors through Unix sockets in the data folder, and each
+ * supervisor has an IPC channel to its nodes. A partition exists only in memory: a node or a
+ * supervisor that restarts gets it from the survivors, and it ends when the whole cluster stops.
+ */
+import { mkdirSync } from "node:fs";
+import type { DevOptions } from "../cli/commands/dev";
+import { UsageError } from "../cli/exit-codes";
+import { type LogStream, logStreamTo } from "../process/log-stream";
+import { onStopSignal } from "../process/stop-signals";
+import { FOUNDERS, Layout } from "./layout";
+import { labelLine } from "./output";
+import { callSupervisors } from "./protocol";
+import { Supervisor, type SupervisorHost } from "./supervisor";
 
-const NODES = [1, 2, 3];
-/** The offset from a node's API port to its peer port. */
-const PEER_PORT_OFFSET = 1_000;
-const CERTIFICATE_DAYS = 365;
-/** The flags with which `balsa.sh` makes Bun ignore the settings of the current folder. */
-const ISOLATION_FLAG = /^--(no-env-file$|config=|tsconfig-override=)/;
+/** How long to wait for the remaining output to be flushed. */
+const FINISH_MS = 500;
+const KEEP_ALIVE_MS = 3_600_000;
+const READY_POLL_MS = 100;
 
-export interface DevClusterOptions {
-  /** The parent folder of the nodes' data directories. */
-  readonly data: string;
-  readonly firstPort: number;
-  /** Whether the nodes use TLS, with certificates in `certs` under `data`. */
-  readonly hasTls: boolean;
-}
-
-/** Runs three local nodes and returns the exit code. Throws if the ports or the data are in use. */
-export async function runDev({ data, firstPort, hasTls }: DevClusterOptions): Promise<number> {
-  // A compiled binary runs itself. Otherwise Bun runs the source.
-  const isCompiled = import.meta.dir.startsWith("/$bunfs");
-  const isolation = process.execArgv.filter((flag) => ISOLATION_FLAG.test(flag));
-  const sources = [...isolation, join(import.meta.dir, "../../balsa.ts")];
-  const balsa = [process.execPath, ...(isCompiled ? [] : sources)];
-  const nodePort = (id: number) => firstPort + id - 1;
-  const cluster = NODES.map((id) => `${id}=127.0.0.1:${nodePort(id) + PEER_PORT_OFFSET}`).join();
-  const taken = NODES.flatMap((id) => [nodePort(id), nodePort(id) + PEER_PORT_OFFSET]).find(
-    isTaken,
-  );
+/**
+ * Runs the supervisor of the founder `only`, or all of them, and exits the process when they have
+ * stopped. Throws if the ports or the data are in use.
+ */
+export async function runDev(options: DevOptions, only?: string): Promise<never> {
+  const founders = FOUNDERS.filter((id) => [undefined, `${id}`, `n${id}`].includes(only));
+  if (founders.length === 0) throw new UsageError(`dev run takes one of ${FOUNDERS.join(", ")}`);
+  const layout = new Layout(options);
+  const [taken] = founders.flatMap((id) => layout.findTakenPort(id) ?? []);
   if (taken !== undefined) {
     throw new Error(`port ${taken} is in use: is a cluster running? --port chooses other ports`);
   }
-  const folder = `${data}/certs`;
-  const ca = hasTls ? { ca: await ensureCertificates(folder) } : {};
-  const nodes = NODES.map((id) => {
-    const api = `127.0.0.1:${nodePort(id)}`;
-    const flags = ["--id", `${id}`, "--cluster", cluster, "--api", api, "--data", `${data}/${id}`];
-    const own = `${folder}/node-${id}`;
-    const tls = ["--tls-cert", `${own}.crt`, "--tls-key", `${own}.key`];
-    if (hasTls) flags.push(...tls, "--peer-tls-ca", `${folder}/ca.crt`);
-    return { name: `n${id}`, command: [...balsa, "serve", ...flags], api, ...ca };
+  mkdirSync(options.data, { recursive: true });
+  const log = logStreamTo(1);
+  const exitCode = Promise.withResolvers<number>();
+  const host: SupervisorHost = {
+    print: (id, line) => log.write(labelLine(id, line)),
+    onExit: () => {
+      const isInUse = supervisors.some((each) => each.hasRunningNode || each.hasKilledNode);
+      if (only === undefined && !isInUse) exitCode.resolve(1);
+    },
+  };
+  const supervisors = founders.map((id) => new Supervisor(id, layout, host));
+  for (const supervisor of supervisors) await supervisor.open();
+  onStopSignal(async (signal) => {
+    onStopSignal(() => {});
+    const forwarded = signal === "SIGHUP" ? "SIGTERM" : signal;
+    const results = await Promise.all(supervisors.map((each) => each.stop(forwarded)));
+    exitCode.resolve(results.every(Boolean) ? 0 : 1);
   });
-  mkdirSync(data, { recursive: true });
-  if (hasTls) process.stdout.write(`to use the CLI: export BALSA_CA=${folder}/ca.crt\n`);
-  return runNodes(nodes, { folder: resolve(""), socket: controlSocketPath(data) });
+  if (founders[0] === FOUNDERS[0]) void printWhenReady(layout, log);
+  for (const supervisor of supervisors) supervisor.startAll();
+  // Keeps the process alive while no node runs. The sockets do not, so that a failed start exits.
+  setInterval(() => {}, KEEP_ALIVE_MS);
+  const code = await exitCode.promise;
+  log.finish(FINISH_MS);
+  return process.exit(code);
 }
 
-/** Returns the CA certificate, and first creates all certificates if the folder is missing. */
-async function ensureCertificates(folder: string): Promise<string> {
-  const { CertificateFolder } = await import("../cli/certs/folder");
-  const holders = NODES.map((id) => {
-    const name = `node-${id}`;
-    return { name, hosts: [name, "localhost", "127.0.0.1"], isServer: true };
-  });
-  if (!existsSync(folder)) new CertificateFolder(folder, Date.now()).add(holders, CERTIFICATE_DAYS);
-  return readFileSync(`${folder}/ca.crt`, "utf8");
-}
-
-/** Whether something listens on `port` of this machine. */
-function isTaken(port: number): boolean {
-  try {
-    Bun.listen({ hostname: "127.0.0.1", port, socket: { data() {} } }).stop();
-    return false;
-  } catch {
-    return true;
+/** Prints the dashboard URL once every node is ready. */
+async function printWhenReady(layout: Layout, log: LogStream): Promise<void> {
+  const { data, hasTls } = layout.options;
+  if (hasTls) log.write(`to use the CLI: export BALSA_CA=${layout.caFile}\n`);
+  const startedAtMs = performance.now();
+  for (;;) {
+    await Bun.sleep(READY_POLL_MS);
+    const states = await callSupervisors(data, { kind: "state" }).catch(() => []);
+    const nodes = states.flatMap((state) => state.nodes);
+    if (states.length < FOUNDERS.length || !nodes.every(({ report }) => report?.isReady)) continue;
+    const seconds = ((performance.now() - startedAtMs) / 1_000).toFixed(1);
+    const first = Math.min(...nodes.map(({ id }) => id));
+    log.write(`\nready in ${seconds} s: dashboard ${layout.url(first)}/\n\n`);
+    return;
   }
 }

@@ -4,6 +4,7 @@ import { randomBytes, randomInt } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { PeerLinks } from "../../actors/links/peer-links";
+import type { StreamNetwork } from "../../actors/links/stream";
 import type { NodeActor } from "../../actors/node.actor";
 import { logLines } from "../../actors/observe/log-lines";
 import { NodeMonitor } from "../../actors/observe/node-monitor";
@@ -79,6 +80,14 @@ export interface NodeHost {
   /** Called when the node cannot continue. It must serve no request afterwards. */
   onFatal(error: unknown): void;
   onRemoved(line: string): void;
+  readonly wrapNetwork?: Supervision["wrapNetwork"] | undefined;
+}
+
+/** How `balsa dev` observes a node and partitions its network. `balsa serve` has none. */
+export interface Supervision {
+  wrapNetwork(network: StreamNetwork): StreamNetwork;
+  onServing(node: NodeActor): void;
+  onRemoved(): void;
 }
 
 export interface ObservedNode {
@@ -93,10 +102,10 @@ export interface RunningNode extends ObservedNode {
 
 const writeLog = (line: string): boolean => standardError.write(line);
 
-async function run(config: Config): Promise<void> {
+async function run(config: Config, supervision?: Supervision): Promise<void> {
   startLogging({ node: config.nodeId, level: config.logLevel, format: config.logFormat });
   collectGarbageNear(detectMemoryLimit());
-  await launchInProcess(config);
+  await launchInProcess(config, undefined, supervision);
 }
 
 function runNamed(config: NamedConfig): void {
@@ -120,7 +129,11 @@ function runNamed(config: NamedConfig): void {
 }
 
 /** Launches a node that owns the process: its signals, its file limit and its exit. */
-async function launchInProcess(config: Config, named?: NamedStart): Promise<RunningNode> {
+async function launchInProcess(
+  config: Config,
+  named?: NamedStart,
+  supervision?: Supervision,
+): Promise<RunningNode> {
   const removal = Promise.withResolvers<string>();
   const host: NodeHost = {
     clock: bunClock,
@@ -130,11 +143,16 @@ async function launchInProcess(config: Config, named?: NamedStart): Promise<Runn
       named?.onOpened(node);
     },
     onFatal: exitWith,
-    onRemoved: removal.resolve,
+    onRemoved: (line) => {
+      supervision?.onRemoved();
+      removal.resolve(line);
+    },
+    wrapNetwork: supervision?.wrapNetwork,
   };
   const running = await launchNode(config, host, named);
   running.server.limitConnections();
   void removal.promise.then(stopOnSignals(running));
+  supervision?.onServing(running.node);
   return running;
 }
 
@@ -227,10 +245,11 @@ interface NodeResources {
 
 function createEnvironment(
   config: Config,
-  { clock, onFatal, onRemoved }: NodeHost,
+  { clock, onFatal, onRemoved, wrapNetwork }: NodeHost,
   { certificates, directory: files, logger }: NodeResources,
 ): Omit<NodeEnvironment<NodeMonitor>, "enrollment"> {
-  const network = tcpNetwork(certificates.peer, config);
+  const tcp = tcpNetwork(certificates.peer, config);
+  const network = wrapNetwork?.(tcp) ?? tcp;
   return {
     ...{ clock, files, logger, onFatal, onRemoved },
     cryptography: createCryptography(),
@@ -348,7 +367,10 @@ function stopOnSignals(running: RunningNode): (removal: string) => void {
 }
 
 /** Runs the node program with arguments that exclude the program name. Returns the exit code. */
-export async function runNodeProgram(args: readonly string[]): Promise<number> {
+export async function runNodeProgram(
+  args: readonly string[],
+  supervision?: Supervision,
+): Promise<number> {
   disableDnsCache();
   // An uncaught error stops the node, with the same one-line message as other fatal errors.
   process.on("uncaughtException", exitWith);
@@ -363,7 +385,7 @@ export async function runNodeProgram(args: readonly string[]): Promise<number> {
   try {
     const invocation = readInvocation(args, process.env);
     if (invocation.kind === "recover") return await runRecovery(invocation.command);
-    if (invocation.kind === "run") await run(invocation.config);
+    if (invocation.kind === "run") await run(invocation.config, supervision);
     else if (invocation.kind === "runNamed") runNamed(invocation.config);
     else if (invocation.kind === "help") process.stdout.write(`${invocation.text}\n`);
     else process.stdout.write(`${VERSION}\n`);

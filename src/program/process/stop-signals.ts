@@ -29,17 +29,14 @@ export function listenForStop(): void {
   }, STARTER_POLL_MS).unref();
 }
 
-/** `balsa dev` passes its PID in this variable, so that its nodes stop when it is killed. */
-export const RUNNER_VARIABLE = "RUNNER_OF_BALSA";
 const STARTER_POLL_MS = 300;
 
 /**
- * Returns the PIDs that this process must not outlive: `balsa dev`, or npm and the shell of `npx`,
- * which forward few signals. Returns null if there are none or the system does not report them.
+ * Returns the PIDs that this process must not outlive: npm and the shell of `npx`, which forward
+ * few signals. Returns null if there are none or the system does not report them.
  */
 function findStarter(): string | null {
   const parent = process.ppid;
-  if (process.env[RUNNER_VARIABLE] === `${parent}`) return `${parent}`;
   try {
     const readCommandLine = (pid: number | string) => readFileSync(`/proc/${pid}/cmdline`, "utf8");
     const command = readCommandLine(parent);

@@ -83,7 +83,7 @@ export class TestCli {
           runDev: async () => 0,
           servePlayground,
           loadReportTools: () => import("../../../src/program/pages/report"),
-          controlDev: async (...order) => `done: ${order.join(" ")}`,
+          controlDev: async ({ action }) => ({ text: `done: ${action}`, next: "nothing" }),
           run: async (given) => {
             this.started.push(given);
             return 7;

@@ -1,11 +1,8 @@
-/** The `serve`, `restore`, `recover` and `dev` commands, which delegate to the node program. */
+/** The `serve`, `restore` and `recover` commands, which delegate to the node program. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import { Argument } from "@commander-js/extra-typings";
-import { readPort } from "../arguments";
-import { printResult, type Run } from "../context";
 import { withExamples } from "../examples";
-import { UsageError } from "../exit-codes";
 import type { ListBackups, VerifyBackup } from "./backup";
+import type { DevProgram } from "./dev";
 import type { PlaygroundServer } from "./playground";
 import type { ReportTools } from "./report";
 
@@ -18,15 +15,7 @@ export interface NodeFlag {
 }
 
 /** The node program. It parses its own flags and handles its own shutdown. */
-export interface NodeProgram {
-  /** Runs a cluster whose data is under `data`. Returns the exit code. */
-  readonly runDev: (options: {
-    readonly data: string;
-    readonly firstPort: number;
-    readonly hasTls: boolean;
-  }) => Promise<number>;
-  /** Sends a kill or start request to a running `balsa dev`, and returns its message. */
-  readonly controlDev: (data: string, action: string, node: string) => Promise<string>;
+export interface NodeProgram extends DevProgram {
   /** Serves the playground on the loopback interface until the process is stopped. */
   readonly servePlayground: (port: number) => Promise<PlaygroundServer>;
   /** Loads the parts of `report` that need the node's code. */
@@ -72,36 +61,6 @@ export function addNodeCommands(
     .description("make a surviving node the only voter after permanent loss of quorum")
     .helpOption(false)
     .action(() => run(["recover", ...argumentsAfter(args, "recover")]));
-}
-
-/** Adds `dev`, which runs a local cluster for trying out failures. */
-export function addDev(program: CommandUnknownOpts, node: NodeProgram, run: Run): void {
-  const dev = program
-    .command("dev")
-    .description("run a cluster of three nodes on this machine; kill and start its nodes")
-    .addArgument(
-      new Argument("[action]", "kill or start a node of the running cluster").choices([
-        "kill",
-        "start",
-      ]),
-    )
-    .argument("[node]", "node id, or leader for kill; omit it to start all stopped nodes")
-    .option("--data <folder>", "data directory of the nodes", "data")
-    .option("--port <port>", "the first node's API port; peer ports are 1000 above", readPort, 8081)
-    .option("--tls", "use TLS, with certificates generated in the data directory")
-    .action((action, id, { data, port, tls }) =>
-      run(async (context) => {
-        if (action === undefined) {
-          return node.runDev({ data, firstPort: port, hasTls: tls === true });
-        }
-        if (id === undefined && action === "kill") {
-          throw new UsageError("which node? balsa dev kill 2, or balsa dev kill leader");
-        }
-        const text = await node.controlDev(data, action, id ?? "all");
-        return printResult(context, { text }, () => `${text}\n`);
-      }),
-    );
-  withExamples(dev, ["balsa dev", "balsa dev kill leader", "balsa dev start"]);
 }
 
 /** Adds a command whose arguments are validated by the node program instead of Commander. */

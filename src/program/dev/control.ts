@@ -1,0 +1,234 @@
+/** The commands that change a running local cluster: kill, start, isolate, heal and add. */
+import { existsSync, readFileSync } from "node:fs";
+import { resolve } from "node:path";
+import { createClient, type MembersAnswer } from "../../client/index";
+import type { DevRequest, DevResult } from "../cli/commands/dev";
+import { FOUNDERS, Layout, supervisorOf } from "./layout";
+import { balsaCommand } from "./output";
+import {
+  callSupervisor,
+  callSupervisors,
+  type NodeState,
+  type SupervisorRequest,
+  type SupervisorState,
+} from "./protocol";
+
+const POLL_MS = 50;
+/** The default time to wait for an election, and for a node to start and catch up. */
+const ELECTION_WAIT_MS = 10_000;
+const START_WAIT_MS = 60_000;
+
+/** Runs a command. Throws if no cluster is running or the command fails. */
+export async function controlDev(request: DevRequest): Promise<DevResult> {
+  const states = await readStates(request.data);
+  return new Control(request, states)[request.action]();
+}
+
+type States = readonly [SupervisorState, ...SupervisorState[]];
+
+async function readStates(data: string): Promise<States> {
+  const [first, ...others] = await callSupervisors(data, { kind: "state" });
+  if (first !== undefined) return [first, ...others];
+  throw new Error(`no balsa dev or npm start is running for ${resolve(data)}`);
+}
+
+/** Returns the node that leads the newest term. A deposed leader can still claim an older one. */
+export function findLeader(nodes: readonly NodeState[]): number | undefined {
+  const term = Math.max(...nodes.map(({ report }) => (report?.leaderId ? report.term : 0)));
+  return nodes.find(({ id, report }) => report?.leaderId === id && report.term === term)?.id;
+}
+
+const nameNodes = (ids: readonly number[]): string =>
+  ids.length === 1 ? `node ${ids[0]}` : `nodes ${ids.slice(0, -1).join(", ")} and ${ids.at(-1)}`;
+
+class Control {
+  readonly #layout: Layout;
+  readonly #balsa = balsaCommand();
+
+  constructor(
+    private readonly request: DevRequest,
+    private states: States,
+  ) {
+    this.#layout = new Layout({ ...states[0].options, data: request.data });
+  }
+
+  async kill(): Promise<DevResult> {
+    const ids = await this.#namedNodes();
+    for (const id of ids) await this.#call({ kind: "kill", id });
+    return {
+      text: `killed ${nameNodes(ids)}`,
+      next: `${this.#balsa} status shows the leader; ${this.#balsa} dev start undoes this`,
+    };
+  }
+
+  async start(): Promise<DevResult> {
+    const stopped = this.#layout.nodeIds().filter((id) => !this.#node(id)?.isRunning);
+    const isAll = this.request.nodes.every((name) => name === "all");
+    const ids = isAll ? stopped : await this.#namedNodes();
+    for (const id of ids) await this.#call({ kind: "start", id });
+    for (const id of ids) await this.#awaitNode(id, "serving", ({ report }) => report !== null);
+    return {
+      text: ids.map((id) => `started node ${id}`).join("\n") || "all nodes are already running",
+      next:
+        this.#isolatedIds.length > 0
+          ? `the partition is still in place; ${this.#balsa} dev heal removes it`
+          : `${this.#balsa} status shows how far each node has caught up`,
+    };
+  }
+
+  async isolate(): Promise<DevResult> {
+    const ids = await this.#namedNodes();
+    const others = this.#layout.nodeIds().filter((id) => !ids.includes(id));
+    if (others.length === 0) throw new Error("at least one node must stay on the other side");
+    await this.#partition(ids);
+    const outcome = await this.#awaitElection([ids, others]);
+    const dashboard = `${this.#layout.url(Math.min(...ids))}/`;
+    return {
+      text: `isolated ${nameNodes(ids)} from ${nameNodes(others)}; ${outcome}`,
+      next: `${dashboard} shows the partition; ${this.#balsa} dev heal removes it`,
+    };
+  }
+
+  async heal(): Promise<DevResult> {
+    const ids = this.#isolatedIds;
+    const next = `${this.#balsa} status shows how far each node has caught up`;
+    if (ids.length === 0) return { text: "no node is isolated", next };
+    await this.#partition([]);
+    const outcome = await this.#awaitElection([this.#layout.nodeIds()]);
+    return { text: `reconnected ${nameNodes(ids)}; ${outcome}`, next };
+  }
+
+  /**
+   * Adds the member before it starts the node. An interruption in between leaves a learner, which
+   * does not count toward the quorum and which the next `add` starts.
+   */
+  async add(): Promise<DevResult> {
+    const { signal, timeoutMs = ELECTION_WAIT_MS } = this.request;
+    const layout = this.#layout;
+    const leader = await this.#poll(ELECTION_WAIT_MS, () =>
+      findLeader(this.#nodes.filter(({ id }) => !this.#isolatedIds.includes(id))),
+    );
+    if (leader === undefined) {
+      const fix = this.#isolatedIds.length > 0 ? "heal" : "start";
+      throw new Error(`a new node could not reach a leader: run ${this.#balsa} dev ${fix} first`);
+    }
+    const token = process.env.BALSA_TOKEN;
+    const { members } = createClient({
+      endpoints: [layout.url(leader)],
+      timeoutMs,
+      ...(token && { token }),
+      ...(layout.options.hasTls && { ca: readFileSync(layout.caFile, "utf8") }),
+    });
+    const before = await members.list({ signal });
+    const unfinished = before.members.find(
+      ({ id, peer_address, state }) =>
+        state === "joining" && !FOUNDERS.includes(id) && peer_address === layout.peerAddress(id),
+    );
+    const id = unfinished?.id ?? this.#unusedId(before);
+    if (unfinished === undefined) await members.add(id, layout.peerAddress(id), { signal });
+    await this.#call({ kind: "add", id, token });
+    await this.#awaitNode(id, "a voter", ({ report }) => report?.isReady === true);
+    return {
+      text: `added node ${id} at ${layout.url(id)}; it has caught up`,
+      next: `${this.#balsa} status shows the new quorum`,
+    };
+  }
+
+  get #nodes(): readonly NodeState[] {
+    return this.states.flatMap(({ nodes }) => nodes);
+  }
+
+  get #isolatedIds(): readonly number[] {
+    return [...new Set(this.states.flatMap(({ isolatedIds }) => isolatedIds))];
+  }
+
+  #node(id: number): NodeState | undefined {
+    return this.#nodes.find((node) => node.id === id);
+  }
+
+  /** Returns the next ID that has no data and a running supervisor. Throws if its port is taken. */
+  #unusedId({ members, removed }: MembersAnswer): number {
+    const used = [...FOUNDERS, ...removed, ...members.map(({ id }) => id)];
+    for (let id = 1; ; id++) {
+      const hasSupervisor = this.states.some(({ founder }) => founder === supervisorOf(id));
+      if (used.includes(id) || existsSync(this.#layout.directory(id)) || !hasSupervisor) continue;
+      const port = this.#layout.findTakenPort(id);
+      if (port !== undefined) throw new Error(`node ${id} needs port ${port}, which is in use`);
+      return id;
+    }
+  }
+
+  /** Resolves the arguments, such as `2`, `n2` and `leader`, to sorted IDs. */
+  async #namedNodes(): Promise<readonly number[]> {
+    const ids = new Set<number>();
+    for (const name of this.request.nodes) {
+      const id =
+        name === "leader"
+          ? await this.#poll(ELECTION_WAIT_MS, () => findLeader(this.#nodes))
+          : Number(/^n?(\d+)$/.exec(name)?.[1]);
+      if (id === undefined) throw new Error("there is no leader");
+      if (this.#layout.isMarked(id, "removed")) {
+        throw new Error(`node ${id} was removed; ${this.#balsa} dev add adds a new node`);
+      }
+      if (!this.#layout.nodeIds().includes(id)) throw new Error(`there is no node ${name}`);
+      ids.add(id);
+    }
+    return [...ids].sort((a, b) => a - b);
+  }
+
+  async #call(request: Extract<SupervisorRequest, { id: number }>): Promise<void> {
+    const founder = supervisorOf(request.id);
+    if ((await callSupervisor(this.request.data, founder, request)) !== null) return;
+    throw new Error(`node ${request.id} runs under n${founder} of the Procfile, which is stopped`);
+  }
+
+  /** Returns once every serving node enforces the partition. */
+  async #partition(isolatedIds: readonly number[]): Promise<void> {
+    await callSupervisors(this.request.data, { kind: "partition", isolatedIds });
+    const findPending = () =>
+      this.#nodes.find(({ report }) => report && !Bun.deepEquals(report.isolatedIds, isolatedIds));
+    if (await this.#poll(ELECTION_WAIT_MS, () => !findPending())) return;
+    throw new Error(`node ${findPending()?.id} has not confirmed the change yet`);
+  }
+
+  /** Waits until the side with a majority agrees on a leader, and describes the outcome. */
+  async #awaitElection(sides: readonly (readonly number[])[]): Promise<string> {
+    const running = (side: readonly number[]) =>
+      this.#nodes.filter(({ id, isRunning }) => isRunning && side.includes(id));
+    const majority = sides.find((side) => 2 * running(side).length > sides.flat().length);
+    if (majority === undefined) return "too few nodes are connected for a quorum";
+    const leader = await this.#poll(ELECTION_WAIT_MS, () => {
+      const nodes = running(majority);
+      const id = findLeader(nodes);
+      return nodes.every(({ report }) => report?.isReady && report.leaderId === id) && id;
+    });
+    if (leader === undefined) return "the nodes have not agreed on a leader yet";
+    return `node ${leader} leads in term ${this.#node(leader)?.report?.term}`;
+  }
+
+  async #awaitNode(id: number, goal: string, isMet: (node: NodeState) => boolean): Promise<void> {
+    const isDone = await this.#poll(START_WAIT_MS, () => {
+      const node = this.#node(id);
+      if (!node?.isRunning) throw new Error(`node ${id} has exited; see the cluster's log`);
+      return isMet(node);
+    });
+    if (!isDone) throw new Error(`node ${id} runs, but is not ${goal} yet; see the cluster's log`);
+  }
+
+  /** Refreshes the states until `probe` has a result. Returns undefined after the timeout. */
+  async #poll<Result>(
+    defaultMs: number,
+    probe: () => Result | false | undefined,
+  ): Promise<Result | undefined> {
+    const { data, signal, timeoutMs = defaultMs } = this.request;
+    const deadlineMs = performance.now() + timeoutMs;
+    do {
+      if (signal.aborted) throw new Error(`interrupted; see ${this.#balsa} status`);
+      this.states = await readStates(data);
+      const result = probe();
+      if (result) return result;
+      await Bun.sleep(POLL_MS);
+    } while (performance.now() < deadlineMs);
+    return undefined;
+  }
+}

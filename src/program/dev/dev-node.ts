@@ -1,0 +1,42 @@
+/** A node of a local cluster: the node program, on a network that its supervisor can partition. */
+import { runNodeProgram } from "../node/node-program";
+import { PartitionedNetwork } from "./partitioned-network";
+import type { NodeMessage, Partition } from "./protocol";
+
+const REPORT_POLL_MS = 50;
+
+function send(message: NodeMessage): void {
+  // Sending fails only if the supervisor has died, and then this node stops.
+  process.send?.(message, () => {});
+}
+
+/** Runs in a child process of a supervisor, with the flags of `serve`. Returns the exit code. */
+export async function runDevNode(args: readonly string[]): Promise<number> {
+  const network = new PartitionedNetwork();
+  const configured = Promise.withResolvers<void>();
+  let isolatedIds: readonly number[] = [];
+  process.on("message", (partition: Partition) => {
+    const { isIsolated, isolatedAddresses } = partition;
+    network.block((address) => isolatedAddresses.includes(address) !== isIsolated);
+    isolatedIds = partition.isolatedIds;
+    configured.resolve();
+  });
+  // The channel closes even if the supervisor is killed with SIGKILL.
+  process.on("disconnect", () => process.kill(process.pid, "SIGTERM"));
+  if (!process.connected) return 0;
+  send("listening");
+  await configured.promise;
+  return runNodeProgram(args, {
+    wrapNetwork: (tcp) => network.wrap(tcp),
+    onRemoved: () => send("removed"),
+    onServing: ({ handle: { status } }) => {
+      let last: NodeMessage | null = null;
+      setInterval(() => {
+        const { leaderId, term } = status.vitals();
+        const report = { isolatedIds, leaderId, term, isReady: status.notReadyReason() === null };
+        if (!Bun.deepEquals(report, last)) send(report);
+        last = report;
+      }, REPORT_POLL_MS).unref();
+    },
+  });
+}

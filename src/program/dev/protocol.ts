@@ -1,0 +1,80 @@
+/** The messages between the `dev` commands, the supervisors and their nodes. */
+import { existsSync } from "node:fs";
+import { join, relative } from "node:path";
+import type { DevOptions } from "../cli/commands/dev";
+import { FOUNDERS } from "./layout";
+
+/** Sent to a node before it starts, and after every change. */
+export interface Partition {
+  readonly isolatedIds: readonly number[];
+  readonly isolatedAddresses: readonly string[];
+  /** Whether the receiver is one of the isolated nodes. */
+  readonly isIsolated: boolean;
+}
+
+/** Sent by a node once it serves clients, and after every change. */
+export interface NodeReport {
+  readonly term: number;
+  readonly leaderId: number | null;
+  readonly isReady: boolean;
+  /** The partition that the node enforces. */
+  readonly isolatedIds: readonly number[];
+}
+
+/** What a node sends to its supervisor. `listening` requests the first `Partition`. */
+export type NodeMessage = "listening" | "removed" | NodeReport;
+
+export interface NodeState {
+  readonly id: number;
+  readonly isRunning: boolean;
+  readonly report: NodeReport | null;
+}
+
+export type SupervisorRequest =
+  | { readonly kind: "state" }
+  | { readonly kind: "kill" | "start"; readonly id: number }
+  | { readonly kind: "add"; readonly id: number; readonly token: string | undefined }
+  | { readonly kind: "partition"; readonly isolatedIds: readonly number[] };
+
+/** The response to every request. */
+export interface SupervisorState {
+  readonly founder: number;
+  readonly options: DevOptions;
+  readonly isolatedIds: readonly number[];
+  readonly nodes: readonly NodeState[];
+}
+
+/** Only a suspended supervisor takes this long. */
+const RESPONSE_TIMEOUT_MS = 30_000;
+
+/** Returns the shorter spelling of the socket's path, because such paths have a length limit. */
+export function socketPath(data: string, founder: number): string {
+  const path = join(data, `dev-${founder}.sock`);
+  return relative("", path).length < path.length ? relative("", path) : path;
+}
+
+/** Returns null if the supervisor is not running. Throws if it rejects the request. */
+export async function callSupervisor(
+  data: string,
+  founder: number,
+  request: SupervisorRequest,
+): Promise<SupervisorState | null> {
+  const unix = socketPath(data, founder);
+  if (!existsSync(unix)) return null;
+  const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS);
+  const init = { unix, signal, method: "POST", proxy: false, body: JSON.stringify(request) };
+  const response = await fetch("http://localhost/", init).catch(() => null);
+  if (signal.aborted) throw new Error(`the supervisor of node ${founder} does not respond`);
+  if (response === null) return null;
+  if (!response.ok) throw new Error(await response.text());
+  return (await response.json()) as SupervisorState;
+}
+
+/** Sends a request to every running supervisor. */
+export async function callSupervisors(
+  data: string,
+  request: SupervisorRequest,
+): Promise<readonly SupervisorState[]> {
+  const states = await Promise.all(FOUNDERS.map((id) => callSupervisor(data, id, request)));
+  return states.filter((state) => state !== null);
+}

@@ -1,0 +1,197 @@
+/** Runs one founder and its share of the added nodes as child processes, and outlives them. */
+import { rmSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { StartupError } from "../../model/errors";
+import { lockDirectory } from "../../platform/directory-lock";
+import { type Layout, supervisorOf } from "./layout";
+import { balsaCommand } from "./output";
+import {
+  callSupervisors,
+  type NodeMessage,
+  type NodeReport,
+  type Partition,
+  type SupervisorRequest,
+  type SupervisorState,
+  socketPath,
+} from "./protocol";
+
+/** Makes the allocator keep freed memory for reuse. */
+const ALLOCATOR_ENV = { MIMALLOC_PURGE_DELAY: "-1", MIMALLOC_PURGE_HOLES: "0" };
+/** The flags with which `balsa.sh` makes Bun ignore the settings of the current folder. */
+const ISOLATION_FLAG = /^--(no-env-file$|config=|tsconfig-override=)/;
+
+export interface SupervisorHost {
+  print(id: number, line: string): void;
+  /** Called when a node has exited, unless the supervisor is stopping. */
+  onExit(): void;
+}
+
+type Process = Bun.Subprocess<"ignore", "pipe", "pipe">;
+
+interface Child {
+  readonly process: Process;
+  /** Resolves once its exit has been reported. */
+  readonly finished: Promise<void>;
+  report: NodeReport | null;
+}
+
+export class Supervisor {
+  /** Whether a node was killed on request, so that a request to start it can follow. */
+  hasKilledNode = false;
+  readonly #children = new Map<number, Child>();
+  #isolatedIds: readonly number[] = [];
+  #isStopping = false;
+
+  constructor(
+    private readonly founder: number,
+    private readonly layout: Layout,
+    private readonly host: SupervisorHost,
+  ) {}
+
+  get hasRunningNode(): boolean {
+    return this.#children.size > 0;
+  }
+
+  /** Opens the control socket until the process exits. Throws if another supervisor has it. */
+  async open(): Promise<void> {
+    const { data } = this.layout.options;
+    this.#lock();
+    const unix = socketPath(data, this.founder);
+    // A supervisor that was killed leaves its socket.
+    rmSync(unix, { force: true });
+    for (const id of this.#nodeIds()) await this.layout.ensureCertificate(id);
+    const [other] = await callSupervisors(data, { kind: "state" });
+    this.#isolatedIds = other?.isolatedIds ?? [];
+    Bun.serve({
+      unix,
+      fetch: async (request) => {
+        await this.#handle((await request.json()) as SupervisorRequest);
+        return Response.json(this.#state(), { headers: { connection: "close" } });
+      },
+      error: ({ message }) => new Response(message, { status: 409 }),
+    }).unref();
+    process.on("exit", () => rmSync(unix, { force: true }));
+  }
+
+  startAll(): void {
+    for (const id of this.#nodeIds()) if (!this.#children.has(id)) this.#start(id);
+  }
+
+  /** Forwards the signal to the nodes, and returns whether they all shut down cleanly. */
+  async stop(signal: NodeJS.Signals): Promise<boolean> {
+    this.#isStopping = true;
+    const children = [...this.#children.values()];
+    for (const child of children) child.process.kill(signal);
+    await Promise.all(children.map(({ finished }) => finished));
+    // A node that is still starting dies from the signal itself, which is a clean stop.
+    return children.every(({ process }) => process.exitCode === 0 || process.signalCode === signal);
+  }
+
+  #lock(): void {
+    const { data } = this.layout.options;
+    try {
+      lockDirectory(join(data, `dev-${this.founder}.lock`));
+    } catch (error) {
+      if (!(error instanceof StartupError && error.code === "data_locked")) throw error;
+      const advice = `${balsaCommand()} dev start restarts the stopped ones`;
+      throw new Error(`the nodes under ${resolve(data)} are already running; ${advice}`);
+    }
+  }
+
+  #nodeIds(): readonly number[] {
+    return this.layout.nodeIds().filter((id) => supervisorOf(id) === this.founder);
+  }
+
+  #state(): SupervisorState {
+    const nodes = this.#nodeIds().map((id) => {
+      const child = this.#children.get(id);
+      return { id, isRunning: child !== undefined, report: child?.report ?? null };
+    });
+    const { founder, layout } = this;
+    return { founder, nodes, options: layout.options, isolatedIds: this.#isolatedIds };
+  }
+
+  async #handle(request: SupervisorRequest): Promise<void> {
+    switch (request.kind) {
+      case "state":
+        return;
+      case "kill":
+        return this.#kill(request.id);
+      case "start":
+        return this.#start(request.id);
+      case "add":
+        await this.layout.ensureCertificate(request.id);
+        this.layout.mark(request.id, "added");
+        // After an interrupted `add`, the node may be waiting to join without the token.
+        if (this.#children.has(request.id)) await this.#kill(request.id);
+        return this.#start(request.id, request.token);
+      case "partition":
+        this.#isolatedIds = request.isolatedIds;
+        for (const [id, child] of this.#children) this.#sendPartition(id, child.process);
+    }
+  }
+
+  async #kill(id: number): Promise<void> {
+    const child = this.#children.get(id);
+    if (child === undefined) throw new Error(`node ${id} is not running`);
+    this.hasKilledNode = true;
+    child.process.kill("SIGKILL");
+    await child.finished;
+  }
+
+  #start(id: number, token?: string): void {
+    if (this.#isStopping) throw new Error("the cluster is stopping");
+    if (this.#children.has(id)) throw new Error(`node ${id} is already running`);
+    const spawned: Process = Bun.spawn([...ownProgram(), "dev-node", ...this.layout.flags(id)], {
+      env: { ...ALLOCATOR_ENV, ...process.env, ...(token && { BALSA_TOKEN: token }) },
+      stdio: ["ignore", "pipe", "pipe"],
+      ipc: (message: NodeMessage) => {
+        if (message === "listening") this.#sendPartition(id, spawned);
+        else if (message === "removed") this.layout.mark(id, "removed");
+        else child.report = message;
+      },
+    });
+    const child: Child = { process: spawned, finished: this.#watch(id, spawned), report: null };
+    this.#children.set(id, child);
+    this.host.print(id, `running as process ${spawned.pid}`);
+  }
+
+  #sendPartition(id: number, child: Process): void {
+    const isolatedIds = this.#isolatedIds;
+    const isolatedAddresses = isolatedIds.map((each) => this.layout.peerAddress(each));
+    const isIsolated = isolatedIds.includes(id);
+    try {
+      child.send({ isolatedIds, isolatedAddresses, isIsolated } satisfies Partition);
+    } catch {
+      // The node has just exited. It requests the partition when it starts again.
+    }
+  }
+
+  async #watch(id: number, child: Process): Promise<void> {
+    await Promise.all([child.exited, this.#relay(id, child.stdout), this.#relay(id, child.stderr)]);
+    this.#children.delete(id);
+    const { exitCode, signalCode } = child;
+    const exit = signalCode === null ? `exited ${exitCode}` : `was killed by ${signalCode}`;
+    const isFinal = this.#isStopping || this.layout.isMarked(id, "removed");
+    const advice = isFinal ? "" : `. Start it again with: ${balsaCommand()} dev start ${id}`;
+    this.host.print(id, exit + advice);
+    if (!this.#isStopping) this.host.onExit();
+  }
+
+  async #relay(id: number, output: ReadableStream<Uint8Array<ArrayBuffer>>): Promise<void> {
+    let rest = "";
+    for await (const text of output.pipeThrough(new TextDecoderStream())) {
+      const lines = (rest + text).split("\n");
+      rest = lines.pop() ?? "";
+      for (const line of lines) this.host.print(id, line);
+    }
+    if (rest !== "") this.host.print(id, rest);
+  }
+}
+
+/** A compiled binary runs itself. Otherwise Bun runs the source. */
+function ownProgram(): readonly string[] {
+  if (import.meta.dir.startsWith("/$bunfs")) return [process.execPath];
+  const isolation = process.execArgv.filter((flag) => ISOLATION_FLAG.test(flag));
+  return [process.execPath, ...isolation, join(import.meta.dir, "../../balsa.ts")];
+}
