@@ -3,6 +3,7 @@ import { randomUUID } from "node:crypto";
 import { mkdir, open, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { type BackupTarget, PARTIAL_SUFFIX } from "../actors/backups/backup-target";
+import { syncOutput } from "./sync";
 
 export class BackupDirectory implements BackupTarget {
   constructor(readonly location: string) {}
@@ -18,14 +19,14 @@ export class BackupDirectory implements BackupTarget {
     try {
       await using file = await open(partial, "wx", 0o600);
       for await (const chunk of chunks) await file.writeFile(chunk);
-      await file.sync();
+      await syncOutput(file);
       await rename(partial, join(this.location, name));
     } finally {
       await rm(partial, { force: true });
     }
     // The new name must be durable before an older backup is deleted.
     await using directory = await open(this.location, "r");
-    await directory.sync();
+    await syncOutput(directory);
   }
 
   remove(name: string): Promise<void> {

@@ -2,10 +2,7 @@
 import {
   closeSync,
   existsSync,
-  fdatasync,
-  fdatasyncSync,
   fstatSync,
-  fsyncSync,
   mkdirSync,
   openSync,
   readdirSync,
@@ -23,6 +20,7 @@ import { type File, type FileSystem, NoSpaceError } from "../store/ports";
 import type { SnapshotSource } from "../store/snapshots/snapshot-loader";
 import { type DirectoryLock, lockDirectory } from "./directory-lock";
 import { retryWithReservedFiles } from "./open-files";
+import { startSyncData, syncData, syncEntries } from "./sync";
 
 const LOCK_FILE = "lock";
 const TRIAL_FILE = temporaryName("trial");
@@ -230,11 +228,11 @@ class OpenFile implements File {
   }
 
   dataSync(): void {
-    mapNoSpace(() => fdatasyncSync(this.descriptor));
+    mapNoSpace(() => syncData(this.descriptor));
   }
 
   startDataSync(done: (error: Error | null) => void): void {
-    fdatasync(this.descriptor, (error) => done(error ? toNoSpaceError(error) : null));
+    startSyncData(this.descriptor, (error) => done(error ? toNoSpaceError(error) : null));
   }
 
   close(): void {
@@ -264,7 +262,7 @@ function createDirectory(path: string): void {
 function syncDirectory(path: string): void {
   const descriptor = retryWithReservedFiles(() => openSync(path, "r"));
   try {
-    fsyncSync(descriptor);
+    syncEntries(descriptor);
   } finally {
     closeSync(descriptor);
   }

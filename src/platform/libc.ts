@@ -3,6 +3,8 @@ import { dlopen, FFIType, read } from "bun:ffi";
 
 const { i32, ptr } = FFIType;
 const FUNCTIONS = {
+  // It is variadic. Only its fixed arguments are passed the same way on every processor.
+  fcntl: { args: [i32, i32], returns: i32 },
   flock: { args: [i32, i32], returns: i32 },
   getsockname: { args: [i32, ptr, ptr], returns: i32 },
   getsockopt: { args: [i32, i32, i32, ptr, ptr], returns: i32 },
@@ -25,6 +27,8 @@ const load = (name: string, errnoFinder: string) => {
   const { symbols } = dlopen(name, FUNCTIONS);
   return {
     ...symbols,
+    name,
+    errnoFinder,
     /** Read it immediately after the failed call. See `os.constants.errno`. */
     errno: (): number => (errnoAddress === null ? 0 : read.i32(errnoAddress)),
   };

@@ -37,7 +37,8 @@ export async function writeAtomically<Result>(
   const handle = await open(partial, "wx", 0o600);
   try {
     const result = await fill((chunk) => handle.writeFile(chunk));
-    await handle.sync();
+    // Imported lazily, so that other commands start quickly.
+    await (await import("../../platform/sync")).syncOutput(handle);
     await handle.close();
     await rename(partial, file);
     return result;

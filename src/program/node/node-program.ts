@@ -25,6 +25,7 @@ import {
 import { type NodeCertificates, openCertificates } from "../../platform/net/certificate-files";
 import { disableDnsCache } from "../../platform/net/dns";
 import { tcpNetwork } from "../../platform/net/tcp";
+import { platformSyncLimits } from "../../platform/sync";
 import { IDENTITY_FILE } from "../../store/directory/identity";
 import type { RestoreSource } from "../../store/directory/restore";
 import {
@@ -228,7 +229,7 @@ function toSetup(config: Config, memoryLimitBytes: number): Omit<NodeSetup, "joi
     timing: config,
     compaction: config,
     history: config,
-    limits: { ...limits, upgradesManually: config.upgradesManually },
+    limits: { ...limits, ...platformSyncLimits, upgradesManually: config.upgradesManually },
     storeLimits,
     backups: openSchedule(config, process.env),
     apiAddress: apiAddressOf(config),
