@@ -102,8 +102,9 @@ export class NodeActor {
   }
 
   /** Called by the log store when a sync starts. Returns a function to call when it completes. */
-  onLogSyncing(): () => void {
+  onSyncing(subject: "log" | "vote"): () => void {
     const endSample = this.parts.diskMonitor.syncs.startSample();
+    if (subject === "vote") return endSample;
     const endTiming = this.parts.timings.startSync();
     return () => {
       endSample();

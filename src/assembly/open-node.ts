@@ -106,7 +106,7 @@ function openNodeStore(
     restoreFrom,
     generateDiskId: () => joinInfo?.diskId ?? environment.generateDiskId(),
     onDurable: (lastIndex, generation) => node().onLogDurable(lastIndex, generation),
-    onSyncing: () => node().onLogSyncing(),
+    onSyncing: (subject) => node().onSyncing(subject),
     onReserveUsed: () => node().onReserveUsed(),
     onFatal: environment.onFatal,
   });

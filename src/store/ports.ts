@@ -140,8 +140,8 @@ export interface Recovered {
 /** Called when everything up to `lastIndex`, as written by `generation`, is durable. */
 export type DurableListener = (lastIndex: LogIndex, generation: number) => void;
 
-/** Called when a sync of the log starts. The returned function is called when it completes. */
-export type SyncListener = () => () => void;
+/** Called when a sync starts. The returned function is called when it completes. */
+export type SyncListener = (subject: "log" | "vote") => () => void;
 
 export interface AppendOptions {
   readonly generation: number;

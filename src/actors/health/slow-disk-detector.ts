@@ -1,14 +1,14 @@
 /**
- * Detects a slow disk by sampling the log's sync latency. A busy event loop delays completions and
- * makes every sync look slow. A sync therefore counts as slow only if it is still pending a full
- * turn of the event loop after the threshold.
+ * Detects a slow disk by sampling the syncs of the log and of votes. A busy event loop delays
+ * completions and makes every sync look slow. A sync therefore counts as slow only if it is still
+ * pending a full turn of the event loop after the threshold.
  */
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";
 import { slowDiskMessage } from "../runtime/phrases";
 
 export const defaultSyncLimits = {
-  /** A data sync of the log that takes longer than this is slow. */
+  /** A data sync that takes longer than this is slow. */
   slowSyncMs: 10,
   /** Minimum interval between sampled syncs. */
   syncSampleMs: 100,
@@ -27,17 +27,22 @@ export interface SlowDiskDetectorOptions {
   readonly limits: SyncLimits;
 }
 
+/** Syncs this long are rare events, so fewer of them suffice and they are reported for longer. */
+export const LONG_SYNC = { ms: 1_000, samplesToWarn: 2, ttlMs: 60_000 };
+
 const notSampled = () => {};
 
 export class SlowDiskDetector {
   readonly #options: SlowDiskDetectorOptions;
   #timer: unknown = null;
-  #isSampling = false;
+  #sample: { readonly beganMs: number; isSlow: boolean } | null = null;
   #nextSampleMs = Number.NEGATIVE_INFINITY;
   /** Consecutive samples that contradict the reported state. */
   #opposingSamples = 0;
   /** The shortest of the consecutive slow samples, which includes the least event loop delay. */
   #shortestMs = Number.POSITIVE_INFINITY;
+  /** Consecutive samples of at least `LONG_SYNC.ms`. */
+  #longSamples = 0;
   /** Sync latency while the disk is reported as slow, and null otherwise. */
   #slowMs: number | null = null;
   /** Monotonic time at which the last sample completed. */
@@ -50,27 +55,35 @@ export class SlowDiskDetector {
   /** The sync latency if the disk is slow. Null if it is fast or there is no recent sample. */
   get slowMs(): number | null {
     const { clock, limits } = this.#options;
-    return clock.nowMs() - this.#sampledMs > limits.syncSampleTtlMs ? null : this.#slowMs;
+    const ttlMs = this.#longSamples > 0 ? LONG_SYNC.ttlMs : limits.syncSampleTtlMs;
+    return clock.nowMs() - this.#sampledMs > ttlMs ? null : this.#slowMs;
+  }
+
+  /** How long the sampled sync has been running if it is slow, and 0 otherwise. */
+  get pendingMs(): number {
+    return this.#sample?.isSlow ? this.#options.clock.nowMs() - this.#sample.beganMs : 0;
   }
 
   /** Records the start of a sync. Returns a function to call when the sync completes. */
   startSample(): () => void {
     const { clock, limits } = this.#options;
     const beganMs = clock.nowMs();
-    if (this.#isSampling || beganMs < this.#nextSampleMs) return notSampled;
-    this.#isSampling = true;
+    if (this.#sample !== null || beganMs < this.#nextSampleMs) return notSampled;
+    const sample = { beganMs, isSlow: false };
+    this.#sample = sample;
     this.#nextSampleMs = beganMs + limits.syncSampleMs;
-    let isSlow = false;
     const afterThreshold = () => clock.defer(() => clock.defer(markSlow));
     const markSlow = () => {
-      isSlow = true;
+      sample.isSlow = true;
     };
     this.#timer = clock.setTimeout(afterThreshold, limits.slowSyncMs);
     return () => {
       clock.clearTimeout(this.#timer);
-      this.#isSampling = false;
+      this.#sample = null;
       this.#sampledMs = clock.nowMs();
-      if (isSlow) this.#onSlow(this.#sampledMs - beganMs);
+      const syncMs = this.#sampledMs - beganMs;
+      this.#longSamples = sample.isSlow && syncMs >= LONG_SYNC.ms ? this.#longSamples + 1 : 0;
+      if (sample.isSlow) this.#onSlow(syncMs);
       else this.#onFast();
     };
   }
@@ -88,8 +101,9 @@ export class SlowDiskDetector {
     }
     this.#opposingSamples += 1;
     this.#shortestMs = Math.min(this.#shortestMs, syncMs);
-    if (this.#opposingSamples < limits.slowSamplesToWarn) return;
-    this.#slowMs = this.#shortestMs;
+    const isLong = this.#longSamples >= LONG_SYNC.samplesToWarn;
+    if (!isLong && this.#opposingSamples < limits.slowSamplesToWarn) return;
+    this.#slowMs = isLong ? syncMs : this.#shortestMs;
     this.#opposingSamples = 0;
     logger("warn", slowDiskMessage(this.#slowMs));
   }

@@ -33,6 +33,12 @@ export interface LinkStatus {
   readonly refusal: Refusal | null;
   /** The times from a ping to its pong. Absent if the transport sends no pings. */
   readonly roundTrips?: Histogram;
+  /** The median of the recent round trips, if there are enough. */
+  readonly roundTripMs?: number | null;
+  /** The bandwidth to the peer, if the peer has recently measured a low one. */
+  readonly outboundBytesPerSecond?: number | null;
+  /** The bandwidth from the peer, if this node has recently measured a low one. */
+  readonly inboundBytesPerSecond?: number | null;
 }
 
 export interface TransportHandlers {

@@ -46,6 +46,8 @@ export interface Diagnostics {
     readonly syncs: number;
     /** Sync latency if the disk is slow, and null otherwise. */
     readonly slowSyncMs: number | null;
+    /** How long a slow sync of the log or of a vote has been running, or 0. */
+    readonly pendingSyncMs: number;
   };
   readonly quota: QuotaStatus | null;
   /** The alarms that operators have raised. */
@@ -103,6 +105,7 @@ export function collectDiagnostics(
       bytesWritten: log.bytesWritten,
       syncs: log.syncs,
       slowSyncMs: diskMonitor.syncs.slowMs,
+      pendingSyncMs: diskMonitor.syncs.pendingMs,
     },
     quota: parts.quota.status(),
     alarms: projection.alarms,

@@ -11,7 +11,7 @@ import { assert } from "../../base/assert";
 import { encodeNumberRecord } from "../../codec/byte-writer";
 import { FatalError } from "../../model/errors";
 import type { HardState } from "../../model/types";
-import { type File, type FileSystem, NoSpaceError } from "../ports";
+import { type File, type FileSystem, NoSpaceError, type SyncListener } from "../ports";
 import {
   encodePreamble,
   hasPreamble,
@@ -40,6 +40,14 @@ export const slotOffset = (slotIndex: number): number => PAGE_BYTES * (1 + slotI
 export const MARK_OFFSET = slotOffset(2);
 const FILE_BYTES = slotOffset(3);
 
+interface SlotWrite {
+  /** Whether it stores a new term or vote, and not only the log's durable mark. */
+  readonly isVote: boolean;
+  readonly done: () => void;
+  /** Called instead of `done` on a full disk. */
+  readonly undo: () => void;
+}
+
 export class HardStateFile {
   /** The contents of the next write. It is newer than the durable slot while a write is pending. */
   #next: Slot;
@@ -62,6 +70,7 @@ export class HardStateFile {
     private slotIndex: number,
     private readonly onFatal: (error: FatalError) => void,
     private readonly releaseReserve: () => boolean,
+    private readonly onSyncing: SyncListener | undefined,
   ) {
     this.#next = slot;
   }
@@ -80,6 +89,7 @@ export class HardStateFile {
     fileSystem: FileSystem,
     onFatal: (error: FatalError) => void,
     releaseReserve = () => false,
+    onSyncing?: SyncListener,
   ): HardStateFile {
     const path = fileSystem.describe(HARD_STATE_FILE);
     if (!fileSystem.exists(HARD_STATE_FILE)) throw unreadable(path, "the file is missing");
@@ -96,7 +106,15 @@ export class HardStateFile {
     const mark = decodeMark(file.read(MARK_OFFSET, PAGE_BYTES), slot.incarnation);
     const isNewer = mark !== null && mark.batch > slot.mark.batch;
     const found = isNewer ? { ...slot, mark } : slot;
-    const hardState = new HardStateFile(file, path, found, newest, onFatal, releaseReserve);
+    const hardState = new HardStateFile(
+      file,
+      path,
+      found,
+      newest,
+      onFatal,
+      releaseReserve,
+      onSyncing,
+    );
     hardState.#isMarkUnsynced = isNewer;
     return hardState;
   }
@@ -208,6 +226,7 @@ export class HardStateFile {
       this.#waiting = null;
       const bytes = this.#encodeNext();
       this.#writeSlot(bytes, {
+        isVote: waiting.length > 0,
         done: () => {
           this.slotIndex = 1 - this.slotIndex;
           this.#pendingCopy = waiting.length > 0 ? bytes : null;
@@ -221,6 +240,7 @@ export class HardStateFile {
       const bytes = this.#pendingCopy;
       this.#pendingCopy = null;
       this.#writeSlot(bytes, {
+        isVote: true,
         done: () => {},
         undo: () => {
           this.#pendingCopy = bytes;
@@ -236,8 +256,8 @@ export class HardStateFile {
     callback?.();
   }
 
-  /** Writes the slot that does not hold the durable state; `undo` is called on a full disk. */
-  #writeSlot(bytes: Uint8Array, then: { readonly done: () => void; readonly undo: () => void }) {
+  /** Writes the slot that does not hold the durable state. */
+  #writeSlot(bytes: Uint8Array, then: SlotWrite): void {
     const write = () => this.file.write(slotOffset(1 - this.slotIndex), bytes);
     try {
       withReserve(this.releaseReserve, write);
@@ -251,7 +271,9 @@ export class HardStateFile {
       return;
     }
     this.#syncing = true;
+    const onEnded = then.isVote ? this.onSyncing?.("vote") : undefined;
     this.file.startDataSync((error) => {
+      onEnded?.();
       this.#syncing = false;
       if (this.#failed) return;
       if (error instanceof NoSpaceError) {

@@ -128,7 +128,7 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
     store.fail(error);
   };
   const releaseReserve = () => reserve.release();
-  const hardState = HardStateFile.open(fileSystem, onFatal, releaseReserve);
+  const hardState = HardStateFile.open(fileSystem, onFatal, releaseReserve, options.onSyncing);
   const dropReserve = () => Reserve.drop(fileSystem);
   // Sync the mark first, so that recovery decides the same after a power failure.
   withReserve(dropReserve, () => hardState.syncMark());

@@ -101,7 +101,7 @@ export class GroupCommit {
     this.#unsynced = null;
     this.#keptIndex = WHOLE_LOG;
     this.#syncing = true;
-    const onEnded = this.listeners.onSyncing?.();
+    const onEnded = this.listeners.onSyncing?.("log");
     batch.segment.startSync((error) => {
       onEnded?.();
       this.#completed(batch, error);

@@ -114,6 +114,19 @@ describe("slow disk detection", () => {
     expect(logged).toEqual(["warn: the disk of this node is slow: syncs take 30 ms"]);
   });
 
+  test("reports two syncs of a second for a minute, but not a single one", () => {
+    const { clock, sync, watch } = watching();
+    sync(1, 8_000);
+    sync(1, 1);
+    sync(1, 1_000);
+    expect(watch.slowMs).toBeNull();
+    sync(1, 1_000);
+    clock.advance(59_000);
+    expect(watch.slowMs).toBe(1_000);
+    clock.advance(1_000);
+    expect(watch.slowMs).toBeNull();
+  });
+
   test("cancels its timer when the node stops", () => {
     const { clock, watch } = watching();
     watch.startSample();

@@ -19,7 +19,7 @@ export function diagnoseDisk(evidence: ProgressInputs): { state: DiskState; says
   const leadershipNote = explainRetainedLeadership(evidence);
   if (disk.isFull) return { state: "full", says: DISK_FULL + leadershipNote };
   if (!disk.hasFreeSpace) return { state: "reserve", says: DISK_ON_RESERVE + leadershipNote };
-  const stalledMs = evidence.stalledForMs("durable");
+  const stalledMs = Math.max(evidence.stalledForMs("durable"), disk.pendingSyncMs);
   if (stalledMs >= INDEX_STALL_MS_MIN) {
     const says = `the disk of this node has not completed a write for ${duration(stalledMs)}`;
     return { state: "stalled", says };

@@ -5,6 +5,7 @@ import { type PeerReachability, unreachableMessage } from "../../members/peer-re
 import { duration, formatCount } from "../../runtime/phrases";
 import { formatTransferProgress } from "../describers/replicator";
 import type { HealthCheck, HealthInputs } from "./evidence";
+import { describeBandwidth } from "./network";
 import { INDEX_STALL_MS_MIN } from "./writes";
 
 export type FollowerCode =
@@ -15,6 +16,7 @@ export type FollowerCode =
   | "link_down"
   | "silent"
   | "slow_disk"
+  | "slow_link"
   | "disk_full"
   | "not_counted";
 
@@ -73,7 +75,7 @@ function describe(
   }
   if (!peer.healthy) return ["silent", `${unreachableMessage(peer, diagnostics.uptimeMs)}${lag}`];
   if (!peer.hasFreeSpace) return ["disk_full", `the disk of node ${peer.id} is full${lag}`];
-  return describeReplication(evidence, peer.id, lag) ?? describeProgress(evidence, peer.id, behind);
+  return describeReplication(evidence, peer.id, lag) ?? describeProgress(evidence, peer, behind);
 }
 
 const formatLag = (behind: number, isKnown: boolean): string =>
@@ -108,9 +110,14 @@ const snapshotProblems: Readonly<Record<string, string>> = {
 };
 
 /** Describes whether a follower in normal replication is making progress. */
-function describeProgress(evidence: HealthInputs, id: NodeId, behind: number): Diagnosis {
+function describeProgress(
+  evidence: HealthInputs,
+  peer: PeerReachability,
+  behind: number,
+): Diagnosis {
+  const { id, link } = peer;
   const stalledMs = evidence.stalledForMs(`match/${id}`);
-  if (stalledMs < INDEX_STALL_MS_MIN) {
+  if (stalledMs < INDEX_STALL_MS_MIN + (link?.roundTripMs ?? 0)) {
     if (behind < BEHIND_ENTRIES_MIN) return ["in_step", `node ${id} is up to date`];
     return ["behind", `node ${id} is ${behind} entries behind and is catching up`];
   }
@@ -124,6 +131,8 @@ function describeProgress(evidence: HealthInputs, id: NodeId, behind: number): D
         `acknowledged; ${lag} behind`,
     ];
   }
+  const bandwidth = describeBandwidth(peer, "to") ?? describeBandwidth(peer, "from");
+  if (bandwidth !== null) return ["slow_link", `${bandwidth}; ${lag} behind`];
   return [
     "slow_disk",
     `node ${id} responds, but its disk has not completed a write for ${duration(stalledMs)}; ` +

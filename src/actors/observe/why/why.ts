@@ -23,9 +23,10 @@ import type { Election } from "../elections";
 import { outermost } from "../machine-tracker";
 import { type ClockAnomaly, describeJump } from "../stall-detector";
 import { explainBudgets } from "./budgets";
-import { explainDisk } from "./disk";
+import { diagnoseDisk, explainDisk } from "./disk";
 import type { HealthCheck, HealthInputs } from "./evidence";
 import { explainFollowers, type FollowerFact } from "./followers";
+import { explainNetwork } from "./network";
 import { explainWrites, type WritesFact } from "./writes";
 
 export interface HealthReport {
@@ -56,6 +57,7 @@ export function explain(evidence: HealthInputs): HealthReport {
   const writes = named(explainWrites(evidence));
   const ready = explainReadiness(evidence);
   const followers = explainFollowers(evidence).map(named);
+  const network = explainNetwork(evidence);
   const facts = [
     // First, because the usual remedy for other problems, a restart, would lose data.
     ...(evidence.deletedFiles ?? []),
@@ -66,6 +68,7 @@ export function explain(evidence: HealthInputs): HealthReport {
     explainState(evidence),
     explainDisk(evidence),
     ...explainMemory(evidence),
+    ...network,
     ...followers,
     ...explainPeers(evidence),
     ...explainBudgets(evidence),
@@ -79,11 +82,12 @@ export function explain(evidence: HealthInputs): HealthReport {
     explainClock(evidence),
   ].map(named);
   const problems = facts.filter(({ ok }) => !ok);
+  const worst = problems[0] && named(withSlowParts(problems[0], evidence, network));
   const name = membersOf(configuration).find(({ id }) => id === evidence.diagnostics.id)?.name;
   return {
     ...(name !== undefined && { name }),
     ok: problems.length === 0,
-    summary: problems[0]?.says ?? `all is well: ${leader.says}; ${writes.says}`,
+    summary: worst?.says ?? `all is well: ${leader.says}; ${writes.says}`,
     facts: [...problems, ...facts.filter(({ ok }) => ok)].map(toFact),
     leader,
     ready,
@@ -91,6 +95,23 @@ export function explain(evidence: HealthInputs): HealthReport {
     lastElection: evidence.lastElection && named(evidence.lastElection),
     followers,
   };
+}
+
+/** The topics whose problems slow hardware can cause. */
+const SYMPTOMS: readonly string[] = ["leader", "writes", "ready"];
+
+/** Adds the slow disk and the slow links to a problem that they may have caused. */
+function withSlowParts(
+  problem: HealthCheck,
+  evidence: HealthInputs,
+  network: readonly HealthCheck[],
+): HealthCheck {
+  if (!SYMPTOMS.includes(problem.about)) return problem;
+  const disk = diagnoseDisk(evidence);
+  const namesDisk = problem.about === "writes" && explainWrites(evidence).code === "not_durable";
+  const addsDisk = !namesDisk && (disk.state === "slow" || disk.state === "stalled");
+  const parts = [problem, ...(addsDisk ? [disk] : []), ...network];
+  return { ...problem, says: parts.map(({ says }) => says).join("; ") };
 }
 
 const toFact = ({ about, numbers, ok, says }: HealthCheck): HealthCheck => ({

@@ -39,7 +39,7 @@ const formatPeriod = (period: Period): string =>
   `from ${formatTime(period.fromMs)} ${formatLength(period)}`;
 
 /** A node reports a slow disk after this many slow syncs in a row. */
-const SLOW_SYNCS_MIN = 5;
+const slowSyncsMin = (syncMs: number): number => (syncMs >= 1_000 ? 2 : 5);
 
 /** A node is slow to notice that its disk has recovered, so its load dates the end better. */
 function slowPeriod(
@@ -47,7 +47,7 @@ function slowPeriod(
   { first, fromMs, node, toMs }: Span,
   syncMs: number,
 ): Period {
-  const noticeMs = (first.to === "slow" ? SLOW_SYNCS_MIN : 1) * durationIn(first);
+  const noticeMs = (first.to === "slow" ? slowSyncsMin(durationIn(first)) : 1) * durationIn(first);
   const intervals = data.nodes.find(({ id }) => id === node)?.load?.intervals ?? [];
   const later = intervals.filter(
     ({ interval_ms, wall_ms }) => wall_ms > fromMs && wall_ms - interval_ms < toMs,
@@ -80,7 +80,7 @@ export function findDiskFaults(records: Records): readonly Fault[] {
     const [{ first }] = spans;
     const delay =
       first.to === "slow"
-        ? `${SLOW_SYNCS_MIN} slow syncs in a row`
+        ? `${slowSyncsMin(durationIn(first))} slow syncs in a row`
         : `waiting ${duration(durationIn(first))} for a sync`;
     const noticed = formatTime(first.wall_ms);
     return {
