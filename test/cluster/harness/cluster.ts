@@ -20,8 +20,8 @@ export interface ClusterOptions {
   readonly size?: number;
   /** Extra flags for every node. `folder` is the cluster's temporary folder. */
   readonly flags?: readonly string[] | ((folder: string) => readonly string[]);
-  /** Extra flags for one node. */
-  readonly flagsOf?: (id: number) => readonly string[];
+  /** Extra flags for one node. The other nodes dial `peerPort`. */
+  readonly flagsOf?: (id: number, peerPort: number) => readonly string[];
   /** Timeout of the first start. Raise it for large data sets. */
   readonly readyMs?: number;
   /** A command that each node is run under. */
@@ -64,7 +64,7 @@ export class Cluster {
         apiPort: freePort(),
         peerPort: ports[at] ?? 0,
         logFile: join(this.folder, `${id}.log`),
-        flags: [...moreFlags, ...(options.flagsOf?.(id) ?? [])],
+        flags: [...moreFlags, ...(options.flagsOf?.(id, ports[at] ?? 0) ?? [])],
         wrapper: options.wrapper?.(id, this.folder) ?? [],
         version: options.version,
       });
