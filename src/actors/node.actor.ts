@@ -203,7 +203,8 @@ export class NodeActor {
   }
 
   #onLost(peer: NodeId, reason: string): void {
-    this.#options.logger("warn", `node ${peer} unreachable: ${reason}`);
+    const level = this.handle.status.leaving ? "info" : "warn";
+    this.#options.logger(level, `node ${peer} unreachable: ${reason}`);
     this.#connectedPeers.delete(peer);
     for (const module of this.parts.modules) module.onPeerLost?.(peer);
     this.parts.host.step({ type: "peer.lost", peer });

@@ -25,6 +25,8 @@ export interface Allowance {
 }
 
 export const THIS_NODE: Requester = { holder: NO_ACCOUNT };
+/** The node's startup. Its reads wait for the first election, so they never count as slow. */
+export const STARTUP: Requester = { holder: NO_ACCOUNT };
 
 /** Ends a request whose part of a budget or whose right was taken away. */
 export type Abort = (error: RequestError) => void;

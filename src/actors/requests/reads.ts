@@ -6,7 +6,7 @@
 
 import { RequestError, timedOut } from "../../model/errors";
 import type { PeerResponse } from "../../model/messages";
-import { type Holder, mayDisplace } from "../../model/shares";
+import { type Holder, mayDisplace, STARTUP } from "../../model/shares";
 import type { KeySpan } from "../../model/txn";
 import type { LogIndex, NodeId } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
@@ -242,7 +242,9 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
     result: LogIndex | RequestError,
   ): void {
     const code = result instanceof RequestError ? result.code : "ok";
-    this.parts.timings.onCompleted("read", pending, code);
+    if (pending.request.requester !== STARTUP) {
+      this.parts.timings.onCompleted("read", pending, code);
+    }
     this.#confirmed.delete(pending);
   }
 

@@ -13,6 +13,7 @@ import { OPERATOR } from "../../model/access";
 import type { Account, Rights } from "../../model/account";
 import { RequestError } from "../../model/errors";
 import { PASSWORD_LENGTH_MAX } from "../../model/limits";
+import { STARTUP } from "../../model/shares";
 import { accountId, logIndex } from "../../model/types";
 import { badFlag, type Flag, flag, optional } from "./flags";
 
@@ -77,7 +78,7 @@ export async function establishAccounts(
   const isEstablished = () => node.access.index > 0;
   let accounts: readonly Account[] | undefined;
   while (initial.length > 0 && !isEstablished() && !node.status.stopping && !hasLeft()) {
-    let failure = await catchUp(node, ATTEMPT_TIMEOUT_MS);
+    let failure = await catchUp(node, ATTEMPT_TIMEOUT_MS, STARTUP);
     if (failure === null && !isEstablished()) {
       accounts ??= await hashPasswords(initial, cryptography);
       failure = await propose(node, accounts);

@@ -21,6 +21,7 @@ import {
 import { escapeControls } from "../../base/control-characters";
 import { OPERATOR } from "../../model/access";
 import { type Outcome, RequestError } from "../../model/errors";
+import { STARTUP } from "../../model/shares";
 import type { Address, NodeId } from "../../model/types";
 import { bunClock } from "../../platform/clock";
 import { detectMemoryLimit } from "../../platform/memory";
@@ -121,7 +122,7 @@ async function prepareAccess(
   node: NodeHandle,
   { audit, logger }: { readonly audit: Audit | null; readonly logger: Logger },
 ): Promise<void> {
-  await catchUp(node, CATCH_UP_TIMEOUT_MS);
+  await catchUp(node, CATCH_UP_TIMEOUT_MS, STARTUP);
   if (config.disablesAccounts && node.access.isEnabled) {
     const { access, index: expectedIndex } = node.access;
     const open = { ...access, isEnabled: false };
