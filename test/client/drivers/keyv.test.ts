@@ -1,9 +1,8 @@
-/** `balsa/keyv` through Keyv. `test/cluster/install` also runs Keyv's own test suite. */
+/** `balsa/keyv` through Keyv. `test/cluster/install` also runs Keyv 6 and Keyv's test suite. */
 import { expect, test } from "bun:test";
 import { KeyvBalsa } from "balsa/keyv";
 import { startBalsa } from "balsa/testing";
 import Keyv from "keyv";
-import Keyv6 from "keyv6";
 
 test("stores values, and the cluster deletes them after their TTL", async () => {
   await using balsa = await startBalsa();
@@ -58,7 +57,7 @@ test("separates namespaces with useKeyPrefix: false", async () => {
   expect([await client.count("keyv/"), await orders.get("1")]).toEqual([1, "d"]);
 });
 
-test("reads the keys of earlier releases under Keyv 5 and 6", async () => {
+test("reads the keys of earlier releases", async () => {
   await using balsa = await startBalsa();
   const { client } = balsa;
   await client.set("keyv/users:1", '{"value":"prefixed"}');
@@ -68,9 +67,8 @@ test("reads the keys of earlier releases under Keyv 5 and 6", async () => {
   const values = await Promise.all([
     plain.get("1"),
     new Keyv(new KeyvBalsa({ client }), { namespace: "users" }).get("1"),
-    new Keyv6(new KeyvBalsa({ client, prefix: "keyv/users:" })).get("1"),
   ]);
-  expect(values).toEqual(["plain", "prefixed", "prefixed"]);
+  expect(values).toEqual(["plain", "prefixed"]);
 });
 
 test.each(["keyv", "users"])(
@@ -107,9 +105,6 @@ test("useKeyPrefix: false does not take another namespace's entry for an earlier
   await expectSeparate("remote:remote:1", async () => {
     return (await client.get("keyv/remote:remote:1"))?.value;
   });
-  const plain = new Keyv6(new KeyvBalsa({ client }));
-  await plain.set("2", "other");
-  await expectSeparate("2", () => plain.get("2"));
 });
 
 test("a store retains only its latest Keyv instances", async () => {
@@ -147,37 +142,4 @@ test("Keyv 5 emits failed reads, and getMany rejects only on request", async () 
   expect(await lenient.set("a", 1)).toBe(false);
   expect(codes).toEqual(["unreachable", "unreachable", "unreachable"]);
   await expect(strict.get(["a"])).rejects.toMatchObject({ code: "unreachable" });
-});
-
-test("Keyv 6 stores, expires, iterates over and clears its namespaces", async () => {
-  await using balsa = await startBalsa();
-  const store = new KeyvBalsa({ client: balsa.client });
-  const open = (namespace: string) => new Keyv6(store, { namespace });
-  const [user, users] = [open("user"), open("users")];
-  const entries = [
-    { key: "brief", value: 1, ttl: 60_000 },
-    { key: "user:a", value: 2, ttl: Number.MAX_SAFE_INTEGER / 2 },
-    { key: "a", value: 3 },
-  ];
-  expect(await user.setMany(entries)).toEqual([true, true, true]);
-  await users.set("a", 4);
-  expect(await user.getMany(["brief", "user:a", "a", "b"])).toEqual([1, 2, 3, undefined]);
-  await balsa.advance(61_000);
-  expect(await user.hasMany(["brief", "a"])).toEqual([false, true]);
-  expect(await user.deleteMany(["brief", "a"])).toEqual([false, true]);
-  expect(await Array.fromAsync(user.iterator())).toEqual([["user:a", 2]]);
-  await user.clear();
-  expect(await Array.fromAsync(balsa.client.list(), ({ key }) => key)).toEqual(["keyv/users::a"]);
-});
-
-test("Keyv 6 emits each failure once, and throws it if nothing listens", async () => {
-  await using balsa = await startBalsa();
-  const cache = new Keyv6(new KeyvBalsa({ client: balsa.client }));
-  balsa.kill(1);
-  await expect(cache.getMany(["a"])).rejects.toMatchObject({ code: "unreachable" });
-  let errors = 0;
-  cache.on("error", () => errors++);
-  const results = [cache.get("a"), cache.getMany(["a"]), cache.set("a", 1), cache.delete(["a"])];
-  expect(await Promise.all(results)).toEqual([undefined, [undefined], false, [false]]);
-  expect(errors).toBe(4);
 });

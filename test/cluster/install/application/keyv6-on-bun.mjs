@@ -1,0 +1,54 @@
+/** `balsa/keyv` through Keyv 6, which does not support Node 20. */
+import { expect, test } from "bun:test";
+import { KeyvBalsa } from "balsa/keyv";
+import { startBalsa } from "balsa/testing";
+import Keyv from "keyv";
+import Keyv6 from "keyv6";
+
+test("Keyv 6 reads the keys of earlier releases, and Keyv 5 leaves its keys alone", async () => {
+  await using balsa = await startBalsa();
+  const { client } = balsa;
+  await client.set("keyv/users:1", '{"value":"prefixed"}');
+  expect(await new Keyv6(new KeyvBalsa({ client, prefix: "keyv/users:" })).get("1")).toBe(
+    "prefixed",
+  );
+  const users = new Keyv(new KeyvBalsa({ client }), { namespace: "users", useKeyPrefix: false });
+  const plain = new Keyv6(new KeyvBalsa({ client }));
+  await plain.set("2", "other");
+  expect([await users.get("2"), await users.delete("2")]).toEqual([undefined, false]);
+  await users.set("2", "user");
+  expect([await users.get("2"), await plain.get("2")]).toEqual(["user", "other"]);
+});
+
+test("Keyv 6 stores, expires, iterates over and clears its namespaces", async () => {
+  await using balsa = await startBalsa();
+  const store = new KeyvBalsa({ client: balsa.client });
+  const open = (namespace) => new Keyv6(store, { namespace });
+  const [user, users] = [open("user"), open("users")];
+  const entries = [
+    { key: "brief", value: 1, ttl: 60_000 },
+    { key: "user:a", value: 2, ttl: Number.MAX_SAFE_INTEGER / 2 },
+    { key: "a", value: 3 },
+  ];
+  expect(await user.setMany(entries)).toEqual([true, true, true]);
+  await users.set("a", 4);
+  expect(await user.getMany(["brief", "user:a", "a", "b"])).toEqual([1, 2, 3, undefined]);
+  await balsa.advance(61_000);
+  expect(await user.hasMany(["brief", "a"])).toEqual([false, true]);
+  expect(await user.deleteMany(["brief", "a"])).toEqual([false, true]);
+  expect(await Array.fromAsync(user.iterator())).toEqual([["user:a", 2]]);
+  await user.clear();
+  expect(await Array.fromAsync(balsa.client.list(), ({ key }) => key)).toEqual(["keyv/users::a"]);
+});
+
+test("Keyv 6 emits each failure once, and throws it if nothing listens", async () => {
+  await using balsa = await startBalsa();
+  const cache = new Keyv6(new KeyvBalsa({ client: balsa.client }));
+  balsa.kill(1);
+  await expect(cache.getMany(["a"])).rejects.toMatchObject({ code: "unreachable" });
+  let errors = 0;
+  cache.on("error", () => errors++);
+  const results = [cache.get("a"), cache.getMany(["a"]), cache.set("a", 1), cache.delete(["a"])];
+  expect(await Promise.all(results)).toEqual([undefined, [undefined], false, [false]]);
+  expect(errors).toBe(4);
+});
