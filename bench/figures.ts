@@ -18,8 +18,10 @@ export interface Table {
   readonly id: string;
   readonly title: string;
   readonly rows: readonly Row[];
-  /** The labels of the rows that the main README shows. */
+  /** The labels of the rows that summarize a run, and that a second run must confirm. */
   readonly headlines: readonly string[];
+  /** The headlines that the main README shows. */
+  readonly featured?: readonly string[];
 }
 
 const TITLES: Readonly<Record<MetricName, string>> = {
@@ -79,6 +81,7 @@ export const TABLES: readonly Table[] = [
       ...rows(CONCURRENT, SERVER, GATHERED, ", batched by hand"),
       ...rows(["sets of 10 KiB, 64 callers"], SERVER, ETCD3),
     ],
+    featured: ["sets, 64 callers: per second", "sets, 64 callers, batched by hand: per second"],
     headlines: [
       "sets, 64 callers: per second",
       "sets, 64 callers: server CPU per call",
@@ -92,6 +95,7 @@ export const TABLES: readonly Table[] = [
       ...usualRows(USUAL),
       ...rows(CONCURRENT, ["perSecond"], { ...GATHERED, Balsa: "balsa" }, ", etcd batched by hand"),
     ],
+    featured: ["sets, 64 callers: per second"],
     headlines: [
       "sets, 1 caller: per second",
       "sets, 64 callers: per second",
@@ -128,6 +132,7 @@ export const TABLES: readonly Table[] = [
     id: "failover",
     title: "Failover",
     rows: rows(["leader killed", "leader frozen"], ["failoverMs"], ON_ETCD),
+    featured: ["leader killed: time until a write succeeds"],
     headlines: [
       "leader killed: time until a write succeeds",
       "leader frozen: time until a write succeeds",
@@ -147,3 +152,6 @@ export const REVISION_ROWS = [...usualRows(AGAINST_BASE), ...arrivalRows(AGAINST
 
 export const headlineRows = ({ headlines, rows }: Table): readonly Row[] =>
   rows.filter(({ label }) => headlines.includes(label));
+
+export const featuredRows = (table: Table): readonly Row[] =>
+  headlineRows(table).filter(({ label }) => table.featured?.includes(label));

@@ -1,6 +1,6 @@
 /** Writes the results file and the generated parts of the two READMEs. */
 import { join } from "node:path";
-import { TABLES } from "./figures";
+import { featuredRows, TABLES } from "./figures";
 import { type Results, serializeResults } from "./results";
 import { projectRoot } from "./revision";
 import { formatHeadlines, formatTable } from "./tables";
@@ -26,7 +26,7 @@ export function formatResults(results: Results): string {
   const tables = TABLES.map(({ rows, title }) => [title, formatTable(results.samples, rows)]);
   return [
     ...tables.filter(([, table]) => table !== "").flat(),
-    "The table of README.md",
+    "Headline results",
     formatHeadlines(results.samples),
     describeRun(results),
   ].join("\n\n");
@@ -47,7 +47,7 @@ export function withParts(page: string, parts: Readonly<Record<string, string>>)
 export async function renderPages(results: Results): Promise<ReadonlyMap<string, string>> {
   const tables = TABLES.map(({ id, rows }) => [id, formatTable(results.samples, rows)]);
   const partsByPage = {
-    "README.md": { headlines: caution(results) + formatHeadlines(results.samples) },
+    "README.md": { headlines: caution(results) + formatHeadlines(results.samples, featuredRows) },
     "bench/README.md": { run: describeRun(results), ...Object.fromEntries(tables) },
   };
   const pages = new Map<string, string>();

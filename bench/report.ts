@@ -1,7 +1,7 @@
 /**
  * `npm run bench:report -- FILE` publishes a saved complete run. Without a file, it regenerates
  * the pages from the published results. With `--check`, it only compares the run with the published
- * one, and exits with 1 if a ratio of the main README is outside its spread.
+ * one, and exits with 1 if a headline ratio is outside its spread.
  */
 import { publish, RESULTS_FILE } from "./pages";
 import { findFlaw, findObstacle, type Results } from "./results";

@@ -79,16 +79,16 @@ export function formatTable(samples: readonly Sample[], rows: readonly Row[]): s
   return cells.length === 0 ? "" : markdownTable(HEADS, cells);
 }
 
-/** The table of the main README. */
-export function formatHeadlines(samples: readonly Sample[]): string {
+/** One table with the selected rows of all tables. */
+export function formatHeadlines(samples: readonly Sample[], select = headlineRows): string {
   const cells = TABLES.flatMap((table) => {
-    const rows = formatRows(samples, headlineRows(table));
+    const rows = formatRows(samples, select(table));
     return rows.length === 0 ? [] : [[`**${table.title}**`], ...rows];
   });
   return markdownTable(HEADS, cells);
 }
 
-/** Checks whether each ratio of the main README, as printed, is within its spread in `second`. */
+/** Checks whether each headline ratio, as printed, is within its spread in `second`. */
 export function compareRuns(
   published: readonly Sample[],
   second: readonly Sample[],

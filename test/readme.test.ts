@@ -19,10 +19,11 @@ describe("links", () => {
       expect(links.filter((link) => !linkResolves(path, link))).toEqual([]);
     });
   }
-  test("the README links to every page under docs/", () => {
+  test("the index links to every page under docs/", () => {
     expect(docs.length).toBeGreaterThan(3);
-    const links = linksIn(readme);
-    expect(docs.filter((name) => !links.includes(`docs/${name}`))).toEqual([]);
+    const links = ["README.md", ...linksIn(readPage("docs/README.md"))];
+    expect(linksIn(readme)).toContain("docs/README.md");
+    expect(docs.filter((name) => !links.includes(name))).toEqual([]);
   });
   test("the link checker detects missing files and headings", () => {
     const text = "# One `two`, three!\n```sh\n# no heading\n```\n## Same\n## Same\n[a](b.md#c)";
@@ -31,7 +32,7 @@ describe("links", () => {
     expect(linkResolves("docs/api.md", "../README.md#balsa")).toBe(true);
     expect(linkResolves("docs/api.md", "../README.md#none")).toBe(false);
     expect(linkResolves("docs/api.md", "#none")).toBe(false);
-    expect(linkResolves("docs/api.md", "README.md")).toBe(false);
+    expect(linkResolves("docs/api.md", "CONTRIBUTING.md")).toBe(false);
   });
 });
 
@@ -47,6 +48,14 @@ describe("commands", () => {
     expect(readme).toContain("\nnpm install && npm test\n");
     expect(readPage(".ci/run")).toContain('"npm install && npm test"');
   });
+});
+
+test("the README's role chart has the arrows of the generated Raft chart", () => {
+  const arrowsIn = (page: string) => page.split("```mermaid")[1].match(/^ {2}\w+ --> \w+/gm) ?? [];
+  const generated = arrowsIn(readPage("src/machines/README.md").split("<!-- chart: raft -->")[1]);
+  const roleChanges = generated.filter((arrow) => !/ (\w+) --> \1$/.test(arrow));
+  expect(roleChanges).toContain("  candidate --> leader");
+  expect(arrowsIn(readme).toSorted()).toEqual(roleChanges.toSorted());
 });
 
 test("the documented flags match the program's flags", () => {

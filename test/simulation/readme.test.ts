@@ -5,10 +5,13 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as kit from "balsa/simulation";
 import { Simulation } from "../../src/simulation/cluster/simulation";
+import { readPage } from "../support/markdown";
 
 const text = readFileSync(join(import.meta.dir, "../../src/simulation/README.md"), "utf8");
 const examples = [...text.matchAll(/```ts\n(.*?)```/gs)].map(([, code]) => code ?? "");
 const [whole = "", awaiting = "", client = "", members = "", named = ""] = examples;
+
+const [, front] = /```ts\n(import { expect.*?)```/s.exec(readPage("README.md")) ?? ["", ""];
 
 /** What whole examples import, and what they may therefore use. */
 const IMPORTS = [
@@ -20,7 +23,12 @@ type Body = () => void | Promise<void>;
 const AsyncFunction = (async () => {}).constructor as FunctionConstructor;
 
 describe("the simulator's README", () => {
-  for (const [which, example] of Object.entries({ first: whole, members, named })) {
+  for (const [which, example] of Object.entries({
+    first: whole,
+    members,
+    named,
+    "front page": front,
+  })) {
     test(`its ${which} example passes`, () => {
       for (const line of IMPORTS) expect(example).toContain(line);
       const code = example.split("\n").filter((line) => !line.startsWith("import "));

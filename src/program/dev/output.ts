@@ -1,11 +1,14 @@
 /** Formats what a local cluster prints. */
 const COLOURS = ["cyan", "magenta", "yellow", "green", "blue"] as const;
 
+/** Whether this is the single-file binary. */
+export const IS_COMPILED = import.meta.dir.startsWith("/$bunfs");
+
 /** Returns how the user types `balsa`, which is not on the PATH in a clone. */
 export function balsaCommand(): string {
   const { npm_config_user_agent: agent } = process.env;
-  if (agent === undefined) return "balsa";
-  return agent.startsWith("bun/") ? "bun run balsa" : "npx balsa";
+  if (agent?.startsWith("bun/")) return "bun run balsa";
+  return agent === undefined && (IS_COMPILED || Bun.which("balsa")) ? "balsa" : "npx balsa";
 }
 
 /** Prefixes a line of a node's output with its name, and shortens it on a terminal. */

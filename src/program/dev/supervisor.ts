@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 import { StartupError } from "../../model/errors";
 import { lockDirectory } from "../../platform/directory-lock";
 import { type Layout, supervisorOf } from "./layout";
-import { balsaCommand } from "./output";
+import { balsaCommand, IS_COMPILED } from "./output";
 import {
   callSupervisors,
   type NodeMessage,
@@ -191,7 +191,7 @@ export class Supervisor {
 
 /** A compiled binary runs itself. Otherwise Bun runs the source. */
 function ownProgram(): readonly string[] {
-  if (import.meta.dir.startsWith("/$bunfs")) return [process.execPath];
+  if (IS_COMPILED) return [process.execPath];
   const isolation = process.execArgv.filter((flag) => ISOLATION_FLAG.test(flag));
   return [process.execPath, ...isolation, join(import.meta.dir, "../../balsa.ts")];
 }

@@ -25,7 +25,7 @@ export interface NodeOptions {
 
 const LOG_LINES_SHOWN = 60;
 
-/** Makes a node retain freed memory, as the Procfile does, unless already configured. */
+/** Makes a node retain freed memory, as `balsa dev` does, unless already configured. */
 export const keptMemory = { MIMALLOC_PURGE_DELAY: "-1", MIMALLOC_PURGE_HOLES: "0" };
 
 /** Returns the environment without inherited Balsa settings. */

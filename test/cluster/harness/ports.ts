@@ -17,12 +17,12 @@ const isFree = (port: number) => {
 };
 
 /**
- * Returns a base port for `balsa dev`, which uses three consecutive ports and three more 1,000
- * above them.
+ * Returns a base port for `balsa dev`, which uses consecutive ports and as many 1,000 above them.
+ * It allows for six nodes.
  */
 export function freeDevPort(): number {
   const port = freePort();
-  const all = [0, 1, 2, 1_000, 1_001, 1_002].map((above) => port + above);
+  const all = [0, 1, 2, 3, 4, 5].flatMap((above) => [port + above, port + above + 1_000]);
   return all.every(isFree) ? port : freeDevPort();
 }
 

@@ -22,7 +22,7 @@ async function run(code: string, scope: Record<string, unknown>): Promise<unknow
   return logged;
 }
 
-const pages = ["README.md", "docs/testing-applications.md"];
+const pages = ["docs/testing-applications.md"];
 for (const code of pages.flatMap(examplesOf).filter((code) => code.includes("startBalsa"))) {
   // These examples declare tests.
   await run(code, { expect, startBalsa, test });

@@ -1,0 +1,93 @@
+/** The local cluster across restarts, crashes of its supervisors and membership changes. */
+import { expect, test } from "bun:test";
+import { DevFolder } from "../harness/dev-folder";
+
+test("a partition survives restarts of a node and of its Procfile line, with TLS", async () => {
+  await using folder = new DevFolder();
+  const startLine = (id: number) =>
+    folder.start(`src/balsa.sh dev run ${id} --tls --port ${folder.port}`);
+  const [first, second] = [1, 2, 3].map(startLine);
+  await first.prints(/ready in/);
+  folder.env.BALSA_CA = "data/certs/ca.crt";
+  const write = (id: number, timeout = "30s") =>
+    folder.balsa(`set a b --timeout ${timeout} --endpoints ${folder.address(id)}`);
+  const expectCutOff = async () => {
+    await expect(write(2, "2s")).rejects.toThrow(/1 reachable|timed out/);
+    const status = `status --endpoints ${folder.address(2)} || true`;
+    expect(await folder.balsa(status)).toContain("1 of 3 voters reachable");
+  };
+  await folder.balsa("dev isolate 2");
+  await folder.balsa("dev kill 2");
+  await expect(folder.balsa(`dev run 2 --port ${folder.port}`)).rejects.toThrow("already running");
+  await folder.balsa("dev start");
+  await expectCutOff();
+
+  // overmind stops a line by sending SIGINT to its process group.
+  expect(await second.signalGroup("SIGINT")).toBe(0);
+  expect(second.output()).toContain("[n2] exited 0");
+  await expect(folder.balsa("dev start 2")).rejects.toThrow("n2 of the Procfile, which is stopped");
+  await startLine(2).prints(/serving/);
+  await expectCutOff();
+
+  expect(await folder.balsa("dev add")).toStartWith("added node 4 at https:");
+  expect(await folder.balsa("dev isolate 1 2")).toContain("from nodes 3 and 4; too few nodes");
+  await folder.balsa("dev heal");
+  expect(await write(2)).toStartWith("set at");
+});
+
+test("added and removed nodes outlast kill -9 of the runner, and a partition does not", async () => {
+  await using folder = new DevFolder();
+  await folder.run("echo a-long-password > password");
+  const command = `src/balsa.sh dev --port ${folder.port}`;
+  const first = folder.start(`env BALSA_ADMIN_PASSWORD_FILE=password ${command}`);
+  await first.prints(/ready in/);
+  await expect(folder.balsa("dev add")).rejects.toThrow("BALSA_TOKEN");
+  folder.env.BALSA_TOKEN = "admin:a-long-password";
+  // This is the state after an interrupted `dev add`.
+  await folder.balsa(`members add 4 127.0.0.1:${folder.port + 1_003}`);
+  expect(await folder.balsa("dev add")).toStartWith("added node 4");
+  expect(await folder.balsa("dev add")).toStartWith("added node 5");
+  await folder.balsa("members remove 1");
+  await first.prints(/\[n1\] exited 0\n/);
+  folder.env.BALSA_TOKEN = undefined;
+  await folder.balsa("dev isolate leader");
+  first.child.kill("SIGKILL");
+  await first.gone();
+  await expect(folder.balsa("dev heal")).rejects.toThrow("no balsa dev or npm start is running");
+
+  const second = folder.start(command);
+  await second.prints(/ready in/);
+  expect(
+    second
+      .output()
+      .match(/\d(?=\] running)/g)
+      ?.sort(),
+  ).toEqual(["2", "3", "4", "5"]);
+  expect(await folder.balsa("dev heal")).toBe("no node is isolated");
+  await expect(folder.balsa("dev start 1")).rejects.toThrow("node 1 was removed");
+  await expect(folder.balsa("dev start 4")).rejects.toThrow("node 4 is already running");
+  await expect(folder.balsa("dev kill 9")).rejects.toThrow("there is no node 9");
+  await expect(folder.balsa("dev isolate 2 3 4 5")).rejects.toThrow("at least one node");
+  await folder.balsa("dev kill 2 3 4 5");
+  expect(await folder.balsa("dev start 5")).toBe("started node 5");
+  expect(await second.signalGroup("SIGINT")).toBe(0);
+});
+
+test.each(["SIGINT", "SIGTERM", "SIGHUP"] as const)("%s stops every node", async (signal) => {
+  await using folder = new DevFolder();
+  const runner = folder.start(`src/balsa.sh dev --port ${folder.port}`);
+  await runner.prints(/ready in/);
+  runner.child.kill(signal);
+  await runner.prints(/stopping/);
+  runner.child.kill(signal);
+  expect(await runner.gone()).toBe(0);
+  expect(runner.output().match(/exited 0/g)).toHaveLength(3);
+  expect(runner.output()).not.toMatch(/warn .*(unreachable|slow read)/);
+});
+
+test("the exit code reports failure when all nodes have died", async () => {
+  await using folder = new DevFolder();
+  const runner = folder.start(`env BALSA_LOG_LEVEL=loud src/balsa.sh dev --port ${folder.port}`);
+  expect(await runner.gone()).toBe(1);
+  expect(runner.output()).toMatch(/\[n1\] exited 2\. Start it again with: .*balsa dev start 1/);
+});

@@ -1,0 +1,64 @@
+/** Runs the commands of the README's tour on real processes. Only the ports differ. */
+import { expect, test } from "bun:test";
+import { eventually } from "../../cluster/harness/deadline";
+import { DevFolder } from "../../cluster/harness/dev-folder";
+import { readPage } from "../../support/markdown";
+import { hasPrograms } from "../../support/requirements";
+import { EVENT_MS_MAX } from "../../support/timeouts";
+
+const [tour] = readPage("README.md").split("## A short tour")[1].split("\n## ");
+const commands = [...tour.matchAll(/```sh\n(.*?)\n```/gs)].flatMap(([, text]) => text.split("\n"));
+
+/** A part of each command, and its output. */
+const STEPS: readonly (readonly [string, RegExp])[] = [
+  ["/set", /"revision":1\b/],
+  ["/get/name", /"value":"balsa"/],
+  ["/cluster/status", /"leader":{/],
+  ["transfer 1", /node 1/],
+  ["isolate leader", /^isolated node 1 from nodes 2 and 3; node [23] leads/],
+  ["minority", /"outcome":"(not_applied|unknown)"/],
+  ["majority", /"revision":2\b/],
+  ["heal", /^reconnected node 1; node \d leads/],
+  ["/get/name", /"value":"majority"/],
+  ["kill leader", /^killed node \d$/],
+  ["still here", /^set at revision 3$/],
+  ["dev start", /^started node \d$/],
+  ["inspect raft", /candidate in term.*leader\.serving/s],
+  ["snapshot", /snapshot/],
+  ["dev add", /^added node 4 /],
+  ["status", /of 4 voters reachable, 3 needed/],
+];
+
+async function runTour(startCommand: (port: number) => string): Promise<void> {
+  await using folder = new DevFolder();
+  const cluster = folder.start(startCommand(folder.port));
+  await cluster.prints(/ready in/);
+  expect(cluster.output()).not.toContain("slow read");
+  const allHave = async (ids: readonly number[], value: string) => {
+    for (const id of ids) {
+      const read = `get name --stale --endpoints ${folder.address(id)}`;
+      const hasValue = async () => (await folder.balsa(read)) === value || null;
+      await eventually(`${value} on node ${id}`, EVENT_MS_MAX, hasValue);
+    }
+  };
+  expect(commands).toHaveLength(STEPS.length);
+  for (const [at, [part, output]] of STEPS.entries()) {
+    const command = commands[at].replace(/127\.0\.0\.1:808(\d)/, (_, id) => folder.address(+id));
+    expect(command).toContain(part);
+    expect(await folder.run(command)).toMatch(output);
+    if (part === "majority") await allHave([1], "balsa");
+    if (part === "heal") await allHave([1, 2, 3], "majority");
+  }
+  await allHave([4], "still here");
+  await cluster.signalGroup("SIGINT");
+}
+
+test.skipIf(!hasPrograms({ curl: "curl", npm: "npm", ps: "procps" }))(
+  "the tour works under npm start",
+  () => runTour((port) => `npm start -- --port ${port}`),
+);
+
+test.skipIf(!hasPrograms({ curl: "curl", foreman: "ruby-foreman", npm: "npm", ps: "procps" }))(
+  "the tour works under foreman",
+  () => runTour(() => "foreman start"),
+);
